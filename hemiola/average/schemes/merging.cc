@@ -16,7 +16,7 @@ constexpr double kLeastWeight = 1e-6;
 
 // Of the steps that would close the gap if examples wanted only this. Values between 0.03 and 0.3
 // learn alike; with 1 rare rows learn less.
-constexpr float kWanted = 0.3F;
+constexpr float kWanted = 0.2F;
 
 // Busy rows have this share of all squared gradients.
 constexpr double kBusy = 0.8;
@@ -123,14 +123,15 @@ void Merging::each_busy_row(F&& f) {
   }
 }
 
-// Those that have most of AdaGrad's sums. Nothing to choose: without sums, or if they are many.
+// Those that have most of AdaGrad's sums, if they are few: of linear models.
 void Merging::find_busy_rows() {
+  if (crew_.options().joint_rate <= 0) return;
   Keys keys;
   size_t floats = 0;
   for (uint32_t t = 0; t < crew_.layout().tables().size(); ++t) {
     const TableSpec& spec = crew_.layout().tables()[t];
     const size_t values = spec.values(), width = spec.row_length;
-    if (values == width) return;
+    if (values != 1) return;  // rows that are multiplied with each other have to be of one time
     std::vector<std::pair<float, uint32_t>> sums;
     double all = 0;
     for (uint32_t k = 0; k < spec.rows; ++k) {

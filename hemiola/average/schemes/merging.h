@@ -10,8 +10,8 @@
 // n) / (1 + C) each: 1 where C is small, 1 / n where it is large. AdaGrad's sums themselves add up.
 // Without them, as under SGD, changes are averaged.
 //
-// After the first pass AdaGrad's sums tell which rows are busy. If these are few, the others are
-// merged only at the end of each pass.
+// After the first pass of a linear model AdaGrad's sums tell which rows are busy. If these are few,
+// the others are merged only at the end of each pass.
 #pragma once
 
 #include <optional>
