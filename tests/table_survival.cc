@@ -227,10 +227,13 @@ Town::Ending Town::live(sim::WorldOptions options, const std::vector<Kill>& kill
   options.deadline = end;
   sets_.clear();
   std::vector<TableMachine*> machines;
+  Homes homes{{}, story_.nodes};
+  for (const Citizen& citizen : citizens_) homes.nodes.push_back(citizen.name);
   for (uint32_t rank = 0; rank < nodes; ++rank) {
     const Place place{NodeId{rank}, nodes, each};
-    sets_.push_back(
-        std::make_unique<TableSet>(story_.make_tables(), place, Sampling{}, story_.copies));
+    sets_.push_back(std::make_unique<TableSet>(story_.make_tables(), place, Sampling{},
+                                               story_.copies, homes,
+                                               tables_of(citizens_[rank].salvage)));
   }
   std::vector<Kill> due = kills;
   sim::World* running = nullptr;
@@ -358,8 +361,7 @@ void Town::check_rows(sim::WorldOptions world) {
       const Rows& rows = *citizen.salvage.generations.back()->tables[0];
       if (!rows.owns(key)) continue;
       if (row != nullptr) throw Violation("row " + std::to_string(k) + " has two owners");
-      row = rows.adapts() ? rows.shelf().value(rows.shelf().find(key))
-                          : rows.owned(rows.partition().index(key));
+      row = rows.adapts() ? rows.shelf().value(rows.shelf().find(key)) : rows.owned(key);
     }
     if (row == nullptr) throw Violation("row " + std::to_string(k) + " has no owner");
     for (uint32_t c = 0; c < story_.cells(); ++c) {

@@ -39,12 +39,11 @@ inline std::unique_ptr<TableSet> test_tables(const std::vector<TestTable>& table
   auto set = std::make_unique<TableSet>(options, Place{NodeId{self}, nodes, 1});
   for (uint32_t t = 0; t < tables.size(); ++t) {
     const Rows& rows = set->rows(TableId{t});
-    for (uint32_t i = 0; i < rows.partition().owned_by(NodeId{self}); ++i) {
-      const uint32_t key = rows.partition().key(NodeId{self}, i).value;
-      float* row = rows.owned(i);
-      for (const float v : tables[t].rows[key]) *row++ = v;
-      std::fill_n(row, tables[t].state_columns, -static_cast<float>(key));
-    }
+    rows.partition().each_of(NodeId{self}, [&](Key key) {
+      float* row = rows.owned(key);
+      for (const float v : tables[t].rows[key.value]) *row++ = v;
+      std::fill_n(row, tables[t].state_columns, -static_cast<float>(key.value));
+    });
   }
   return set;
 }

@@ -58,7 +58,7 @@ ShardContent::ShardContent(const Rows& rows) {
   const auto add_columns = [&](const char* name, size_t from, size_t count) {
     add(name, DType::f32, {rows_, count}, [=, &rows, n = rows_](const Sink& sink) {
       for (uint32_t i = 0; i < n; ++i) {
-        const float* row = rows.adapts() ? (*places)[i] : rows.owned(i);
+        const float* row = rows.adapts() ? (*places)[i] : rows.owned((*keys)[i]);
         sink(std::as_bytes(std::span(row + from, count)));
       }
     });

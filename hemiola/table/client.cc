@@ -134,7 +134,7 @@ std::unique_ptr<FetchCall> Client::fetch_to(TableId table, std::span<const Key> 
   for (size_t i = 0; i < keys.size(); ++i) {
     float* to = out.data() + i * length;
     if (rows.owns(keys[i])) {
-      vec().copy(to, rows.owned(rows.partition().index(keys[i])), length);
+      vec().copy(to, rows.owned(keys[i]), length);
     } else {
       call->keys.push_back(keys[i]);
       call->sink.push_back(to);
@@ -213,7 +213,7 @@ void Client::push(TableId table, std::span<const Key> keys, std::span<const floa
     for (uint32_t i = 0; i < keys.size(); ++i) {
       pointers_[i] = nullptr;
       if (!rows.adapts() && rows.owns(keys[i])) {
-        pointers_[i] = rows.owned(rows.partition().index(keys[i]));
+        pointers_[i] = rows.owned(keys[i]);
       } else if (rows.keeps_copies()) {
         const uint32_t slot = rows.copies(port_.worker()).find(keys[i]);
         if (slot != Copies::kNone) pointers_[i] = rows.copies(port_.worker()).value(slot);

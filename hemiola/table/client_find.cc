@@ -13,7 +13,7 @@ Clock Client::needed(const TableOptions& options) const {
 }
 
 void Client::locate_direct(Rows& rows, std::span<const Key> keys, std::span<float*> out) const {
-  for (size_t i = 0; i < keys.size(); ++i) out[i] = rows.owned(keys[i].value);
+  for (size_t i = 0; i < keys.size(); ++i) out[i] = rows.owned(keys[i]);
 }
 
 // The value of a copy that is fresh enough, or nullptr.
@@ -121,7 +121,7 @@ void Client::locate(TableId table, std::span<const Key> keys, Access access,
   for (size_t i = 0; i < keys.size(); ++i) {
     if (rows.keeps_copies()) rows.copies(port_.worker()).prefetch(keys, i);
     if (!strict && rows.owns(keys[i])) {
-      out[i] = rows.owned(rows.partition().index(keys[i]));
+      out[i] = rows.owned(keys[i]);
       ++local;
       // Only backups and copies that owners keep fresh need to know of the change.
       if (!options.staleness.push && tables_.copies() < 2) continue;
@@ -187,7 +187,7 @@ void Client::rows(TableId table, std::span<const Key> keys, Access access, std::
 float* Client::row(TableId table, Key key, Access access) {
   if (table.value >= tables_.size()) check_keys(table, {});
   Rows& rows = tables_.rows(table);
-  if (rows.direct() && key.value < rows.partition().rows()) return rows.owned(key.value);
+  if (rows.direct() && key.value < rows.partition().rows()) return rows.owned(key);
   float* pointer = nullptr;
   this->rows(table, {&key, 1}, access, {&pointer, 1});
   return pointer;
@@ -213,7 +213,7 @@ const float* Client::at_hand(TableId table, std::span<const Key> keys, size_t fl
   TableStats& stats = stats_[table.value];
   if (rows.direct()) {
     ++stats.local_rows;
-    return rows.owned(key.value);
+    return rows.owned(key);
   }
   if (!pushes_.empty() || rows.options().staleness.strict) return nullptr;
   if (rows.adapts()) {
@@ -225,7 +225,7 @@ const float* Client::at_hand(TableId table, std::span<const Key> keys, size_t fl
   if (rows.owns(key)) {
     ++stats.local_rows;
     count_age(stats, 1);
-    return rows.owned(rows.partition().index(key));
+    return rows.owned(key);
   }
   return rows.keeps_copies() ? find_copy(rows, key, needed(rows.options()), stats) : nullptr;
 }

@@ -33,6 +33,7 @@ class GenerationsTest : public testing::Test {
 
   void start(const Job& job) {
     job_ = job;
+    name_nodes();
     lines_.clear();
     make(job.nodes, 0, {}, {});
     for (uint32_t n = 0; n < job.nodes; ++n) feed(n, Notice{JobStarted{}});
@@ -42,6 +43,7 @@ class GenerationsTest : public testing::Test {
   // message has arrived.
   void load(const Job& job) {
     job_ = job;
+    name_nodes();
     lines_.clear();
     make(job.nodes, 0, {}, {});
     for (uint32_t n = 0; n < job.nodes; ++n) {
@@ -59,13 +61,15 @@ class GenerationsTest : public testing::Test {
               RowSource* lost_rows = nullptr, const std::vector<uint32_t>& leave = {}) {
     std::vector<TableSalvage> salvages;
     std::vector<std::optional<NodeId>> now(parties());
+    std::vector<uint32_t> names;
     const auto take = [&](uint32_t n) {
       now[n] = NodeId{static_cast<uint32_t>(salvages.size())};
       salvages.push_back(party(n).salvage());
     };
-    for (const uint32_t n : stay) take(n);
-    for (uint32_t n = 0; n < newcomers; ++n) salvages.emplace_back();
+    for (const uint32_t n : stay) take(n), names.push_back(homes_.nodes[n]);
+    for (uint32_t n = 0; n < newcomers; ++n) salvages.emplace_back(), names.push_back(next_name_++);
     for (const uint32_t n : leave) take(n);
+    homes_.nodes = std::move(names);
     lines_.clear();
     lost_rows_ = lost_rows;
     const auto leaving = static_cast<uint32_t>(leave.size());
@@ -165,8 +169,7 @@ class GenerationsTest : public testing::Test {
   float* owned(uint32_t node, uint32_t key) {
     const Rows& rows = sets_[node]->rows(kTable);
     if (!rows.owns(Key{key})) return nullptr;
-    return rows.adapts() ? rows.shelf().value(rows.shelf().find(Key{key}))
-                         : rows.owned(rows.partition().index(Key{key}));
+    return rows.adapts() ? rows.shelf().value(rows.shelf().find(Key{key})) : rows.owned(Key{key});
   }
   float* copy(uint32_t node, uint32_t key) {
     const Copies& copies = sets_[node]->rows(kTable).view(0);
@@ -229,9 +232,15 @@ class GenerationsTest : public testing::Test {
   std::vector<int> ready_;
   std::vector<int> clocks_;
   RowSource* lost_rows_ = nullptr;
+  Homes homes_;
+  uint32_t next_name_ = 0;
   Instant now_;
 
  private:
+  void name_nodes() {
+    homes_ = {{}, job_.nodes};
+    for (next_name_ = 0; next_name_ < job_.nodes; ++next_name_) homes_.nodes.push_back(next_name_);
+  }
   void make(uint32_t nodes, uint32_t leaving, std::vector<TableSalvage> salvages,
             const std::vector<std::optional<NodeId>>& now) {
     TableOptions table;
@@ -248,7 +257,8 @@ class GenerationsTest : public testing::Test {
     clocks_.assign(nodes, 0);
     for (uint32_t n = 0; n < nodes + leaving; ++n) {
       sets_.push_back(std::make_unique<TableSet>(
-          std::vector{table}, Place{NodeId{n}, nodes, 1, leaving}, Sampling{}, job_.copies));
+          std::vector{table}, Place{NodeId{n}, nodes, 1, leaving}, Sampling{}, job_.copies, homes_,
+          salvages.empty() ? tables_of({}) : tables_of(salvages[n])));
       if (n >= nodes) {
         leavers_.push_back(std::make_unique<TableLeaver>(
             *sets_[n], TableRestore{std::move(salvages[n]), now, lost_rows_}));

@@ -31,7 +31,7 @@ class TableMachine : public TableSurvivor {
 
   // For a later generation: resumes from what the nodes have saved. All nodes of the membership
   // must use this constructor. Once told Connected it trades with the others, and tells StateReady
-  // when this node has all of its rows, with their backups.
+  // when this node has all of its rows, and their backups unless these are many.
   TableMachine(TableSet& tables, TableRestore restore);
 
   // The rows came from a checkpoint, so they need backups before workers start. To be called before
@@ -61,6 +61,8 @@ class TableMachine : public TableSurvivor {
   TableMachine(TableSet& tables, bool initial);
 
   static constexpr Duration kLongWait = seconds(10);
+  // Workers do not wait for more than this; a second death meanwhile costs rows.
+  static constexpr size_t kMostBackups = size_t{16} << 20;  // bytes
 
   struct Waiting {
     TableCall* call = nullptr;
@@ -112,7 +114,9 @@ class TableMachine : public TableSurvivor {
   std::unique_ptr<Restore> restore_;
   uint32_t generation_ = 1;
   bool complete_ = true;  // the rows are here
-  bool ready_ = true;     // and so are their backups
+  bool ready_ = true;     // workers may start
+  bool waits_ = true;     // until the rows have backups
+  bool vouches_ = true;   // all rows that the node before this one has changed have backups here
   bool connected_ = false;
   bool loaded_ = false;   // from a checkpoint
   bool started_ = false;  // workers have run

@@ -6,14 +6,14 @@ namespace hemiola {
 
 TableMachine::TableMachine(TableSet& tables, TableRestore restore) : TableMachine(tables, false) {
   restore_ = std::make_unique<Restore>(tables, backups_.streams(), std::move(restore));
-  complete_ = ready_ = false;
+  complete_ = ready_ = vouches_ = false;
 }
 
 void TableMachine::rows_were_loaded() {
   HEMIOLA_CHECK(!restore_ && !connected_);
   if (!backups_.on()) return;
   loaded_ = true;
-  ready_ = false;
+  ready_ = vouches_ = false;
 }
 
 void TableMachine::on_notice(const Notice& notice, Instant now, Outbox& out) {
@@ -33,8 +33,10 @@ void TableMachine::on_notice(const Notice& notice, Instant now, Outbox& out) {
     restored(now, out);
   } else if (std::holds_alternative<JobStarted>(notice)) {
     started_ = true;
+    if (loaded_) vouches_ = true;
     if (!restore_) return;
     HEMIOLA_CHECK(ready_);
+    restore_->begin_work(backups_, vouches_);
     restore_.reset();
     if (tables_.any_adapts()) keeper_.begin(now, out);
   }
@@ -64,7 +66,8 @@ bool TableMachine::take_survival(const Envelope& envelope, Outbox& out) {
     case Kind::backup_gone:
       return backups_.on_gone(reader);
     case Kind::backup_end:
-      return true;
+      vouches_ = vouches_ || reader.get<BackupEndBody>().whole != 0;
+      return reader.finished();
     case Kind::safe:
       return on_safe(envelope.from, reader);
     case Kind::safe_gift:
@@ -102,7 +105,6 @@ void TableMachine::tell_what_is_kept(NodeId to, Outbox& out) {
   backups_.streams().send(to, Kind::keeps_from, std::move(writer), out);
 }
 
-// Workers start only when all rows that are not initial have backups.
 void TableMachine::restored(Instant now, Outbox& out) {
   if (ready_ || !connected_) return;
   if (!complete_) {
@@ -112,10 +114,12 @@ void TableMachine::restored(Instant now, Outbox& out) {
     generation_ = restore_->number();
     rows_lost_ = restore_->lost();
     rows_recovered_ = restore_->recovered();
-    restore_->each_taken([this](TableId table, Key key) { backups_.changed(table, key); });
+    restore_->ask_for_backups(backups_);
+    backups_.set_additions(&restore_->additions());
+    waits_ = backups_.queued_bytes() <= kMostBackups;
     backups_.round(now, true, out);
   }
-  if (backups_.on() && !backups_.idle()) return;
+  if (backups_.on() && waits_ && !backups_.idle()) return;
   ready_ = true;
   out.tell(StateReady{MachineId::table, rows_recovered_});
 }
@@ -127,8 +131,15 @@ TableSalvage TableMachine::salvage() {
   if (!ready_ && !loaded_) return all;
   auto own = std::make_unique<TableGeneration>();
   own->number = generation_;
-  own->vouches = started_ || !loaded_;
+  own->vouches = vouches_;
   own->place = tables_.place();
+  own->homes = tables_.homes();
+  own->tracks = backups_.on();
+  if (restore_) {
+    own->additions = restore_->additions();
+    own->adopts = restore_->adopts();
+  }
+  own->unsafe = backups_.unsafe();
   for (uint32_t n = 0; n < own->place.nodes; ++n) own->now.push_back(NodeId{n});
   owner_.add_held_back();
   for (uint32_t n = 0; n < own->place.nodes; ++n)

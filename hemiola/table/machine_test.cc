@@ -54,7 +54,7 @@ class TableMachineTest : public testing::Test {
     return static_cast<size_t>(std::count_if(out_.sends.begin(), out_.sends.end(),
                                              [&](const auto& s) { return s.kind == kind; }));
   }
-  float owned(uint32_t key) { return tables_->rows(TableId{0}).owned(key / 2)[0]; }
+  float owned(uint32_t key) { return tables_->rows(TableId{0}).owned(Key{key})[0]; }
 
   std::unique_ptr<TableSet> tables_;
   std::unique_ptr<TableMachine> machine_;

@@ -100,9 +100,9 @@ void restore(const CheckpointReader& checkpoint, TableSet& tables) {
     const Rows& rows = tables.rows(TableId{t});
     const uint32_t length = rows.row_length();
     if (!rows.adapts()) {
-      for (uint32_t i = 0; i < rows.partition().owned_by(self); ++i) {
-        checkpoint.row(TableId{t}, rows.partition().key(self, i), {rows.owned(i), length});
-      }
+      rows.partition().each_of(self, [&](Key key) {
+        checkpoint.row(TableId{t}, key, {rows.owned(key), length});
+      });
       continue;
     }
     // Copies that were made in advance have initial values too, so restore them as well.

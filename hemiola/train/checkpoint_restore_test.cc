@@ -110,7 +110,9 @@ TEST(CheckpointRestore, Rows_that_had_moved_are_found_and_copies_hold_what_their
         EXPECT_EQ(rows.shelf().value(found.slot)[1], static_cast<float>(k));
         EXPECT_EQ(rows.shelf().base(found.slot)[1], static_cast<float>(k));
       }
-      EXPECT_EQ(owned, rows.partition().owned_by(NodeId{n}));
+      uint32_t homes = 0;
+      rows.partition().each_of(NodeId{n}, [&](Key) { ++homes; });
+      EXPECT_EQ(owned, homes);
       EXPECT_EQ(copies, std::string(placement) == "replicate" ? 50 - owned : 0);
     }
   }

@@ -36,10 +36,12 @@ void NodeLife::live_in(NodeCore& core) {
   core.on_renew([this, &core](const View& view) { renew(core, view); });
 }
 
-void NodeLife::make_tables(const Place& place) {
+void NodeLife::make_tables(const Place& place, const View& view, const TableSalvage& before) {
   const uint32_t copies = replicas_ || place.nodes == 1 ? 1 : job_.sync.copies;
-  tables_ =
-      std::make_unique<TableSet>(table_options(job_, *loaded_.task), place, sampling_, copies);
+  Homes homes{{}, job_.cluster.nodes};
+  for (const Member& m : view.members) homes.nodes.push_back(m.node.value);
+  tables_ = std::make_unique<TableSet>(table_options(job_, *loaded_.task), place, sampling_, copies,
+                                       std::move(homes), tables_of(before));
 }
 
 void NodeLife::renew(NodeCore& core, const View& view) {
@@ -77,7 +79,7 @@ void NodeLife::renew(NodeCore& core, const View& view) {
   saver_.reset();
   const bool usable = first && untouched && tables_ && tables_->place().nodes == place.nodes &&
                       tables_->place().self == place.self;
-  if (!usable) make_tables(place);
+  if (!usable) make_tables(place, view, restore.salvage);
   if (place.leaves()) return leave(core, view, std::move(restore));
   auto rows = first || replicas_ ? std::make_unique<TableMachine>(*tables_)
                                  : std::make_unique<TableMachine>(*tables_, std::move(restore));

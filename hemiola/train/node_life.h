@@ -54,7 +54,7 @@ class NodeLife {
  private:
   void renew(NodeCore& core, const View& view);
   void leave(NodeCore& core, const View& view, TableRestore restore);
-  void make_tables(const Place& place);
+  void make_tables(const Place& place, const View& view = {}, const TableSalvage& before = {});
   void make_share(bool leads);
 
   const Job& job_;

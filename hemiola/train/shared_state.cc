@@ -138,10 +138,9 @@ class SharedReplicas final : public SharedState {
       const Rows& rows = tables_.rows(TableId{t});
       const uint32_t values = rows.options().spec.values();
       const NodeId self = replicas_.place().self;
-      for (uint32_t i = 0; i < rows.partition().owned_by(self); ++i) {
-        const float* from = mean_.row(TableId{t}, rows.partition().key(self, i)).data();
-        std::copy_n(from, values, rows.owned(i));
-      }
+      rows.partition().each_of(self, [&](Key key) {
+        std::copy_n(mean_.row(TableId{t}, key).data(), values, rows.owned(key));
+      });
     }
   }
 

@@ -89,7 +89,7 @@ struct Solo {
     share.saver = saver.get();
     run_worker(port, share);
   }
-  float count(uint32_t block) { return *tables.rows(TableId{0}).owned(block); }
+  float count(uint32_t block) { return *tables.rows(TableId{0}).owned(Key{block}); }
 
   RunSettings settings;
   Counting task;

@@ -17,7 +17,7 @@ size_t rounded(size_t bytes) { return (bytes + 63) / 64 * 64; }
 
 }  // namespace
 
-ArenaBytes::ArenaBytes(size_t bytes) : bytes_(bytes) {
+ArenaBytes::ArenaBytes(size_t bytes, bool sparse) : bytes_(bytes) {
   if (bytes == 0) return;
   if (bytes < kMapFrom) {
     data_ = std::aligned_alloc(64, rounded(bytes));
@@ -31,7 +31,18 @@ ArenaBytes::ArenaBytes(size_t bytes) : bytes_(bytes) {
     data_ = nullptr;
     throw std::bad_alloc();
   }
-  if (bytes >= 8 * kHugePage) madvise(data_, bytes, MADV_HUGEPAGE);
+  if (sparse) {
+    madvise(data_, bytes, MADV_NOHUGEPAGE);
+  } else if (bytes >= 8 * kHugePage) {
+    madvise(data_, bytes, MADV_HUGEPAGE);
+  }
+}
+
+void ArenaBytes::release(size_t from, size_t bytes) const {
+  constexpr size_t kPage = 4096;
+  const size_t begin = (from + kPage - 1) / kPage * kPage, end = (from + bytes) / kPage * kPage;
+  if (bytes_ < kMapFrom || begin >= end) return;
+  madvise(static_cast<std::byte*>(data_) + begin, end - begin, MADV_DONTNEED);
 }
 
 ArenaBytes::~ArenaBytes() {

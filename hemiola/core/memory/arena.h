@@ -8,11 +8,12 @@
 
 namespace hemiola {
 
-// Owns `bytes` zeroed bytes, aligned to 64; never moves them.
+// Owns `bytes` zeroed bytes, aligned to 64; never moves them. sparse: many pages will not be
+// touched.
 class ArenaBytes {
  public:
   ArenaBytes() = default;
-  explicit ArenaBytes(size_t bytes);
+  explicit ArenaBytes(size_t bytes, bool sparse = false);
   ~ArenaBytes();
   ArenaBytes(ArenaBytes&& o) noexcept
       : data_(std::exchange(o.data_, nullptr)), bytes_(std::exchange(o.bytes_, 0)) {}
@@ -24,6 +25,9 @@ class ArenaBytes {
 
   void* data() const { return data_; }
 
+  // These bytes are no longer needed: whole pages of them become zeros and cost nothing.
+  void release(size_t from, size_t bytes) const;
+
  private:
   void* data_ = nullptr;
   size_t bytes_ = 0;
@@ -34,13 +38,17 @@ template <class T>
 class Arena {
  public:
   Arena() = default;
-  explicit Arena(size_t count) : bytes_(count * sizeof(T)), count_(count) {
+  explicit Arena(size_t count, bool sparse = false)
+      : bytes_(count * sizeof(T), sparse), count_(count) {
     static_assert(alignof(T) <= 64 && std::is_trivially_destructible_v<T>);
   }
 
   T* data() const { return static_cast<T*>(bytes_.data()); }
   size_t size() const { return count_; }
   T& operator[](size_t i) const { return data()[i]; }
+  void release(size_t from, size_t count) const {
+    bytes_.release(from * sizeof(T), count * sizeof(T));
+  }
 
  private:
   ArenaBytes bytes_;

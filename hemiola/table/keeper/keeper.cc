@@ -37,9 +37,8 @@ void Keeper::set_up(TableId table, bool initial) {
   book.keepers = Arena<uint64_t>(keys * book.words);
   book.pending = Arena<uint64_t>(keys * book.words);
   book.passing.resize(place_.workers_per_node);
-  const uint32_t homes = rows.options().clings == 0 ? 0 : rows.partition().owned_by(place_.self);
-  for (uint32_t i = 0; i < homes; ++i) {
-    book.flags[rows.partition().key(place_.self, i).value] = kClingUnit;
+  if (rows.options().clings > 0) {
+    rows.partition().each_of(place_.self, [&](Key key) { book.flags[key.value] = kClingUnit; });
   }
   const Placement placement = rows.options().placement;
   if (placement.replicates() && placement.hot != Placement::kAll) {

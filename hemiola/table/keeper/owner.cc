@@ -27,9 +27,8 @@ Owner::Owner(TableSet& tables, Backups& backups)
   for (uint32_t t = 0; t < tables.size(); ++t) {
     const Rows& rows = tables.rows(TableId{t});
     if (!rows.options().staleness.push || !rows.keeps_copies() || rows.adapts()) continue;
-    const size_t bits = size_t{rows.partition().owned_by(tables.place().self)} * words_;
-    holders_[t].subscribed.resize(bits);
-    holders_[t].pending.resize(bits);
+    const size_t words = rows.partition().rows() * words_;
+    holders_[t] = {Arena<uint64_t>(words, true), Arena<uint64_t>(words, true)};
   }
 }
 
@@ -63,12 +62,12 @@ void Owner::answer(NodeId from, const PullBody& pull, Outbox& out) {
   std::byte* to = writer.skip(bytes);
   for (size_t i = 0; i < pull.keys.size(); ++i, to += form.bytes()) {
     if (i + kAhead < pull.keys.size()) {
-      prefetch_row(rows.owned(rows.partition().index(pull.keys[i + kAhead])), length);
+      prefetch_row(rows.owned(pull.keys[i + kAhead]), length);
     }
-    const uint32_t index = rows.partition().index(pull.keys[i]);
-    packer_.put(form, rows.owned(index), to);
-    if (pull.subscribe && !holders.subscribed.empty()) {
-      holders.subscribed[index * words_ + from.value / 64] |= uint64_t{1} << (from.value % 64);
+    const Key key = pull.keys[i];
+    packer_.put(form, rows.owned(key), to);
+    if (pull.subscribe && holders.subscribed.size() > 0) {
+      holders.subscribed[key.value * words_ + from.value / 64] |= uint64_t{1} << (from.value % 64);
     }
   }
   peers_[from.value].unacked = 0;
@@ -76,11 +75,9 @@ void Owner::answer(NodeId from, const PullBody& pull, Outbox& out) {
 }
 
 void Owner::unsubscribe(NodeId from, const PullBody& keys) {
-  if (!valid(keys) || holders_[keys.table.value].subscribed.empty()) return;
-  const Partition& partition = tables_.rows(keys.table).partition();
+  if (!valid(keys) || holders_[keys.table.value].subscribed.size() == 0) return;
   for (const Key key : keys.keys) {
-    uint64_t& word =
-        holders_[keys.table.value].subscribed[partition.index(key) * words_ + from.value / 64];
+    uint64_t& word = holders_[keys.table.value].subscribed[key.value * words_ + from.value / 64];
     word &= ~(uint64_t{1} << (from.value % 64));
   }
 }
@@ -120,12 +117,12 @@ void Owner::apply(NodeId from, const UpdateHead& head, const Bytes& body) {
     if (i + kAhead < records->count()) {
       const Key next = records->key(i + kAhead);
       if (next.value < rows.partition().rows() && rows.owns(next)) {
-        prefetch_row(rows.owned(rows.partition().index(next)), rows.row_length());
+        prefetch_row(rows.owned(next), rows.row_length());
       }
     }
     const Key key = records->key(i);
     if (key.value >= rows.partition().rows() || !rows.owns(key)) continue;
-    float* row = rows.owned(rows.partition().index(key));
+    float* row = rows.owned(key);
     {
       LatchGuard guard(rows.latches(), row);
       add(row, records->row(i), rows.row_length());
@@ -161,15 +158,15 @@ void Owner::apply_held_back(Clock below) {
 void Owner::changed(TableId table, Key key, NodeId by) {
   backups_.changed(table, key);
   Holders& holders = holders_[table.value];
-  if (holders.subscribed.empty()) return;
-  const uint32_t index = tables_.rows(table).partition().index(key);
+  if (holders.subscribed.size() == 0) return;
   for (size_t w = 0; w < words_; ++w) {
-    uint64_t news = holders.subscribed[index * words_ + w] & ~holders.pending[index * words_ + w];
+    uint64_t news =
+        holders.subscribed[key.value * words_ + w] & ~holders.pending[key.value * words_ + w];
     if (by.value / 64 == w) news &= ~(uint64_t{1} << (by.value % 64));
-    holders.pending[index * words_ + w] |= news;
+    holders.pending[key.value * words_ + w] |= news;
     for (; news != 0; news &= news - 1) {
       const auto node = w * 64 + static_cast<size_t>(__builtin_ctzll(news));
-      peers_[node].pending[table.value].push_back(index);
+      peers_[node].pending[table.value].push_back(key);
     }
   }
 }
@@ -204,8 +201,8 @@ void Owner::refresh(NodeId to, Outbox& out) {
 void Owner::send_round(NodeId to, uint32_t after, Outbox& out) {
   Peer& peer = peers_[to.value];
   for (uint32_t t = 0; t < peer.pending.size(); ++t) {
-    for (const uint32_t index : peer.pending[t]) {
-      holders_[t].pending[index * words_ + to.value / 64] &= ~(uint64_t{1} << (to.value % 64));
+    for (const Key key : peer.pending[t]) {
+      holders_[t].pending[key.value * words_ + to.value / 64] &= ~(uint64_t{1} << (to.value % 64));
     }
     if (!peer.pending[t].empty()) send_rows(to, TableId{t}, peer.pending[t], out);
   }
@@ -214,7 +211,7 @@ void Owner::send_round(NodeId to, uint32_t after, Outbox& out) {
   acknowledge(to, peer.rounds, after, out);
 }
 
-void Owner::send_rows(NodeId to, TableId table, const std::vector<uint32_t>& list, Outbox& out) {
+void Owner::send_rows(NodeId to, TableId table, const std::vector<Key>& list, Outbox& out) {
   const Rows& rows = tables_.rows(table);
   const Holders& holders = holders_[table.value];
   const RowForm& form = rows.read_form();
@@ -226,9 +223,9 @@ void Owner::send_rows(NodeId to, TableId table, const std::vector<uint32_t>& lis
     writer.put(RefreshHead{table, peers_[to.value].received});
     for (size_t i = from; i < end; ++i) {
       if (i + kAhead < end) prefetch_row(rows.owned(list[i + kAhead]), rows.row_length());
-      const uint64_t word = holders.subscribed[list[i] * words_ + to.value / 64];
+      const uint64_t word = holders.subscribed[list[i].value * words_ + to.value / 64];
       if ((word >> (to.value % 64) & 1) == 0) continue;  // the holder has dropped its copy
-      writer.put(rows.partition().key(tables_.place().self, list[i]));
+      writer.put(list[i]);
       packer_.put(form, rows.owned(list[i]), writer.skip(form.bytes()));
     }
     out.send(to, Kind::refresh, std::move(writer).take());
@@ -257,10 +254,10 @@ void Owner::link_again(NodeId node, Outbox& out) {
   Peer& peer = peers_[node.value];
   for (const Round& round : peer.open) {
     for (uint32_t t = 0; t < round.rows.size(); ++t) {
-      for (const uint32_t index : round.rows[t]) {
-        uint64_t& word = holders_[t].pending[index * words_ + node.value / 64];
+      for (const Key key : round.rows[t]) {
+        uint64_t& word = holders_[t].pending[key.value * words_ + node.value / 64];
         const uint64_t bit = uint64_t{1} << (node.value % 64);
-        if ((word & bit) == 0) peer.pending[t].push_back(index);
+        if ((word & bit) == 0) peer.pending[t].push_back(key);
         word |= bit;
       }
     }

@@ -54,14 +54,13 @@ class Owner {
   static constexpr uint32_t kBatchesUnacked = 16;
   static constexpr size_t kChunkBytes = size_t{1} << 20;
 
-  // A bit for each owned row and node: the node holds a copy; it is still to get the row's last
+  // A bit for each row and node: the node holds a copy; it is still to get the row's last
   // change. Empty in tables without push.
   struct Holders {
-    std::vector<uint64_t> subscribed;
-    std::vector<uint64_t> pending;
+    Arena<uint64_t> subscribed;
+    Arena<uint64_t> pending;
   };
-  // By table: indices among the owned rows.
-  using RowLists = std::vector<std::vector<uint32_t>>;
+  using RowLists = std::vector<std::vector<Key>>;  // by table
 
   struct Round {
     uint32_t number = 0;
@@ -91,7 +90,7 @@ class Owner {
   void answer(NodeId from, const PullBody& pull, Outbox& out);
   void refresh(NodeId to, Outbox& out);
   void send_round(NodeId to, uint32_t after, Outbox& out);
-  void send_rows(NodeId to, TableId table, const std::vector<uint32_t>& rows, Outbox& out);
+  void send_rows(NodeId to, TableId table, const std::vector<Key>& rows, Outbox& out);
   void acknowledge(NodeId to, uint32_t round, uint32_t after, Outbox& out);
   bool valid(const PullBody& pull) const;
 

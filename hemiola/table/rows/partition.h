@@ -1,47 +1,53 @@
-// Static placement: which node owns a key, a pure function of the number of nodes.
+// Which node owns a row, unless its placement lets it move.
+//
+// Rows are dealt to pieces in turn, and pieces to nodes. When nodes come or go, only their pieces
+// change hands. A row has the same place in memory on every node, and neighbours that share a page
+// are in one piece. So a node pays only for its own rows, and what stays need not be copied. The
+// first rows are often the hottest: they are dealt one by one.
 #pragma once
+
+#include <array>
+#include <vector>
 
 #include "hemiola/core/types.h"
 
 namespace hemiola {
 
-// Keys are dealt out in turn, so that a hot head of small keys is spread over all nodes.
-// Division by a fixed number of nodes is a multiplication (Lemire, Kaser, Kurz, "Faster
-// remainder by direct computation", 2019; exact for 32-bit numbers).
+// Who the nodes of a membership are.
+struct Homes {
+  std::vector<uint32_t> nodes;  // by rank: the node's number in the job; empty: the rank
+  uint32_t first = 0;           // the job began with the nodes below this number
+};
+
 class Partition {
  public:
-  Partition(uint32_t rows, uint32_t nodes)
-      : rows_(rows), nodes_(nodes), inverse_(nodes > 1 ? UINT64_MAX / nodes + 1 : 0) {}
+  // stride: floats from one row to the next.
+  Partition(uint32_t rows, uint32_t nodes, uint32_t stride = 1, const Homes& homes = {});
 
   uint32_t rows() const { return rows_; }
   uint32_t nodes() const { return nodes_; }
 
   NodeId owner(Key key) const {
-    if (nodes_ == 1) return NodeId{0};
-    const uint64_t fraction = inverse_ * key.value;
-    return NodeId{static_cast<uint32_t>((static_cast<Wide>(fraction) * nodes_) >> 64)};
+    const uint32_t run = key.value < first_rows_ ? key.value : key.value >> shift_;
+    return NodeId{owner_[run % kPieces]};
   }
 
-  // Place of the key among its owner's rows.
-  uint32_t index(Key key) const {
-    if (nodes_ == 1) return key.value;
-    return static_cast<uint32_t>((static_cast<Wide>(inverse_) * key.value) >> 64);
-  }
-
-  Key key(NodeId owner, uint32_t index) const { return Key{index * nodes_ + owner.value}; }
-
-  // Nodes that leave own nothing.
-  uint32_t owned_by(NodeId node) const {
-    if (node.value >= nodes_) return 0;
-    return rows_ / nodes_ + (node.value < rows_ % nodes_ ? 1 : 0);
+  // Calls f(key) for the rows of a node, in order. Nodes that leave own nothing.
+  template <class F>
+  void each_of(NodeId node, F&& f) const {
+    for (uint32_t k = 0; k < rows_ && node.value < nodes_; ++k) {
+      if (owner(Key{k}) == node) f(Key{k});
+    }
   }
 
  private:
-  __extension__ typedef unsigned __int128 Wide;
+  static constexpr uint32_t kPieces = 1024;
 
   uint32_t rows_;
   uint32_t nodes_;
-  uint64_t inverse_;
+  uint32_t first_rows_ = 0;  // dealt one by one
+  uint32_t shift_ = 0;       // of the others, so many bits of the key do not count
+  std::array<uint16_t, kPieces> owner_;
 };
 
 }  // namespace hemiola

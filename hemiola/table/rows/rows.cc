@@ -133,34 +133,40 @@ void validate(const TableOptions& options, const Place& place) {
 
 }  // namespace
 
-Rows::Rows(TableOptions options, const Place& place)
+Rows::Rows(TableOptions options, const Place& place, const Homes& homes, const Rows* before)
     : options_((validate(options, place), std::move(options))),
       self_(place.self),
       first_worker_(place.first_worker()),
-      partition_(options_.spec.rows, place.nodes),
+      partition_(options_.spec.rows, place.nodes, row_stride(options_.spec.row_length), homes),
       float_form_(options_.spec.row_length),
       update_form_(options_.spec.row_length, options_.spec.values(), options_.coding),
       read_form_(options_.spec.row_length, options_.spec.values(), options_.coding.of_reads()),
       stride_(row_stride(options_.spec.row_length)),
       direct_(is_direct(options_, place)),
       adapts_(options_.placement.adapts() && place.nodes > 1),
-      owned_(adapts_ ? 0 : size_t{partition_.owned_by(self_)} * stride_),
+      memory_(before && !before->adapts_ && !adapts_ ? before->memory_
+                                                     : std::make_shared<Memory>()),
       latches_(std::make_unique<Latches>(is_latched(options_, place))) {
   const TableSpec& spec = options_.spec;
-  const uint32_t owned_rows = adapts_ ? 0 : partition_.owned_by(self_);
-  for (uint32_t i = 0; i < owned_rows && !starts_as_zeros(spec); ++i) {
-    initialise_row(spec, partition_.key(self_, i), {owned(i), spec.row_length});
+  if (!adapts_ && memory_->rows.size() == 0) {
+    memory_->rows = Arena<float>(size_t{spec.rows} * stride_, place.nodes > 1);
+  }
+  if (memory_->changed.size() == 0) memory_->changed = Arena<uint64_t>(spec.rows / 64 + 1);
+  if (!adapts_ && !before && !starts_as_zeros(spec)) {
+    partition_.each_of(self_, [&](Key key) {
+      initialise_row(spec, key, {owned(key), spec.row_length});
+    });
   }
   for (uint32_t v = view_count(options_, place); v > 0; --v) {
     views_.push_back(
         std::make_unique<Copies>(spec.rows, spec.row_length, options_.copies_max < spec.rows));
   }
-  for (uint32_t i = 0; adapts_ && i < partition_.owned_by(self_); ++i) {
-    const Key key = partition_.key(self_, i);
+  if (!adapts_) return;
+  partition_.each_of(self_, [&](Key key) {
     const uint32_t slot = shelf().make(key);
     if (!starts_as_zeros(spec)) initialise_row(spec, key, {shelf().value(slot), spec.row_length});
     shelf().publish_owned(key, slot);
-  }
+  });
 }
 
 }  // namespace hemiola

@@ -1,7 +1,8 @@
 // The rows of one table on one node: the only structure that workers and the loop thread share.
 //
 // Who may do what:
-// - Owned rows lie side by side and never move. Any thread may read or change them. A change takes
+// - Owned rows lie at the same places on all nodes and never move. Any thread may read or change
+// them. A change takes
 //   the row's latch if the table is exact and several threads write.
 // - A copy has a value, which workers read and change, and a base: the value that its owner knows,
 //   our sent batches included. value - base is still to be sent. Only the loop thread touches
@@ -152,8 +153,11 @@ class Copies {
 
 class Rows {
  public:
-  // Fills the owned rows with their initial values.
-  Rows(TableOptions options, const Place& place);
+  // Fills the owned rows with their initial values. before: those of this node under the last
+  // membership. Rows that do not move by themselves then stay as they are in memory, and others are
+  // not filled.
+  Rows(TableOptions options, const Place& place, const Homes& homes = {},
+       const Rows* before = nullptr);
 
   const TableOptions& options() const { return options_; }
   const Partition& partition() const { return partition_; }
@@ -171,8 +175,21 @@ class Rows {
   bool adapts() const { return adapts_; }
   // The slots of a table that adapts, for owned rows and copies alike.
   Copies& shelf() const { return *views_[0]; }
-  float* owned(uint32_t index) const { return owned_.data() + size_t{index} * stride_; }
-  float* base() const { return owned_.data(); }
+  float* owned(Key key) const { return memory_->rows.data() + size_t{key.value} * stride_; }
+  float* base() const { return memory_->rows.data(); }
+  bool shares_memory_with(const Rows& other) const { return memory_ == other.memory_; }
+  // This node owned these neighbours, and no longer does.
+  void release(Key first, uint32_t count) const {
+    memory_->rows.release(size_t{first.value} * stride_, size_t{count} * stride_);
+  }
+
+  // With backups: the row may have another value than initially.
+  void set_changed(Key key) const {
+    memory_->changed[key.value / 64] |= uint64_t{1} << (key.value % 64);
+  }
+  bool was_changed(Key key) const {
+    return (memory_->changed[key.value / 64] >> (key.value % 64) & 1) != 0;
+  }
 
   // Every row is here and no copies are needed: kernels may index base() themselves.
   bool direct() const { return direct_; }
@@ -203,10 +220,8 @@ class Rows {
       const Copies::Found found = shelf().look(Key{k});
       if (found.owned) f(Key{k}, static_cast<const float*>(shelf().value(found.slot)));
     }
-    const uint32_t fixed = adapts_ ? 0 : partition_.owned_by(self_);
-    for (uint32_t i = 0; i < fixed; ++i) {
-      f(partition_.key(self_, i), static_cast<const float*>(owned(i)));
-    }
+    if (adapts_) return;
+    partition_.each_of(self_, [&](Key key) { f(key, static_cast<const float*>(owned(key))); });
   }
 
  private:
@@ -218,7 +233,12 @@ class Rows {
   uint32_t stride_;
   bool direct_;
   bool adapts_;
-  Arena<float> owned_;
+  // Has a place for each row, but only owned rows cost memory.
+  struct Memory {
+    Arena<float> rows;
+    Arena<uint64_t> changed;  // a bit per row
+  };
+  std::shared_ptr<Memory> memory_;
   std::vector<std::unique_ptr<Copies>> views_;
   std::unique_ptr<Latches> latches_;
 };

@@ -24,13 +24,13 @@ TEST(Rows, Initial_values_are_the_same_on_whichever_node_a_key_lives) {
   const Rows third(options, {NodeId{2}, 3, 1});
   for (uint32_t k = 2; k < 100; k += 3) {
     ASSERT_TRUE(third.owns(Key{k}));
-    const float* here = alone.owned(k);
-    const float* there = third.owned(third.partition().index(Key{k}));
+    const float* here = alone.owned(Key{k});
+    const float* there = third.owned(Key{k});
     EXPECT_TRUE(std::equal(here, here + 5, there));
     EXPECT_EQ(here[3], 0.5f);
     EXPECT_LE(std::abs(here[0]), 1.0f);
   }
-  EXPECT_NE(alone.owned(2)[0], alone.owned(5)[0]);
+  EXPECT_NE(alone.owned(Key{2})[0], alone.owned(Key{5})[0]);
 }
 
 TEST(Rows, Normal_initial_values_have_the_mean_and_deviation_asked_for) {
@@ -40,8 +40,8 @@ TEST(Rows, Normal_initial_values_have_the_mean_and_deviation_asked_for) {
   double sum = 0, squares = 0;
   for (uint32_t k = 0; k < 10000; ++k) {
     for (int c = 0; c < 4; ++c) {
-      sum += rows.owned(k)[c];
-      squares += (rows.owned(k)[c] - 1.0) * (rows.owned(k)[c] - 1.0);
+      sum += rows.owned(Key{k})[c];
+      squares += (rows.owned(Key{k})[c] - 1.0) * (rows.owned(Key{k})[c] - 1.0);
     }
   }
   EXPECT_NEAR(sum / 40000, 1.0, 0.01);

@@ -76,12 +76,19 @@ struct SurvivorBody {
   uint32_t source = 0;  // where rows that nobody has can come from (RowSource::newest)
 };
 
-// Two lists of uint32_t follow: old ranks for which the sender vouches (Restore::tell_offered), and
-// by old rank the last batch that it added (static placement).
+// End of a round of backups. whole: all rows that were ever changed have come by now.
+struct BackupEndBody {
+  StreamHead stream;
+  uint32_t whole = 0;
+};
+
+// Three lists of uint32_t follow: old ranks for which the sender vouches (Restore::tell_offered),
+// by old rank the last batch that it added (static placement), and Homes::nodes.
 struct OfferedHead {
   StreamHead stream;
   uint32_t old_nodes = 0;  // 0: the sender has nothing
   uint32_t old_rank = 0;
+  uint32_t first = 0;  // Homes::first
 };
 
 struct AddRecord {  // add: RowsOfTable, then a list of these, each with row_length floats

@@ -8,8 +8,9 @@
 namespace hemiola {
 
 TableSet::TableSet(std::vector<TableOptions> tables, Place place, Sampling sampling,
-                   uint32_t copies)
+                   uint32_t copies, Homes homes, std::span<const std::unique_ptr<Rows>> before)
     : place_(place),
+      homes_(std::move(homes)),
       sampling_(std::move(sampling)),
       copies_(std::min(copies, place.nodes)),
       refreshed_by_(place.nodes),
@@ -23,7 +24,8 @@ TableSet::TableSet(std::vector<TableOptions> tables, Place place, Sampling sampl
     const bool lax = options.sabotage == Sabotage::bound_off_by_one;
     if (rule.bounded()) gate_.bound = std::min(gate_.bound, rule.bound + (lax ? 1 : 0));
     any_async_ |= !rule.bounded();
-    tables_.push_back(std::make_unique<Rows>(std::move(options), place_));
+    const Rows* const then = before.empty() ? nullptr : before[tables_.size()].get();
+    tables_.push_back(std::make_unique<Rows>(std::move(options), place_, homes_, then));
     any_adapts_ |= tables_.back()->adapts();
     any_push_ |= rule.push && !tables_.back()->adapts();
     moves_.push_back(std::make_unique<Moves>());

@@ -3,6 +3,7 @@
 
 #include <atomic>
 #include <memory>
+#include <span>
 #include <vector>
 
 #include "hemiola/core/memory/arena.h"
@@ -14,11 +15,13 @@ namespace hemiola {
 class TableSet {
  public:
   // Throws UserError for invalid options. copies: on how many nodes each row is stored, 1 or 2, but
-  // not more than there are nodes.
+  // not more than there are nodes. before: the tables of this node under the last membership.
   TableSet(std::vector<TableOptions> tables, Place place, Sampling sampling = {},
-           uint32_t copies = 1);
+           uint32_t copies = 1, Homes homes = {},
+           std::span<const std::unique_ptr<Rows>> before = {});
 
   const Place& place() const { return place_; }
+  const Homes& homes() const { return homes_; }
   uint32_t size() const { return static_cast<uint32_t>(tables_.size()); }
   // 2: the next node has a backup of each row that this one owns (table/survival/backups.h).
   uint32_t copies() const { return copies_; }
@@ -78,6 +81,7 @@ class TableSet {
   void check(const Sampling::Source& source) const;
 
   Place place_;
+  Homes homes_;
   Sampling sampling_;
   uint32_t copies_;
   std::vector<std::unique_ptr<Rows>> tables_;

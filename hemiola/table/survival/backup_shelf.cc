@@ -41,6 +41,28 @@ bool BackupShelf::put(TableId table, const RowVersion& head, std::span<const Uni
   return true;
 }
 
+void BackupShelf::go_on(std::span<const Rows* const> rows, NodeId owner, BackupShelf& newer) {
+  for (uint32_t t = 0; t < shelves_.size(); ++t) {
+    Shelf& shelf = shelves_[t];
+    if (rows[t]->adapts()) {  // all of them have come anew
+      std::swap(shelf, newer.shelves_[t]);
+      continue;
+    }
+    shelf.units.clear();  // they meant the old membership
+    for (uint32_t k = 0; k < shelf.slots.size(); ++k) {
+      uint32_t& slot = shelf.slots[k];
+      if (slot != 0 && rows[t]->partition().owner(Key{k}) != owner) {
+        shelf.free.push_back(slot);
+        --shelf.held;
+        slot = 0;
+      }
+      const Found found = newer.find(TableId{t}, Key{k});
+      if (found.row == nullptr) continue;
+      put(TableId{t}, {Key{k}, found.moves, Version::backup, 0}, found.units, found.row);
+    }
+  }
+}
+
 BackupShelf::Found BackupShelf::find(TableId table, Key key) const {
   const Shelf& shelf = shelves_[table.value];
   const uint32_t slot = shelf.slots[key.value];

@@ -32,6 +32,9 @@ class BackupShelf {
   bool went_away(TableId table, Key key) const {
     return shelves_[table.value].slots[key.value] == kGone;
   }
+  // `newer` has the changes under the next membership, in which the same node owns `rows` as node
+  // `owner`. Keeps what that node still owns, and takes those changes.
+  void go_on(std::span<const Rows* const> rows, NodeId owner, BackupShelf& newer);
   uint32_t held(TableId table) const { return shelves_[table.value].held; }
 
  private:

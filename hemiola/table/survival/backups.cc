@@ -29,6 +29,7 @@ Backups::Backups(TableSet& tables)
 
 void Backups::changed(TableId table, Key key) {
   if (!on_) return;
+  tables_.rows(table).set_changed(key);
   uint64_t& word = queued_[table.value][key.value / 64];
   const uint64_t bit = uint64_t{1} << (key.value % 64);
   if ((word & bit) != 0) return;
@@ -42,6 +43,21 @@ void Backups::units(TableId table, Key key, std::vector<UnitRecord>& into) const
   logs_[table.value]->each(key, [&](const UnitLog::Entry& entry) {
     into.push_back({entry.unit.origin.value, entry.gift, entry.told, entry.unit.batch});
   });
+}
+
+size_t Backups::queued_bytes() const {
+  size_t bytes = 0;
+  for (const Queued& q : queue_) bytes += tables_.rows(q.table).row_length() * sizeof(float);
+  return bytes;
+}
+
+std::vector<std::pair<TableId, Key>> Backups::unsafe() const {
+  std::vector<std::pair<TableId, Key>> rows;
+  for (const Queued& q : queue_) rows.emplace_back(q.table, q.key);
+  for (const Round& round : rounds_) {
+    for (const Queued& q : round.rows) rows.emplace_back(q.table, q.key);
+  }
+  return rows;
 }
 
 size_t Backups::units_logged() const {
@@ -103,8 +119,7 @@ void Backups::round(Instant now, bool hurry, Outbox& out) {
 const float* Backups::owned(TableId table, Key key) const {
   const Rows& rows = tables_.rows(table);
   if (!rows.owns(key)) return nullptr;
-  return rows.adapts() ? rows.shelf().value(rows.shelf().find(key))
-                       : rows.owned(rows.partition().index(key));
+  return rows.adapts() ? rows.shelf().value(rows.shelf().find(key)) : rows.owned(key);
 }
 
 bool Backups::put_row(Writer& writer, TableId table, Key key) {
@@ -120,6 +135,9 @@ bool Backups::put_row(Writer& writer, TableId table, Key key) {
   auto* to = reinterpret_cast<float*>(writer.skip(rows.row_length() * sizeof(float)));
   LatchGuard guard(rows.latches(), row);
   vec().copy(to, row, rows.row_length());
+  if (additions_ == nullptr) return true;
+  const auto more = additions_->find({table, key});
+  if (more != additions_->end()) vec().add(to, more->second.data(), rows.row_length());
   return true;
 }
 
@@ -132,6 +150,7 @@ void Backups::send_round(Outbox& out) {
   Writer writer(0);
   TableId table;
   size_t bytes = 0;
+  std::vector<Queued> sent;
   const auto flush = [&] {
     if (writer.size() == 0) return;
     bytes += writer.size();
@@ -144,12 +163,13 @@ void Backups::send_round(Outbox& out) {
     if (next.table != table || writer.size() >= kChunkBytes) flush();
     table = next.table;
     put_row(writer, table, next.key);
+    sent.push_back(next);
   }
   flush();
   send_gone(out);
-  Writer end(sizeof(StreamHead));
-  end.put(StreamHead{});
-  Round round{streams_.send(kept_by(), Kind::backup_end, std::move(end), out), {}};
+  Writer end(sizeof(BackupEndBody));
+  end.put(BackupEndBody{{}, sweep_->left == 0});
+  Round round{streams_.send(kept_by(), Kind::backup_end, std::move(end), out), {}, std::move(sent)};
   if (sweep_->left == 0) {
     round.covers = std::move(sweep_->ends);
     sweep_.reset();

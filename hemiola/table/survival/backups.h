@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "hemiola/core/machine.h"
-#include "hemiola/table/survival/backup_shelf.h"
+#include "hemiola/table/survival/generation.h"
 
 namespace hemiola {
 
@@ -81,6 +81,12 @@ class Backups {
 
   Streams& streams() { return streams_; }
   BackupShelf* shelf() { return shelf_.get(); }
+  void set_shelf(std::unique_ptr<BackupShelf> shelf) { shelf_ = std::move(shelf); }
+  // Until further notice rows count as if this had been added to them.
+  void set_additions(const Additions* additions) { additions_ = additions; }
+  size_t queued_bytes() const;
+  // Rows whose last change may not have reached the backup.
+  std::vector<std::pair<TableId, Key>> unsafe() const;
   std::unique_ptr<BackupShelf> take_shelf() { return std::move(shelf_); }
   std::vector<std::unique_ptr<UnitLog>> take_logs() { return std::move(logs_); }
 
@@ -100,6 +106,7 @@ class Backups {
   struct Round {
     uint32_t number = 0;                          // of its last message
     std::optional<std::vector<uint64_t>> covers;  // Sweep::ends, if a sweep ended with it
+    std::vector<Queued> rows;
   };
 
   NodeId next(NodeId node) const { return NodeId{(node.value + 1) % tables_.place().nodes}; }
@@ -130,6 +137,7 @@ class Backups {
   std::vector<uint64_t> reported_;  // by table: all before this place in the log were reported
   std::vector<SafeRecord> own_safe_;
   std::vector<UnitRecord> units_;
+  const Additions* additions_ = nullptr;
   Instant next_round_;
   bool timer_set_ = false;
   std::unique_ptr<BackupShelf> shelf_;

@@ -1,6 +1,7 @@
 // All that the tables of one node held when their generation ended. It no longer changes.
 #pragma once
 
+#include <map>
 #include <memory>
 #include <optional>
 #include <vector>
@@ -24,6 +25,9 @@ struct Gift {
   std::vector<UnitRecord> more_units;
 };
 
+// What is to be added to rows, by table and key.
+using Additions = std::map<std::pair<TableId, Key>, std::vector<float>>;
+
 struct TableGeneration {
   struct Unsent {  // held-back updates of rows without a copy
     TableId table;
@@ -38,9 +42,12 @@ struct TableGeneration {
 
   uint32_t number = 1;
   Place place;
+  Homes homes;
+  bool tracks = false;  // Rows::was_changed tells which rows may not have their initial values
   // By old rank: the present one; nullopt: the node is gone.
   std::vector<std::optional<NodeId>> now;
   std::vector<std::unique_ptr<Rows>> tables;
+  Additions additions;  // to these rows, if no worker had run yet
 
   // Tables with static placement, by old rank:
   std::vector<BatchSeq> received;  // last batch that was added from each node
@@ -53,9 +60,12 @@ struct TableGeneration {
 
   std::vector<std::unique_ptr<UnitLog>> logs;  // by table, where units were logged
   std::unique_ptr<BackupShelf> backups;        // of the previous node's rows; or nullptr
-  bool vouches = true;                         // rows missing in `backups` were never changed
+  bool adopts = false;  // `backups` lacks what the generation before it has, of the same node
+  std::vector<std::pair<TableId, Key>> unsafe;  // own rows whose last change may lack a backup
+  bool vouches = true;                          // rows missing in `backups` were never changed
 
   bool gone(NodeId then) const { return !now[then.value]; }
+  NodeId kept_by() const { return NodeId{(place.self.value + 1) % place.nodes}; }
   NodeId backed() const { return NodeId{(place.self.value + place.nodes - 1) % place.nodes}; }
 };
 

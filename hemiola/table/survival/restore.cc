@@ -15,6 +15,16 @@ uint64_t score_of(const RowVersion& version) {
 
 Version version_of(uint64_t score) { return static_cast<Version>((score - 1) & 3); }
 
+// `shelf` has the backups of the same node since `old` ended. Puts both together.
+void adopt(TableGeneration& old, std::span<const Rows* const> rows, NodeId owner,
+           std::unique_ptr<BackupShelf>& shelf, bool& vouches) {
+  old.backups->go_on(rows, owner, *shelf);
+  shelf = std::move(old.backups);
+  const bool any_adapts =
+      std::any_of(rows.begin(), rows.end(), [](auto* r) { return r->adapts(); });
+  vouches = vouches || (old.vouches && !any_adapts);
+}
+
 uint64_t place_of(TableId table, Key key) { return uint64_t{table.value} << 32 | key.value; }
 
 }  // namespace
@@ -95,10 +105,19 @@ void Restore::choose() {
   number_ = latest + 1;
   from_.salvage.valid = valid;
   auto& all = from_.salvage.generations;
+  if (all.size() == 2 && all[1]->number == valid && all[1]->adopts) {
+    std::vector<const Rows*> rows;
+    for (const auto& table : all[1]->tables) rows.push_back(table.get());
+    adopt(*all[0], rows, all[1]->backed(), all[1]->backups, all[1]->vouches);
+  }
   std::erase_if(all, [&](const auto& generation) { return generation->number != valid; });
   if (all.empty()) return;
   old_ = all.front().get();
   HEMIOLA_CHECK(old_->tables.size() == tables_.size());
+  for (const auto& [place, delta] : std::exchange(old_->additions, {})) {
+    const Rows& rows = *old_->tables[place.first.value];
+    vec().add(rows.owned(place.second), delta.data(), rows.row_length());
+  }
 }
 
 void Restore::go_on(Outbox& out) {
@@ -148,8 +167,14 @@ bool Restore::full() const {
 
 float* Restore::row_of(TableId table, Key key) const {
   const Rows& rows = tables_.rows(table);
-  return rows.adapts() ? rows.shelf().value(rows.shelf().find(key))
-                       : rows.owned(rows.partition().index(key));
+  return rows.adapts() ? rows.shelf().value(rows.shelf().find(key)) : rows.owned(key);
+}
+
+// The row was this node's, is so again, and is where it was.
+bool Restore::stays(TableId table, Key key) const {
+  if (old_ == nullptr || home(table, key) != self()) return false;
+  const Rows& then = *old_->tables[table.value];
+  return then.shares_memory_with(tables_.rows(table)) && then.owns(key);
 }
 
 bool Restore::on_offer(Reader& reader) {
@@ -169,6 +194,7 @@ bool Restore::on_offer(Reader& reader) {
 
 void Restore::consider(TableId table, const RowVersion& head, const std::byte* units,
                        const float* row) {
+  if (stays(table, head.key)) return;  // from a backup that is outdated
   uint64_t& best = best_[table.value][head.key.value];
   const uint64_t score = score_of(head);
   const Rows& rows = tables_.rows(table);
@@ -193,11 +219,13 @@ bool Restore::on_offered(Peer& peer, Reader& reader) {
   const auto head = reader.get<OfferedHead>();
   const auto vouched = reader.get_all<uint32_t>();
   peer.received = reader.get_all<uint32_t>();
+  Homes homes{reader.get_all<uint32_t>(), head.first};
   if (!reader.finished()) return false;
   peer.offered = true;
   if (head.old_nodes == 0) return true;
   peer.then = NodeId{head.old_rank};
   old_nodes_ = head.old_nodes;
+  old_homes_ = std::move(homes);
   vouched_.resize(std::max<size_t>(vouched_.size(), old_nodes_));
   for (const uint32_t rank : vouched) {
     if (rank >= old_nodes_) return false;
@@ -206,21 +234,32 @@ bool Restore::on_offered(Peer& peer, Reader& reader) {
   return true;
 }
 
-// Rows that nobody offered: if a backup vouches that they were never changed, their initial values
-// are right; the others are lost.
+// Rows that nobody offered: if their node is here, or a backup vouches for them, they were never
+// changed, and their initial values are right. The others are lost.
 void Restore::fill_lost(Outbox& out) {
+  std::vector<bool> here(old_nodes_);  // by old rank
+  for (const Peer& peer : peers_) {
+    if (peer.then && peer.then->value < old_nodes_) here[peer.then->value] = true;
+  }
   for (uint32_t t = 0; t < tables_.size(); ++t) {
     const TableId table{t};
-    const Partition& partition = tables_.rows(table).partition();
+    const Rows& rows = tables_.rows(table);
+    const TableSpec& spec = rows.options().spec;
+    const Partition old(spec.rows, std::max(1U, old_nodes_), rows.stride(), old_homes_);
+    const bool moved = rows.options().placement.adapts() && old_nodes_ > 1;
     Lost lost{std::vector<bool>(old_nodes_)};
-    for (uint32_t i = 0; i < partition.owned_by(self()); ++i) {
-      const Key key = partition.key(self(), i);
+    rows.partition().each_of(self(), [&](Key key) {
       if (best_[t][key.value] != 0) {
         if (version_of(best_[t][key.value]) == Version::backup) ++recovered_.from_backups;
-        continue;
+        return;
       }
-      const uint32_t then = old_nodes_ == 0 ? 0 : key.value % old_nodes_;
-      if (old_nodes_ != 0 && vouched_[then]) continue;
+      if (stays(table, key)) return;
+      if (!rows.adapts()) {
+        std::fill_n(row_of(table, key), spec.row_length, 0.0F);
+        initialise_row(spec, key, {row_of(table, key), spec.row_length});
+      }
+      const uint32_t then = old.owner(key).value;
+      if (old_nodes_ != 0 && (vouched_[then] || (here[then] && !moved))) return;
       if (old_nodes_ != 0) lost.homes[then] = true;
       if (fill_from_source(table, key)) {
         best_[t][key.value] = 1;
@@ -228,7 +267,7 @@ void Restore::fill_lost(Outbox& out) {
       } else {
         ++lost.initial;
       }
-    }
+    });
     lost_[t] = lost.initial;
     recovered_.from_checkpoint += lost.taken;
     recovered_.initial += lost.initial;
@@ -286,7 +325,74 @@ void Restore::add(TableId table, const AddRecord& head, const float* delta) {
   }
   uint64_t& best = best_[table.value][head.key.value];
   best = std::max<uint64_t>(best, 1);
-  vec().add(row_of(table, head.key), delta, tables_.rows(table).row_length());
+  const uint32_t length = tables_.rows(table).row_length();
+  if (!stays(table, head.key)) return vec().add(row_of(table, head.key), delta, length);
+  std::vector<float>& sum = additions_[{table, head.key}];
+  sum.resize(length);
+  vec().add(sum.data(), delta, length);
+}
+
+void Restore::ask_for_backups(Backups& backups) const {
+  if (!backups.on()) return;
+  for (uint32_t t = 0; t < best_.size(); ++t) {
+    tables_.rows(TableId{t}).partition().each_of(self(), [&](Key key) {
+      if (best_[t][key.value] != 0) backups.changed(TableId{t}, key);
+    });
+  }
+  if (old_ != nullptr) back_up_what_stayed(backups);
+}
+
+bool Restore::adopts() const {
+  const uint32_t nodes = tables_.place().nodes;
+  const NodeId before{(self().value + nodes - 1) % nodes};
+  return old_ != nullptr && old_->backups && old_->now[old_->backed().value] == before;
+}
+
+void Restore::begin_work(Backups& backups, bool& vouches) {
+  for (const auto& [place, delta] : std::exchange(additions_, {})) {
+    vec().add(row_of(place.first, place.second), delta.data(), delta.size());
+  }
+  backups.set_additions(nullptr);
+  release_what_left();
+  if (!backups.on() || !adopts()) return;
+  std::vector<const Rows*> rows;
+  for (uint32_t t = 0; t < tables_.size(); ++t) rows.push_back(&tables_.rows(TableId{t}));
+  auto shelf = backups.take_shelf();
+  const uint32_t nodes = tables_.place().nodes;
+  adopt(*old_, rows, NodeId{(self().value + nodes - 1) % nodes}, shelf, vouches);
+  backups.set_shelf(std::move(shelf));
+}
+
+void Restore::release_what_left() const {
+  for (uint32_t t = 0; old_ != nullptr && t < tables_.size(); ++t) {
+    const Rows& rows = *old_->tables[t];
+    if (!rows.shares_memory_with(tables_.rows(TableId{t}))) continue;
+    uint32_t first = 0, count = 0;
+    for (uint32_t k = 0; k <= rows.partition().rows(); ++k) {
+      const bool left =
+          k < rows.partition().rows() && rows.owns(Key{k}) && !stays(TableId{t}, Key{k});
+      if (left && count++ == 0) first = k;
+      if (left || count == 0) continue;
+      rows.release(Key{first}, count);
+      count = 0;
+    }
+  }
+}
+
+// The same node as before has backups of most rows that stay.
+void Restore::back_up_what_stayed(Backups& backups) const {
+  const bool has = old_->tracks && old_->now[old_->kept_by().value] == backups.kept_by();
+  for (uint32_t t = 0; t < tables_.size(); ++t) {
+    const TableId table{t};
+    if (has || !tables_.rows(table).shares_memory_with(*old_->tables[t])) continue;
+    tables_.rows(table).partition().each_of(self(), [&](Key key) {
+      const bool changed = !old_->tracks || old_->tables[t]->was_changed(key);
+      if (changed && stays(table, key)) backups.changed(table, key);
+    });
+  }
+  for (const auto& [table, key] : old_->unsafe) {
+    if (stays(table, key)) backups.changed(table, key);
+  }
 }
 
 }  // namespace hemiola

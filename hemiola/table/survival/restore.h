@@ -8,6 +8,9 @@
 //    owner adds unless the row's units list them, and unsent ones. So each update is in once. A
 //    node is done when all have said that they sent everything.
 //
+// Rows that neither move by themselves nor change hands stay where they are in memory. Updates for
+// them wait until workers start.
+//
 // A node that leaves takes part, but owns nothing: it may go when all are done.
 //
 // What a node brought is neither changed nor dropped before the end. So if the generation ends
@@ -23,6 +26,7 @@
 
 #include "hemiola/core/machine.h"
 #include "hemiola/table/rows/table_set.h"
+#include "hemiola/table/survival/backups.h"
 #include "hemiola/table/survival/generation.h"
 #include "hemiola/table/survival/salvage.h"
 
@@ -40,19 +44,18 @@ class Restore {
   void go_on(Outbox& out);
 
   bool done() const { return done_; }
-  // Once done: this generation's number; each_taken: this node's rows that are not initial.
-  uint32_t number() const { return number_; }
-  template <class F>
-  void each_taken(F&& f) const {
-    for (uint32_t t = 0; t < best_.size(); ++t) {
-      for (uint32_t k = 0; k < best_[t].size(); ++k) {
-        if (best_[t][k] != 0) f(TableId{t}, Key{k});
-      }
-    }
-  }
+  // REQUIRES below: it is done.
+  uint32_t number() const { return number_; }  // of this generation
+  // Says which rows need backups.
+  void ask_for_backups(Backups& backups) const;
+  // The backups of the last generation are those of the same node, and still count.
+  bool adopts() const;
+  // Workers start, so the salvage is no longer needed.
+  void begin_work(Backups& backups, bool& vouches);
+  // Until then: what it will add to rows.
+  const Additions& additions() const { return additions_; }
   const std::vector<uint64_t>& lost() const { return lost_; }
   const RowsRecovered& recovered() const { return recovered_; }
-  void forget();
   // The salvage from which it was made, for the next generation.
   TableSalvage give_back() { return std::move(from_.salvage); }
 
@@ -94,6 +97,9 @@ class Restore {
   NodeId self() const { return tables_.place().self; }
   NodeId home(TableId table, Key key) const { return tables_.rows(table).partition().owner(key); }
   float* row_of(TableId table, Key key) const;
+  bool stays(TableId table, Key key) const;
+  void release_what_left() const;
+  void back_up_what_stayed(Backups& backups) const;
   template <class Head>
   void tell_all(Kind kind, const Head& head, Outbox& out);
 
@@ -147,9 +153,11 @@ class Restore {
 
   // As new owner, by table and key: score_of the best offer; 0: none.
   std::vector<Arena<uint64_t>> best_;
+  Additions additions_;                                    // for rows that stay
   std::unordered_map<uint64_t, std::vector<Unit>> units_;  // by table and key: what is in the row
   std::vector<bool> vouched_;                              // by old rank
   uint32_t old_nodes_ = 0;
+  Homes old_homes_;
   std::vector<uint64_t> lost_;
   RowsRecovered recovered_;
   std::optional<std::string> source_;  // once opened: its name

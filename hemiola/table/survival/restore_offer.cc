@@ -47,9 +47,10 @@ void Restore::offer_own(TableId table, uint32_t begin, uint32_t end, Outbox& out
   std::vector<UnitRecord> units;
   for (uint32_t k = begin; k < end; ++k) {
     const Key key{k};
-    if (!rows.owns(key)) continue;
-    const float* const row = rows.adapts() ? rows.shelf().value(rows.shelf().find(key))
-                                           : rows.owned(rows.partition().index(key));
+    if (!rows.owns(key) || stays(table, key)) continue;
+    if (old_->tracks && !rows.adapts() && !rows.was_changed(key)) continue;
+    const float* const row =
+        rows.adapts() ? rows.shelf().value(rows.shelf().find(key)) : rows.owned(key);
     units.clear();
     if (old_->logs[table.value]) {
       old_->logs[table.value]->each(key, [&](const UnitLog::Entry& entry) {
@@ -106,10 +107,12 @@ void Restore::offer(TableId table, RowVersion head, std::span<const UnitRecord> 
 // about rows that had moved away; but those lack an offer only after a second death.
 void Restore::tell_offered(Outbox& out) {
   OfferedHead head;
-  std::vector<uint32_t> vouched, received;
+  std::vector<uint32_t> vouched, received, homes;
   if (old_ != nullptr) {
     head.old_nodes = old_->place.nodes;
     head.old_rank = old_->place.self.value;
+    head.first = old_->homes.first;
+    homes = old_->homes.nodes;
     if (old_->backups && old_->vouches && old_->gone(old_->backed()))
       vouched.push_back(old_->backed().value);
     for (const BatchSeq last : old_->received) received.push_back(last.value);
@@ -119,6 +122,7 @@ void Restore::tell_offered(Outbox& out) {
     writer.put(head);
     writer.put_all(std::span<const uint32_t>(vouched));
     writer.put_all(std::span<const uint32_t>(received));
+    writer.put_all(std::span<const uint32_t>(homes));
     if (NodeId{n} != self()) {
       streams_.send(NodeId{n}, Kind::offered, std::move(writer), out);
     } else {

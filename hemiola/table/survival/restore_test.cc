@@ -1,5 +1,7 @@
 #include "hemiola/table/survival/restore.h"
 
+#include <numeric>
+
 #include "hemiola/table/generations_for_test.h"
 
 namespace hemiola {
@@ -151,32 +153,52 @@ TEST_F(RestoreTest, A_source_that_has_nothing_is_not_asked_for_rows) {
 }
 
 TEST_F(RestoreTest, A_newcomer_gets_its_rows_and_one_node_alone_has_all) {
-  start({.nodes = 1});
-  *owned(0, 1) = 4;
-  *owned(0, 2) = 6;
-  change_and_start({0}, 1);
-  EXPECT_EQ(*owned(1, 1), 4);
-  EXPECT_EQ(*owned(0, 2), 6);
-  *owned(1, 1) += 1;
-  change_and_start({0, 1}, 1);
-  EXPECT_EQ(*owned(1, 1), 5);
-  EXPECT_EQ(*owned(2, 2), 6);
+  constexpr uint32_t kRows = 90;
+  start({.nodes = 1, .rows = kRows});
+  for (uint32_t k = 0; k < kRows; ++k) *owned(0, k) = static_cast<float>(k);
+  for (uint32_t nodes = 2; nodes <= 3; ++nodes) {
+    std::vector<uint32_t> stay(nodes - 1);
+    std::iota(stay.begin(), stay.end(), 0U);
+    change_and_start(stay, 1);
+    uint32_t of_newcomer = 0;
+    for (uint32_t k = 0; k < kRows; ++k) {
+      EXPECT_EQ(value(k), static_cast<float>(k));
+      of_newcomer += owned(nodes - 1, k) != nullptr;
+    }
+    EXPECT_NEAR(of_newcomer, kRows / nodes, kRows / 6) << nodes;
+  }
 }
 
-TEST_F(RestoreTest, Rows_are_in_two_places_again_before_anybody_goes_on) {
+TEST_F(RestoreTest, Rows_are_in_two_places_again_soon_after_a_death) {
   start({.nodes = 3, .copies = 2});
   push(0, {Key{1}});
   settle();
-  change({0, 2});
-  for (int i = 0; i < 200 && ready_[0] + ready_[1] < 2; ++i) {
-    let(0, 1) || let(1, 0);
-  }
-  feed(0, Notice{JobStarted{}});
-  feed(1, Notice{JobStarted{}});
-  lines_.clear();
+  change_and_start({0, 2});
   change_and_start({0});
   EXPECT_EQ(value(1), 1);
   EXPECT_EQ(machines_[0]->rows_lost()[0], 0u);
+}
+
+TEST_F(RestoreTest, Rows_whose_node_stays_are_not_sent_and_keep_their_place) {
+  start({.nodes = 3, .copies = 2, .rows = 300});
+  for (uint32_t k = 0; k < 300; ++k) push((k + 1) % 3, {Key{k}}, static_cast<float>(k));
+  settle();
+  const float* const before = owned(0, 6);
+  change({0, 2});
+  size_t bytes = 0;
+  for (int i = 0; i < 1000; ++i) {
+    for (const auto& line : {Line{0, 1}, Line{1, 0}}) {
+      if (waiting(line.first, line.second) > 0) bytes += lines_[line].front().body.size();
+      let(line.first, line.second);
+    }
+  }
+  EXPECT_LT(bytes, 100 * 40) << "at most the rows of the dead node";
+  for (uint32_t n = 0; n < 2; ++n) feed(n, Notice{JobStarted{}});
+  settle();
+  EXPECT_EQ(owned(0, 6), before);
+  for (uint32_t k = 0; k < 300; ++k) EXPECT_EQ(value(k), static_cast<float>(k));
+  change_and_start({1});
+  for (uint32_t k = 0; k < 300; ++k) EXPECT_EQ(value(k), static_cast<float>(k));
 }
 
 TEST_F(RestoreTest, A_generation_that_ended_before_it_began_is_made_again_from_the_same) {
@@ -207,6 +229,7 @@ TEST_F(RestoreTest, Lost_links_do_no_harm) {
   }
   settle();
   EXPECT_EQ(ready_, (std::vector{1, 1}));
+  for (uint32_t n = 0; n < 2; ++n) feed(n, Notice{JobStarted{}});
   EXPECT_EQ(value(1), 2);
   EXPECT_EQ(value(2), 1);
   EXPECT_EQ(value(3), 1);

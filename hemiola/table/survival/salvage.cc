@@ -9,4 +9,9 @@ TableSalvage::~TableSalvage() = default;
 TableSalvage::TableSalvage(TableSalvage&&) noexcept = default;
 TableSalvage& TableSalvage::operator=(TableSalvage&&) noexcept = default;
 
+std::span<const std::unique_ptr<Rows>> tables_of(const TableSalvage& salvage) {
+  if (salvage.generations.empty()) return {};
+  return salvage.generations.back()->tables;
+}
+
 }  // namespace hemiola

@@ -37,6 +37,9 @@ class TableSalvage {
   uint32_t valid = 0;  // the last generation in which workers ran, as known here
 };
 
+// The rows among it; none if the node is new.
+std::span<const std::unique_ptr<class Rows>> tables_of(const TableSalvage& salvage);
+
 // A table machine from whose state the next generation starts.
 class TableSurvivor : public Machine {
  public:
