@@ -363,7 +363,7 @@ TEST_P(AverageBackup, It_sends_replicas_along_used_edges_and_a_few_notes) {
   for (const auto& [round, records] : watch.rounds()) used += watch.used(round).size();
   EXPECT_EQ(models, 2 * used);
   EXPECT_GT(most, 0u);
-  EXPECT_LE(most + 24, 100u);
+  EXPECT_LE(most + 32, 100u);
 }
 
 TEST_P(AverageBackup, The_same_seed_gives_the_same_bits) {

@@ -39,7 +39,6 @@ Trial troubled_gossip_trial(uint64_t seed) {
   trial.network.latency = microseconds(20 + static_cast<int64_t>(random.below(3000)));
   trial.steps_of = [seed](WorkerId w) { return static_cast<uint32_t>(mix(seed, w.value) % 40); };
   if (random.chance(0.5)) trial.meddle = doubling(seed);
-  // The mean over all is not sent again, so links are lost only while all workers still work.
   if (random.chance(0.5) && trial.nodes > 1) {
     trial.passes = 1;
     trial.steps_of = [seed](WorkerId w) {
@@ -93,13 +92,21 @@ TEST(AverageGossip, A_question_that_was_lost_after_it_had_crossed_another_counts
   EXPECT_EQ(job.value(1), 4);
   const auto again = job.up_again(0);
   ASSERT_EQ(again.size(), 1u);
-  EXPECT_EQ(again[0].kind, Kind::accept);
+  EXPECT_EQ(again[0].kind, Kind::propose);
   job.deliver(again[0]);
   EXPECT_EQ(job.value(1), 6);
-  // The old answer comes too late, wherever it was.
+  // The old question comes too late, wherever it was.
   for (const auto& send : job.deliver(lost[0])) job.deliver(send);
   EXPECT_EQ(job.value(0), 6);
   EXPECT_EQ(job.value(1), 6);
+}
+
+TEST(AverageGossip, After_an_exchange_nobody_keeps_the_values_that_it_sent) {
+  TwoByHand job("gossip");
+  const auto answer = job.deliver(job.step(0, 8)[0]);
+  for (const auto& send : job.deliver(answer[0])) job.deliver(send);
+  EXPECT_TRUE(job.up_again(0).empty());
+  EXPECT_TRUE(job.up_again(1).empty());
 }
 
 // Node 1 has answered. It asks a question itself before it knows that its answer was lost.
@@ -109,11 +116,9 @@ TEST(AverageGossip, A_question_from_one_who_had_answered_is_not_taken_for_one_th
   job.deliver(asked[0]);
   EXPECT_EQ(job.value(1), 4);
   const auto other = job.step(1, 2);
-  const auto busy = job.deliver(other[0]);
-  ASSERT_EQ(busy[0].kind, Kind::busy);
+  EXPECT_TRUE(job.deliver(other[0]).empty());
   EXPECT_EQ(job.value(0), 8);
-  const auto answer = job.deliver(job.up_again(0)[0]);
-  job.deliver(answer[0]);
+  job.deliver(job.up_again(1)[0]);
   EXPECT_EQ(job.value(0), 4);
   EXPECT_EQ(job.value(1), 6);
 }

@@ -173,8 +173,9 @@ struct TwoNodes {
         continue;
       }
       Outbox next;
-      nodes[s.to.value].on(MessageArrived{{NodeId{1 - s.to.value}, s.to, {}, s.kind, s.body}},
-                           Instant{}, next);
+      nodes[s.to.value].on(
+          MessageArrived{{NodeId{1 - s.to.value}, s.to, {}, s.kind, s.body, s.stream}}, Instant{},
+          next);
       for (auto& send : next.sends) out.sends.push_back(std::move(send));
     }
     out.sends = std::move(left);

@@ -83,7 +83,6 @@ Trial troubled_push_trial(uint64_t seed) {
   trial.network.latency = microseconds(20 + static_cast<int64_t>(random.below(3000)));
   trial.steps_of = [seed](WorkerId w) { return static_cast<uint32_t>(mix(seed, w.value) % 40); };
   if (random.chance(0.5)) trial.meddle = doubling(seed);
-  // The mean over all is not sent again, so links are lost only while all workers still work.
   if (random.chance(0.5) && trial.nodes > 1) {
     trial.passes = 1;
     trial.steps_of = [seed](WorkerId w) {

@@ -69,7 +69,8 @@ TEST_P(AverageRoundsLoss, Messages_that_come_twice_or_cut_off_change_nothing) {
     trial.meddle = [&](std::vector<Outbox::Send>& sends, size_t first) {
       for (size_t i = first, n = sends.size(); i < n; ++i) {
         if (sends[i].kind < Kind::mix) continue;
-        if (random.chance(0.2)) sends.push_back(Outbox::Send(sends[i]));
+        const bool over_a_link = sends[i].stream.number > 0;
+        if (over_a_link && random.chance(0.2)) sends.push_back(Outbox::Send(sends[i]));
         if (random.chance(0.1)) {
           Outbox::Send half = sends[i];
           half.body = half.body.slice(0, half.body.size() / 2);

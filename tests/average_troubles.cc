@@ -31,11 +31,12 @@ std::function<void(std::vector<Outbox::Send>&, size_t)> doubling(uint64_t seed) 
     const size_t end = sends.size();
     for (size_t i = first; i < end; ++i) {
       const Outbox::Send send = sends[i];
-      if (send.kind < Kind::mix) continue;
+      if (send.kind < Kind::mix || send.stream.number == 0) continue;  // 0: within a node
       if (random.chance(0.3)) sends.push_back(send);
       if (random.chance(0.2)) memory->old.push_back(send);
       if (random.chance(0.1)) {
-        sends.push_back({send.to, send.kind, send.body.slice(0, random.below(send.body.size()))});
+        sends.push_back(
+            {send.to, send.kind, send.body.slice(0, random.below(send.body.size())), send.stream});
       }
     }
     // Links keep the order of messages, so an old one can only be repeated by its own node.
@@ -117,7 +118,14 @@ TwoByHand::Sends TwoByHand::step(uint32_t n, float by) {
 
 TwoByHand::Sends TwoByHand::deliver(const Outbox::Send& send) {
   const NodeId from{1 - send.to.value};
-  return give(send.to.value, MessageArrived{{from, send.to, Epoch{1}, send.kind, send.body}});
+  return give(send.to.value,
+              MessageArrived{{from, send.to, Epoch{1}, send.kind, send.body, send.stream}});
+}
+
+TwoByHand::Sends TwoByHand::up_again(uint32_t n) {
+  Sends sends = give(n, PeerUp{NodeId{1 - n}, true});
+  std::erase_if(sends, [](const Outbox::Send& s) { return s.kind == Kind::average_acked; });
+  return sends;
 }
 
 TwoByHand::Sends TwoByHand::give(uint32_t n, Event event) {

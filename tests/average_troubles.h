@@ -10,7 +10,7 @@ namespace hemiola::averaging {
 // Two complete graphs of `size` workers each, connected by one edge.
 std::vector<Edge> cliques_with_a_bridge(uint32_t size);
 
-// For Trial::meddle: repeats some messages between workers, at once or later, and sends the first
+// For Trial::meddle: repeats some messages between nodes, at once or later, and sends the first
 // bytes of some again.
 std::function<void(std::vector<Outbox::Send>&, size_t)> doubling(uint64_t seed);
 
@@ -45,7 +45,7 @@ class TwoByHand {
   // The worker adds `by` and ends its step. REQUIRES: it is not waiting.
   Sends step(uint32_t n, float by);
   Sends deliver(const Outbox::Send& send);
-  Sends up_again(uint32_t n) { return give(n, PeerUp{NodeId{1 - n}, true}); }
+  Sends up_again(uint32_t n);  // without the acknowledgement
 
  private:
   Sends give(uint32_t n, Event event);

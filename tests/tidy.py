@@ -88,7 +88,6 @@ EXCEPTIONS = {
     "hemiola/average/machine.cc": "needs a job around it: tests/average_mean_test.cc",
     "hemiola/average/schemes/lending.cc": "needs a job around it: tests/average_lend_test.cc",
     "hemiola/average/schemes/mean_rounds.cc": "needs a job around it: tests/average_mean_test.cc",
-    "hemiola/average/replicas/messages.cc": "one function that reduction_test.cc uses",
     "hemiola/average/schemes/pushsum.cc": "needs a job around it: tests/average_pushsum_test.cc",
     "hemiola/average/replicas/strategy.cc": "needs a job around it: tests/average_mean_test.cc",
     "hemiola/train/node_life.cc": "needs a job around it: tests/swarm_test.cc, survival_test.py",

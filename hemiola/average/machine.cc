@@ -27,6 +27,7 @@ void unpack(const ReplicaLayout& layout, std::span<const float> values, float* r
 AverageMachine::AverageMachine(ReplicaSet& replicas, bool again)
     : replicas_(replicas),
       crew_(replicas),
+      streams_(replicas.place().parties(), 0, Kind::average_acked),
       strategy_(make_strategy(crew_)),
       mean_(replicas.place(), kMeanLane, replicas.layout().values()) {
   if (again) at_start_.emplace(replicas_);
@@ -58,15 +59,27 @@ void AverageMachine::end_of_mean_at_start(Outbox& out) {
 }
 
 void AverageMachine::on(Event& event, Instant now, Outbox& out) {
+  const auto* arrived = std::get_if<MessageArrived>(&event);
+  const Kind kind = arrived ? arrived->envelope.kind : Kind{};
+  const bool twice =
+      kind == Kind::accept && crew_.options().sabotage == AverageSabotage::answers_twice;
+  if (!streams_.admit(event, out) && !twice) return;
+  const size_t first = out.sends.size();
+  handle(event, now, out);
+  streams_.send_all(crew_.place().self, first, out);
+  // The pieces of means go both ways and acknowledge each other. Nothing follows an `accept`, and
+  // its sender would keep a model for each partner.
+  if (!arrived || kind == Kind::part || kind == Kind::total) return;
+  streams_.acknowledge(arrived->envelope.from, kind == Kind::accept, out);
+}
+
+void AverageMachine::handle(Event& event, Instant now, Outbox& out) {
   if (auto* posted = std::get_if<CallPosted>(&event)) {
     on_call(static_cast<AverageCall&>(*posted->call), now, out);
   } else if (auto* arrived = std::get_if<MessageArrived>(&event)) {
     on_message(arrived->envelope, now, out);
   } else if (auto* fired = std::get_if<TimerFired>(&event)) {
     fired->tag == kSayTag ? say_waits(now, out) : strategy_->on_timer(fired->tag, now, out);
-  } else if (auto* up = std::get_if<PeerUp>(&event)) {
-    if (up->again && at_start_) at_start_->up_again(up->peer, out);
-    if (up->again && up->peer.value < crew_.place().nodes) up_again(up->peer, now, out);
   } else if (std::holds_alternative<Notice>(event)) {
     const auto& notice = std::get<Notice>(event);
     if (std::holds_alternative<JobStarted>(notice) && !saying_) {
@@ -163,24 +176,9 @@ void AverageMachine::on_rested(const Envelope& message) {
   Reader reader(message.body);
   const auto head = reader.get<RestedHead>();
   const bool fits = reader.finished() && head.worker.value < crew_.size() &&
-                    crew_.node_of(head.worker) == message.from;
+                    crew_.node_of(head.worker) == message.from && head.pass >= pass_;
   if (!fits) throw std::runtime_error("an invalid worker at rest");
-  if (head.pass >= pass_) rested_[head.pass].insert(head.worker);
-}
-
-// The peer may be one pass behind: tell it again that the workers here have ended that pass.
-void AverageMachine::up_again(NodeId peer, Instant now, Outbox& out) {
-  for (const WorkerId w : crew_.local()) {
-    const auto say = [&](uint32_t pass) {
-      out.send(peer, Kind::rested, std::move(Writer().put(RestedHead{pass, w})).take());
-    };
-    if (pass_ > 0) say(pass_ - 1);
-    const Crew::State& state = crew_.state(w);
-    if (state.rest && state.told) say(pass_);
-  }
-  mean_.up_again(peer, out);
-  if (crew_.gate_) crew_.gate_->up_again(peer, out);
-  strategy_->up_again(peer, now, out);
+  rested_[head.pass].insert(head.worker);
 }
 
 // Tells the other nodes that a worker rests, once nothing that it began is in flight. So when every

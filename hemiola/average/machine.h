@@ -5,6 +5,8 @@
 // A training step: the worker posts a StepCall; its changes are added to its values; the strategy
 // sends and receives; it releases the worker, which continues from the values as they are then.
 //
+// All messages to other nodes go through one Streams, so each arrives once and in order.
+//
 // When the membership changes, the replicas stay and a new machine is made. Before any worker
 // continues, the mean of all replicas is taken, and nodes that have joined start with it. Under
 // rules that keep all replicas equal, every node does, because the interrupted round may have
@@ -22,6 +24,7 @@
 #include "hemiola/average/replicas/strategy.h"
 #include "hemiola/average/schemes/mean_at_start.h"
 #include "hemiola/average/schemes/reduction.h"
+#include "hemiola/core/streams.h"
 
 namespace hemiola {
 
@@ -48,10 +51,10 @@ class AverageMachine : public Machine {
   static constexpr uint64_t kSayTag = 0;
   static constexpr uint32_t kMeanLane = 1;
 
+  void handle(Event& event, Instant now, Outbox& out);
   void on_call(AverageCall& call, Instant now, Outbox& out);
   void on_message(const Envelope& message, Instant now, Outbox& out);
   void on_rested(const Envelope& message);
-  void up_again(NodeId peer, Instant now, Outbox& out);
   void tell_rest(Outbox& out);
   void end_pass(Outbox& out);
   void get_ready(Outbox& out);
@@ -63,6 +66,7 @@ class AverageMachine : public Machine {
 
   ReplicaSet& replicas_;
   Crew crew_;
+  Streams streams_;
   std::unique_ptr<Strategy> strategy_;
   Reduction mean_;
   std::optional<MeanAtStart> at_start_;  // if the job continues under another view

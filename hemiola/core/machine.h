@@ -137,6 +137,7 @@ struct Outbox {
     NodeId to;
     Kind kind{};
     Bytes body;
+    StreamHead stream{};  // drivers bring it to the Envelope
   };
   struct Wake {
     MachineId target{};

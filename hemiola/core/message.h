@@ -10,7 +10,7 @@ namespace hemiola {
 
 // Changes whenever a message or the frame changes its meaning: nodes of two versions refuse each
 // other by name.
-inline constexpr uint16_t kWireVersion = 9;
+inline constexpr uint16_t kWireVersion = 10;
 
 // Which machine of a node a message, timer or call is for: the upper byte of a Kind.
 enum class MachineId : uint8_t { link = 0, cluster = 1, table = 2, average = 3, files = 4 };
@@ -79,6 +79,7 @@ enum class Kind : uint16_t {
   part = 0x0302,
   total = 0x0303,
   pace = 0x0304,
+  average_acked = 0x0305,
   mix = 0x0310,
   skip = 0x0311,
   done = 0x0312,
@@ -91,7 +92,6 @@ enum class Kind : uint16_t {
   propose = 0x0320,
   accept = 0x0321,
   busy = 0x0322,
-  shift = 0x0323,
   push = 0x0330,
   member_ready = 0x0340,
   fuse = 0x0341,
@@ -102,7 +102,6 @@ enum class Kind : uint16_t {
   regroup = 0x0346,
   speeds = 0x0347,
   may_rest = 0x0348,
-  received = 0x0349,
   regrouped = 0x034a,
   borrow = 0x0350,
   pass_on = 0x0351,
@@ -119,6 +118,12 @@ constexpr MachineId machine_of(Kind kind) {
   return static_cast<MachineId>(static_cast<uint16_t>(kind) >> 8);
 }
 
+// The place of a message in the stream between two nodes (core/streams.h).
+struct StreamHead {
+  uint32_t number = 0;  // in a bare acknowledgement: the last message sent before it
+  uint32_t acked = 0;
+};
+
 // A link keeps the order of its messages; messages over different links may overtake each other.
 struct Envelope {
   NodeId from;
@@ -126,6 +131,7 @@ struct Envelope {
   Epoch epoch;
   Kind kind{};
   Bytes body;
+  StreamHead stream{};
 };
 
 }  // namespace hemiola

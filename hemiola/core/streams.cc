@@ -2,16 +2,43 @@
 
 namespace hemiola {
 
-uint32_t Streams::send(NodeId to, Kind kind, Writer&& writer, Outbox& out) {
-  Peer& peer = peers_[to.value];
-  writer.patch(0, StreamHead{++peer.sent, peer.received});
+StreamHead Streams::next_head(Peer& peer) {
   peer.told = peer.received;
   peer.untold_bytes = 0;
+  return {++peer.sent, peer.received};
+}
+
+uint32_t Streams::send(NodeId to, Kind kind, Writer&& writer, Outbox& out) {
+  Peer& peer = peers_[to.value];
+  writer.patch(0, next_head(peer));
   const Bytes body = std::move(writer).take();
   peer.unacked.push_back({peer.sent, kind, body, false, {}, {}, 0, {}});
   peer.unacked_bytes += body.size();
   out.send(to, kind, body);
   return peer.sent;
+}
+
+void Streams::send_all(NodeId self, size_t first, Outbox& out) {
+  for (Outbox::Send& send : std::span(out.sends).subspan(first)) {
+    if (send.to == self) continue;
+    Peer& peer = peers_[send.to.value];
+    send.stream = next_head(peer);
+    peer.unacked.push_back(
+        {.number = peer.sent, .kind = send.kind, .body = send.body, .beside = send.stream});
+    peer.unacked_bytes += send.body.size();
+  }
+}
+
+bool Streams::admit(const Event& event, Outbox& out) {
+  if (const auto* arrived = std::get_if<MessageArrived>(&event)) {
+    const Envelope& envelope = arrived->envelope;
+    if (envelope.from.value >= peers_.size()) return false;
+    if (envelope.from == envelope.to) return true;
+    return envelope.kind == acked_ ? accept(envelope) : accept(envelope, envelope.stream);
+  }
+  const auto* up = std::get_if<PeerUp>(&event);
+  if (up && up->again && up->peer.value < peers_.size()) link_again(up->peer, out);
+  return true;
 }
 
 void Streams::drop_acked(Peer& peer, uint32_t through) {
@@ -23,10 +50,14 @@ void Streams::drop_acked(Peer& peer, uint32_t through) {
 }
 
 bool Streams::accept(const Envelope& envelope) {
-  Peer& peer = peers_[envelope.from.value];
   Reader reader(envelope.body);
   const auto head = reader.get<StreamHead>();
-  if (!reader.ok() || is_after(head.acked, peer.sent)) return false;
+  return reader.ok() && accept(envelope, head);
+}
+
+bool Streams::accept(const Envelope& envelope, StreamHead head) {
+  Peer& peer = peers_[envelope.from.value];
+  if (is_after(head.acked, peer.sent)) return false;
   if (envelope.kind == acked_) {
     // Messages sent before it may be lost and come again, with rows that lack our updates: until
     // then these updates must count as unacknowledged.
@@ -53,7 +84,9 @@ void Streams::acknowledge(NodeId to, bool now, Outbox& out) {
 }
 
 void Streams::link_again(NodeId node, Outbox& out) {
-  for (const Sent& sent : peers_[node.value].unacked) out.send(node, sent.kind, sent.body);
+  for (const Sent& sent : peers_[node.value].unacked) {
+    out.sends.push_back({node, sent.kind, sent.body, sent.beside});
+  }
   peers_[node.value].told = peers_[node.value].received - 1;  // the last one may be lost
   acknowledge(node, true, out);
 }

@@ -5,6 +5,10 @@
 // Messages of a pair of nodes are numbered from 1, and from 0 again after 32 bits. Each message
 // also acknowledges the other direction ("I had your messages up to `acked` when I wrote this").
 // Receivers rely on it: it tells which of their updates the rows in the message include.
+//
+// A machine uses one of two ways. With send() and accept() the StreamHead begins each body. With
+// send_all() and admit() it travels beside the body, so one body can go to many nodes, and the code
+// between these two calls sees links that never lose or repeat.
 #pragma once
 
 #include <deque>
@@ -15,12 +19,6 @@
 #include "hemiola/core/wire.h"
 
 namespace hemiola {
-
-// The start of each body.
-struct StreamHead {
-  uint32_t number = 0;  // in a bare acknowledgement: the last message sent before it
-  uint32_t acked = 0;
-};
 
 class Streams {
  public:
@@ -34,6 +32,7 @@ class Streams {
     NodeId origin;
     uint32_t batch = 0;
     std::unordered_multimap<uint32_t, uint32_t> index;
+    StreamHead beside{};  // by send_all()
   };
 
   // Starts as if `before` messages had been sent and received on each pair.
@@ -46,6 +45,12 @@ class Streams {
   // True: this is the next message; act on it. False: a repeat, a message after a gap, or an
   // acknowledgement.
   bool accept(const Envelope& envelope);
+
+  // Called before a machine handles an event. False: it must not, for the reasons of accept(). When
+  // a link works again, this calls link_again().
+  bool admit(const Event& event, Outbox& out);
+  // Called afterwards: numbers and keeps out.sends from `first` on, but not those to `self`.
+  void send_all(NodeId self, size_t first, Outbox& out);
 
   // Sends an acknowledgement if `now`, or if much is unacknowledged.
   void acknowledge(NodeId to, bool now, Outbox& out);
@@ -76,6 +81,8 @@ class Streams {
   static bool is_after(uint32_t number, uint32_t other) {
     return static_cast<int32_t>(number - other) > 0;
   }
+  static StreamHead next_head(Peer& peer);
+  bool accept(const Envelope& envelope, StreamHead head);
   static void drop_acked(Peer& peer, uint32_t through);
 
   Kind acked_;  // the kind of a bare acknowledgement

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "hemiola/core/random.h"
+
 namespace hemiola {
 namespace {
 
@@ -140,6 +142,136 @@ TEST_F(StreamsTest, What_cannot_be_is_not_taken_in) {
   EXPECT_FALSE(accept(here_, kThere, liar));
   EXPECT_FALSE(accept(here_, kThere, liar, Kind::acked));
   EXPECT_EQ(here_.unacked(kThere).size(), 1u);
+}
+
+// Three nodes count aloud to each other over links that break and lose what is in flight. Each end
+// hears of the new link at a time of its own, and may send over it before.
+class Counting {
+ public:
+  enum class Defect { none, nothing_sent_again, all_admitted };
+
+  Counting(uint64_t seed, Defect defect)
+      : random_(seed),
+        in_body_(seed % 2 == 0),
+        defect_(defect),
+        streams_(kNodes, Streams(kNodes, seed % 3 == 0 ? UINT32_MAX - 20 : 0)) {}
+
+  // True: each node has heard each number once and in order, and the senders keep little.
+  bool run() {
+    for (int i = 0; i < 3000; ++i) {
+      const auto a = static_cast<uint32_t>(random_.below(kNodes));
+      const auto b = static_cast<uint32_t>(a + 1 + random_.below(kNodes - 1)) % kNodes;
+      if (a != 0 && random_.chance(0.4)) say(a, b);  // node 0 only listens
+      while (random_.chance(0.5)) deliver(a, b);
+      if (random_.chance(0.02)) cut(a, b);
+      if (random_.chance(0.2)) mend(a, b);
+    }
+    each_way([&](uint32_t a, uint32_t b) { mend(a, b); });
+    for (int hop = 0; hop < 2; ++hop) {  // messages, then their acknowledgements
+      each_way([&](uint32_t a, uint32_t b) {
+        while (!ways_[a][b].flying.empty()) deliver(a, b);
+      });
+    }
+    each_way([&](uint32_t a, uint32_t b) {
+      right_ &= ways_[a][b].heard == ways_[a][b].said;
+      right_ &= streams_[a].unacked(NodeId{b}).size() < 16;
+    });
+    return right_;
+  }
+
+ private:
+  static constexpr uint32_t kNodes = 3;
+
+  struct Way {
+    std::deque<Envelope> flying;
+    uint32_t said = 0, heard = 0;
+    bool down = false;
+    bool untold = false;  // the sender has not heard of the new link
+  };
+
+  template <class F>
+  static void each_way(F&& f) {
+    for (uint32_t a = 0; a < kNodes; ++a) {
+      for (uint32_t i = 1; i < kNodes; ++i) f(a, (a + i) % kNodes);
+    }
+  }
+  void carry(uint32_t from, const Outbox& out) {
+    for (const Outbox::Send& s : out.sends) {
+      Way& way = ways_[from][s.to.value];
+      if (!way.down) way.flying.push_back({NodeId{from}, s.to, {}, s.kind, s.body, s.stream});
+    }
+  }
+  void say(uint32_t a, uint32_t b) {
+    Outbox out;
+    Writer body;
+    body.put(StreamHead{}).put(++ways_[a][b].said);
+    if (in_body_) {
+      streams_[a].send(NodeId{b}, Kind::mix, std::move(body), out);
+    } else {
+      out.send(NodeId{b}, Kind::mix, std::move(body).take());
+      streams_[a].send_all(NodeId{a}, 0, out);
+    }
+    carry(a, out);
+  }
+  void deliver(uint32_t a, uint32_t b) {
+    Way& way = ways_[a][b];
+    if (way.flying.empty()) return;
+    const Envelope message = way.flying.front();
+    way.flying.pop_front();
+    Outbox out;
+    const bool next =
+        in_body_ ? streams_[b].accept(message) : streams_[b].admit(MessageArrived{message}, out);
+    if (!next && (defect_ != Defect::all_admitted || message.kind != Kind::mix)) return;
+    Reader reader(message.body);
+    reader.get<StreamHead>();
+    right_ &= reader.get<uint32_t>() == ++way.heard;
+    streams_[b].acknowledge(NodeId{a}, false, out);
+    carry(b, out);
+  }
+  void cut(uint32_t a, uint32_t b) {
+    for (Way* way : {&ways_[a][b], &ways_[b][a]}) {
+      way->flying.resize(random_.below(way->flying.size() + 1));
+      way->down = way->untold = true;
+    }
+  }
+  void mend(uint32_t a, uint32_t b) {
+    ways_[a][b].down = ways_[b][a].down = false;
+    if (!std::exchange(ways_[a][b].untold, false)) return;
+    Outbox out;
+    streams_[a].admit(PeerUp{NodeId{b}, defect_ != Defect::nothing_sent_again}, out);
+    carry(a, out);
+  }
+
+  Random random_;
+  const bool in_body_;  // where the head travels
+  const Defect defect_;
+  std::vector<Streams> streams_;
+  Way ways_[kNodes][kNodes];
+  bool right_ = true;
+};
+
+TEST_F(StreamsTest, Whenever_links_are_lost_all_comes_once_and_in_order_and_little_is_kept) {
+  for (uint64_t seed = 1; seed <= 500; ++seed) {
+    ASSERT_TRUE(Counting(seed, Counting::Defect::none).run()) << "seed " << seed;
+  }
+}
+
+TEST_F(StreamsTest, A_node_that_sends_nothing_again_or_admits_everything_is_caught) {
+  for (uint64_t seed = 1; seed <= 20; ++seed) {
+    EXPECT_FALSE(Counting(seed, Counting::Defect::nothing_sent_again).run()) << seed;
+    EXPECT_FALSE(Counting(seed, Counting::Defect::all_admitted).run()) << seed;
+  }
+}
+
+TEST_F(StreamsTest, A_body_is_kept_without_a_copy_and_not_at_all_for_this_node) {
+  const Bytes body = Bytes::copy_of("a mean");
+  Outbox out;
+  out.send(kThere, Kind::total, body);
+  out.send(kHere, Kind::total, body);
+  here_.send_all(kHere, 0, out);
+  EXPECT_EQ(out.sends[0].body.data(), body.data());
+  EXPECT_EQ(here_.unacked(kThere).at(0).body.data(), body.data());
+  EXPECT_TRUE(here_.unacked(kHere).empty());
 }
 
 }  // namespace

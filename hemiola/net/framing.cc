@@ -37,7 +37,8 @@ uint16_t header_check(std::span<const std::byte, kHeaderBytes> header) {
 }  // namespace
 
 std::array<std::byte, kHeaderBytes> encode_header(Kind kind, NodeId from, Epoch epoch,
-                                                  std::span<const std::byte> body) {
+                                                  std::span<const std::byte> body,
+                                                  StreamHead stream) {
   std::array<std::byte, kHeaderBytes> header{};
   std::byte* at = header.data();
   put(at, kMagic);
@@ -47,6 +48,7 @@ std::array<std::byte, kHeaderBytes> encode_header(Kind kind, NodeId from, Epoch 
   put(at + 12, from.value);
   put(at + 16, epoch.value);
   put(at + 20, checksum(body));
+  put(at + 24, stream);
   put(at + kCheckAt, header_check(header));
   return header;
 }
@@ -104,6 +106,7 @@ bool FrameParser::parse_header(const std::byte* at, FrameHeader& header) {
   header.from = NodeId{get<uint32_t>(at + 12)};
   header.epoch = Epoch{get<uint32_t>(at + 16)};
   header.checksum = get<uint32_t>(at + 20);
+  header.stream = get<StreamHead>(at + 24);
   if (header.from != peer_) {
     fail("it sent a frame in the name of node " + std::to_string(header.from.value));
     return false;
@@ -121,7 +124,7 @@ std::optional<Envelope> FrameParser::finish(const FrameHeader& header, Bytes bod
     fail("a frame arrived damaged (its checksum is wrong)");
     return std::nullopt;
   }
-  return Envelope{header.from, self_, header.epoch, header.kind, std::move(body)};
+  return Envelope{header.from, self_, header.epoch, header.kind, std::move(body), header.stream};
 }
 
 std::optional<Envelope> FrameParser::next() {

@@ -2,8 +2,9 @@
 //
 //   0  u16 magic "HM"     2  u16 wire version   4  u32 length of the body   8  u16 kind
 //  10  u16 header check  12  u32 sender        16  u32 epoch               20  u32 checksum of body
+//  24  u32 number in the stream                28  u32 last number acknowledged
 //
-// All numbers are little-endian. The header check covers the other 22 bytes: it detects garbage
+// All numbers are little-endian. The header check covers the other 30 bytes: it detects garbage
 // before the parser believes the length.
 #pragma once
 
@@ -20,7 +21,7 @@
 
 namespace hemiola::net {
 
-inline constexpr size_t kHeaderBytes = 24;
+inline constexpr size_t kHeaderBytes = 32;
 
 struct FrameHeader {
   uint32_t length = 0;
@@ -28,10 +29,12 @@ struct FrameHeader {
   NodeId from;
   Epoch epoch;
   uint32_t checksum = 0;
+  StreamHead stream;
 };
 
 std::array<std::byte, kHeaderBytes> encode_header(Kind kind, NodeId from, Epoch epoch,
-                                                  std::span<const std::byte> body);
+                                                  std::span<const std::byte> body,
+                                                  StreamHead stream = {});
 
 // Splits the stream of one authenticated peer into messages. Memory: one block of 64 KB, and the
 // one body that is still arriving, at most max_frame_bytes long. A body above kDirectBytes is

@@ -26,9 +26,9 @@ Link::Link(int fd, NodeId self, NodeId peer, size_t max_frame_bytes, BytePool& p
            std::unique_ptr<TlsSession> tls)
     : fd_(fd), self_(self), parser_(peer, self, max_frame_bytes, pool), tls_(std::move(tls)) {}
 
-void Link::add(Kind kind, Epoch epoch, const Bytes& body) {
+void Link::add(Kind kind, Epoch epoch, const Bytes& body, StreamHead stream) {
   if (!broken_.empty()) return;
-  queue_.add(encode_header(kind, self_, epoch, body.span()), body);
+  queue_.add(encode_header(kind, self_, epoch, body.span(), stream), body);
 }
 
 void Link::flush() {

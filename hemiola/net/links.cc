@@ -54,6 +54,7 @@ struct Links::Peer {
     Kind kind;
     Epoch epoch;
     Bytes body;
+    StreamHead stream;
   };
 
   Connection* connection = nullptr;  // authenticated; carries messages once `up`
@@ -263,12 +264,12 @@ void Links::up(Connection& connection, Instant) {
   backlog_ -= peer.waiting_bytes;
   peer.waiting_bytes = 0;
   for (auto& message : std::exchange(peer.waiting, {})) {
-    send(node, message.kind, message.epoch, std::move(message.body));
+    send(node, message.kind, message.epoch, std::move(message.body), message.stream);
   }
   sink_.peer_up(node, peer.lost_before);
 }
 
-void Links::send(NodeId to, Kind kind, Epoch epoch, Bytes body) {
+void Links::send(NodeId to, Kind kind, Epoch epoch, Bytes body, StreamHead stream) {
   HEMIOLA_CHECK(to.value < peers_.size());
   if (body.size() > options_.max_frame_bytes) {
     throw UserError(
@@ -283,12 +284,12 @@ void Links::send(NodeId to, Kind kind, Epoch epoch, Bytes body) {
     }
     peer.waiting_bytes += body.size() + kHeaderBytes;
     backlog_ += body.size() + kHeaderBytes;
-    peer.waiting.push_back({kind, epoch, std::move(body)});
+    peer.waiting.push_back({kind, epoch, std::move(body), stream});
     return;
   }
   Connection& connection = *peer.connection;
   if (connection.failed) return;
-  connection.link->add(kind, epoch, body);
+  connection.link->add(kind, epoch, body, stream);
   stats_.bytes_sent += kHeaderBytes + body.size();
   ++stats_.messages_sent;
   account(connection);

@@ -64,7 +64,7 @@ class Links {
 
   // Queues a message for the next flush(). If there is no link yet, the message waits while the
   // peer is being dialled, else it is dropped. Throws UserError if the body exceeds a frame.
-  void send(NodeId to, Kind kind, Epoch epoch, Bytes body);
+  void send(NodeId to, Kind kind, Epoch epoch, Bytes body, StreamHead stream = {});
 
   // Handles an event of a socket.
   void ready(uint64_t token, uint32_t events, Instant now);

@@ -221,7 +221,7 @@ void Node::handle(Event event) {
 
 void Node::carry_out() {
   for (auto& send : out_.sends) {
-    links_.send(send.to, send.kind, core_->epoch(), std::move(send.body));
+    links_.send(send.to, send.kind, core_->epoch(), std::move(send.body), send.stream);
   }
   for (const auto& wake : out_.wakes) {
     timers_.push({wake.when, timers_made_++, wake.target, wake.tag});

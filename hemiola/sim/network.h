@@ -28,7 +28,7 @@ struct NetworkModel {
   Duration tail = milliseconds(1);       // by up to this much
   double link_bytes_per_second = 0;      // of each link and direction; 0: no limit
   double nic_bytes_per_second = 1.25e9;  // of each node and direction; 0: no limit
-  uint32_t frame_bytes = 24;             // added to the size of each body
+  uint32_t frame_bytes = 32;             // added to the size of each body
   Duration notice = milliseconds(1);     // an end notices a lost connection within this time
 
   // Throws UserError for values that make no sense.

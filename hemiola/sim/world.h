@@ -148,6 +148,7 @@ class World {
     Call* call = nullptr;
     const char* why = "";
     Bytes body;
+    StreamHead stream;
   };
 
   // Invariant: while the inbox is not empty and the node not frozen, a `loop` event is due.

@@ -69,8 +69,8 @@ bool World::is_stale(const Record& record) {
 Event World::event_of(Record& record) {
   switch (record.what) {
     case What::message:
-      return MessageArrived{
-          {record.peer, record.node, record.epoch, record.kind, std::move(record.body)}};
+      return MessageArrived{{record.peer, record.node, record.epoch, record.kind,
+                             std::move(record.body), record.stream}};
     case What::timer:
       return TimerFired{static_cast<MachineId>(record.number), record.tag};
     case What::call:
@@ -162,7 +162,8 @@ void World::transmit(NodeId from, Outbox::Send& send, Instant at) {
                               .node = send.to,
                               .peer = from,
                               .epoch = sender.core->epoch(),
-                              .body = std::move(send.body)});
+                              .body = std::move(send.body),
+                              .stream = send.stream});
   if (send.to.value >= nodes_.size()) {
     ++sender.counters.messages_lost;
     return drop(slot);

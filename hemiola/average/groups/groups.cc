@@ -46,7 +46,7 @@ void GroupRounds::rested(WorkerId worker, Instant, Outbox& out) {
 void GroupRounds::on_message(const Envelope& message, Instant now, Outbox& out) {
   post_.open(out);
   const auto taken = post_.take(message);
-  if (taken) handle(seat(taken->head.to), *taken, now, out);
+  handle(seat(taken.head.to), taken, now, out);
 }
 
 void GroupRounds::on_timer(uint64_t tag, Instant now, Outbox& out) {
@@ -55,11 +55,6 @@ void GroupRounds::on_timer(uint64_t tag, Instant now, Outbox& out) {
   if (!s.controller) return;
   s.controller->on_timer(now);
   after_control(s, now, out);
-}
-
-void GroupRounds::up_again(NodeId peer, Instant, Outbox& out) {
-  post_.open(out);
-  post_.up_again(peer);
 }
 
 void GroupRounds::handle(LocalSeat& s, const GroupMessage& message, Instant now, Outbox& out) {

@@ -40,7 +40,6 @@ class GroupRounds final : public Strategy {
   void all_rest() override { ++pass_; }
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
   void on_timer(uint64_t tag, Instant now, Outbox& out) override;
-  void up_again(NodeId peer, Instant now, Outbox& out) override;
   bool settled(WorkerId worker) const override { return seat(worker).member.settled(); }
   std::string waits_for(WorkerId worker) const override;
 

@@ -1,11 +1,7 @@
-// Messages between the workers of `groups`. Each arrives once and in order, even if links are lost
-// or messages are repeated: a node keeps what it has sent until the other node confirms it.
+// Messages between the workers of `groups`.
 #pragma once
 
-#include <deque>
-#include <optional>
 #include <span>
-#include <vector>
 
 #include "hemiola/average/replicas/messages.h"
 #include "hemiola/core/machine.h"
@@ -33,12 +29,9 @@ enum class GroupWork : uint32_t {
 //   trade:        to members: TradeTail, workers that own blocks in this and in the other group
 //   block_mean:   between owners of the two groups: floats, where their blocks overlap
 // speeds: to worker 0: seconds per step, by member; regroup: the new plan, from it to controllers
-// received: only the head counts.
 struct GroupHead {
   WorkerId from;
   WorkerId to;
-  uint32_t number = 0;    // of the message, between the two nodes
-  uint32_t received = 0;  // the last number that came from the other node
   uint32_t plan = 0;
   GroupWork work{};
   uint32_t group = 0;  // the one that began the work
@@ -61,22 +54,11 @@ struct TradeTail {
   uint32_t own_size = 0, other_size = 0;
 };
 
-struct GroupMessage {
-  Kind kind{};
-  GroupHead head;
-  Bytes tail;
-};
-
-inline std::span<const float> floats_of(const Bytes& bytes) {
-  return {reinterpret_cast<const float*>(bytes.data()), bytes.size() / sizeof(float)};
-}
-
-// For a message that cannot be.
-[[noreturn]] void refuse(const char* why);
+using GroupMessage = WorkerMessage<GroupHead>;
 
 class GroupPost {
  public:
-  explicit GroupPost(const Place& place) : place_(place), peers_(place.nodes) {}
+  explicit GroupPost(const Place& place) : place_(place) {}
 
   // Everything that is sent until the next call goes to `out`.
   void open(Outbox& out) { out_ = &out; }
@@ -85,47 +67,20 @@ class GroupPost {
   template <class Fill>
   void send(Kind kind, GroupHead head, size_t bytes, Fill&& fill) {
     MutableBytes body(sizeof head + bytes);
-    stamp(head);
     std::memcpy(body.data(), &head, sizeof head);
     fill(body.data() + sizeof head);
-    dispatch(kind, head, std::move(body).freeze());
+    out_->send(place_.node_of(head.to), kind, std::move(body).freeze());
   }
   void send(Kind kind, GroupHead head, std::span<const std::byte> tail = {}) {
     send(kind, head, tail.size(), [&](std::byte* to) {
       if (!tail.empty()) std::memcpy(to, tail.data(), tail.size());
     });
   }
-  void send(Kind kind, const GroupHead& head, Writer tail) {
-    send(kind, head, std::move(tail).take().span());
-  }
 
-  // Returns nothing for a message that came before, or if one before it was lost. Throws
-  // std::runtime_error for an invalid message.
-  std::optional<GroupMessage> take(const Envelope& message);
-
-  // Resends what may have been lost.
-  void up_again(NodeId peer);
+  GroupMessage take(const Envelope& message) const { return GroupMessage::of(message, place_); }
 
  private:
-  static constexpr uint32_t kSilence = 16;  // a peer is told after this many messages
-
-  struct Sent {
-    uint32_t number = 0;
-    Kind kind{};
-    Bytes body;
-  };
-  struct Peer {
-    uint32_t sent = 0;      // the last number
-    uint32_t received = 0;  // the last number
-    uint32_t told = 0;      // of received, to the peer
-    std::deque<Sent> kept;
-  };
-
-  void stamp(GroupHead& head);
-  void dispatch(Kind kind, const GroupHead& head, Bytes body);
-
   const Place place_;
-  std::vector<Peer> peers_;
   Outbox* out_ = nullptr;
 };
 

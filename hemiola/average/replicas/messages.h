@@ -1,14 +1,41 @@
 // Heads of the average machine's messages. What follows a head is described where it is sent.
 #pragma once
 
-#include <optional>
+#include <stdexcept>
 
+#include "hemiola/core/message.h"
+#include "hemiola/core/place.h"
 #include "hemiola/core/wire.h"
 
 namespace hemiola {
 
-// The floats after a head: the rest of the body.
-std::span<const float> floats_behind(Reader& reader);
+// For a message that cannot be. The machine drops it and says why.
+[[noreturn]] inline void refuse(std::string_view why) {
+  throw std::runtime_error(std::string(why));
+}
+
+inline std::span<const float> floats_of(const Bytes& bytes) {
+  return {reinterpret_cast<const float*>(bytes.data()), bytes.size() / sizeof(float)};
+}
+
+// A message between the workers `head.from` and `head.to`.
+template <Packed Head>
+struct WorkerMessage {
+  Kind kind{};
+  Head head;
+  Bytes tail;
+
+  // Refuses it unless it is from a worker of the sender to one of this node.
+  static WorkerMessage of(const Envelope& message, const Place& place) {
+    Reader reader(message.body);
+    const auto read = reader.get<Head>();
+    const bool fits = reader.ok() && read.from.value < place.workers() &&
+                      place.node_of(read.from) == message.from &&
+                      place.node_of(read.to) == place.self;
+    if (!fits) refuse("an invalid message between workers");
+    return {message.kind, read, message.body.slice(sizeof read, reader.left())};
+  }
+};
 
 // A body of `head` and room for `count` floats, which `fill(float*)` writes.
 template <Packed Head, class Fill>
@@ -47,8 +74,9 @@ struct PieceHead {
 struct PeerHead {
   WorkerId from;
   WorkerId to;
-  uint32_t round = 0;  // or the number of an exchange
+  uint32_t round = 0;
   uint32_t extra = 0;
 };
+using PeerMessage = WorkerMessage<PeerHead>;
 
 }  // namespace hemiola

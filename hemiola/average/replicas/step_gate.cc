@@ -76,21 +76,17 @@ void StepGate::next_pass() {
   }
 }
 
-void StepGate::tell(WorkerId worker, NodeId node, Outbox& out) const {
-  const Count& count = known_[worker.value];
-  Writer body(sizeof(PaceBody));
-  body.put(PaceBody{worker, count.pass, count.steps, count.rests});
-  out.send(node, Kind::pace, std::move(body).take());
-}
-
 void StepGate::tell_all(WorkerId worker, Outbox& out) const {
+  const Count& count = known_[worker.value];
+  const Bytes body =
+      std::move(Writer().put(PaceBody{worker, count.pass, count.steps, count.rests})).take();
   std::vector<bool> told(place_.nodes);
   told[place_.self.value] = true;
   for (const uint32_t near : graph_.near[worker.value]) {
     const NodeId node = place_.node_of(WorkerId{near});
     if (told[node.value]) continue;
     told[node.value] = true;
-    tell(worker, node, out);
+    out.send(node, Kind::pace, body);
   }
 }
 
@@ -100,22 +96,7 @@ void StepGate::on_message(const Envelope& message) {
   const bool fits = reader.finished() && body.worker.value < known_.size() && body.rests <= 1 &&
                     place_.node_of(body.worker) == message.from && message.from != place_.self;
   if (!fits) throw std::runtime_error("an invalid count of steps");
-  Count& known = known_[body.worker.value];
-  if (body.pass < known.pass) return;
-  if (body.pass > known.pass) known = {body.pass, 0, false};
-  known.steps = std::max(known.steps, body.steps);
-  known.rests = known.rests || body.rests != 0;
-}
-
-void StepGate::up_again(NodeId peer, Outbox& out) {
-  for (uint32_t w = 0; w < known_.size(); ++w) {
-    const auto& near = graph_.near[w];
-    const bool matters =
-        here(WorkerId{w}) && std::any_of(near.begin(), near.end(), [&](uint32_t n) {
-          return place_.node_of(WorkerId{n}) == peer;
-        });
-    if (matters) tell(WorkerId{w}, peer, out);
-  }
+  known_[body.worker.value] = {body.pass, body.steps, body.rests != 0};
 }
 
 }  // namespace hemiola

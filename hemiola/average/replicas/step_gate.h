@@ -15,8 +15,6 @@
 // lets it wait for other workers. Those that it held may each end one more step, now that it has
 // ended its own, and are then ready for it. This needs a strategy that does not change whom a
 // worker waits for while it waits, so groups stay as they are (groups.cc).
-//
-// Counts only grow, so a message may arrive twice, or be lost and sent again.
 #pragma once
 
 #include <map>
@@ -50,7 +48,6 @@ class StepGate {
 
   // Throws std::runtime_error for an invalid message.
   void on_message(const Envelope& message);
-  void up_again(NodeId peer, Outbox& out);
 
   uint32_t steps(WorkerId worker) const { return known_[worker.value].steps; }
 
@@ -65,7 +62,6 @@ class StepGate {
   // Steps that the other has ended in this pass; UINT32_MAX if it rests.
   uint32_t ended_by(WorkerId other) const;
   uint32_t catch_up(WorkerId worker);
-  void tell(WorkerId worker, NodeId node, Outbox& out) const;
   void tell_all(WorkerId worker, Outbox& out) const;
 
   const Place place_;

@@ -119,27 +119,6 @@ TEST(StepGate, One_that_is_behind_because_it_was_held_passes_nothing_over) {
   EXPECT_EQ(job.step(0), 2u);
 }
 
-TEST(StepGate, Messages_that_come_twice_late_or_again_change_nothing) {
-  Job job(line_of(2), {.most = 3});
-  job.step(0);
-  const Envelope early = job.on_the_way.front();
-  job.step(0);
-  job.deliver_all();
-  job.gates[1]->on_message(early);
-  for (int i = 0; i < 4; ++i) job.step(1);
-  EXPECT_TRUE(job.free(1));  // it has ended four steps, the other two
-  job.step(1);
-  EXPECT_FALSE(job.free(1));
-  job.on_the_way.clear();
-  Outbox out;
-  job.gates[1]->up_again(NodeId{0}, out);
-  job.keep(1, out);
-  EXPECT_EQ(job.on_the_way.size(), 1u);
-  job.deliver_all();
-  for (int i = 0; i < 5; ++i) job.step(0);
-  EXPECT_TRUE(job.free(0));
-}
-
 TEST(StepGate, What_cannot_be_is_refused) {
   Job job(line_of(3), {.most = 3});
   job.step(2);

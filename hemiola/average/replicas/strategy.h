@@ -1,5 +1,6 @@
 // A strategy decides who averages with whom, when, and who waits for whom. Each node has one, for
-// its own workers. It sends messages between workers, also between those of one node.
+// its own workers. It sends messages between workers, also between those of one node. Those
+// from one node to another arrive once and in order, even if links are lost.
 //
 // For each worker come stepped(), Crew::go_on(), stepped(), ..., and at the end of a pass rested().
 // A worker without work left still takes part in rounds, with unchanged values, so that nobody
@@ -114,8 +115,6 @@ class Strategy {
   virtual void finish(std::span<float> /*mean*/, double /*weight*/) {}
   virtual void on_message(const Envelope& message, Instant now, Outbox& out) = 0;
   virtual void on_timer(uint64_t, Instant, Outbox&) {}
-  // The link to the node works again after a loss: messages of both directions may be missing.
-  virtual void up_again(NodeId, Instant, Outbox&) {}
 
   // Nothing that this worker began is in flight. Asked while it rests.
   virtual bool settled(WorkerId) const { return true; }

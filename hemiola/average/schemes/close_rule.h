@@ -43,9 +43,6 @@ class CloseRule {
   // A note of another worker's rule. Returns false for an invalid one.
   virtual bool on_note(uint32_t from, Kind kind, uint32_t round, uint32_t extra) = 0;
 
-  // Resends what another worker may have missed. What arrives twice changes nothing.
-  virtual void again(uint32_t other) = 0;
-
   // The first round of the epoch, as far as this worker was told.
   virtual uint32_t epoch() const = 0;
 
@@ -70,7 +67,6 @@ class TreeRule final : public CloseRule {
   std::string_view closes(std::span<const uint8_t> ready) const override;
   void ended(uint32_t round, std::span<const uint8_t> used) override;
   bool on_note(uint32_t from, Kind kind, uint32_t round, uint32_t extra) override;
-  void again(uint32_t other) override;
   uint32_t epoch() const override { return epoch_; }
 
  private:
@@ -90,8 +86,7 @@ class TreeRule final : public CloseRule {
   std::vector<TreeEdge> edges_;
   bool root_ = false;
   uint32_t epoch_ = 0;
-  bool told_ = false;         // the parent knows that the subtree is whole in this epoch,
-  uint32_t told_before_ = 0;  // and the round after the last use in it
+  bool told_ = false;  // the parent knows that the subtree is whole in this epoch
 };
 
 }  // namespace hemiola

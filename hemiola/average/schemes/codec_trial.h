@@ -37,7 +37,6 @@ class CodecTrial {
   bool busy() const { return agreement_.busy(); }
   // For messages of kLane. Returns true if this decides on codec().
   bool on_message(const Envelope& message, Outbox& out);
-  void up_again(NodeId peer, Outbox& out) { agreement_.up_again(peer, out); }
 
   const CodecRule& codec() const { return codec_; }
   const std::string& reason() const { return reason_; }

@@ -80,18 +80,6 @@ void SearchRule::count(uint32_t worker, uint32_t used_before) {
   begin_epoch(last);
 }
 
-void SearchRule::again(uint32_t other) {
-  const auto edge = std::find_if(edges_.begin(), edges_.end(),
-                                 [&](const GraphEdge& e) { return e.other == other; });
-  if (edge == edges_.end()) return;
-  notes_.push_back({other, Kind::epoch, epoch_, 0});
-  notes_.push_back({other, Kind::label, epoch_, label_});
-  if (towards_0_ != other) return;
-  for (const auto& [worker, before] : joined_) {
-    notes_.push_back({other, Kind::whole, before, worker});
-  }
-}
-
 void SearchRule::begin_epoch(uint32_t round) {
   epoch_ = round;
   label_ = self_;

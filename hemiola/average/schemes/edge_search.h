@@ -26,7 +26,6 @@ class SearchRule final : public CloseRule {
   std::string_view closes(std::span<const uint8_t> ready) const override;
   void ended(uint32_t round, std::span<const uint8_t> used) override;
   bool on_note(uint32_t from, Kind kind, uint32_t round, uint32_t extra) override;
-  void again(uint32_t other) override;
   uint32_t epoch() const override { return epoch_; }
 
  private:

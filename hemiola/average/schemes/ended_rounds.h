@@ -27,9 +27,6 @@ class EndedRounds {
   // A note of another worker: ask_ended or ended. Returns false for an invalid one.
   bool on_note(uint32_t from, Kind kind, uint32_t round);
 
-  // Resends what another worker may have missed. What arrives twice changes nothing.
-  void again(uint32_t other);
-
   std::vector<Note> take_notes() { return std::exchange(notes_, {}); }
 
  private:

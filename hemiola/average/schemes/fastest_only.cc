@@ -1,7 +1,5 @@
 #include "hemiola/average/schemes/fastest_only.h"
 
-#include <stdexcept>
-
 #include "hemiola/average/replicas/messages.h"
 #include "hemiola/average/schemes/neighbour_rounds.h"
 
@@ -22,18 +20,14 @@ void FastestOnly::stepped(WorkerId worker, Instant, Outbox& out) {
 void FastestOnly::rested(WorkerId, Instant, Outbox&) {}
 
 void FastestOnly::on_message(const Envelope& message, Instant, Outbox& out) {
-  Reader reader(message.body);
-  const auto head = reader.get<PeerHead>();
-  if (!reader.ok() || reader.left() != crew_.values() * sizeof(float) || !crew_.here(head.to) ||
-      head.from.value >= crew_.size()) {
-    throw std::runtime_error("an invalid replica");
-  }
+  const auto [kind, head, tail] = PeerMessage::of(message, crew_.place());
+  if (tail.size() != crew_.values() * sizeof(float)) refuse("an invalid replica");
   if (!crew_.waits(head.to)) {
     // Otherwise two workers could wait for each other.
     if (head.extra == 0) send(head.to, head.from, true, out);
     return;
   }
-  const auto theirs = floats_behind(reader);
+  const auto theirs = floats_of(tail);
   const auto own = crew_.values(head.to);
   for (size_t i = 0; i < own.size(); ++i) own[i] = (own[i] + theirs[i]) / 2;
   decided("the first neighbour was there");

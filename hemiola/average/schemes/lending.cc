@@ -147,11 +147,10 @@ void Lending::take_in(uint32_t piece, const Bytes& rows) {
 void Lending::on_message(const Envelope& message, Instant, Outbox& out) {
   post_.open(out);
   const auto taken = post_.take(message);
-  if (!taken) return;
-  const GroupHead& head = taken->head;
+  const GroupHead& head = taken.head;
   if (head.group >= pieces_.size() || head.id >= crew_.place().nodes) refuse("no such piece");
   Piece& p = pieces_[head.group];
-  switch (taken->kind) {
+  switch (taken.kind) {
     case Kind::borrow:
       if (home(head.group) != crew_.place().self) refuse("a piece of another home");
       send(std::exchange(p.last, NodeId{head.id}), Kind::pass_on, head.group, NodeId{head.id});
@@ -165,7 +164,7 @@ void Lending::on_message(const Envelope& message, Instant, Outbox& out) {
       return;
     case Kind::lent:
       if (p.here || !p.asked) refuse("a piece that nobody wants");
-      take_in(head.group, taken->tail);
+      take_in(head.group, taken.tail);
       p.here = true;
       p.asked = false;
       decided("a piece was lent");
@@ -174,7 +173,7 @@ void Lending::on_message(const Envelope& message, Instant, Outbox& out) {
       return;
     case Kind::shown:
       if (p.here) refuse("a piece that is here");
-      take_in(head.group, taken->tail);
+      take_in(head.group, taken.tail);
       p.known = head.plan;
       return;
     case Kind::shown_all:
@@ -183,11 +182,6 @@ void Lending::on_message(const Envelope& message, Instant, Outbox& out) {
     default:
       refuse("no message of lend");
   }
-}
-
-void Lending::up_again(NodeId peer, Instant, Outbox& out) {
-  post_.open(out);
-  post_.up_again(peer);
 }
 
 // All workers of the job rest, so nobody lends. Others may have shown their pieces before.

@@ -32,7 +32,6 @@ class Lending final : public Strategy {
   bool has_seen() override;
   std::vector<bool> pieces() const override;
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
-  void up_again(NodeId peer, Instant now, Outbox& out) override;
   void settle() override;
   std::string waits_for(WorkerId worker) const override;
 

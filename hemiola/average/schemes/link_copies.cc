@@ -11,17 +11,12 @@ namespace {
 constexpr uint64_t kCodecDraws = 0x117c;
 
 struct LinkHead {
-  uint32_t number = 0;  // from 1
-  float scale = 1;      // for the decoded difference
-  float share = 1;      // of the difference's squared length that gets across
-};
-
-struct Fit {
-  float scale = 1, share = 1;
+  float scale = 1;  // for the decoded difference
+  float share = 1;  // of the difference's squared length that gets across
 };
 
 // Passes values that are not finite on as they are, so that the receiver notices them.
-Fit fit_of(std::span<const float> change, std::span<const float> decoded) {
+LinkHead fit_of(std::span<const float> change, std::span<const float> decoded) {
   double dq = 0, dd = 0, qq = 0;
   for (size_t i = 0; i < change.size(); ++i) {
     const double d = change[i], q = decoded[i];
@@ -56,10 +51,6 @@ std::unique_ptr<LinkBasis> link_basis(Crew& crew) {
 LinkCopies::LinkCopies(LinkBasis& basis, WorkerId own, WorkerId peer)
     : basis_(&basis), random_(mix(mix(basis.seed, kCodecDraws), own.value, peer.value)) {}
 
-uint32_t LinkCopies::number_of(std::span<const std::byte> message) {
-  return Reader(message).get<LinkHead>().number;
-}
-
 size_t LinkCopies::bytes_for_message() const {
   return sizeof(LinkHead) + basis_->codec->bytes_for(basis_->start.size());
 }
@@ -74,7 +65,7 @@ void LinkCopies::encode(std::span<const float> values, Writer& out) {
   decoded.resize(n);
   for (size_t i = 0; i < n; ++i) change[i] = values[i] - mine_[i];
 
-  LinkHead head{++sent_};
+  LinkHead head;
   const size_t head_at = out.size(), most = basis_->codec->bytes_for(n);
   out.put(head);
   const std::span<std::byte> room(out.skip(most), most);
@@ -82,39 +73,51 @@ void LinkCopies::encode(std::span<const float> values, Writer& out) {
   HEMIOLA_CHECK(basis_->codec->decode(room.first(used), decoded).empty());
   out.rewind(head_at + sizeof head + used);
 
-  const Fit fit = fit_of(change, decoded);
-  head.scale = fit.scale;
-  head.share = my_share_ = fit.share;
+  head = fit_of(change, decoded);
+  my_share_ = head.share;
   out.patch(head_at, head);
-  add_scaled(mine_, decoded, fit.scale);
+  add_scaled(mine_, decoded, head.scale);
 }
 
 Refusal LinkCopies::hold(std::span<const std::byte> message) {
   Reader reader(message);
   const auto head = reader.get<LinkHead>();
-  if (!reader.ok() || head.number == 0) return "a message of a link without a head";
-  if (head.number <= taken_ || held_.contains(head.number)) return {};
-  if (head.number - taken_ > kMostHeld) return "a message of a link that is far ahead";
+  if (!reader.ok()) return "a message of a link without a head";
   const bool fits = std::isfinite(head.scale) && head.share >= 0 && head.share <= 1;
   if (!fits) return "a message of a link with an invalid scale or share";
   Held held{std::vector<float>(basis_->start.size()), head.scale, head.share};
   const Refusal refusal = basis_->codec->decode(message.subspan(sizeof head), held.decoded);
-  if (refusal.empty()) held_.emplace(head.number, std::move(held));
+  if (refusal.empty()) held_.push_back(std::move(held));
   return refusal;
 }
 
-bool LinkCopies::take(std::span<const std::byte> message) {
-  const uint32_t number = number_of(message);
-  const auto end = held_.upper_bound(number);
-  const auto there = static_cast<uint32_t>(std::distance(held_.begin(), end));
-  if (number <= taken_ || there != number - taken_) return false;
+void LinkCopies::take() {
+  HEMIOLA_CHECK(!held_.empty());
   if (theirs_.empty()) theirs_ = basis_->start;
-  for (auto at = held_.begin(); at != end; at = held_.erase(at)) {
-    add_scaled(theirs_, at->second.decoded, at->second.scale);
-    their_share_ = at->second.share;
-  }
-  taken_ = number;
-  return true;
+  add_scaled(theirs_, held_[0].decoded, held_[0].scale);
+  their_share_ = held_[0].share;
+  held_.erase(held_.begin());
+}
+
+LinkCopies* CrewLinks::of(WorkerId own, WorkerId peer) {
+  if (!basis_ || crew_.here(peer)) return nullptr;
+  return &links_.try_emplace({own, peer}, *basis_, own, peer).first->second;
+}
+
+Bytes CrewLinks::message(const PeerHead& head) {
+  LinkCopies* copies = of(head.from, head.to);
+  if (!copies) return with_floats(head, crew_.values(head.from));
+  Writer body(sizeof head + copies->bytes_for_message());
+  copies->encode(crew_.values(head.from), body.put(head));
+  return std::move(body).take();
+}
+
+LinkCopies* CrewLinks::hold(WorkerId own, WorkerId peer, const Bytes& tail) {
+  LinkCopies* copies = of(own, peer);
+  if (!copies && tail.size() != crew_.values() * sizeof(float)) refuse("values of another size");
+  const Refusal refusal = copies ? copies->hold(tail.span()) : Refusal();
+  if (!refusal.empty()) refuse("invalid values: " + std::string(refusal));
+  return copies;
 }
 
 }  // namespace hemiola

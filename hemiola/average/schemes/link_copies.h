@@ -12,8 +12,6 @@
 // of the direction with the smaller s. With a larger weight, values that arrive late are exchanged
 // again and again and overshoot (with s alone, topk(0.1) diverges on a complete graph of six). Both
 // numbers are measured for each message and sent with it, so there is nothing to tune.
-//
-// Messages of a link are numbered. Each is added once, in order, when the strategy says so.
 #pragma once
 
 #include <algorithm>
@@ -23,6 +21,7 @@
 #include <string>
 #include <vector>
 
+#include "hemiola/average/replicas/messages.h"
 #include "hemiola/average/replicas/strategy.h"
 #include "hemiola/codec/codec.h"
 
@@ -49,16 +48,12 @@ class LinkCopies {
   // Appends the next message to the peer, and updates the copy of `values` by it.
   void encode(std::span<const float> values, Writer& out);
 
-  // Checks a message of the peer and keeps it until it is taken. Ignores one that came before.
+  // Checks a message of the peer and keeps it until it is taken.
   [[nodiscard]] Refusal hold(std::span<const std::byte> message);
-  // Adds all held messages up to this one. Returns false and changes nothing if this one was taken
-  // before or an earlier one is missing.
-  [[nodiscard]] bool take(std::span<const std::byte> message);
+  // Adds the oldest held message to theirs(). REQUIRES: there is one.
+  void take();
 
   size_t bytes_for_message() const;  // at most
-
-  uint32_t taken() const { return taken_; }
-  static uint32_t number_of(std::span<const std::byte> message);  // from 1; 0: it has none
 
   // After the last encode(), and after the last take(). REQUIRES: there was one.
   std::span<const float> mine() const { return mine_; }
@@ -72,9 +67,6 @@ class LinkCopies {
   }
 
  private:
-  // How far a message may be ahead of the last one taken.
-  static constexpr uint32_t kMostHeld = 1000;
-
   struct Held {
     std::vector<float> decoded;
     float scale = 1, share = 1;
@@ -84,10 +76,26 @@ class LinkCopies {
   std::vector<float> mine_, theirs_;
   CodecMemory memory_;
   Random random_;
-  uint32_t sent_ = 0, taken_ = 0;  // messages
   float my_share_ = 1, their_share_ = 1;
-  // Invariant: all numbers are above taken_.
-  std::map<uint32_t, Held> held_;
+  std::vector<Held> held_;  // oldest first
+};
+
+// How the workers of a node send their values to others: encoded between nodes, if there is a
+// codec.
+class CrewLinks {
+ public:
+  explicit CrewLinks(Crew& crew) : crew_(crew), basis_(link_basis(crew)) {}
+
+  LinkCopies* of(WorkerId own, WorkerId peer);  // nullptr: values travel as floats
+  // The head, and behind it the values of `head.from`.
+  Bytes message(const PeerHead& head);
+  // Refuses a tail that is no such values. Returns of(own, peer), which then holds them.
+  LinkCopies* hold(WorkerId own, WorkerId peer, const Bytes& tail);
+
+ private:
+  Crew& crew_;
+  const std::unique_ptr<LinkBasis> basis_;
+  std::map<std::pair<WorkerId, WorkerId>, LinkCopies> links_;
 };
 
 }  // namespace hemiola

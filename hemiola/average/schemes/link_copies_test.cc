@@ -41,7 +41,7 @@ TEST(LinkCopies, Both_ends_have_the_same_bits_and_come_to_what_is_sent) {
     for (int i = 0; i < 60; ++i) {
       const Bytes message = pair.message(x);
       ASSERT_EQ(pair.receiver.hold(message.span()), "");
-      ASSERT_TRUE(pair.receiver.take(message.span()));
+      pair.receiver.take();
       ASSERT_EQ(copy_of(pair.receiver.theirs()), copy_of(pair.sender.mine())) << codec;
       const double after = test::squared_distance(x, pair.sender.mine());
       EXPECT_LE(after, before * (1 + 1e-6) + 1e-9) << codec << " message " << i;
@@ -61,7 +61,7 @@ TEST(LinkCopies, The_agreement_is_what_came_over_on_the_worse_way) {
     const double missing = test::squared_distance(x, pair.sender.mine()) / before;
     EXPECT_NEAR(std::sqrt(pair.sender.agreement()), 1 - missing, 1e-5) << codec;
     ASSERT_EQ(pair.receiver.hold(message.span()), "");
-    ASSERT_TRUE(pair.receiver.take(message.span()));
+    pair.receiver.take();
     EXPECT_EQ(pair.receiver.agreement(), pair.sender.agreement());
     Writer out;
     pair.receiver.encode(std::vector<float>(900, 0.5f), out);  // nothing new
@@ -69,7 +69,7 @@ TEST(LinkCopies, The_agreement_is_what_came_over_on_the_worse_way) {
   }
 }
 
-TEST(LinkCopies, Messages_count_once_and_in_order_whenever_they_come) {
+TEST(LinkCopies, Held_messages_count_in_order_when_they_are_taken) {
   Pair pair("topk(0.1)");
   std::vector<Bytes> messages;
   std::vector<std::vector<float>> copies;
@@ -77,21 +77,12 @@ TEST(LinkCopies, Messages_count_once_and_in_order_whenever_they_come) {
     messages.push_back(pair.message(normal_vector(900, i)));
     copies.push_back(copy_of(pair.sender.mine()));
   }
-  const auto take = [&](int i) {
-    EXPECT_EQ(pair.receiver.hold(messages[i].span()), "");
-    return pair.receiver.take(messages[i].span());
-  };
-  EXPECT_FALSE(take(1));  // the one before it is missing
+  for (const Bytes& message : messages) EXPECT_EQ(pair.receiver.hold(message.span()), "");
   EXPECT_TRUE(pair.receiver.theirs().empty());
-  EXPECT_TRUE(take(0));
-  EXPECT_EQ(copy_of(pair.receiver.theirs()), copies[0]);
-  EXPECT_FALSE(take(0));
-  EXPECT_TRUE(take(2));  // this also adds message 1, which was held
-  EXPECT_EQ(copy_of(pair.receiver.theirs()), copies[2]);
-  EXPECT_FALSE(take(1));
-  EXPECT_TRUE(take(3));
-  EXPECT_EQ(copy_of(pair.receiver.theirs()), copies[3]);
-  EXPECT_EQ(pair.receiver.taken(), 4u);
+  for (const auto& copy : copies) {
+    pair.receiver.take();
+    EXPECT_EQ(copy_of(pair.receiver.theirs()), copy);
+  }
 }
 
 TEST(LinkCopies, What_cannot_be_is_refused_and_changes_nothing) {
@@ -105,11 +96,11 @@ TEST(LinkCopies, What_cannot_be_is_refused_and_changes_nothing) {
     for (const float bad : {std::numeric_limits<float>::quiet_NaN(), -1.0f, 1.5f}) {
       MutableBytes spoilt(message.size());
       std::memcpy(spoilt.data(), message.data(), message.size());
-      std::memcpy(spoilt.data() + 8, &bad, sizeof bad);
+      std::memcpy(spoilt.data() + 4, &bad, sizeof bad);
       EXPECT_NE(pair.receiver.hold(spoilt.span()), "") << codec << " " << bad;
     }
     EXPECT_EQ(pair.receiver.hold(message.span()), "");
-    EXPECT_TRUE(pair.receiver.take(message.span()));
+    pair.receiver.take();
     EXPECT_EQ(copy_of(pair.receiver.theirs()), copy_of(pair.sender.mine()));
   }
 }
@@ -121,7 +112,7 @@ TEST(LinkCopies, What_is_not_finite_is_seen_at_the_other_end) {
     x[17] = std::numeric_limits<float>::quiet_NaN();
     const Bytes message = pair.message(x);
     ASSERT_EQ(pair.receiver.hold(message.span()), "");
-    ASSERT_TRUE(pair.receiver.take(message.span()));
+    pair.receiver.take();
     EXPECT_FALSE(std::isfinite(pair.receiver.theirs()[17])) << codec;
   }
 }

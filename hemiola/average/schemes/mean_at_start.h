@@ -25,7 +25,6 @@ class MeanAtStart {
   bool on_message(const Envelope& message, Outbox& out) {
     return reduction_.on_message(message, out);
   }
-  void up_again(NodeId peer, Outbox& out) { reduction_.up_again(peer, out); }
 
   // REQUIRES: the mean is complete.
   std::span<const float> mean() const { return std::span(sum_).first(values()); }

@@ -43,6 +43,7 @@ class MeanAtStartTest : public testing::Test {
                 : void(leavers.push_back(std::make_unique<AverageLeaver>(*sets_[n])));
     }
     std::deque<Envelope> queue;
+    std::vector<Streams> streams(nodes, Streams(sets_[0]->place().parties()));
     const auto step = [&](uint32_t n, Event event) {
       Outbox out;
       if (n >= nodes) {
@@ -53,7 +54,10 @@ class MeanAtStartTest : public testing::Test {
       } else {
         over[n] += means[n]->begin(out);
       }
-      for (auto& s : out.sends) queue.push_back({NodeId{n}, s.to, Epoch{2}, s.kind, s.body});
+      if (n < nodes) streams[n].send_all(NodeId{n}, 0, out);
+      for (auto& s : out.sends) {
+        queue.push_back({NodeId{n}, s.to, Epoch{2}, s.kind, s.body, s.stream});
+      }
     };
     for (uint32_t n = 0; n < sets_.size(); ++n) step(n, Notice{Connected{}});
     for (; !queue.empty(); queue.pop_front()) {

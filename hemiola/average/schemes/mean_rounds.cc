@@ -67,7 +67,7 @@ void MeanRounds::on_message(const Envelope& message, Instant now, Outbox& out) {
   } else if (trial_ && lane >= kFirstTriedLane && lane == next_lane()) {
     if (early_.size() > kMostEarly) throw std::runtime_error("too many pieces of the next mean");
     early_.push_back(message);
-  } else if (!trial_ || (lane != kLane && lane < kFirstTriedLane) || lane > lane_) {
+  } else {
     throw std::runtime_error("a piece of an unknown mean");
   }
   try_round(now, out);
@@ -87,11 +87,6 @@ void MeanRounds::change_codec(Instant now, Outbox& out) {
   for (const Envelope& message : std::exchange(early_, {})) {
     if (reduction_->on_message(message, out)) end_round(now, out);
   }
-}
-
-void MeanRounds::up_again(NodeId peer, Instant, Outbox& out) {
-  if (trial_) trial_->up_again(peer, out);
-  reduction_->up_again(peer, out);
 }
 
 std::string MeanRounds::codec_note() const {

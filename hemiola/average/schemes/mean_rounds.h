@@ -26,7 +26,6 @@ class MeanRounds final : public Strategy {
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
   void rested(WorkerId worker, Instant now, Outbox& out) override;
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
-  void up_again(NodeId peer, Instant now, Outbox& out) override;
   bool settled(WorkerId) const override { return !trial_ || !trial_->busy(); }
   std::string codec_note() const override;
   // A third node's part of the last round may arrive after all workers are known to rest.

@@ -60,8 +60,6 @@ void Merging::on_message(const Envelope& message, Instant, Outbox& out) {
   try_round(out);
 }
 
-void Merging::up_again(NodeId peer, Instant, Outbox& out) { rounds().up_again(peer, out); }
-
 // Nobody may change the rows while they are merged.
 void Merging::try_round(Outbox& out) {
   if (rounds().busy() || (due_.empty() && !rounds().wanted())) return;

@@ -32,7 +32,6 @@ class Merging final : public Strategy {
   double add_to(std::span<float> sum, WorkerId worker) override;
   void finish(std::span<float> mean, double weight) override;
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
-  void up_again(NodeId peer, Instant now, Outbox& out) override;
   bool all_settled() const override { return !rounds().busy() && !rounds().wanted(); }
   std::string waits_for(WorkerId worker) const override;
   void settle() override;

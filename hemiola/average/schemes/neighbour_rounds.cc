@@ -1,7 +1,6 @@
 #include "hemiola/average/schemes/neighbour_rounds.h"
 
 #include <algorithm>
-#include <stdexcept>
 #include <utility>
 
 #include "hemiola/average/graphs/topology.h"
@@ -13,10 +12,6 @@ namespace hemiola {
 namespace {
 
 constexpr size_t kMixBlock = 2 << 10;  // floats; a block stays in the L1 cache while it is mixed
-
-std::span<const std::byte> behind_head(const Bytes& body) {
-  return body.span().subspan(sizeof(PeerHead));
-}
 
 }  // namespace
 
@@ -38,14 +33,11 @@ NeighbourRounds::NeighbourRounds(Crew& crew)
       backup_(crew.options().rule.kind == AverageRule::Kind::backup),
       graph_(mixing_graph(crew)),
       tree_(spanning_tree(graph_)),
-      basis_(link_basis(crew)) {
+      links_(crew) {
   for (const WorkerId w : crew.local()) {
     Member& m = members_.emplace_back();
     m.id = w;
-    for (const uint32_t other : graph_.near[w.value]) {
-      Neighbour& n = m.near.emplace_back(Neighbour{WorkerId{other}});
-      if (basis_ && !crew.here(n.id)) n.link.emplace(*basis_, w, n.id);
-    }
+    for (const uint32_t other : graph_.near[w.value]) m.near.push_back({WorkerId{other}});
     m.ends = std::make_unique<EndedRounds>(tree_, w.value);
     if (!backup_) continue;
     if (crew.options().rule.search) {
@@ -80,16 +72,9 @@ float NeighbourRounds::times(WorkerId worker) const {
 }
 
 void NeighbourRounds::on_message(const Envelope& message, Instant, Outbox& out) {
-  Reader reader(message.body);
-  const auto head = reader.get<PeerHead>();
-  const bool model = message.kind == Kind::mix;
-  const bool packed = model && basis_ && !crew_.here(head.from);
-  const size_t size = model ? crew_.values() * sizeof(float) : 0;
-  if (!reader.ok() || (!packed && reader.left() != size) || head.from.value >= crew_.size() ||
-      head.to.value >= crew_.size() || crew_.node_of(head.from) != message.from ||
-      !crew_.here(head.to)) {
-    throw std::runtime_error("an invalid message between workers");
-  }
+  const PeerMessage taken = PeerMessage::of(message, crew_.place());
+  const PeerHead& head = taken.head;
+  if (message.kind != Kind::mix && !taken.tail.empty()) refuse("a note with extra bytes");
   Member& m = member(head.to);
   bool fits = false;
   switch (message.kind) {
@@ -105,12 +90,11 @@ void NeighbourRounds::on_message(const Envelope& message, Instant, Outbox& out) 
     default: {
       const auto from = std::find_if(m.near.begin(), m.near.end(),
                                      [&](const Neighbour& n) { return n.id == head.from; });
-      fits = from != m.near.end() && can_be(m, *from, message.kind, head.round) &&
-             (!packed || holds(m, *from, head.round, message.body));
-      if (fits) hear(m, *from, message.kind, head.round, message.body, out);
+      fits = from != m.near.end() && can_be(m, *from, message.kind, head.round);
+      if (fits) hear(m, *from, message.kind, head.round, taken.tail, out);
     }
   }
-  if (!fits) throw std::runtime_error("a message of a wrong round or edge");
+  if (!fits) refuse("a message of a wrong round or edge");
   advance(m, out);
 }
 
@@ -119,6 +103,7 @@ bool NeighbourRounds::can_be(const Member& m, const Neighbour& from, Kind kind,
   if (round > m.round + furthest()) return false;
   const auto at = from.words.find(round);
   const Word said = at == from.words.end() ? Word{} : at->second;
+  if (kind == Kind::mix && (round < m.round || !said.mix.empty())) return false;
   if (!backup_) return kind == Kind::mix;
   switch (kind) {
     case Kind::close:
@@ -128,38 +113,26 @@ bool NeighbourRounds::can_be(const Member& m, const Neighbour& from, Kind kind,
     case Kind::skip:
       return !said.done;
     case Kind::mix:
-      return round < m.round || (round == m.round && m.ready && said.done);
+      return round == m.round && m.ready && said.done;
     default:
       return false;
   }
 }
 
-// Each round in which both took part has one message each way. Keeps nothing of a message whose
-// number does not fit its round, or that cannot be decoded.
-bool NeighbourRounds::holds(const Member& m, Neighbour& from, uint32_t round,
-                            const Bytes& body) const {
-  if (round < m.round) return true;
-  const auto message = behind_head(body);
-  return LinkCopies::number_of(message) == from.link->taken() + 1 + (round - m.round) &&
-         from.link->hold(message).empty();
-}
-
 // A message about a round that we have skipped can be ignored: our own `skip` is on its way and
 // tells the sender all it needs.
-void NeighbourRounds::hear(Member& m, Neighbour& from, Kind kind, uint32_t round, const Bytes& body,
+void NeighbourRounds::hear(Member& m, Neighbour& from, Kind kind, uint32_t round, const Bytes& tail,
                            Outbox& out) {
+  if (kind == Kind::mix) links_.hold(m.id, from.id, tail);
   if (backup_ && kind != Kind::done) raise_closed(m, round + 1, from.id, out);
-  if (kind == Kind::close) return;
-  from.at = std::max(from.at, round);
-  from.kept.erase(from.kept.begin(), from.kept.lower_bound(from.at));
-  if (round < m.round) return;
+  if (kind == Kind::close || round < m.round) return;
   Word& word = from.words[round];
   if (kind == Kind::skip) {
     word.skips = true;
   } else {
     word.done = true;
   }
-  if (kind == Kind::mix) word.mix = body;
+  if (kind == Kind::mix) word.mix = tail;
 }
 
 void NeighbourRounds::advance(Member& m, Outbox& out) {
@@ -227,7 +200,7 @@ void NeighbourRounds::skip_round(Member& m, Outbox& out) {
   ++m.missed;
   ++m.part.missed;
   m.part.longest_gap = std::max(m.part.longest_gap, m.missed);
-  next_round(m, false);
+  next_round(m);
 }
 
 // Sends the replicas that are due. Returns true if this worker has all that it waits for.
@@ -237,21 +210,11 @@ bool NeighbourRounds::exchange(Member& m, Outbox& out) {
     const Word& word = n.words[m.round];
     if (!n.sent && (word.done || !backup_)) {
       n.sent = true;
-      Bytes body = n.link ? encoded(m, n)
-                          : with_floats(PeerHead{m.id, n.id, m.round, 0}, crew_.values(m.id));
-      if (!crew_.here(n.id)) n.kept.emplace(m.round, body);
-      out.send(crew_.node_of(n.id), Kind::mix, std::move(body));
+      out.send(crew_.node_of(n.id), Kind::mix, links_.message({m.id, n.id, m.round}));
     }
     all = all && (word.skips || !word.mix.empty());
   }
   return all;
-}
-
-Bytes NeighbourRounds::encoded(const Member& m, Neighbour& to) {
-  Writer body(sizeof(PeerHead) + to.link->bytes_for_message());
-  body.put(PeerHead{m.id, to.id, m.round, 0});
-  to.link->encode(crew_.values(m.id), body);
-  return std::move(body).take();
 }
 
 void NeighbourRounds::mix_and_end(Member& m, Outbox& out) {
@@ -265,7 +228,7 @@ void NeighbourRounds::mix_and_end(Member& m, Outbox& out) {
   if (m.recent.size() > kRecent) m.recent.pop_front();
   ++m.part.taken;
   m.missed = 0;
-  next_round(m, true);
+  next_round(m);
   if (crew_.waits(m.id)) crew_.go_on(m.id, out);
 }
 
@@ -280,14 +243,12 @@ void NeighbourRounds::mix(Member& m, const MixRecord& record) {
   for (size_t i = 0; i < m.near.size(); ++i) {
     if (!record.used[i]) continue;
     Neighbour& n = m.near[i];
-    const auto message = behind_head(n.words[m.round].mix);
     const auto weight = static_cast<float>(record.row.of[i]);
-    if (!n.link) {
-      used.push_back({reinterpret_cast<const float*>(message.data()), values.data(), weight});
+    if (LinkCopies* link = links_.of(m.id, n.id)) {
+      link->take();
+      used.push_back({link->theirs().data(), link->mine().data(), weight * link->agreement()});
     } else {
-      HEMIOLA_CHECK(n.link->take(message));
-      used.push_back(
-          {n.link->theirs().data(), n.link->mine().data(), weight * n.link->agreement()});
+      used.push_back({floats_of(n.words[m.round].mix).data(), values.data(), weight});
     }
   }
   for (size_t from = 0; from < values.size(); from += kMixBlock) {
@@ -301,9 +262,7 @@ void NeighbourRounds::mix(Member& m, const MixRecord& record) {
   }
 }
 
-void NeighbourRounds::next_round(Member& m, bool took_part) {
-  m.took.push_back(took_part);
-  if (m.took.size() > furthest()) m.took.pop_front();
+void NeighbourRounds::next_round(Member& m) {
   for (Neighbour& n : m.near) {
     n.words.erase(m.round);
     n.sent = false;
@@ -313,30 +272,6 @@ void NeighbourRounds::next_round(Member& m, bool took_part) {
     decided("another worker closed the round");
   m.ready = false;
   m.ends->reached(m.round);
-}
-
-void NeighbourRounds::up_again(NodeId peer, Instant, Outbox& out) {
-  for (Member& m : members_) {
-    for (Neighbour& n : m.near) {
-      if (crew_.node_of(n.id) == peer) say_again(m, n, out);
-    }
-    send_notes(m, out);
-  }
-}
-
-// Resends all that the neighbour may have missed. What arrives twice changes nothing.
-void NeighbourRounds::say_again(Member& m, Neighbour& n, Outbox& out) {
-  if (backup_) {
-    const auto first = m.round - static_cast<uint32_t>(m.took.size());
-    for (uint32_t round = std::max(first, n.at); round < m.round; ++round) {
-      tell(m, n.id, m.took[round - first] ? Kind::done : Kind::skip, round, out);
-    }
-    if (m.ready) tell(m, n.id, Kind::done, m.round, out);
-    if (m.closed > 0) tell(m, n.id, Kind::close, m.closed - 1, out);
-    m.rule->again(n.id.value);
-  }
-  for (const auto& [round, body] : n.kept) out.send(crew_.node_of(n.id), Kind::mix, body);
-  m.ends->again(n.id.value);
 }
 
 void NeighbourRounds::tell(const Member& m, WorkerId to, Kind kind, uint32_t round, Outbox& out,

@@ -21,7 +21,6 @@
 #include <deque>
 #include <map>
 #include <memory>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -57,7 +56,6 @@ class NeighbourRounds final : public Strategy {
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
   void rested(WorkerId worker, Instant now, Outbox& out) override;
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
-  void up_again(NodeId peer, Instant now, Outbox& out) override;
   bool settled(WorkerId worker) const override;
   float times(WorkerId worker) const override;
   std::string waits_for(WorkerId worker) const override;
@@ -86,9 +84,6 @@ class NeighbourRounds final : public Strategy {
     WorkerId id;
     std::map<uint32_t, Word> words;  // about this round and later ones
     bool sent = false;               // this worker's replica, in this round
-    uint32_t at = 0;                 // it has told that it ended all rounds before this
-    std::map<uint32_t, Bytes> kept;  // replicas sent to it that may not have arrived
-    std::optional<LinkCopies> link;  // if values are encoded
   };
   // All rounds before `closed` are closed. Invariant: closed <= round, except while the worker ends
   // a round in which it takes part, and until advance() runs.
@@ -99,11 +94,10 @@ class NeighbourRounds final : public Strategy {
     std::unique_ptr<EndedRounds> ends;
     uint32_t round = 0;
     uint32_t closed = 0;
-    uint32_t decided = 0;   // the round after the last that this worker closed
-    std::deque<bool> took;  // whether it took part, for the last furthest() rounds
-    uint32_t wanted = 0;    // at rest: all workers must end the rounds before this
-    bool ready = false;     // takes part in this round
-    uint32_t missed = 0;    // rounds since it last took part
+    uint32_t decided = 0;  // the round after the last that this worker closed
+    uint32_t wanted = 0;   // at rest: all workers must end the rounds before this
+    bool ready = false;    // takes part in this round
+    uint32_t missed = 0;   // rounds since it last took part
     Participation part;
     std::deque<MixRecord> recent;
   };
@@ -112,8 +106,7 @@ class NeighbourRounds final : public Strategy {
   const Member& member(WorkerId w) const { return members_[w.value - crew_.local()[0].value]; }
 
   bool can_be(const Member& m, const Neighbour& from, Kind kind, uint32_t round) const;
-  bool holds(const Member& m, Neighbour& from, uint32_t round, const Bytes& body) const;
-  void hear(Member& m, Neighbour& from, Kind kind, uint32_t round, const Bytes& body, Outbox& out);
+  void hear(Member& m, Neighbour& from, Kind kind, uint32_t round, const Bytes& tail, Outbox& out);
   void advance(Member& m, Outbox& out);
   bool becomes_ready(const Member& m) const;
   void get_ready(Member& m, Outbox& out);
@@ -122,17 +115,15 @@ class NeighbourRounds final : public Strategy {
   void skip_round(Member& m, Outbox& out);
   bool exchange(Member& m, Outbox& out);
   void mix_and_end(Member& m, Outbox& out);
-  Bytes encoded(const Member& m, Neighbour& to);
   void mix(Member& m, const MixRecord& record);
-  void next_round(Member& m, bool took_part);
-  void say_again(Member& m, Neighbour& n, Outbox& out);
+  void next_round(Member& m);
   void tell(const Member& m, WorkerId to, Kind kind, uint32_t round, Outbox& out,
             uint32_t extra = 0);
   void send_notes(Member& m, Outbox& out);
 
   const bool backup_;
   Graph graph_, tree_;
-  const std::unique_ptr<LinkBasis> basis_;
+  CrewLinks links_;
   std::vector<Member> members_;  // of the local workers
   std::vector<float> change_;    // of a block of values, while mixing
 };

@@ -16,6 +16,7 @@ struct One {
   AverageMachine machine;
   StepCall step;
   Outbox out;
+  StreamHead stream;  // of the last message of the other
 
   explicit One(const std::string& rule, uint32_t nodes = 2, const std::string& topology = "")
       : set({TableSpec{.name = "x", .rows = 1, .row_length = 2}}, Place{NodeId{0}, nodes, 1},
@@ -40,7 +41,8 @@ struct One {
   }
   void hears(Kind kind, uint32_t round, std::vector<float> floats = {}, uint32_t from = 1) {
     const PeerHead head{WorkerId{from}, WorkerId{0}, round, 0};
-    on(MessageArrived{{NodeId{1}, NodeId{0}, Epoch{}, kind, with_floats(head, floats)}});
+    ++stream.number;
+    on(MessageArrived{{NodeId{1}, NodeId{0}, Epoch{}, kind, with_floats(head, floats), stream}});
   }
   std::vector<Kind> sent() const {
     std::vector<Kind> kinds;
@@ -119,7 +121,9 @@ TEST(NeighbourRounds, When_a_link_is_back_what_may_be_lost_is_said_again) {
   one.hears(Kind::mix, 0, {2, 0});
   one.ends_step(1);
   one.on(PeerUp{NodeId{1}, true});
-  EXPECT_EQ(one.sent(), (Kinds{Kind::done, Kind::done, Kind::close, Kind::mix}));
+  EXPECT_EQ(one.sent(),
+            (Kinds{Kind::done, Kind::close, Kind::mix, Kind::done, Kind::average_acked}));
+  one.stream.acked = 3;
   one.hears(Kind::done, 1);
   one.on(PeerUp{NodeId{1}, true});
   for (const Kind kind : one.sent()) EXPECT_NE(kind, Kind::mix);

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cmath>
-#include <stdexcept>
 #include <string>
 #include <utility>
 
@@ -13,11 +12,6 @@
 namespace hemiola {
 namespace {
 
-struct PushHead {
-  PeerHead peer;  // round: the step
-  double mass = 0;
-};
-
 // One function for both ends of a share, so that one gains exactly what the other loses.
 [[gnu::noinline]] void add_times(std::span<float> values, float times, std::span<const float> x) {
   for (size_t i = 0; i < values.size(); ++i) values[i] += times * x[i];
@@ -25,7 +19,7 @@ struct PushHead {
 
 }  // namespace
 
-PushSum::PushSum(Crew& crew) : Strategy(crew), basis_(link_basis(crew)) {
+PushSum::PushSum(Crew& crew) : Strategy(crew), links_(crew) {
   const AverageOptions& options = crew.options();
   Topology topology = parse_topology(options.topology.empty() ? "one-peer" : options.topology);
   topology.edges = options.edges;
@@ -101,7 +95,7 @@ void PushSum::push(WorkerId worker, Outbox& out) {
   ++m.steps;
   std::vector<WorkerId> plain, encoded;
   for (const uint32_t r : graph(m.steps - 1).out[worker.value]) {
-    (packed(WorkerId{r}) ? encoded : plain).push_back(WorkerId{r});
+    (links_.of(worker, WorkerId{r}) ? encoded : plain).push_back(WorkerId{r});
   }
   const auto parts = static_cast<float>(plain.size() + encoded.size() + 1);
   const double mass = m.mass / parts;
@@ -114,8 +108,8 @@ void PushSum::give_plain(WorkerId worker, std::span<const WorkerId> to, float pa
                          Outbox& out) {
   const std::span<float> values = crew_.values(worker);
   for (const WorkerId peer : to) {
-    const PushHead head{{worker, peer, member(worker).steps - 1}, mass};
-    send(worker, peer,
+    const Pushed head{worker, peer, member(worker).steps - 1, 0, mass};
+    send(head,
          with_floats(head, values.size(),
                      [&](float* share) {
                        for (size_t i = 0; i < values.size(); ++i) share[i] = part * values[i];
@@ -134,8 +128,8 @@ void PushSum::give_packed(WorkerId worker, std::span<const WorkerId> to, double 
   model_.resize(values.size());
   for (size_t i = 0; i < values.size(); ++i) model_[i] = scale * values[i];
   for (const WorkerId peer : to) {
-    LinkCopies& copies = link(worker, peer);
-    PushHead head{{worker, peer, m.steps - 1}, 0};
+    LinkCopies& copies = *links_.of(worker, peer);
+    Pushed head{worker, peer, m.steps - 1};
     Writer body(sizeof head + copies.bytes_for_message());
     body.put(head);
     copies.encode(model_, body);
@@ -143,19 +137,13 @@ void PushSum::give_packed(WorkerId worker, std::span<const WorkerId> to, double 
     body.patch(0, head);
     add_times(values, -static_cast<float>(head.mass), copies.mine());
     m.mass -= head.mass;
-    send(worker, peer, std::move(body).take(), out);
+    send(head, std::move(body).take(), out);
   }
 }
 
-void PushSum::send(WorkerId worker, WorkerId to, Bytes body, Outbox& out) {
-  Member& m = member(worker);
-  out.send(crew_.node_of(to), Kind::push, body);
-  m.unacked[to].push_back({m.steps - 1, std::move(body)});
-  ++m.open;
-}
-
-LinkCopies& PushSum::link(WorkerId worker, WorkerId peer) {
-  return member(worker).links.try_emplace(peer, *basis_, worker, peer).first->second;
+void PushSum::send(const Pushed& head, Bytes body, Outbox& out) {
+  out.send(crew_.node_of(head.to), Kind::push, std::move(body));
+  member(head.from).open.push_back(head);
 }
 
 void PushSum::push_as_asked(WorkerId worker, Outbox& out) {
@@ -164,100 +152,57 @@ void PushSum::push_as_asked(WorkerId worker, Outbox& out) {
 }
 
 void PushSum::on_message(const Envelope& message, Instant, Outbox& out) {
-  if (message.kind == Kind::push) {
-    on_push(message, out);
-  } else if (message.kind == Kind::done) {
-    on_ack(message, out);
-  } else {
-    throw std::runtime_error("not a message of push-sum");
-  }
+  const auto [kind, head, tail] = WorkerMessage<Pushed>::of(message, crew_.place());
+  if (kind == Kind::push) return on_push(head, tail, out);
+  if (kind != Kind::done || !tail.empty()) refuse("not a message of push-sum");
+  on_ack(head, out);
 }
 
-void PushSum::on_push(const Envelope& message, Outbox& out) {
-  Reader reader(message.body);
-  const auto [peer, mass] = reader.get<PushHead>();
-  const WorkerId worker = peer.to, from = peer.from;
-  const bool fits = reader.ok() && std::isfinite(mass) && mass >= 0 && from.value < crew_.size() &&
-                    crew_.node_of(from) == message.from && worker.value < crew_.size() &&
-                    crew_.here(worker) && member(worker).next.contains(from);
-  if (!fits) throw std::runtime_error("an invalid share");
+void PushSum::on_push(const Pushed& head, const Bytes& tail, Outbox& out) {
+  const WorkerId worker = head.to;
   Member& m = member(worker);
-  uint32_t& next = m.next[from];
-  const Due due{from, peer.round};
-  if (due.step < next) {
-    const bool waits = m.due && m.due->to == from && m.due->step == due.step;
-    if (!waits) ack(worker, due, out);
-    return;
-  }
-  // A message before this one was lost; it will be sent again with all that follow.
-  if (due.step > next) return;
-  lateness_.add(static_cast<int32_t>(int64_t{m.steps} - 1 - due.step));
-  next = next_step(from, worker, due.step + 1);
-  m.asked = std::max<int64_t>(m.asked, due.step);
-  take_in(worker, from, mass, message.body, due.step);
+  const auto next = m.next.find(head.from);
+  const bool fits = std::isfinite(head.mass) && head.mass >= 0 && next != m.next.end() &&
+                    next->second == head.step;
+  if (!fits) refuse("an invalid share");
+  take_in(head, tail);
+  lateness_.add(static_cast<int32_t>(int64_t{m.steps} - 1 - head.step));
+  next->second = next_step(head.from, worker, head.step + 1);
+  m.asked = std::max<int64_t>(m.asked, head.step);
   if (crew_.waits(worker) && !late(worker)) {
     decided("a missing message arrived");
     go_on(worker, out);
   }
-  const bool idle = m.open == 0;
+  const bool idle = m.open.empty();
   if (crew_.rests(worker)) push_as_asked(worker, out);
-  if (idle && m.open > 0) {
-    m.due = due;
+  if (idle && !m.open.empty()) {
+    m.due = head;
   } else {
-    ack(worker, due, out);
+    ack(head, out);
   }
 }
 
-// REQUIRES: this is the sender's next message.
-void PushSum::take_in(WorkerId worker, WorkerId from, double mass, const Bytes& body,
-                      uint32_t step) {
-  std::span<const std::byte> tail = body.span().subspan(sizeof(PushHead));
-  std::span<const float> shares;
-  if (packed(from)) {
-    LinkCopies& copies = link(worker, from);
-    Refusal refusal = copies.hold(tail);
-    if (refusal.empty() && !copies.take(tail)) refusal = "not the next message of its link";
-    if (!refusal.empty()) throw std::runtime_error("an invalid share: " + std::string(refusal));
-    shares = copies.theirs();
-  } else {
-    Reader reader(body);
-    reader.get<PushHead>();
-    shares = floats_behind(reader);
-    if (shares.size() != crew_.values()) throw std::runtime_error("an invalid share");
-  }
+void PushSum::take_in(const Pushed& head, const Bytes& tail) {
+  LinkCopies* copies = links_.hold(head.to, head.from, tail);
+  if (copies) copies->take();
   const bool lost = crew_.options().sabotage == AverageSabotage::lost_shares &&
-                    mix(from.value, worker.value, step) % 10 == 0;
+                    mix(head.from.value, head.to.value, head.step) % 10 == 0;
   if (lost) return;
-  add_times(crew_.values(worker), packed(from) ? static_cast<float>(mass) : 1, shares);
-  member(worker).mass += mass;
-  crew_.others_changed(worker);
+  add_times(crew_.values(head.to), copies ? static_cast<float>(head.mass) : 1,
+            copies ? copies->theirs() : floats_of(tail));
+  member(head.to).mass += head.mass;
+  crew_.others_changed(head.to);
 }
 
-void PushSum::on_ack(const Envelope& message, Outbox& out) {
-  Reader reader(message.body);
-  const auto head = reader.get<PeerHead>();
-  const bool fits = reader.finished() && head.from.value < crew_.size() &&
-                    crew_.node_of(head.from) == message.from && head.to.value < crew_.size() &&
-                    crew_.here(head.to);
-  if (!fits) throw std::runtime_error("an invalid acknowledgement");
+void PushSum::on_ack(const Pushed& head, Outbox& out) {
   Member& m = member(head.to);
-  const auto at = m.unacked.find(head.from);
-  if (at == m.unacked.end()) return;
-  m.open -= std::erase_if(at->second, [&](const Sent& s) { return s.step == head.round; });
-  if (m.open == 0 && m.due) ack(head.to, *std::exchange(m.due, std::nullopt), out);
+  std::erase_if(m.open, [&](const Pushed& p) { return p.to == head.from && p.step == head.step; });
+  if (m.open.empty() && m.due) ack(*std::exchange(m.due, std::nullopt), out);
 }
 
-void PushSum::ack(WorkerId worker, const Due& due, Outbox& out) {
-  out.send(crew_.node_of(due.to), Kind::done, with_floats(PeerHead{worker, due.to, due.step}, {}));
-}
-
-void PushSum::up_again(NodeId peer, Instant, Outbox& out) {
-  for (const Member& m : members_) {
-    for (const auto& [to, sent] : m.unacked) {
-      if (crew_.node_of(to) != peer) continue;
-      for (const Sent& s : sent) out.send(peer, Kind::push, s.body);
-    }
-  }
+void PushSum::ack(const Pushed& head, Outbox& out) {
+  out.send(crew_.node_of(head.from), Kind::done,
+           with_floats(Pushed{head.to, head.from, head.step}, {}));
 }
 
 std::string PushSum::waits_for(WorkerId worker) const {
@@ -267,13 +212,7 @@ std::string PushSum::waits_for(WorkerId worker) const {
 
 std::vector<PushSum::Pushed> PushSum::open() const {
   std::vector<Pushed> pushed;
-  for (const WorkerId w : crew_.local()) {
-    for (const auto& [to, sent] : member(w).unacked) {
-      for (const Sent& s : sent) {
-        pushed.push_back({w, to, s.step, Reader(s.body).get<PushHead>().mass});
-      }
-    }
-  }
+  for (const Member& m : members_) pushed.insert(pushed.end(), m.open.begin(), m.open.end());
   return pushed;
 }
 

@@ -23,10 +23,6 @@
 // enter R as leave it, so a worker in R gets a message of s from outside, and pushes s too, since
 // it waits for nothing earlier. So R shrinks until the message is sent.
 //
-// Messages between two workers are numbered by their steps, and each is added once, in this order.
-// They are kept until they are acknowledged, and sent again when the link works. (Sending sums of
-// all shares so far would need no such memory, but sums in floats lose what is added to them.)
-//
 // With a codec, the model x / w goes between nodes by LinkCopies, in one direction. A worker sends
 // the difference between its model and its public copy c. Then mass m and values m c move to the
 // receiver, where m is the share of its mass times share_sent() squared. So both sums stay, and
@@ -37,9 +33,7 @@
 // So when no worker waits for an acknowledgement, nothing at all is in flight.
 #pragma once
 
-#include <deque>
 #include <map>
-#include <memory>
 #include <optional>
 #include <span>
 #include <vector>
@@ -59,9 +53,8 @@ class PushSum final : public Strategy {
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
   void rested(WorkerId worker, Instant now, Outbox& out) override;
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
-  void up_again(NodeId peer, Instant now, Outbox& out) override;
   void state(StateFields& fields) override;
-  bool settled(WorkerId worker) const override { return member(worker).open == 0; }
+  bool settled(WorkerId worker) const override { return member(worker).open.empty(); }
   double mass(WorkerId worker) const override { return member(worker).mass; }
   std::string waits_for(WorkerId worker) const override;
   double usual_delay() const override { return usual_delay_; }
@@ -71,9 +64,11 @@ class PushSum final : public Strategy {
   // Steps that the worker has pushed.
   uint32_t steps(WorkerId worker) const { return member(worker).steps; }
 
+  // The head of `push`, and the whole of the `done` that acknowledges it.
   struct Pushed {
     WorkerId from, to;
     uint32_t step = 0;
+    uint32_t zero = 0;
     double mass = 0;
   };
   // Pushes of this node's workers that are not acknowledged.
@@ -82,23 +77,13 @@ class PushSum final : public Strategy {
   bool has(WorkerId worker, WorkerId from, uint32_t step) const;
 
  private:
-  struct Sent {
-    uint32_t step = 0;
-    Bytes body;
-  };
-  struct Due {
-    WorkerId to;
-    uint32_t step = 0;
-  };
   struct Member {
     double mass = 1;
     uint32_t steps = 0;
-    int64_t asked = -1;                            // the latest step of all messages received
-    std::map<WorkerId, uint32_t> next;             // by sender: the step of the next message
-    std::map<WorkerId, std::deque<Sent>> unacked;  // by receiver
-    std::map<WorkerId, LinkCopies> links;          // with a codec, to workers of other nodes
-    size_t open = 0;                               // messages in unacked
-    std::optional<Due> due;                        // to be acknowledged when open is 0 again
+    int64_t asked = -1;                 // the latest step of all messages received
+    std::map<WorkerId, uint32_t> next;  // by sender: the step of the next message
+    std::vector<Pushed> open;           // not acknowledged
+    std::optional<Pushed> due;          // to be acknowledged when none is open
   };
 
   Member& member(WorkerId worker) { return members_[worker.value - crew_.local()[0].value]; }
@@ -111,17 +96,15 @@ class PushSum final : public Strategy {
   void give_plain(WorkerId worker, std::span<const WorkerId> to, float part, double mass,
                   Outbox& out);
   void give_packed(WorkerId worker, std::span<const WorkerId> to, double mass, Outbox& out);
-  void send(WorkerId worker, WorkerId to, Bytes body, Outbox& out);
-  bool packed(WorkerId peer) const { return basis_ && !crew_.here(peer); }
-  LinkCopies& link(WorkerId worker, WorkerId peer);
-  void take_in(WorkerId worker, WorkerId from, double mass, const Bytes& body, uint32_t step);
+  void send(const Pushed& head, Bytes body, Outbox& out);
+  void take_in(const Pushed& head, const Bytes& tail);
   void push_as_asked(WorkerId worker, Outbox& out);
-  void on_push(const Envelope& message, Outbox& out);
-  void on_ack(const Envelope& message, Outbox& out);
-  void ack(WorkerId worker, const Due& due, Outbox& out);
+  void on_push(const Pushed& head, const Bytes& tail, Outbox& out);
+  void on_ack(const Pushed& head, Outbox& out);
+  void ack(const Pushed& head, Outbox& out);
   void go_on(WorkerId worker, Outbox& out);
 
-  const std::unique_ptr<LinkBasis> basis_;
+  CrewLinks links_;
   std::vector<Graph> graphs_;    // for steps 0, 1, ..., then again from the first
   std::vector<Member> members_;  // of the local workers
   std::vector<float> model_;     // of the worker that pushes

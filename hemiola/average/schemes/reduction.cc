@@ -14,7 +14,7 @@ namespace {
 
 constexpr size_t kLine = 16;  // floats in a cache line
 
-const float* floats_of(const Bytes& body) {
+const float* floats_behind_head(const Bytes& body) {
   return reinterpret_cast<const float*>(body.data() + sizeof(PieceHead));
 }
 
@@ -89,8 +89,6 @@ Reduction::Reduction(const Place& place, uint32_t lane, size_t floats, const Cod
     }
   }
   ended_.resize(pieces_.size());
-  totals_.resize(pieces_.size());
-  if (codec_) encoded_parts_.resize(pieces_.size());
 }
 
 bool Reduction::begin(std::span<float> values, double weight, Outbox& out) {
@@ -152,31 +150,7 @@ void Reduction::send_next_part(NodeId to, Outbox& out) {
   const uint32_t p = block.next++;
   const size_t count = own_weight_ == 0 ? 0 : pieces_[p].count;
   const PieceHead head{lane_, round_, p, 0, own_weight_};
-  Bytes part = packed(head, {&values_[pieces_[p].from], count});
-  if (codec_) encoded_parts_[p] = part;
-  if (is_short_) short_parts_[round_ % 2] = part;
-  out.send(to, Kind::part, std::move(part));
-}
-
-// Values whose mean has not arrived are still as they were sent.
-void Reduction::up_again(NodeId peer, Outbox& out) {
-  if (is_short_) {
-    for (uint32_t r = round_ > 0 ? round_ - 1 : 0; r < round_ + busy_; ++r) {
-      if (!short_parts_[r % 2].empty()) out.send(peer, Kind::part, short_parts_[r % 2]);
-    }
-    return;
-  }
-  for (const Bytes& total : totals_) {
-    if (!total.empty()) out.send(peer, Kind::total, total);
-  }
-  const Block& block = blocks_[peer.value];
-  for (uint32_t p = block.first; p < block.next && busy_; ++p) {
-    if (ended_[p]) continue;
-    const size_t count = own_weight_ == 0 ? 0 : pieces_[p].count;
-    const PieceHead head{lane_, round_, p, 0, own_weight_};
-    out.send(peer, Kind::part,
-             codec_ ? encoded_parts_[p] : packed(head, {&values_[pieces_[p].from], count}));
-  }
+  out.send(to, Kind::part, packed(head, {&values_[pieces_[p].from], count}));
 }
 
 // Whether a body can be of the piece. Encoded bodies are checked when they are decoded.
@@ -198,14 +172,15 @@ bool Reduction::on_message(const Envelope& message, Outbox& out) {
     throw std::runtime_error("a piece of a mean with a wrong size or weight");
   }
   if (message.kind == Kind::total) return take_total(message, head, out);
-  if (!adds_up(piece) || head.round > round_ + 1) {
+  const bool open =
+      head.round == round_ ? !(busy_ && ended_[head.piece]) : head.round == round_ + 1;
+  if (!adds_up(piece) || !open) {
     throw std::runtime_error("a part of a mean that nobody waits for");
   }
-  if (head.round < round_ || (busy_ && head.round == round_ && ended_[head.piece])) return false;
   Gathered& gathered = rounds_[head.round][head.piece];
   gathered.parts.resize(place_.nodes);
   Bytes& part = gathered.parts[message.from.value];
-  if (!part.empty()) return false;
+  if (!part.empty()) refuse("a second part of one node");
   part = message.body;
   return ++gathered.present == place_.nodes && add_up(head.piece, gathered, out);
 }
@@ -213,10 +188,9 @@ bool Reduction::on_message(const Envelope& message, Outbox& out) {
 bool Reduction::take_total(const Envelope& message, const PieceHead& head, Outbox& out) {
   const Piece& piece = pieces_[head.piece];
   const bool is_owner = !is_short_ && piece.owner == message.from.value;
-  if (!is_owner || head.weight == 0 || head.round > round_ || (head.round == round_ && !busy_)) {
+  if (!is_owner || head.weight == 0 || head.round != round_ || !busy_ || ended_[head.piece]) {
     throw std::runtime_error("a mean that nobody waits for");
   }
-  if (head.round < round_ || ended_[head.piece]) return false;
   take(message.body, true, values_.subspan(piece.from, piece.count));
   ended_[head.piece] = true;
   weight_ = head.weight;
@@ -233,7 +207,7 @@ void Reduction::take(const Bytes& body, bool first, std::span<float> sum) const 
     if (!refusal.empty()) throw std::runtime_error(std::string(refusal));
     return;
   }
-  (first ? vec().copy : vec().add)(sum.data(), floats_of(body), sum.size());
+  (first ? vec().copy : vec().add)(sum.data(), floats_behind_head(body), sum.size());
 }
 
 bool Reduction::add_up(uint32_t p, Gathered& gathered, Outbox& out) {
@@ -246,17 +220,7 @@ bool Reduction::add_up(uint32_t p, Gathered& gathered, Outbox& out) {
   const double own = head.weight == 0 ? 1 : own_weight_;
   if (head.weight == 0) head.weight = own;
   weight_ = head.weight;
-  // All nodes have begun this round, so all have the means of the last one.
-  const Block& block = blocks_[place_.self.value];
-  if (std::exchange(totals_round_, round_) != round_) {
-    std::fill(totals_.begin() + block.first, totals_.begin() + block.end, Bytes());
-  }
   const Bytes total = codec_ ? encoded_mean(head, gathered, own) : mean(head, gathered, own);
-  if (!is_short_) {
-    totals_[p] = total;
-    // A node sends its part of piece p after it has the mean of piece p - ahead_.
-    if (p >= block.first + ahead_) totals_[p - ahead_] = {};
-  }
   gathered.parts.clear();
   for (uint32_t step = 1; step < place_.nodes && !is_short_; ++step) {
     out.send(NodeId{(place_.self.value + step) % place_.nodes}, Kind::total, total);
@@ -273,7 +237,7 @@ Bytes Reduction::mean(const PieceHead& head, const Gathered& gathered, double ow
   for (uint32_t node = 0; node < place_.nodes; ++node) {
     const bool is_own = node == place_.self.value;
     if ((is_own ? own_weight : weight_of(gathered.parts[node])) == 0) continue;
-    parts.push_back(is_own ? own : floats_of(gathered.parts[node]));
+    parts.push_back(is_own ? own : floats_behind_head(gathered.parts[node]));
   }
   MutableBytes body = body_for(sizeof head + piece.count * sizeof(float));
   std::memcpy(body.data(), &head, sizeof head);

@@ -12,14 +12,8 @@
 // With a codec, parts and means are encoded: twice on the way from node to node, whatever n. The
 // owner, too, takes the decoded mean, so that all nodes stay equal. What a biased codec leaves out
 // is added to the next round's message (error feedback). Short vectors are not encoded.
-//
-// When a link works again after a loss, each side resends what the other may lack: its parts of the
-// current round, and the last means of its own pieces. It keeps such a mean until every node has
-// sent a part that it sends only after that mean: of a later piece, or of the next round. A message
-// that arrives twice changes nothing.
 #pragma once
 
-#include <array>
 #include <map>
 #include <optional>
 #include <span>
@@ -58,8 +52,6 @@ class Reduction {
   // For messages part and total of this lane. Returns true if this ends the round that the node has
   // begun. Throws std::runtime_error for an invalid message.
   bool on_message(const Envelope& message, Outbox& out);
-
-  void up_again(NodeId peer, Outbox& out);
 
   // Between two rounds: their number, and what codecs remember; see Strategy::state.
   void state(StateFields& fields);
@@ -125,12 +117,7 @@ class Reduction {
   double own_weight_ = 0;
   double weight_ = 0;
   std::vector<bool> ended_;  // by piece
-  // Kept to be resent. By piece: encoded parts of this round, which cannot be encoded twice, and
-  // means of own pieces, all of one round. For a short vector: the parts of two rounds.
-  std::vector<Bytes> encoded_parts_, totals_;
-  uint32_t totals_round_ = 0;
-  std::array<Bytes, 2> short_parts_;  // by the lowest bit of the round
-  size_t open_ = 0;                   // pieces whose mean is missing
+  size_t open_ = 0;          // pieces whose mean is missing
 };
 
 }  // namespace hemiola

@@ -8,6 +8,7 @@
 #include <stdexcept>
 
 #include "hemiola/core/random.h"
+#include "hemiola/core/streams.h"
 
 namespace hemiola {
 namespace {
@@ -19,6 +20,7 @@ struct World {
       reductions.push_back(
           std::make_unique<Reduction>(Place{NodeId{n}, nodes, 1}, 3, floats, codec, 7));
       values.emplace_back(floats);
+      streams.emplace_back(nodes);
     }
   }
   void begin(uint32_t node, double weight) {
@@ -27,8 +29,12 @@ struct World {
     carry(node, out);
   }
   void carry(uint32_t node, Outbox& out) {
+    streams[node].send_all(NodeId{node}, 0, out);
+    transmit(node, out);
+  }
+  void transmit(uint32_t node, Outbox& out) {
     for (auto& send : out.sends) {
-      queue.push_back({NodeId{node}, send.to, Epoch{1}, send.kind, send.body});
+      queue.push_back({NodeId{node}, send.to, Epoch{1}, send.kind, send.body, send.stream});
       bytes += send.body.size();
     }
   }
@@ -38,11 +44,11 @@ struct World {
       return (m.from.value == a && m.to.value == b) || (m.from.value == b && m.to.value == a);
     });
     Outbox out;
-    reductions[a]->up_again(NodeId{b}, out);
-    carry(a, out);
+    streams[a].link_again(NodeId{b}, out);
+    transmit(a, out);
     out.clear();
-    reductions[b]->up_again(NodeId{a}, out);
-    carry(b, out);
+    streams[b].link_again(NodeId{a}, out);
+    transmit(b, out);
   }
   void lose_a_link(Random& random) {
     const auto nodes = static_cast<uint32_t>(reductions.size());
@@ -61,6 +67,7 @@ struct World {
       const Envelope message = queue[at];
       queue.erase(queue.begin() + static_cast<ptrdiff_t>(at));
       Outbox out;
+      if (!streams[message.to.value].admit(MessageArrived{message}, out)) continue;
       over += reductions[message.to.value]->on_message(message, out);
       carry(message.to.value, out);
     }
@@ -68,6 +75,7 @@ struct World {
 
   std::vector<std::unique_ptr<Reduction>> reductions;
   std::vector<std::vector<float>> values;
+  std::vector<Streams> streams;
   std::deque<Envelope> queue;
   size_t over = 0, bytes = 0;
 };
@@ -210,35 +218,6 @@ TEST(Reduction, What_is_lost_with_a_link_is_sent_again_and_counts_once) {
       ASSERT_EQ(world.over, nodes * (round + 1u)) << seed;
       for (uint32_t n = 0; n < nodes; ++n) ASSERT_EQ(world.values[n], calm.values[n]) << seed;
     }
-  }
-}
-
-// A node that has begun the next round can still be asked for the last round's mean.
-TEST(Reduction, The_last_mean_is_sent_again_to_one_who_missed_it) {
-  for (const size_t floats : {100, 100'000}) {
-    World world(2, floats);
-    world.values[0].assign(floats, 2);
-    world.begin(0, 1);
-    world.begin(1, 1);
-    Random random(1);
-    world.deliver_all(random);  // round 0
-    world.begin(0, 1);
-    world.begin(1, 1);
-    while (!world.queue.empty()) {
-      const Envelope message = world.queue.front();
-      world.queue.pop_front();
-      if (message.to == NodeId{1} && (message.kind == Kind::total || floats == 100)) continue;
-      Outbox out;
-      world.over += world.reductions[message.to.value]->on_message(message, out);
-      world.carry(message.to.value, out);
-    }
-    EXPECT_EQ(world.over, 3u);  // only node 0 has ended the second round
-    world.values[0].assign(floats, 77);
-    world.begin(0, 1);
-    world.lose_link(0, 1);
-    world.deliver_all(random);
-    EXPECT_EQ(world.over, 4u);
-    EXPECT_EQ(world.values[1], std::vector<float>(floats, 1));
   }
 }
 
