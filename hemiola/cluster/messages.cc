@@ -7,233 +7,119 @@
 namespace hemiola {
 namespace {
 
-// The decoded message, if the body was read to its end.
-template <class T>
-std::optional<T> whole(const Reader& in, T&& message) {
-  if (!in.finished()) return std::nullopt;
-  return std::move(message);
-}
-
+void put(Writer& out, const Packed auto& value) { out.put(value); }
+void put(Writer& out, const std::string& text) { out.put_text(text); }
+void put(Writer& out, const std::vector<double>& values) { out.put_all(std::span(values)); }
+void put(Writer& out, const std::vector<BlockDone>& blocks) { encode(out, blocks); }
+void put(Writer& out, const PassTotals& totals) { encode(out, totals); }
+void put(Writer& out, const Agenda& agenda) { agenda.encode(out); }
 void put(Writer& out, const std::optional<uint32_t>& number) {
   out.put(number.has_value()).put(number.value_or(0));
 }
 
-std::optional<uint32_t> get_optional(Reader& in) {
-  const bool there = in.get<bool>();
-  const auto number = in.get<uint32_t>();
-  if (!there && number != 0) in.fail();
-  return there ? std::optional(number) : std::nullopt;
+template <Packed T>
+void get(Reader& in, T& value) {
+  value = in.get<T>();
 }
+void get(Reader& in, std::string& text) { text = in.get_text(); }
+void get(Reader& in, std::vector<double>& values) { values = in.get_all<double>(); }
+void get(Reader& in, std::vector<BlockDone>& blocks) { blocks = decode_blocks(in); }
+void get(Reader& in, PassTotals& totals) { totals = decode_totals(in); }
+void get(Reader& in, Agenda& agenda) { agenda = Agenda::decode(in); }
+void get(Reader& in, std::optional<uint32_t>& number) {
+  const bool there = in.get<bool>();
+  const auto value = in.get<uint32_t>();
+  if (there) number = value;
+  if (!there && value != 0) in.fail();
+}
+void get(Reader& in, Failed::What& what) {
+  what = in.get<Failed::What>();
+  if (what > Failed::What::alone) in.fail();
+}
+
+// A message on the wire: these members, in this order.
+template <class Message, auto... kMembers>
+struct Form {
+  static Bytes write(const Message& message) {
+    Writer out;
+    (put(out, message.*kMembers), ...);
+    return std::move(out).take();
+  }
+  static std::optional<Message> read(const Bytes& body) {
+    Reader in(body);
+    Message message;
+    (get(in, message.*kMembers), ...);
+    if (!in.finished()) return std::nullopt;
+    return message;
+  }
+};
 
 }  // namespace
 
-Bytes Join::encode() const {
-  Writer out(64 + address.size() + job_summary.size());
-  out.put(version).put(instance).put(rank).put(nodes).put(workers).put(job_hash);
-  out.put_text(address).put_text(job_summary).put(reads).put(data);
-  return std::move(out).take();
-}
-
+using JoinForm =
+    Form<Join, &Join::version, &Join::instance, &Join::rank, &Join::nodes, &Join::workers,
+         &Join::job_hash, &Join::address, &Join::job_summary, &Join::reads, &Join::data>;
+Bytes Join::encode() const { return JoinForm::write(*this); }
 std::optional<Join> Join::decode(const Bytes& body) {
   Reader in(body);
-  Join m;
-  m.version = in.get<uint16_t>();
-  m.instance = in.get<uint64_t>();
-  if (in.ok() && m.version != kWireVersion) return m;
-  m.rank = in.get<NodeId>();
-  m.nodes = in.get<uint32_t>();
-  m.workers = in.get<uint32_t>();
-  m.job_hash = in.get<uint64_t>();
-  m.address = in.get_text();
-  m.job_summary = in.get_text();
-  m.reads = in.get<bool>();
-  m.data = in.get<DataMark>();
-  return whole(in, std::move(m));
+  const Join other{.version = in.get<uint16_t>(), .instance = in.get<uint64_t>()};
+  if (in.ok() && other.version != kWireVersion) return other;
+  return JoinForm::read(body);
 }
 
-Bytes Ready::encode() const {
-  Writer out;
-  agenda.encode(out);
-  out.put(blocks_again).put(rows).put(data);
-  return std::move(out).take();
-}
+using ReadyForm = Form<Ready, &Ready::agenda, &Ready::blocks_again, &Ready::rows, &Ready::data>;
+Bytes Ready::encode() const { return ReadyForm::write(*this); }
+std::optional<Ready> Ready::decode(const Bytes& body) { return ReadyForm::read(body); }
 
-std::optional<Ready> Ready::decode(const Bytes& body) {
-  Reader in(body);
-  Ready m{Agenda::decode(in)};
-  m.blocks_again = in.get<uint64_t>();
-  m.rows = in.get<RowsRecovered>();
-  m.data = in.get<DataMark>();
-  return whole(in, std::move(m));
-}
+using HeartbeatForm =
+    Form<Heartbeat, &Heartbeat::number, &Heartbeat::elapsed, &Heartbeat::blocks_wait_for,
+         &Heartbeat::reduce_waits_for, &Heartbeat::finish_waits_for, &Heartbeat::instance,
+         &Heartbeat::winds_up, &Heartbeat::reads>;
+Bytes Heartbeat::encode() const { return HeartbeatForm::write(*this); }
+std::optional<Heartbeat> Heartbeat::decode(const Bytes& body) { return HeartbeatForm::read(body); }
 
-Bytes Heartbeat::encode() const {
-  Writer out;
-  out.put(number).put(elapsed);
-  out.put_text(blocks_wait_for).put_text(reduce_waits_for).put_text(finish_waits_for);
-  out.put(instance).put(winds_up).put(reads);
-  return std::move(out).take();
-}
+using FailedForm = Form<Failed, &Failed::what, &Failed::subject, &Failed::text>;
+Bytes Failed::encode() const { return FailedForm::write(*this); }
+std::optional<Failed> Failed::decode(const Bytes& body) { return FailedForm::read(body); }
 
-std::optional<Heartbeat> Heartbeat::decode(const Bytes& body) {
-  Reader in(body);
-  Heartbeat m;
-  m.number = in.get<uint64_t>();
-  m.elapsed = in.get<Duration>();
-  m.blocks_wait_for = in.get_text();
-  m.reduce_waits_for = in.get_text();
-  m.finish_waits_for = in.get_text();
-  m.instance = in.get<uint64_t>();
-  m.winds_up = in.get<bool>();
-  m.reads = in.get<bool>();
-  return whole(in, std::move(m));
-}
+using FinishedForm = Form<Finished, &Finished::worker>;
+Bytes Finished::encode() const { return FinishedForm::write(*this); }
+std::optional<Finished> Finished::decode(const Bytes& body) { return FinishedForm::read(body); }
 
-Bytes Failed::encode() const {
-  Writer out;
-  out.put(what).put(subject).put_text(text);
-  return std::move(out).take();
-}
+using EndForm = Form<End, &End::ok, &End::instance, &End::reason, &End::early>;
+Bytes End::encode() const { return EndForm::write(*this); }
+std::optional<End> End::decode(const Bytes& body) { return EndForm::read(body); }
 
-std::optional<Failed> Failed::decode(const Bytes& body) {
-  Reader in(body);
-  Failed m;
-  const auto what = in.get<uint8_t>();
-  if (what > static_cast<uint8_t>(What::alone)) return std::nullopt;
-  m.what = static_cast<What>(what);
-  m.subject = in.get<uint32_t>();
-  m.text = in.get_text();
-  return whole(in, std::move(m));
-}
-
-Bytes Finished::encode() const {
-  Writer out;
-  out.put(worker);
-  return std::move(out).take();
-}
-
-std::optional<Finished> Finished::decode(const Bytes& body) {
-  Reader in(body);
-  Finished m{in.get<WorkerId>()};
-  return whole(in, std::move(m));
-}
-
-Bytes End::encode() const {
-  Writer out;
-  out.put(ok).put(instance).put_text(reason).put(early);
-  return std::move(out).take();
-}
-
-std::optional<End> End::decode(const Bytes& body) {
-  Reader in(body);
-  End m;
-  m.ok = in.get<bool>();
-  m.instance = in.get<uint64_t>();
-  m.reason = in.get_text();
-  m.early = in.get<bool>();
-  return whole(in, std::move(m));
-}
-
-Bytes BlocksDone::encode() const {
-  Writer out;
-  out.put(pass);
-  hemiola::encode(out, blocks);
-  return std::move(out).take();
-}
-
+using BlocksDoneForm = Form<BlocksDone, &BlocksDone::pass, &BlocksDone::blocks>;
+Bytes BlocksDone::encode() const { return BlocksDoneForm::write(*this); }
 std::optional<BlocksDone> BlocksDone::decode(const Bytes& body) {
-  Reader in(body);
-  BlocksDone m;
-  m.pass = in.get<uint32_t>();
-  m.blocks = decode_blocks(in);
-  return whole(in, std::move(m));
+  return BlocksDoneForm::read(body);
 }
 
-Bytes AskLeave::encode() const {
-  Writer out;
-  out.put(whole_job);
-  return std::move(out).take();
-}
+using AskLeaveForm = Form<AskLeave, &AskLeave::whole_job>;
+Bytes AskLeave::encode() const { return AskLeaveForm::write(*this); }
+std::optional<AskLeave> AskLeave::decode(const Bytes& body) { return AskLeaveForm::read(body); }
 
-std::optional<AskLeave> AskLeave::decode(const Bytes& body) {
-  Reader in(body);
-  AskLeave m{in.get<bool>()};
-  return whole(in, std::move(m));
-}
+using WantBlockForm = Form<WantBlock, &WantBlock::worker, &WantBlock::pass, &WantBlock::seed,
+                           &WantBlock::blocks, &WantBlock::plan_hash, &WantBlock::holds>;
+Bytes WantBlock::encode() const { return WantBlockForm::write(*this); }
+std::optional<WantBlock> WantBlock::decode(const Bytes& body) { return WantBlockForm::read(body); }
 
-Bytes WantBlock::encode() const {
-  Writer out;
-  out.put(worker).put(pass).put(seed).put(blocks).put(plan_hash).put(holds);
-  return std::move(out).take();
-}
+using GiveBlockForm =
+    Form<GiveBlock, &GiveBlock::worker, &GiveBlock::pass, &GiveBlock::block, &GiveBlock::cut>;
+Bytes GiveBlock::encode() const { return GiveBlockForm::write(*this); }
+std::optional<GiveBlock> GiveBlock::decode(const Bytes& body) { return GiveBlockForm::read(body); }
 
-std::optional<WantBlock> WantBlock::decode(const Bytes& body) {
-  Reader in(body);
-  WantBlock m;
-  m.worker = in.get<WorkerId>();
-  m.pass = in.get<uint32_t>();
-  m.seed = in.get<uint64_t>();
-  m.blocks = in.get<uint32_t>();
-  m.plan_hash = in.get<uint64_t>();
-  m.holds = in.get<uint32_t>();
-  return whole(in, std::move(m));
-}
-
-Bytes GiveBlock::encode() const {
-  Writer out;
-  out.put(worker).put(pass);
-  put(out, block);
-  out.put(cut);
-  return std::move(out).take();
-}
-
-std::optional<GiveBlock> GiveBlock::decode(const Bytes& body) {
-  Reader in(body);
-  GiveBlock m;
-  m.worker = in.get<WorkerId>();
-  m.pass = in.get<uint32_t>();
-  m.block = get_optional(in);
-  m.cut = in.get<bool>();
-  return whole(in, std::move(m));
-}
-
-Bytes ReducePart::encode() const {
-  Writer out(32 + 8 * values.size());
-  out.put(worker).put(round);
-  put(out, closes);
-  out.put_all(std::span(values));
-  out.put(cut);
-  return std::move(out).take();
-}
-
+using ReducePartForm = Form<ReducePart, &ReducePart::worker, &ReducePart::round,
+                            &ReducePart::closes, &ReducePart::values, &ReducePart::cut>;
+Bytes ReducePart::encode() const { return ReducePartForm::write(*this); }
 std::optional<ReducePart> ReducePart::decode(const Bytes& body) {
-  Reader in(body);
-  ReducePart m;
-  m.worker = in.get<WorkerId>();
-  m.round = in.get<uint32_t>();
-  m.closes = get_optional(in);
-  m.values = in.get_all<double>();
-  m.cut = in.get<bool>();
-  return whole(in, std::move(m));
+  return ReducePartForm::read(body);
 }
 
-Bytes ReduceSum::encode() const {
-  Writer out(64 + 8 * (totals.blocks.size() + totals.reduced.size()));
-  out.put(round);
-  put(out, closes);
-  hemiola::encode(out, totals);
-  out.put(winds_up);
-  return std::move(out).take();
-}
-
-std::optional<ReduceSum> ReduceSum::decode(const Bytes& body) {
-  Reader in(body);
-  ReduceSum m;
-  m.round = in.get<uint32_t>();
-  m.closes = get_optional(in);
-  m.totals = decode_totals(in);
-  m.winds_up = in.get<bool>();
-  return whole(in, std::move(m));
-}
+using ReduceSumForm = Form<ReduceSum, &ReduceSum::round, &ReduceSum::closes, &ReduceSum::totals,
+                           &ReduceSum::winds_up>;
+Bytes ReduceSum::encode() const { return ReduceSumForm::write(*this); }
+std::optional<ReduceSum> ReduceSum::decode(const Bytes& body) { return ReduceSumForm::read(body); }
 
 }  // namespace hemiola
