@@ -87,15 +87,6 @@ bool connected(const Graph& graph) {
   return std::find(hops.begin(), hops.end(), kNoWay) == hops.end();
 }
 
-uint32_t diameter(const Graph& graph) {
-  uint32_t longest = 0;
-  for (uint32_t i = 0; i < graph.size(); ++i) {
-    for (const uint32_t hops : hops_from(graph, i)) longest = std::max(longest, hops);
-  }
-  HEMIOLA_CHECK(longest != kNoWay);
-  return longest;
-}
-
 Graph spanning_tree(const Graph& graph) {
   std::vector<Edge> edges;
   std::vector<uint8_t> seen(graph.size(), 0);

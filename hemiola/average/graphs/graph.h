@@ -46,9 +46,6 @@ std::vector<uint32_t> hops_from(const Graph& graph, uint32_t from);
 // Over `near`; a graph of no or one worker is connected.
 bool connected(const Graph& graph);
 
-// The largest distance between two workers. REQUIRES: connected.
-uint32_t diameter(const Graph& graph);
-
 // Breadth-first from worker 0, lower numbers first: the same tree everywhere, with n-1 edges.
 // REQUIRES: connected.
 Graph spanning_tree(const Graph& graph);

@@ -88,6 +88,14 @@ TEST(Graph, Ends_that_disagree_on_their_edge_lose_the_column_sums) {
   EXPECT_GT(worst, 0.1);
 }
 
+uint32_t diameter(const Graph& graph) {
+  uint32_t longest = 0;
+  for (uint32_t i = 0; i < graph.size(); ++i) {
+    for (const uint32_t hops : hops_from(graph, i)) longest = std::max(longest, hops);
+  }
+  return longest;
+}
+
 TEST(Graph, Hops_and_the_diameter_are_those_known_of_each_shape) {
   EXPECT_EQ(hops_from(base("ring", 7), 2), (std::vector<uint32_t>{2, 1, 0, 1, 2, 3, 3}));
   EXPECT_EQ(diameter(base("ring", 9)), 4u);

@@ -52,7 +52,6 @@ class GroupController {
 
   // Begins nothing more. Once nothing is in flight, idle() is true and stays so.
   void freeze();
-  bool frozen() const { return frozen_; }
   bool idle() const;
 
   uint32_t round() const { return round_; }

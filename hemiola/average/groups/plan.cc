@@ -122,7 +122,12 @@ CloseDecision decide_close(const GroupState& s) {
 }
 
 uint32_t trade_partner(uint32_t group, uint32_t groups, uint64_t round, uint64_t seed) {
-  return random_pairs(groups, round, mix(seed, kTrades))[group];
+  std::vector<uint32_t> order(groups);
+  std::iota(order.begin(), order.end(), 0u);
+  Random random(mix(mix(seed, kTrades), round));
+  shuffle(order, random);
+  const auto beside = static_cast<size_t>(std::ranges::find(order, group) - order.begin()) ^ 1;
+  return beside < groups ? order[beside] : group;
 }
 
 Block block_of(size_t values, size_t index, size_t parts) {

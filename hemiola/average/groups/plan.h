@@ -10,10 +10,11 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/average/graphs/pairing.h"
 #include "hemiola/core/types.h"
 
 namespace hemiola {
+
+using Groups = std::vector<std::vector<uint32_t>>;
 
 struct GroupPlan {
   uint32_t number = 0;  // of regroupings before it
@@ -71,7 +72,7 @@ struct CloseDecision {
 // Members at rest take part in every round, but start none unless another group asked.
 CloseDecision decide_close(const GroupState& state);
 
-// The group to trade with in round `round`, or the group itself: none.
+// The group to trade with in round `round`, or the group itself: none. The pairs are random.
 uint32_t trade_partner(uint32_t group, uint32_t groups, uint64_t round, uint64_t seed);
 
 // A part of the values.

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <set>
 
 #include "hemiola/core/random.h"
 
@@ -133,6 +134,22 @@ TEST(GroupPlan, Partners_of_a_round_have_each_other) {
         EXPECT_EQ(trade_partner(other, groups, round, 5), g);
       }
     }
+  }
+}
+
+TEST(GroupPlan, At_most_one_group_has_no_partner_and_in_time_all_meet) {
+  for (const uint32_t groups : {1u, 7u, 8u}) {
+    std::set<std::pair<uint32_t, uint32_t>> met;
+    for (uint64_t round = 0; round < 100; ++round) {
+      uint32_t alone = 0;
+      for (uint32_t g = 0; g < groups; ++g) {
+        const uint32_t other = trade_partner(g, groups, round, 3);
+        alone += other == g;
+        if (other != g) met.insert({g, other});
+      }
+      EXPECT_EQ(alone, groups % 2);
+    }
+    EXPECT_EQ(met.size(), groups * (groups - 1));
   }
 }
 
