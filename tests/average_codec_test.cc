@@ -58,7 +58,6 @@ Trial troubled_codec_trial(const char* rule, uint64_t seed) {
   trial.network.latency = microseconds(20 + static_cast<int64_t>(random.below(2000)));
   trial.steps_of = [seed](WorkerId w) { return static_cast<uint32_t>(mix(seed, w.value) % 30); };
   if (random.chance(0.4)) trial.meddle = doubling(seed);
-  // The mean over all is not sent again, so links are lost only while all workers still work.
   if (random.chance(0.5) && trial.nodes > 1) {
     trial.passes = 1;
     trial.steps_of = [seed](WorkerId w) {
@@ -79,17 +78,23 @@ TEST_P(AverageCodec, The_mean_stays_whatever_is_left_out_lost_or_doubled) {
   }
 }
 
+// Where only some of a group take part in a round, the error of one run jumps up now and then
+// (docs/groups.md). There the geometric mean over seeds must fall.
 TEST_P(AverageCodec, Without_gradients_all_come_to_the_mean_and_nearer_with_every_hundred_rounds) {
+  const uint32_t seeds = GetParam() == std::string("groups(4, 2)") ? 30 : 1;
   for (const char* codec : codecs_for(GetParam())) {
     for (const char* topology : {"ring", "complete"}) {
-      Trial trial = codec_trial(GetParam(), codec, 1);
-      trial.options.topology = topology;
       double before = 50;
       for (const uint32_t steps : {100u, 200u, 400u}) {
-        trial.steps = steps;
-        const Consensus end = consensus_of(trial);
-        EXPECT_LT(end.error, std::max(0.7 * before, 1e-3)) << codec << " " << topology;
-        before = end.error;
+        double error = 1;
+        for (uint32_t seed = 1; seed <= seeds; ++seed) {
+          Trial trial = codec_trial(GetParam(), codec, seed);
+          trial.options.topology = topology;
+          trial.steps = steps;
+          error *= std::pow(consensus_of(trial).error, 1.0 / seeds);
+        }
+        EXPECT_LT(error, std::max(0.7 * before, 1e-3)) << codec << " " << topology;
+        before = error;
       }
       EXPECT_LT(before, 1) << codec << " " << topology;
     }
