@@ -80,16 +80,27 @@ struct Packed {
     return left < kPanel ? left : kPanel;
   }
 
-  // Rows 0 .. k-1, of n columns.
+  // Rows 0 .. k-1, of n columns. A few rows at a time, so that memory is read in its order.
   static void pack_rows(const RowPlaces& rows, size_t k, size_t n, float* packed) {
-    for (size_t j = 0; j < n; j += kPanel) {
-      const size_t width = width_at(j, n), here = n - j < width ? n - j : width;
-      float* to = packed + j * k;
-      for (size_t r = 0; r < k; ++r, to += width) {
-        CopyPart part{to, rows[r] + j};
-        sweep<kWidth>(here, 0, part);
-        for (size_t z = here; z < width; ++z) to[z] = 0;
+    constexpr size_t kRows = 4;
+    const size_t whole = n / kPanel * kPanel;
+    for (size_t first = 0; first < k; first += kRows) {
+      const size_t count = k - first < kRows ? k - first : kRows;
+      const float* from[kRows];
+      for (size_t r = 0; r < count; ++r) from[r] = rows[first + r];
+      for (size_t j = 0; j < whole; j += kPanel) {
+        for (size_t r = 0; r < count; ++r) {
+          CopyPart part{packed + j * k + (first + r) * kPanel, from[r] + j};
+          sweep<kWidth>(kPanel, 0, part);
+        }
       }
+    }
+    const size_t width = width_at(whole, n);
+    float* to = packed + whole * k;
+    for (size_t r = 0; r < k && whole < n; ++r, to += width) {
+      CopyPart part{to, rows[r] + whole};
+      sweep<kWidth>(n - whole, 0, part);
+      for (size_t z = n - whole; z < width; ++z) to[z] = 0;
     }
   }
 

@@ -14,15 +14,12 @@ DenseScale DenseScale::of(std::span<const uint8_t> pixels, uint32_t channels) {
   HEMIOLA_CHECK(channels > 0 && pixels.size() % channels == 0);
   DenseScale scale;
   for (uint32_t c = 0; c < channels; ++c) {
-    std::array<uint64_t, 256> counts{};
-    for (size_t i = c; i < pixels.size(); i += channels) ++counts[pixels[i]];
-    double sum = 0, squares = 0;
-    const double n = std::max(1.0, static_cast<double>(pixels.size() / channels));
-    for (size_t v = 0; v < counts.size(); ++v) {
-      const double value = static_cast<double>(v), count = static_cast<double>(counts[v]);
-      sum += count * value;
-      squares += count * value * value;
+    uint64_t first = 0, second = 0;
+    for (size_t i = c; i < pixels.size(); i += channels) {
+      first += pixels[i], second += uint64_t{pixels[i]} * pixels[i];
     }
+    const auto sum = static_cast<double>(first), squares = static_cast<double>(second);
+    const double n = std::max(1.0, static_cast<double>(pixels.size() / channels));
     const double deviation = std::sqrt(std::max(0.0, squares / n - sum / n * (sum / n)));
     scale.mean.push_back(static_cast<float>(sum / n));
     scale.deviation.push_back(deviation > 0 ? static_cast<float>(deviation) : 1);

@@ -159,6 +159,9 @@ double error_of_all(const MfRating* r, size_t n, Rows users, Rows items, const M
   const size_t k = step.factors;
   double sum = 0;
   for (size_t i = 0; i < n; ++i) {
+    const MfRating& later = r[i + kAhead < n ? i + kAhead : i];
+    fetch<0>(users[later.user], k + 1);
+    fetch<0>(items[later.item], k + 1);
     const float* p = users[r[i].user];
     const float* q = items[r[i].item];
     Products products{p, q};
