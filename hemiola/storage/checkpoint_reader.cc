@@ -168,9 +168,10 @@ void CheckpointReader::open_replicas(size_t table) {
   Table& t = tables_[table];
   const Manifest& m = good_.manifest;
   for (uint32_t w = 0; w < m.nodes * m.workers; ++w) {
-    t.replicas.push_back(rows_in(*files_[w / m.workers],
-                                 "worker." + std::to_string(w) + "." + spec(table).name,
-                                 spec(table).rows, spec(table).row_length()));
+    const SafetensorsFile& file = *files_[w / m.workers];
+    const std::string name = "worker." + std::to_string(w) + "." + spec(table).name;
+    if (w == 1 && !file.find(name)) break;  // nodes that lend or merge have one model
+    t.replicas.push_back(rows_in(file, name, spec(table).rows, spec(table).row_length()));
   }
   t.mean = rows_in(*files_[0], "mean." + spec(table).name, spec(table).rows, spec(table).columns);
 }

@@ -74,6 +74,7 @@ ShardContent::ShardContent(const ReplicaSet& replicas,
   const Place& place = replicas.place();
   for (uint32_t w = 0; w < place.workers_per_node; ++w) {
     const WorkerId worker{place.first_worker().value + w};
+    if (replicas.shared() && worker.value > 0) break;  // all have the same model
     add_replica("worker." + std::to_string(worker.value) + ".", replicas.of(worker).rows(),
                 replicas.layout(), false);
   }
