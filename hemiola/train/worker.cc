@@ -1,7 +1,6 @@
 #include "hemiola/train/worker.h"
 
 #include <algorithm>
-#include <cmath>
 #include <deque>
 #include <exception>
 #include <optional>
@@ -14,9 +13,13 @@
 #include "hemiola/core/check.h"
 #include "hemiola/core/random.h"
 #include "hemiola/report/standing.h"
+#include "hemiola/train/epochs.h"
 
 namespace hemiola {
 namespace {
+
+// While it trains such a block, a worker asks for the next one.
+constexpr Duration kShortBlock = milliseconds(3);
 
 class Worker {
  public:
@@ -172,7 +175,6 @@ class Worker {
     epoch_loss_ = {};
     state_->begin_pass(epoch_);
     ask_for(2 * epoch_, share_.plan);
-    // The worker asks for a block while it trains an earlier one.
     const size_t ahead = state_->looks_ahead() ? 2 : share_.task.looks_ahead() ? 1 : 0;
     std::deque<uint32_t> hand;
     for (bool more = true;; hand.pop_front()) {
@@ -183,14 +185,14 @@ class Worker {
         more = block.has_value();
       }
       if (hand.empty()) break;
-      if (more && ahead > 0) ask_for_block(hand.size());
+      if (more && (state_->looks_ahead() || hurried_)) ask_for_block(hand.size());
       train(
           {hand[0], epoch_, hand.size() > 1 ? std::optional(hand[1]) : std::nullopt, hand.back()});
     }
     state_->end_pass();
     refuse_unlike_replicas();
     const auto [distance2, mean2] = state_->spread();
-    if (close({distance2, mean2, 1})) refuse_divergence(record_of(epoch_));
+    if (close({distance2, mean2, 1})) refuse_divergence(share_, totals_, is_first());
   }
 
   void train(const Work& work) {
@@ -203,6 +205,7 @@ class Worker {
     epoch_loss_.examples += loss.examples;
     if (share_.was_read) share_.was_read(static_cast<uint64_t>(loss.examples));
     const Duration busy = (port_.now() - start) - (blocked() - waited);
+    hurried_ = busy < kShortBlock && share_.tables.place().nodes > 1;
     if (loss.examples > 0) block_costs_.push_back(static_cast<double>(busy.ns) / loss.examples);
   }
 
@@ -228,9 +231,9 @@ class Worker {
     const Instant start = port_.now();
     const Duration waited = blocked();
     const Duration idle = idle_;
-    if (is_due(epoch_) && state_->pieces()) {
+    if (share_.settings.evaluates(epoch_) && state_->pieces()) {
       evaluate_here(*state_->pieces());
-    } else if (is_due(epoch_)) {
+    } else if (share_.settings.evaluates(epoch_)) {
       for (auto part = next_block(); part; part = next_block()) {
         ask_for_block(1);
         evaluate(*part);
@@ -239,57 +242,27 @@ class Worker {
     evaluating_ = evaluating_ + (port_.now() - start) - (blocked() - waited) - (idle_ - idle);
     if (!close({})) return;
     fresh_ = true;
-    if (is_first() && share_.listener) share_.listener->epoch(record_of(epoch_));
+    if (is_first() && share_.listener) share_.listener->epoch(record_of(share_, totals_, epoch_));
     if (share_.checkpoints) checkpoint(*share_.checkpoints);
   }
 
   void checkpoint(Checkpoints& checkpoints) {
-    const Checkpoints::Point point{.passes = totals_,
-                                   .elapsed = trained_until(),
-                                   .last = is_last(epoch_) || has_learnt() || reduce_.winds_up,
-                                   .tables = share_.tables,
-                                   .replicas = share_.replicas,
-                                   .examples = share_.examples_per_epoch,
-                                   .gather = [this] { state_->gather(); },
-                                   .epochs = [this] { return records(); }};
+    const Checkpoints::Point point{
+        .passes = totals_,
+        .elapsed = trained_until(),
+        .last = share_.settings.is_last(epoch_) || has_learnt() || reduce_.winds_up,
+        .tables = share_.tables,
+        .replicas = share_.replicas,
+        .examples = share_.examples_per_epoch,
+        .gather = [this] { state_->gather(); },
+        .epochs = [this] { return records(); }};
     const Instant start = port_.now();
     const Duration idle = idle_;
     checkpoints.at(point, port_, [this](std::vector<double> v) { return sum(std::move(v)); });
     idle_ = idle + (port_.now() - start);
   }
 
-  std::vector<EpochRecord> records() const {
-    std::vector<EpochRecord> done;
-    for (uint32_t e = 0; e < totals_.size() / 2; ++e) done.push_back(record_of(e));
-    return done;
-  }
-
-  // REQUIRES: totals_ has the epoch's training. Without its evaluation the record has no metrics.
-  EpochRecord record_of(uint32_t epoch) const {
-    const PassTotals& trained = totals_[2 * size_t{epoch}];
-    EpochRecord record;
-    record.epoch = epoch + 1;
-    const auto at = [](const std::vector<double>& v, size_t i) { return i < v.size() ? v[i] : 0; };
-    const double examples = at(trained.blocks, 1);
-    record.loss = examples > 0 ? at(trained.blocks, 0) / examples : 0;
-    record.samples = static_cast<uint64_t>(examples);
-    record.seconds = trained.ended - (epoch == 0 ? 0 : totals_[2 * size_t{epoch} - 1].ended);
-    record.elapsed = trained.ended;
-    if (share_.replicas && !share_.replicas->shared()) {
-      // Sums over all workers: of distances, and of the mean's length, which is the same for each.
-      const double workers = std::max(1.0, at(trained.reduced, 2));
-      const double length2 = std::max(at(trained.reduced, 1) / workers, 1e-30);
-      record.spread = std::sqrt(at(trained.reduced, 0) / workers / length2);
-    }
-    if (2 * size_t{epoch} + 1 >= totals_.size()) return record;
-    const PassTotals& evaluated = totals_[2 * size_t{epoch} + 1];
-    record.elapsed = evaluated.ended;
-    if (!is_due(epoch)) return record;
-    std::vector<double> sums = evaluated.blocks;
-    sums.resize(share_.task.metric_sums());
-    record.metrics = share_.task.metrics(sums);
-    return record;
-  }
+  std::vector<EpochRecord> records() const { return records_of(share_, totals_); }
 
   // Nanoseconds per example: the median over this worker's blocks, which other load on the machine
   // hardly changes.
@@ -298,12 +271,6 @@ class Worker {
     const auto middle = block_costs_.begin() + static_cast<ptrdiff_t>(block_costs_.size() / 2);
     std::nth_element(block_costs_.begin(), middle, block_costs_.end());
     return *middle;
-  }
-
-  bool is_last(uint32_t epoch) const { return epoch + 1 == share_.settings.epochs; }
-  bool is_due(uint32_t epoch) const {
-    const uint32_t every = share_.settings.evaluate_every;
-    return is_last(epoch) || (every > 0 && (epoch + 1) % every == 0);
   }
 
   Duration blocked() const { return state_->stalled() + state_->waited(); }
@@ -340,37 +307,13 @@ class Worker {
                     "program or of a machine");
   }
 
-  // A model that is worse than guessing, and has become worse, is of no use to anybody.
-  void refuse_divergence(const EpochRecord& record) const {
-    const double first = record_of(0).loss;
-    const auto useless = [&] {
-      return is_first() && is_last(epoch_) && first > 0 && record.loss > 2 * first &&
-             record.loss > 2 * share_.task.guessing();
-    };
-    if (std::isfinite(record.loss) && !useless()) return;
-    throw UserError("training diverged: the loss of epoch " + std::to_string(record.epoch) +
-                    " is " + std::to_string(record.loss) + ", that of epoch 1 was " +
-                    std::to_string(first) + "; lower train.rate, or take fewer workers");
-  }
-
   void after_step(size_t examples) {
     const uint64_t done = share_.examples_done.fetch_add(examples, std::memory_order_relaxed);
     if (!is_first() || !share_.listener || !share_.listener->wants_live()) return;
-    const Place& place = share_.tables.place();
-    const auto per_epoch = static_cast<double>(std::max<uint64_t>(share_.examples_per_epoch, 1));
-    const double here = static_cast<double>(done + examples) * place.nodes;
-    const double all = first_epoch_ * per_epoch + here;
-    LiveState live;
-    live.epoch = epoch_ + 1;
-    if (!share_.settings.open) live.epochs = share_.settings.epochs;
-    live.epoch_share = std::clamp(all / per_epoch - epoch_, 0.0, 1.0);
+    LiveState live =
+        live_state(share_, first_epoch_, epoch_, done + examples, since(trained_from_));
     if (epoch_loss_.examples > 0) live.loss = epoch_loss_.sum / epoch_loss_.examples;
-    const double seconds = since(trained_from_);
-    live.samples_per_second = seconds > 0 ? here / seconds : 0;
-    live.nodes = place.nodes;
     live.staleness = WorkerStats{state_->stats()}.total().staleness.mean();
-    const double left = per_epoch * live.epochs - all;
-    if (live.samples_per_second > 0 && left > 0) live.seconds_left = left / live.samples_per_second;
     share_.listener->live(live);
   }
 
@@ -408,7 +351,7 @@ class Worker {
     RunTotals totals;
     const auto whole = static_cast<uint32_t>(totals_.size() / 2);
     totals.ended_early = whole < share_.settings.epochs && !has_learnt();
-    for (uint32_t e = 0; e < whole; ++e) totals.samples += record_of(e).samples;
+    for (uint32_t e = 0; e < whole; ++e) totals.samples += record_of(share_, totals_, e).samples;
     totals.view_changes = begin_.view_changes;
     totals.history = begin_.history;
     totals.time.compute = sums[0];
@@ -484,7 +427,8 @@ class Worker {
   std::unique_ptr<SharedState> state_;
   Begin begin_;
   NextBlock next_;
-  bool asks_ = false;  // next_ is under way
+  bool asks_ = false;     // next_ is under way
+  bool hurried_ = false;  // the last block was short
   Reduce reduce_;
   struct Done {
     BlockDone block;

@@ -29,6 +29,12 @@ struct RunSettings {
   bool fixed_blocks = false;  // each worker always gets the same blocks
   StepCost cost;
   uint32_t throwing_node = 0;  // only this node's workers heed cost.throws_at
+
+  // Epochs count from 0.
+  bool is_last(uint32_t epoch) const { return epoch + 1 == epochs; }
+  bool evaluates(uint32_t epoch) const {
+    return is_last(epoch) || (evaluate_every > 0 && (epoch + 1) % evaluate_every == 0);
+  }
 };
 
 // A node's measurements outside of its workers; the summary has their sum over all nodes.

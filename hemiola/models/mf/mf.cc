@@ -15,6 +15,7 @@ namespace {
 
 constexpr TableId kFactors{0};
 constexpr size_t kTestRatingsInPart = 8192;
+constexpr double kBlockRatings = 20'000;  // beside so many, dealing a block costs little
 
 void check_ids(const char* what, std::span<const uint32_t> ids, uint32_t count) {
   for (const uint32_t id : ids) {
@@ -37,7 +38,7 @@ void check(const MfOptions& o) {
 // visible, and the rows of two groups fit into a core's cache.
 uint32_t most_groups(const MfData& data, const MfOptions& o) {
   if (o.groups > 0) return o.groups;
-  constexpr double kBlockRatings = 20'000, kCacheBytes = 512 << 10;
+  constexpr double kCacheBytes = 512 << 10;
   const double row_bytes = 4.0 * (o.factors + 2);
   const double rows = static_cast<double>(data.users) + data.items;
   const double wanted = std::max(2.0 * o.workers + 1, std::ceil(rows * row_bytes / kCacheBytes));
@@ -79,8 +80,15 @@ MfScale scale_of(const MfCut& cut) {
 
 std::pair<uint32_t, uint32_t> groups_for(const MfData& data, const MfOptions& options) {
   const uint32_t groups = most_groups(data, options), homes = options.team.homes;
-  // Each node is at home to as many users.
-  const uint32_t users = homes > 1 ? (groups + homes - 1) / homes * homes : groups;
+  uint32_t users = groups;
+  if (homes > 1) {
+    // Each node is at home to as many users. They stay there, so small data need few groups.
+    const auto worth =
+        static_cast<uint32_t>(static_cast<double>(data.train.size()) / kBlockRatings / groups);
+    if (options.groups == 0)
+      users = std::min(groups, std::max({worth, 8U, 3 * options.workers - homes}));
+    users = (users + homes - 1) / homes * homes;
+  }
   return {std::min(users, data.users), std::min(groups, data.items)};
 }
 

@@ -1,0 +1,73 @@
+#include "hemiola/train/epochs.h"
+
+#include <algorithm>
+#include <cmath>
+#include <string>
+
+#include "hemiola/core/check.h"
+
+namespace hemiola {
+
+EpochRecord record_of(const NodeShare& share, std::span<const PassTotals> passes, uint32_t epoch) {
+  const PassTotals& trained = passes[2 * size_t{epoch}];
+  EpochRecord record;
+  record.epoch = epoch + 1;
+  const auto at = [](const std::vector<double>& v, size_t i) { return i < v.size() ? v[i] : 0; };
+  const double examples = at(trained.blocks, 1);
+  record.loss = examples > 0 ? at(trained.blocks, 0) / examples : 0;
+  record.samples = static_cast<uint64_t>(examples);
+  record.seconds = trained.ended - (epoch == 0 ? 0 : passes[2 * size_t{epoch} - 1].ended);
+  record.elapsed = trained.ended;
+  if (share.replicas && !share.replicas->shared()) {
+    // Sums over all workers: of distances, and of the mean's length, which is the same for each.
+    const double workers = std::max(1.0, at(trained.reduced, 2));
+    const double length2 = std::max(at(trained.reduced, 1) / workers, 1e-30);
+    record.spread = std::sqrt(at(trained.reduced, 0) / workers / length2);
+  }
+  if (2 * size_t{epoch} + 1 >= passes.size()) return record;
+  const PassTotals& evaluated = passes[2 * size_t{epoch} + 1];
+  record.elapsed = evaluated.ended;
+  if (!share.settings.evaluates(epoch)) return record;
+  std::vector<double> sums = evaluated.blocks;
+  sums.resize(share.task.metric_sums());
+  record.metrics = share.task.metrics(sums);
+  return record;
+}
+
+std::vector<EpochRecord> records_of(const NodeShare& share, std::span<const PassTotals> passes) {
+  std::vector<EpochRecord> done;
+  for (uint32_t e = 0; e < passes.size() / 2; ++e) done.push_back(record_of(share, passes, e));
+  return done;
+}
+
+void refuse_divergence(const NodeShare& share, std::span<const PassTotals> passes, bool thorough) {
+  const auto epoch = static_cast<uint32_t>(passes.size() / 2);
+  const EpochRecord record = record_of(share, passes, epoch);
+  const double first = record_of(share, passes, 0).loss;
+  const auto useless = [&] {
+    return thorough && share.settings.is_last(epoch) && first > 0 && record.loss > 2 * first &&
+           record.loss > 2 * share.task.guessing();
+  };
+  if (std::isfinite(record.loss) && !useless()) return;
+  throw UserError("training diverged: the loss of epoch " + std::to_string(record.epoch) + " is " +
+                  std::to_string(record.loss) + ", that of epoch 1 was " + std::to_string(first) +
+                  "; lower train.rate, or take fewer workers");
+}
+
+LiveState live_state(const NodeShare& share, uint32_t first, uint32_t epoch, uint64_t examples,
+                     double seconds) {
+  LiveState live;
+  live.nodes = share.tables.place().nodes;
+  const auto per_epoch = static_cast<double>(std::max<uint64_t>(share.examples_per_epoch, 1));
+  const double here = static_cast<double>(examples) * live.nodes;
+  const double all = first * per_epoch + here;
+  live.epoch = epoch + 1;
+  if (!share.settings.open) live.epochs = share.settings.epochs;
+  live.epoch_share = std::clamp(all / per_epoch - epoch, 0.0, 1.0);
+  live.samples_per_second = seconds > 0 ? here / seconds : 0;
+  const double left = per_epoch * live.epochs - all;
+  if (live.samples_per_second > 0 && left > 0) live.seconds_left = left / live.samples_per_second;
+  return live;
+}
+
+}  // namespace hemiola

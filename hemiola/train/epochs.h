@@ -1,0 +1,27 @@
+// What the totals of a job's passes say about its epochs. Pass 2 e trains epoch e, pass 2 e + 1
+// evaluates it.
+#pragma once
+
+#include <span>
+#include <vector>
+
+#include "hemiola/cluster/calls.h"
+#include "hemiola/train/worker.h"
+
+namespace hemiola {
+
+// REQUIRES: the epoch is trained. Without its evaluation the record has no metrics.
+EpochRecord record_of(const NodeShare& share, std::span<const PassTotals> passes, uint32_t epoch);
+
+// Of all whole epochs.
+std::vector<EpochRecord> records_of(const NodeShare& share, std::span<const PassTotals> passes);
+
+// Throws UserError if the loss of the last pass is no number. thorough: also if the run ends worse
+// than it began, and than guessing; that reads all data.
+void refuse_divergence(const NodeShare& share, std::span<const PassTotals> passes, bool thorough);
+
+// How far `epoch` is, from the examples and seconds of this node since epoch `first` began.
+LiveState live_state(const NodeShare& share, uint32_t first, uint32_t epoch, uint64_t examples,
+                     double seconds);
+
+}  // namespace hemiola
