@@ -118,7 +118,7 @@ void Watch::heard(Life& life, const Notice& notice) {
     const bool threw = over->reason.find("throws, as --throw asks") != std::string::npos;
     if ((given_up && !anyone_has_worked(life.view)) || (threw && !over->alone && !anyone_works())) {
       given_up_ = true;
-    } else if (!over->ok && !over->fenced && !over->alone && !finished_) {
+    } else if (!over->ok && !over->fenced && !(over->alone && threw) && !finished_) {
       say_wrong(name(life) + " ended the job: " + over->reason);
     }
     life.left = over->left;

@@ -114,7 +114,10 @@ class SharedReplicas final : public SharedState {
   Parameters& training() override { return training_; }
   Parameters& evaluation() override { return evaluation_; }
   bool looks_ahead() const override { return lends_ && replicas_.place().nodes > 1; }
-  const std::vector<bool>* pieces() const override { return lends_ ? &taking_.pieces : nullptr; }
+  // After a change of the membership each node has all rows.
+  const std::vector<bool>* pieces() const override {
+    return taking_.pieces.empty() ? nullptr : &taking_.pieces;
+  }
   void begin() override { at_rest_ = at_rest_ + training_.timed(rest_); }
   void begin_pass(uint32_t pass) override {
     if (pass > 0) training_.draw_anew(seed(pass));
