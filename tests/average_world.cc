@@ -120,9 +120,9 @@ Result run(const Trial& trial) {
   if (trial.after_event) options.after_event = [&] { trial.after_event(strategies); };
   sim::World world(options);
   // One row, or rows of one number, so that all numbers are contiguous.
-  const TableSpec spec{.name = "x",
-                       .rows = trial.borrows ? trial.floats : 1,
-                       .row_length = trial.borrows ? 1 : trial.floats};
+  const bool many = trial.borrows || trial.options.rule.merges();
+  const TableSpec spec{
+      .name = "x", .rows = many ? trial.floats : 1, .row_length = many ? 1 : trial.floats};
   View view{Epoch{1}, {}};
   for (uint32_t n = 0; n < trial.nodes; ++n) {
     const Place place{NodeId{n}, trial.nodes, trial.workers_per_node};

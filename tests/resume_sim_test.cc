@@ -117,6 +117,25 @@ std::vector<float> state_of(const Trial& trial, const std::string& folder) {
   return all;
 }
 
+TEST(ResumeMerging, AdaGrads_sums_of_before_count_once_and_not_once_for_each_node) {
+  const TempFolder folder;
+  const auto sums = [&](const std::string& name, uint32_t epochs) {
+    const Trial trial{{"sync.strict=false", "sync.scheme=local", "cluster.nodes=4"}, epochs};
+    EXPECT_TRUE(live(trial, folder.path(name))->ok);
+    const CheckpointReader reader(
+        *newest_good(folder.path(name) + "/checkpoints", [](const std::string&) {}));
+    std::vector<float> row(5);
+    double sum = 0;
+    for (Key k{0}; k.value < reader.manifest().tables[0].rows; ++k.value) {
+      reader.row(TableId{0}, k, row);
+      sum += row.back();
+    }
+    return sum;
+  };
+  sums("resumed", 3);
+  EXPECT_NEAR(sums("resumed", 4) / sums("calm", 4), 1, 0.25) << "blocks come in another order";
+}
+
 class Resume : public testing::TestWithParam<std::vector<std::string>> {};
 
 TEST_P(Resume, Whenever_all_nodes_end_the_job_comes_to_the_same_bits) {

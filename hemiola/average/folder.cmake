@@ -1,1 +1,5 @@
 hemiola_folder(average core kernels codec)
+
+# Their loops go over whole models.
+set_source_files_properties(hemiola/average/schemes/merging.cc hemiola/average/schemes/merge_rule.cc
+  PROPERTIES COMPILE_OPTIONS "-O3;-fno-math-errno")

@@ -219,14 +219,15 @@ void AverageMachine::try_mean(Instant now, Outbox& out) {
   double weight = 0;
   sum_.assign(crew_.values(), 0);
   for (const WorkerId w : crew_.local()) {
-    weight += strategy_->add_to(sum_, w);
+    vec().add(sum_.data(), crew_.values(w).data(), sum_.size());
+    weight += strategy_->mass(w);
   }
   if (mean_.begin(sum_, weight, out)) end_mean(out);
 }
 
 void AverageMachine::end_show(Outbox& out) {
   shows_ = false;
-  if (crew_.state(crew_.local()[0]).mean->whole) {
+  if (crew_.state(crew_.local()[0]).mean->whole && !crew_.options().rule.merges()) {
     const float* model = replicas_.of(crew_.local()[0]).rows();
     vec().copy(replicas_.mean(), model, replicas_.layout().floats());
   }
@@ -241,23 +242,19 @@ void AverageMachine::end_show(Outbox& out) {
 }
 
 void AverageMachine::end_mean(Outbox& out) {
-  // There is one model, so there are no differences to measure.
-  const bool alike = replicas_.shared();
-  strategy_->finish(sum_, mean_.weight());
   double norm2 = 0;
-  for (size_t i = 0; i < sum_.size() && !alike; ++i) norm2 += double{sum_[i]} * sum_[i];
+  for (size_t i = 0; i < sum_.size(); ++i) norm2 += double{sum_[i]} * sum_[i];
   unpack(replicas_.layout(), sum_, replicas_.mean());
-  if (alike) unpack(replicas_.layout(), sum_, replicas_.of(crew_.local()[0]).rows());
   for (const WorkerId w : crew_.local()) {
     MeanCall& call = *std::exchange(crew_.state(w).mean, nullptr);
     const auto values = crew_.values(w);
     const double scale = 1 / strategy_->mass(w);
     call.norm2 = norm2;
-    call.fingerprint = alike ? 0 : fingerprint_of(values);
+    call.fingerprint = fingerprint_of(values);
     call.reasons = strategy_->reasons();
     call.codec_note = strategy_->codec_note();
     call.distance2 = 0;
-    for (size_t i = 0; i < sum_.size() && !alike; ++i) {
+    for (size_t i = 0; i < sum_.size(); ++i) {
       const double d = values[i] * scale - sum_[i];
       call.distance2 += d * d;
     }

@@ -110,8 +110,9 @@ void complete(Settings& settings, Model& model, Job& job) {
     throw UserError("`data.train` is missing: " + is_text(kind) +
                     ", so it names the file to train on");
   }
-  const bool names_tables = std::any_of(job.named.begin(), job.named.end(),
-                                        [](const auto& named) { return is_of_tables(named.key); });
+  const bool names_tables = std::any_of(job.named.begin(), job.named.end(), [](const auto& named) {
+    return is_of_tables(named.key) && named.text != "auto";
+  });
   complete(job.sync, {job.cluster.nodes, job.survives(), model.can_average(), model.is_dense(),
                       model.lends(), job.model_name, names_tables});
   model.check(team_of(job));

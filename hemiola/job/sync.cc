@@ -13,6 +13,11 @@ namespace {
 
 CodecRule parse_codec(std::string_view text) { return text; }
 
+// "auto" leaves the choice to scheme_for(). Under a scheme of tables rows then stay.
+Placement parse_placement_or_auto(std::string_view text) {
+  return text == "auto" ? Placement{} : parse_placement(text);
+}
+
 using Draws = SamplingRule::Kind;
 using Updates = SyncOptions::Updates;
 
@@ -90,6 +95,11 @@ void complete_average(SyncOptions& o, const SyncContext& context) {
         "`sync.strict` excludes sync.compress = \"auto\", whose choice depends on measured times; "
         "name a codec");
   }
+  if (o.strict && o.scheme->average->merges()) {
+    throw UserError(
+        "`sync.strict` needs a number of steps between two means, since under \"local\" the "
+        "fastest node decides; write sync.scheme = \"local(64)\"");
+  }
   o.average.rule = *o.scheme->average;
   if (!o.average.topology.empty()) parse_topology(o.average.topology);
   if (o.updates == Updates::chosen) o.updates = Updates::lockfree;
@@ -136,10 +146,10 @@ void declare(Settings& s, SyncOptions& o) {
   s.add("sync.tables", o.tables, parse_staleness,
         "schemes of single tables: { items = \"ssp(2)\" }")
       .only(tables);
-  s.add(
-       "sync.placement", o.placement, parse_placement,
-       "which node owns or copies a row: static, relocate, replicate, replicate(N), nups, nups(N), "
-       "intent")
+  s.add("sync.placement", o.placement, parse_placement_or_auto,
+        "which node owns or copies a row: auto, static, relocate, replicate, replicate(N), nups, "
+        "nups(N), "
+        "intent")
       .only(tables);
   s.add("sync.placements", o.placements, parse_placement,
         "placements of single tables: { relations = \"replicate\" }")
@@ -164,14 +174,14 @@ constexpr std::string_view kOfTables[] = {"sync.updates",    "sync.tables",   "s
                                           "sync.placements", "sync.sampling", "sync.copies"};
 
 // One process shares its memory. Where each block of data has rows of its own, nodes lend them.
-// Else replicas are averaged: of a dense model often, since a step changes all of it. Settings of
+// Else they merge their changes; codecs and equal bits need a fixed number of steps. Settings of
 // tables ask for tables, and so does a model whose replicas have no mean.
 std::string scheme_for(const SyncOptions& o, const SyncContext& context) {
   if (context.nodes == 1) return "shared";
   if (context.names_tables || !context.can_average) return "essp(3)";
   const bool packs = o.average.codec != CodecRule::Kind::none;
   if (context.lends) return packs ? "essp(3)" : "lend";
-  return context.is_dense ? "local(8)" : "local";
+  return context.is_dense && (packs || o.strict) ? "local(8)" : "local";
 }
 
 }  // namespace

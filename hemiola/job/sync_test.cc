@@ -12,7 +12,11 @@ TEST(Sync, Several_nodes_change_the_default_scheme) {
   const Job job = made({"cluster.nodes=4", "model.kind=linear"});
   EXPECT_EQ(job.text("sync.scheme"), "local");
   EXPECT_EQ(made({"cluster.nodes=4", "model.kind=count"}).text("sync.scheme"), "essp(3)");
-  EXPECT_EQ(made({"cluster.nodes=4", "model.kind=dense"}).text("sync.scheme"), "local(8)");
+  EXPECT_EQ(made({"cluster.nodes=4", "model.kind=dense"}).text("sync.scheme"), "local");
+  EXPECT_EQ(made({"cluster.nodes=4", "model.kind=dense", "sync.strict=true"}).text("sync.scheme"),
+            "local(8)");
+  EXPECT_EQ(made({"cluster.nodes=4", "sync.placement=auto"}).text("sync.scheme"), "lend");
+  EXPECT_THROW(made({"cluster.nodes=4", "sync.scheme=local", "sync.strict=true"}), UserError);
   EXPECT_EQ(error_of({"cluster.nodes=4", "sync.scheme=shared"}),
             "sync.scheme = \"shared\" is for one node; with 4 nodes choose bsp, bsp strict, "
             "ssp(S), essp(S) or async");

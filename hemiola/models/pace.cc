@@ -43,6 +43,11 @@ Pace pace_of_rows(const Team& team, uint32_t batch, bool adagrad, uint64_t examp
   return {share, adagrad ? std::sqrt(workers) : workers};
 }
 
+std::vector<float> merges_for(std::vector<float> uses, float once) {
+  for (float& of_row : uses) of_row = std::sqrt(of_row / once);
+  return uses;
+}
+
 std::string pace_text(const Team& team, uint32_t set, const Pace& pace) {
   if (pace.batch == set && pace.rate == 1) return "";
   char times[64] = "";

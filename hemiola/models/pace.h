@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 namespace hemiola {
 
@@ -34,6 +35,10 @@ Pace pace_of_means(const Team& team, uint32_t batch, bool adaptive);
 
 // For models where each example changes a few rows. `examples`: in an epoch of all workers.
 Pace pace_of_rows(const Team& team, uint32_t batch, bool adagrad, uint64_t examples);
+
+// How often nodes merge rows in an epoch, from how often these are used: once for `once` uses,
+// twice for four times as many. For a given number of bytes that keeps the rows freshest.
+std::vector<float> merges_for(std::vector<float> uses, float once);
 
 std::string pace_text(const Team& team, uint32_t set, const Pace& pace);
 

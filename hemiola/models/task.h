@@ -16,6 +16,7 @@
 
 #include "hemiola/core/block_plan.h"
 #include "hemiola/core/distribution.h"
+#include "hemiola/core/merge_plan.h"
 #include "hemiola/core/metric.h"
 #include "hemiola/core/table_spec.h"
 #include "hemiola/models/parameters.h"
@@ -75,14 +76,8 @@ class Task {
   // unknown.
   virtual double guessing() const { return 0; }
 
-  // Under AdaGrad: the learning rate, times the number of rows that an example changes together,
-  // and what is added to the sums of squared gradients. By these, nodes merge what they have learnt
-  // (average/schemes/merging.h). 0: they take the mean.
-  struct Joint {
-    float rate = 0;
-    float first_squares = 0;
-  };
-  virtual Joint joint() const { return {}; }
+  // How nodes merge what they have learnt.
+  virtual MergePlan merge_plan() const { return {}; }
   // How a worker's steps differ from those that were set: Pace::text().
   const std::string& pace() const { return pace_; }
 

@@ -128,7 +128,7 @@ void restore(const CheckpointReader& checkpoint, Resuming what, ReplicaSet& repl
     std::vector<float> model(spec.row_length);
     for (uint32_t k = 0; k < spec.rows; ++k) {
       checkpoint.row(TableId{t}, Key{k}, model);
-      std::copy_n(model.begin(), spec.values(), at(replicas.mean(), k));
+      std::copy_n(model.begin(), layout.width(TableId{t}), at(replicas.mean(), k));
       for (uint32_t w = 0; w < place.workers_per_node; ++w) {
         const WorkerId worker{place.first_worker().value + w};
         const std::span<float> row(at(replicas.of(worker).rows(), k), spec.row_length);

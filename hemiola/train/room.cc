@@ -39,9 +39,9 @@ void check_room(const Job& job, const Task& task, uint64_t memory) {
     model += uint64_t{table.rows} * table.row_length * sizeof(float);
   }
   // The rows of the node, or of each worker, the mean, and messages. Nodes that merge also have
-  // what they agreed on last, and what has changed since.
+  // the lists of their rounds.
   const AverageRule& rule = job.sync.average.rule;
-  const uint64_t times = rule.merges()           ? 5
+  const uint64_t times = rule.merges()           ? 4
                          : rule.shares_in_node() ? 3
                                                  : 2 + uint64_t{job.cluster.workers};
   if (model * times <= memory) return;

@@ -36,8 +36,8 @@ std::vector<Edge> edges_for(const std::string& topology) {
   return parse_edges(text, path);
 }
 
-// With 4 the nodes learn worse, with 16 sharing costs twice as much.
-constexpr uint64_t kMergesInEpoch = 8;
+// Rounds of merges in an epoch. With fewer the nodes learn worse.
+constexpr uint64_t kLeastRounds = 8, kMostRounds = 1 << 16;
 
 }  // namespace
 
@@ -76,9 +76,11 @@ std::unique_ptr<ReplicaSet> replicas_for(const Job& job, const Task& task, const
   if (options.rule.merges()) {
     uint64_t examples = 0;
     for (const BlockSpec& block : task.plan(place.workers()).blocks) examples += block.examples;
-    options.merge_after = std::max<uint64_t>(1, examples / place.nodes / kMergesInEpoch);
-    const Task::Joint joint = task.joint();
-    options.joint_rate = joint.rate, options.first_squares = joint.first_squares;
+    examples /= place.nodes;
+    options.merge = task.merge_plan();
+    const uint64_t cheap = options.merge.examples > 0 ? examples / options.merge.examples : 0;
+    options.merge_rounds = static_cast<uint32_t>(std::clamp(cheap, kLeastRounds, kMostRounds));
+    options.merge_after = examples / options.merge_rounds + 1;
   }
   return std::make_unique<ReplicaSet>(task.tables(), place, options);
 }

@@ -10,6 +10,7 @@
 #include "hemiola/average/replicas/gap.h"
 #include "hemiola/average/replicas/rule.h"
 #include "hemiola/codec/auto_codec.h"
+#include "hemiola/core/merge_plan.h"
 #include "hemiola/core/table_spec.h"
 #include "hemiola/core/text/settings.h"
 
@@ -64,11 +65,10 @@ struct AverageOptions {
   bool correct_participation = false;
   double correction_most = 4;
 
-  // local without a number, see schemes/merging.h: a node's examples between two rounds, and
-  // Task::joint().
-  uint64_t merge_after = 1;
-  float joint_rate = 0;
-  float first_squares = 0;  // what AdaGrad adds to its sums
+  // local without a number, see schemes/merging.h.
+  MergePlan merge;
+  uint32_t merge_rounds = 1;  // in a pass
+  uint64_t merge_after = 1;   // a node's examples between two rounds
 
   std::vector<RowPiece> pieces;  // lend: of all tables; each row is in one
 

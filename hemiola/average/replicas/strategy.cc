@@ -65,11 +65,6 @@ void Crew::release_held(Outbox& out) {
 
 void Strategy::borrow(BorrowCall&, Outbox&) { HEMIOLA_CHECK(false); }
 
-double Strategy::add_to(std::span<float> sum, WorkerId worker) {
-  vec().add(sum.data(), crew_.values(worker).data(), sum.size());
-  return mass(worker);
-}
-
 void require_gap_fits(const AverageRule& rule) {
   using Rule = AverageRule::Kind;
   if (rule.kind == Rule::gossip || rule.kind == Rule::groups || rule.kind == Rule::backup) return;

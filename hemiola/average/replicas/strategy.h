@@ -35,6 +35,7 @@ class Crew {
   const std::vector<WorkerId>& local() const { return local_; }
   size_t values() const { return replicas_.layout().values(); }
   const ReplicaLayout& layout() const { return replicas_.layout(); }
+  float* mean() const { return replicas_.mean(); }
   std::span<const float> common_start() const { return replicas_.common_start(); }
 
   // What the strategy of the previous view left beside the values (momentum), as the mean over all
@@ -103,16 +104,11 @@ class Strategy {
   // All workers of the job rest; the next pass begins.
   virtual void all_rest() {}
   virtual void borrow(BorrowCall&, Outbox&);  // only under lend
-  // Where each row is on one node, the model is no mean: shows rows of this node to others, as
-  // MeanCall says. Once has_seen() says so, for one time, theirs are here too. False: under this
-  // rule the model is a mean.
+  // Where nodes lend or merge, the model is no mean: shows rows of this node to others, as MeanCall
+  // says. Once has_seen() says so, for one time, theirs are here too. False: the model is a mean.
   virtual bool show(bool /*whole*/, Instant, Outbox&) { return false; }
   virtual bool has_seen() { return false; }
   virtual std::vector<bool> pieces() const { return {}; }  // that this node has
-  // Adds the worker's part of the mean to `sum`. Returns its weight.
-  virtual double add_to(std::span<float> sum, WorkerId worker);
-  // Makes the model of the mean of these parts. `weight`: their sum.
-  virtual void finish(std::span<float> /*mean*/, double /*weight*/) {}
   virtual void on_message(const Envelope& message, Instant now, Outbox& out) = 0;
   virtual void on_timer(uint64_t, Instant, Outbox&) {}
 

@@ -1,38 +1,59 @@
-#include "hemiola/average/schemes/merging.h"
+#include "hemiola/average/schemes/merge_rule.h"
 
 #include <gtest/gtest.h>
 
 namespace hemiola {
 namespace {
 
-// What a value becomes that two nodes have each changed by 1, when AdaGrad's sum has grown by
-// `squares` on each. Each row has a value and that sum.
-std::vector<float> merged(float squares, float joint_rate) {
-  AverageOptions options;
-  options.rule = parse_average("local");
-  options.joint_rate = joint_rate;
-  ReplicaSet replicas({{"weights", 1, 2, 1, {}}}, {NodeId{0}, 2, 1}, options);
-  Crew crew(replicas);
-  Merging strategy(crew);
-  std::vector<float> mean = {1, squares};
-  strategy.finish(mean, 2);
-  return mean;
+using TwoFloats = std::vector<float>;
+const MergePlan kByAdaGrad{MergePlan::Rule::adagrad, 0.1F}, kShortSum{MergePlan::Rule::short_sum};
+
+// Two nodes have changed a row of zeros. Under adagrad it is a value and its sum.
+TwoFloats merged(const MergePlan& plan, const TwoFloats& first, const TwoFloats& second) {
+  const TwoFloats before = {0, 0};
+  MergeRule rule(plan);
+  rule.begin({"rows", 1, 2, plan.rule == MergePlan::Rule::adagrad ? 1U : 2U, {}}, before);
+  rule.add(first, 0.75F);
+  rule.add(second, 0.25F);
+  const auto change = rule.end();
+  return {change.begin(), change.end()};
 }
 
-TEST(Merging, Changes_of_a_row_that_is_far_from_settled_add_up) {
-  const std::vector<float> row = merged(1e-4F, 0.1F);
+TEST(MergeRule, Changes_of_a_row_that_is_far_from_settled_add_up) {
+  const MergePlan plan{MergePlan::Rule::adagrad, 0.1F, 1};
+  const TwoFloats row = merged(plan, {1, 1e-4F}, {1, 1e-4F});
   EXPECT_NEAR(row[0], 2, 0.01);
   EXPECT_EQ(row[1], 2e-4F);
 }
 
-TEST(Merging, Of_a_row_that_has_settled_everywhere_the_mean_counts) {
-  const std::vector<float> row = merged(1e8F, 0.1F);
+TEST(MergeRule, First_steps_are_as_much_shorter_as_those_of_one_process_would_be) {
+  EXPECT_NEAR(merged(kByAdaGrad, {1, 1e-4F}, {1, 1e-4F})[0], 1.414, 0.01);
+}
+
+TEST(MergeRule, Of_a_row_that_has_settled_everywhere_the_mean_counts) {
+  const TwoFloats row = merged(kByAdaGrad, {1, 1e8F}, {1, 1e8F});
   EXPECT_NEAR(row[0], 1, 0.02);
   EXPECT_EQ(row[1], 2e8F) << "one process would have seen all gradients";
 }
 
-TEST(Merging, Without_a_rate_changes_are_averaged) {
-  EXPECT_EQ(merged(1e-4F, 0), (std::vector<float>{1, 1e-4F}));
+TEST(MergeRule, What_only_one_node_has_changed_counts_whole) {
+  EXPECT_NEAR(merged(kByAdaGrad, {1, 1e8F}, {0, 0})[0], 1, 1e-5);
+  EXPECT_EQ(merged(kShortSum, {0, 0}, {30, 40}), (TwoFloats{30, 40}));
+}
+
+TEST(MergeRule, What_nobody_has_changed_stays) {
+  for (const MergePlan& plan : {MergePlan{}, kByAdaGrad, kShortSum}) {
+    EXPECT_EQ(merged(plan, {0, 0}, {0, 0}), (TwoFloats{0, 0}));
+  }
+}
+
+TEST(MergeRule, Short_changes_of_a_vector_add_up_and_long_ones_count_once) {
+  EXPECT_EQ(merged(kShortSum, {0.25F, 0}, {0.25F, 0.5F}), (TwoFloats{0.5F, 0.5F}));
+  EXPECT_EQ(merged(kShortSum, {3, 4}, {3, 4}), (TwoFloats{3, 4}));
+}
+
+TEST(MergeRule, In_the_mean_a_node_counts_by_its_examples) {
+  EXPECT_EQ(merged({}, {4, 0}, {0, 4}), (TwoFloats{3, 1}));
 }
 
 }  // namespace

@@ -1,220 +1,223 @@
 #include "hemiola/average/schemes/merging.h"
 
 #include <algorithm>
-#include <cmath>
-#include <functional>
-#include <numeric>
+#include <bit>
+#include <numbers>
 #include <utility>
 
+#include "hemiola/codec/kernels.h"
 #include "hemiola/kernels/vec.h"
 
 namespace hemiola {
 namespace {
 
-// Of a node that has done nothing: it still counts, so that the weights never add up to 0.
-constexpr double kLeastWeight = 1e-6;
+constexpr size_t kPiece = 32 << 10, kSlice = 2 << 10;  // floats
+constexpr uint32_t kAhead = 2;                         // pieces on their way to each node
+constexpr size_t kHalf = 2;                            // bytes of a bf16
 
-// Of the steps that would close the gap if examples wanted only this. Values between 0.03 and 0.3
-// learn alike; with 1 rare rows learn less.
-constexpr float kWanted = 0.2F;
-
-// Busy rows have this share of all squared gradients.
-constexpr double kBusy = 0.8;
-
-constexpr size_t kLooked = 16;
-constexpr float kTiny = 1e-30F;
-
-// Most rows of a linear model have a single value, which is not worth a call.
-void add(float* to, float times, const float* from, size_t n) {
-  if (n > 8) return vec().axpy(to, times, from, n);
-  for (size_t i = 0; i < n; ++i) to[i] += times * from[i];
+void decode(const Bytes& body, size_t at, size_t floats, std::vector<float>& into) {
+  into.resize(floats);
+  const auto* halves = reinterpret_cast<const unsigned char*>(body.data() + at);
+  kernels_for<CodecKernels>().from_bf16(halves, floats, {into.data()});
 }
 
 }  // namespace
 
-Merging::Merging(Crew& crew)
-    : Strategy(crew),
-      all_(crew.place(), kLane, crew.values()),
-      changes_(crew.values()),
-      model_(crew.values()) {
-  crew.layout().for_each_run(
-      rows(), [&](const float* row, size_t at, size_t n) { vec().copy(&model_[at], row, n); });
+Merging::Merging(Crew& crew) : Strategy(crew), rule_(crew.options().merge) {
+  for (uint32_t times = crew.options().merge_rounds; times > 1; times /= 2) {
+    lists_.push_back(list_of(static_cast<float>(times) / std::numbers::sqrt2_v<float>));
+  }
+  lists_.push_back(list_of(0));
+}
+
+// The rows that should be merged at least so often in an epoch.
+Merging::List Merging::list_of(float times) const {
+  const auto& wishes = crew_.options().merge.times;
+  const auto tables = crew_.layout().tables();
+  List list;
+  size_t floats = 0;
+  for (size_t t = 0; t < tables.size(); ++t) {
+    auto& keys = list.keys.emplace_back();
+    if (!wishes.empty() && times > 0) keys.emplace();
+    for (uint32_t k = 0; keys && k < tables[t].rows; ++k) {
+      if (wishes[t][k] >= times) keys->push_back(k);
+    }
+    floats += (keys ? keys->size() : tables[t].rows) * tables[t].row_length;
+  }
+  // Each node has a piece, perhaps an empty one: so it hears that a round has begun.
+  const uint32_t nodes = crew_.place().nodes;
+  list.pieces = static_cast<uint32_t>(floats / kPiece / nodes + 1) * nodes;
+  return list;
+}
+
+// Not all rows just before the pass ends.
+const Merging::List& Merging::list(uint32_t round) const {
+  if (round == kLast) return lists_.back();
+  const auto level = static_cast<size_t>(std::countr_zero(round));
+  return lists_[level + 1 < lists_.size() ? level : 0];
+}
+
+std::vector<Merging::Slice> Merging::slices(const PieceHead& head) const {
+  const List& all = list(head.round);
+  std::vector<Slice> slices;
+  size_t at = sizeof head;
+  for (uint32_t t = 0; t < all.keys.size(); ++t) {
+    const auto& keys = all.keys[t];
+    const size_t rows = keys ? keys->size() : crew_.layout().tables()[t].rows;
+    const size_t width = crew_.layout().width(TableId{t}), most = kSlice / width + 1;
+    const size_t end = rows * (head.piece + 1) / all.pieces;
+    for (size_t first = rows * head.piece / all.pieces; first < end; first += most) {
+      slices.push_back({TableId{t}, keys ? keys->data() + first : nullptr, first,
+                        std::min(most, end - first), width, at});
+      at += slices.back().floats() * kHalf;
+    }
+  }
+  return slices;
+}
+
+size_t Merging::bytes_of(const PieceHead& head) const {
+  const auto all = slices(head);
+  return all.empty() ? sizeof head : all.back().at + all.back().floats() * kHalf;
+}
+
+template <class F>
+void Merging::each_value(const Slice& slice, F&& f) {
+  const size_t table = crew_.layout().table_at(slice.table);
+  const size_t stride = crew_.layout().stride(slice.table);
+  scratch_.resize(slice.floats());
+  float *const own = crew_.replica(crew_.local()[0]).rows() + table, *const mean =
+                                                                         crew_.mean() + table;
+  const auto run = [&](size_t key, float* __restrict to, size_t floats) {
+    float* __restrict a = own + key * stride, * __restrict b = mean + key * stride;
+    for (size_t i = 0; i < floats; ++i) f(a[i], b[i], to[i]);
+  };
+  if (!slice.keys && stride == slice.width) return run(slice.first, &scratch_[0], slice.floats());
+  for (size_t k = 0; k < slice.rows; ++k) {
+    const size_t key = slice.keys ? slice.keys[k] : slice.first + k;
+    slice.width == 2 ? run(key, &scratch_[2 * k], 2)
+                     : run(key, &scratch_[k * slice.width], slice.width);
+  }
 }
 
 void Merging::stepped(WorkerId worker, Instant, Outbox& out) {
   done_ += crew_.examples(worker);
-  if (done_ < crew_.options().merge_after && due_.empty() && !rounds().wanted()) {
-    crew_.go_on_alone(worker, out);
-    return;
-  }
+  const uint64_t share = crew_.options().merge_after;
+  if (done_ < merged_ + share && due_.empty() && !wanted()) return crew_.go_on_alone(worker, out);
   due_.push_back(worker);
-  try_round(out);
-}
-
-void Merging::rested(WorkerId, Instant, Outbox& out) { try_round(out); }
-
-void Merging::on_message(const Envelope& message, Instant, Outbox& out) {
-  const bool of_busy = Reader(message.body).get<PieceHead>().lane == kBusyLane;
-  if (of_busy != busy_.has_value()) return;  // a repeat
-  if (rounds().on_message(message, out)) end_round(out);
   try_round(out);
 }
 
 // Nobody may change the rows while they are merged.
 void Merging::try_round(Outbox& out) {
-  if (rounds().busy() || (due_.empty() && !rounds().wanted())) return;
+  if (open_ > 0 || (due_.empty() && !wanted())) return;
   size_t resting = 0;
   for (const WorkerId w : crew_.local()) resting += crew_.rests(w);
   if (due_.size() + resting < crew_.local().size()) return;
-  if (busy_) {
-    float* change = changes_.data();
-    each_busy_row([&](const float* row, const float* model, size_t n) {
-      for (size_t i = 0; i < n; ++i) *change++ = row[i] - model[i];
-    });
-  } else {
-    gather(changes_);
-  }
-  if (rounds().begin(changes_, take_weight(), out)) end_round(out);
-}
-
-void Merging::gather(std::span<float> changes) {
-  crew_.layout().for_each_run(rows(), [&](const float* row, size_t at, size_t n) {
-    for (size_t i = 0; i < n; ++i) changes[at + i] = row[i] - model_[at + i];
-  });
-}
-
-// How much of its share this node has done since the last round.
-double Merging::take_weight() {
-  const auto share = static_cast<double>(std::exchange(done_, 0));
-  return kLeastWeight + share / static_cast<double>(crew_.options().merge_after);
-}
-
-void Merging::end_round(Outbox& out) {
-  if (busy_) {
-    float* at = busy_model_.data();
-    each_busy_row([&](float*, const float* model, size_t n) { at = std::copy_n(model, n, at); });
-    merge(busy_model_, changes_, &busy_rows_, rounds().weight());
-    at = busy_model_.data();
-    each_busy_row([&](float* row, float* model, size_t n) {
-      std::copy_n(at, n, model);
-      std::copy_n(at, n, row);
-      at += n;
-    });
-  } else {
-    merge(model_, changes_, nullptr, rounds().weight());
-    crew_.layout().for_each_run(
-        rows(), [&](float* row, size_t at, size_t n) { vec().copy(row, &model_[at], n); });
-  }
   decided("a node had done its share");
-  for (const WorkerId w : std::exchange(due_, {})) crew_.go_on_alone(w, out);
+  begin_round(out);
+}
+
+bool Merging::show(bool, Instant, Outbox& out) {
+  round_ = kLast;
+  begin_round(out);
+  return true;
+}
+
+void Merging::begin_round(Outbox& out) {
+  const Place& place = crew_.place();
+  const uint32_t pieces = open_ = list(round_).pieces;
+  // A node that is alone gets each answer at once, and sends nothing upon it.
+  const uint32_t ahead = place.nodes == 1 ? pieces : std::min(pieces, kAhead * place.nodes);
+  merged_ = done_;
+  // Each node begins with the one after it, so that not all send to node 0 first.
+  for (uint32_t i = 0; i < ahead; ++i) {
+    send_part(i / place.nodes * place.nodes + (place.self.value + 1 + i) % place.nodes, out);
+  }
 }
 
 template <class F>
-void Merging::each_busy_row(F&& f) {
-  const ReplicaLayout& layout = crew_.layout();
-  for (uint32_t t = 0; t < busy_rows_.size(); ++t) {
-    const TableId table{t};
-    for (const uint32_t k : busy_rows_[t]) {
-      f(rows() + layout.table_at(table) + k * layout.stride(table),
-        &model_[layout.value_at(table, Key{k})], layout.width(table));
-    }
+Bytes Merging::message_of(const PieceHead& head, F&& floats_of_slice) {
+  MutableBytes body = pool_.get(bytes_of(head));
+  std::memcpy(body.data(), &head, sizeof head);
+  for (const Slice& slice : slices(head)) {
+    kernels_for<CodecKernels>().to_bf16(floats_of_slice(slice), slice.floats(),
+                                        reinterpret_cast<unsigned char*>(body.data() + slice.at));
   }
+  return std::move(body).freeze();
 }
 
-// Those that have most of AdaGrad's sums, if they are few: of linear models.
-void Merging::find_busy_rows() {
-  if (crew_.options().joint_rate <= 0) return;
-  Keys keys;
-  size_t floats = 0;
-  for (uint32_t t = 0; t < crew_.layout().tables().size(); ++t) {
-    const TableSpec& spec = crew_.layout().tables()[t];
-    const size_t values = spec.values(), width = spec.row_length;
-    if (values != 1) return;  // rows that are multiplied with each other have to be of one time
-    std::vector<std::pair<float, uint32_t>> sums;
-    double all = 0;
-    for (uint32_t k = 0; k < spec.rows; ++k) {
-      const float* row = &model_[crew_.layout().value_at(TableId{t}, Key{k})];
-      sums.emplace_back(std::accumulate(row + values, row + width, 0.0F), k);
-      all += sums.back().first;
-    }
-    std::sort(sums.begin(), sums.end(), std::greater<>());
-    std::vector<uint32_t>& busy = keys.emplace_back();
-    for (double left = all * kBusy; left > 0 && busy.size() < sums.size();) {
-      left -= sums[busy.size()].first;
-      busy.push_back(sums[busy.size()].second);
-    }
-    std::sort(busy.begin(), busy.end());
-    floats += busy.size() * width;
+void Merging::send_part(uint32_t piece, Outbox& out) {
+  const PieceHead head{.round = round_, .piece = piece, .weight = static_cast<double>(done_)};
+  Bytes body = message_of(head, [&](const Slice& slice) {
+    each_value(slice, [](float own, float mean, float& change) { change = own - mean; });
+    return scratch_.data();
+  });
+  const NodeId to{piece % crew_.place().nodes};
+  if (to == crew_.place().self) return take_part(to, head, std::move(body), out);
+  out.send(to, Kind::part, std::move(body));
+}
+
+void Merging::on_message(const Envelope& message, Instant, Outbox& out) {
+  Reader reader(message.body);
+  const auto head = reader.get<PieceHead>();
+  const NodeId merger{head.piece % crew_.place().nodes};
+  const bool part = message.kind == Kind::part && merger == crew_.place().self;
+  const bool total =
+      message.kind == Kind::total && merger == message.from && open_ > 0 && head.round == round_;
+  if (!reader.ok() || !(part || total) || head.piece >= list(head.round).pieces ||
+      message.body.size() != bytes_of(head)) {
+    refuse("changes that belong to no round");
   }
-  if (floats > crew_.values() / 2) return;
-  busy_rows_ = std::move(keys);
-  busy_model_.resize(floats);
-  changes_.resize(floats);
-  busy_.emplace(crew_.place(), kBusyLane, floats);
+  part ? take_part(message.from, head, message.body, out) : take_total(head, message.body, out);
+  try_round(out);
 }
 
-// `changes`: their sum over all nodes, divided by `nodes`, which counts a slow node for a part.
-// Both arrays have all rows, or those of `keys`. A linear model has a million rows of one value, so
-// these have a loop without branches.
-void Merging::merge(std::span<float> all_rows, std::span<float> changes, const Keys* keys,
-                    double nodes) {
-  const AverageOptions& options = crew_.options();
-  const auto n = static_cast<float>(std::max(1.0, nodes)), all = static_cast<float>(nodes);
-  const float first = options.first_squares;
-  float *model = all_rows.data(), *change = changes.data();
-  for (size_t t = 0; t < crew_.layout().tables().size(); ++t) {
-    const TableSpec& spec = crew_.layout().tables()[t];
-    const size_t rows = keys ? (*keys)[t].size() : spec.rows;
-    const size_t values = spec.values(), states = spec.row_length - values;
-    const bool weighs = options.joint_rate > 0 && states > 0;
-    // A single sum is the mean over the values; of many, a few tell enough.
-    const size_t step = (states + kLooked - 1) / kLooked;
-    const float rate =
-        kWanted * options.joint_rate * static_cast<float>(states == 1 ? values : step);
-    if (weighs && values == 1 && states == 1) {
-      for (size_t k = 0; k < rows; ++k, model += 2, change += 2) {
-        const float more = std::max(0.0F, all * change[1]);
-        const float root = std::sqrt(first + model[1] + more + kTiny), steps = rate * more;
-        model[0] += all * (root + steps / n) / (root + steps) * change[0];
-        model[1] += all * change[1];
-      }
-      continue;
+void Merging::take_part(NodeId from, const PieceHead& head, Bytes body, Outbox& out) {
+  const Place& place = crew_.place();
+  auto& parts = parts_[{head.round, head.piece}];
+  parts[from] = std::move(body);
+  if (parts.size() < place.nodes) return;
+  const auto examples_of = [](const Bytes& part) { return Reader(part).get<PieceHead>().weight; };
+  double examples = 0;
+  for (const auto& [node, part] : parts) examples += examples_of(part);
+  const Bytes total = message_of(head, [&](const Slice& slice) {
+    each_value(slice, [](float&, float mean, float& before) { before = mean; });
+    rule_.begin(crew_.layout().tables()[slice.table.value], scratch_);
+    for (const auto& [node, part] : parts) {
+      decode(part, slice.at, slice.floats(), changes_);
+      rule_.add(changes_, static_cast<float>(examples_of(part) / std::max(examples, 1.0)));
     }
-    for (size_t k = 0; k < rows; ++k, model += values + states, change += values + states) {
-      float closed = 0;
-      for (size_t s = values; weighs && s < values + states; s += step) {
-        const float more = std::max(0.0F, all * change[s]);
-        closed += more / std::sqrt(first + model[s] + more + kTiny);
-      }
-      closed *= rate;
-      add(model, weighs ? all * (1 + closed / n) / (1 + closed) : all / n, change, values);
-      add(model + values, weighs ? all : all / n, change + values, states);
-    }
+    return rule_.end().data();
+  });
+  parts_.erase({head.round, head.piece});
+  for (uint32_t i = 1; i < place.nodes; ++i) {
+    out.send(NodeId{(place.self.value + i) % place.nodes}, Kind::total, total);
   }
+  take_total(head, total, out);
 }
 
-// All workers of the job rest, and each node brings what it has changed since the last round.
-double Merging::add_to(std::span<float> sum, WorkerId worker) {
-  if (worker != crew_.local()[0]) return 0;
-  gather(sum);
-  return take_weight();
+void Merging::take_total(const PieceHead& head, const Bytes& body, Outbox& out) {
+  for (const Slice& slice : slices(head)) {
+    decode(body, slice.at, slice.floats(), scratch_);
+    each_value(slice, [](float& own, float& mean, float change) { own = mean += change; });
+  }
+  if (--open_ > 0) {
+    const uint32_t nodes = crew_.place().nodes, next = head.piece + kAhead * nodes;
+    if (nodes > 1 && next < list(round_).pieces) send_part(next, out);
+    return;
+  }
+  if (round_++ == kLast) done_ = merged_ = 0;
+  for (const WorkerId w : std::exchange(due_, {})) crew_.go_on_alone(w, out);
 }
-
-void Merging::finish(std::span<float> mean, double weight) {
-  merge(model_, mean, nullptr, weight);
-  vec().copy(mean.data(), model_.data(), mean.size());
-  if (!std::exchange(looked_, true)) find_busy_rows();
-}
-
-// The next view begins with the mean of the nodes' models.
-void Merging::settle() { crew_.replica(crew_.local()[0]).take_in(); }
 
 std::string Merging::waits_for(WorkerId) const {
-  if (const auto node = rounds().waits_for()) return "node " + std::to_string(node->value);
   for (const WorkerId w : crew_.local()) {
     if (!crew_.waits(w) && !crew_.rests(w)) return "worker " + std::to_string(w.value);
   }
-  return "nobody";
+  for (uint32_t n = 0; n < crew_.place().nodes && !parts_.empty(); ++n) {
+    if (!parts_.begin()->second.contains(NodeId{n})) return "node " + std::to_string(n);
+  }
+  return "other nodes";
 }
 
 }  // namespace hemiola

@@ -1,67 +1,86 @@
-// local: the workers of a node share one model, and several times an epoch the nodes merge what
-// they have changed. The first node that has done its share of the examples begins, and the others
+// local: the workers of a node share one model, and in rounds the nodes merge what they have
+// changed. The first node that has done its share of the examples begins a round, and the others
 // join after the steps that they are in. So nobody waits for a slow node.
 //
-// A row's change is between the sum of all nodes' changes and their mean. Where a node has done
-// little to a row, others' changes add to its own; where it has come near to what its examples
-// want, each of the others has come there too. How near follows from AdaGrad's sum of squared
-// gradients, which estimate the curvature: C = rate * sum / sqrt(sum before + sum) is how many
-// times over all steps together would have closed the gap. For n nodes the changes count (1 + C /
-// n) / (1 + C) each: 1 where C is small, 1 / n where it is large. AdaGrad's sums themselves add up.
-// Without them, as under SGD, changes are averaged.
+// Rows travel by frequency. The busiest are in each round, others in each second, fourth, ... one,
+// and all in the round that ends a pass. All nodes know these lists, so no keys travel.
 //
-// After the first pass of a linear model AdaGrad's sums tell which rows are busy. If these are few,
-// the others are merged only at the end of each pass.
+// The rows of a round are cut into pieces, which are dealt to the nodes in turn. Each node sends
+// its changes of a piece there, as bf16, and gets back one change (merge_rule.h). It adds that to
+// ReplicaSet::mean(), which so has the same bits everywhere, and goes on from there.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "hemiola/average/replicas/messages.h"
 #include "hemiola/average/replicas/strategy.h"
-#include "hemiola/average/schemes/reduction.h"
+#include "hemiola/average/schemes/merge_rule.h"
+#include "hemiola/core/memory/byte_pool.h"
 
 namespace hemiola {
 
 class Merging final : public Strategy {
  public:
+  // REQUIRES: when workers start, the replica equals ReplicaSet::mean().
   explicit Merging(Crew& crew);
 
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
-  void rested(WorkerId worker, Instant now, Outbox& out) override;
-  double add_to(std::span<float> sum, WorkerId worker) override;
-  void finish(std::span<float> mean, double weight) override;
+  void rested(WorkerId, Instant, Outbox& out) override { try_round(out); }
+  bool show(bool whole, Instant now, Outbox& out) override;
+  bool has_seen() override { return open_ == 0; }
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
-  bool all_settled() const override { return !rounds().busy() && !rounds().wanted(); }
+  bool all_settled() const override { return open_ == 0 && !wanted(); }
   std::string waits_for(WorkerId worker) const override;
-  void settle() override;
-  void state(StateFields& fields) override { all_.state(fields); }
+  // The next view begins with the mean of the nodes' models.
+  void settle() override { crew_.replica(crew_.local()[0]).take_in(); }
 
  private:
-  static constexpr uint32_t kLane = 0, kBusyLane = 3;  // of messages
-  using Keys = std::vector<std::vector<uint32_t>>;     // by table
+  static constexpr uint32_t kLast = 0;  // the number of the round that ends a pass
 
-  float* rows() { return crew_.replica(crew_.local()[0]).rows(); }
-  Reduction& rounds() { return busy_ ? *busy_ : all_; }
-  const Reduction& rounds() const { return busy_ ? *busy_ : all_; }
-  void find_busy_rows();
+  // The rows of a round.
+  struct List {
+    std::vector<std::optional<std::vector<uint32_t>>> keys;  // by table; nullopt: all
+    uint32_t pieces = 0;
+  };
+  // Rows of one table that are in a piece, few enough for the cache.
+  struct Slice {
+    TableId table;
+    const uint32_t* keys;  // nullptr: the rows from `first` on
+    size_t first, rows, width;
+    size_t at;  // where they are in a message
+
+    size_t floats() const { return rows * width; }
+  };
+
+  List list_of(float times) const;
+  const List& list(uint32_t round) const;
+  std::vector<Slice> slices(const PieceHead& head) const;
+  size_t bytes_of(const PieceHead& head) const;
   template <class F>
-  void each_busy_row(F&& f);  // f(float* row, float* in the model, size_t floats)
-  void try_round(Outbox& out);
-  void gather(std::span<float> changes);
-  double take_weight();
-  void end_round(Outbox& out);
-  void merge(std::span<float> model, std::span<float> changes, const Keys* keys, double nodes);
+  void each_value(const Slice& slice, F&& f);  // f(in the replica, in the mean, in scratch_)
 
-  Reduction all_;
-  std::optional<Reduction> busy_;  // of busy_rows_ only
-  Keys busy_rows_;
-  bool looked_ = false;  // for busy rows
-  uint64_t done_ = 0;    // examples of this node since the last round
+  bool wanted() const { return parts_.contains({round_, crew_.place().self.value}); }
+  void try_round(Outbox& out);
+  void begin_round(Outbox& out);
+  template <class F>
+  Bytes message_of(const PieceHead& head, F&& floats_of_slice);
+  void send_part(uint32_t piece, Outbox& out);
+  void take_part(NodeId from, const PieceHead& head, Bytes body, Outbox& out);
+  void take_total(const PieceHead& head, const Bytes& body, Outbox& out);
+
+  MergeRule rule_;
+  std::vector<List> lists_;         // of each round, each second, each fourth, ..., the last
+  uint32_t round_ = 1;              // in this pass: the one that is under way, or the next
+  uint32_t open_ = 0;               // its pieces that are not merged yet
+  uint64_t done_ = 0, merged_ = 0;  // examples of this node in this pass: now, at the last round
   std::vector<WorkerId> due_;
-  std::vector<float> changes_;
-  std::vector<float> model_;       // as all nodes have merged it: the same everywhere
-  std::vector<float> busy_model_;  // its busy rows, during a round
+  // By round and piece, then by node.
+  std::map<std::pair<uint32_t, uint32_t>, std::map<NodeId, Bytes>> parts_;
+  std::vector<float> scratch_, changes_;
+  BytePool pool_{size_t{16} << 20};
 };
 
 }  // namespace hemiola

@@ -186,6 +186,12 @@ LossSum DenseTask::train(const Work& work, Parameters& params) const {
   return {loss, static_cast<double>(end - begin)};
 }
 
+// A round costs about as much as a step. Many nodes take small steps at a high rate and drift apart
+// sooner, so they merge after 8 steps, two nodes after 32.
+MergePlan DenseTask::merge_plan() const {
+  return {.examples = uint64_t{options_.batch} * std::max(8U, 64 / options_.team.workers)};
+}
+
 double DenseTask::guessing() const { return std::log(input_.classes); }
 
 uint32_t DenseTask::evaluation_parts() const {

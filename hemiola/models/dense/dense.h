@@ -82,6 +82,7 @@ class DenseTask : public Task {
   LossSum train(const Work& work, Parameters& params) const override;
 
   double guessing() const override;
+  MergePlan merge_plan() const override;
 
   uint32_t evaluation_parts() const override;
   size_t metric_sums() const override { return 3; }

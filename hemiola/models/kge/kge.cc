@@ -156,6 +156,22 @@ std::vector<SamplerSpec> KgeTask::samplers() const {
   return {{"negatives", kKgeEntities, Key{0}, data_.entities, nullptr}};
 }
 
+MergePlan KgeTask::merge_plan() const {
+  constexpr float kUses = 1;
+  if (options_.optimizer != Optimizer::adagrad) return {};
+  std::vector<float> entities(data_.entities), relations(shape_->relation_rows());
+  for (size_t i = 0; i < data_.train.size(); ++i) {
+    ++entities[data_.train.head[i]], ++entities[data_.train.tail[i]];
+    ++relations[data_.train.relation[i]];
+    if (options_.reciprocal) ++relations[data_.relations + data_.train.relation[i]];
+  }
+  return {
+      .rule = MergePlan::Rule::adagrad,
+      .rate = options_.rate,
+      .examples = uint64_t{8} * options_.batch,
+      .times = {merges_for(std::move(entities), kUses), merges_for(std::move(relations), kUses)}};
+}
+
 KgeCut KgeTask::cut() const { return {data_.train.size(), options_.batch, options_.block}; }
 
 BlockPlan KgeTask::plan(uint32_t) const {

@@ -102,9 +102,7 @@ class KgeTask : public Task {
   std::vector<std::vector<RowKind>> row_kinds() const override;
   std::vector<SamplerSpec> samplers() const override;
   bool looks_ahead() const override { return true; }
-  Joint joint() const override {
-    return {options_.optimizer == Optimizer::adagrad ? 3 * options_.rate : 0};
-  }
+  MergePlan merge_plan() const override;
   // Blocks are slices of a shuffle, a pure function of seed and epoch. The argument is not used.
   BlockPlan plan(uint32_t workers) const override;
   // The loss is that of a triple's two questions, without penalties. Throws UserError if it is no

@@ -98,6 +98,7 @@ LinearTask::LinearTask(const LinearData& data, const LinearOptions& options,
   const size_t runs = (data.train.rows() + run_ - 1) / run_;
   blocks_ = static_cast<uint32_t>(
       std::clamp<size_t>(data.train.rows() / options_.block_examples, 1, runs));
+  if (options_.team.merges) uses_.assign(counts.uses.begin(), counts.uses.end());
   if (options_.l1 == 0 && options_.l2 == 0) return;
   const auto rows = static_cast<float>(data.train.rows());
   for (const uint32_t uses : counts.uses) {
@@ -122,10 +123,17 @@ std::vector<TableSpec> LinearTask::tables() const {
   return {spec};
 }
 
-Task::Joint LinearTask::joint() const {
+MergePlan LinearTask::merge_plan() const {
+  constexpr float kUses = 5;  // with 50, 16 nodes learn 3 % worse
   if (options_.optimizer != Optimizer::adagrad) return {};
-  const auto values = static_cast<float>(data_.train.index.size());
-  return {options_.rate * values / static_cast<float>(data_.train.rows())};
+  const auto examples = static_cast<float>(data_.train.rows());
+  const float features = static_cast<float>(data_.train.index.size()) / examples;
+  std::vector<float> uses(uses_.begin(), uses_.end());
+  uses.resize(data_.features + 1, examples);  // the bias
+  return {.rule = MergePlan::Rule::adagrad,
+          .rate = options_.rate * features,
+          .examples = 32768,
+          .times = {merges_for(std::move(uses), kUses)}};
 }
 
 double LinearTask::guessing() const {

@@ -78,7 +78,7 @@ class LinearTask : public Task {
     return {{{"feature", data_.features}, {"bias", 1}}};
   }
   std::map<std::string, double> facts() const override { return data_.facts; }
-  Joint joint() const override;
+  MergePlan merge_plan() const override;
   void known(const std::function<void(std::string_view)>& write) const override {
     write(data_.form);
   }
@@ -120,6 +120,7 @@ class LinearTask : public Task {
   uint32_t blocks_;
   const LinearKernels& kernels_;
   size_t longest_;              // entries in the longest example
+  std::vector<uint32_t> uses_;  // by feature, where nodes merge: examples with it
   std::vector<float> penalty_;  // by feature: examples / examples with it; empty: not needed
 };
 

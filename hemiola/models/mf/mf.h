@@ -85,8 +85,9 @@ class MfTask : public Task {
   LossSum train(const Work& work, Parameters& params) const override;
 
   double guessing() const override;
-  Joint joint() const override {
-    return {options_.optimizer == Optimizer::adagrad ? 2 * options_.rate : 0, 1};
+  MergePlan merge_plan() const override {
+    if (options_.optimizer != Optimizer::adagrad) return {};
+    return {MergePlan::Rule::adagrad, 2 * options_.rate, 1};
   }
 
   // Parts of each group of users.

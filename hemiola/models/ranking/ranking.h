@@ -46,7 +46,7 @@ class RankingTask : public Task {
   // As KnownItems reads it.
   void known(const std::function<void(std::string_view)>& write) const override;
   std::vector<SamplerSpec> samplers() const override;
-  Joint joint() const override { return {3 * options_.rate, 1}; }
+  MergePlan merge_plan() const override { return {MergePlan::Rule::adagrad, 3 * options_.rate, 1}; }
   // Each block has all clicks of its users, so no other worker changes their rows.
   BlockPlan plan(uint32_t workers) const override;
   LossSum train(const Work& work, Parameters& params) const override;

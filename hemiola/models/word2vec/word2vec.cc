@@ -56,7 +56,10 @@ const Word2VecData& checked(const Word2VecData& data, const Word2VecOptions& opt
 }
 
 Word2VecOptions with_defaults(Word2VecOptions o, size_t tokens, std::string& pace) {
-  pace = keep_pace(o, pace_of_rows(o.team, o.batch, false, tokens));
+  Pace own = pace_of_rows(o.team, o.batch, false, tokens);
+  // Merged changes add up, but long ones are cut: 4 nodes take 1.26 times the rate, 16 take 1.59.
+  if (o.team.merges) own.rate = std::pow(own.rate, 1.0F / 6);
+  pace = keep_pace(o, own);
   if (o.block == 0) {
     const size_t share = tokens / 16 / std::max(o.workers, 1U);
     o.block = std::max(o.batch, static_cast<uint32_t>(std::min<size_t>(share, kLargestBlock)));
@@ -82,6 +85,10 @@ Word2VecTask::Word2VecTask(const Word2VecData& data, const Word2VecOptions& opti
   std::vector<float> weights;
   for (const uint64_t count : data.counts) {
     weights.push_back(std::pow(static_cast<float>(count), options_.power));
+  }
+  for (uint32_t w = 0; w < data.counts.size(); ++w) {
+    uses_.push_back(
+        static_cast<float>(static_cast<double>(data.counts[w]) * windows_.keep_chance(w)));
   }
   weights_ = std::make_shared<const std::vector<float>>(std::move(weights));
   if (data.held_tokens.empty()) return;
@@ -119,6 +126,16 @@ std::vector<SamplerSpec> Word2VecTask::samplers() const {
   negatives.count = static_cast<uint32_t>(weights_->size());
   negatives.weights = weights_;
   return {negatives};
+}
+
+MergePlan Word2VecTask::merge_plan() const {
+  constexpr float kUses = 2;
+  constexpr uint64_t kLeastRounds = 32;  // the most common words swing with fewer
+  const std::vector<float> times = merges_for(uses_, kUses);
+  return {.rule = MergePlan::Rule::short_sum,
+          .examples = std::min(uint64_t{8} * options_.batch,
+                               windows_.size() / options_.team.workers / kLeastRounds),
+          .times = {times, times}};
 }
 
 BlockPlan Word2VecTask::plan(uint32_t) const {

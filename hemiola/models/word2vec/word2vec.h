@@ -72,6 +72,7 @@ class Word2VecTask : public Task {
   std::vector<TableSpec> tables() const override;
   std::vector<std::vector<RowKind>> row_kinds() const override;
   std::vector<SamplerSpec> samplers() const override;
+  MergePlan merge_plan() const override;
   bool looks_ahead() const override { return true; }
   // Depends on Word2VecOptions::workers, not on the argument.
   BlockPlan plan(uint32_t workers) const override;
@@ -97,6 +98,7 @@ class Word2VecTask : public Task {
   Word2VecOptions options_;
   Word2VecWindows windows_;
   WordEvaluation evaluation_;
+  std::vector<float> uses_;                            // by word, in an epoch
   std::shared_ptr<const std::vector<float>> weights_;  // of the sampler
   std::optional<const HeldOutText> held_out_;
   const Word2VecKernels& kernels_;

@@ -1,0 +1,92 @@
+#include "hemiola/average/schemes/merge_rule.h"
+
+#include <algorithm>
+#include <cmath>
+
+#include "hemiola/kernels/vec.h"
+
+namespace hemiola {
+namespace {
+
+// Of the steps that would close the gap if examples wanted only this. With 0.05 a linear model
+// swings, with 0.6 it learns less.
+constexpr float kWanted = 0.2F;
+
+// Vectors of words have lengths of 2 to 4. With 0.3 they learn less, with 2 they swing.
+constexpr float kShort = 1.2F;
+
+constexpr size_t kLooked = 16;  // of many sums in a row, a few tell enough
+constexpr float kTiny = 1e-30F;
+
+}  // namespace
+
+void MergeRule::begin(const TableSpec& table, std::span<const float> before) {
+  width_ = table.row_length, values_ = table.values(), rows_ = before.size() / width_;
+  before_ = before;
+  sum_.assign(before.size(), 0);
+  apart_.assign(rows_, 0);
+  steps_.resize(rows_);
+}
+
+// A linear model has a million rows of one value, so these have loops of their own.
+void MergeRule::find_steps(const float* changes) {
+  const size_t looked = std::min(width_ - values_, kLooked);
+  const float rate =
+      kWanted * plan_.rate * static_cast<float>(values_) / static_cast<float>(looked);
+  const float first = plan_.first_squares + kTiny;
+  const auto of = [&](size_t at) {
+    const float more = std::abs(changes[at]);
+    return rate * more / std::sqrt(first + before_[at] + more);
+  };
+  if (width_ == 2) {
+    for (size_t k = 0; k < rows_; ++k) steps_[k] = of(2 * k + 1);
+    return;
+  }
+  for (size_t k = 0; k < rows_; ++k) {
+    float steps = 0;
+    for (size_t s = 0; s < looked; ++s) steps += of(k * width_ + values_ + s);
+    steps_[k] = steps;
+  }
+}
+
+void MergeRule::add(std::span<const float> changes, float share) {
+  const VecKernels& kernels = vec();
+  const bool mean = plan_.rule == MergePlan::Rule::mean;
+  kernels.axpy(sum_.data(), mean ? share : 1, changes.data(), changes.size());
+  if (plan_.rule == MergePlan::Rule::adagrad) {
+    find_steps(changes.data());
+    for (size_t k = 0; k < rows_; ++k) apart_[k] += steps_[k] / (1 + steps_[k]);
+  } else if (!mean) {
+    for (size_t k = 0; k < rows_; ++k) {
+      const float* row = &changes[k * width_];
+      apart_[k] = std::max(apart_[k], kernels.dot(row, row, values_));
+    }
+  }
+}
+
+std::span<const float> MergeRule::end() {
+  if (plan_.rule == MergePlan::Rule::mean) return sum_;
+  std::vector<float>& times = apart_;
+  if (plan_.rule == MergePlan::Rule::adagrad) {
+    find_steps(sum_.data());
+    for (size_t k = 0; k < rows_; ++k) {
+      times[k] = (steps_[k] + kTiny) / ((1 + steps_[k]) * (apart_[k] + kTiny));
+    }
+  } else {
+    for (size_t k = 0; k < rows_; ++k) {
+      const float together = vec().dot(&sum_[k * width_], &sum_[k * width_], values_);
+      times[k] =
+          std::min(1.0F, std::sqrt(std::max(kShort * kShort, apart_[k]) / (together + kTiny)));
+    }
+  }
+  if (values_ == 1) {
+    for (size_t k = 0; k < rows_; ++k) sum_[k * width_] *= times[k];
+    return sum_;
+  }
+  for (size_t k = 0; k < rows_; ++k) {
+    for (size_t i = 0; i < values_; ++i) sum_[k * width_ + i] *= times[k];
+  }
+  return sum_;
+}
+
+}  // namespace hemiola

@@ -1,0 +1,44 @@
+// Makes one change of what several nodes have done to the same rows. It is between their sum and
+// their mean. Where a node has done little to a row, others' changes add to its own; where it has
+// come near to what its examples want, each of the others has come there too.
+//
+// mean       The mean, in which a node counts by its examples.
+// adagrad    AdaGrad's sum S estimates the curvature. Steps that added dS to it would have closed
+//            the gap c = rate * dS / sqrt(S + dS) times over, and did close c / (1 + c) of it. The
+//            sum of changes is scaled to what one process would have closed with all these steps.
+//            AdaGrad's sums add up.
+// short_sum  For vectors of words, which have no such sums. Changes add up while their sum is short
+//            beside a vector. A longer sum is cut, but not below the longest change of one node.
+#pragma once
+
+#include <span>
+#include <vector>
+
+#include "hemiola/core/merge_plan.h"
+#include "hemiola/core/table_spec.h"
+
+namespace hemiola {
+
+// All spans have the same rows of one table, side by side.
+class MergeRule {
+ public:
+  explicit MergeRule(const MergePlan& plan) : plan_(plan) {}
+
+  // `before`: the rows without the changes; it lives until end(), and only adagrad reads it.
+  void begin(const TableSpec& table, std::span<const float> before);
+  // One node's changes. share: its part of all nodes' examples.
+  void add(std::span<const float> changes, float share);
+  std::span<const float> end();
+
+ private:
+  void find_steps(const float* changes);
+
+  const MergePlan& plan_;
+  size_t rows_ = 0, width_ = 0, values_ = 0;
+  std::span<const float> before_;
+  std::vector<float> sum_;
+  std::vector<float> apart_;  // by row, over the nodes: sum of c / (1 + c), or largest square
+  std::vector<float> steps_;  // by row: c
+};
+
+}  // namespace hemiola
