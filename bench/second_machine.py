@@ -1,17 +1,25 @@
 #!/usr/bin/env python3
-"""Does a second machine pay? Trains each model on one core, and in two processes with a core each;
-then in one process of four workers, and in four processes of one. Prints the table of the README.
+"""Does a second machine pay? Trains each model on 1, 2 and 4 real nodes and on 4, 16 and 64
+simulated ones, and prints the table of docs/sharing.md.
 
-    bench/second_machine.py [--data ../shared/data] [--only mf,kge] [--runs 5] [--most 1.2]
+    bench/second_machine.py [--only mf,kge] [--runs 5]
+    bench/second_machine.py --short    generated data, 1 and 2 nodes: a test
+    bench/second_machine.py --long     a minute of work for one node, and 16 simulated ones
+    bench/second_machine.py --cpu      the CPU of 4 processes against that of one
 
-"Simulated" is what `hemiola sim` says of 2 nodes with the links of this machine, and of 16 with
-10 Gbit/s and 50 us, from the time of an example on one core. The bench fails if 2 simulated nodes
-and 2 real ones differ by more than the factor --most.
+A real node is a process on a core of its own, as far as there are cores; nodes talk by TCP.
+Simulated nodes have 10 Gbit/s and 50 us. Seconds are those of training, without reading and
+measuring. "Same quality" is the best that both runs reach; between epochs it is interpolated.
+
+The bench fails if 2 simulated nodes and 2 real ones differ by more than the factor --most, or if
+another scheme is a fifth faster on 2 nodes than the one that the program takes.
 """
 import argparse
 import json
 import os
+import re
 import resource
+import socket
 import statistics
 import subprocess
 import sys
@@ -19,124 +27,255 @@ import tempfile
 import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-MANY = "16"  # simulated nodes
+CORES = sorted(os.sched_getaffinity(0))
+LOOPBACK = ["--latency", "20us", "--bandwidth", "40Gbit"]
+RIVALS = ["local", "local(8)", "async"]
 
 
-def jobs(data, folder):
-    """By name: settings, and the metric. The same epochs everywhere."""
-    def unpacked(path, size=None):
-        to = f"{folder}/{os.path.basename(path)}.txt"
-        if not os.path.exists(to):
-            tool = "bzip2 -dc" if path.endswith("bz2") else "zstd -dc"
-            # Lines, so that some can be held out.
-            cut = f"| head -c {size} | fold -s -w 1000" if size else ""
-            subprocess.run(f"{tool} {path} {cut} > {to}", shell=True, check=True)
+class Jobs:
+    """The settings of each job. Data are unpacked or generated when they are first needed."""
+
+    def __init__(self, program, data, folder):
+        self.program, self.data, self.folder = program, data, folder
+
+    def unpacked(self, path, pipe="cat"):
+        if not os.path.exists(f"{self.data}/{path}"):
+            sys.exit(f"{self.data}/{path} is missing; name its folder by --data, or take --short")
+        to = f"{self.folder}/{os.path.basename(path)}.txt"
+        tool = "bzip2" if path.endswith("bz2") else "zstd"
+        subprocess.run(f"{tool} -dc '{self.data}/{path}' | {pipe} > {to}", shell=True, check=True)
         return to
 
-    def made(name, examples):
-        to = f"{folder}/{name}"
-        subprocess.run([f"{ROOT}/build/hemiola", "data", name, "--examples", examples, "--out", to],
+    def made(self, name, examples):
+        to = f"{self.folder}/{name}"
+        subprocess.run([self.program, "data", name, "--examples", examples, "--out", to],
                        check=True, stdout=subprocess.DEVNULL)
         return [f"data.train={to}/train.txt", f"data.test={to}/test.txt",
-                f"data.packed={folder}/packed"]
+                f"data.packed={self.folder}/packed"]
 
-    return {
-        "mf": lambda: ([*made("ratings", "1e7"), "data.kind=ratings", "model.factors=32",
-                        "train.epochs=20"], "rmse"),
-        "kge": lambda: (["data.kind=triples",
-                         f"data.train={unpacked(data + '/fb15k-237/train.txt.zst')}",
-                         f"data.test={unpacked(data + '/fb15k-237/valid.txt.zst')}",
-                         "model.kind=kge", "model.dim=128", "model.negatives=200", "model.n3=0.1",
-                         "train.rate=0.2", "train.epochs=4", "train.evaluate_every=4"], "mrr"),
-        "linear": lambda: ([*made("clicks", "3e6"), "data.kind=libsvm", "model.kind=linear",
-                            "train.epochs=10"], "log_loss"),
-        "word2vec": lambda: (["data.kind=text",
-                              f"data.train={unpacked(data + '/wiki100m/wiki100m.bz2', 30000000)}",
-                              "model.kind=word2vec", "data.hold_out=0.02", "train.epochs=3",
-                              "train.evaluate_every=3"], "held_out_loss"),
-        "dense": lambda: (["data.kind=images",
-                           f"data.train={data}/mnist/train-images-idx3-ubyte.gz",
-                           f"data.test={data}/mnist/t10k-images-idx3-ubyte.gz", "model.kind=dense",
-                           "model.hidden=256,128", "train.rate=0.1", "train.epochs=10",
-                           "train.evaluate_every=10"], "accuracy"),
-    }
+    def mf(self, size):
+        data = (["data.examples=100000000", "data.users=500000", "data.items=20000",
+                 "data.test_share=0.01"] if size == "long" else
+                [*self.made("ratings", "2e6" if size == "short" else "1e7"), "data.kind=ratings"])
+        return [*data, "model.factors=32", "train.epochs=20"]
+
+    def kge(self, size):
+        more = (["model.negatives=2000", "train.epochs=4"] if size == "long" else
+                ["model.negatives=200", "train.epochs=3"])
+        return ["data.kind=triples", f"data.train={self.unpacked('fb15k-237/train.txt.zst')}",
+                f"data.test={self.unpacked('fb15k-237/valid.txt.zst', 'head -n 2000')}",
+                "model.kind=kge", "model.dim=128", "model.n3=0.1", "train.rate=0.2", *more]
+
+    def linear(self, size):
+        data = (["data.generator=clicks", "data.examples=25000000", "data.test_share=0.01"]
+                if size == "long" else
+                [*self.made("clicks", "5e5" if size == "short" else "3e6"), "data.kind=libsvm"])
+        return [*data, "model.kind=linear", "train.epochs=8"]
+
+    def word2vec(self, size):
+        megabytes, epochs = (100, 5) if size == "long" else (30, 3)
+        # Lines, so that some can be held out.
+        text = self.unpacked("wiki100m/wiki100m.bz2", f"head -c {megabytes}MB | fold -s -w 1000")
+        return ["data.kind=text", f"data.train={text}", "model.kind=word2vec",
+                "data.hold_out=0.02", f"train.epochs={epochs}"]
+
+    def dense(self, size):
+        more = (["model.filters=16,32", "model.hidden=128", "train.rate=0.03"] if size == "long"
+                else ["model.hidden=256,128", "train.rate=0.1"])
+        return ["data.kind=images", f"data.train={self.data}/mnist/train-images-idx3-ubyte.gz",
+                f"data.test={self.data}/mnist/t10k-images-idx3-ubyte.gz", "model.kind=dense",
+                "train.epochs=8", *more]
 
 
 class Run:
-    """One run of the program: seconds, CPU seconds, and what it reached."""
+    """One run of the program. `cost`: it is simulated, and an example takes so many seconds."""
 
-    def __init__(self, words, settings, metric, cores=None):
+    def __init__(self, program, settings, nodes=1, workers=1, cost=None, patience=None):
         with tempfile.TemporaryDirectory() as out:
-            job = f"{out}/job.toml"
-            open(job, "w", encoding="utf-8").close()
-            command = [f"{ROOT}/build/hemiola", words[0], job, *words[1:], "--quiet", "--out",
-                       f"{out}/run", "train.save=false", "checkpoint.every=none", *settings]
-            if cores:
-                command = ["taskset", "-c", cores, *command]
+            command = self.command(program, out, settings, workers)
+            if cost:
+                command[1] = "sim"
+                command += ["--nodes", str(nodes), "--cost-per-example", f"{1e9 * cost:.2f}ns"]
             before, begun = resource.getrusage(resource.RUSAGE_CHILDREN), time.time()
-            subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
-            self.seconds = time.time() - begun
+            processes = self.start(command, out, 1 if cost else nodes, not cost and workers == 1)
+            try:
+                if any(process.wait(patience) for process in processes):
+                    sys.exit(f"this failed: {' '.join(command)}")
+            finally:
+                for process in processes:
+                    process.kill()
+                for process in processes:
+                    process.wait()
+            self.whole = time.time() - begun
             after = resource.getrusage(resource.RUSAGE_CHILDREN)
             self.cpu = after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
             with open(f"{out}/run/summary.json", encoding="utf-8") as file:
                 summary = json.load(file)
-        self.quality = summary["final"]["metrics"][metric]
-        self.training = sum(epoch["seconds"] for epoch in summary["epochs"])
-        self.examples = sum(epoch["samples"] for epoch in summary["epochs"])
-        self.scheme = summary["sync"]
+        self.scheme, self.megabytes = summary["sync"], summary["bytes_sent"] / 1e6
+        self.metric = next(iter(summary["final"]["metrics"]))
+        sign = 1 if self.metric in ("mrr", "accuracy") else -1
+        self.curve = [(e["seconds"], sign * e["metrics"][self.metric]) for e in summary["epochs"]]
+        self.best = max(quality for _, quality in self.curve)
+        self.seconds = sum(seconds for seconds, _ in self.curve)
+        self.cost = self.seconds / summary["samples"]
+
+    @staticmethod
+    def command(program, out, settings, workers=1):
+        open(f"{out}/job.toml", "w", encoding="utf-8").close()
+        return [program, "train", f"{out}/job.toml", "--out", f"{out}/run", "--workers",
+                str(workers), "train.save=false", "checkpoint.every=none", *settings]
+
+    @staticmethod
+    def start(command, out, nodes, pinned):
+        places = [{}]
+        if nodes > 1:
+            with tempfile.NamedTemporaryFile("w", dir=out, delete=False) as secret:
+                secret.write(os.urandom(16).hex())
+            command = [*command, f"cluster.secret_file={secret.name}"]
+            with socket.create_server(("127.0.0.1", 0)) as free:
+                port = str(free.getsockname()[1])
+            places = [{"RANK": str(rank), "WORLD_SIZE": str(nodes), "MASTER_ADDR": "127.0.0.1",
+                       "MASTER_PORT": port} for rank in range(nodes)]
+        pins = [["taskset", "-c", str(core)] for core in CORES]
+        return [subprocess.Popen([*(pins[rank] if pinned and nodes <= len(CORES) else []), *command,
+                                  "--quiet"], env={**os.environ, **place})
+                for rank, place in enumerate(places)]
+
+    def seconds_to(self, wanted):
+        spent, last = 0, None
+        for seconds, quality in self.curve:
+            if quality >= wanted:
+                return spent + seconds * (1 if last is None else (wanted - last) / (quality - last))
+            spent, last = spent + seconds, quality
+        raise ValueError(f"the run never reaches {wanted}")
 
 
 def median(runs, what):
     return statistics.median(getattr(run, what) for run in runs)
 
 
+def cost_on(nodes, program, settings, one):
+    """Seconds for an example. Several nodes may take smaller steps, in which it costs more."""
+    if not {"model.kind=kge", "model.kind=dense"} & set(settings):
+        return median(one, "cost")
+    with tempfile.TemporaryDirectory() as out:
+        command = [program, "sim", *Run.command(program, out, settings)[2:], "--nodes", str(nodes)]
+        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
+            said = next(line for line in process.stdout if "takes steps of" in line)
+            process.kill()
+    batch = re.search(r"steps of (\d+)", said)[1]
+    return Run(program, [*settings, f"train.batch={batch}", "train.epochs=1"]).cost
+
+
+def row(*cells):
+    print("| " + " | ".join(cells) + " |", flush=True)
+
+
+def heading(*cells):
+    row(*cells)
+    print("|---" * len(cells) + "|")
+
+
+def show(name, nodes, runs, one, real=True, predicted=None):
+    wanted = min(run.best for run in runs + one)
+    alone, there = (statistics.median(run.seconds_to(wanted) for run in r) for r in (one, runs))
+    row(f"`{name}`", f"{nodes}" if real else f"{nodes} simulated",
+        f"{median(runs, 'seconds'):.2f}", f"{predicted:.2f}" if predicted else "",
+        f"{median(one, 'seconds') / median(runs, 'seconds'):.2f} x",
+        f"{there:.2f} s, {alone / there:.2f} x",
+        *(f"{median(runs, what):.1f}" if real else "" for what in ("whole", "cpu")),
+        f"{median(runs, 'megabytes'):.0f}", f"{runs[0].metric} {abs(median(runs, 'best')):.4f}")
+
+
+def compare(name, settings, arguments):
+    """Prints the rows of a model. Yields what is wrong."""
+    program, size = arguments.program, arguments.size
+    real = {nodes: [] for nodes in {"short": (1, 2), "usual": (1, 2, 4), "long": (1,)}[size]}
+    for nodes in real if any(s.startswith("data.packed") for s in settings) else ():
+        Run(program, [*settings, "train.epochs=1"], nodes)  # makes the packed copies
+    for _ in range(1 if size == "long" else arguments.runs):
+        for nodes, runs in real.items():
+            runs.append(Run(program, settings, nodes))
+    one = real[1]
+    for nodes, runs in real.items():
+        predicted = None
+        if 1 < nodes <= len(CORES):
+            cost = cost_on(nodes, program, settings, one)
+            predicted = Run(program, settings + LOOPBACK, nodes, cost=cost).seconds
+            off = predicted / median(runs, "seconds")
+            if nodes == 2 and max(off, 1 / off) > arguments.most:
+                yield f"{name}: 2 simulated nodes take {off:.2f} times as long as real ones"
+        show(name, nodes, runs, one, predicted=predicted)
+    for nodes in {"short": (), "usual": (4, 16, 64), "long": (16,)}[size]:
+        cost = cost_on(nodes, program, settings, one)
+        show(name, nodes, [Run(program, settings, nodes, cost=cost)], one, real=False)
+    for scheme in RIVALS if size == "usual" else ():
+        if scheme == real[2][0].scheme:
+            continue
+        try:
+            Run(program, [*settings, f"sync.scheme={scheme}"], 2,
+                patience=median(real[2], "whole") / 1.2)
+            yield f"{name}: {scheme} is faster than {real[2][0].scheme}, which job/sync.cc takes"
+        except subprocess.TimeoutExpired:
+            pass
+
+
+def compare_cpu(jobs, arguments):
+    """`epochs`: only training counts, as the difference to a run of one epoch."""
+    def case(name, settings, workers, scheme=None, epochs=None):
+        def cpu(words, *place):
+            if not epochs:
+                return Run(jobs.program, words, *place).cpu
+            long, short = (Run(jobs.program, [*words, f"train.epochs={e}"], *place).cpu
+                           for e in (epochs + 1, 1))
+            return long - short
+        if name.split("`")[1] not in arguments.only.split(","):
+            return
+        apart = settings + ([f"sync.scheme={scheme}"] if scheme else [])
+        pairs = [(cpu(settings, 1, workers), cpu(apart, 4)) for _ in range(arguments.runs)]
+        one, four = (statistics.median(side) for side in zip(*pairs))
+        row(name, f"1 x {workers}", f"{one:.2f}", f"{four:.2f}", f"{four / one:.2f}")
+
+    heading("job", "against", "its CPU s", "CPU s of 4 x 1", "times")
+    case("`mf`, ml-1m", [f"data.train={jobs.unpacked('ml-1m/ratings.tsv.zst')}",
+                         "data.kind=ratings", "data.fold_column=4", "data.test_fold=5",
+                         f"data.packed={jobs.folder}/packed", "model.factors=32",
+                         "train.epochs=20"], 4)
+    for negatives in (200, 1000):
+        case(f"`kge`, {negatives} negatives",
+             [*jobs.kge("usual"), f"model.negatives={negatives}", "train.epochs=1"], 4)
+    case("`linear`, 1 M x 1 M", ["model.kind=linear"], 1, epochs=30)
+    case("`linear`, a9a", ["model.kind=linear", f"data.train={jobs.unpacked('a9a/a9a.zst')}",
+                           f"data.test={jobs.unpacked('a9a/a9a.t.zst')}"], 1, epochs=40)
+    for scheme in ("local", "local(8)", "allreduce"):
+        case(f"`dense`, `{scheme}`", [*jobs.dense("usual"), "train.epochs=3"], 4, scheme)
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--program", default=f"{ROOT}/build/hemiola")
     parser.add_argument("--data", default=f"{ROOT}/../shared/data")
-    parser.add_argument("--only", default="mf,kge,linear,word2vec,dense")
+    parser.add_argument("--only")
     parser.add_argument("--runs", type=int, default=5)
-    parser.add_argument("--most", type=float, default=1.2)
+    parser.add_argument("--most", type=float)
+    for size in ("short", "long", "cpu"):
+        parser.add_argument(f"--{size}", dest="size", action="store_const", const=size,
+                            default="usual")
     arguments = parser.parse_args()
-    print("| model | scheme | one core | two | faster | simulated | 4 x 1 against 1 x 4: CPU | "
-          f"{MANY} simulated nodes | quality on 1, 2, 4 |")
-    print("|---|---|---|---|---|---|---|---|---|", flush=True)
-    wrong = []
+    short = arguments.size == "short"
+    arguments.only = arguments.only or ("mf,linear" if short else "mf,kge,linear,word2vec,dense")
+    arguments.most = arguments.most or (1.5 if short else 1.2)
     with tempfile.TemporaryDirectory() as folder:
-        known = jobs(os.path.abspath(arguments.data), folder)
-        for name in arguments.only.split(","):
-            settings, metric = known[name]()
-            places = {"one": (("train", "--workers", "1"), "0"),
-                      "two": (("train", "--nodes", "2", "--workers", "1"), "0,1"),
-                      "threads": (("train", "--workers", "4"), None),
-                      "four": (("train", "--nodes", "4", "--workers", "1"), None)}
-            done = {place: [] for place in places}
-            Run(("train",), [*settings, "train.epochs=1"], metric)  # makes the packed copy
-            for _ in range(arguments.runs):
-                for place, (words, cores) in places.items():
-                    done[place].append(Run(words, settings, metric, cores))
-            one, two = done["one"], done["two"]
-            cost = f"{1e9 * median(one, 'training') / one[0].examples:.1f}ns"
-            here = ("--cost-per-example", cost, "--latency", "10us", "--bandwidth", "40Gbit")
-            alike = Run(("sim", "--nodes", "2", "--workers", "1", *here), settings, metric)
-            predicted = median(one, "training") / alike.training
-            real = median(one, "training") / median(two, "training")
-            if max(real / predicted, predicted / real) > arguments.most:
-                wrong.append(name)
-            many = Run(("sim", "--nodes", MANY, "--workers", "1", "--cost-per-example", cost),
-                       settings, metric)
-            qualities = [f"{median(done[at], 'quality'):.4f}" for at in ("one", "two", "four")]
-            cells = [f"`{name}`", f"`{two[0].scheme}`", f"{median(one, 'seconds'):.1f} s",
-                     f"{median(two, 'seconds'):.1f} s",
-                     f"{median(one, 'seconds') / median(two, 'seconds'):.2f} x",
-                     f"{predicted:.2f} x",
-                     f"{median(done['four'], 'cpu') / median(done['threads'], 'cpu'):.2f} x",
-                     f"{median(one, 'training') / many.training:.1f} x",
-                     f"{metric} {', '.join(qualities)}"]
-            print(f"| {' | '.join(cells)} |", flush=True)
-    if wrong:
-        sys.exit(f"simulated and real differ by more than {arguments.most} x: {', '.join(wrong)}")
+        jobs = Jobs(arguments.program, os.path.abspath(arguments.data), folder)
+        if arguments.size == "cpu":
+            return compare_cpu(jobs, arguments)
+        heading("model", "nodes", "seconds", "predicted", "faster", "same quality",
+                "whole program, s", "CPU s", "MB sent", "best quality")
+        wrong = [line for name in arguments.only.split(",")
+                 for line in compare(name, getattr(jobs, name)(arguments.size), arguments)]
+    return "\n".join(wrong) or None
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(main())

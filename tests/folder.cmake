@@ -50,6 +50,7 @@ if(HEMIOLA_TESTS AND NOT HEMIOLA_SANITIZE)
   endforeach()
   # The longest begin first: 4 minutes and 2.
   set_tests_properties(survival_test.py launching_test.py PROPERTIES COST 1000)
+  set_tests_properties(second_machine_test.py PROPERTIES RUN_SERIAL ON)  # it takes times
 endif()
 
 if(HEMIOLA_FUZZ)
