@@ -159,7 +159,8 @@ def cost_on(nodes, program, settings, one):
     if not {"model.kind=kge", "model.kind=dense"} & set(settings):
         return median(one, "cost")
     with tempfile.TemporaryDirectory() as out:
-        command = [program, "sim", *Run.command(program, out, settings)[2:], "--nodes", str(nodes)]
+        command = [program, "sim", *Run.command(program, out, settings)[2:], "--nodes", str(nodes),
+                   "--cost-per-example", "1us"]
         with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
             said = next(line for line in process.stdout if "takes steps of" in line)
             process.kill()

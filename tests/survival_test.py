@@ -344,3 +344,30 @@ def test_no_process_takes_more_memory_the_more_nodes_die(hemiola):
     assert storm["node"] < 2.2 * calm["node"] + 32, (calm, storm)
     assert storm["launcher"] < 1.2 * calm["launcher"] + 2, (calm, storm)
     assert storm["keeper"] < 1.2 * calm["keeper"] + 2, (calm, storm)
+
+
+def kill_while_lending(hemiola, epochs, *settings):
+    """Kills a node after so many epochs. Returns what the run has said."""
+    run = hemiola.start("train", hemiola.job, "--nodes=3", "--workers=1", "sync.scheme=lend",
+                        "train.epochs=100000", "train.evaluate_every=1", *settings)
+    try:
+        wait_until(lambda: hemiola.epochs_done() >= epochs, of=[run])
+        os.kill(nodes_of(run.pid)[-1], signal.SIGKILL)
+        until = hemiola.epochs_done() + 20
+        wait_until(lambda: hemiola.epochs_done() >= until, of=[run])
+        run.send_signal(signal.SIGINT)
+        return run.communicate(timeout=60)[1]
+    finally:
+        end(run)
+
+
+def test_a_death_while_lent_rows_are_measured_takes_no_other_node_with_it(hemiola):
+    said = kill_while_lending(hemiola, 10, "data.examples=1000000", "data.test_share=0.9",
+                              "data.users=5000", "data.items=2000")
+    assert hemiola.summary()["survived"]["nodes_lost"] == 1, said
+
+
+def test_lent_rows_of_a_dead_node_go_back_a_few_epochs_however_short_these_are(hemiola):
+    kill_while_lending(hemiola, 60, "data.examples=50000", "data.users=1000", "data.items=500")
+    losses = [epoch["loss"] for epoch in hemiola.summary()["epochs"]]
+    assert max(losses[59:]) < losses[40]

@@ -188,7 +188,7 @@ void Lending::on_message(const Envelope& message, Instant, Outbox& out) {
 bool Lending::show(bool whole, Instant now, Outbox& out) {
   post_.open(out);
   ++shows_;
-  const bool saves = now - saved_ >= seconds(1);
+  const bool saves = shows_ < kUnsaved || shows_ % kUnsaved == 0 || now - saved_ >= seconds(1);
   if (saves) saved_ = now;
   for (uint32_t i = 1; i < crew_.place().nodes; ++i) {
     const NodeId to{(crew_.place().self.value + i) % crew_.place().nodes};

@@ -7,9 +7,9 @@
 // some worker always has all that it needs.
 //
 // The state of rows travels with them. After a pass each node shows the others the pieces that they
-// need to evaluate, and at most once a second all its pieces to the next node. When a node dies,
-// the pieces that it had go back to the latest that others know of them, and the other pieces are
-// as they were.
+// need to evaluate, and all its pieces to the next node. Of passes that take less than a second,
+// only the first ones and each fourth end with that copy. When a node dies, the pieces that it had
+// go back to the latest that others know of them, and the other pieces are as they were.
 #pragma once
 
 #include <deque>
@@ -36,6 +36,8 @@ class Lending final : public Strategy {
   std::string waits_for(WorkerId worker) const override;
 
  private:
+  static constexpr uint32_t kUnsaved = 4;  // passes
+
   struct Piece {
     bool here = false;
     uint32_t known = 0;            // the last show after which these rows were up to date here
