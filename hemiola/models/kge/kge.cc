@@ -159,7 +159,14 @@ std::vector<SamplerSpec> KgeTask::samplers() const {
 MergePlan KgeTask::merge_plan() const {
   constexpr float kUses = 1;
   if (options_.optimizer != Optimizer::adagrad) return {};
-  std::vector<float> entities(data_.entities), relations(shape_->relation_rows());
+  // Negatives are uses too, but more than 8 merges for their sake teach little.
+  const float drawn = options_.negatives == 0 ? 1
+                                              : static_cast<float>(options_.negatives) /
+                                                    static_cast<float>(data_.entities);
+  const size_t draws =
+      data_.train.size() / (options_.sharing == KgeSharing::own ? 1 : options_.batch);
+  std::vector<float> entities(data_.entities, std::min(64.0F, drawn * static_cast<float>(draws))),
+      relations(shape_->relation_rows());
   for (size_t i = 0; i < data_.train.size(); ++i) {
     ++entities[data_.train.head[i]], ++entities[data_.train.tail[i]];
     ++relations[data_.train.relation[i]];
@@ -167,7 +174,7 @@ MergePlan KgeTask::merge_plan() const {
   }
   return {
       .rule = MergePlan::Rule::adagrad,
-      .rate = options_.rate,
+      .rate = 0.4F * options_.rate,
       .examples = uint64_t{8} * options_.batch,
       .times = {merges_for(std::move(entities), kUses), merges_for(std::move(relations), kUses)}};
 }
