@@ -56,3 +56,30 @@ def test_four_nodes_learn_what_one_does(hemiola, name):
         reached[nodes] = sum(values) / len(values)
     worse = (reached["1"] / reached["4"] if rises else reached["4"] / reached["1"]) - 1
     assert worse < allowed, reached
+
+
+def alike_features():
+    """Thirty features that say nearly the same."""
+    draw = random.Random(3)
+    weights = [draw.gauss(0, 0.5) for _ in range(30)]
+    lines = []
+    for _ in range(50000):
+        common = draw.gauss(0, 1)
+        x = [common + draw.gauss(0, 0.3) for _ in weights]
+        label = 1 if sum(w * v for w, v in zip(weights, x)) > draw.gauss(0, 1.5) else -1
+        lines.append(f"{label}" + "".join(f" {k + 1}:{v:.2f}" for k, v in enumerate(x)) + "\n")
+    return "".join(lines)
+
+
+@pytest.mark.parametrize("data", ["clicks", "alike"])
+def test_a_linear_model_does_not_swing_when_many_weights_correct_the_same_error(hemiola, data):
+    settings = (["data.generator=clicks", "data.examples=1000000", "data.features=100000"]
+                if data == "clicks" else
+                ["data.kind=libsvm", "data.train=" + hemiola.write("alike", alike_features())])
+    worst = {}
+    for nodes in ("1", "16"):
+        done = hemiola.run("sim", hemiola.write("empty.toml", ""), "model.kind=linear", *settings,
+                           "train.epochs=12", "--nodes", nodes, "--workers", "1", "--out", nodes)
+        assert done.returncode == 0, done.stderr
+        worst[nodes] = max(e["metrics"]["log_loss"] for e in hemiola.summary(nodes)["epochs"][8:])
+    assert worst["16"] < 1.02 * worst["1"]

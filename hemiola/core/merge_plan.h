@@ -21,6 +21,9 @@ struct MergePlan {
 
   // By table and row: how often in an epoch the row should be merged. Empty: in each round.
   std::vector<std::vector<float>> times;
+
+  // A linear model, whose last row is the bias: by row, its feature's mean over the examples.
+  std::vector<float> mean_example;
 };
 
 }  // namespace hemiola

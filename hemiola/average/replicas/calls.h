@@ -40,7 +40,8 @@ struct RestCall : AverageCall {
 // ReplicaSet::mean() on every node. Replicas do not change.
 //
 // Under lend, where each row is on one node, replicas get others' rows instead: those that all
-// nodes read, or with `whole` all of them, which are then in mean() too.
+// nodes read, or with `whole` all of them, which are then in mean() too. Nodes that merge
+// do so once more, for all rows.
 struct MeanCall : AverageCall {
   MeanCall() : AverageCall(AverageOp::mean) {}
   bool whole = true;         // in

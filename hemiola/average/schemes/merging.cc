@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 #include <numbers>
+#include <numeric>
 #include <utility>
 
 #include "hemiola/codec/kernels.h"
@@ -93,7 +94,7 @@ void Merging::each_value(const Slice& slice, F&& f) {
   };
   if (!slice.keys && stride == slice.width) return run(slice.first, &scratch_[0], slice.floats());
   for (size_t k = 0; k < slice.rows; ++k) {
-    const size_t key = slice.keys ? slice.keys[k] : slice.first + k;
+    const size_t key = slice.key(k);
     slice.width == 2 ? run(key, &scratch_[2 * k], 2)
                      : run(key, &scratch_[k * slice.width], slice.width);
   }
@@ -129,6 +130,7 @@ void Merging::begin_round(Outbox& out) {
   // A node that is alone gets each answer at once, and sends nothing upon it.
   const uint32_t ahead = place.nodes == 1 ? pieces : std::min(pieces, kAhead * place.nodes);
   merged_ = done_;
+  for_bias_.resize(pieces);
   // Each node begins with the one after it, so that not all send to node 0 first.
   for (uint32_t i = 0; i < ahead; ++i) {
     send_part(i / place.nodes * place.nodes + (place.self.value + 1 + i) % place.nodes, out);
@@ -138,11 +140,11 @@ void Merging::begin_round(Outbox& out) {
 template <class F>
 Bytes Merging::message_of(const PieceHead& head, F&& floats_of_slice) {
   MutableBytes body = pool_.get(bytes_of(head));
-  std::memcpy(body.data(), &head, sizeof head);
   for (const Slice& slice : slices(head)) {
     kernels_for<CodecKernels>().to_bf16(floats_of_slice(slice), slice.floats(),
                                         reinterpret_cast<unsigned char*>(body.data() + slice.at));
   }
+  std::memcpy(body.data(), &head, sizeof head);
   return std::move(body).freeze();
 }
 
@@ -172,6 +174,16 @@ void Merging::on_message(const Envelope& message, Instant, Outbox& out) {
   try_round(out);
 }
 
+// What these changes of a linear model add to the mean of its scores; 0 for other models.
+float Merging::mean_score(const Slice& slice, const float* changes) const {
+  const std::vector<float>& example = crew_.options().merge.mean_example;
+  float score = 0;
+  for (size_t k = 0; k < slice.rows && !example.empty(); ++k) {
+    score += example[slice.key(k)] * changes[k * slice.width];
+  }
+  return score;
+}
+
 void Merging::take_part(NodeId from, const PieceHead& head, Bytes body, Outbox& out) {
   const Place& place = crew_.place();
   auto& parts = parts_[{head.round, head.piece}];
@@ -180,20 +192,25 @@ void Merging::take_part(NodeId from, const PieceHead& head, Bytes body, Outbox& 
   const auto examples_of = [](const Bytes& part) { return Reader(part).get<PieceHead>().weight; };
   double examples = 0;
   for (const auto& [node, part] : parts) examples += examples_of(part);
-  const Bytes total = message_of(head, [&](const Slice& slice) {
+  PieceHead answer{.round = head.round, .piece = head.piece};  // its weight is for the bias
+  const Bytes total = message_of(answer, [&](const Slice& slice) {
     each_value(slice, [](float&, float mean, float& before) { before = mean; });
     rule_.begin(crew_.layout().tables()[slice.table.value], scratch_);
     for (const auto& [node, part] : parts) {
       decode(part, slice.at, slice.floats(), changes_);
-      rule_.add(changes_, static_cast<float>(examples_of(part) / std::max(examples, 1.0)));
+      const double share = examples_of(part) / std::max(examples, 1.0);
+      rule_.add(changes_, static_cast<float>(share));
+      answer.weight += share * mean_score(slice, changes_.data());
     }
-    return rule_.end().data();
+    const float* merged = rule_.end().data();
+    answer.weight -= mean_score(slice, merged);
+    return merged;
   });
   parts_.erase({head.round, head.piece});
   for (uint32_t i = 1; i < place.nodes; ++i) {
     out.send(NodeId{(place.self.value + i) % place.nodes}, Kind::total, total);
   }
-  take_total(head, total, out);
+  take_total(answer, total, out);
 }
 
 void Merging::take_total(const PieceHead& head, const Bytes& body, Outbox& out) {
@@ -201,10 +218,16 @@ void Merging::take_total(const PieceHead& head, const Bytes& body, Outbox& out) 
     decode(body, slice.at, slice.floats(), scratch_);
     each_value(slice, [](float& own, float& mean, float change) { own = mean += change; });
   }
+  for_bias_[head.piece] = head.weight;
   if (--open_ > 0) {
     const uint32_t nodes = crew_.place().nodes, next = head.piece + kAhead * nodes;
     if (nodes > 1 && next < list(round_).pieces) send_part(next, out);
     return;
+  }
+  if (const size_t rows = crew_.options().merge.mean_example.size(); rows > 0) {
+    const auto more = static_cast<float>(std::accumulate(for_bias_.begin(), for_bias_.end(), 0.0));
+    const Slice bias{.first = rows - 1, .rows = 1, .width = 1};
+    each_value(bias, [&](float& own, float& mean, float&) { own += more, mean += more; });
   }
   if (round_++ == kLast) done_ = merged_ = 0;
   for (const WorkerId w : std::exchange(due_, {})) crew_.go_on_alone(w, out);

@@ -8,6 +8,10 @@
 // The rows of a round are cut into pieces, which are dealt to the nodes in turn. Each node sends
 // its changes of a piece there, as bf16, and gets back one change (merge_rule.h). It adds that to
 // ReplicaSet::mean(), which so has the same bits everywhere, and goes on from there.
+//
+// When all scores of a linear model are too high, each node lowers them by small changes of many
+// rows. Added up, these would overshoot more in each round. So the bias takes back what a merge
+// does to the mean score.
 #pragma once
 
 #include <map>
@@ -52,6 +56,7 @@ class Merging final : public Strategy {
     size_t first, rows, width;
     size_t at;  // where they are in a message
 
+    size_t key(size_t k) const { return keys ? keys[k] : first + k; }
     size_t floats() const { return rows * width; }
   };
 
@@ -68,6 +73,7 @@ class Merging final : public Strategy {
   template <class F>
   Bytes message_of(const PieceHead& head, F&& floats_of_slice);
   void send_part(uint32_t piece, Outbox& out);
+  float mean_score(const Slice& slice, const float* changes) const;
   void take_part(NodeId from, const PieceHead& head, Bytes body, Outbox& out);
   void take_total(const PieceHead& head, const Bytes& body, Outbox& out);
 
@@ -79,6 +85,7 @@ class Merging final : public Strategy {
   std::vector<WorkerId> due_;
   // By round and piece, then by node.
   std::map<std::pair<uint32_t, uint32_t>, std::map<NodeId, Bytes>> parts_;
+  std::vector<double> for_bias_;  // by piece, so that all nodes add them in the same order
   std::vector<float> scratch_, changes_;
   BytePool pool_{size_t{16} << 20};
 };

@@ -10,6 +10,7 @@
 #include "hemiola/kernels/vec.h"
 #include "hemiola/models/linear/pass.h"
 #include "hemiola/models/linear/quality.h"
+#include "hemiola/models/linear/together.h"
 
 namespace hemiola {
 namespace {
@@ -124,16 +125,29 @@ std::vector<TableSpec> LinearTask::tables() const {
 }
 
 MergePlan LinearTask::merge_plan() const {
-  constexpr float kUses = 5;  // with 50, 16 nodes learn 3 % worse
+  constexpr float kUses = 5;         // with 50, 16 nodes learn 3 % worse
+  constexpr size_t kSample = 16384;  // examples
   if (options_.optimizer != Optimizer::adagrad) return {};
-  const auto examples = static_cast<float>(data_.train.rows());
-  const float features = static_cast<float>(data_.train.index.size()) / examples;
+  const SparseSpans& data = data_.train;
+  std::vector<uint32_t> sample;
+  for (uint32_t block = 0; block < blocks_ && sample.size() < kSample; ++block) {
+    if (data.on_disk) data.on_disk->fetch(runs_of(block)), data.on_disk->check(runs_of(block));
+    const std::vector<uint32_t> more = examples_of(block, 0);
+    sample.insert(sample.end(), more.begin(), more.end());
+  }
+  sample.resize(std::min(sample.size(), kSample));
+  const auto examples = static_cast<float>(data.rows());
+  const float in_example = static_cast<float>(data.index.size()) / examples;
+  // Rare features may go together too.
+  const float alike = std::max(in_example / 6, 2 * features_alike(data, sample, data_.features));
   std::vector<float> uses(uses_.begin(), uses_.end());
-  uses.resize(data_.features + 1, examples);  // the bias
+  std::vector<float> mean = mean_example(data, sample, data_.features);
+  uses.resize(data_.features + 1, examples), mean.push_back(1);  // the bias
   return {.rule = MergePlan::Rule::adagrad,
-          .rate = options_.rate * features,
+          .rate = options_.rate * alike,
           .examples = 32768,
-          .times = {merges_for(std::move(uses), kUses)}};
+          .times = {merges_for(std::move(uses), kUses)},
+          .mean_example = std::move(mean)};
 }
 
 double LinearTask::guessing() const {
