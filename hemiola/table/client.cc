@@ -46,6 +46,17 @@ Client::~Client() {
   for (auto& call : pushes_) finish(*call);
   for (auto& call : intends_) finish(*call);
   for (size_t i = 0; i < std::min(ticks_posted_, ticks_.size()); ++i) finish(*ticks_[i]);
+  // A change of the membership drops calls, but rows that they name still need backups.
+  const auto report = [&](const std::vector<DirtyKeys>& dirty) {
+    auto& rows = tables_.unreported[port_.worker().value % tables_.unreported.size()];
+    for (const DirtyKeys& keys : dirty) {
+      for (const Key key : keys.keys) rows.emplace_back(keys.table, key);
+    }
+  };
+  std::vector<DirtyKeys> rest;
+  take_dirty(rest, true);
+  for (const auto* dirty : {&rest, &barrier_.dirty, &secure_.dirty}) report(*dirty);
+  for (const auto& tick : ticks_) report(tick->dirty);
 }
 
 void Client::check_keys(TableId table, std::span<const Key> keys) const {
@@ -309,7 +320,8 @@ void Client::tick() {
 
 uint64_t Client::secure(bool wait) {
   if (tables_.copies() < 2) return 0;
-  SecureCall call;
+  SecureCall& call = secure_;
+  call.done.store(0, std::memory_order_relaxed);
   call.worker = port_.worker();
   call.clock = clock_;
   call.wait = wait;
@@ -322,7 +334,8 @@ uint64_t Client::secure(bool wait) {
 
 void Client::barrier() {
   if (tables_.ticks_alone() && tables_.place().workers() == 1) return;
-  BarrierCall call;
+  BarrierCall& call = barrier_;
+  call.done.store(0, std::memory_order_relaxed);
   call.worker = port_.worker();
   call.clock = clock_;
   take_dirty(call.dirty, true);

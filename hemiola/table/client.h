@@ -171,6 +171,8 @@ class Client final : public SampledRows {
   std::vector<std::unique_ptr<FetchCall>> prefetches_;  // in flight
   std::vector<std::unique_ptr<TickCall>> ticks_;        // a ring
   size_t ticks_posted_ = 0;
+  BarrierCall barrier_;
+  SecureCall secure_;
   std::deque<std::unique_ptr<PushCall>> pushes_;     // in flight
   std::deque<std::unique_ptr<IntendCall>> intends_;  // posted
   std::vector<Intent> intents_;                      // go with the next tick

@@ -36,7 +36,7 @@ void TableMachine::on_notice(const Notice& notice, Instant now, Outbox& out) {
     if (loaded_) vouches_ = true;
     if (!restore_) return;
     HEMIOLA_CHECK(ready_);
-    restore_->begin_work(backups_, vouches_);
+    restore_->begin_work(backups_);
     restore_.reset();
     if (tables_.any_adapts()) keeper_.begin(now, out);
   }
@@ -66,7 +66,7 @@ bool TableMachine::take_survival(const Envelope& envelope, Outbox& out) {
     case Kind::backup_gone:
       return backups_.on_gone(reader);
     case Kind::backup_end:
-      vouches_ = vouches_ || reader.get<BackupEndBody>().whole != 0;
+      vouches_ |= reader.get<BackupEndBody>().whole != 0;
       return reader.finished();
     case Kind::safe:
       return on_safe(envelope.from, reader);
@@ -134,14 +134,19 @@ TableSalvage TableMachine::salvage() {
   own->vouches = vouches_;
   own->place = tables_.place();
   own->homes = tables_.homes();
-  own->tracks = backups_.on();
+  own->tracks = backups_.on() && (connected_ || !loaded_);
   if (restore_) {
     own->additions = restore_->additions();
     own->adopts = restore_->adopts();
   }
+  owner_.add_held_back();
+  for (const auto& of_worker : tables_.unreported) {
+    for (const auto& [table, key] : of_worker) {
+      if (tables_.rows(table).owns(key)) backups_.changed(table, key);
+    }
+  }
   own->unsafe = backups_.unsafe();
   for (uint32_t n = 0; n < own->place.nodes; ++n) own->now.push_back(NodeId{n});
-  owner_.add_held_back();
   for (uint32_t n = 0; n < own->place.nodes; ++n)
     own->received.push_back(owner_.received(NodeId{n}));
   holder_.salvage(*own);

@@ -18,6 +18,7 @@ TableSet::TableSet(std::vector<TableOptions> tables, Place place, Sampling sampl
   if (copies != 1 && copies != 2) {
     throw UserError("tables can be kept in 1 copy or in 2, not in " + std::to_string(copies));
   }
+  unreported.resize(place.workers_per_node);
   gate_.bound = StalenessRule::kUnbounded;
   for (TableOptions& options : tables) {
     const StalenessRule rule = options.staleness;

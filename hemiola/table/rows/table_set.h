@@ -53,6 +53,9 @@ class TableSet {
   // this number is on two nodes.
   std::atomic<uint64_t> safe_point{0};
 
+  // By local worker, written when it ends: rows of whose change the loop may not have heard.
+  std::vector<std::vector<std::pair<TableId, Key>>> unreported;
+
   // Our copies of a node's rows are complete through this clock, in tables with push.
   Clock refreshed_by(NodeId node) const {
     return Clock{refreshed_by_[node.value].load(std::memory_order_acquire)};

@@ -11,7 +11,7 @@ BackupShelf::BackupShelf(const TableSet& tables) {
     Shelf& shelf = shelves_.emplace_back();
     shelf.length = rows.row_length();
     shelf.stride = rows.stride();
-    shelf.slots = Arena<uint32_t>(keys);
+    shelf.slots = Arena<uint32_t>(keys, true);
     shelf.rows = Arena<float>(keys * shelf.stride);
     shelf.moves = Arena<uint32_t>(keys);
   }

@@ -105,7 +105,7 @@ void Backups::keeps_from(NodeId origin, bool moving, uint32_t low) {
 }
 
 void Backups::round(Instant now, bool hurry, Outbox& out) {
-  if (!on_ || (queue_.empty() && gone_.empty())) return;
+  if (!on_ || (queue_.empty() && gone_.empty() && !owes_)) return;
   if (rounds_.size() >= kRoundsOpen) return;
   if (now < next_round_ && !hurry) {
     if (!timer_set_) out.wake_at(MachineId::table, next_round_, kTimer);
@@ -113,6 +113,7 @@ void Backups::round(Instant now, bool hurry, Outbox& out) {
     return;
   }
   next_round_ = now + pace_;
+  owes_ = false;
   send_round(out);
 }
 

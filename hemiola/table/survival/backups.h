@@ -56,6 +56,8 @@ class Backups {
 
   // Sends a round if it is time. hurry: without pace.
   void round(Instant now, bool hurry, Outbox& out);
+  // The next round goes even without rows: the backup learns from it that it has all.
+  void owe_round() { owes_ = true; }
   void on_timer() { timer_set_ = false; }
   // The backup has everything.
   bool idle() const { return queue_.empty() && rounds_.empty() && gone_.empty() && !sweep_; }
@@ -140,6 +142,7 @@ class Backups {
   const Additions* additions_ = nullptr;
   Instant next_round_;
   bool timer_set_ = false;
+  bool owes_ = false;
   std::unique_ptr<BackupShelf> shelf_;
 };
 

@@ -17,12 +17,9 @@ Version version_of(uint64_t score) { return static_cast<Version>((score - 1) & 3
 
 // `shelf` has the backups of the same node since `old` ended. Puts both together.
 void adopt(TableGeneration& old, std::span<const Rows* const> rows, NodeId owner,
-           std::unique_ptr<BackupShelf>& shelf, bool& vouches) {
+           std::unique_ptr<BackupShelf>& shelf) {
   old.backups->go_on(rows, owner, *shelf);
   shelf = std::move(old.backups);
-  const bool any_adapts =
-      std::any_of(rows.begin(), rows.end(), [](auto* r) { return r->adapts(); });
-  vouches = vouches || (old.vouches && !any_adapts);
 }
 
 uint64_t place_of(TableId table, Key key) { return uint64_t{table.value} << 32 | key.value; }
@@ -42,7 +39,7 @@ Restore::Restore(TableSet& tables, Streams& streams, TableRestore from)
   }
   for (uint32_t n = 0; n < peers_.size(); ++n) writers_.emplace_back(0);
   for (uint32_t t = 0; t < tables.size(); ++t) {
-    best_.emplace_back(tables.rows(TableId{t}).partition().rows());
+    best_.emplace_back(tables.rows(TableId{t}).partition().rows(), true);
   }
 }
 
@@ -108,7 +105,7 @@ void Restore::choose() {
   if (all.size() == 2 && all[1]->number == valid && all[1]->adopts) {
     std::vector<const Rows*> rows;
     for (const auto& table : all[1]->tables) rows.push_back(table.get());
-    adopt(*all[0], rows, all[1]->backed(), all[1]->backups, all[1]->vouches);
+    adopt(*all[0], rows, all[1]->backed(), all[1]->backups);
   }
   std::erase_if(all, [&](const auto& generation) { return generation->number != valid; });
   if (all.empty()) return;
@@ -334,6 +331,7 @@ void Restore::add(TableId table, const AddRecord& head, const float* delta) {
 
 void Restore::ask_for_backups(Backups& backups) const {
   if (!backups.on()) return;
+  backups.owe_round();
   for (uint32_t t = 0; t < best_.size(); ++t) {
     tables_.rows(TableId{t}).partition().each_of(self(), [&](Key key) {
       if (best_[t][key.value] != 0) backups.changed(TableId{t}, key);
@@ -348,7 +346,7 @@ bool Restore::adopts() const {
   return old_ != nullptr && old_->backups && old_->now[old_->backed().value] == before;
 }
 
-void Restore::begin_work(Backups& backups, bool& vouches) {
+void Restore::begin_work(Backups& backups) {
   for (const auto& [place, delta] : std::exchange(additions_, {})) {
     vec().add(row_of(place.first, place.second), delta.data(), delta.size());
   }
@@ -359,7 +357,7 @@ void Restore::begin_work(Backups& backups, bool& vouches) {
   for (uint32_t t = 0; t < tables_.size(); ++t) rows.push_back(&tables_.rows(TableId{t}));
   auto shelf = backups.take_shelf();
   const uint32_t nodes = tables_.place().nodes;
-  adopt(*old_, rows, NodeId{(self().value + nodes - 1) % nodes}, shelf, vouches);
+  adopt(*old_, rows, NodeId{(self().value + nodes - 1) % nodes}, shelf);
   backups.set_shelf(std::move(shelf));
 }
 

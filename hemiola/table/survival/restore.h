@@ -51,7 +51,7 @@ class Restore {
   // The backups of the last generation are those of the same node, and still count.
   bool adopts() const;
   // Workers start, so the salvage is no longer needed.
-  void begin_work(Backups& backups, bool& vouches);
+  void begin_work(Backups& backups);
   // Until then: what it will add to rows.
   const Additions& additions() const { return additions_; }
   const std::vector<uint64_t>& lost() const { return lost_; }
