@@ -6,7 +6,7 @@ usage: bench/recovery.py [--rows 10000000] [--examples 20000] [--program build/h
 Four processes train `mf` on rows of 16 floats. After two epochs one is killed; the launcher starts
 it again, and it joins. The bench prints the longest pause of the others, and their peak of memory
 over their peak before. With few examples most rows keep their initial values and need no backup;
-with twice as many examples as rows most have changed.
+with as many examples as rows most have changed.
 """
 
 import argparse

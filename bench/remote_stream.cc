@@ -116,7 +116,7 @@ void batch(bool push) {
   constexpr int kCalls = 20'000;
   Processes job;
   job.tables = {table("static")};
-  job.tables[0].copies_max = 0;
+  job.tables[0].staleness = parse_staleness("bsp");  // each clock fetches anew
   job.work = [&](WorkerPort& port, TableSet& tables, std::span<double> figures) {
     Client client(tables, port);
     Random random(3);
@@ -125,8 +125,12 @@ void batch(bool push) {
     client.barrier();
     const double cpu = cpu_seconds();
     for (int i = 0; port.worker().value == 0 && i < kCalls; ++i) {
-      for (Key& key : keys) key = Key{2 * static_cast<uint32_t>(random.below(kRows / 2)) + 1};
+      for (Key& key : keys) {
+        do key = Key{static_cast<uint32_t>(random.below(kRows))};
+        while (tables.rows(kTable).owns(key));
+      }
       push ? client.push(kTable, keys, rows) : client.pull(kTable, keys, rows);
+      if (!push) client.tick();
     }
     client.barrier();
     figures[0] = cpu_seconds() - cpu;

@@ -33,11 +33,11 @@ class Answerer : public Machine {
       Writer writer(8);
       writer.put(asked_.size());
       asked_.push_back(static_cast<Ask*>(posted->call));
-      out.send(asked_.back()->to, Kind::pull, std::move(writer).take());
+      out.send(asked_.back()->to, Kind::ask, std::move(writer).take());
     } else if (auto* arrived = std::get_if<MessageArrived>(&event)) {
       Envelope& envelope = arrived->envelope;
-      if (envelope.kind == Kind::pull) {
-        out.send(envelope.from, Kind::rows, std::move(envelope.body));
+      if (envelope.kind == Kind::ask) {
+        out.send(envelope.from, Kind::give, std::move(envelope.body));
       } else {
         out.complete(*asked_[Reader(envelope.body).get<size_t>()]);
       }

@@ -52,7 +52,7 @@ class NodeUnderFire {
  public:
   explicit NodeUnderFire(const char* placement) : tables_({table(placement)}, {NodeId{0}, 3, 1}) {
     want_.intents.push_back({TableId{0}, Clock{0}, Clock{100}, {Key{0}, Key{1}, Key{2}}});
-    if (tables_.any_adapts()) post(want_);
+    post(want_);
     push_.table = TableId{0};
     push_.keys = {Key{1}, Key{4}, Key{5}};
     push_.deltas.assign(6, 1);
@@ -67,7 +67,7 @@ class NodeUnderFire {
 
   void message(NodeId from, Kind kind, std::span<const std::byte> rest) {
     Writer writer;
-    if (kind >= Kind::ask) writer.put(StreamHead{++numbers_[from.value], 0});
+    writer.put(StreamHead{++numbers_[from.value], 0});
     if (!rest.empty()) std::memcpy(writer.skip(rest.size()), rest.data(), rest.size());
     on(MessageArrived{{from, NodeId{0}, Epoch{1}, kind, std::move(writer).take()}});
   }
@@ -127,12 +127,11 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
       round_trip<GiveBlock>,
       round_trip<ReducePart>,
       round_trip<ReduceSum>,
-      round_trip<PullBody>,
       round_trip_with_id<FileRequest>,
       round_trip_with_id<FileAnswer>,
       [](const Bytes& body) { tables(body, "intent", Kind::ask, Kind::acked); },
       [](const Bytes& body) { tables(body, "nups", Kind::ask, Kind::acked); },
-      [](const Bytes& body) { tables(body, "static", Kind::pull, Kind::unsubscribe); },
+      [](const Bytes& body) { tables(body, "static", Kind::mark, Kind::acked); },
   };
   if (size == 0) return 0;
   const auto body = Bytes::copy_of(std::as_bytes(std::span(data, size)).subspan(1));

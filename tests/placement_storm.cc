@@ -64,10 +64,6 @@ class Worker {
                     std::to_string(client_.clock().value) + " " + what);
   }
   float* start(Key key) { return start_.data() + size_t{key.value} * storm_.cells(); }
-  bool in_place() const {
-    const Rows& rows = tables_.rows(kTable);
-    return rows.direct() || rows.keeps_copies();
-  }
 
   void pause() {
     const Duration time{static_cast<int64_t>(random_.below(storm_.work.ns + 1))};
@@ -176,9 +172,9 @@ void Worker::one_call() {
   const auto keys = draw(1 + static_cast<uint32_t>(random_.below(storm_.keys_per_call)));
   if (kind == 0) return pull(keys);
   if (kind == 1) return pull_later(keys);
-  if (kind == 2) return in_place() ? look(keys) : pull(keys);
+  if (kind == 2) return look(keys);
   if (kind == 3) return client_.prefetch(kTable, keys);
-  if (kind <= 5 && in_place()) return change_in_place();
+  if (kind <= 5) return change_in_place();
   push(keys, 1);
   if (kind >= 8) pull(keys);  // a worker sees its own writes at once
 }
@@ -366,11 +362,11 @@ void Worker::pull_later(const std::vector<Key>& keys) {
     seen.insert(seen.end(), row, row + storm_.cells());
     own.push_back(own_[key.value]);
   }
-  const auto ticket = client_.pull_async(kTable, keys, values);
+  client_.prefetch(kTable, keys);
   pause();
   if (!taking_back_ && random_.chance(0.5)) push(draw(2), 1);
   if (random_.chance(0.3)) intend();
-  client_.wait(ticket);
+  client_.pull(kTable, keys, values);
   for (size_t i = 0; i < keys.size(); ++i) {
     const size_t at = i * storm_.cells();
     check(keys[i], values.data() + at, seen.data() + at, own[i], own_[keys[i].value]);

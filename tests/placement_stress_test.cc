@@ -111,14 +111,13 @@ void hammer(WorkerPort& port, TableSet& tables, std::span<double> figures) {
   const Key key{0};
   const std::vector<float> one(tables.rows(row).row_length(), 1);
   std::vector<float> seen[4];
-  Client::Ticket tickets[4];
   for (auto& values : seen) values.resize(one.size());
   const Instant end = port.now() + seconds(2);
   float most = 0, pushes = 0, least[4] = {};
   for (int i = 0; i < 100'000 && (i % 64 != 0 || port.now() < end); ++i) {
     const int slot = i % 4;
     if (i >= 4) {
-      client.wait(tickets[slot]);
+      client.pull(row, {&key, 1}, seen[slot]);
       most = std::max(most, seen[slot][0]);
       if (seen[slot][0] < least[slot]) throw Violation("a row went back, or missed an own push");
     }
@@ -126,10 +125,9 @@ void hammer(WorkerPort& port, TableSet& tables, std::span<double> figures) {
     client.push(row, {&key, 1}, one);
     ++pushes;
     least[slot] = std::max(most, pushes);
-    tickets[slot] = client.pull_async(row, {&key, 1}, seen[slot]);
+    client.prefetch(row, {&key, 1});
     if (i % 16 == 15) client.tick();
   }
-  for (size_t i = 0; i < std::min<size_t>(4, size_t(pushes)); ++i) client.wait(tickets[i]);
   client.push(told, {&key, 1}, {&pushes, 1});
   client.barrier();
   float total = 0;

@@ -33,7 +33,6 @@ std::string case_name(const testing::TestParamInfo<Case>& info) { return name_of
 // The number of copies that a node may still have when all intents have ended.
 uint32_t copies_left(const TableOptions& table) {
   const Placement& placement = table.placement;
-  if (!table.staleness.bounded() && table.lingers > 0) return table.spec.rows;
   if (!placement.replicates()) return 0;
   return placement.hot == Placement::kCounted ? table.spec.rows : placement.hot;
 }
@@ -62,11 +61,6 @@ Storm random_storm(uint64_t seed, const Case& c) {
   if (random.chance(0.3)) storm.sampling = rules[random.below(4)];
   storm.table.placement = parse_placement(c.placement);
   storm.table.staleness = parse_staleness(c.scheme);
-  if (random.chance(0.3) && !storm.table.placement.replicates()) {
-    const auto most = static_cast<uint32_t>(random.below(4));
-    if (!storm.table.placement.adapts()) storm.table.copies_max = most;
-  }
-  storm.table.lingers = static_cast<uint8_t>(random.chance(0.4) ? 0 : 1 + random.below(7));
   storm.table.clings = static_cast<uint8_t>(random.chance(0.4) ? 0 : 1 + random.below(3));
   storm.table.pace = random.chance(0.4) ? Duration{} : microseconds(random.below(20'000));
   return storm;
@@ -134,7 +128,6 @@ TEST_P(PlacementSweep, Every_read_sees_what_the_scheme_promises_wherever_rows_ar
     plan.intents = Random(mix(seed, 4)).uniform();
     for (auto& table : plan.tables) {
       table.placement = parse_placement(GetParam().placement);
-      if (table.placement.adapts()) table.copies_max = UINT32_MAX;
     }
     const oracle::Outcome result = oracle::run(plan, oracle::random_world(seed, plan.nodes));
     ASSERT_EQ(result.violation, "") << again;
@@ -147,12 +140,11 @@ TEST_P(PlacementSweep, Every_read_sees_what_the_scheme_promises_wherever_rows_ar
 std::vector<Case> all_cases() {
   std::vector<Case> cases;
   for (const char* placement :
-       {"relocate", "replicate", "replicate(3)", "nups", "nups(3)", "intent"}) {
+       {"static", "relocate", "replicate", "replicate(3)", "nups", "nups(3)", "intent"}) {
     for (const char* scheme : {"bsp", "ssp(2)", "essp(2)", "async"}) {
       cases.push_back({placement, scheme});
     }
   }
-  cases.push_back({"static", "async"});
   return cases;
 }
 
@@ -185,8 +177,6 @@ TEST_P(PlacementControl, Is_caught_by_a_storm) {
     storm.nodes = 3;
     storm.intents = std::max(storm.intents, 0.5);
     storm.for_good = false;
-    storm.table.copies_max = UINT32_MAX;
-    if (GetParam().sabotage == Sabotage::never_released) storm.table.lingers = 0;
     storm.table.sabotage = GetParam().sabotage;
     const Seen seen = run(storm, oracle::random_world(seed, storm.nodes));
     if (seen.outcome.violation.empty()) continue;

@@ -22,9 +22,7 @@ Plan plan_for(const char* scheme, uint32_t nodes, uint32_t workers) {
   plan.stall = milliseconds(40);
   TableOptions copies;
   copies.staleness = parse_staleness(scheme);
-  TableOptions few = copies;
-  if (!few.staleness.strict) few.copies_max = 3;
-  plan.tables = {copies, few};
+  plan.tables = {copies, copies};
   return plan;
 }
 

@@ -17,8 +17,6 @@ Plan random_plan(uint64_t seed, const std::string& scheme) {
   for (uint64_t t = 0; t < tables; ++t) {
     TableOptions table;
     table.staleness = parse_staleness(scheme);
-    const bool limited = random.chance(0.3) && !table.staleness.strict;
-    if (limited) table.copies_max = static_cast<uint32_t>(random.below(4));
     plan.tables.push_back(table);
   }
   return plan;

@@ -73,7 +73,6 @@ TEST(SweepEager, Eager_refresh_is_fresher_than_refresh_on_demand) {
       Plan plan = random_plan(seed, push ? "essp(4)" : "ssp(4)");
       plan.nodes = 3;
       plan.ticks = 12;
-      for (auto& table : plan.tables) table.copies_max = UINT32_MAX;
       sim::WorldOptions calm;
       calm.seed = seed;
       const Outcome result = run(plan, calm);
@@ -105,7 +104,6 @@ TEST_P(NegativeControl, Is_caught_by_the_oracle) {
     plan.nodes = 3;
     plan.ticks = 5;
     for (auto& table : plan.tables) {
-      table.copies_max = UINT32_MAX;
       table.sabotage = GetParam().sabotage;
     }
     const Outcome result = run(plan, random_world(seed, plan.nodes));

@@ -33,6 +33,7 @@ struct Work {
   uint32_t rows = 12, length = 8, values = 5;
   uint32_t phases = 2, clocks = 8, rows_per_clock = 4;
   double pushes = 0.2;
+  bool together = false;  // a clock fetches its rows in one call, as models do
   TableOptions table;
   std::vector<double> truth;    // by row and column: the sum of all that was added
   std::vector<double> largest;  // by row: the largest value it ever had
@@ -43,8 +44,11 @@ struct Work {
 
 void one_clock(Client& client, Work& job, Random& random) {
   std::vector<float> delta(job.length);
-  for (uint32_t i = 0; i < job.rows_per_clock; ++i) {
-    const Key key{static_cast<uint32_t>(random.below(job.rows))};
+  std::vector<Key> keys(job.rows_per_clock);
+  for (Key& key : keys) key = Key{static_cast<uint32_t>(random.below(job.rows))};
+  std::vector<float*> rows(keys.size());
+  if (job.together) client.rows(kTable, keys, Access::read, rows);
+  for (const Key key : keys) {
     for (uint32_t c = 0; c < job.length; ++c) {
       const auto size = static_cast<int64_t>(random.below(c % 2 == 0 ? 9 : 900));
       delta[c] = static_cast<float>(c < job.values ? size - 400 * (c % 2) : size);
@@ -142,10 +146,6 @@ Work random_work(uint64_t seed, const Setting& setting, const char* coding) {
   job.table.staleness = parse_staleness(setting.scheme);
   job.table.placement = parse_placement(setting.placement);
   job.table.coding = parse_row_coding(coding);
-  const bool fixed = !job.table.placement.adapts();
-  if (fixed && random.chance(0.4)) {
-    job.table.copies_max = 1 + static_cast<uint32_t>(random.below(4));
-  }
   return job;
 }
 
@@ -191,8 +191,8 @@ double bytes_of(const Setting& setting, const char* coding) {
   job.rows_per_clock = 20;
   job.clocks = 30;
   job.phases = 1;
+  job.together = true;
   job.pushes = 0;
-  job.table.copies_max = UINT32_MAX;
   sim::WorldOptions world;
   world.seed = 5;
   const Ending ending = run(job, std::move(world));

@@ -74,7 +74,6 @@ class Worker {
  public:
   Worker(WorkerPort& port, TableSet& tables, Town& town, uint32_t cell, uint64_t seed)
       : port_(port, town, cell),
-        tables_(tables),
         town_(town),
         story_(town.story()),
         client_(tables, port_),
@@ -112,8 +111,7 @@ class Worker {
                             first + 1 + static_cast<int32_t>(random_.below(4)));
     }
     if (kind <= 2) return pull(keys);
-    const Rows& rows = tables_.rows(kTable);
-    if (kind <= 4 && (rows.direct() || rows.keeps_copies())) return change(keys);
+    if (kind <= 4) return change(keys);
     push(keys);
   }
 
@@ -148,7 +146,6 @@ class Worker {
   }
 
   WatchedPort port_;
-  TableSet& tables_;
   Town& town_;
   const Story& story_;
   Client client_;

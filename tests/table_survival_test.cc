@@ -37,10 +37,9 @@ Story random_story(uint64_t seed, const Case& c, Random& random) {
   story.barrier_every = random.chance(0.3) ? 3 : 0;
   story.table.staleness = parse_staleness(c.scheme);
   story.table.placement = parse_placement(c.placement);
-  story.table.lingers = static_cast<uint8_t>(random.below(4));
   story.table.pace = random.chance(0.3) ? Duration{} : microseconds(random.below(20'000));
-  // bf16 keeps whole numbers below 256.
-  const bool coded = !story.table.staleness.strict && mix(seed, 13) % 3 == 0;
+  // bf16 keeps whole numbers below 256; with few rows the counts grow beyond that.
+  const bool coded = !story.table.staleness.strict && story.rows >= 6 && mix(seed, 13) % 3 == 0;
   if (coded) story.table.coding = parse_row_coding("bf16");
   return story;
 }

@@ -198,10 +198,7 @@ void Worker::add(uint32_t table, Key key) {
   const TableId id{table};
   const uint32_t cell = plan_.cell(self(), plan_clock());
   own_[table][key.value] += 1;
-  Rows& rows = tables_.rows(id);
-  const bool stays = rows.owns(key) && !rows.options().placement.moves();
-  const bool in_place = rows.direct() || rows.keeps_copies() || stays;
-  if (in_place && random_.chance(0.5)) {
+  if (random_.chance(0.5)) {
     float* row = client_.row(id, key);
     LatchGuard guard(client_.latches(id), row);
     const float one = 1;
@@ -222,8 +219,7 @@ void Worker::read(uint32_t table) {
   std::vector<Key> keys = draw();
   if (!wanted_[table].empty() && random_.chance(0.5)) keys = wanted_[table];
   if (random_.chance(0.2)) client_.prefetch(id, keys);
-  Rows& rows = tables_.rows(id);
-  if ((rows.direct() || rows.keeps_copies()) && random_.chance(0.4)) {
+  if (random_.chance(0.4)) {
     std::vector<float*> pointers(keys.size());
     client_.rows(id, keys, random_.chance(0.5) ? Access::read : Access::write, pointers);
     for (size_t i = 0; i < keys.size(); ++i) check(table, keys[i], pointers[i]);
@@ -231,12 +227,10 @@ void Worker::read(uint32_t table) {
   }
   std::vector<float> values(keys.size() * plan_.cells());
   if (random_.chance(0.3)) {
-    const auto ticket = client_.pull_async(id, keys, values);
+    client_.prefetch(id, keys);
     pause();
-    client_.wait(ticket);
-  } else {
-    client_.pull(id, keys, values);
   }
+  client_.pull(id, keys, values);
   for (size_t i = 0; i < keys.size(); ++i) {
     check(table, keys[i], values.data() + i * plan_.cells());
   }

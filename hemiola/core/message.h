@@ -37,15 +37,7 @@ enum class Kind : uint16_t {
   ask_leave = 0x0115,
 
   // table/rows/messages.h
-  pull = 0x0201,
-  rows = 0x0202,
-  update = 0x0203,
-  mark = 0x0204,
-  refresh = 0x0205,
-  applied = 0x0206,
-  unsubscribe = 0x0207,
-
-  // table/stream.h, table/rows/keeper_messages.h: tables whose rows may move
+  mark = 0x020f,
   ask = 0x0210,
   give = 0x0211,
   change = 0x0212,
@@ -65,14 +57,12 @@ enum class Kind : uint16_t {
   backup_end = 0x0222,
   safe = 0x0223,
   safe_gift = 0x0224,
-  keeps_from = 0x0225,
   survivor = 0x0228,
   offer = 0x0229,
   offered = 0x022a,
   all_offered = 0x022b,
   add = 0x022c,
   added = 0x022d,
-  survival_acked = 0x022f,
 
   // average/replicas/messages.h
   rested = 0x0301,

@@ -329,7 +329,7 @@ struct Flood : ToyCluster {
       out.tell(ViewChanged{{Epoch{1}, {{NodeId{0}, "", 1, WorkerId{0}}}}});
       out.tell(JobStarted{});
     } else if (auto* posted = std::get_if<CallPosted>(&event)) {
-      out.send(NodeId{1}, Kind::update, std::move(MutableBytes(100'000)).freeze());
+      out.send(NodeId{1}, Kind::change, std::move(MutableBytes(100'000)).freeze());
       out.complete(*posted->call);
     } else if (std::holds_alternative<PeerLost>(event)) {
       ToyCluster::on(event, now, out);

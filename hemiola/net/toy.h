@@ -91,13 +91,13 @@ class ToyEcho : public Machine {
     if (auto* posted = std::get_if<CallPosted>(&event)) {
       auto& echo = static_cast<Echo&>(*posted->call);
       calls_[++id_] = &echo;
-      for (uint32_t i = 1; i < echo.copies; ++i) out.send(echo.peer, Kind::update, echo.body);
-      out.send(echo.peer, Kind::pull, with_id(id_, echo.body));
+      for (uint32_t i = 1; i < echo.copies; ++i) out.send(echo.peer, Kind::change, echo.body);
+      out.send(echo.peer, Kind::ask, with_id(id_, echo.body));
     } else if (auto* arrived = std::get_if<MessageArrived>(&event)) {
       auto& envelope = arrived->envelope;
-      if (envelope.kind == Kind::pull) {
-        out.send(envelope.from, Kind::rows, envelope.body);
-      } else if (envelope.kind == Kind::rows) {
+      if (envelope.kind == Kind::ask) {
+        out.send(envelope.from, Kind::give, envelope.body);
+      } else if (envelope.kind == Kind::give) {
         const auto id = Reader(envelope.body).get<uint32_t>();
         Echo& echo = *calls_.at(id);
         calls_.erase(id);

@@ -31,17 +31,17 @@ class Echo : public Machine {
       Writer writer;
       writer.put(next++).put(call->value);
       std::memset(writer.skip(call->padding), 0, call->padding);
-      out.send(call->to, Kind::pull, std::move(writer).take());
+      out.send(call->to, Kind::ask, std::move(writer).take());
     } else if (auto* arrived = std::get_if<MessageArrived>(&event)) {
       Reader reader(arrived->envelope.body);
       const auto id = reader.get<uint64_t>();
       const auto value = reader.get<uint64_t>();
-      if (arrived->envelope.kind == Kind::pull) {
+      if (arrived->envelope.kind == Kind::ask) {
         seen.emplace_back(arrived->envelope.from, value);
         arrivals.push_back(now);
         Writer writer;
         writer.put(id).put(value + 1);
-        out.send(arrived->envelope.from, Kind::rows, std::move(writer).take());
+        out.send(arrived->envelope.from, Kind::give, std::move(writer).take());
       } else {
         EchoCall* call = waiting.at(id);
         waiting.erase(id);

@@ -12,6 +12,7 @@ namespace {
 
 constexpr size_t kPushesOpen = 8;
 constexpr size_t kTicksOpen = 2;
+constexpr size_t kIntendsOpen = 8;
 constexpr size_t kAhead = 8;
 constexpr uint64_t kUsesPerFlush = 8;
 constexpr uint32_t kTicksPerFlush = 16;
@@ -39,13 +40,9 @@ Client::~Client() {
     } catch (const std::exception&) {
     }
   };
-  for (auto& pull : pulls_) {
-    if (pull.call) finish(*pull.call);
-  }
-  for (auto& call : prefetches_) finish(*call);
   for (auto& call : pushes_) finish(*call);
   for (auto& call : intends_) finish(*call);
-  for (size_t i = 0; i < std::min(ticks_posted_, ticks_.size()); ++i) finish(*ticks_[i]);
+  for (auto& call : ticks_) finish(*call);
   // A change of the membership drops calls, but rows that they name still need backups.
   const auto report = [&](const std::vector<DirtyKeys>& dirty) {
     auto& rows = tables_.unreported[port_.worker().value % tables_.unreported.size()];
@@ -132,58 +129,19 @@ void Client::count_sent(std::vector<DirtyKeys>& dirty) {
   }
 }
 
-void Client::count_asked(TableId table, size_t keys) {
-  stats_[table.value].pulled_rows += keys;
-  stats_[table.value].bytes_out += keys * sizeof(Key);
-}
-
-std::unique_ptr<FetchCall> Client::fetch_to(TableId table, std::span<const Key> keys,
-                                            std::span<float> out) {
-  Rows& rows = tables_.rows(table);
-  const uint32_t length = rows.row_length();
-  auto call = std::make_unique<FetchCall>();
-  for (size_t i = 0; i < keys.size(); ++i) {
-    float* to = out.data() + i * length;
-    if (rows.owns(keys[i])) {
-      vec().copy(to, rows.owned(keys[i]), length);
-    } else {
-      call->keys.push_back(keys[i]);
-      call->sink.push_back(to);
-    }
-  }
-  TableStats& stats = stats_[table.value];
-  stats.local_rows += keys.size() - call->keys.size();
-  if (call->keys.empty()) return nullptr;
-  stats.remote_rows += call->keys.size();
-  count_asked(table, call->keys.size());
-  call->worker = port_.worker();
-  call->table = table;
-  call->needed = needed(rows.options());
-  port_.post(*call);
-  return call;
-}
-
-Client::Ticket Client::pull_async(TableId table, std::span<const Key> keys, std::span<float> out) {
-  check(table, keys, out.size(), "a pull");
-  const Rows& rows = tables_.rows(table);
-  Pull pull{++last_pull_, table, keys, out, nullptr, {}};
-  if (rows.direct() || rows.keeps_copies()) {
-    prefetch(table, keys);
+// A call to fill and post. Once `most` are posted it is the oldest, when that is done.
+template <class C>
+C& Client::next_call(std::deque<std::unique_ptr<C>>& posted, size_t most, TableId table) {
+  if (posted.size() < most) {
+    posted.push_back(std::make_unique<C>());
   } else {
-    pull.call = fetch_to(table, keys, out);
+    wait_for(*posted.front(), table, &TableStats::wait_clock);
+    std::rotate(posted.begin(), posted.begin() + 1, posted.end());
   }
-  pulls_.push_back(std::move(pull));
-  return {pulls_.back().number};
-}
-
-void Client::wait(Ticket ticket) {
-  const auto found = std::find_if(pulls_.begin(), pulls_.end(),
-                                  [&](const Pull& p) { return p.number == ticket.number; });
-  if (found == pulls_.end()) throw UserError("wait() for a pull that was already waited for");
-  if (found->call) wait_for(*found->call, found->table, &TableStats::wait_rows);
-  const Pull pull = std::move(*found);
-  pulls_.erase(found);
-  if (!pull.call) this->pull(pull.table, pull.keys, pull.out);
+  posted.back()->done.store(0, std::memory_order_relaxed);
+  posted.back()->worker = port_.worker();
+  posted.back()->clock = clock_;
+  return *posted.back();
 }
 
 void Client::pull(TableId table, std::span<const Key> keys, std::span<float> out) {
@@ -192,11 +150,6 @@ void Client::pull(TableId table, std::span<const Key> keys, std::span<float> out
   }
   check(table, keys, out.size(), "a pull");
   Rows& rows = tables_.rows(table);
-  if (!rows.direct() && !rows.keeps_copies()) {
-    const auto call = fetch_to(table, keys, out);
-    if (call) wait_for(*call, table, &TableStats::wait_rows);
-    return;
-  }
   pointers_.resize(keys.size());
   this->rows(table, keys, Access::read, pointers_);
   const uint32_t length = rows.row_length();
@@ -225,7 +178,7 @@ void Client::push(TableId table, std::span<const Key> keys, std::span<const floa
       pointers_[i] = nullptr;
       if (!rows.adapts() && rows.owns(keys[i])) {
         pointers_[i] = rows.owned(keys[i]);
-      } else if (rows.keeps_copies()) {
+      } else {
         const uint32_t slot = rows.copies(port_.worker()).find(keys[i]);
         if (slot != Copies::kNone) pointers_[i] = rows.copies(port_.worker()).value(slot);
       }
@@ -248,29 +201,18 @@ void Client::push(TableId table, std::span<const Key> keys, std::span<const floa
 void Client::push_remote(TableId table, std::span<const Key> keys, std::span<const float> deltas,
                          std::span<const uint32_t> which) {
   const uint32_t length = tables_.rows(table).row_length();
-  std::unique_ptr<PushCall> call;
-  if (!pushes_.empty() && (pushes_.front()->is_done() || pushes_.size() >= kPushesOpen)) {
-    wait_for(*pushes_.front(), table, &TableStats::wait_clock);
-    call = std::move(pushes_.front());
-    pushes_.pop_front();
-    call->done.store(0, std::memory_order_relaxed);
-    call->keys.clear();
-    call->deltas.clear();
-  } else {
-    call = std::make_unique<PushCall>();
-  }
-  call->worker = port_.worker();
-  call->table = table;
-  call->clock = clock_;
+  PushCall& call = next_call(pushes_, kPushesOpen, table);
+  call.table = table;
+  call.keys.clear();
+  call.deltas.clear();
   for (const uint32_t i : which) {
-    call->keys.push_back(keys[i]);
+    call.keys.push_back(keys[i]);
     const float* delta = deltas.data() + size_t{i} * length;
-    call->deltas.insert(call->deltas.end(), delta, delta + length);
+    call.deltas.insert(call.deltas.end(), delta, delta + length);
   }
   stats_[table.value].pushed_rows += which.size();
   stats_[table.value].bytes_out += which.size() * (sizeof(Key) + length * sizeof(float));
-  pushes_.push_back(std::move(call));
-  port_.post(*pushes_.back());
+  port_.post(call);
 }
 
 // A copy may have come after a push found none. It has the push only once the loop has seen that.
@@ -286,25 +228,32 @@ Client::Samples Client::prepare_sample(uint32_t sampler, uint32_t n, Clock first
 
 void Client::sample(Samples samples, std::span<Key> keys) { samplers_.draw(samples.ticket, keys); }
 
-TickCall& Client::next_tick_call() {
-  if (ticks_.size() < kTicksOpen) {
-    ticks_.push_back(std::make_unique<TickCall>());
-    ++ticks_posted_;
-    return *ticks_.back();
+void Client::intend(TableId table, std::span<const Key> keys, Clock first, Clock last) {
+  check_keys(table, keys);
+  const Rows& rows = tables_.rows(table);
+  if (rows.direct() || last <= clock_ || keys.empty()) return;
+  // Under static, bsp and ssp fetch rows of the present clock when they are read.
+  const StalenessRule rule = rows.options().staleness;
+  if (!rows.adapts() && !rule.push && (rule.bound == 0 || last == clock_ + 1)) return;
+  intents_.push_back({table, first, last, {keys.begin(), keys.end()}});
+  if (!rows.adapts()) {
+    std::vector<Key>& remote = intents_.back().keys;
+    const bool for_good = tables_.place().nodes == 2;  // see Keeper::set_up
+    std::erase_if(remote,
+                  [&](Key key) { return rows.owns(key) || (for_good && rows.shelf().lasts(key)); });
+    if (std::ranges::all_of(remote, [&](Key key) { return rows.shelf().lasts(key); })) return;
   }
-  TickCall& call = *ticks_[ticks_posted_++ % kTicksOpen];
-  wait_for(call, TableId{0}, &TableStats::wait_clock);
-  count_sent(call.dirty);
-  call.done.store(0, std::memory_order_relaxed);
-  return call;
+  if (first > clock_ + 1) return;
+  IntendCall& call = next_call(intends_, kIntendsOpen, table);
+  call.intents.swap(intents_);
+  port_.post(call);
 }
 
 void Client::tick() {
   clock_ = clock_ + 1;
   if (tables_.ticks_alone()) return;
-  TickCall& call = next_tick_call();
-  call.worker = port_.worker();
-  call.clock = clock_;
+  TickCall& call = next_call(ticks_, kTicksOpen, TableId{0});
+  count_sent(call.dirty);
   call.unlinkings = tables_.unlinkings.load(std::memory_order_acquire);
   take_dirty(call.dirty, false);
   call.intents.clear();
@@ -315,7 +264,6 @@ void Client::tick() {
   if (!tables_.gate().may_start(clock_, slowest)) {
     wait_for(call, TableId{0}, &TableStats::wait_clock);
   }
-  prefetch_due();
 }
 
 uint64_t Client::secure(bool wait) {

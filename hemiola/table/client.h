@@ -5,9 +5,7 @@
 #pragma once
 
 #include <deque>
-#include <map>
 #include <memory>
-#include <optional>
 #include <span>
 #include <vector>
 
@@ -37,14 +35,6 @@ class Client final : public SampledRows {
   // repeat. Others see the change when this worker has ticked, or earlier.
   void push(TableId table, std::span<const Key> keys, std::span<const float> deltas);
 
-  // As pull, but returns at once; the rows are in `out` when wait() has returned. `keys` and
-  // `out` must stay until then.
-  struct Ticket {
-    uint32_t number = 0;
-  };
-  Ticket pull_async(TableId table, std::span<const Key> keys, std::span<float> out);
-  void wait(Ticket ticket);
-
   // Pointers to the rows themselves, for work in place; valid until the next tick or barrier.
   // With Access::write what is added to a row counts as pushed. Change rows under a LatchGuard.
   void rows(TableId table, std::span<const Key> keys, Access access, std::span<float*> out);
@@ -55,8 +45,10 @@ class Client final : public SampledRows {
   // Takes effect just in time, so it may be given far ahead. Without it reads wait.
   void intend(TableId table, std::span<const Key> keys, Clock first, Clock last) override;
 
-  // A hint that rows will be used soon: starts to fetch missing ones, and returns.
-  void prefetch(TableId table, std::span<const Key> keys);
+  // The same for the present clock.
+  void prefetch(TableId table, std::span<const Key> keys) {
+    intend(table, keys, clock_, clock_ + 1);
+  }
 
   // The row would be reached without waiting.
   bool here(TableId table, Key key) const;
@@ -119,44 +111,26 @@ class Client final : public SampledRows {
     uint32_t ticks_ = 0;
     uint8_t now_ = 1;
   };
-  struct Pull {
-    uint32_t number = 0;
-    TableId table;
-    std::span<const Key> keys;
-    std::span<float> out;
-    std::unique_ptr<FetchCall> call;  // nullptr: nothing was missing
-    Instant since;
-  };
 
   void check(TableId table, std::span<const Key> keys, size_t floats, const char* what) const;
   void check_keys(TableId table, std::span<const Key> keys) const;
   Clock needed(const TableOptions& options) const;
-  void locate(TableId table, std::span<const Key> keys, Access access, std::span<float*> out);
+  bool locate(TableId table, std::span<const Key> keys, Access access, std::span<float*> out);
   void locate_direct(Rows& rows, std::span<const Key> keys, std::span<float*> out) const;
-  float* find_copy(Rows& rows, Key key, Clock need, TableStats& stats) const;
-  float* find_shelved(const Rows& rows, Key key, Clock need, TableStats& stats) const;
-  void locate_shelved(TableId table, std::span<const Key> keys, Access access,
-                      std::span<float*> out);
+  float* find(const Rows& rows, Key key, Clock need, TableStats& stats) const;
   const float* at_hand(TableId table, std::span<const Key> keys, size_t floats);
-  bool is_fresh(const Rows& rows, const Copies& copies, Key key, Clock need) const;
-  void count_age(TableStats& stats, uint64_t rows) const;
-  void fetch_missing(TableId table, Clock need);
-  void prefetch_due();
+  void count_own(TableStats& stats, uint64_t rows) const;
   bool waits_to_flush(TableId table) const;
   Clock slowest_round() const;
   void mark_dirty(TableId table, Key key) { dirty_[table.value].mark(key); }
-  void mark_all_dirty(TableId table, std::span<const Key> keys, std::span<float* const> found);
   void take_dirty(std::vector<DirtyKeys>& into, bool all);
   void count_sent(std::vector<DirtyKeys>& dirty);
-  void count_asked(TableId table, size_t keys);
   void push_remote(TableId table, std::span<const Key> keys, std::span<const float> deltas,
                    std::span<const uint32_t> which);
   void settle_pushes();
-  std::unique_ptr<FetchCall> fetch_to(TableId table, std::span<const Key> keys,
-                                      std::span<float> out);
-  void finish_prefetch(TableId table);
   void wait_for(TableCall& call, TableId table, Duration TableStats::*kind);
-  TickCall& next_tick_call();
+  template <class C>
+  C& next_call(std::deque<std::unique_ptr<C>>& posted, size_t most, TableId table);
 
   TableSet& tables_;
   WorkerPort& port_;
@@ -164,19 +138,13 @@ class Client final : public SampledRows {
   Clock floor_;
   std::vector<TableStats> stats_;
   std::vector<Dirty> dirty_;  // by table
-  std::vector<Key> missing_;
   std::vector<float*> pointers_;
-  std::vector<Pull> pulls_;
-  uint32_t last_pull_ = 0;
-  std::vector<std::unique_ptr<FetchCall>> prefetches_;  // in flight
-  std::vector<std::unique_ptr<TickCall>> ticks_;        // a ring
-  size_t ticks_posted_ = 0;
   BarrierCall barrier_;
   SecureCall secure_;
+  std::deque<std::unique_ptr<TickCall>> ticks_;      // posted
   std::deque<std::unique_ptr<PushCall>> pushes_;     // in flight
   std::deque<std::unique_ptr<IntendCall>> intends_;  // posted
   std::vector<Intent> intents_;                      // go with the next tick
-  std::map<int32_t, std::vector<Intent>> later_;     // static placement, by first clock
   SamplerSet samplers_;
 };
 

@@ -58,15 +58,6 @@ TEST_F(ClientAlone, What_is_pushed_is_pulled_and_repeated_keys_count_each_time) 
   EXPECT_EQ(client_.clock(), Clock{1});
 }
 
-TEST_F(ClientAlone, A_pull_may_be_waited_for_later_but_only_once) {
-  const Key key{3};
-  std::vector<float> out(3);
-  const auto ticket = client_.pull_async(table_, {&key, 1}, out);
-  client_.wait(ticket);
-  EXPECT_EQ(out[0], 1);
-  EXPECT_NE(mistake([&] { client_.wait(ticket); }), "");
-}
-
 TEST_F(ClientAlone, A_row_is_changed_in_place) {
   client_.row(table_, Key{9})[1] += 5;
   std::vector<float> out(3);

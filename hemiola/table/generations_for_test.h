@@ -169,7 +169,7 @@ class GenerationsTest : public testing::Test {
   float* owned(uint32_t node, uint32_t key) {
     const Rows& rows = sets_[node]->rows(kTable);
     if (!rows.owns(Key{key})) return nullptr;
-    return rows.adapts() ? rows.shelf().value(rows.shelf().find(Key{key})) : rows.owned(Key{key});
+    return rows.if_owned(Key{key});
   }
   float* copy(uint32_t node, uint32_t key) {
     const Copies& copies = sets_[node]->rows(kTable).view(0);

@@ -4,8 +4,7 @@
 
 namespace hemiola {
 
-TableLeaver::TableLeaver(TableSet& tables)
-    : streams_(tables.place().parties(), 0, Kind::survival_acked) {
+TableLeaver::TableLeaver(TableSet& tables) : streams_(tables.place().parties()) {
   HEMIOLA_CHECK(tables.place().leaves());
 }
 
@@ -16,7 +15,7 @@ TableLeaver::TableLeaver(TableSet& tables, TableRestore restore) : TableLeaver(t
 void TableLeaver::on(Event& event, Instant, Outbox& out) {
   if (auto* arrived = std::get_if<MessageArrived>(&event)) {
     const Envelope& envelope = arrived->envelope;
-    if (!restore_ || envelope.kind < Kind::backup || envelope.kind > Kind::survival_acked) return;
+    if (!restore_) return;
     const bool has_head = envelope.body.size() >= sizeof(StreamHead);
     if (!has_head || (streams_.accept(envelope) && !restore_->take(envelope, out))) {
       out.say(Level::error, "dropped an unreadable message about handing over rows");

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "hemiola/core/check.h"
+
 namespace hemiola {
 namespace {
 
@@ -13,36 +15,33 @@ TableMachine::TableMachine(TableSet& tables) : TableMachine(tables, true) {}
 
 TableMachine::TableMachine(TableSet& tables, bool initial)
     : tables_(tables),
-      backups_(tables),
-      owner_(tables, backups_),
-      holder_(tables, owner_, backups_),
-      keeper_(tables, backups_, initial),
-      safe_points_(tables, {owner_, holder_, keeper_, backups_}),
+      streams_(tables.place().parties()),
+      backups_(tables, streams_),
+      keeper_(tables, streams_, backups_, initial),
+      safe_points_(tables, keeper_, backups_),
       board_(tables.place()),
-      rows_lost_(tables.size()),
-      told_kept_(tables.place().nodes) {
+      rows_lost_(tables.size()) {
   backups_.set_moves([this](TableId table, Key key) { return keeper_.moves_of(table, key); });
 }
 
 TableMachine::~TableMachine() = default;
 
 void TableMachine::on(Event& event, Instant now, Outbox& out) {
+  keeper_.set_time(now);
   if (auto* arrived = std::get_if<MessageArrived>(&event)) {
     on_message(arrived->envelope, now, out);
   } else if (auto* posted = std::get_if<CallPosted>(&event)) {
     on_call(static_cast<TableCall&>(*posted->call), now, out);
   } else if (auto* fired = std::get_if<TimerFired>(&event)) {
     if (fired->tag == Keeper::kPaceTimer) {
-      keeper_.on_timer(now, out);
+      keeper_.on_timer(out);
     } else if (fired->tag == Backups::kTimer) {
       backups_.on_timer();
     } else {
       on_timer(now, out);
     }
   } else if (auto* up = std::get_if<PeerUp>(&event)) {
-    if (up->again) on_link_again(up->peer, out);
-  } else if (auto* lost = std::get_if<PeerLost>(&event)) {
-    if (lost->peer.value < tables_.place().nodes) owner_.link_lost(lost->peer);
+    if (up->again) streams_.link_again(up->peer, out);
   } else if (const auto* notice = std::get_if<Notice>(&event)) {
     on_notice(*notice, now, out);
   }
@@ -54,33 +53,22 @@ void TableMachine::on_call(TableCall& call, Instant now, Outbox& out) {
   switch (call.op) {
     case TableOp::fetch: {
       auto& fetch = static_cast<FetchCall&>(call);
-      if (tables_.rows(fetch.table).adapts()) {
-        keeper_.fetch(fetch, now, out);
-      } else {
-        holder_.fetch(fetch, out);
-      }
-      if (fetch.open != 0) wait(call, now, out);
+      keeper_.fetch(fetch, out);
+      if (fetch.open) wait(call, now, out);
       return;
     }
-    case TableOp::push: {
-      auto& push = static_cast<PushCall&>(call);
-      if (tables_.rows(push.table).adapts()) {
-        keeper_.push(push, out);
-      } else {
-        holder_.push(push, out);
-      }
+    case TableOp::push:
+      keeper_.push(static_cast<PushCall&>(call), out);
       break;
-    }
     case TableOp::intend: {
       auto& intend = static_cast<IntendCall&>(call);
-      keeper_.intend(call.worker, intend.clock, intend.intents, now, out);
+      keeper_.intend(call.worker, intend.clock, intend.intents, out);
       return out.complete(call);
     }
     case TableOp::tick: {
       auto& tick = static_cast<TickCall&>(call);
       flush(call.worker, Clock{tick.clock.value - 1}, tick.dirty, out);
-      holder_.evict(tick, out);
-      if (tables_.any_adapts()) keeper_.ticked(tick, now, out);
+      keeper_.ticked(tick, out);
       worker_is_at(call.worker, tick.clock, false);
       break;
     }
@@ -88,7 +76,7 @@ void TableMachine::on_call(TableCall& call, Instant now, Outbox& out) {
       auto& barrier = static_cast<BarrierCall&>(call);
       add_what_was_left_out(barrier.dirty);
       flush(call.worker, barrier.clock, barrier.dirty, out);
-      if (tables_.any_adapts()) keeper_.at_barrier(call.worker, out);
+      keeper_.at_barrier(call.worker, out);
       worker_is_at(call.worker, barrier.clock, true);
       barrier.clock = kClockNever;
       break;
@@ -107,12 +95,7 @@ void TableMachine::on_call(TableCall& call, Instant now, Outbox& out) {
 
 void TableMachine::flush(WorkerId worker, Clock clock, std::vector<DirtyKeys>& dirty, Outbox& out) {
   for (DirtyKeys& keys : dirty) {
-    if (keys.keys.empty()) continue;
-    if (tables_.rows(keys.table).adapts()) {
-      keeper_.flush(keys, out);
-    } else {
-      holder_.flush(worker, clock, keys, out);
-    }
+    if (!keys.keys.empty()) keeper_.flush(worker, clock, keys, out);
   }
 }
 
@@ -148,58 +131,36 @@ bool TableMachine::clocks_settled() {
 
 void TableMachine::on_message(const Envelope& envelope, Instant now, Outbox& out) {
   const NodeId from = envelope.from;
-  const Bytes& body = envelope.body;
-  const bool survival = envelope.kind >= Kind::backup && envelope.kind <= Kind::survival_acked;
-  if (!survival && from.value >= tables_.place().nodes) return;
-  Reader reader(body);
-  switch (envelope.kind) {
-    case Kind::pull:
-      return on_pull(from, body, true, out);
-    case Kind::unsubscribe:
-      return on_pull(from, body, false, out);
-    case Kind::update:
-      return owner_.update(from, body, out);
-    case Kind::rows:
-      holder_.rows(from, body, out);
-      return release_waiting(out);
-    case Kind::refresh:
-      return holder_.refresh(from, body, out);
-    case Kind::mark: {
-      const auto message = reader.get<MarkMessage>();
-      if (!reader.finished()) break;
-      if (message.batches > owner_.received(from)) return;
-      board_.mark(from, message.mark);
-      clocks_moved(out);
-      tell_what_is_kept(from, out);
-      if (tables_.any_adapts()) keeper_.peer_ticked(from, now, out);
-      return owner_.peer_ticked(from, out);
-    }
-    case Kind::applied: {
-      const auto applied = reader.get<AppliedBody>();
-      if (!reader.finished()) break;
-      if (applied.received != 0) return owner_.peer_took_in(from, applied.received, out);
-      holder_.applied(from, applied, out);
-      return release_waiting(out);
-    }
-    default:
-      if (survival) return on_survival(envelope, now, out);
-      if (envelope.kind < Kind::ask || envelope.kind > Kind::acked) break;
-      keeper_.on_message(envelope, now, out);
-      if (clocks_settled()) return clocks_moved(out);
-      return release_waiting(out);
+  if (from.value >= tables_.place().parties()) return;
+  const bool has_head = envelope.body.size() >= sizeof(StreamHead);
+  if (!has_head || (streams_.accept(envelope) && !take(envelope, out))) {
+    out.say(Level::error, "dropped an unreadable message to the tables");
   }
-  out.say(Level::error, "dropped an unreadable message to the tables");
+  // Any message may acknowledge a round.
+  if (from.value < tables_.place().nodes) keeper_.heard_from(from, out);
+  backups_.collect(out);
+  const auto own = backups_.take_own_safe();
+  if (!own.empty()) HEMIOLA_CHECK(keeper_.safe(own));
+  restored(now, out);
+  clocks_settled() ? clocks_moved(out) : release_waiting(out);
+  streams_.acknowledge(from, envelope.kind == Kind::backup_end, out);
 }
 
-void TableMachine::on_pull(NodeId from, const Bytes& body, bool subscribe, Outbox& out) {
-  auto pull = PullBody::decode(body);
-  if (!pull) {
-    out.say(Level::error, "dropped an unreadable request for rows");
-  } else if (subscribe) {
-    owner_.pull(from, std::move(*pull), out);
-  } else {
-    owner_.unsubscribe(from, *pull);
-  }
+// False: the message cannot be read.
+bool TableMachine::take(const Envelope& envelope, Outbox& out) {
+  const NodeId from = envelope.from;
+  if (from.value >= tables_.place().nodes) return restore_ && restore_->take(envelope, out);
+  if (envelope.kind >= Kind::backup) return take_survival(envelope, out);
+  if (ready_) begin_work(out);
+  if (envelope.kind != Kind::mark) return keeper_.take(envelope, out);
+  Reader reader(envelope.body);
+  const auto message = reader.get<MarkMessage>();
+  if (!reader.finished()) return false;
+  backups_.keeps_from(from, message.low);
+  board_.mark(from, message.mark);
+  clocks_moved(out);
+  keeper_.renew(from, out);  // whatever the bound: it must not make copies older
+  return true;
 }
 
 // Tells the others when this node's clock moved, and acts on what is complete now.
@@ -209,16 +170,16 @@ void TableMachine::clocks_moved(Outbox& out) {
     const MarkBody& own = board_.own();
     if (own.clock != told_.clock || own.generation != told_.generation) {
       told_ = own;
+      const MarkMessage mark{{}, own, keeper_.journal().low()};
       for (uint32_t n = 0; n < tables_.place().nodes; ++n) {
-        if (NodeId{n} != self) send_mark(NodeId{n}, out);
+        if (NodeId{n} != self) tell(streams_, NodeId{n}, Kind::mark, out, mark);
       }
     }
     const bool passed = board_.pass_barrier();
     if (passed) keeper_.barrier_passed();
     const Clock complete = board_.slowest();
-    if (complete != kClockNever && complete > owner_.complete()) {
-      owner_.advance(complete, out);
-      if (tables_.any_adapts()) keeper_.advance(complete, out);
+    if (complete != kClockNever && complete > keeper_.complete()) {
+      keeper_.advance(complete, out);
       tables_.slowest.store(complete.value, std::memory_order_release);
     }
     if (!passed) break;
@@ -226,25 +187,16 @@ void TableMachine::clocks_moved(Outbox& out) {
   release_waiting(out);
 }
 
-void TableMachine::send_mark(NodeId to, Outbox& out) {
-  out.send(to, Kind::mark, encode_head(MarkMessage{board_.own(), holder_.sent(to)}));
-}
-
-std::optional<NodeId> TableMachine::backlog() const {
-  const auto node = holder_.backlog();
-  return node ? node : keeper_.backlog();
-}
-
 bool TableMachine::may_go_on(const TableCall& call) const {
   switch (call.op) {
     case TableOp::fetch:
-      return static_cast<const FetchCall&>(call).open == 0;
+      return !static_cast<const FetchCall&>(call).open;
     case TableOp::push:
-      return !backlog();
+      return !keeper_.backlog();
     case TableOp::intend:
       return true;
     case TableOp::tick:
-      return !backlog() &&
+      return !keeper_.backlog() &&
              tables_.gate().may_start(static_cast<const TickCall&>(call).clock, board_.slowest());
     case TableOp::barrier:
       return static_cast<const BarrierCall&>(call).clock != kClockNever;
@@ -261,7 +213,7 @@ void TableMachine::wait(TableCall& call, Instant now, Outbox& out) {
   out.wake_at(MachineId::table, now + kLongWait, 0);
 }
 
-// Holder and Keeper complete fetches, which only leave this list; other calls complete here.
+// The keeper completes fetches, which only leave this list; other calls complete here.
 void TableMachine::release_waiting(Outbox& out) {
   for (Waiting& w : waiting_) {
     if (w.call->op != TableOp::barrier) continue;
@@ -297,9 +249,7 @@ std::string TableMachine::why_waits(const TableCall& call) const {
   const auto node = [](NodeId n) { return "node " + std::to_string(n.value); };
   switch (call.op) {
     case TableOp::fetch: {
-      const auto& fetch = static_cast<const FetchCall&>(call);
-      const auto owner = tables_.rows(fetch.table).adapts() ? keeper_.fetch_waits_for(fetch)
-                                                            : holder_.fetch_waits_for(fetch);
+      const auto owner = keeper_.fetch_waits_for(static_cast<const FetchCall&>(call));
       const std::string from = owner ? "for rows of " + node(*owner) : "for rows";
       return from + " (the slowest: " + board_.why() + ")";
     }
@@ -307,7 +257,7 @@ std::string TableMachine::why_waits(const TableCall& call) const {
       return {};
     case TableOp::push:
     case TableOp::tick:
-      if (const auto slow = backlog()) return "for " + node(*slow) + " to process updates";
+      if (const auto slow = keeper_.backlog()) return "for " + node(*slow) + " to process updates";
       if (call.op == TableOp::push) return "to send an update";
       return "to start clock " + std::to_string(static_cast<const TickCall&>(call).clock.value) +
              ": " + board_.why();
@@ -317,15 +267,6 @@ std::string TableMachine::why_waits(const TableCall& call) const {
       return "for its changes to be on two nodes: " + safe_points_.why();
   }
   return {};
-}
-
-void TableMachine::on_link_again(NodeId peer, Outbox& out) {
-  backups_.streams().link_again(peer, out);
-  if (peer.value >= tables_.place().nodes) return;
-  holder_.link_again(peer, out);
-  if (tables_.any_adapts()) keeper_.link_again(peer, out);
-  send_mark(peer, out);
-  owner_.link_again(peer, out);
 }
 
 }  // namespace hemiola

@@ -1,8 +1,9 @@
-// The table machine of a node: joins owner, holder, keeper and clocks.
+// The table machine of a node: joins keeper, backups and clocks. All that they send to another
+// node goes over one stream (core/streams.h), so none of them knows of lost links.
 //
 // The life of a clock: a worker's TickCall brings the keys that it may have changed. Their
 // differences go to the owners, and behind them a mark to all nodes. When the marks of all nodes
-// have passed a clock, our rows are complete through it: the machine answers waiting pulls,
+// have passed a clock, our rows are complete through it: the machine answers waiting asks,
 // refreshes holders, and releases workers that were too far ahead.
 #pragma once
 
@@ -12,9 +13,7 @@
 
 #include "hemiola/core/machine.h"
 #include "hemiola/table/clock_board.h"
-#include "hemiola/table/keeper/holder.h"
 #include "hemiola/table/keeper/keeper.h"
-#include "hemiola/table/keeper/owner.h"
 #include "hemiola/table/safe_points.h"
 #include "hemiola/table/survival/backups.h"
 #include "hemiola/table/survival/restore.h"
@@ -53,8 +52,7 @@ class TableMachine : public TableSurvivor {
     size_t gifts = 0;          // rows given away
   };
   Remembered remembered() const {
-    return {backups_.units_logged(), holder_.journal_bytes() + keeper_.journal_bytes(),
-            keeper_.gifts()};
+    return {backups_.units_logged(), keeper_.journal().bytes(), keeper_.gifts()};
   }
 
  private:
@@ -72,33 +70,26 @@ class TableMachine : public TableSurvivor {
 
   void on_call(TableCall& call, Instant now, Outbox& out);
   void on_message(const Envelope& envelope, Instant now, Outbox& out);
+  bool take(const Envelope& envelope, Outbox& out);
   void flush(WorkerId worker, Clock clock, std::vector<DirtyKeys>& dirty, Outbox& out);
   void add_what_was_left_out(std::vector<DirtyKeys>& dirty);
   void worker_is_at(WorkerId worker, Clock clock, bool barrier);
   bool clocks_settled();
   void on_notice(const Notice& notice, Instant now, Outbox& out);
   // machine_survival.cc
-  void on_survival(const Envelope& envelope, Instant now, Outbox& out);
   bool take_survival(const Envelope& envelope, Outbox& out);
-  bool on_safe(NodeId from, Reader& reader);
-  bool on_safe_gift(Reader& reader);
-  void tell_what_is_kept(NodeId to, Outbox& out);
+  void begin_work(Outbox& out);
   void restored(Instant now, Outbox& out);
-  void on_pull(NodeId from, const Bytes& body, bool subscribe, Outbox& out);
   void on_timer(Instant now, Outbox& out);
-  void on_link_again(NodeId peer, Outbox& out);
-  void send_mark(NodeId to, Outbox& out);
   void clocks_moved(Outbox& out);
   void release_waiting(Outbox& out);
-  std::optional<NodeId> backlog() const;
   bool may_go_on(const TableCall& call) const;
   std::string why_waits(const TableCall& call) const;
   void wait(TableCall& call, Instant now, Outbox& out);
 
   TableSet& tables_;
+  Streams streams_;
   Backups backups_;
-  Owner owner_;
-  Holder holder_;
   Keeper keeper_;
   SafePoints safe_points_;
   ClockBoard board_;
@@ -118,13 +109,11 @@ class TableMachine : public TableSurvivor {
   bool waits_ = true;     // until the rows have backups
   bool vouches_ = true;   // all rows that the node before this one has changed have backups here
   bool connected_ = false;
-  bool loaded_ = false;   // from a checkpoint
-  bool started_ = false;  // workers have run
+  bool loaded_ = false;  // from a checkpoint
   std::vector<uint64_t> rows_lost_;
   RowsRecovered rows_recovered_;
-  std::vector<uint32_t> told_kept_;  // by node: the Holder::low() that we last told it
-  MarkBody told_;                    // the last mark that was sent
-  std::vector<Waiting> waiting_;     // ticks, barriers, pushes and fetches that are not done
+  MarkBody told_;                 // the last mark that was sent
+  std::vector<Waiting> waiting_;  // ticks, barriers, pushes and fetches that are not done
   bool timer_set_ = false;
 };
 

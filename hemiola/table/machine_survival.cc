@@ -5,7 +5,7 @@
 namespace hemiola {
 
 TableMachine::TableMachine(TableSet& tables, TableRestore restore) : TableMachine(tables, false) {
-  restore_ = std::make_unique<Restore>(tables, backups_.streams(), std::move(restore));
+  restore_ = std::make_unique<Restore>(tables, streams_, std::move(restore));
   complete_ = ready_ = vouches_ = false;
 }
 
@@ -32,33 +32,21 @@ void TableMachine::on_notice(const Notice& notice, Instant now, Outbox& out) {
     restore_->begin(out);
     restored(now, out);
   } else if (std::holds_alternative<JobStarted>(notice)) {
-    started_ = true;
-    if (loaded_) vouches_ = true;
-    if (!restore_) return;
-    HEMIOLA_CHECK(ready_);
-    restore_->begin_work(backups_);
-    restore_.reset();
-    if (tables_.any_adapts()) keeper_.begin(now, out);
+    begin_work(out);
   }
 }
 
-void TableMachine::on_survival(const Envelope& envelope, Instant now, Outbox& out) {
-  Streams& streams = backups_.streams();
-  const bool has_head = envelope.body.size() >= sizeof(StreamHead);
-  if (!has_head || (streams.accept(envelope) && !take_survival(envelope, out))) {
-    out.say(Level::error, "dropped an unreadable message about backups or recovery");
-  }
-  streams.acknowledge(envelope.from, envelope.kind == Kind::backup_end, out);
-  backups_.collect(out);
-  const auto own = backups_.take_own_safe();
-  if (!own.empty()) HEMIOLA_CHECK(keeper_.safe(own));
-  restored(now, out);
-  release_waiting(out);
+// Workers run, here or on a node that has heard of the start sooner and may ask for rows.
+void TableMachine::begin_work(Outbox& out) {
+  if (loaded_) vouches_ = true;
+  if (!restore_) return;
+  HEMIOLA_CHECK(ready_);
+  restore_->begin_work(backups_);
+  restore_.reset();
+  keeper_.begin(out);
 }
 
 bool TableMachine::take_survival(const Envelope& envelope, Outbox& out) {
-  const bool of_leaver = envelope.from.value >= tables_.place().nodes;
-  if (of_leaver) return restore_ && restore_->take(envelope, out);
   Reader reader(envelope.body);
   switch (envelope.kind) {
     case Kind::backup:
@@ -68,41 +56,19 @@ bool TableMachine::take_survival(const Envelope& envelope, Outbox& out) {
     case Kind::backup_end:
       vouches_ |= reader.get<BackupEndBody>().whole != 0;
       return reader.finished();
-    case Kind::safe:
-      return on_safe(envelope.from, reader);
-    case Kind::safe_gift:
-      return on_safe_gift(reader);
-    case Kind::keeps_from: {
-      const auto body = reader.get<KeepsFromBody>();
-      backups_.keeps_from(envelope.from, false, body.low);
-      return reader.finished();
+    case Kind::safe: {
+      reader.get<StreamHead>();
+      const auto records = reader.get_all<SafeRecord>();
+      return reader.finished() && keeper_.safe(records);
+    }
+    case Kind::safe_gift: {
+      const auto head = reader.get<TableHead>();
+      const auto records = reader.get_all<GoneRecord>();
+      return reader.finished() && keeper_.safe_gifts(head.table, records);
     }
     default:
       return restore_ && restore_->take(envelope, out);
   }
-}
-
-bool TableMachine::on_safe(NodeId from, Reader& reader) {
-  const auto head = reader.get<SafeHead>();
-  const auto records = reader.get_all<SafeRecord>();
-  if (!reader.finished()) return false;
-  return head.moving != 0 ? keeper_.safe(records) : holder_.safe(from, records);
-}
-
-bool TableMachine::on_safe_gift(Reader& reader) {
-  const auto head = reader.get<RowsOfTable>();
-  const auto records = reader.get_all<GoneRecord>();
-  return reader.finished() && keeper_.safe_gifts(head.table, records);
-}
-
-// Tells an owner which of our batches it need not remember any more.
-void TableMachine::tell_what_is_kept(NodeId to, Outbox& out) {
-  if (!backups_.on()) return;
-  const uint32_t low = holder_.low(to);
-  if (std::exchange(told_kept_[to.value], low) == low) return;
-  Writer writer(sizeof(KeepsFromBody));
-  writer.put(KeepsFromBody{{}, low});
-  backups_.streams().send(to, Kind::keeps_from, std::move(writer), out);
 }
 
 void TableMachine::restored(Instant now, Outbox& out) {
@@ -139,7 +105,7 @@ TableSalvage TableMachine::salvage() {
     own->additions = restore_->additions();
     own->adopts = restore_->adopts();
   }
-  owner_.add_held_back();
+  keeper_.add_held_back(kClockNever);
   for (const auto& of_worker : tables_.unreported) {
     for (const auto& [table, key] : of_worker) {
       if (tables_.rows(table).owns(key)) backups_.changed(table, key);
@@ -147,9 +113,6 @@ TableSalvage TableMachine::salvage() {
   }
   own->unsafe = backups_.unsafe();
   for (uint32_t n = 0; n < own->place.nodes; ++n) own->now.push_back(NodeId{n});
-  for (uint32_t n = 0; n < own->place.nodes; ++n)
-    own->received.push_back(owner_.received(NodeId{n}));
-  holder_.salvage(*own);
   keeper_.salvage(*own);
   own->logs = backups_.take_logs();
   own->backups = backups_.take_shelf();

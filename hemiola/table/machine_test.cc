@@ -26,20 +26,24 @@ class TableMachineTest : public testing::Test {
     out_.clear();
     machine_->on(event, now_, out_);
   }
-  void mark_of_peer(int clock, uint32_t batches = 0) {
-    from_peer(Kind::mark,
-              encode_head(MarkMessage{{0, Clock{0}, Clock{clock}, Clock{0}}, BatchSeq{batches}}));
+  // Sends the next message of the peer's stream, which begins with `head`.
+  template <class Head, class... Rest>
+  void next_of_peer(Kind kind, Head head, Rest... rest) {
+    head.stream.number = ++number_;
+    Writer writer;
+    (writer.put(head), ..., writer.put(rest));
+    from_peer(kind, std::move(writer).take());
+  }
+  void mark_of_peer(int clock, uint32_t acked = 0) {
+    next_of_peer(Kind::mark, MarkMessage{{0, acked}, {0, Clock{0}, Clock{clock}, Clock{0}}});
   }
   // Adds 1 to both columns of an even key, which node 0 owns.
   void update_of_peer(uint32_t batch, uint32_t key) {
-    Writer writer;
-    writer.put(UpdateHead{BatchSeq{batch}, TableId{0}, WorkerId{1}, Clock{0}});
-    writer.put(Key{key}).put(1.0f).put(1.0f);
-    from_peer(Kind::update, std::move(writer).take());
+    const ChangeHead head{{}, TableId{0}, NodeId{1}, batch, 0, Clock{0}, WorkerId{1}};
+    next_of_peer(Kind::change, head, Key{key}, 1.0f, 1.0f);
   }
-  void pull_of_peer(uint32_t request, int needed, std::vector<Key> keys, bool subscribe = false) {
-    from_peer(Kind::pull,
-              PullBody{request, TableId{0}, Clock{needed}, subscribe, std::move(keys)}.encode());
+  void pull_of_peer(int needed, Key key, bool keep = false) {
+    next_of_peer(Kind::ask, AskHead{{}, TableId{0}, NodeId{1}, Clock{needed}, keep}, 1U, key);
   }
   void tick(TickCall& call, int clock, std::vector<Key> dirty = {}) {
     call.worker = WorkerId{0};
@@ -59,6 +63,7 @@ class TableMachineTest : public testing::Test {
   std::unique_ptr<TableSet> tables_;
   std::unique_ptr<TableMachine> machine_;
   Outbox out_;
+  uint32_t number_ = 0;
   Instant now_{};
 };
 
@@ -100,75 +105,78 @@ TEST_F(TableMachineTest, A_long_wait_says_for_whom) {
 
 TEST_F(TableMachineTest, A_pull_that_is_too_fresh_waits_also_when_the_clock_jumps_over_it) {
   start("ssp(9)");
-  pull_of_peer(1, 2, {Key{0}});
-  EXPECT_EQ(sent(Kind::rows), 0u);
+  pull_of_peer(2, Key{0});
+  EXPECT_EQ(sent(Kind::give), 0u);
   mark_of_peer(5);
   TickCall call;
   tick(call, 4);  // from 0 to 4: more than was asked for
-  EXPECT_EQ(sent(Kind::rows), 1u);
+  EXPECT_EQ(sent(Kind::give), 1u);
 }
 
-TEST_F(TableMachineTest, A_batch_that_comes_again_changes_nothing_and_is_acknowledged) {
+TEST_F(TableMachineTest, A_batch_that_comes_again_changes_nothing) {
   start("ssp(1)");
   update_of_peer(1, 4);
   EXPECT_EQ(owned(4), 1);
+  number_ = 0;
   update_of_peer(1, 4);
   EXPECT_EQ(owned(4), 1);
-  EXPECT_EQ(sent(Kind::applied), 1u);
 }
 
 TEST_F(TableMachineTest, A_batch_after_a_gap_waits_for_what_is_missing_and_so_does_its_mark) {
   start("bsp");
   TickCall call;
   tick(call, 1);
+  number_ = 1;
   update_of_peer(2, 4);
-  mark_of_peer(1, 2);
+  mark_of_peer(1);
   EXPECT_EQ(owned(4), 0);
   EXPECT_FALSE(completed(call));
+  number_ = 0;
   update_of_peer(1, 4);
   update_of_peer(2, 4);
-  mark_of_peer(1, 2);
+  mark_of_peer(1);
   EXPECT_EQ(owned(4), 2);
   EXPECT_TRUE(completed(call));
 }
 
 TEST_F(TableMachineTest, A_changed_row_goes_to_its_holders_but_not_to_who_changed_it) {
   start("essp(1)");
-  pull_of_peer(1, 0, {Key{2}, Key{4}}, true);
+  pull_of_peer(0, Key{2}, true);
+  pull_of_peer(0, Key{4}, true);
   TickCall call;
   tick(call, 1, {Key{4}});
   mark_of_peer(1);
-  EXPECT_EQ(sent(Kind::refresh), 1u);
-  EXPECT_EQ(sent(Kind::applied), 1u);
+  EXPECT_EQ(sent(Kind::renew), 1u);
+  EXPECT_EQ(sent(Kind::round), 1u);
   update_of_peer(1, 2);
   TickCall next;
   tick(next, 2);
-  mark_of_peer(2, 1);
-  EXPECT_EQ(sent(Kind::refresh), 0u);
+  mark_of_peer(2);
+  EXPECT_EQ(sent(Kind::renew), 0u);
 }
 
 TEST_F(TableMachineTest, At_most_two_refreshes_are_open_and_what_changes_meanwhile_is_sent_once) {
   start("essp(9)");
-  pull_of_peer(1, 0, {Key{4}}, true);
+  pull_of_peer(0, Key{4}, true);
   size_t refreshes = 0;
   std::vector<std::unique_ptr<TickCall>> calls;
   for (int clock = 1; clock <= 6; ++clock) {
     calls.push_back(std::make_unique<TickCall>());
     tick(*calls.back(), clock, {Key{4}});
     mark_of_peer(clock);
-    refreshes += sent(Kind::refresh);
+    refreshes += sent(Kind::renew);
   }
   EXPECT_EQ(refreshes, 2u);
-  from_peer(Kind::applied, encode_head(AppliedBody{{}, {}, 0, 0, 2}));
-  EXPECT_EQ(sent(Kind::refresh), 1u);
-  EXPECT_EQ(sent(Kind::applied), 1u);
+  mark_of_peer(6, 7);  // acknowledges the copy, and two marks with their rounds
+  EXPECT_EQ(sent(Kind::renew), 1u);
+  EXPECT_EQ(sent(Kind::round), 1u);
 }
 
 TEST_F(TableMachineTest, Strict_bsp_holds_updates_back_until_their_clock_is_complete) {
   start("bsp strict");
   update_of_peer(1, 4);
   EXPECT_EQ(owned(4), 0);
-  mark_of_peer(1, 1);
+  mark_of_peer(1);
   EXPECT_EQ(owned(4), 0);
   TickCall call;
   tick(call, 1);
@@ -185,7 +193,7 @@ TEST_F(TableMachineTest, A_barrier_ends_for_all_at_one_clock) {
   second.clock = Clock{2};
   post(second);
   EXPECT_TRUE(out_.completions.empty());
-  from_peer(Kind::mark, encode_head(MarkMessage{{0, Clock{0}, kClockNever, Clock{9}}, {}}));
+  next_of_peer(Kind::mark, MarkMessage{{}, {0, Clock{0}, kClockNever, Clock{9}}});
   EXPECT_TRUE(completed(first) && completed(second));
   EXPECT_EQ(first.clock, Clock{10});
   EXPECT_EQ(second.clock, Clock{10});
@@ -193,12 +201,12 @@ TEST_F(TableMachineTest, A_barrier_ends_for_all_at_one_clock) {
 
 TEST_F(TableMachineTest, What_cannot_be_read_is_dropped_and_said) {
   start("ssp(1)");
-  for (const Kind kind : {Kind::pull, Kind::update, Kind::mark, Kind::applied, Kind::unsubscribe}) {
+  for (const Kind kind : {Kind::ask, Kind::change, Kind::mark, Kind::round, Kind::leave}) {
     from_peer(kind, Bytes::copy_of("?"));
     EXPECT_EQ(out_.lines.size(), 1u) << static_cast<int>(kind);
     EXPECT_TRUE(out_.sends.empty());
   }
-  pull_of_peer(1, 0, {Key{3}});  // not a row of this node
+  pull_of_peer(0, Key{3});  // not a row of this node
   EXPECT_EQ(out_.lines.size(), 1u);
   EXPECT_TRUE(out_.sends.empty());
 }

@@ -8,22 +8,15 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/table/keeper/holder.h"
 #include "hemiola/table/keeper/keeper.h"
-#include "hemiola/table/keeper/owner.h"
 #include "hemiola/table/survival/backups.h"
 
 namespace hemiola {
 
 class SafePoints {
  public:
-  struct Parts {
-    const Owner& owner;
-    const Holder& holder;
-    const Keeper& keeper;
-    const Backups& backups;
-  };
-  SafePoints(TableSet& tables, const Parts& parts) : tables_(tables), parts_(parts) {}
+  SafePoints(TableSet& tables, const Keeper& keeper, const Backups& backups)
+      : tables_(tables), keeper_(keeper), backups_(backups) {}
 
   // Sets a point after all changes that workers have handed over. waited_for: a worker waits for
   // it, so backups hurry.
@@ -40,19 +33,19 @@ class SafePoints {
  private:
   struct Point {
     uint64_t number = 0;
-    uint32_t batch = 0;             // Keeper::batches()
-    std::vector<uint32_t> batches;  // Holder::last_batches()
+    uint32_t batch = 0;  // Keeper::batches()
+    uint32_t fixed = 0;  // Keeper::last_fixed()
     // Set, with the next two, once all changes are in rows or with their owners.
     bool in = false;
     uint64_t sweep = 0;
     uint64_t gift = 0;
   };
 
-  bool is_in(const Point& point) const;
   bool is_safe(Point& point);
 
   TableSet& tables_;
-  Parts parts_;
+  const Keeper& keeper_;
+  const Backups& backups_;
   std::deque<Point> points_;  // not safe yet
   uint64_t last_ = 0;
   uint64_t safe_ = 0;

@@ -6,27 +6,18 @@
 
 namespace hemiola {
 
-bool Keeper::is_there(const Rows& rows, Key key, Clock needed) const {
-  const Copies& shelf = rows.shelf();
-  const Copies::Found found = shelf.look(key);
-  if (found.slot == Copies::kNone) return false;
-  if (found.owned || shelf.tag(found.slot) >= needed) return true;
-  const NodeId source = shelf.source(found.slot);
-  return source != Copies::kNobody && tables_.round_of(source) >= needed;
-}
-
 // Also takes back a copy that we are leaving.
 bool Keeper::has_come(Book& book, Key key, Clock needed) {
-  if (book.rows->shelf().find(key) == Copies::kNone && take_back(book, key)) {
+  if (book.shelf->find(key) == Copies::kNone && take_back(book, key)) {
     book.unwanted.push_back(key);
   }
-  return is_there(*book.rows, key, needed);
+  return tables_.is_fresh(*book.shelf, key, needed);
 }
 
 // Takes back a copy that was unlinked but not released: its owner still keeps it fresh. REQUIRES:
 // find() does not find it.
 bool Keeper::take_back(Book& book, Key key) {
-  Copies& shelf = book.rows->shelf();
+  Copies& shelf = *book.shelf;
   const uint32_t slot = shelf.find_unlinked(key);
   if (slot == Copies::kNone || shelf.source(slot) == Copies::kNobody) return false;
   shelf.publish(key, shelf.make(key), shelf.tag(slot), shelf.source(slot));
@@ -35,17 +26,12 @@ bool Keeper::take_back(Book& book, Key key) {
 
 void Keeper::want(TableId table, std::span<const Key> keys, Outbox& out) {
   Book& book = books_[table.value];
-  const Copies& shelf = book.rows->shelf();
+  const Copies& shelf = *book.shelf;
   std::vector<Key> missing;
   for (const Key key : keys) {
-    if ((book.flags[key.value] & kAskedWant) != 0) continue;
-    const Copies::Found found = shelf.look(key);
-    if (found.owned) continue;
-    if (found.slot != Copies::kNone) {
-      if (shelf.source(found.slot) != Copies::kNobody) continue;
-    } else if (take_back(book, key)) {
+    if (shelf.lasts(key) || (book.flags[key.value] & kAskedWant) != 0) continue;
+    if (book.rows->at_home(key) || (shelf.find(key) == Copies::kNone && take_back(book, key)))
       continue;
-    }
     missing.push_back(key);
     book.flags[key.value] |= kAskedWant;
   }
@@ -65,7 +51,7 @@ void Keeper::ask(TableId table, std::span<const Key> keys, bool want, Clock need
       continue;
     }
     const NodeId to = where(book, key);
-    HEMIOLA_CHECK(to != place_.self);
+    HEMIOLA_CHECK(to != place_.self || book.strict);
     by_node[to.value].push_back(key);
     if (!timed_) {
       timed_ = key;
@@ -73,29 +59,19 @@ void Keeper::ask(TableId table, std::span<const Key> keys, bool want, Clock need
       timed_since_ = now_;
     }
   }
-  send_asks({{}, table, place_.self, needed, want, 0}, by_node, out);
+  tell_each(streams_, Kind::ask, out, AskHead{{}, table, place_.self, needed, want, 0}, by_node);
 }
 
-void Keeper::send_asks(const AskHead& head, const std::vector<std::vector<Key>>& by_node,
-                       Outbox& out) {
-  for (uint32_t n = 0; n < by_node.size(); ++n) {
-    if (by_node[n].empty()) continue;
-    Writer writer(sizeof head + 4 + by_node[n].size() * sizeof(Key));
-    writer.put(head).put_all(std::span<const Key>(by_node[n]));
-    streams_.send(NodeId{n}, Kind::ask, std::move(writer), out);
-  }
-}
-
-void Keeper::fetch(FetchCall& call, Instant now, Outbox& out) {
-  now_ = now;
-  Book& book = books_[call.table.value];
-  Waiting waiting{&call, {}};
-  for (const Key key : call.keys) {
+void Keeper::fetch(FetchCall& call, Outbox& out) {
+  Waiting waiting{&call, book_of(call.table, call.worker), {}};
+  Book& book = books_[waiting.book.value];
+  for (size_t i = 0; i < call.keys.size(); ++i) {
+    book.shelf->prefetch(call.keys, i);
+    const Key key = call.keys[i];
     if (!has_come(book, key, call.needed)) waiting.keys.push_back(key);
   }
   if (book.heat) book.heat->count(waiting.keys);
-  call.waited_for = waiting.keys.empty() ? place_.self : where(book, waiting.keys.front());
-  call.open = 1;
+  call.open = true;
   waiting_.push_back(std::move(waiting));
   recheck(out);
 }
@@ -103,23 +79,24 @@ void Keeper::fetch(FetchCall& call, Instant now, Outbox& out) {
 // Completes fetches whose rows are all here; asks for missing rows that are not on their way.
 void Keeper::recheck(Outbox& out) {
   std::erase_if(waiting_, [&](Waiting& w) {
-    Book& book = books_[w.call->table.value];
-    const Copies& shelf = book.rows->shelf();
+    Book& book = books_[w.book.value];
+    const bool keep = book.fixed && book.rows->options().staleness.push;
+    const NodeId awaited = w.keys.empty() ? place_.self : where(book, w.keys.front());
     std::vector<Key> lacking;
     std::erase_if(w.keys, [&](Key key) {
+      if (book.fixed && comes(book, key)) return false;
       if (has_come(book, key, w.call->needed)) return true;
-      const uint32_t slot = shelf.find(key);
-      const bool comes = slot != Copies::kNone && shelf.source(slot) != Copies::kNobody;
-      uint8_t& flags = book.flags[key.value];
-      if (comes || (flags & (kAsked | kAskedWant)) != 0) return false;
-      flags |= kAsked;
+      if (comes(book, key) || book.shelf->lasts(key)) return false;
+      book.flags[key.value] |= keep ? kAskedWant | kInterest : kAsked;
       lacking.push_back(key);
-      book.passing[local(w.call->worker)].push_back(key);
+      // Under static the copy stays, and serves reads while the bound allows it.
+      if (!book.fixed) book.passing[local(w.call->worker)].push_back(key);
       return false;
     });
-    ask(w.call->table, lacking, false, w.call->needed, out);
+    ask(w.book, lacking, keep, w.call->needed, out);
+    w.call->waited_for = awaited;
     if (!w.keys.empty()) return false;
-    w.call->open = 0;
+    w.call->open = false;
     out.complete(*w.call);
     return true;
   });
@@ -153,7 +130,10 @@ bool Keeper::on_ask(Reader& reader, Outbox& out) {
   Book* book = this->book(head.table);
   if (!reader.finished() || !book || !valid(*book, keys)) return false;
   if (head.origin.value >= place_.nodes) return false;
-  auto& most = tables_.moves(head.table).hops;
+  const auto owns = [&](Key key) { return book->rows->owns(key); };
+  if (book->fixed && !std::ranges::all_of(keys, owns)) return false;
+  if (head.want != 0 && !book->holders.possible()) return false;
+  auto& most = tables_.moves(book->table).hops;
   most.store(std::max(most.load(std::memory_order_relaxed), head.hops), std::memory_order_relaxed);
   answer(head, keys, out);
   return true;
@@ -168,12 +148,13 @@ GiveKind Keeper::decide(Book& book, TableId table, Key key, uint32_t slot, NodeI
   if (by == By::relocate) return GiveKind::owned;
   if (by != By::nups && by != By::intent) return GiveKind::kept;
   uint8_t& flags = book.flags[key.value];
-  if (kept_by_others(book, slot, asker)) {
+  bool shared = false;
+  book.holders.each(slot, [&](NodeId node) { shared |= node != asker; });
+  if (shared) {
     flags = static_cast<uint8_t>((flags & ~kClings) | options.clings * kClingUnit);
     return GiveKind::kept;
   }
-  const bool own =
-      by == By::nups ? (flags & (kHot | kInterest)) != 0 : of_interest(book, table, key);
+  const bool own = by == By::nups ? (flags & kHot) != 0 : of_interest(book, table, key);
   return own || cling(book, key) ? GiveKind::kept : GiveKind::owned;
 }
 
@@ -187,18 +168,21 @@ bool Keeper::cling(Book& book, Key key) {
 
 void Keeper::answer(const AskHead& head, std::span<const Key> keys, Outbox& out) {
   Book& book = books_[head.table.value];
-  const Copies& shelf = book.rows->shelf();
   std::vector<std::vector<Key>> elsewhere(place_.nodes);
   std::vector<Key> late;
   Giving giving(head.table, head.origin);
-  for (const Key key : keys) {
-    const Copies::Found found = shelf.look(key);
+  giving.writer = Writer(std::min(
+      kChunkBytes, 64 + keys.size() * (book.rows->read_form().bytes() + sizeof(GiveRecord))));
+  for (size_t i = 0; i < keys.size(); ++i) {
+    if (i + Copies::kAhead < keys.size()) book.prefetch_owned(keys[i + Copies::kAhead]);
+    const Key key = keys[i];
+    const Copies::Found found = book.look(key);
     // A row that this message already gives away is still found to be owned here.
     const NodeId to = where(book, key);
     if (!found.owned || to != place_.self) {
       HEMIOLA_CHECK(to != place_.self);
       elsewhere[to.value].push_back(key);
-    } else if (head.origin == place_.self) {
+    } else if (head.origin == place_.self && !book.strict) {
       asked_no_more(head.table, key, head.want != 0 ? kAskedWant : kAsked, out);
     } else if (head.needed > complete_) {
       late.push_back(key);
@@ -210,7 +194,7 @@ void Keeper::answer(const AskHead& head, std::span<const Key> keys, Outbox& out)
   send_rows(giving, out);
   AskHead on = head;
   ++on.hops;
-  send_asks(on, elsewhere, out);
+  tell_each(streams_, Kind::ask, out, on, elsewhere);
   if (!late.empty()) parked_.push_back({head, std::move(late)});
 }
 

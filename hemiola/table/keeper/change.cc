@@ -1,19 +1,14 @@
 // Keeper: updates, from workers to owners, and from owners to the nodes that keep copies.
 #include <algorithm>
 #include <array>
-#include <cmath>
 #include <numeric>
+#include <tuple>
 
 #include "hemiola/core/check.h"
 #include "hemiola/kernels/vec.h"
 #include "hemiola/table/keeper/keeper.h"
 
 namespace hemiola {
-namespace {
-
-constexpr uint32_t kClipAfter = 1000;  // the first updates only measure the usual norm
-
-}  // namespace
 
 Keeper::Batch::Batch(Keeper& keeper, TableId table, bool whole)
     : keeper_(keeper),
@@ -22,8 +17,8 @@ Keeper::Batch::Batch(Keeper& keeper, TableId table, bool whole)
       packed_(book_.rows->options().coding.lossy() && !whole),
       form_(book_.rows->update_form(packed_)) {}
 
-// Begins a record and returns the place of its row. loose: this node keeps no copy.
-std::byte* Keeper::Batch::record(Key key, NodeId to, bool loose) {
+// Begins a record and returns the place of its row.
+std::byte* Keeper::Batch::record(Key key, NodeId to) {
   if (!number_) {
     keeper_.open_.push_back({0, table_, {}});
     number_ = keeper_.batches();
@@ -32,45 +27,42 @@ std::byte* Keeper::Batch::record(Key key, NodeId to, bool loose) {
   Writer& writer = writers_[to.value];
   if (writer.size() == 0) {
     writer = Writer(1024);
-    writer.put(ChangeHead{{}, table_, keeper_.place_.self, *number_, 0, packed_});
-  }
-  if (loose) {
-    ++book_.loose[key];
-    open().loose.push_back(key);
+    writer.put(ChangeHead{
+        {}, book_.table, keeper_.place_.self, *number_, packed_, keeper_.clock_, keeper_.author_});
   }
   before_ = writer.size();
   writer.put(key);
   return writer.skip(form_.bytes());
 }
 
-void Keeper::Batch::done(NodeId to, Outbox& out) {
-  ++open().left;
+// loose: this node keeps no copy.
+void Keeper::Batch::done(Key key, NodeId to, bool loose, Outbox& out) {
+  if (!book_.fixed) ++open().left;
+  if (!book_.fixed && loose) {
+    ++book_.loose[key];
+    open().loose.push_back(key);
+  }
   if (writers_[to.value].size() >= kChunkBytes) send_to(to, out);
 }
 
 void Keeper::Batch::add(Key key, const float* delta, NodeId to, bool loose, Outbox& out) {
   HEMIOLA_CHECK(!packed_);
-  form_.encode(delta, record(key, to, loose));
-  done(to, out);
+  form_.encode(delta, record(key, to));
+  done(key, to, loose, out);
 }
 
 // Adds the copy's unsent changes, if any.
 void Keeper::Batch::add_delta(Key key, uint32_t slot, NodeId to, bool loose, Outbox& out) {
-  if (take_change(slot, loose, record(key, to, loose))) return done(to, out);
+  if (take_change(slot, record(key, to))) return done(key, to, loose, out);
   writers_[to.value].rewind(before_);
-  if (!loose) return;
-  open().loose.pop_back();
-  const auto found = book_.loose.find(key);
-  if (--found->second == 0) book_.loose.erase(found);
 }
 
-bool Keeper::Batch::take_change(uint32_t slot, bool loose, std::byte* to) {
-  const Copies& shelf = book_.rows->shelf();
+bool Keeper::Batch::take_change(uint32_t slot, std::byte* to) {
+  const Copies& shelf = *book_.shelf;
   const uint32_t length = book_.rows->row_length();
   keeper_.change_.resize(length);
   float* const delta = packed_ ? keeper_.change_.data() : reinterpret_cast<float*>(to);
   if (!vec().take_delta(shelf.value(slot), shelf.base(slot), delta, length)) return false;
-  if (!loose && book_.rows->options().clip > 0) keeper_.clip(book_, slot, delta);
   if (!packed_) return true;
   const bool forgets = book_.rows->options().sabotage == Sabotage::rest_forgotten;
   if (forgets) keeper_.scratch_.resize(length);
@@ -79,15 +71,17 @@ bool Keeper::Batch::take_change(uint32_t slot, bool loose, std::byte* to) {
 }
 
 void Keeper::Batch::send_to(NodeId to, Outbox& out) {
-  Writer& writer = writers_[to.value];
-  if (writer.size() > sizeof(ChangeHead)) {
-    sent_bytes_ += writer.size();
-    const size_t record = RowRecords::size_of(form_);
-    const auto rows = static_cast<uint32_t>((writer.size() - sizeof(ChangeHead)) / record);
-    keeper_.streams_.send(to, Kind::change, std::move(writer), out);
-    keeper_.journal_.add(*number_, table_, keeper_.streams_.unacked(to).back().body, rows);
-  }
-  writer = Writer(0);
+  Writer writer = std::exchange(writers_[to.value], Writer(0));
+  if (writer.size() <= sizeof(ChangeHead)) return;
+  // Of a strict table. No message, since our own mark takes none and must find the updates.
+  if (to == keeper_.place_.self) return keeper_.held_back_.push_back(std::move(writer).take());
+  sent_bytes_ += writer.size();
+  const size_t record = RowRecords::size_of(form_);
+  const auto rows = static_cast<uint32_t>((writer.size() - sizeof(ChangeHead)) / record);
+  keeper_.streams_.send(to, Kind::change, std::move(writer), out);
+  if (book_.fixed && !keeper_.backups_.on()) return;  // the stream keeps it long enough
+  if (book_.fixed) keeper_.last_fixed_ = *number_;
+  keeper_.journal_.add(*number_, book_.table, keeper_.streams_.unacked(to).back().body, rows);
 }
 
 size_t Keeper::Batch::send(Outbox& out) {
@@ -100,25 +94,27 @@ size_t Keeper::Batch::send(Outbox& out) {
 // Sends what workers here added to a row.
 void Keeper::flush_row(Batch& batch, TableId table, Key key, Outbox& out) {
   Book& book = books_[table.value];
-  const Copies& shelf = book.rows->shelf();
-  const Copies::Found found = shelf.look(key);
-  if (found.owned) return changed(table, book, key, found.slot, place_.self);
+  const Copies& shelf = *book.shelf;
+  const Copies::Found found = book.strict ? shelf.look(key) : book.look(key);
+  if (found.owned) return changed(book, key, found.slot, place_.self);
   const uint32_t slot = found.slot != Copies::kNone ? found.slot : shelf.find_unlinked(key);
   if (slot == Copies::kNone) return;
-  if (comes(book, key)) return send_later(table, key, {});
+  if (!book.fixed && comes(book, key)) return send_later(table, key, {});
   const NodeId source = shelf.source(slot);
   const bool kept = source != Copies::kNobody;
+  if (book.fixed && kept) linger_anew(book, key);
   batch.add_delta(key, slot, kept ? source : where(book, key), !kept, out);
 }
 
-void Keeper::flush(DirtyKeys& dirty, Outbox& out) {
+void Keeper::flush(WorkerId worker, Clock clock, DirtyKeys& dirty, Outbox& out) {
   later_.reset();
-  Book& book = books_[dirty.table.value];
-  const Copies& shelf = book.rows->shelf();
-  Batch batch(*this, dirty.table, dirty.whole);
+  author_ = worker, clock_ = clock;
+  const TableId table = book_of(dirty.table, worker);
+  const Copies& shelf = *books_[table.value].shelf;
+  Batch batch(*this, table, dirty.whole);
   for (size_t i = 0; i < dirty.keys.size(); ++i) {
     shelf.prefetch(dirty.keys, i);
-    flush_row(batch, dirty.table, dirty.keys[i], out);
+    flush_row(batch, table, dirty.keys[i], out);
   }
   dirty.sent_bytes += batch.send(out);
 }
@@ -126,6 +122,7 @@ void Keeper::flush(DirtyKeys& dirty, Outbox& out) {
 // Adds to rows of which the worker found no copy. If one has come since, it gets the update too.
 void Keeper::push(PushCall& call, Outbox& out) {
   later_.reset();
+  author_ = call.worker, clock_ = call.clock;
   Book& book = books_[call.table.value];
   const uint32_t length = book.rows->row_length();
   std::vector<uint32_t> order(call.keys.size());
@@ -147,15 +144,15 @@ void Keeper::push(PushCall& call, Outbox& out) {
 // Adds delta_ to the row.
 void Keeper::push_row(Batch& batch, TableId table, Key key, Outbox& out) {
   Book& book = books_[table.value];
-  const Copies& shelf = book.rows->shelf();
+  const Copies& shelf = *book.shelf;
   const uint32_t length = book.rows->row_length();
-  const Copies::Found found = shelf.look(key);
+  const Copies::Found found = book.strict ? shelf.look(key) : book.look(key);
   const uint32_t slot = found.slot != Copies::kNone ? found.slot : shelf.find_unlinked(key);
   if (found.owned) {
-    add_to_row(book, slot, delta_.data());
-    changed(table, book, key, slot, place_.self);
-  } else if (comes(book, key)) {
-    if (slot != Copies::kNone) add_to_row(book, slot, delta_.data());
+    add_to_row(book, book.owned(slot), delta_.data());
+    changed(book, key, slot, place_.self);
+  } else if (!book.fixed && comes(book, key)) {
+    if (slot != Copies::kNone) add_to_row(book, book.shelf->value(slot), delta_.data());
     send_later(table, key, slot != Copies::kNone ? std::span<const float>{} : delta_);
   } else if (slot != Copies::kNone) {
     LatchGuard guard(book.rows->latches(), shelf.value(slot));
@@ -210,17 +207,17 @@ void Keeper::add_early(TableId table, Key key, Outbox& out) {
 void Keeper::show_early(Book& book, Key key, uint32_t slot) {
   const auto found = book.early.find(key);
   if (found == book.early.end() || found->second.delta.empty()) return;
-  add_to_row(book, slot, found->second.delta.data());
+  add_to_row(book, book.shelf->value(slot), found->second.delta.data());
   found->second.delta.clear();
 }
 
-void Keeper::add_to_row(const Book& book, uint32_t slot, const float* delta) {
-  float* const row = book.rows->shelf().value(slot);
+void Keeper::add_to_row(const Book& book, float* row, const float* delta) {
   LatchGuard guard(book.rows->latches(), row);
   vec().add(row, delta, book.rows->row_length());
 }
 
-bool Keeper::on_change(NodeId from, Reader& reader, Outbox& out) {
+bool Keeper::on_change(NodeId from, const Bytes& body, Outbox& out) {
+  Reader reader(body);
   const auto head = reader.get<ChangeHead>();
   Book* book = this->book(head.table);
   if (!book || head.packed > 1) return false;
@@ -228,6 +225,11 @@ bool Keeper::on_change(NodeId from, Reader& reader, Outbox& out) {
   auto records = RowRecords::read(reader, form);
   if (!records || head.origin.value >= place_.nodes) return false;
   const Sabotage sabotage = book->rows->options().sabotage;
+  peers_[from.value].last_change = head.stream.number;
+  if (sabotage == Sabotage::acked_but_lost && head.batch % 7 == 3) return true;
+  if (sabotage == Sabotage::applied_twice && head.batch % 5 == 2) add_fixed(body);
+  if (book->strict) held_back_.push_back(body);
+  if (book->fixed) return book->strict || add_fixed(body);
   const auto& windows = peers_[from.value].windows;
   std::vector<Writer> onward;
   bool all = true;
@@ -244,12 +246,9 @@ bool Keeper::on_change(NodeId from, Reader& reader, Outbox& out) {
       add_to_gift(from, head, key, records->row(i));
       continue;
     }
-    const Copies::Found found = book->rows->shelf().look(key);
+    const Copies::Found found = book->shelf->look(key);
     if (found.owned) {
-      add_to_row(*book, found.slot, records->row(i));
-      backups_.added(head.table, key, {head.origin, head.batch});
-      changed(head.table, *book, key, found.slot, head.origin);
-      if (head.origin != place_.self) lose_interest(*book, key);
+      add_change(*book, head, key, found.slot, records->row(i));
       ++in;
     } else if (sabotage == Sabotage::lost_when_moved) {
       ++in;
@@ -261,24 +260,57 @@ bool Keeper::on_change(NodeId from, Reader& reader, Outbox& out) {
       std::memcpy(writer.skip(form.bytes()), records->encoded(i), form.bytes());
     }
   }
-  send_onward(head, onward, out);
-  if (in == 0) return all;
-  if (head.origin == place_.self) return settle_as_told(head.batch, in, out) && all;
-  Writer writer(sizeof(SettledBody));
-  writer.put(SettledBody{{}, head.batch, in});
-  streams_.send(head.origin, Kind::settled, std::move(writer), out);
-  return all;
-}
-
-void Keeper::send_onward(const ChangeHead& head, std::vector<Writer>& onward, Outbox& out) {
-  ChangeHead on = head;
-  ++on.hops;
   for (uint32_t n = 0; n < onward.size(); ++n) {
     if (onward[n].size() == 0) continue;
     HEMIOLA_CHECK(NodeId{n} != place_.self);
-    onward[n].patch(0, on);
     streams_.send(NodeId{n}, Kind::change, std::move(onward[n]), out);
   }
+  if (in == 0) return all;
+  if (head.origin == place_.self) return settle_as_told(head.batch, in, out) && all;
+  tell(streams_, head.origin, Kind::settled, out, SettledBody{{}, head.batch, in});
+  return all;
+}
+
+void Keeper::add_change(Book& book, const ChangeHead& head, Key key, uint32_t slot,
+                        const float* delta) {
+  add_to_row(book, book.owned(slot), delta);
+  const bool was_sent = !book.strict || head.origin != place_.self;
+  if (was_sent) backups_.added(book.table, key, {head.origin, head.batch});
+  changed(book, key, slot, head.origin);
+}
+
+// Adds a readable `change` of rows that do not move. False: it names a row of another node.
+bool Keeper::add_fixed(const Bytes& body) {
+  Reader reader(body);
+  const auto head = reader.get<ChangeHead>();
+  Book& book = books_[head.table.value];
+  auto records = RowRecords::read(reader, book.rows->update_form(head.packed != 0));
+  for (size_t i = 0; i < records->count(); ++i) {
+    book.prefetch_owned(records->key(std::min(i + Copies::kAhead, records->count() - 1)));
+    const Key key = records->key(i);
+    if (key.value >= book.flags.size() || !book.rows->owns(key)) return false;
+    add_change(book, head, key, key.value, records->row(i));
+  }
+  return true;
+}
+
+// In the order of clocks, workers and batches, whatever the order of arrival.
+void Keeper::add_held_back(Clock below) {
+  const auto order = [](const Bytes& body) {
+    const auto head = Reader(body).get<ChangeHead>();
+    return std::tuple(head.clock, head.worker, head.batch);
+  };
+  std::ranges::sort(held_back_, {}, order);
+  auto due = held_back_.begin();
+  for (; due != held_back_.end() && std::get<0>(order(*due)) < below; ++due) add_fixed(*due);
+  held_back_.erase(held_back_.begin(), due);
+}
+
+bool Keeper::holds_back(uint32_t batch) const {
+  return std::ranges::any_of(held_back_, [&](const Bytes& body) {
+    const auto head = Reader(body).get<ChangeHead>();
+    return head.origin == place_.self && !is_later(head.batch, batch);
+  });
 }
 
 bool Keeper::on_settled(Reader& reader, Outbox& out) {
@@ -317,40 +349,48 @@ void Keeper::settle(uint32_t number, uint32_t rows, Outbox& out) {
   for (const uint32_t early : done.instead) settle(early, 1, out);
 }
 
-// Scales an update that is much larger than usual down, in our copy and in the message.
-void Keeper::clip(Book& book, uint32_t slot, float* delta) const {
-  const uint32_t length = book.rows->row_length();
-  const double norm = std::sqrt(vec().dot(delta, delta, length));
-  ++book.clip_seen;
-  book.clip_mean += (norm - book.clip_mean) / std::min(book.clip_seen, kClipAfter);
-  const double most = book.rows->options().clip * book.clip_mean;
-  if (book.clip_seen < kClipAfter || norm <= most) return;
-  const auto excess = static_cast<float>(1 - most / norm);
-  const Copies& shelf = book.rows->shelf();
-  LatchGuard guard(book.rows->latches(), shelf.value(slot));
-  vec().axpy(shelf.value(slot), -excess, delta, length);
-  vec().axpy(shelf.base(slot), -excess, delta, length);
-  for (uint32_t c = 0; c < length; ++c) delta[c] *= 1 - excess;
+// `by` has the change already.
+void Keeper::changed(Book& book, Key key, uint32_t slot, NodeId by) {
+  backups_.changed(book.table, key);
+  if (book.changes.size() == 0) return pass_on(book, key, slot, by);
+  if (!gathers(book, key, slot)) pass_on(book, key, slot, Copies::kNobody);
 }
 
-// `by` has the change already.
-void Keeper::changed(TableId table, Book& book, Key key, uint32_t slot, NodeId by) {
-  backups_.changed(table, key);
-  for (size_t w = 0; w < book.words; ++w) {
-    uint64_t& pending = book.pending[slot * book.words + w];
-    uint64_t news = book.keepers[slot * book.words + w] & ~pending;
-    if (by.value / 64 == w) news &= ~(uint64_t{1} << (by.value % 64));
-    pending |= news;
-    for (; news != 0; news &= news - 1) {
-      const auto node = w * 64 + static_cast<size_t>(__builtin_ctzll(news));
-      peers_[node].pending[table.value].push_back(key);
+// Where all nodes keep all rows without a bound, a row goes out once for as many changes as it has
+// copies. So renewals cost no more than updates, and hot rows stay fresh. The other rows go every
+// kPacesGathered paces, and at barriers.
+bool Keeper::gathers(Book& book, Key key, uint32_t slot) {
+  uint16_t& changes = book.changes[slot];
+  if (changes == 0) book.gathered.push_back(key), ++changes;
+  if (++changes < place_.nodes) return true;
+  changes = 1;
+  return false;
+}
+
+void Keeper::pass_on_gathered() {
+  for (Book& book : books_) {
+    for (const Key key : std::exchange(book.gathered, {})) {
+      const uint32_t slot = book.shelf->find(key);
+      if (std::exchange(book.changes[slot], 0) > 1) pass_on(book, key, slot, Copies::kNobody);
     }
+    if (book.rows) gathered_until_ = now_ + Duration{kPacesGathered * book.rows->options().pace.ns};
   }
+}
+
+void Keeper::pass_on(Book& book, Key key, uint32_t slot, NodeId by) {
+  book.holders.each(slot, [&](NodeId node) {
+    if (node == by || !book.holders.fall_behind(slot, node)) return;
+    peers_[node.value].pending[book.table.value].push_back(key);
+  });
 }
 
 // At most kRoundsOpen rounds are in flight; rows that change meanwhile go once, with the next.
 void Keeper::renew(NodeId to, Outbox& out) {
   Peer& peer = peers_[to.value];
+  if (now_ >= gathered_until_) pass_on_gathered();
+  const bool news = peer.told.complete != complete_ || peer.told.low != journal_.low() ||
+                    std::ranges::any_of(peer.pending, [](auto& keys) { return !keys.empty(); });
+  if (!peer.keeps || !news) return;
   while (!peer.rounds.empty() && streams_.has(to, peer.rounds.front())) peer.rounds.pop_front();
   const bool early = now_ < peer.next_round;
   peer.owes = early || peer.rounds.size() >= kRoundsOpen;
@@ -365,54 +405,53 @@ void Keeper::renew(NodeId to, Outbox& out) {
 
 void Keeper::send_round(NodeId to, Outbox& out) {
   Peer& peer = peers_[to.value];
-  const uint64_t bit = uint64_t{1} << (to.value % 64);
+  std::optional<uint32_t> last;
   for (uint32_t t = 0; t < peer.pending.size(); ++t) {
     if (peer.pending[t].empty()) continue;
     const auto keys = std::exchange(peer.pending[t], {});
     Book& book = books_[t];
-    const Copies& shelf = book.rows->shelf();
+    const Copies& shelf = *book.shelf;
     const RowForm& form = book.rows->read_form();
     Writer writer(0);
     for (size_t i = 0; i < keys.size(); ++i) {
-      shelf.prefetch(keys, i);
-      const Copies::Found found = shelf.look(keys[i]);
-      if (!found.owned) continue;
-      uint64_t& pending = book.pending[found.slot * book.words + to.value / 64];
-      if ((pending & bit) == 0) continue;
-      pending &= ~bit;
+      if (!book.fixed) shelf.prefetch(keys, i);
+      if (i + Copies::kAhead < keys.size()) book.prefetch_owned(keys[i + Copies::kAhead]);
+      const Copies::Found found = book.look(keys[i]);
+      if (!found.owned || !book.holders.catch_up(found.slot, to)) continue;
       if (writer.size() == 0) {
         const size_t rest = (keys.size() - i) * RowRecords::size_of(form);
-        writer = Writer(sizeof(RenewHead) + std::min(rest, kChunkBytes + 4096));
-        writer.put(RenewHead{{}, TableId{t}});
+        writer = Writer(sizeof(TableHead) + std::min(rest, kChunkBytes + 4096));
+        writer.put(TableHead{{}, TableId{t}});
       }
       writer.put(keys[i]);
-      packer_.put(form, shelf.value(found.slot), writer.skip(form.bytes()));
+      packer_.put(form, book.owned(found.slot), writer.skip(form.bytes()));
       if (writer.size() < kChunkBytes) continue;
-      streams_.send(to, Kind::renew, std::exchange(writer, Writer(0)), out);
+      last = streams_.send(to, Kind::renew, std::exchange(writer, Writer(0)), out);
     }
-    if (writer.size() != 0) streams_.send(to, Kind::renew, std::move(writer), out);
+    if (writer.size() != 0) last = streams_.send(to, Kind::renew, std::move(writer), out);
   }
-  Writer writer(sizeof(RoundBody));
-  writer.put(RoundBody{{}, complete_, journal_.low()});
-  peer.rounds.push_back(streams_.send(to, Kind::round, std::move(writer), out));
+  if (last) peer.rounds.push_back(*last);
+  if (peer.told.complete == complete_ && peer.told.low == journal_.low()) return;
+  peer.told = {{}, complete_, journal_.low()};
+  tell(streams_, to, Kind::round, out, peer.told);
 }
 
-bool Keeper::on_renew(NodeId from, Reader& reader) {
-  const auto head = reader.get<RenewHead>();
+bool Keeper::on_renew(NodeId from, Reader& reader, Outbox& out) {
+  // Marks acknowledge too. This is often enough for the owner never to wait for one.
+  if (++peers_[from.value].renewals % kRoundsOpen == 0) streams_.acknowledge(from, true, out);
+  const auto head = reader.get<TableHead>();
   Book* book = this->book(head.table);
   auto records = book ? RowRecords::read(reader, book->rows->read_form()) : std::nullopt;
   if (!records) return false;
-  const Copies& shelf = book->rows->shelf();
-  const bool forgets = book->rows->options().sabotage == Sabotage::refresh_overwrites;
-  for (size_t i = 0; i < records->count(); ++i) {
-    const Key key = records->key(i);
-    if (!valid(*book, {&key, 1})) return false;
+  const Copies& shelf = *book->shelf;
+  const auto keys = records->keys();
+  if (!valid(*book, keys)) return false;
+  for (size_t i = 0; i < keys.size(); ++i) {
+    shelf.prefetch(keys, i);
+    const Key key = keys[i];
     const uint32_t slot = shelf.find_unlinked(key);
     if (slot == Copies::kNone || shelf.source(slot) != from) continue;
-    const float* fresh = with_unseen(head.table, key, records->row(i), from, false);
-    LatchGuard guard(book->rows->latches(), shelf.value(slot));
-    vec().refresh(shelf.value(slot), shelf.base(slot), fresh, book->rows->row_length());
-    if (forgets) vec().copy(shelf.value(slot), fresh, book->rows->row_length());
+    refresh(*book, slot, with_unseen(head.table, key, records->row(i), from, false));
     lose_interest(*book, key);
   }
   return true;

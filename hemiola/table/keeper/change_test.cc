@@ -176,26 +176,6 @@ TEST_F(KeeperChangeTest, Updates_of_a_row_that_does_not_come_for_long_take_the_p
   EXPECT_EQ(value(1, 2), 1000);
 }
 
-TEST_F(KeeperChangeTest, An_update_far_above_the_usual_is_scaled_down_here_and_there) {
-  keep({.clip = 2});
-  for (int i = 0; i < 1000; ++i) {
-    change(1, 0);
-    tick(1, {Key{0}});
-    settle();
-  }
-  ASSERT_EQ(value(0, 0), 1000) << "the first thousand only teach what is usual";
-  change(1, 0, 100);
-  tick(1, {Key{0}});
-  settle();
-  const float most = 2 * (1 + 99.0F / 1000);
-  EXPECT_NEAR(value(0, 0), 1000 + most, 0.01);
-  EXPECT_NEAR(value(1, 0), 1000 + most, 0.01);
-  change(1, 0, 1.5F);
-  tick(1, {Key{0}});
-  settle();
-  EXPECT_NEAR(value(0, 0), 1001.5 + most, 0.01);
-}
-
 // Node 0 under messages that no honest node sends.
 class KeeperDistrustTest : public KeeperTest {
  protected:
@@ -256,9 +236,9 @@ TEST_F(KeeperDistrustTest, Rows_and_nodes_that_are_not_there_are_dropped_and_sai
   expect_dropped("taken");
   from_peer(Kind::taken, kTable, one, Key{0});
   expect_dropped("taken what was not given");
-  from_peer(Kind::change, kTable, NodeId{1}, one, 0U, far, 1.0F, 1.0F);
+  from_peer(Kind::change, kTable, NodeId{1}, one, 0U, 0U, 0U, far, 1.0F, 1.0F);
   expect_dropped("change of a row");
-  from_peer(Kind::change, kTable, NodeId{9}, one, 0U, Key{0}, 1.0F, 1.0F);
+  from_peer(Kind::change, kTable, NodeId{9}, one, 0U, 0U, 0U, Key{0}, 1.0F, 1.0F);
   expect_dropped("change of a node");
   from_peer(Kind::renew, kTable, far, 1.0F, 1.0F);
   expect_dropped("renew");

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "hemiola/core/memory/arena.h"
-#include "hemiola/table/rows/keeper_messages.h"
+#include "hemiola/table/rows/messages.h"
 #include "hemiola/table/rows/placement.h"
 
 namespace hemiola {

@@ -7,12 +7,18 @@
 #include "hemiola/kernels/vec.h"
 
 namespace hemiola {
+namespace {
 
-Keeper::Keeper(TableSet& tables, Backups& backups, bool initial)
+// No less than a stream may leave unacknowledged.
+constexpr size_t kQueuedBytes = size_t{256} << 10;
+
+}  // namespace
+
+Keeper::Keeper(TableSet& tables, Streams& streams, Backups& backups, bool initial)
     : tables_(tables),
       backups_(backups),
       place_(tables.place()),
-      streams_(place_.nodes),
+      streams_(streams),
       intents_(tables),
       books_(tables.size()),
       peers_(place_.nodes),
@@ -20,23 +26,36 @@ Keeper::Keeper(TableSet& tables, Backups& backups, bool initial)
       at_barrier_(place_.workers_per_node) {
   for (Peer& peer : peers_) peer.pending.resize(tables.size());
   for (uint32_t t = 0; t < tables.size(); ++t) {
-    if (tables.rows(TableId{t}).adapts()) set_up(TableId{t}, initial);
+    for (uint32_t v = 0; v < tables.rows(TableId{t}).views(); ++v) {
+      set_up(TableId{t + v * tables.size()}, initial);
+    }
   }
 }
 
 void Keeper::set_up(TableId table, bool initial) {
-  Rows& rows = tables_.rows(table);
-  const uint32_t keys = rows.partition().rows();
+  if (table.value >= books_.size()) books_.resize(table.value + 1);
   Book& book = books_[table.value];
+  book.table = TableId{table.value % tables_.size()};
+  Rows& rows = tables_.rows(book.table);
+  const uint32_t keys = rows.partition().rows();
+  const StalenessRule rule = rows.options().staleness;
   book.rows = &rows;
-  pace_ = std::min(pace_, rows.options().staleness.bounded() ? Duration{} : rows.options().pace);
+  book.shelf = &rows.view(table.value / tables_.size());
+  book.fixed = !rows.adapts();
+  book.strict = rule.strict;
+  book.flags = Arena<uint8_t>(keys, book.fixed);
+  book.passing.resize(place_.workers_per_node);
+  if (book.fixed && !rule.fetches_ahead()) return;
+  for (Peer& peer : peers_) peer.keeps |= rule.push || !book.fixed;
+  pace_ = std::min(pace_, rule.bounded() || book.fixed ? Duration{} : rows.options().pace);
+  book.holders = Holders(keys, place_.nodes);
+  // Between two nodes a change is renewed at most once, so letting copies go does not pay. With a
+  // coding it pays later: renewals are small, and the rest of a copy goes as floats.
+  const uint8_t lingers = rows.options().coding.lossy() ? 6 : 4;
+  book.interest = place_.nodes == 2 ? kInterest : lingers * kInterestUnit;
+  if (book.fixed) return;
   book.where = Arena<uint16_t>(keys);
   book.moves = Arena<uint32_t>(keys);
-  book.flags = Arena<uint8_t>(keys);
-  book.words = (place_.nodes + 63) / 64;
-  book.keepers = Arena<uint64_t>(keys * book.words);
-  book.pending = Arena<uint64_t>(keys * book.words);
-  book.passing.resize(place_.workers_per_node);
   if (rows.options().clings > 0) {
     rows.partition().each_of(place_.self, [&](Key key) { book.flags[key.value] = kClingUnit; });
   }
@@ -44,13 +63,15 @@ void Keeper::set_up(TableId table, bool initial) {
   if (placement.replicates() && placement.hot != Placement::kAll) {
     book.heat.emplace(placement, keys, place_.nodes, place_.workers_per_node);
   }
-  if (placement.replicates() && placement.hot == Placement::kAll) hold_all(table, book, initial);
+  if (placement.hot != Placement::kAll) return;
+  hold_all(table, book, initial);
+  if (!rule.bounded() && place_.nodes > 2) book.changes = Arena<uint16_t>(keys);
 }
 
 // Every node computes initial values itself. After a restore begin() asks for the rows instead.
 void Keeper::hold_all(TableId table, Book& book, bool initial) {
   const TableSpec& spec = book.rows->options().spec;
-  Copies& shelf = book.rows->shelf();
+  Copies& shelf = *book.shelf;
   for (uint32_t k = 0; k < spec.rows; ++k) {
     const Key key{k};
     if (!initial) {
@@ -59,8 +80,7 @@ void Keeper::hold_all(TableId table, Book& book, bool initial) {
     }
     if (const auto found = shelf.look(key); found.owned) {
       for (uint32_t n = 0; n < place_.nodes; ++n) {
-        if (NodeId{n} == place_.self) continue;
-        keepers(book, found.slot)[n / 64] |= uint64_t{1} << (n % 64);
+        book.holders.set(found.slot, NodeId{n}, NodeId{n} != place_.self);
       }
       continue;
     }
@@ -72,8 +92,7 @@ void Keeper::hold_all(TableId table, Book& book, bool initial) {
   }
 }
 
-void Keeper::begin(Instant now, Outbox& out) {
-  now_ = now;
+void Keeper::begin(Outbox& out) {
   for (uint32_t t = 0; t < books_.size(); ++t) {
     const Book& book = books_[t];
     if (!book.rows) continue;
@@ -86,34 +105,14 @@ void Keeper::begin(Instant now, Outbox& out) {
 }
 
 NodeId Keeper::where(const Book& book, Key key) const {
-  const uint16_t known = book.where[key.value];
+  const uint16_t known = book.fixed ? 0 : book.where[key.value];
   return known != 0 ? NodeId{known - 1U} : book.rows->partition().owner(key);
 }
 
 void Keeper::learn(Book& book, Key key, NodeId owner, uint32_t moves) {
-  if (moves < book.moves[key.value]) return;
+  if (book.fixed || moves < book.moves[key.value]) return;
   book.moves[key.value] = moves;
   book.where[key.value] = static_cast<uint16_t>(owner.value + 1);
-}
-
-bool Keeper::kept_by_others(const Book& book, uint32_t slot, NodeId but) const {
-  for (size_t w = 0; w < book.words; ++w) {
-    uint64_t word = book.keepers[slot * book.words + w];
-    if (but.value / 64 == w) word &= ~(uint64_t{1} << (but.value % 64));
-    if (word != 0) return true;
-  }
-  return false;
-}
-
-std::optional<NodeId> Keeper::only_keeper(const Book& book, uint32_t slot) const {
-  std::optional<NodeId> only;
-  for (size_t w = 0; w < book.words; ++w) {
-    for (uint64_t word = book.keepers[slot * book.words + w]; word != 0; word &= word - 1) {
-      if (only) return std::nullopt;
-      only = NodeId{static_cast<uint32_t>(w * 64) + static_cast<uint32_t>(__builtin_ctzll(word))};
-    }
-  }
-  return only;
 }
 
 bool Keeper::valid(const Book& book, std::span<const Key> keys) const {
@@ -121,46 +120,52 @@ bool Keeper::valid(const Book& book, std::span<const Key> keys) const {
   return std::all_of(keys.begin(), keys.end(), [&](Key k) { return k.value < rows; });
 }
 
-void Keeper::intend(WorkerId worker, Clock clock, std::vector<Intent>& intents, Instant now,
-                    Outbox& out) {
-  now_ = now;
+void Keeper::intend(WorkerId worker, Clock clock, std::vector<Intent>& intents, Outbox& out) {
   for (Intent& intent : intents) intents_.add(worker, std::move(intent));
   intents.clear();
-  act_on(intents_.advance(worker, clock, now), out);
+  act_on(intents_.advance(worker, clock, now_), out);
 }
 
 void Keeper::act_on(const Intents::Change& change, Outbox& out) {
   for (const Intent& intent : change.begun) {
     Book& book = books_[intent.table.value];
     if (book.heat) book.heat->count(intent.keys);
-    take_interest(book, intent.keys);
+    if (book.fixed) take_interest(book, intent.keys);
     want(intent.table, intent.keys, out);
   }
   for (const Intent& intent : change.over) drop_unwanted(intent.table, intent.keys, out);
 }
 
 void Keeper::take_interest(Book& book, std::span<const Key> keys) {
-  const TableOptions& options = book.rows->options();
-  if (options.staleness.bounded() || options.lingers == 0) return;
   for (const Key key : keys) {
     uint8_t& flags = book.flags[key.value];
-    flags = static_cast<uint8_t>((flags & ~kInterest) | options.lingers * kInterestUnit);
+    if ((flags & kBrief) != 0 && !book.shelf->lasts(key)) continue;
+    flags = static_cast<uint8_t>((flags & ~(kInterest | kBrief)) | book.interest);
   }
+}
+
+// A worker here has changed the copy.
+void Keeper::linger_anew(Book& book, Key key) {
+  uint8_t& flags = book.flags[key.value];
+  if ((flags & kBrief) != 0 || (flags & kInterest) == kInterest) return;
+  flags = static_cast<uint8_t>((flags & ~kInterest) | book.interest);
 }
 
 // Another node has changed the row.
 void Keeper::lose_interest(Book& book, Key key) {
   uint8_t& flags = book.flags[key.value];
-  if ((flags & kInterest) == 0) return;
+  if ((flags & kInterest) == 0 || (flags & kInterest) == kInterest) return;
   flags -= kInterestUnit;
-  if ((flags & kInterest) == 0) book.unwanted.push_back(key);
+  if ((flags & kInterest) != 0) return;
+  flags |= kBrief;
+  book.unwanted.push_back(key);
 }
 
 // Drops copies that nobody here wants any more. Under intent an unwanted owned row goes to the only
 // other node that keeps it.
 void Keeper::drop_unwanted(TableId table, std::span<const Key> keys, Outbox& out) {
   Book& book = books_[table.value];
-  const Copies& shelf = book.rows->shelf();
+  const Copies& shelf = *book.shelf;
   const bool follows = book.rows->options().placement.kind == Placement::Kind::intent;
   std::vector<Key> left;
   std::vector<std::pair<NodeId, Key>> given;
@@ -169,10 +174,12 @@ void Keeper::drop_unwanted(TableId table, std::span<const Key> keys, Outbox& out
     const Copies::Found found = shelf.look(key);
     if (found.slot == Copies::kNone) continue;
     if (!found.owned) {
-      if (shelf.source(found.slot) != Copies::kNobody) left.push_back(key);
+      if (found.kept) left.push_back(key);
     } else if (follows) {
-      const auto only = only_keeper(book, found.slot);
-      if (only && !cling(book, key)) given.emplace_back(*only, key);
+      uint32_t count = 0;
+      NodeId only;
+      book.holders.each(found.slot, [&](NodeId node) { only = node, ++count; });
+      if (count == 1 && !cling(book, key)) given.emplace_back(only, key);
     }
   }
   leave(table, left);
@@ -181,10 +188,10 @@ void Keeper::drop_unwanted(TableId table, std::span<const Key> keys, Outbox& out
   give_away(table, given, out);
 }
 
-void Keeper::ticked(TickCall& call, Instant now, Outbox& out) {
+void Keeper::ticked(TickCall& call, Outbox& out) {
   const WorkerId worker = call.worker;
   pass(worker, call.unlinkings, out);
-  intend(worker, call.clock, call.intents, now, out);
+  intend(worker, call.clock, call.intents, out);
   clear_up(worker, out);
   for (uint32_t t = 0; t < books_.size(); ++t) {
     Book& book = books_[t];
@@ -209,7 +216,7 @@ void Keeper::clear_up(WorkerId worker, Outbox& out) {
 void Keeper::leave_passing(TableId table, WorkerId worker) {
   Book& book = books_[table.value];
   std::vector<Key> over = std::exchange(book.passing[local(worker)], {});
-  const Copies& shelf = book.rows->shelf();
+  const Copies& shelf = *book.shelf;
   std::erase_if(over, [&](Key key) {
     const Copies::Found found = shelf.look(key);
     return found.slot == Copies::kNone || found.owned ||
@@ -229,34 +236,25 @@ void Keeper::barrier_passed() {
   passed_.assign(passed_.size(), tables_.unlinkings.load(std::memory_order_relaxed));
   at_barrier_.assign(at_barrier_.size(), false);
   for (Peer& peer : peers_) peer.next_round = {};  // changes must be seen now
+  pass_on_gathered();
 }
 
 void Keeper::tell_heat(TableId table, Outbox& out) {
   Book& book = books_[table.value];
-  const auto by_home = book.heat->report(book.rows->partition());
-  for (uint32_t n = 0; n < by_home.size(); ++n) {
-    if (NodeId{n} == place_.self) {
-      book.heat->take(by_home[n]);
-    } else if (!by_home[n].empty()) {
-      Writer writer(sizeof(HeatHead) + 4 + by_home[n].size() * sizeof(HeatRecord));
-      writer.put(HeatHead{{}, table}).put_all(std::span<const HeatRecord>(by_home[n]));
-      streams_.send(NodeId{n}, Kind::heat, std::move(writer), out);
-    }
-  }
+  auto by_home = book.heat->report(book.rows->partition());
+  book.heat->take(std::exchange(by_home[place_.self.value], {}));
+  tell_each(streams_, Kind::heat, out, TableHead{{}, table}, by_home);
   const Heat::Verdict verdict = book.heat->decide();
   if (verdict.hot.empty() && verdict.cold.empty()) return;
   for (uint32_t n = 0; n < place_.nodes; ++n) {
     if (NodeId{n} == place_.self) continue;
-    Writer writer(sizeof(HotHead) + 8 + 4 * (verdict.hot.size() + verdict.cold.size()));
-    writer.put(HotHead{{}, table}).put_all(std::span<const Key>(verdict.hot));
-    writer.put_all(std::span<const Key>(verdict.cold));
-    streams_.send(NodeId{n}, Kind::hot, std::move(writer), out);
+    tell(streams_, NodeId{n}, Kind::hot, out, TableHead{{}, table}, verdict.hot, verdict.cold);
   }
   apply_heat(table, verdict, out);
 }
 
 bool Keeper::on_heat(Reader& reader) {
-  const auto head = reader.get<HeatHead>();
+  const auto head = reader.get<TableHead>();
   const auto records = reader.get_all<HeatRecord>();
   Book* book = this->book(head.table);
   if (!reader.finished() || !book || !book->heat) return false;
@@ -269,7 +267,7 @@ bool Keeper::on_heat(Reader& reader) {
 }
 
 bool Keeper::on_hot(Reader& reader, Outbox& out) {
-  const auto head = reader.get<HotHead>();
+  const auto head = reader.get<TableHead>();
   Heat::Verdict verdict;
   verdict.hot = reader.get_all<Key>();
   verdict.cold = reader.get_all<Key>();
@@ -294,17 +292,6 @@ void Keeper::apply_heat(TableId table, const Heat::Verdict& verdict, Outbox& out
   drop_unwanted(table, verdict.cold, out);
 }
 
-void Keeper::on_message(const Envelope& envelope, Instant now, Outbox& out) {
-  now_ = now;
-  const NodeId from = envelope.from;
-  const bool has_head = envelope.body.size() >= sizeof(StreamHead);
-  if (!has_head || (streams_.accept(envelope) && !take(envelope, out))) {
-    out.say(Level::error, "dropped an unreadable message about rows");
-  }
-  streams_.acknowledge(from, envelope.kind == Kind::round, out);
-  if (peers_[from.value].owes) renew(from, out);
-}
-
 bool Keeper::take(const Envelope& envelope, Outbox& out) {
   const NodeId from = envelope.from;
   Reader reader(envelope.body);
@@ -316,11 +303,11 @@ bool Keeper::take(const Envelope& envelope, Outbox& out) {
     case Kind::taken:
       return on_taken(from, reader);
     case Kind::change:
-      return on_change(from, reader, out);
+      return on_change(from, envelope.body, out);
     case Kind::settled:
       return on_settled(reader, out);
     case Kind::renew:
-      return on_renew(from, reader);
+      return on_renew(from, reader, out);
     case Kind::round:
       return on_round(from, reader, out);
     case Kind::leave:
@@ -340,13 +327,14 @@ bool Keeper::on_round(NodeId from, Reader& reader, Outbox& out) {
   const auto body = reader.get<RoundBody>();
   if (!reader.finished()) return false;
   tables_.set_round(from, body.complete);
-  backups_.keeps_from(from, true, body.low);
+  backups_.keeps_from(from, body.low);
   recheck(out);
   return true;
 }
 
 void Keeper::advance(Clock complete, Outbox& out) {
   complete_ = complete;
+  add_held_back(complete);
   const auto parked = std::exchange(parked_, {});
   for (const Parked& p : parked) answer(p.head, p.keys, out);
   for (uint32_t n = 0; n < peers_.size(); ++n) {
@@ -355,15 +343,9 @@ void Keeper::advance(Clock complete, Outbox& out) {
   recheck(out);
 }
 
-void Keeper::peer_ticked(NodeId peer, Instant now, Outbox& out) {
-  now_ = now;
-  renew(peer, out);
-}
-
-void Keeper::on_timer(Instant now, Outbox& out) {
-  now_ = now;
+void Keeper::on_timer(Outbox& out) {
   for (uint32_t n = 0; n < peers_.size(); ++n) {
-    if (now < peers_[n].next_round) continue;
+    if (now_ < peers_[n].next_round) continue;
     peers_[n].timer_set = false;
     if (peers_[n].owes) renew(NodeId{n}, out);
   }
@@ -371,10 +353,14 @@ void Keeper::on_timer(Instant now, Outbox& out) {
 
 std::optional<NodeId> Keeper::backlog() const {
   if (journal_.bytes() > kBacklogBytes) return backups_.kept_by();
+  // Where all rows are here no read waits, so only this keeps workers from outrunning the link.
+  bool link_is_full = std::ranges::any_of(books_, [](auto& b) { return b.changes.size() != 0; });
   for (uint32_t n = 0; n < peers_.size(); ++n) {
-    if (streams_.unacked_bytes(NodeId{n}) > kBacklogBytes) return NodeId{n};
+    const size_t bytes = streams_.unacked_bytes(NodeId{n});
+    if (bytes > kBacklogBytes) return NodeId{n};
+    link_is_full &= NodeId{n} == place_.self || bytes > kQueuedBytes;
   }
-  return std::nullopt;
+  return link_is_full ? std::optional(backups_.kept_by()) : std::nullopt;
 }
 
 std::optional<NodeId> Keeper::fetch_waits_for(const FetchCall& call) const {

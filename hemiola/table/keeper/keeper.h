@@ -1,7 +1,9 @@
-// A node's side of tables that adapt, whose rows may move (table/rows/placement.h): as owner of
-// rows, as holder of copies, and as the home node, which knows where its rows went.
+// A node's side of all tables (table/rows/placement.h): as owner of rows, as holder of copies, and
+// as the home node, which knows where its rows went.
 //
-// Invariants:
+// A row that arrives lacks just those of our updates that its message does not acknowledge; we add
+// them (read-my-writes, Ho et al. 2013). Under static that is all: updates, asks and marks for an
+// owner share one stream, so nothing is held back or settled. Where rows may move:
 // - A row has one owner. A node that gives a row away remembers the new owner and forwards requests
 //   to it, behind the message that brings the row. So a request finds the row.
 // - An owner gives a row away only while no third node keeps a copy. So the owner of a kept copy
@@ -28,9 +30,10 @@
 
 #include "hemiola/codec/row_packer.h"
 #include "hemiola/table/keeper/heat.h"
+#include "hemiola/table/keeper/holders.h"
 #include "hemiola/table/rows/calls.h"
 #include "hemiola/table/rows/intents.h"
-#include "hemiola/table/rows/keeper_messages.h"
+#include "hemiola/table/rows/messages.h"
 #include "hemiola/table/survival/backups.h"
 #include "hemiola/table/survival/generation.h"
 
@@ -41,37 +44,51 @@ class Keeper {
   static constexpr uint64_t kPaceTimer = 1;  // tag of its timers
 
   // initial: all rows have their initial values, which every node can compute.
-  Keeper(TableSet& tables, Backups& backups, bool initial);
+  Keeper(TableSet& tables, Streams& streams, Backups& backups, bool initial);
 
+  // Called before each event.
+  void set_time(Instant now) { now_ = now; }
   // Workers start in a later generation: asks for the rows that every node holds.
-  void begin(Instant now, Outbox& out);
-  void intend(WorkerId worker, Clock clock, std::vector<Intent>& intents, Instant now, Outbox& out);
+  void begin(Outbox& out);
+  void intend(WorkerId worker, Clock clock, std::vector<Intent>& intents, Outbox& out);
   // Completes the call once all rows are here.
-  void fetch(FetchCall& call, Instant now, Outbox& out);
+  void fetch(FetchCall& call, Outbox& out);
   void push(PushCall& call, Outbox& out);
-  void flush(DirtyKeys& dirty, Outbox& out);
-  void ticked(TickCall& call, Instant now, Outbox& out);
+  void flush(WorkerId worker, Clock clock, DirtyKeys& dirty, Outbox& out);
+  void ticked(TickCall& call, Outbox& out);
   void at_barrier(WorkerId worker, Outbox& out);
   void barrier_passed();
 
-  void on_message(const Envelope& envelope, Instant now, Outbox& out);
+  // Takes the next message of a stream. False: it could not be read, or only in part.
+  bool take(const Envelope& envelope, Outbox& out);
+  // After each message: sends a round that waited for the peer's acknowledgement.
+  void heard_from(NodeId peer, Outbox& out) {
+    if (peers_[peer.value].owes) renew(peer, out);
+  }
 
-  // As in Owner.
+  // All updates of clocks below `complete` are here: answers waiting asks and renews copies.
   void advance(Clock complete, Outbox& out);
-  void peer_ticked(NodeId peer, Instant now, Outbox& out);
-  void on_timer(Instant now, Outbox& out);
-  void link_again(NodeId peer, Outbox& out) { streams_.link_again(peer, out); }
+  Clock complete() const { return complete_; }
+  // Sends a peer the changes of the rows that it keeps, as soon as it may.
+  void renew(NodeId to, Outbox& out);
+  void on_timer(Outbox& out);
 
   // The last batch of updates made here; settled: all batches through this one are in their rows.
   uint32_t batches() const { return first_open_ + static_cast<uint32_t>(open_.size()) - 1; }
   bool settled(uint32_t batch) const { return static_cast<int32_t>(batch - first_open_) < 0; }
+  // A strict table still holds back some of this node's batches through this one.
+  bool holds_back(uint32_t batch) const;
+  // Adds what strict tables have held back of earlier clocks.
+  void add_held_back(Clock below);
+  // The last batch under static. No owner settles those; the journal knows when they are safe.
+  uint32_t last_fixed() const { return last_fixed_; }
 
   // survival.cc
   // An owner reports that these updates of ours are in their rows and the backups of those.
   bool safe(std::span<const SafeRecord> records);
   // A new owner reports that these rows, which we gave away, are safe there.
   bool safe_gifts(TableId table, std::span<const GoneRecord> gifts);
-  size_t journal_bytes() const { return journal_.bytes(); }
+  const Journal& journal() const { return journal_; }
   size_t gifts() const { return gifts_.size(); }
   // A gift is a row given away. The last one; gifts_safe: all gifts through this one are safe.
   uint64_t last_gift() const { return last_gift_; }
@@ -88,13 +105,17 @@ class Keeper {
   static constexpr size_t kChunkBytes = size_t{1} << 20;
   static constexpr size_t kBacklogBytes = size_t{64} << 20;
   static constexpr uint32_t kRoundsOpen = 2;
+  static constexpr int64_t kPacesGathered = 100;
 
   // We are asking for the row, or hold the ask back: for one read, or because workers will use it.
   static constexpr uint8_t kAsked = 1, kAskedWant = 2;
   static constexpr uint8_t kHot = 4;
 
-  // Counts down the changes by other nodes until the row is dropped (TableOptions::lingers).
+  // Under static a copy outlasts its intent for some renewals, which these bits count down. If
+  // nobody wants it by then, its next copy is brief: it ends with its intent. A copy that was read
+  // unannounced has all of kInterest and stays, since its next reader would have to wait.
   static constexpr uint8_t kInterestUnit = 8, kInterest = 7 * kInterestUnit;
+  static constexpr uint8_t kBrief = kHot;  // no row is hot under static
 
   // Counts down the refusals to give a shared row away (TableOptions::clings).
   static constexpr uint8_t kClingUnit = 64, kClings = 3 * kClingUnit;
@@ -110,30 +131,52 @@ class Keeper {
     std::vector<float> delta;
   };
 
-  // What is known of a table's keys: 7 bytes per key, and 16 per owned row that others keep.
+  // What is known of a table's keys: `holders` and 7 bytes per key, under static 1.
+  // A strict table has a book for each local worker; asks and gives name the book as their table.
   struct Book {
-    Rows* rows = nullptr;   // nullptr: not a table of ours
+    Rows* rows = nullptr;  // nullptr: workers use the table directly
+    TableId table;
+    Copies* shelf = nullptr;
+    bool fixed = false;  // static: an owned row is not on the shelf, and its slot is its key
+    bool strict = false;
+    uint8_t interest = 0;   // with which an announced copy begins
     Arena<uint16_t> where;  // last known owner + 1; 0: its home
     Arena<uint32_t> moves;  // how often the row had moved by then
     Arena<uint8_t> flags;
-    size_t words = 0;                         // per slot in the next two, with a bit per node
-    Arena<uint64_t> keepers;                  // by slot: nodes that keep a copy of an owned row
-    Arena<uint64_t> pending;                  // those of them that lack its last change
+    Holders holders;
     std::vector<std::vector<Key>> passing;    // by local worker: copies for its present clock
     std::vector<Key> unwanted;                // to be dropped at a tick, if still unwanted
     std::unordered_map<Key, uint32_t> loose;  // unsettled updates of rows without a kept copy
     std::unordered_map<Key, Held> held;
     std::unordered_map<Key, Early> early;
     std::optional<Heat> heat;
-    double clip_mean = 0;  // mean norm of updates to kept copies
-    uint32_t clip_seen = 0;
+    Arena<uint16_t> changes;  // by slot, see gathers(): 1 + those not passed on; 0: not listed
+    std::vector<Key> gathered;
+
+    Copies::Found look(Key key) const {
+      return fixed && rows->owns(key) ? Copies::Found{key.value, true} : shelf->look(key);
+    }
+    float* owned(uint32_t slot) const {
+      return fixed ? rows->owned(Key{slot}) : shelf->value(slot);
+    }
+    // Inlined by force: GCC drops the call of a function that only prefetches.
+    [[gnu::always_inline]] void prefetch_owned(Key key) const {
+      if (!fixed || key.value >= flags.size()) return;
+      holders.prefetch(key.value);
+      for (uint32_t c = 0; c < rows->row_length(); c += 16)
+        __builtin_prefetch(owned(key.value) + c);
+    }
   };
 
   struct Peer {
     // Rows given to the peer whose `taken` has not arrived, and how many times each was given.
     std::unordered_map<uint64_t, uint32_t> windows;
     std::vector<std::vector<Key>> pending;  // by table: rows to renew
-    std::deque<uint32_t> rounds;            // unacknowledged ones
+    std::deque<uint32_t> rounds;            // the last `renew` of each unacknowledged one
+    RoundBody told;                         // the last `round`
+    uint32_t last_change = 0;               // the number of its last `change` in the stream
+    uint32_t renewals = 0;                  // that came from it
+    bool keeps = false;                     // it may keep copies, and so needs rounds
     bool owes = false;
     Instant next_round;
     bool timer_set = false;
@@ -145,6 +188,7 @@ class Keeper {
   };
   struct Waiting {
     FetchCall* call = nullptr;
+    TableId book;
     std::vector<Key> keys;  // still missing
   };
   struct Leaving {
@@ -183,9 +227,9 @@ class Keeper {
 
    private:
     Open& open() { return keeper_.open_[*number_ - keeper_.first_open_]; }
-    std::byte* record(Key key, NodeId to, bool loose);
-    bool take_change(uint32_t slot, bool loose, std::byte* to);
-    void done(NodeId to, Outbox& out);
+    std::byte* record(Key key, NodeId to);
+    bool take_change(uint32_t slot, std::byte* to);
+    void done(Key key, NodeId to, bool loose, Outbox& out);
     void send_to(NodeId to, Outbox& out);
 
     Keeper& keeper_;
@@ -202,27 +246,26 @@ class Keeper {
   Book* book(TableId table) {
     return table.value < books_.size() && books_[table.value].rows ? &books_[table.value] : nullptr;
   }
+  TableId book_of(TableId table, WorkerId worker) const {
+    return TableId{table.value + (books_[table.value].strict ? local(worker) * tables_.size() : 0)};
+  }
   void set_up(TableId table, bool initial);
   void hold_all(TableId table, Book& book, bool initial);
   NodeId where(const Book& book, Key key) const;
   void learn(Book& book, Key key, NodeId owner, uint32_t moves);
-  uint64_t* keepers(Book& book, uint32_t slot) { return &book.keepers[slot * book.words]; }
-  bool kept_by_others(const Book& book, uint32_t slot, NodeId but) const;
-  std::optional<NodeId> only_keeper(const Book& book, uint32_t slot) const;
   uint32_t local(WorkerId worker) const { return worker.value - place_.first_worker().value; }
   bool valid(const Book& book, std::span<const Key> keys) const;
   void act_on(const Intents::Change& change, Outbox& out);
   bool of_interest(const Book& book, TableId table, Key key) const {
-    return intents_.wanted(table, key) || (book.flags[key.value] & kInterest) != 0;
+    return (book.flags[key.value] & kInterest) != 0 || intents_.wanted(table, key);
   }
   void take_interest(Book& book, std::span<const Key> keys);
+  static void linger_anew(Book& book, Key key);
   void lose_interest(Book& book, Key key);
   void drop_unwanted(TableId table, std::span<const Key> keys, Outbox& out);
   void leave_passing(TableId table, WorkerId worker);
   void clear_up(WorkerId worker, Outbox& out);
 
-  // False: the message could not be read, or only in part.
-  bool take(const Envelope& envelope, Outbox& out);
   bool on_round(NodeId from, Reader& reader, Outbox& out);
 
   // Hot rows.
@@ -232,12 +275,10 @@ class Keeper {
   void apply_heat(TableId table, const Heat::Verdict& verdict, Outbox& out);
 
   // ask.cc
-  bool is_there(const Rows& rows, Key key, Clock needed) const;
   bool has_come(Book& book, Key key, Clock needed);
   bool take_back(Book& book, Key key);
   void want(TableId table, std::span<const Key> keys, Outbox& out);
   void ask(TableId table, std::span<const Key> keys, bool want, Clock needed, Outbox& out);
-  void send_asks(const AskHead& head, const std::vector<std::vector<Key>>& by_node, Outbox& out);
   void recheck(Outbox& out);
   void asked_no_more(TableId table, Key key, uint8_t what, Outbox& out);
   void ask_what_was_held(TableId table, Key key, Outbox& out);
@@ -267,6 +308,7 @@ class Keeper {
   void take_units(const GiveHead& head, const GiveRecord& record, std::vector<UnitRecord> units,
                   NodeId from);
   const float* with_unseen(TableId table, Key key, const float* fresh, NodeId from, bool all);
+  void refresh(Book& book, uint32_t slot, const float* fresh);
   void index_message(Streams::Sent& message);
   bool on_taken(NodeId from, Reader& reader);
   void remember(const Giving& giving);
@@ -286,22 +328,24 @@ class Keeper {
   void push_row(Batch& batch, TableId table, Key key, Outbox& out);
   void show_early(Book& book, Key key, uint32_t slot);
   void add_early(TableId table, Key key, Outbox& out);
-  void add_to_row(const Book& book, uint32_t slot, const float* delta);
-  bool on_change(NodeId from, Reader& reader, Outbox& out);
-  void send_onward(const ChangeHead& head, std::vector<Writer>& onward, Outbox& out);
+  void add_to_row(const Book& book, float* row, const float* delta);
+  void add_change(Book& book, const ChangeHead& head, Key key, uint32_t slot, const float* delta);
+  bool add_fixed(const Bytes& body);
+  bool on_change(NodeId from, const Bytes& body, Outbox& out);
   bool on_settled(Reader& reader, Outbox& out);
   bool settle_as_told(uint32_t batch, uint32_t rows, Outbox& out);
   void settle(uint32_t batch, uint32_t rows, Outbox& out);
-  void clip(Book& book, uint32_t slot, float* delta) const;
-  void changed(TableId table, Book& book, Key key, uint32_t slot, NodeId by);
-  void renew(NodeId to, Outbox& out);
+  void changed(Book& book, Key key, uint32_t slot, NodeId by);
+  void pass_on(Book& book, Key key, uint32_t slot, NodeId by);
+  bool gathers(Book& book, Key key, uint32_t slot);
+  void pass_on_gathered();
   void send_round(NodeId to, Outbox& out);
-  bool on_renew(NodeId from, Reader& reader);
+  bool on_renew(NodeId from, Reader& reader, Outbox& out);
 
   TableSet& tables_;
   Backups& backups_;
   const Place place_;
-  Streams streams_;
+  Streams& streams_;
   Journal journal_;                           // own batches that are not settled, or not safe
   std::unordered_map<uint64_t, Gift> gifts_;  // by window(): rows given away and not safe yet
   std::set<uint64_t> gift_numbers_;           // of gifts_
@@ -319,6 +363,11 @@ class Keeper {
   std::deque<Open> open_;          // own batches that are not settled
   uint32_t first_open_ = 1;        // number of open_.front()
   std::optional<uint32_t> later_;  // number of the batch that holds this call's updates back
+  uint32_t last_fixed_ = 0;
+  WorkerId author_;  // of the updates of this call
+  Clock clock_;
+  std::vector<Bytes> held_back_;  // changes of strict tables, until their clock is complete
+  Instant gathered_until_;
   Clock complete_;
   std::vector<float> scratch_, delta_, change_;
   RowPacker packer_;

@@ -22,8 +22,6 @@ struct NodesForTest {
   const char* placement = "intent";
   const char* scheme = "async";
   uint32_t rows = 12;
-  double clip = 0;
-  uint8_t lingers = 0;
   uint8_t clings = 0;
   Duration pace;
 };
@@ -38,8 +36,6 @@ class KeeperTest : public testing::Test {
     table.spec = {"t", job.rows, 2, 0, {}};
     table.staleness = parse_staleness(job.scheme);
     table.placement = parse_placement(job.placement);
-    table.clip = job.clip;
-    table.lingers = job.lingers;
     table.clings = job.clings;
     table.pace = job.pace;
     for (uint32_t n = 0; n < job.nodes; ++n) {

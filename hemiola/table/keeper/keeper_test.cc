@@ -211,13 +211,12 @@ TEST_F(KeeperHotTest, Rows_that_are_not_hot_stay_under_replicate_and_move_under_
   }
 }
 
-TEST(KeeperRefusals, Rows_do_not_move_where_their_order_counts_or_copies_are_few) {
-  const auto refused = [](const char* scheme, uint32_t copies) -> std::string {
+TEST(KeeperRefusals, Rows_do_not_move_where_their_order_counts) {
+  const auto refused = [](const char* scheme) -> std::string {
     TableOptions table;
     table.spec = {"t", 12, 2, 0, {}};
     table.staleness = parse_staleness(scheme);
     table.placement = parse_placement("intent");
-    table.copies_max = copies;
     try {
       const TableSet set({table}, Place{NodeId{0}, 2, 1});
     } catch (const UserError& error) {
@@ -225,10 +224,9 @@ TEST(KeeperRefusals, Rows_do_not_move_where_their_order_counts_or_copies_are_few
     }
     return {};
   };
-  EXPECT_NE(refused("bsp strict", UINT32_MAX).find("needs placement static"), std::string::npos);
-  EXPECT_NE(refused("ssp(2)", 5).find("copies_max cannot be set"), std::string::npos);
+  EXPECT_NE(refused("bsp strict").find("needs placement static"), std::string::npos);
   for (const char* scheme : {"bsp", "ssp(2)", "essp(2)", "async"}) {
-    EXPECT_EQ(refused(scheme, UINT32_MAX), "") << scheme;
+    EXPECT_EQ(refused(scheme), "") << scheme;
   }
 }
 

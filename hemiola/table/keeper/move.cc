@@ -10,33 +10,31 @@ namespace hemiola {
 // Writes the row into the message. If it is given away, ours becomes a copy with that base.
 void Keeper::put_row(Giving& giving, Key key, uint32_t slot, GiveKind kind, Outbox& out) {
   Book& book = books_[giving.table.value];
-  Copies& shelf = book.rows->shelf();
+  Copies& shelf = *book.shelf;
   const uint32_t length = book.rows->row_length();
   Writer& writer = giving.writer;
-  if (writer.size() == 0) writer.put(GiveHead{{}, giving.table, complete_});
+  if (writer.size() == 0) {
+    writer.put(GiveHead{{}, giving.table, complete_});
+    if (book.fixed) writer.put(kind);
+  }
   if (kind == GiveKind::owned) ++book.moves[key.value];
   const size_t at = writer.size();
-  GiveRecord record{key, book.moves[key.value], kind};
-  writer.put(record);
+  GiveRecord record{key, book.fixed ? 0 : book.moves[key.value], kind};
+  book.fixed ? writer.put(key) : writer.put(record);
   if (kind == GiveKind::owned) {
     record.units = backups_.give(giving.table, key, writer);
     writer.patch(at, record);
   }
   const RowForm& form = form_of(book, kind);
   std::byte* const row = writer.skip(form.bytes());
-  {
+  if (kind != GiveKind::owned) packer_.put(form, book.owned(slot), row);
+  if (kind == GiveKind::kept) {
+    peers_[giving.to.value].keeps = true;
+    book.holders.set(slot, giving.to, true);
+  } else if (kind == GiveKind::owned) {
     LatchGuard guard(book.rows->latches(), shelf.value(slot));
     packer_.put(form, shelf.value(slot), row);
-  }
-  const uint64_t bit = uint64_t{1} << (giving.to.value % 64);
-  uint64_t* const keepers = &book.keepers[slot * book.words];
-  uint64_t* const pending = &book.pending[slot * book.words];
-  if (kind == GiveKind::kept) {
-    keepers[giving.to.value / 64] |= bit;
-    pending[giving.to.value / 64] &= ~bit;
-  } else if (kind == GiveKind::owned) {
-    std::fill_n(keepers, book.words, 0);
-    std::fill_n(pending, book.words, 0);
+    book.holders.clear(slot);
     vec().copy(shelf.base(slot), reinterpret_cast<const float*>(row), length);
     book.where[key.value] = static_cast<uint16_t>(giving.to.value + 1);
     book.flags[key.value] &= static_cast<uint8_t>(~kClings);
@@ -66,12 +64,7 @@ void Keeper::tell_homes(const Book& book, const Giving& giving, Outbox& out) {
     if (home == place_.self || home == giving.to) continue;
     by_home[home.value].push_back({key, book.moves[key.value], giving.to});
   }
-  for (uint32_t n = 0; n < by_home.size(); ++n) {
-    if (by_home[n].empty()) continue;
-    Writer writer(sizeof(KeysHead) + 4 + by_home[n].size() * sizeof(LocatedRecord));
-    writer.put(KeysHead{{}, giving.table}).put_all(std::span<const LocatedRecord>(by_home[n]));
-    streams_.send(NodeId{n}, Kind::located, std::move(writer), out);
-  }
+  tell_each(streams_, Kind::located, out, TableHead{{}, giving.table}, by_home);
 }
 
 void Keeper::give_away(TableId table, std::span<const std::pair<NodeId, Key>> rows, Outbox& out) {
@@ -79,7 +72,7 @@ void Keeper::give_away(TableId table, std::span<const std::pair<NodeId, Key>> ro
     Giving giving(table, NodeId{n});
     for (const auto& [to, key] : rows) {
       if (to != NodeId{n}) continue;
-      const Copies::Found found = books_[table.value].rows->shelf().look(key);
+      const Copies::Found found = books_[table.value].shelf->look(key);
       if (found.owned) put_row(giving, key, found.slot, GiveKind::owned, out);
     }
     send_rows(giving, out);
@@ -87,7 +80,7 @@ void Keeper::give_away(TableId table, std::span<const std::pair<NodeId, Key>> ro
 }
 
 bool Keeper::on_located(Reader& reader) {
-  const auto head = reader.get<KeysHead>();
+  const auto head = reader.get<TableHead>();
   const auto records = reader.get_all<LocatedRecord>();
   Book* book = this->book(head.table);
   if (!reader.finished() || !book) return false;
@@ -103,9 +96,17 @@ bool Keeper::on_give(NodeId from, Reader& reader, Outbox& out) {
   Book* book = this->book(head.table);
   RowPacker packer;
   std::vector<Key> taken;
+  const auto kind = book && book->fixed ? reader.get<GiveKind>() : GiveKind{};
   bool all = book && reader.ok();
-  while (all && reader.left() > 0) {
-    const auto record = reader.get<GiveRecord>();
+  Reader ahead = reader;
+  const auto records =
+      all && book->fixed ? RowRecords::read(ahead, book->rows->read_form()) : std::nullopt;
+  const auto keys = records ? records->keys() : std::vector<Key>{};
+  all = all && valid(*book, keys);
+  for (size_t i = 0; all && reader.left() > 0; ++i) {
+    book->shelf->prefetch(keys, i);
+    const auto record =
+        book->fixed ? GiveRecord{reader.get<Key>(), 0, kind} : reader.get<GiveRecord>();
     const std::byte* at = reader.skip_all<UnitRecord>(record.units);
     const RowForm& form = form_of(*book, record.kind);
     const std::byte* const encoded = reader.skip(form.bytes());
@@ -121,9 +122,7 @@ bool Keeper::on_give(NodeId from, Reader& reader, Outbox& out) {
     take_units(head, record, std::move(units), from);
   }
   if (!taken.empty()) {
-    Writer writer(sizeof(KeysHead) + 4 + taken.size() * sizeof(Key));
-    writer.put(KeysHead{{}, head.table}).put_all(std::span<const Key>(taken));
-    streams_.send(from, Kind::taken, std::move(writer), out);
+    tell(streams_, from, Kind::taken, out, TableHead{{}, head.table}, taken);
     tables_.moves(head.table).moved.fetch_add(taken.size(), std::memory_order_relaxed);
   }
   recheck(out);
@@ -134,16 +133,17 @@ bool Keeper::on_give(NodeId from, Reader& reader, Outbox& out) {
 bool Keeper::may_be(const Book& book, const GiveRecord& record) const {
   const Key key = record.key;
   if (!valid(book, {&key, 1}) || record.kind > GiveKind::owned) return false;
-  if (record.kind != GiveKind::passing && book.rows->owns(key)) return false;
-  return record.kind != GiveKind::owned || record.moves > book.moves[key.value];
+  if (record.kind == GiveKind::passing) return !book.rows->at_home(key);
+  if (!book.holders.possible() || book.rows->owns(key)) return false;
+  return record.kind != GiveKind::owned || (!book.fixed && record.moves > book.moves[key.value]);
 }
 
 // A copy for one read has come. True: we have a better one, or the row has moved since.
 bool Keeper::better_is_here(Book& book, Key key, uint32_t moves) {
-  const Copies& shelf = book.rows->shelf();
+  const Copies& shelf = *book.shelf;
   const Copies::Found found = shelf.look(key);
-  if (found.owned || moves < book.moves[key.value]) return true;
-  if (found.slot != Copies::kNone) return shelf.source(found.slot) != Copies::kNobody;
+  if (found.owned || (!book.fixed && moves < book.moves[key.value])) return true;
+  if (found.slot != Copies::kNone) return found.kept;
   if (!take_back(book, key)) return false;
   book.unwanted.push_back(key);
   return true;
@@ -163,7 +163,8 @@ void Keeper::take_in(Book& book, const GiveHead& head, const GiveRecord& record,
     learn(book, key, record.kind == GiveKind::owned ? place_.self : from, record.moves);
   }
   // If we are already asking again, our updates are still held back.
-  if (record.kind == GiveKind::owned || !comes(book, key)) add_early(head.table, key, out);
+  if (!book.fixed && (record.kind == GiveKind::owned || !comes(book, key)))
+    add_early(head.table, key, out);
   if (record.kind == GiveKind::kept) {
     tables_.moves(head.table).kept.fetch_add(1, std::memory_order_relaxed);
     if (!of_interest(book, head.table, key)) book.unwanted.push_back(key);
@@ -172,23 +173,31 @@ void Keeper::take_in(Book& book, const GiveHead& head, const GiveRecord& record,
 
 void Keeper::install(Book& book, const GiveHead& head, const GiveRecord& record, const float* row,
                      NodeId from) {
-  Copies& shelf = book.rows->shelf();
+  Copies& shelf = *book.shelf;
   const Key key = record.key;
   uint32_t slot = shelf.find(key);
   if (slot == Copies::kNone) slot = shelf.make(key);
-  const bool stale = book.rows->options().sabotage == Sabotage::moved_without_own_updates;
+  const bool stale =
+      book.strict || book.rows->options().sabotage == Sabotage::moved_without_own_updates;
   const float* fresh =
       stale ? row : with_unseen(head.table, key, row, from, record.kind == GiveKind::owned);
-  {
-    LatchGuard guard(book.rows->latches(), shelf.value(slot));
-    vec().refresh(shelf.value(slot), shelf.base(slot), fresh, book.rows->row_length());
-  }
-  show_early(book, key, slot);  // before workers can find the row
+  refresh(book, slot, fresh);
+  if (!book.fixed) show_early(book, key, slot);  // before workers can find the row
   if (record.kind == GiveKind::owned) {
     shelf.publish_owned(key, slot);
   } else {
     shelf.publish(key, slot, head.complete, record.kind == GiveKind::kept ? from : Copies::kNobody);
   }
+}
+
+// The copy gets a new base, and keeps what is still to be sent.
+void Keeper::refresh(Book& book, uint32_t slot, const float* fresh) {
+  float* const value = book.shelf->value(slot);
+  const uint32_t length = book.rows->row_length();
+  LatchGuard guard(book.rows->latches(), value);
+  vec().refresh(value, book.shelf->base(slot), fresh, length);
+  if (book.rows->options().sabotage == Sabotage::refresh_overwrites)
+    vec().copy(value, fresh, length);
 }
 
 // Returns `fresh` plus our updates that `from` had not received when it sent the row, that is, all
@@ -228,7 +237,7 @@ void Keeper::index_message(Streams::Sent& message) {
   message.indexed = true;
   Reader reader(message.body);
   if (message.kind == Kind::taken) {
-    message.table = reader.get<KeysHead>().table;
+    message.table = reader.get<TableHead>().table;
     message.origin = place_.self;
     for (const Key key : reader.get_all<Key>()) message.index.emplace(key.value, 0);
     return;
@@ -247,7 +256,7 @@ void Keeper::index_message(Streams::Sent& message) {
 }
 
 bool Keeper::on_taken(NodeId from, Reader& reader) {
-  const auto head = reader.get<KeysHead>();
+  const auto head = reader.get<TableHead>();
   const auto keys = reader.get_all<Key>();
   if (!reader.finished()) return false;
   auto& windows = peers_[from.value].windows;
@@ -265,26 +274,24 @@ bool Keeper::on_taken(NodeId from, Reader& reader) {
 
 // While a peer's `taken` of a row is missing, its `leave` means the copy that it had before.
 bool Keeper::on_leave(NodeId from, Reader& reader, Outbox& out) {
-  const auto head = reader.get<KeysHead>();
+  const auto head = reader.get<TableHead>();
   const auto keys = reader.get_all<Key>();
   Book* book = this->book(head.table);
-  if (!reader.finished() || !book || !valid(*book, keys)) return false;
+  if (!reader.finished() || !book || !book->holders.possible() || !valid(*book, keys)) return false;
   const auto& windows = peers_[from.value].windows;
-  const uint64_t bit = uint64_t{1} << (from.value % 64);
   for (const Key key : keys) {
-    const Copies::Found found = book->rows->shelf().look(key);
+    const Copies::Found found = book->look(key);
     if (!found.owned || windows.contains(window(head.table, key))) continue;
-    book->keepers[found.slot * book->words + from.value / 64] &= ~bit;
-    book->pending[found.slot * book->words + from.value / 64] &= ~bit;
+    book->holders.set(found.slot, from, false);
   }
-  drop_unwanted(head.table, keys, out);
+  if (!book->fixed) drop_unwanted(head.table, keys, out);
   return true;
 }
 
 // Unlinks the rows: workers no longer find them, but may hold pointers until they tick.
 void Keeper::leave(TableId table, std::span<const Key> keys) {
   if (keys.empty()) return;
-  Copies& shelf = books_[table.value].rows->shelf();
+  Copies& shelf = *books_[table.value].shelf;
   Leaving leaving{table, {}, 0};
   const bool clings = tables_.rows(table).options().sabotage == Sabotage::never_released;
   for (const Key key : keys) {
@@ -314,7 +321,7 @@ void Keeper::pass(WorkerId worker, uint64_t unlinkings, Outbox& out) {
 // No worker holds a pointer any more: sends the last updates and frees the slots.
 void Keeper::release(Leaving leaving, Outbox& out) {
   Book& book = books_[leaving.table.value];
-  Copies& shelf = book.rows->shelf();
+  Copies& shelf = *book.shelf;
   std::vector<std::vector<Key>> left(place_.nodes);
   Batch batch(*this, leaving.table, true);
   std::erase_if(leaving.keys, [&](const auto& key_and_unlinking) {
@@ -329,12 +336,7 @@ void Keeper::release(Leaving leaving, Outbox& out) {
     return true;
   });
   batch.send(out);
-  for (uint32_t n = 0; n < left.size(); ++n) {
-    if (left[n].empty()) continue;
-    Writer writer(sizeof(KeysHead) + 4 + left[n].size() * sizeof(Key));
-    writer.put(KeysHead{{}, leaving.table}).put_all(std::span<const Key>(left[n]));
-    streams_.send(NodeId{n}, Kind::leave, std::move(writer), out);
-  }
+  tell_each(streams_, Kind::leave, out, TableHead{{}, leaving.table}, left);
   if (!leaving.keys.empty()) asked_.push_back(std::move(leaving));
 }
 

@@ -1,4 +1,4 @@
-// TableOptions::lingers, clings and pace: rows that are kept for a while, or not given away at
+// Rows that are kept for a while, or not given away at
 // once, and changes that are sent together.
 #include "hemiola/table/keeper/keeper_for_test.h"
 
@@ -16,96 +16,67 @@ class KeeperPaceTest : public KeeperTest {
     settle();
     ASSERT_EQ(owner(0), 1u);
   }
-  // Node 1 owns row 0 and wants it; node 2 keeps a copy, which it wanted in its first clock only.
-  void kept_once(const NodesForTest& job) {
-    start(job);
-    want(1, 0);
-    settle();
-    want(2, 0, 1);
-    settle();
-    ASSERT_TRUE(keeps(2, 0));
-  }
   // Ticks until the node's intents are over and the owner knows.
   void leave(uint32_t node) {
     for (int i = 0; i < 3; ++i) tick(node), settle();
     ASSERT_FALSE(finds(node, 0));
   }
-  void changed_by(uint32_t node) {
-    push(node, {Key{0}});
-    settle();
-    tick(node);
-    settle();
-  }
+  // Node 0 changes row 0, and a clock of node 1 brings the round.
+  void renew() { push(0, {Key{0}}), tick(1), settle(); }
   size_t renewals(uint32_t to) { return waiting(0, to, Kind::renew); }
   void pass(Duration time) { now_ = now_ + time; }
 };
 
-TEST_F(KeeperPaceTest, Without_lingering_a_row_that_was_wanted_once_goes_to_who_wants_it_next) {
+TEST_F(KeeperPaceTest, A_row_that_was_wanted_once_goes_to_who_wants_it_next) {
   wanted_once({.nodes = 3});
   want(2, 0);
   settle();
   EXPECT_EQ(owner(0), 2u);
 }
 
-TEST_F(KeeperPaceTest, A_row_that_lingers_is_shared_until_others_have_changed_it_so_often) {
-  wanted_once({.nodes = 3, .lingers = 3});
-  want(2, 0);
-  settle();
-  EXPECT_EQ(owner(0), 1u);
-  EXPECT_TRUE(keeps(2, 0));
-  for (int i = 0; i < 2; ++i) changed_by(2);
-  tick(1), settle();
-  EXPECT_EQ(owner(0), 1u) << "two of three changes";
-  changed_by(2);
-  tick(1), settle();
-  EXPECT_EQ(owner(0), 2u);
-  EXPECT_EQ(value(2, 0), 3);
-}
-
-TEST_F(KeeperPaceTest, Who_wants_the_row_again_lingers_anew) {
-  wanted_once({.nodes = 3, .lingers = 2});
-  want(2, 0);
-  settle();
-  changed_by(2);
-  want(1, 0, 2);  // for its present clock
-  settle();
-  tick(1), settle();
-  changed_by(2);
-  tick(1), settle();
-  EXPECT_EQ(owner(0), 1u) << "one change since";
-  changed_by(2);
-  tick(1), settle();
-  EXPECT_EQ(owner(0), 2u);
-}
-
-TEST_F(KeeperPaceTest, Own_changes_do_not_end_the_interest_of_an_owner) {
-  wanted_once({.nodes = 3, .lingers = 1});
-  want(2, 0);
-  settle();
-  for (int i = 0; i < 5; ++i) changed_by(1);
-  EXPECT_EQ(owner(0), 1u);
-  EXPECT_TRUE(keeps(2, 0));
-}
-
-TEST_F(KeeperPaceTest, A_copy_that_lingers_is_renewed_so_often_and_then_left) {
-  kept_once({.nodes = 3, .lingers = 2});
-  tick(2), settle();
-  ASSERT_TRUE(keeps(2, 0)) << "its intent is over";
-  for (int i = 1; i <= 2; ++i) {
-    push(1, {Key{0}});
-    tick(2), settle();  // a clock of the peer brings the round
-    EXPECT_EQ(value(2, 0), i);
+TEST_F(KeeperPaceTest, Under_static_an_unused_copy_is_left_and_the_next_one_ends_with_its_intent) {
+  start({.nodes = 3, .placement = "static"});
+  want(1, 0, 1), settle();
+  for (int i = 0; i < 9; ++i) tick(1), settle();
+  ASSERT_TRUE(keeps(1, 0)) << "a row that nobody changes costs nothing";
+  for (int i = 1; i <= 4; ++i) {
+    renew();
+    EXPECT_EQ(value(1, 0), i);
   }
-  tick(2), settle();
-  EXPECT_FALSE(finds(2, 0));
-  tick(2), settle();
-  EXPECT_EQ(owner(0), 1u);
+  leave(1);
+  want(1, 0, clocks_[1][0] + 1), settle();
+  EXPECT_TRUE(keeps(1, 0));
+  leave(1);
 }
 
-TEST_F(KeeperPaceTest, Where_staleness_is_bounded_nothing_lingers) {
-  kept_once({.nodes = 3, .scheme = "ssp(9)", .lingers = 7});
-  tick(2), settle();
-  EXPECT_FALSE(finds(2, 0));
+TEST_F(KeeperPaceTest, Under_static_a_copy_that_was_read_unannounced_stays) {
+  start({.nodes = 3, .placement = "static"});
+  fetch(1, 0), settle();
+  for (int i = 0; i < 20; ++i) renew();
+  EXPECT_EQ(value(1, 0), 20);
+}
+
+TEST_F(KeeperPaceTest, A_bound_does_not_make_copies_older_while_the_slowest_node_stands_still) {
+  for (const char* scheme : {"async", "ssp(10)", "essp(10)"}) {
+    sets_.clear(), machines_.clear(), lines_.clear();
+    start({.nodes = 3, .placement = "static", .scheme = scheme});
+    want(1, 0), settle();
+    for (int i = 1; i <= 8; ++i) {
+      renew();
+      EXPECT_EQ(value(1, 0), i) << scheme;
+    }
+  }
+}
+
+TEST_F(KeeperPaceTest, Under_replicate_a_row_goes_out_after_a_change_for_each_copy_or_in_time) {
+  start({.nodes = 4, .placement = "replicate", .pace = milliseconds(10)});
+  tick(1), settle();
+  for (const int seen : {0, 0, 3, 3}) {
+    pass(milliseconds(10)), renew();
+    EXPECT_EQ(value(1, 0), seen);
+  }
+  pass(seconds(1)), tick(1), settle();
+  EXPECT_EQ(value(1, 0), 4);
 }
 
 // ---- clings ---------------------------------------------------------------------------------

@@ -52,7 +52,7 @@ bool Keeper::safe(std::span<const SafeRecord> records) {
   const bool all = std::all_of(records.begin(), records.end(), [&](const SafeRecord& record) {
     return journal_.report(record.batch, record.rows);
   });
-  backups_.keeps_from(place_.self, true, journal_.low());
+  backups_.keeps_from(place_.self, journal_.low());
   return all;
 }
 
@@ -68,7 +68,16 @@ bool Keeper::safe_gifts(TableId table, std::span<const GoneRecord> gifts) {
 }
 
 void Keeper::salvage(TableGeneration& into) {
-  into.moving = std::move(journal_);
+  journal_.each([&](uint32_t, const Journal::Batch& batch) {
+    into.sent.insert(into.sent.end(), batch.bodies.begin(), batch.bodies.end());
+  });
+  for (uint32_t n = 0; n < peers_.size(); ++n) {
+    into.received.push_back(peers_[n].last_change);
+    for (const Streams::Sent& sent : streams_.unacked(NodeId{n})) {
+      if (backups_.on() || sent.kind != Kind::change) continue;
+      if (book(Reader(sent.body).get<ChangeHead>().table)->fixed) into.sent.push_back(sent.body);
+    }
+  }
   for (auto& [place, gift] : gifts_) {
     into.given.push_back({TableId{static_cast<uint32_t>(place >> 32)},
                           Key{static_cast<uint32_t>(place)}, std::move(gift)});

@@ -21,16 +21,13 @@ struct TableCall : Call {
   NodeId waited_for{UINT32_MAX};
 };
 
-// Fetches rows of other nodes, complete through `needed`. With `sink` empty they become copies (in
-// the view of the calling worker); else row i is written to sink[i] and no copy is kept.
+// Fetches copies for the calling worker, complete through `needed`.
 struct FetchCall : TableCall {
   FetchCall() : TableCall(TableOp::fetch) {}
   TableId table;
   Clock needed;
   std::vector<Key> keys;
-  std::vector<float*> sink;
-
-  uint32_t open = 0;  // used by the machine: answers still missing
+  bool open = false;  // used by the machine: rows are still missing
 };
 
 // Adds to rows of which this node has no copy. Done when the updates are sent and no owner is too

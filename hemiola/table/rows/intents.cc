@@ -28,7 +28,7 @@ Intents::Intents(const TableSet& tables)
     : place_(tables.place()), workers_(tables.place().workers_per_node) {
   for (uint32_t t = 0; t < tables.size(); ++t) {
     const Rows& rows = tables.rows(TableId{t});
-    counts_.emplace_back(rows.adapts() ? rows.partition().rows() : 0);
+    counts_.emplace_back(rows.direct() ? 0 : rows.partition().rows(), !rows.adapts());
   }
 }
 

@@ -2,25 +2,6 @@
 
 namespace hemiola {
 
-Bytes PullBody::encode() const {
-  Writer writer(24 + keys.size() * sizeof(Key));
-  writer.put(request).put(table).put(needed).put(subscribe);
-  writer.put_all(std::span<const Key>(keys));
-  return std::move(writer).take();
-}
-
-std::optional<PullBody> PullBody::decode(const Bytes& body) {
-  Reader reader(body);
-  PullBody pull;
-  pull.request = reader.get<uint32_t>();
-  pull.table = reader.get<TableId>();
-  pull.needed = reader.get<Clock>();
-  pull.subscribe = reader.get<bool>();
-  pull.keys = reader.get_all<Key>();
-  if (!reader.finished()) return std::nullopt;
-  return pull;
-}
-
 std::optional<RowRecords> RowRecords::read(Reader& reader, const RowForm& form) {
   if (!reader.ok()) return std::nullopt;
   RowRecords records(form);
@@ -34,6 +15,12 @@ Key RowRecords::key(size_t i) const {
   Key key;
   std::memcpy(&key, records_ + i * record_, sizeof(Key));
   return key;
+}
+
+std::vector<Key> RowRecords::keys() const {
+  std::vector<Key> all(count_);
+  for (size_t i = 0; i < count_; ++i) all[i] = key(i);
+  return all;
 }
 
 const float* RowRecords::row(size_t i) {

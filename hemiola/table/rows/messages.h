@@ -1,21 +1,28 @@
-// The table machine's messages. Each row follows its key, as floats or in the coding of its table
-// (codec/row_coding.h).
+// The table machine's messages. Each begins with a StreamHead and is taken in exactly once, in
+// order on each pair of nodes (core/streams.h).
 //
-//   pull        holder -> owner   send me these rows, complete through `needed`
-//   rows        owner -> holder   the answer: the rows in the order asked for
-//   update      holder -> owner   add these; numbered without gaps on each pair of nodes
-//   mark        all -> all        I sent all my updates of clocks below `clock` before this
-//   refresh     owner -> holder   new values of rows of which you hold a copy
-//   applied     both ways         owner: I have added your batches through `batch`, and my rows are
-//                                 complete through `complete`; holder: I have refresh `round`
-//   unsubscribe holder -> owner   I dropped these copies
+//   mark     all -> all         my updates of clocks below `clock` are before this, or settled
+//   ask      any -> owner       send me these rows: for one read, or because my workers want them
+//   give     owner -> asker     a copy for one read, a copy that I keep fresh, or the row itself
+//   taken    new -> old owner   I own these rows now; they hold all updates that I sent you before
+//   change   any -> owner       add these
+//   settled  owner -> origin    N updates of your batch are in their rows; not under static
+//   renew    owner -> holder    new values of rows of which you keep a copy
+//   round    owner -> holder    your copies of my rows are complete through `complete`
+//   leave    holder -> owner    I have dropped my copies of these rows
+//   located  old owner -> home  these nodes own these rows now
+//   heat     any -> home        how often my workers wanted these rows
+//   hot      home -> all        keep copies of these rows from now on, and no longer of those
+//   acked    both ways          bare acknowledgement
+//
+// A node that does not own a row forwards an ask or a change to the last owner that it knows.
 #pragma once
 
 #include <optional>
 #include <vector>
 
 #include "hemiola/codec/row_coding.h"
-#include "hemiola/core/wire.h"
+#include "hemiola/core/streams.h"
 
 namespace hemiola {
 
@@ -31,6 +38,7 @@ class RowRecords {
 
   size_t count() const { return count_; }
   Key key(size_t i) const;
+  std::vector<Key> keys() const;
   // The row's floats, valid until the next call. REQUIRES: bodies start at multiples of 4 bytes.
   const float* row(size_t i);
   const std::byte* encoded(size_t i) const { return records_ + i * record_ + sizeof(Key); }
@@ -45,31 +53,6 @@ class RowRecords {
   std::vector<float> decoded_;
 };
 
-struct PullBody {
-  uint32_t request = 0;
-  TableId table;
-  Clock needed;
-  bool subscribe = false;
-  std::vector<Key> keys;
-
-  Bytes encode() const;
-  static std::optional<PullBody> decode(const Bytes& body);
-};
-
-struct RowsHead {
-  uint32_t request = 0;
-  Clock complete;
-  BatchSeq applied;
-};
-
-struct UpdateHead {
-  BatchSeq batch;
-  TableId table;
-  WorkerId worker;      // who made them; matters under strict BSP only
-  Clock clock;          // when; matters under strict BSP only
-  uint32_t packed = 0;  // 1: rows are in the table's coding; 0: floats
-};
-
 // The sender's whole clock state, so that a later mark replaces an earlier one. generation:
 // barriers passed; start: the clock after the last one. clock: kClockNever when all workers of the
 // node wait at the next barrier, where their highest clock was `last`.
@@ -80,31 +63,93 @@ struct MarkBody {
   Clock last;
 };
 
-// A mark counts once the receiver has the sender's batches through `batches`. After a lost link it
-// may overtake them: then it is ignored, and comes again behind them.
 struct MarkMessage {
+  StreamHead stream;
   MarkBody mark;
-  BatchSeq batches;
+  uint32_t low = 0;  // as in RoundBody
 };
 
-struct RefreshHead {
+struct AskHead {
+  StreamHead stream;
   TableId table;
-  BatchSeq applied;
+  NodeId origin;
+  Clock needed;
+  uint32_t want = 0;  // 1: the asker's workers have announced that they will use them
+  uint32_t hops = 0;
+  // uint32_t count, keys
 };
 
-struct AppliedBody {
-  BatchSeq batch;
+enum class GiveKind : uint32_t { passing, kept, owned };
+
+struct GiveHead {  // GiveRecords follow; under static one GiveKind and RowRecords
+  StreamHead stream;
+  TableId table;
   Clock complete;
-  uint32_t round = 0;     // the round of refreshes that this message closes; 0: none
-  uint32_t after = 0;     // the round has all changes since this one, which the holder must have
-  uint32_t received = 0;  // the last round that the sender has taken in
 };
 
-template <Packed Head>
-Bytes encode_head(const Head& head) {
-  Writer writer(sizeof(Head));
+struct GiveRecord {  // UnitRecords and the row follow; an owned row travels as floats
+  Key key;
+  uint32_t moves = 0;  // how often the row has changed its owner
+  GiveKind kind{};
+  uint32_t units = 0;  // UnitRecords that follow, if the row is given away
+};
+
+struct ChangeHead {  // RowRecords follow
+  StreamHead stream;
+  TableId table;
+  NodeId origin;
+  uint32_t batch = 0;   // as the origin numbers it
+  uint32_t packed = 0;  // 1: rows are in the table's coding; 0: floats
+  Clock clock;          // strict tables add in the order of these two
+  WorkerId worker;
+};
+
+struct SettledBody {
+  StreamHead stream;
+  uint32_t batch = 0;
+  uint32_t rows = 0;
+};
+
+// Begins all other messages about a table. A list follows; in `hot` two, in `renew` RowRecords.
+struct TableHead {
+  StreamHead stream;
+  TableId table;
+};
+
+struct RoundBody {
+  StreamHead stream;
+  Clock complete;
+  uint32_t low = 0;  // the sender has dropped its batches below this one
+};
+
+struct LocatedRecord {
+  Key key;
+  uint32_t moves = 0;
+  NodeId owner;
+};
+
+struct HeatRecord {
+  Key key;
+  float share = 0;  // fraction of the sender's clocks in which it wanted the row
+};
+
+// Sends a head with lists behind it, and returns the message's number.
+template <Packed Head, class... T>
+uint32_t tell(Streams& streams, NodeId to, Kind kind, Outbox& out, const Head& head,
+              const std::vector<T>&... lists) {
+  Writer writer((sizeof head + ... + (4 + lists.size() * sizeof(T))));
   writer.put(head);
-  return std::move(writer).take();
+  (writer.put_all(std::span<const T>(lists)), ...);
+  return streams.send(to, kind, std::move(writer), out);
+}
+
+// Sends each node its list, unless that is empty.
+template <Packed Head, class T>
+void tell_each(Streams& streams, Kind kind, Outbox& out, const Head& head,
+               const std::vector<std::vector<T>>& by_node) {
+  for (uint32_t n = 0; n < by_node.size(); ++n) {
+    if (!by_node[n].empty()) tell(streams, NodeId{n}, kind, out, head, by_node[n]);
+  }
 }
 
 }  // namespace hemiola

@@ -14,7 +14,7 @@ enum class Sabotage : uint8_t {
   none,
   refresh_overwrites,  // a refresh overwrites unsent updates
   bound_off_by_one,    // a read accepts a copy that is one clock too old
-  applied_twice,       // a repeated batch is added again (and some are sent twice)
+  applied_twice,       // some batches are added twice
   acked_but_lost,      // some batches are acknowledged but not added
   rest_forgotten,      // the part of an update that a lossy coding drops is never sent
   // Rows that move:
@@ -38,31 +38,17 @@ struct TableOptions {
   // threads change the same float at once, one change may be lost (Hogwild).
   bool exact = true;
 
-  // How many rows of other nodes this node may cache. 0: none, so each pull asks the owner, and
-  // changing remote rows in place is refused.
-  uint32_t copies_max = UINT32_MAX;
-
   // How updates and fetched rows are packed. Strict staleness allows floats only.
   RowCoding coding;
-
-  // For placements other than static: an update of a kept copy is scaled down to this many times
-  // the usual norm if it is larger. 0: never.
-  double clip = 0;
-
-  // For placements other than static, without a staleness bound: a row is kept until other nodes
-  // have changed it this many times (0 to 7) since a worker here last wanted it. High values save
-  // moves where all nodes use all rows in turn; low ones save bytes where each node has its own: on
-  // WN18 two nodes send 2.5 kB for a triple with 4, and 1.0 kB with 0.
-  uint8_t lingers = 0;
 
   // For placements intent and nups: after two other nodes wanted a row at once, its owner refuses
   // to give it away this many times (0 to 3). Unless 0, each row starts with one refusal; otherwise
   // the node whose workers begin first would get all hot rows and send their changes to everybody.
   uint8_t clings = 0;
 
-  // Least time between rounds of changed rows from an owner to a node (0 with a staleness bound) or
-  // to its backup, so that changes by several nodes travel together. Keep it short: nodes that
-  // change a hot row without seeing each other's changes overshoot.
+  // Least time between rounds of changed rows from an owner to a node (0 with a staleness bound or
+  // under static) or to its backup, so that changes by several nodes travel together. Keep it
+  // short: nodes that change a hot row without seeing each other's changes overshoot.
   Duration pace = milliseconds(10);
 
   Sabotage sabotage = Sabotage::none;

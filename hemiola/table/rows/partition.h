@@ -6,6 +6,7 @@
 // first rows are often the hottest: they are dealt one by one.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <vector>
 
@@ -35,8 +36,10 @@ class Partition {
   // Calls f(key) for the rows of a node, in order. Nodes that leave own nothing.
   template <class F>
   void each_of(NodeId node, F&& f) const {
-    for (uint32_t k = 0; k < rows_ && node.value < nodes_; ++k) {
-      if (owner(Key{k}) == node) f(Key{k});
+    for (uint64_t k = 0, end = 0; k < rows_ && node.value < nodes_; k = end) {
+      end = std::min<uint64_t>(rows_, k + (k < first_rows_ ? 1 : 1U << shift_));
+      if (owner(Key{static_cast<uint32_t>(k)}) != node) continue;
+      for (; k < end; ++k) f(Key{static_cast<uint32_t>(k)});
     }
   }
 

@@ -44,14 +44,14 @@ std::string Placement::name() const {
 }
 
 Placement parse_placement(std::string_view text) {
-  using Kind = Placement::Kind;
+  using By = Placement::Kind;
   if (text == "static") return {};
-  if (text == "relocate") return {Kind::relocate};
-  if (text == "replicate") return {Kind::replicate, Placement::kAll};
-  if (text == "nups") return {Kind::nups};
-  if (text == "intent") return {Kind::intent};
-  if (const auto n = count_in(text, "replicate")) return {Kind::replicate, *n};
-  if (const auto n = count_in(text, "nups")) return {Kind::nups, *n};
+  if (text == "relocate") return {By::relocate};
+  if (text == "replicate") return {By::replicate, Placement::kAll};
+  if (text == "nups") return {By::nups};
+  if (text == "intent") return {By::intent};
+  if (const auto n = count_in(text, "replicate")) return {By::replicate, *n};
+  if (const auto n = count_in(text, "nups")) return {By::nups, *n};
   throw UserError("unknown placement `" + std::string(text) +
                   "`: use static, relocate, replicate, replicate(N), nups, nups(N) or intent");
 }

@@ -3,7 +3,7 @@
 // One mechanism, five settings. A row has one owner. A node that announces that it will use a row
 // (intend) becomes its owner, or gets a copy that stays fresh while the intent lasts:
 //
-//   static      rows stay where their key says; copies come and go with reads
+//   static      rows stay where their key says; copies stay fresh while they are used
 //   relocate    a row moves to the node that announced it last (Lapse)
 //   replicate   rows stay; every node holds copies of all, or of the N hottest
 //   nups        every node holds copies of the hottest rows; the others move (NuPS)
@@ -35,7 +35,7 @@ struct Placement {
   }
   // Every node holds some of the rows.
   bool replicates() const { return kind == Kind::replicate || kind == Kind::nups; }
-  // Anything but static: intents are acted on.
+  // Anything but static.
   bool adapts() const { return kind != Kind::fixed; }
 
   std::string name() const;  // "static", "replicate", "replicate(100)", "nups", "nups(100)", ...

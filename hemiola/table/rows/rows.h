@@ -1,9 +1,8 @@
 // The rows of one table on one node: the only structure that workers and the loop thread share.
 //
 // Who may do what:
-// - Owned rows lie at the same places on all nodes and never move. Any thread may read or change
-// them. A change takes
-//   the row's latch if the table is exact and several threads write.
+// - Any thread may read or change an owned row. A change takes the row's latch if the table is
+//   exact and several threads write.
 // - A copy has a value, which workers read and change, and a base: the value that its owner knows,
 //   our sent batches included. value - base is still to be sent. Only the loop thread touches
 //   bases, and only it makes, refreshes and drops copies.
@@ -38,7 +37,7 @@ class Copies {
   static constexpr uint32_t kNone = UINT32_MAX;
   static constexpr uint32_t kMostRows = (uint32_t{1} << 29) - 1;
 
-  Copies(uint32_t keys, uint32_t row_length, bool counts_use);
+  Copies(uint32_t keys, uint32_t row_length);
 
   // Any thread. The slot of the key's row, or kNone.
   uint32_t find(Key key) const { return look(key).slot; }
@@ -85,7 +84,7 @@ class Copies {
   // Called at each place of a loop over keys: prefetches the slots of keys 16 places ahead and the
   // rows of keys 8 places ahead.
   static constexpr size_t kAhead = 8;
-  void prefetch(std::span<const Key> keys, size_t at) const {
+  [[gnu::always_inline]] void prefetch(std::span<const Key> keys, size_t at) const {
     if (at + 2 * kAhead < keys.size()) {
       __builtin_prefetch(&slots_[keys[at + 2 * kAhead].value]);
     }
@@ -93,10 +92,9 @@ class Copies {
     const uint32_t slot = slots_[keys[at + kAhead].value].load(std::memory_order_relaxed);
     if (slot == 0) return;
     __builtin_prefetch(value((slot & kSlot) - 1));
+    if (is_owned(slot)) return;
+    __builtin_prefetch(base((slot & kSlot) - 1));
     __builtin_prefetch(&notes_[(slot & kSlot) - 1]);
-  }
-  void touch(uint32_t slot) const {
-    if (counts_use_) used_[slot].store(1, std::memory_order_relaxed);
   }
 
   // Loop thread only.
@@ -116,9 +114,6 @@ class Copies {
     const uint32_t entry = slots_[key.value].load(std::memory_order_relaxed);
     return (entry & kUnlinked) != 0 && unlinking_of_[(entry & kSlot) - 1] == unlinking;
   }
-  uint32_t held() const { return held_; }
-  // Goes round the slots for up to `count` keys whose copies were not used since the last time.
-  std::vector<Key> unused(uint32_t count);
 
  private:
   // Only the loop thread writes.
@@ -130,7 +125,6 @@ class Copies {
   }
 
   uint32_t stride_;
-  bool counts_use_;
   struct Note {
     std::atomic<int32_t> tag;
     std::atomic<uint32_t> source;  // node + 1
@@ -141,14 +135,10 @@ class Copies {
   Arena<float> rows_;                     // per slot: the value
   Arena<float> bases_;                    // per slot, used by copies only
   Arena<Note> notes_;                     // per slot
-  Arena<std::atomic<uint8_t>> used_;      // per slot, when use is counted
-  Arena<Key> keys_;                       // per slot, when use is counted
   Arena<uint32_t> unlinking_of_;          // per slot: the number of its last unlinking
   uint32_t unlinkings_ = 0;
   std::vector<uint32_t> free_;
   uint32_t slots_made_ = 0;
-  uint32_t held_ = 0;
-  uint32_t hand_ = 0;
 };
 
 class Rows {
@@ -171,12 +161,21 @@ class Rows {
   bool owns(Key key) const {
     return adapts_ ? views_[0]->owns(key) : partition_.owner(key) == self_;
   }
-  // The placement is not static and there are other nodes: table/keeper/keeper.h manages the rows.
+  // The placement is not static and there are other nodes.
   bool adapts() const { return adapts_; }
   // The slots of a table that adapts, for owned rows and copies alike.
   Copies& shelf() const { return *views_[0]; }
+  // The row if this node owns it, else nullptr.
+  float* if_owned(Key key) const {
+    if (!adapts_) return owns(key) ? owned(key) : nullptr;
+    const Copies::Found found = shelf().look(key);
+    return found.owned ? shelf().value(found.slot) : nullptr;
+  }
+  // REQUIRES: the table does not adapt. Then a row has the same place on all nodes.
   float* owned(Key key) const { return memory_->rows.data() + size_t{key.value} * stride_; }
   float* base() const { return memory_->rows.data(); }
+  // The constructor gave the owned rows their initial values.
+  bool filled() const { return filled_; }
   bool shares_memory_with(const Rows& other) const { return memory_ == other.memory_; }
   // This node owned these neighbours, and no longer does.
   void release(Key first, uint32_t count) const {
@@ -191,9 +190,11 @@ class Rows {
     return (memory_->changed[key.value / 64] >> (key.value % 64) & 1) != 0;
   }
 
+  // Workers use the row where it lies for good: it does not move, and they need no copy of it.
+  bool at_home(Key key) const { return !adapts_ && !options_.staleness.strict && owns(key); }
+
   // Every row is here and no copies are needed: kernels may index base() themselves.
   bool direct() const { return direct_; }
-  bool keeps_copies() const { return !views_.empty(); }
 
   // The copies that a local worker reads; strict tables have a set for each worker.
   Copies& copies(WorkerId worker) const {
@@ -207,7 +208,7 @@ class Rows {
   // Calls f(key) for each copy that the workers of this node share. Loop thread only.
   template <class F>
   void for_each_copy(F&& f) const {
-    for (uint32_t k = 0; keeps_copies() && k < partition_.rows(); ++k) {
+    for (uint32_t k = 0; !direct_ && k < partition_.rows(); ++k) {
       const bool here = view(0).find_unlinked(Key{k}) != Copies::kNone;
       if (here && !view(0).owns(Key{k})) f(Key{k});
     }
@@ -216,12 +217,9 @@ class Rows {
   // Calls f(key, row) for the rows that this node owns. REQUIRES: nothing moves meanwhile.
   template <class F>
   void for_each_owned(F&& f) const {
-    for (uint32_t k = 0; adapts_ && k < partition_.rows(); ++k) {
-      const Copies::Found found = shelf().look(Key{k});
-      if (found.owned) f(Key{k}, static_cast<const float*>(shelf().value(found.slot)));
+    for (uint32_t k = 0; k < partition_.rows(); ++k) {
+      if (const float* row = if_owned(Key{k})) f(Key{k}, row);
     }
-    if (adapts_) return;
-    partition_.each_of(self_, [&](Key key) { f(key, static_cast<const float*>(owned(key))); });
   }
 
  private:
@@ -233,6 +231,7 @@ class Rows {
   uint32_t stride_;
   bool direct_;
   bool adapts_;
+  bool filled_;
   // Has a place for each row, but only owned rows cost memory.
   struct Memory {
     Arena<float> rows;

@@ -51,7 +51,7 @@ TEST(Rows, Normal_initial_values_have_the_mean_and_deviation_asked_for) {
 TEST(Rows, One_node_needs_no_copies_and_one_writer_no_latches) {
   const Rows rows(table(10, 4), {NodeId{0}, 1, 1});
   EXPECT_TRUE(rows.direct());
-  EXPECT_FALSE(rows.keeps_copies());
+  EXPECT_EQ(rows.views(), 0u);
   EXPECT_FALSE(rows.latches().needed());
   EXPECT_TRUE(Rows(table(10, 4), {NodeId{0}, 1, 2}).latches().needed());
   TableOptions lock_free = table(10, 4);
@@ -65,7 +65,7 @@ TEST(Rows, An_empty_table_is_refused_by_name) {
 }
 
 TEST(Copies, A_copy_is_found_once_it_is_published_and_not_after_it_is_unlinked) {
-  Copies copies(8, 4, true);
+  Copies copies(8, 4);
   EXPECT_EQ(copies.find(Key{3}), Copies::kNone);
   const uint32_t slot = copies.make(Key{3});
   EXPECT_EQ(copies.find(Key{3}), Copies::kNone);
@@ -81,18 +81,17 @@ TEST(Copies, A_copy_is_found_once_it_is_published_and_not_after_it_is_unlinked) 
 }
 
 TEST(Copies, A_released_slot_serves_another_key_and_starts_with_zeros) {
-  Copies copies(8, 4, true);
+  Copies copies(8, 4);
   const uint32_t slot = copies.make(Key{3});
   copies.publish(Key{3}, slot, Clock{5});
   copies.value(slot)[0] = 9;
   copies.release(Key{3}, copies.unlink(Key{3}));
   EXPECT_EQ(copies.make(Key{6}), slot);
   EXPECT_EQ(copies.value(slot)[0], 0);
-  EXPECT_EQ(copies.held(), 1u);
 }
 
 TEST(Copies, A_copy_that_was_asked_for_again_is_not_freed_by_an_earlier_unlinking) {
-  Copies copies(8, 4, true);
+  Copies copies(8, 4);
   const uint32_t slot = copies.make(Key{3});
   copies.publish(Key{3}, slot, Clock{5});
   const uint32_t first = copies.unlink(Key{3});
@@ -100,16 +99,6 @@ TEST(Copies, A_copy_that_was_asked_for_again_is_not_freed_by_an_earlier_unlinkin
   copies.unlink(Key{3});
   copies.release(Key{3}, first);
   EXPECT_EQ(copies.find_unlinked(Key{3}), slot);
-}
-
-TEST(Copies, Copies_in_use_are_spared_for_one_round) {
-  Copies copies(8, 4, true);
-  for (uint32_t k = 0; k < 4; ++k) copies.publish(Key{k}, copies.make(Key{k}), Clock{0});
-  EXPECT_TRUE(copies.unused(4).empty());
-  copies.touch(copies.find(Key{2}));
-  const auto unused = copies.unused(4);
-  EXPECT_EQ(unused.size(), 3u);
-  EXPECT_EQ(std::count(unused.begin(), unused.end(), Key{2}), 0);
 }
 
 }  // namespace

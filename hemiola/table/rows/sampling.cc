@@ -80,11 +80,11 @@ std::string_view SamplingRule::preserves() const {
 }
 
 SamplingRule parse_sampling(std::string_view text) {
-  using Kind = SamplingRule::Kind;
+  using By = SamplingRule::Kind;
   if (text == "independent") return {};
-  if (text == "pool") return {Kind::pool};
-  if (text == "postponed") return {Kind::postponed};
-  if (text == "local") return {Kind::local};
+  if (text == "pool") return {By::pool};
+  if (text == "postponed") return {By::postponed};
+  if (text == "local") return {By::local};
   if (text.starts_with("pool(")) return parse_pool(text);
   throw UserError("unknown sampling `" + std::string(text) +
                   "`: use independent, pool, pool(U, G), postponed or local");

@@ -14,7 +14,7 @@
 namespace hemiola {
 
 // bound: a read at clock c sees every update of clocks <= c - bound - 1, of all workers.
-// push: owners send changed rows to holders when the clock advances; else holders ask.
+// push: owners keep all copies fresh; else only announced ones, and readers ask for the others.
 // strict: a worker sees others' updates only of clocks that all workers have finished, and owners
 //         add updates in a fixed order, so that runs are equal bit by bit.
 struct StalenessRule {
@@ -25,6 +25,8 @@ struct StalenessRule {
   bool strict = false;
 
   bool bounded() const { return bound != kUnbounded; }
+  // A copy that comes before the clock in which it is read can be of use.
+  bool fetches_ahead() const { return push || bound > 0; }
 
   // A read at clock c needs a copy that is complete through this clock. `floor` is the clock of the
   // last barrier: everybody sees what came before it, whatever the bound.

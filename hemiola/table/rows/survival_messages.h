@@ -7,7 +7,6 @@
 //   backup_end   owner -> backup   end of a round: acknowledge it at once
 //   safe         owner -> origin   N updates of your batch are in their rows and the backups
 //   safe_gift    owner -> giver    rows that you gave away are safe here
-//   keeps_from   origin -> owner   I have dropped my batches to you below this one
 //
 //   survivor     all -> all        the generations of which I have something
 //   offer        all -> new owner  a row: from its old owner, its backup or its giver
@@ -15,11 +14,9 @@
 //   all_offered  all -> all        I have the best version of all my rows: send what is to be added
 //   add          all -> new owner  an update that the row may lack
 //   added        all -> all        I have sent all; whoever hears this from all is complete
-//
-//   survival_acked  both ways      bare acknowledgement
 #pragma once
 
-#include "hemiola/core/streams.h"
+#include "hemiola/table/rows/messages.h"
 #include "hemiola/table/rows/units.h"
 
 namespace hemiola {
@@ -32,40 +29,24 @@ struct UnitRecord {
   uint32_t batch = 0;
 };
 
-// backup, offer: RowVersions follow, each with its units and row_length floats.
-struct RowsOfTable {
-  StreamHead stream;
-  TableId table;
-};
-
 // Among offers with the same number of moves, the highest version wins.
 enum class Version : uint32_t { given_away, backup, own };
 
-struct RowVersion {
+struct RowVersion {  // backup, offer: TableHead, then these, each with its units and its floats
   Key key;
   uint32_t moves = 0;  // how often the row had changed its owner
   Version version{};
   uint32_t units = 0;  // UnitRecords that follow
 };
 
-struct GoneRecord {  // backup_gone: RowsOfTable, then a list of these
+struct GoneRecord {  // backup_gone: TableHead, then a list of these
   Key key;
   uint32_t moves = 0;  // including the move away
 };
 
-struct SafeHead {  // a list of SafeRecord follows
-  StreamHead stream;
-  uint32_t moving = 0;  // 1: tables that adapt, whose batches have one count for all owners
-};
-
-struct SafeRecord {
+struct SafeRecord {  // safe: StreamHead, then a list of these
   uint32_t batch = 0;
   uint32_t rows = 0;
-};
-
-struct KeepsFromBody {
-  StreamHead stream;
-  uint32_t low = 0;
 };
 
 // Numbers of generations (table/survival/salvage.h); 0: none.
@@ -83,7 +64,7 @@ struct BackupEndBody {
 };
 
 // Three lists of uint32_t follow: old ranks for which the sender vouches (Restore::tell_offered),
-// by old rank the last batch that it added (static placement), and Homes::nodes.
+// TableGeneration::received, and Homes::nodes.
 struct OfferedHead {
   StreamHead stream;
   uint32_t old_nodes = 0;  // 0: the sender has nothing
@@ -91,7 +72,7 @@ struct OfferedHead {
   uint32_t first = 0;  // Homes::first
 };
 
-struct AddRecord {  // add: RowsOfTable, then a list of these, each with row_length floats
+struct AddRecord {  // add: TableHead, then a list of these, each with row_length floats
   Key key;
   uint32_t origin = 0;  // kUnsent: was never sent, so no row contains it
   uint32_t batch = 0;

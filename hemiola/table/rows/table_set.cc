@@ -13,7 +13,6 @@ TableSet::TableSet(std::vector<TableOptions> tables, Place place, Sampling sampl
       homes_(std::move(homes)),
       sampling_(std::move(sampling)),
       copies_(std::min(copies, place.nodes)),
-      refreshed_by_(place.nodes),
       rounds_(place.nodes) {
   if (copies != 1 && copies != 2) {
     throw UserError("tables can be kept in 1 copy or in 2, not in " + std::to_string(copies));
@@ -24,11 +23,8 @@ TableSet::TableSet(std::vector<TableOptions> tables, Place place, Sampling sampl
     const StalenessRule rule = options.staleness;
     const bool lax = options.sabotage == Sabotage::bound_off_by_one;
     if (rule.bounded()) gate_.bound = std::min(gate_.bound, rule.bound + (lax ? 1 : 0));
-    any_async_ |= !rule.bounded();
     const Rows* const then = before.empty() ? nullptr : before[tables_.size()].get();
     tables_.push_back(std::make_unique<Rows>(std::move(options), place_, homes_, then));
-    any_adapts_ |= tables_.back()->adapts();
-    any_push_ |= rule.push && !tables_.back()->adapts();
     moves_.push_back(std::make_unique<Moves>());
     ticks_alone_ &= tables_.back()->direct();
   }
@@ -49,9 +45,9 @@ void TableSet::check(const Sampling::Source& source) const {
                     " from table `" + spec.name + "`, which has " + std::to_string(spec.rows) +
                     " rows");
   }
-  using Kind = SamplingRule::Kind;
-  const Kind kind = sampling_.rule.kind;
-  const bool by_what_came = kind == Kind::postponed || kind == Kind::local;
+  using By = SamplingRule::Kind;
+  const By kind = sampling_.rule.kind;
+  const bool by_what_came = kind == By::postponed || kind == By::local;
   if (by_what_came && rows(source.table).options().staleness.strict &&
       !rows(source.table).direct()) {
     throw UserError("table `" + spec.name +

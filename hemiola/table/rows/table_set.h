@@ -1,6 +1,7 @@
 // The tables of one node, and the clocks that its loop publishes to its workers.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <memory>
 #include <span>
@@ -35,9 +36,6 @@ class TableSet {
 
   // The tightest bound of all tables: how far a worker may be ahead of the slowest.
   const StalenessRule& gate() const { return gate_; }
-  bool any_push() const { return any_push_; }  // a table with static placement pushes
-  bool any_adapts() const { return any_adapts_; }
-  bool any_async() const { return any_async_; }
   // No other thread or node needs to know when a worker ticks.
   bool ticks_alone() const { return ticks_alone_; }
 
@@ -56,15 +54,7 @@ class TableSet {
   // By local worker, written when it ends: rows of whose change the loop may not have heard.
   std::vector<std::vector<std::pair<TableId, Key>>> unreported;
 
-  // Our copies of a node's rows are complete through this clock, in tables with push.
-  Clock refreshed_by(NodeId node) const {
-    return Clock{refreshed_by_[node.value].load(std::memory_order_acquire)};
-  }
-  void set_refreshed_by(NodeId node, Clock clock) {
-    refreshed_by_[node.value].store(clock.value, std::memory_order_release);
-  }
-
-  // The same for tables that adapt, by the node's last round.
+  // Our kept copies of a node's rows are complete through this clock.
   Clock round_of(NodeId node) const {
     return Clock{rounds_[node.value].load(std::memory_order_acquire)};
   }
@@ -72,7 +62,18 @@ class TableSet {
     rounds_[node.value].store(clock.value, std::memory_order_release);
   }
 
-  // The loop's statistics of a table that adapts; read after the run.
+  // The clock through which a copy is complete.
+  Clock complete(const Copies& copies, uint32_t slot) const {
+    const NodeId source = copies.source(slot);
+    return std::max(copies.tag(slot), source == Copies::kNobody ? Clock{0} : round_of(source));
+  }
+  // `copies` has the row itself, or a copy that is complete through `needed`.
+  bool is_fresh(const Copies& copies, Key key, Clock needed) const {
+    const Copies::Found found = copies.look(key);
+    return found.owned || (found.slot != Copies::kNone && complete(copies, found.slot) >= needed);
+  }
+
+  // The loop's statistics of a table; read after the run.
   struct Moves {
     std::atomic<uint64_t> moved{0};  // rows that this node took over
     std::atomic<uint64_t> kept{0};   // copies that came to be kept fresh
@@ -89,11 +90,7 @@ class TableSet {
   uint32_t copies_;
   std::vector<std::unique_ptr<Rows>> tables_;
   StalenessRule gate_;
-  bool any_push_ = false;
-  bool any_adapts_ = false;
-  bool any_async_ = false;
   bool ticks_alone_ = true;
-  Arena<std::atomic<int32_t>> refreshed_by_;
   Arena<std::atomic<int32_t>> rounds_;
   std::vector<std::unique_ptr<Moves>> moves_;
 };

@@ -22,7 +22,7 @@ bool BackupShelf::put(TableId table, const RowVersion& head, std::span<const Uni
   Shelf& shelf = shelves_[table.value];
   if (head.key.value >= shelf.slots.size()) return false;
   uint32_t& slot = shelf.slots[head.key.value];
-  if (slot == 0 || slot == kGone) {
+  if (slot == 0) {
     ++shelf.held;
     if (shelf.free.empty()) {
       slot = ++shelf.made;
@@ -56,8 +56,8 @@ void BackupShelf::go_on(std::span<const Rows* const> rows, NodeId owner, BackupS
         --shelf.held;
         slot = 0;
       }
+      if (newer.shelves_[t].slots[k] == 0) continue;
       const Found found = newer.find(TableId{t}, Key{k});
-      if (found.row == nullptr) continue;
       put(TableId{t}, {Key{k}, found.moves, Version::backup, 0}, found.units, found.row);
     }
   }
@@ -66,7 +66,7 @@ void BackupShelf::go_on(std::span<const Rows* const> rows, NodeId owner, BackupS
 BackupShelf::Found BackupShelf::find(TableId table, Key key) const {
   const Shelf& shelf = shelves_[table.value];
   const uint32_t slot = shelf.slots[key.value];
-  if (slot == 0 || slot == kGone) return {};
+  if (slot == 0) return {};
   Found found{shelf.moves[slot - 1], {}, shelf.rows.data() + size_t{slot - 1} * shelf.stride};
   const auto units = shelf.units.find(key.value);
   if (units != shelf.units.end()) found.units = units->second;
@@ -78,13 +78,10 @@ bool BackupShelf::gone(TableId table, const GoneRecord& record) {
   Shelf& shelf = shelves_[table.value];
   if (record.key.value >= shelf.slots.size()) return false;
   uint32_t& slot = shelf.slots[record.key.value];
-  if (slot != 0 && slot != kGone) {
-    if (shelf.moves[slot - 1] >= record.moves) return true;
-    shelf.free.push_back(slot);
-    shelf.units.erase(record.key.value);
-    --shelf.held;
-  }
-  slot = kGone;
+  if (slot == 0 || shelf.moves[slot - 1] >= record.moves) return true;
+  shelf.free.push_back(std::exchange(slot, 0));
+  shelf.units.erase(record.key.value);
+  --shelf.held;
   return true;
 }
 

@@ -28,22 +28,16 @@ class BackupShelf {
     const float* row = nullptr;  // nullptr: there is none
   };
   Found find(TableId table, Key key) const;
-  // The row has moved to another owner.
-  bool went_away(TableId table, Key key) const {
-    return shelves_[table.value].slots[key.value] == kGone;
-  }
   // `newer` has the changes under the next membership, in which the same node owns `rows` as node
   // `owner`. Keeps what that node still owns, and takes those changes.
   void go_on(std::span<const Rows* const> rows, NodeId owner, BackupShelf& newer);
   uint32_t held(TableId table) const { return shelves_[table.value].held; }
 
  private:
-  static constexpr uint32_t kGone = UINT32_MAX;
-
   struct Shelf {
     uint32_t length = 0;
     size_t stride = 0;
-    Arena<uint32_t> slots;  // by key: slot + 1, kGone, or 0: its owner has not changed it
+    Arena<uint32_t> slots;  // by key: slot + 1; 0: none
     Arena<float> rows;      // by slot
     Arena<uint32_t> moves;
     std::unordered_map<uint32_t, std::vector<UnitRecord>> units;  // by key, where there are any

@@ -43,7 +43,6 @@ TEST_F(BackupShelfTest, A_row_that_went_away_is_given_up_unless_it_came_back_sin
   EXPECT_TRUE(shelf_.gone(kTable, {Key{3}, 2}));
   EXPECT_TRUE(shelf_.gone(kTable, {Key{5}, 2}));
   EXPECT_EQ(shelf_.find(kTable, Key{3}).row, nullptr);
-  EXPECT_TRUE(shelf_.went_away(kTable, Key{3}));
   EXPECT_NE(shelf_.find(kTable, Key{5}).row, nullptr);
   EXPECT_EQ(shelf_.held(kTable), 1u);
   put(3, 4, 3);

@@ -7,13 +7,13 @@
 
 namespace hemiola {
 
-Backups::Backups(TableSet& tables)
+Backups::Backups(TableSet& tables, Streams& streams)
     : tables_(tables),
       on_(tables.copies() > 1),
       pace_(seconds(1e9)),
-      streams_(tables.place().parties(), 0, Kind::survival_acked),
+      streams_(streams),
       logs_(tables.size()),
-      low_(2, std::vector<uint32_t>(tables.place().nodes)),
+      low_(tables.place().nodes),
       gone_records_(tables.size()),
       reported_(tables.size()) {
   for (uint32_t t = 0; t < tables.size(); ++t) {
@@ -93,14 +93,11 @@ void Backups::forget_backup(TableId table, GoneRecord gone) {
   gone_records_[table.value].push_back(gone);
 }
 
-void Backups::keeps_from(NodeId origin, bool moving, uint32_t low) {
-  uint32_t& known = low_[moving ? 1 : 0][origin.value];
-  if (!is_later(low, known)) return;
-  known = low;
-  for (uint32_t t = 0; t < logs_.size(); ++t) {
-    if (logs_[t] && tables_.rows(TableId{t}).adapts() == moving) {
-      logs_[t]->prune(low_[moving ? 1 : 0]);
-    }
+void Backups::keeps_from(NodeId origin, uint32_t low) {
+  if (!is_later(low, low_[origin.value])) return;
+  low_[origin.value] = low;
+  for (const auto& log : logs_) {
+    if (log) log->prune(low_);
   }
 }
 
@@ -117,19 +114,13 @@ void Backups::round(Instant now, bool hurry, Outbox& out) {
   send_round(out);
 }
 
-const float* Backups::owned(TableId table, Key key) const {
-  const Rows& rows = tables_.rows(table);
-  if (!rows.owns(key)) return nullptr;
-  return rows.adapts() ? rows.shelf().value(rows.shelf().find(key)) : rows.owned(key);
-}
-
 bool Backups::put_row(Writer& writer, TableId table, Key key) {
   const Rows& rows = tables_.rows(table);
-  const float* const row = owned(table, key);
+  const float* const row = rows.if_owned(key);
   if (row == nullptr || rows.options().sabotage == Sabotage::backup_skipped) return false;
   units(table, key, units_);
   std::erase_if(units_, [](const UnitRecord& unit) { return unit.gift != 0; });
-  if (writer.size() == 0) writer.put(RowsOfTable{{}, table});
+  if (writer.size() == 0) writer.put(TableHead{{}, table});
   const uint32_t moves = rows.adapts() && moves_ ? moves_(table, key) : 0;
   writer.put(RowVersion{key, moves, Version::backup, static_cast<uint32_t>(units_.size())});
   for (const UnitRecord& unit : units_) writer.put(unit);
@@ -168,9 +159,8 @@ void Backups::send_round(Outbox& out) {
   }
   flush();
   send_gone(out);
-  Writer end(sizeof(BackupEndBody));
-  end.put(BackupEndBody{{}, sweep_->left == 0});
-  Round round{streams_.send(kept_by(), Kind::backup_end, std::move(end), out), {}, std::move(sent)};
+  const BackupEndBody end{{}, sweep_->left == 0};
+  Round round{tell(streams_, kept_by(), Kind::backup_end, out, end), {}, std::move(sent)};
   if (sweep_->left == 0) {
     round.covers = std::move(sweep_->ends);
     sweep_.reset();
@@ -181,9 +171,7 @@ void Backups::send_round(Outbox& out) {
 void Backups::send_gone(Outbox& out) {
   for (const TableId table : std::exchange(gone_, {})) {
     const auto records = std::exchange(gone_records_[table.value], {});
-    Writer writer(sizeof(RowsOfTable) + 4 + records.size() * sizeof(GoneRecord));
-    writer.put(RowsOfTable{{}, table}).put_all(std::span<const GoneRecord>(records));
-    streams_.send(kept_by(), Kind::backup_gone, std::move(writer), out);
+    tell(streams_, kept_by(), Kind::backup_gone, out, TableHead{{}, table}, records);
   }
 }
 
@@ -216,37 +204,21 @@ void Backups::report_units(UnitLog& log, uint64_t from, uint64_t end,
 }
 
 void Backups::report(const std::vector<uint64_t>& covers, Outbox& out) {
-  const NodeId self = tables_.place().self;
-  const uint32_t nodes = tables_.place().nodes;
-  std::vector<std::vector<SafeRecord>> safe[2];
-  safe[0].resize(nodes), safe[1].resize(nodes);
+  std::vector<std::vector<SafeRecord>> safe(tables_.place().nodes);
   for (uint32_t t = 0; t < logs_.size(); ++t) {
     if (!logs_[t]) continue;
-    const uint32_t moving = tables_.rows(TableId{t}).adapts() ? 1 : 0;
-    std::vector<std::vector<GoneRecord>> gifts(nodes);
-    report_units(*logs_[t], reported_[t], covers[t], safe[moving], gifts);
+    std::vector<std::vector<GoneRecord>> gifts(safe.size());
+    report_units(*logs_[t], reported_[t], covers[t], safe, gifts);
     reported_[t] = covers[t];
-    for (uint32_t n = 0; n < nodes; ++n) {
-      if (gifts[n].empty()) continue;
-      Writer writer(sizeof(RowsOfTable) + 4 + gifts[n].size() * sizeof(GoneRecord));
-      writer.put(RowsOfTable{{}, TableId{t}}).put_all(std::span<const GoneRecord>(gifts[n]));
-      streams_.send(NodeId{n}, Kind::safe_gift, std::move(writer), out);
-    }
+    tell_each(streams_, Kind::safe_gift, out, TableHead{{}, TableId{t}}, gifts);
   }
-  own_safe_.insert(own_safe_.end(), safe[1][self.value].begin(), safe[1][self.value].end());
-  for (uint32_t moving = 0; moving < 2; ++moving) {
-    for (uint32_t n = 0; n < nodes; ++n) {
-      const auto& records = safe[moving][n];
-      if (records.empty() || NodeId{n} == self) continue;
-      Writer writer(sizeof(SafeHead) + 4 + records.size() * sizeof(SafeRecord));
-      writer.put(SafeHead{{}, moving}).put_all(std::span<const SafeRecord>(records));
-      streams_.send(NodeId{n}, Kind::safe, std::move(writer), out);
-    }
-  }
+  const auto own = std::exchange(safe[tables_.place().self.value], {});
+  own_safe_.insert(own_safe_.end(), own.begin(), own.end());
+  tell_each(streams_, Kind::safe, out, StreamHead{}, safe);
 }
 
 bool Backups::on_backup(Reader& reader) {
-  const auto head = reader.get<RowsOfTable>();
+  const auto head = reader.get<TableHead>();
   if (!reader.ok() || !shelf_ || head.table.value >= tables_.size()) return false;
   const size_t bytes = tables_.rows(head.table).row_length() * sizeof(float);
   while (reader.left() > 0) {
@@ -261,7 +233,7 @@ bool Backups::on_backup(Reader& reader) {
 }
 
 bool Backups::on_gone(Reader& reader) {
-  const auto head = reader.get<RowsOfTable>();
+  const auto head = reader.get<TableHead>();
   const auto records = reader.get_all<GoneRecord>();
   if (!reader.finished() || !shelf_ || head.table.value >= tables_.size()) return false;
   return std::all_of(records.begin(), records.end(),

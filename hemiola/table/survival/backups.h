@@ -26,7 +26,7 @@ class Backups {
  public:
   static constexpr uint64_t kTimer = 2;  // tag of the timers that it sets
 
-  explicit Backups(TableSet& tables);
+  Backups(TableSet& tables, Streams& streams);
 
   // Rows have backups.
   bool on() const { return on_; }
@@ -52,7 +52,7 @@ class Backups {
   void units(TableId table, Key key, std::vector<UnitRecord>& into) const;
 
   // An origin has dropped its batches below `low`.
-  void keeps_from(NodeId origin, bool moving, uint32_t low);
+  void keeps_from(NodeId origin, uint32_t low);
 
   // Sends a round if it is time. hurry: without pace.
   void round(Instant now, bool hurry, Outbox& out);
@@ -81,8 +81,6 @@ class Backups {
   // Units remembered, in all tables.
   size_t units_logged() const;
 
-  Streams& streams() { return streams_; }
-  BackupShelf* shelf() { return shelf_.get(); }
   void set_shelf(std::unique_ptr<BackupShelf> shelf) { shelf_ = std::move(shelf); }
   // Until further notice rows count as if this had been added to them.
   void set_additions(const Additions* additions) { additions_ = additions; }
@@ -112,7 +110,6 @@ class Backups {
   };
 
   NodeId next(NodeId node) const { return NodeId{(node.value + 1) % tables_.place().nodes}; }
-  const float* owned(TableId table, Key key) const;
   bool put_row(Writer& writer, TableId table, Key key);
   void send_round(Outbox& out);
   void send_gone(Outbox& out);
@@ -124,10 +121,10 @@ class Backups {
   TableSet& tables_;
   bool on_;
   Duration pace_;
-  Streams streams_;
+  Streams& streams_;
   std::function<uint32_t(TableId, Key)> moves_;
   std::vector<std::unique_ptr<UnitLog>> logs_;  // by table, where units are logged
-  std::vector<std::vector<uint32_t>> low_;      // by moving and origin
+  std::vector<uint32_t> low_;                   // by origin
   std::vector<Arena<uint64_t>> queued_;         // by table: a bit per key
   std::deque<Queued> queue_;
   std::vector<std::vector<GoneRecord>> gone_records_;  // by table, to be sent

@@ -49,11 +49,9 @@ struct TableGeneration {
   std::vector<std::unique_ptr<Rows>> tables;
   Additions additions;  // to these rows, if no worker had run yet
 
-  // Tables with static placement, by old rank:
-  std::vector<BatchSeq> received;  // last batch that was added from each node
-  std::vector<Journal> sent;       // batches that the node may lack, or that are not safe there
+  std::vector<uint32_t> received;  // by old rank: the number of its last `change` in the stream
+  std::vector<Bytes> sent;         // own `change` messages that rows or their backups may lack
   // Tables that adapt:
-  Journal moving;
   std::vector<Arena<uint32_t>> moves;  // by table and key: how often it had moved
   std::vector<Given> given;
   std::vector<Unsent> unsent;

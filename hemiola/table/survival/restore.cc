@@ -40,16 +40,14 @@ Restore::Restore(TableSet& tables, Streams& streams, TableRestore from)
   for (uint32_t n = 0; n < peers_.size(); ++n) writers_.emplace_back(0);
   for (uint32_t t = 0; t < tables.size(); ++t) {
     best_.emplace_back(tables.rows(TableId{t}).partition().rows(), true);
+    written_to_.emplace_back(best_.back().size());
   }
 }
 
 template <class Head>
 void Restore::tell_all(Kind kind, const Head& head, Outbox& out) {
   for (uint32_t n = 0; n < peers_.size(); ++n) {
-    if (NodeId{n} == self()) continue;
-    Writer writer(sizeof head);
-    writer.put(head);
-    streams_.send(NodeId{n}, kind, std::move(writer), out);
+    if (NodeId{n} != self()) tell(streams_, NodeId{n}, kind, out, head);
   }
 }
 
@@ -138,7 +136,7 @@ void Restore::go_on(Outbox& out) {
     tell_all(Kind::all_offered, StreamHead{}, out);
   }
   if (stage_ == Stage::waiting && all([](const Peer& p) { return p.all_offered; })) {
-    plan_adding();
+    table_ = 0;
     stage_ = Stage::adding;
   }
   if (stage_ == Stage::adding) {
@@ -162,11 +160,6 @@ bool Restore::full() const {
 
 // ---- as a new owner
 
-float* Restore::row_of(TableId table, Key key) const {
-  const Rows& rows = tables_.rows(table);
-  return rows.adapts() ? rows.shelf().value(rows.shelf().find(key)) : rows.owned(key);
-}
-
 // The row was this node's, is so again, and is where it was.
 bool Restore::stays(TableId table, Key key) const {
   if (old_ == nullptr || home(table, key) != self()) return false;
@@ -175,7 +168,7 @@ bool Restore::stays(TableId table, Key key) const {
 }
 
 bool Restore::on_offer(Reader& reader) {
-  const auto head = reader.get<RowsOfTable>();
+  const auto head = reader.get<TableHead>();
   if (!reader.ok() || head.table.value >= tables_.size()) return false;
   const Rows& rows = tables_.rows(head.table);
   while (reader.left() > 0) {
@@ -198,6 +191,7 @@ void Restore::consider(TableId table, const RowVersion& head, const std::byte* u
   const bool stale = rows.options().sabotage == Sabotage::stale_copy_wins;
   if (best != 0 && (stale ? score >= best : score <= best)) return;
   best = score;
+  written_to_[table.value][head.key.value] = true;
   vec().copy(row_of(table, head.key), row, rows.row_length());
   std::vector<Unit> in;
   for (uint32_t i = 0; i < head.units; ++i) {
@@ -246,12 +240,12 @@ void Restore::fill_lost(Outbox& out) {
     const bool moved = rows.options().placement.adapts() && old_nodes_ > 1;
     Lost lost{std::vector<bool>(old_nodes_)};
     rows.partition().each_of(self(), [&](Key key) {
-      if (best_[t][key.value] != 0) {
+      if (written_to_[t][key.value]) {
         if (version_of(best_[t][key.value]) == Version::backup) ++recovered_.from_backups;
         return;
       }
       if (stays(table, key)) return;
-      if (!rows.adapts()) {
+      if (!rows.filled()) {
         std::fill_n(row_of(table, key), spec.row_length, 0.0F);
         initialise_row(spec, key, {row_of(table, key), spec.row_length});
       }
@@ -259,7 +253,7 @@ void Restore::fill_lost(Outbox& out) {
       if (old_nodes_ != 0 && (vouched_[then] || (here[then] && !moved))) return;
       if (old_nodes_ != 0) lost.homes[then] = true;
       if (fill_from_source(table, key)) {
-        best_[t][key.value] = 1;
+        written_to_[t][key.value] = true;
         ++lost.taken;
       } else {
         ++lost.initial;
@@ -300,7 +294,7 @@ void Restore::say_lost(TableId table, const Lost& lost, Outbox& out) const {
 }
 
 bool Restore::on_add(Reader& reader) {
-  const auto head = reader.get<RowsOfTable>();
+  const auto head = reader.get<TableHead>();
   if (!reader.ok() || head.table.value >= tables_.size()) return false;
   const Rows& rows = tables_.rows(head.table);
   while (reader.left() > 0) {
@@ -320,8 +314,7 @@ void Restore::add(TableId table, const AddRecord& head, const float* delta) {
     if (std::find(in.begin(), in.end(), unit) != in.end()) return;
     in.push_back(unit);
   }
-  uint64_t& best = best_[table.value][head.key.value];
-  best = std::max<uint64_t>(best, 1);
+  written_to_[table.value][head.key.value] = true;
   const uint32_t length = tables_.rows(table).row_length();
   if (!stays(table, head.key)) return vec().add(row_of(table, head.key), delta, length);
   std::vector<float>& sum = additions_[{table, head.key}];
@@ -334,7 +327,7 @@ void Restore::ask_for_backups(Backups& backups) const {
   backups.owe_round();
   for (uint32_t t = 0; t < best_.size(); ++t) {
     tables_.rows(TableId{t}).partition().each_of(self(), [&](Key key) {
-      if (best_[t][key.value] != 0) backups.changed(TableId{t}, key);
+      if (written_to_[t][key.value]) backups.changed(TableId{t}, key);
     });
   }
   if (old_ != nullptr) back_up_what_stayed(backups);
@@ -366,14 +359,12 @@ void Restore::release_what_left() const {
     const Rows& rows = *old_->tables[t];
     if (!rows.shares_memory_with(tables_.rows(TableId{t}))) continue;
     uint32_t first = 0, count = 0;
-    for (uint32_t k = 0; k <= rows.partition().rows(); ++k) {
-      const bool left =
-          k < rows.partition().rows() && rows.owns(Key{k}) && !stays(TableId{t}, Key{k});
-      if (left && count++ == 0) first = k;
-      if (left || count == 0) continue;
-      rows.release(Key{first}, count);
-      count = 0;
-    }
+    rows.partition().each_of(old_->place.self, [&](Key key) {
+      if (home(TableId{t}, key) == self()) return;
+      if (key.value != first + count) rows.release(Key{first}, std::exchange(count, 0));
+      if (count++ == 0) first = key.value;
+    });
+    rows.release(Key{first}, count);
   }
 }
 

@@ -75,13 +75,6 @@ class Restore {
     bool all_offered = false;
     bool added = false;
   };
-  // A sent message whose updates may have to be added again.
-  struct Resent {
-    TableId table;
-    Bytes body;
-    uint32_t batch = 0;
-    bool moving = false;
-  };
 
   // Rows of a table that nobody had.
   struct Lost {
@@ -96,7 +89,7 @@ class Restore {
   }
   NodeId self() const { return tables_.place().self; }
   NodeId home(TableId table, Key key) const { return tables_.rows(table).partition().owner(key); }
-  float* row_of(TableId table, Key key) const;
+  float* row_of(TableId table, Key key) const { return tables_.rows(table).if_owned(key); }
   bool stays(TableId table, Key key) const;
   void release_what_left() const;
   void back_up_what_stayed(Backups& backups) const;
@@ -122,9 +115,8 @@ class Restore {
   void say_lost(TableId table, const Lost& lost, Outbox& out) const;
 
   // Sending the updates that rows may lack.
-  void plan_adding();
   bool add_some(Outbox& out);
-  void resend(const Resent& resent, Outbox& out);
+  void resend(const Bytes& change, Outbox& out);
   void send_unsent(Outbox& out);
   void send_differences(TableId table, uint32_t view, uint32_t begin, uint32_t end, Outbox& out);
   void send_add(TableId table, const AddRecord& head, const float* delta, Outbox& out);
@@ -147,13 +139,13 @@ class Restore {
 
   // Progress of offering and adding.
   uint32_t table_ = 0, view_ = 0, key_ = 0, part_ = 0;
-  std::vector<Resent> resent_;
   size_t next_resent_ = 0;
   bool unsent_sent_ = false;
 
   // As new owner, by table and key: score_of the best offer; 0: none.
   std::vector<Arena<uint64_t>> best_;
-  Additions additions_;                                    // for rows that stay
+  std::vector<std::vector<bool>> written_to_;  // by table and key: it needs a new backup
+  Additions additions_;                        // for rows that stay
   std::unordered_map<uint64_t, std::vector<Unit>> units_;  // by table and key: what is in the row
   std::vector<bool> vouched_;                              // by old rank
   uint32_t old_nodes_ = 0;

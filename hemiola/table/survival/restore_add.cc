@@ -4,40 +4,15 @@
 
 #include "hemiola/core/check.h"
 #include "hemiola/kernels/vec.h"
-#include "hemiola/table/rows/keeper_messages.h"
 #include "hemiola/table/survival/restore.h"
 
 namespace hemiola {
 
-// An owner that is still here has said which batches it has. Batches to a lost owner, and those of
-// rows that could move, are all sent: the new owner adds the units that its rows lack.
-void Restore::plan_adding() {
-  table_ = view_ = key_ = 0;
-  next_resent_ = 0;
-  if (old_ == nullptr) return;
-  for (uint32_t owner = 0; owner < old_->sent.size(); ++owner) {
-    uint32_t has = 0;
-    bool here = false;
-    for (const Peer& peer : peers_) {
-      if (peer.then != NodeId{owner} || old_->place.self.value >= peer.received.size()) continue;
-      here = true;
-      has = peer.received[old_->place.self.value];
-    }
-    old_->sent[owner].each([&](uint32_t number, const Journal::Batch& batch) {
-      if (here && !is_later(number, has)) return;
-      for (const Bytes& body : batch.bodies) resent_.push_back({batch.table, body, number, false});
-    });
-  }
-  old_->moving.each([&](uint32_t number, const Journal::Batch& batch) {
-    for (const Bytes& body : batch.bodies) resent_.push_back({batch.table, body, number, true});
-  });
-}
-
 // Sends a part of them; false: nothing is left.
 bool Restore::add_some(Outbox& out) {
   if (old_ == nullptr) return false;
-  if (next_resent_ < resent_.size()) {
-    resend(resent_[next_resent_++], out);
+  if (next_resent_ < old_->sent.size()) {
+    resend(old_->sent[next_resent_++], out);
     return true;
   }
   if (!unsent_sent_) {
@@ -61,15 +36,22 @@ bool Restore::add_some(Outbox& out) {
   return true;
 }
 
-void Restore::resend(const Resent& resent, Outbox& out) {
+// A fixed owner that is still here has said which changes it has. All others are sent: the new
+// owner adds the units that its rows lack.
+void Restore::resend(const Bytes& change, Outbox& out) {
+  Reader reader(change);
+  const auto resent = reader.get<ChangeHead>();
+  const Rows& rows = *old_->tables[resent.table.value];
+  auto records = RowRecords::read(reader, rows.update_form(resent.packed != 0));
+  HEMIOLA_CHECK(records);
+  const uint32_t rank = old_->place.self.value;
+  for (const Peer& peer : peers_) {
+    if (rows.adapts() || peer.then != rows.partition().owner(records->key(0))) continue;
+    if (rank < peer.received.size() && !is_later(resent.stream.number, peer.received[rank])) return;
+  }
   if (written_ != resent.table) flush_all(Kind::add, out);
   written_ = resent.table;
-  Reader reader(resent.body);
-  const uint32_t packed =
-      resent.moving ? reader.get<ChangeHead>().packed : reader.get<UpdateHead>().packed;
-  auto records = RowRecords::read(reader, tables_.rows(resent.table).update_form(packed != 0));
-  HEMIOLA_CHECK(records);
-  // A push may name a row twice: both updates are one unit.
+  // A batch may name a row twice: both updates are one unit.
   std::vector<uint32_t> order(records->count());
   std::iota(order.begin(), order.end(), 0);
   std::stable_sort(order.begin(), order.end(),

@@ -2,14 +2,13 @@
 #include <algorithm>
 
 #include "hemiola/kernels/vec.h"
-#include "hemiola/table/rows/keeper_messages.h"
 #include "hemiola/table/survival/restore.h"
 
 namespace hemiola {
 
 Writer& Restore::writer_for(TableId table, NodeId to) {
   Writer& writer = writers_[to.value];
-  if (writer.size() == 0) writer.put(RowsOfTable{{}, table});
+  if (writer.size() == 0) writer.put(TableHead{{}, table});
   return writer;
 }
 
@@ -47,10 +46,9 @@ void Restore::offer_own(TableId table, uint32_t begin, uint32_t end, Outbox& out
   std::vector<UnitRecord> units;
   for (uint32_t k = begin; k < end; ++k) {
     const Key key{k};
-    if (!rows.owns(key) || stays(table, key)) continue;
     if (old_->tracks && !rows.adapts() && !rows.was_changed(key)) continue;
-    const float* const row =
-        rows.adapts() ? rows.shelf().value(rows.shelf().find(key)) : rows.owned(key);
+    if (!rows.owns(key) || stays(table, key)) continue;
+    const float* const row = rows.if_owned(key);
     units.clear();
     if (old_->logs[table.value]) {
       old_->logs[table.value]->each(key, [&](const UnitLog::Entry& entry) {
@@ -115,7 +113,7 @@ void Restore::tell_offered(Outbox& out) {
     homes = old_->homes.nodes;
     if (old_->backups && old_->vouches && old_->gone(old_->backed()))
       vouched.push_back(old_->backed().value);
-    for (const BatchSeq last : old_->received) received.push_back(last.value);
+    received = old_->received;
   }
   for (uint32_t n = 0; n < peers_.size(); ++n) {
     Writer writer;

@@ -185,14 +185,17 @@ TEST_F(RestoreTest, Rows_whose_node_stays_are_not_sent_and_keep_their_place) {
   settle();
   const float* const before = owned(0, 6);
   change({0, 2});
-  size_t bytes = 0;
+  size_t bytes = 0, backups = 0;
   for (int i = 0; i < 1000; ++i) {
     for (const auto& line : {Line{0, 1}, Line{1, 0}}) {
-      if (waiting(line.first, line.second) > 0) bytes += lines_[line].front().body.size();
+      if (waiting(line.first, line.second) == 0) continue;
+      const Outbox::Send& next = lines_[line].front();
+      (next.kind == Kind::backup ? backups : bytes) += next.body.size();
       let(line.first, line.second);
     }
   }
-  EXPECT_LT(bytes, 100 * 40) << "at most the rows of the dead node";
+  EXPECT_LT(bytes, 100 * 25) << "at most the rows of the dead node";
+  EXPECT_LT(backups, 200 * 25) << "of those, and of the rows whose backups it had";
   for (uint32_t n = 0; n < 2; ++n) feed(n, Notice{JobStarted{}});
   settle();
   EXPECT_EQ(owned(0, 6), before);
