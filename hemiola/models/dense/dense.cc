@@ -74,10 +74,22 @@ DenseStep::Kind kind_of(const DenseOptions& o) {
   return o.momentum == 0 ? Kind::sgd : o.nesterov ? Kind::nesterov : Kind::momentum;
 }
 
+// Between two merges a node is alone with its steps. If one example moves a weight by more than
+// kMost of its gradient, the net falls apart: steps are then fitted to fewer nodes than there are.
+Team team_for_steps(const DenseOptions& o) {
+  constexpr float kMost = 0.03F;
+  Team team = o.team;
+  if (!team.merges || o.optimizer != Optimizer::sgd) return team;
+  const float each = o.rate / (1 - o.momentum) / static_cast<float>(o.batch);
+  team.workers =
+      static_cast<uint32_t>(std::clamp(kMost / each, 1.0F, static_cast<float>(team.workers)));
+  return team;
+}
+
 DenseOptions with_defaults(DenseOptions o, std::string& pace) {
   check(o);
   if (o.rate == 0) o.rate = o.usual_rate();
-  pace = keep_pace(o, pace_of_means(o.team, o.batch, o.optimizer != Optimizer::sgd));
+  pace = keep_pace(o, pace_of_means(team_for_steps(o), o.batch, o.optimizer != Optimizer::sgd));
   return o;
 }
 

@@ -272,6 +272,17 @@ TEST(Dense, A_rate_that_makes_training_diverge_is_named) {
   EXPECT_NE(what.find("lower train.rate (it is 1000000"), std::string::npos) << what;
 }
 
+TEST(Dense, Nodes_that_merge_do_not_raise_a_rate_that_is_high_already) {
+  const Made train = bar_images(10, 1);
+  const auto pace = [&](float momentum) {
+    DenseOptions options{.momentum = momentum, .rate = 0.1F};
+    options.team = {.workers = 16, .averages = true, .merges = true};
+    return DenseTask(data_of(train, train), options).pace();
+  };
+  EXPECT_EQ(pace(0), "each of 16 workers takes steps of 16 examples at 4 times the rate");
+  EXPECT_EQ(pace(0.9F), "");
+}
+
 TEST(Dense, Data_and_settings_that_cannot_be_are_errors_with_names) {
   Made train = bar_images(10, 1);
   const auto make = [&](const DenseOptions& options) {
