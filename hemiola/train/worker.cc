@@ -19,7 +19,7 @@ namespace hemiola {
 namespace {
 
 // While it trains such a block, a worker asks for the next one.
-constexpr Duration kShortBlock = milliseconds(3);
+constexpr Duration kShortBlock = milliseconds(20);
 
 class Worker {
  public:
@@ -190,6 +190,8 @@ class Worker {
           {hand[0], epoch_, hand.size() > 1 ? std::optional(hand[1]) : std::nullopt, hand.back()});
     }
     state_->end_pass();
+    // So the model that is measured last is the one that is saved, whoever dies between.
+    if (share_.settings.is_last(epoch_)) state_->gather();
     refuse_unlike_replicas();
     const auto [distance2, mean2] = state_->spread();
     if (close({distance2, mean2, 1})) refuse_divergence(share_, totals_, is_first());
