@@ -83,3 +83,17 @@ def test_a_linear_model_does_not_swing_when_many_weights_correct_the_same_error(
         assert done.returncode == 0, done.stderr
         worst[nodes] = max(e["metrics"]["log_loss"] for e in hemiola.summary(nodes)["epochs"][8:])
     assert worst["16"] < 1.02 * worst["1"]
+
+
+def test_the_smaller_side_of_ratings_travels(hemiola):
+    def run(users, items, nodes):
+        out = f"{users}-{nodes}"
+        done = hemiola.run("sim", hemiola.job, "data.examples=400000", f"data.users={users}",
+                           f"data.items={items}", "data.skew=0", "train.epochs=12", "--nodes",
+                           nodes, "--workers", "1", "--cost-per-example", "1us", "--out", out)
+        assert done.returncode == 0, done.stderr
+        return hemiola.summary(out)
+
+    tall, wide, alone = run(20000, 500, "8"), run(500, 20000, "8"), run(500, 20000, "1")
+    assert wide["bytes_sent"] < 1.5 * tall["bytes_sent"]
+    assert wide["final"]["metrics"] == pytest.approx(alone["final"]["metrics"], rel=0.01)

@@ -78,9 +78,13 @@ MfScale scale_of(const MfCut& cut) {
 
 }  // namespace
 
+bool items_stay(const MfData& data, const MfOptions& options) {
+  return options.team.homes > 1 && data.items > data.users;
+}
+
 std::pair<uint32_t, uint32_t> groups_for(const MfData& data, const MfOptions& options) {
   const uint32_t groups = most_groups(data, options), homes = options.team.homes;
-  uint32_t users = groups;
+  uint32_t users = groups, items = groups;
   if (homes > 1) {
     // Each node is at home to as many users. They stay there, so small data need few groups.
     const auto worth =
@@ -89,7 +93,8 @@ std::pair<uint32_t, uint32_t> groups_for(const MfData& data, const MfOptions& op
       users = std::min(groups, std::max({worth, 8U, 3 * options.workers - homes}));
     users = (users + homes - 1) / homes * homes;
   }
-  return {std::min(users, data.users), std::min(groups, data.items)};
+  if (items_stay(data, options)) std::swap(users, items);
+  return {std::min(users, data.users), std::min(items, data.items)};
 }
 
 void cut_for(const MfData& data, const MfOptions& options, MfCut& cut) {
@@ -106,13 +111,16 @@ void cut_for(const MfData& data, const MfOptions& options, MfCut& cut) {
 
 void cut_test_for(const MfData& data, const MfOptions& options, MfCut& cut) {
   const bool other = data.test.users.data() != data.train.users.data();
-  if (other) cut.cut(data.test, groups_for(data, options).first, 1, options.seed);
+  auto [users, items] = groups_for(data, options);
+  (items_stay(data, options) ? users : items) = 1;
+  if (other) cut.cut(data.test, users, items, options.seed);
 }
 
 MfTask::MfTask(const MfData& data, const MfOptions& options, MfCut cut, MfCut test)
     : options_(with_defaults(options, data.train.size(), pace_)),
       cut_(std::move(cut)),
       test_cut_(std::move(test)),
+      items_stay_(items_stay(data, options)),
       scale_(options.scale ? *options.scale : scale_of(cut_)),
       test_(data.test),
       knows_test_(data.knows_test),
@@ -121,7 +129,7 @@ MfTask::MfTask(const MfData& data, const MfOptions& options, MfCut cut, MfCut te
       items_(data.items),
       kernels_(kernels_for<MfKernels>()) {
   check(options_);
-  const size_t in_group = test_.size() / cut_.user_groups();
+  const size_t in_group = test_.size() / staying_groups();
   parts_of_group_ = static_cast<uint32_t>(in_group / kTestRatingsInPart) + 1;
 }
 
@@ -195,6 +203,7 @@ BlockPlan MfTask::plan(uint32_t) const {
   for (uint32_t b = 0; b < cut_.blocks(); ++b) {
     plan.blocks.push_back({static_cast<uint32_t>(cut_.block(b).size()), cut_.user_group(b),
                            cut_.user_groups() + cut_.item_group(b)});
+    if (items_stay_) std::swap(plan.blocks.back().row_group, plan.blocks.back().column_group);
   }
   plan.in_order = options_.schedule.rises();
   return plan;
@@ -214,8 +223,7 @@ MfStep MfTask::step_for(float rate) const {
   return step;
 }
 
-MfGroup MfTask::user_group(uint32_t group) const {
-  const uint32_t groups = cut_.user_groups();
+MfGroup MfTask::user_group(uint32_t group, uint32_t groups) const {
   return {group, groups, (users_ - group + groups - 1) / groups};
 }
 
@@ -228,8 +236,8 @@ std::vector<RowPiece> MfTask::pieces() const {
   const auto add = [&](const MfGroup& g, bool everywhere) {
     pieces.push_back({kFactors, g.first, g.apart, g.rows, everywhere});
   };
-  for (uint32_t g = 0; g < cut_.user_groups(); ++g) add(user_group(g), false);
-  for (uint32_t g = 0; g < cut_.item_groups(); ++g) add(item_group(g), true);
+  for (uint32_t g = 0; g < cut_.user_groups(); ++g) add(user_group(g), items_stay_);
+  for (uint32_t g = 0; g < cut_.item_groups(); ++g) add(item_group(g), !items_stay_);
   return pieces;
 }
 
@@ -313,12 +321,14 @@ double MfTask::guessing() const {
 void MfTask::evaluate(uint32_t part, Parameters& params, std::span<double> sums) const {
   const MfCut& cut = test_cut_.blocks() > 0 ? test_cut_ : cut_;
   const uint32_t group = part / parts_of_group_, at = part % parts_of_group_;
-  for (uint32_t i = 0; i < cut.item_groups() && test_.size() > 0; ++i) {
-    const auto all = cut.block(group * cut.item_groups() + i);
+  for (uint32_t other = 0; other < cut.blocks() / staying_groups() && test_.size() > 0; ++other) {
+    const uint32_t u = items_stay_ ? other : group, i = items_stay_ ? group : other;
+    const auto all = cut.block(u * cut.item_groups() + i);
     const size_t begin = all.size() * at / parts_of_group_;
     const auto ratings = all.subspan(begin, all.size() * (at + 1) / parts_of_group_ - begin);
     const MfGroup items = item_group(i, cut.item_groups());
-    sums[0] += squared_units(squared_error(ratings, user_group(group), items, params));
+    sums[0] +=
+        squared_units(squared_error(ratings, user_group(u, cut.user_groups()), items, params));
     sums[1] += static_cast<double>(ratings.size());
   }
 }

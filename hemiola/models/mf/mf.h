@@ -56,6 +56,8 @@ struct MfData {
   std::vector<UserItem> known = {};  // which they know besides
 };
 
+// Between nodes that lend, the larger side stays and the other one travels. Mostly users stay.
+bool items_stay(const MfData& data, const MfOptions& options);
 // The numbers of groups of users and of items.
 std::pair<uint32_t, uint32_t> groups_for(const MfData& data, const MfOptions& options);
 // Cut the ratings for a task, those to train on and those to test on, each in one pass. Throw
@@ -90,9 +92,11 @@ class MfTask : public Task {
     return {MergePlan::Rule::adagrad, 2 * options_.rate, 1};
   }
 
-  // Parts of each group of users.
-  uint32_t evaluation_parts() const override { return cut_.user_groups() * parts_of_group_; }
-  uint32_t piece_for(uint32_t part) const override { return part / parts_of_group_; }
+  // Parts of each group that stays.
+  uint32_t evaluation_parts() const override { return staying_groups() * parts_of_group_; }
+  uint32_t piece_for(uint32_t part) const override {
+    return (items_stay_ ? cut_.user_groups() : 0) + part / parts_of_group_;
+  }
   size_t metric_sums() const override { return 2; }
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
   std::vector<Metric> metrics(std::span<const double> sums) const override;
@@ -103,7 +107,9 @@ class MfTask : public Task {
  private:
   MfStep step_for(float rate) const;
   double squared_units(double sum) const { return sum * scale_.unit * scale_.unit; }
-  MfGroup user_group(uint32_t group) const;
+  uint32_t staying_groups() const { return items_stay_ ? cut_.item_groups() : cut_.user_groups(); }
+  MfGroup user_group(uint32_t group, uint32_t groups) const;
+  MfGroup user_group(uint32_t group) const { return user_group(group, cut_.user_groups()); }
   MfGroup item_group(uint32_t group, uint32_t groups) const;
   MfGroup item_group(uint32_t group) const { return item_group(group, cut_.item_groups()); }
   double train_direct(uint32_t block, const MfStep& step, Parameters::Direct rows,
@@ -117,6 +123,7 @@ class MfTask : public Task {
   MfOptions options_;
   MfCut cut_;
   MfCut test_cut_;  // empty: the task is measured on the training data
+  bool items_stay_;
   uint32_t parts_of_group_ = 1;
   MfScale scale_;
   RatingSpans test_;

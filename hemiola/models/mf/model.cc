@@ -60,7 +60,8 @@ class MfModel final : public Model {
     MfCut test;
     if (measured) {
       const uint64_t test_bytes = loaded.digest != 0 ? ratings->test.size() * sizeof(MfRating) : 0;
-      read_packed(shape.packed, packed_from_set("test-" + cut_name, loaded.digest, test_bytes), run,
+      const char* by = items_stay(spans_of, options) ? "test-by-items-" : "test-";
+      read_packed(shape.packed, packed_from_set(by + cut_name, loaded.digest, test_bytes), run,
                   test, [&](MfCut& into, const Runner&) { cut_test_for(spans_of, options, into); });
     }
     auto task = std::make_unique<MfTask>(spans_of, options, std::move(cut), std::move(test));
