@@ -74,15 +74,16 @@ DenseStep::Kind kind_of(const DenseOptions& o) {
   return o.momentum == 0 ? Kind::sgd : o.nesterov ? Kind::nesterov : Kind::momentum;
 }
 
-// Between two merges a node is alone with its steps. If one example moves a weight by more than
-// kMost of its gradient, the net falls apart: steps are then fitted to fewer nodes than there are.
+// Between two merges a node is alone with its steps, and a net falls apart if these are too wild.
+// So steps are fitted to a limited number of nodes: 16 at the usual rate with momentum, 4 at twice
+// that rate, 32 at a fourth of it.
 Team team_for_steps(const DenseOptions& o) {
-  constexpr float kMost = 0.03F;
+  constexpr float kUsual = 0.2F / 64;  // what an example moves a weight, by its gradient
   Team team = o.team;
   if (!team.merges || o.optimizer != Optimizer::sgd) return team;
-  const float each = o.rate / (1 - o.momentum) / static_cast<float>(o.batch);
-  team.workers =
-      static_cast<uint32_t>(std::clamp(kMost / each, 1.0F, static_cast<float>(team.workers)));
+  const float room = kUsual * (1 - o.momentum) * static_cast<float>(o.batch) / o.rate;
+  const float most = std::round(16 * std::min(room * room, std::sqrt(room)));
+  team.workers = static_cast<uint32_t>(std::clamp(most, 1.0F, static_cast<float>(team.workers)));
   return team;
 }
 
