@@ -15,6 +15,7 @@ namespace {
 constexpr size_t kPiece = 32 << 10, kSlice = 2 << 10;  // floats
 constexpr uint32_t kAhead = 2;                         // pieces on their way to each node
 constexpr size_t kHalf = 2;                            // bytes of a bf16
+constexpr double kLeastWeight = 1e-6;  // if no node has done anything, all count alike
 
 void decode(const Bytes& body, size_t at, size_t floats, std::vector<float>& into) {
   into.resize(floats);
@@ -103,7 +104,7 @@ void Merging::each_value(const Slice& slice, F&& f) {
 void Merging::stepped(WorkerId worker, Instant, Outbox& out) {
   done_ += crew_.examples(worker);
   const uint64_t share = crew_.options().merge_after;
-  if (done_ < merged_ + share && due_.empty() && !wanted()) return crew_.go_on_alone(worker, out);
+  if (done_ < share && due_.empty() && !wanted()) return crew_.go_on_alone(worker, out);
   due_.push_back(worker);
   try_round(out);
 }
@@ -129,7 +130,6 @@ void Merging::begin_round(Outbox& out) {
   const uint32_t pieces = open_ = list(round_).pieces;
   // A node that is alone gets each answer at once, and sends nothing upon it.
   const uint32_t ahead = place.nodes == 1 ? pieces : std::min(pieces, kAhead * place.nodes);
-  merged_ = done_;
   for_bias_.resize(pieces);
   // Each node begins with the one after it, so that not all send to node 0 first.
   for (uint32_t i = 0; i < ahead; ++i) {
@@ -149,7 +149,8 @@ Bytes Merging::message_of(const PieceHead& head, F&& floats_of_slice) {
 }
 
 void Merging::send_part(uint32_t piece, Outbox& out) {
-  const PieceHead head{.round = round_, .piece = piece, .weight = static_cast<double>(done_)};
+  const PieceHead head{
+      .round = round_, .piece = piece, .weight = static_cast<double>(done_) + kLeastWeight};
   Bytes body = message_of(head, [&](const Slice& slice) {
     each_value(slice, [](float own, float mean, float& change) { change = own - mean; });
     return scratch_.data();
@@ -198,7 +199,7 @@ void Merging::take_part(NodeId from, const PieceHead& head, Bytes body, Outbox& 
     rule_.begin(crew_.layout().tables()[slice.table.value], scratch_);
     for (const auto& [node, part] : parts) {
       decode(part, slice.at, slice.floats(), changes_);
-      const double share = examples_of(part) / std::max(examples, 1.0);
+      const double share = examples_of(part) / examples;
       rule_.add(changes_, static_cast<float>(share));
       answer.weight += share * mean_score(slice, changes_.data());
     }
@@ -229,7 +230,7 @@ void Merging::take_total(const PieceHead& head, const Bytes& body, Outbox& out) 
     const Slice bias{.first = rows - 1, .rows = 1, .width = 1};
     each_value(bias, [&](float& own, float& mean, float&) { own += more, mean += more; });
   }
-  if (round_++ == kLast) done_ = merged_ = 0;
+  ++round_, done_ = 0;
   for (const WorkerId w : std::exchange(due_, {})) crew_.go_on_alone(w, out);
 }
 

@@ -78,10 +78,10 @@ class Merging final : public Strategy {
   void take_total(const PieceHead& head, const Bytes& body, Outbox& out);
 
   MergeRule rule_;
-  std::vector<List> lists_;         // of each round, each second, each fourth, ..., the last
-  uint32_t round_ = 1;              // in this pass: the one that is under way, or the next
-  uint32_t open_ = 0;               // its pieces that are not merged yet
-  uint64_t done_ = 0, merged_ = 0;  // examples of this node in this pass: now, at the last round
+  std::vector<List> lists_;  // of each round, each second, each fourth, ..., the last
+  uint32_t round_ = 1;       // in this pass: the one that is under way, or the next
+  uint32_t open_ = 0;        // its pieces that are not merged yet
+  uint64_t done_ = 0;        // examples of this node since the last round
   std::vector<WorkerId> due_;
   // By round and piece, then by node.
   std::map<std::pair<uint32_t, uint32_t>, std::map<NodeId, Bytes>> parts_;
