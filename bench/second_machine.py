@@ -15,6 +15,7 @@ The bench fails if 2 simulated nodes and 2 real ones differ by more than the fac
 another scheme is a fifth faster on 2 nodes than the one that the program takes.
 """
 import argparse
+import concurrent.futures
 import json
 import os
 import re
@@ -207,9 +208,12 @@ def compare(name, settings, arguments):
             if nodes == 2 and max(off, 1 / off) > arguments.most:
                 yield f"{name}: 2 simulated nodes take {off:.2f} times as long as real ones"
         show(name, nodes, runs, one, predicted=predicted)
-    for nodes in {"short": (), "usual": (4, 16, 64), "long": (16,)}[size]:
-        cost = cost_on(nodes, program, settings, one)
-        show(name, nodes, [Run(program, settings, nodes, cost=cost)], one, real=False)
+    many = {"short": (), "usual": (64, 16, 4), "long": (16,)}[size]
+    costs = {nodes: cost_on(nodes, program, settings, one) for nodes in many}
+    with concurrent.futures.ThreadPoolExecutor(len(CORES)) as pool:  # their time is virtual
+        runs = {n: pool.submit(Run, program, settings, n, cost=cost) for n, cost in costs.items()}
+    for nodes in sorted(runs):
+        show(name, nodes, [runs[nodes].result()], one, real=False)
     for scheme in RIVALS if size == "usual" else ():
         if scheme == real[2][0].scheme:
             continue
