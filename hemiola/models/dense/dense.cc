@@ -76,13 +76,13 @@ DenseStep::Kind kind_of(const DenseOptions& o) {
 
 // Between two merges a node is alone with its steps, and a net falls apart if these are too wild.
 // So steps are fitted to a limited number of nodes: 16 at the usual rate with momentum, 4 at twice
-// that rate, 32 at a fourth of it.
+// that rate. The rate itself stays at 0.2 for 16 examples, or below.
 Team team_for_steps(const DenseOptions& o) {
   constexpr float kUsual = 0.2F / 64;  // what an example moves a weight, by its gradient
   Team team = o.team;
   if (!team.merges || o.optimizer != Optimizer::sgd) return team;
   const float room = kUsual * (1 - o.momentum) * static_cast<float>(o.batch) / o.rate;
-  const float most = std::round(16 * std::min(room * room, std::sqrt(room)));
+  const float most = std::round(std::min(16 * room * room, 4 * room / (1 - o.momentum)));
   team.workers = static_cast<uint32_t>(std::clamp(most, 1.0F, static_cast<float>(team.workers)));
   return team;
 }

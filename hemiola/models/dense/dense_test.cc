@@ -279,7 +279,7 @@ TEST(Dense, Nodes_that_merge_do_not_raise_a_rate_that_is_high_already) {
     options.team = {.workers = 16, .averages = true, .merges = true};
     return DenseTask(data_of(train, train), options).pace();
   };
-  EXPECT_EQ(pace(0), "each of 16 workers takes steps of 16 examples at 4 times the rate");
+  EXPECT_EQ(pace(0), "each of 16 workers takes steps of 16 examples at 2 times the rate");
   EXPECT_EQ(pace(0.9F), "");
 }
 
