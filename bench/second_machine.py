@@ -3,6 +3,7 @@
 simulated ones, and prints the table of docs/sharing.md.
 
     bench/second_machine.py [--only mf,kge] [--runs 5]
+    bench/second_machine.py --two      only 1 and 2 nodes
     bench/second_machine.py --short    generated data, 1 and 2 nodes: a test
     bench/second_machine.py --long     a minute of work for one node, and 16 simulated ones
     bench/second_machine.py --cpu      the CPU of 4 processes against that of one
@@ -10,6 +11,7 @@ simulated ones, and prints the table of docs/sharing.md.
 A real node is a process on a core of its own, as far as there are cores; nodes talk by TCP.
 Simulated nodes have 10 Gbit/s and 50 us. Seconds are those of training, without reading and
 measuring. "Same quality" is the best that both runs reach; between epochs it is interpolated.
+Cores of one machine slow each other, so the prediction starts from a run beside another run.
 
 The bench fails if 2 simulated nodes and 2 real ones differ by more than the factor --most, or if
 another scheme is a fifth faster on 2 nodes than the one that the program takes.
@@ -91,14 +93,16 @@ class Jobs:
 class Run:
     """One run of the program. `cost`: it is simulated, and an example takes so many seconds."""
 
-    def __init__(self, program, settings, nodes=1, workers=1, cost=None, patience=None):
+    def __init__(self, program, settings, nodes=1, workers=1, cost=None, patience=None,
+                 cores=CORES):
         with tempfile.TemporaryDirectory() as out:
             command = self.command(program, out, settings, workers)
             if cost:
                 command[1] = "sim"
                 command += ["--nodes", str(nodes), "--cost-per-example", f"{1e9 * cost:.2f}ns"]
             before, begun = resource.getrusage(resource.RUSAGE_CHILDREN), time.time()
-            processes = self.start(command, out, 1 if cost else nodes, not cost and workers == 1)
+            processes = self.start(command, out, 1 if cost else nodes,
+                                   cores if workers == 1 and not cost else [])
             try:
                 if any(process.wait(patience) for process in processes):
                     sys.exit(f"this failed: {' '.join(command)}")
@@ -127,7 +131,7 @@ class Run:
                 str(workers), "train.save=false", "checkpoint.every=none", *settings]
 
     @staticmethod
-    def start(command, out, nodes, pinned):
+    def start(command, out, nodes, cores):
         places = [{}]
         if nodes > 1:
             with tempfile.NamedTemporaryFile("w", dir=out, delete=False) as secret:
@@ -137,8 +141,8 @@ class Run:
                 port = str(free.getsockname()[1])
             places = [{"RANK": str(rank), "WORLD_SIZE": str(nodes), "MASTER_ADDR": "127.0.0.1",
                        "MASTER_PORT": port} for rank in range(nodes)]
-        pins = [["taskset", "-c", str(core)] for core in CORES]
-        return [subprocess.Popen([*(pins[rank] if pinned and nodes <= len(CORES) else []), *command,
+        pins = [["taskset", "-c", str(core)] for core in cores]
+        return [subprocess.Popen([*(pins[rank] if nodes <= len(cores) else []), *command,
                                   "--quiet"], env={**os.environ, **place})
                 for rank, place in enumerate(places)]
 
@@ -169,6 +173,13 @@ def cost_on(nodes, program, settings, one):
     return Run(program, [*settings, f"train.batch={batch}", "train.epochs=1"]).cost
 
 
+def side_by_side(program, settings):
+    """Seconds of two runs that share nothing but the machine."""
+    with concurrent.futures.ThreadPoolExecutor(2) as pool:
+        runs = pool.map(lambda core: Run(program, settings, cores=[core]), CORES[:2])
+        return statistics.mean(run.seconds for run in runs)
+
+
 def row(*cells):
     print("| " + " | ".join(cells) + " |", flush=True)
 
@@ -192,23 +203,28 @@ def show(name, nodes, runs, one, real=True, predicted=None):
 def compare(name, settings, arguments):
     """Prints the rows of a model. Yields what is wrong."""
     program, size = arguments.program, arguments.size
-    real = {nodes: [] for nodes in {"short": (1, 2), "usual": (1, 2, 4), "long": (1,)}[size]}
+    real = {nodes: [] for nodes in {"usual": (1, 2, 4), "long": (1,)}.get(size, (1, 2))}
+    crowded = []
     for nodes in real if any(s.startswith("data.packed") for s in settings) else ():
         Run(program, [*settings, "train.epochs=1"], nodes)  # makes the packed copies
     for _ in range(1 if size == "long" else arguments.runs):
         for nodes, runs in real.items():
             runs.append(Run(program, settings, nodes))
+        if 2 in real:
+            crowded.append(side_by_side(program, settings))
     one = real[1]
     for nodes, runs in real.items():
         predicted = None
-        if 1 < nodes <= len(CORES):
-            cost = cost_on(nodes, program, settings, one)
+        if nodes == 2:
+            beside = statistics.median(crowded)
+            row(f"`{name}`", "1, beside another run", f"{beside:.2f}", *[""] * 7)
+            cost = cost_on(nodes, program, settings, one) * beside / median(one, "seconds")
             predicted = Run(program, settings + LOOPBACK, nodes, cost=cost).seconds
             off = predicted / median(runs, "seconds")
-            if nodes == 2 and max(off, 1 / off) > arguments.most:
+            if max(off, 1 / off) > arguments.most:
                 yield f"{name}: 2 simulated nodes take {off:.2f} times as long as real ones"
         show(name, nodes, runs, one, predicted=predicted)
-    many = {"short": (), "usual": (64, 16, 4), "long": (16,)}[size]
+    many = {"usual": (64, 16, 4), "long": (16,)}.get(size, ())
     costs = {nodes: cost_on(nodes, program, settings, one) for nodes in many}
     with concurrent.futures.ThreadPoolExecutor(len(CORES)) as pool:  # their time is virtual
         runs = {n: pool.submit(Run, program, settings, n, cost=cost) for n, cost in costs.items()}
@@ -264,7 +280,7 @@ def main():
     parser.add_argument("--only")
     parser.add_argument("--runs", type=int, default=5)
     parser.add_argument("--most", type=float)
-    for size in ("short", "long", "cpu"):
+    for size in ("two", "short", "long", "cpu"):
         parser.add_argument(f"--{size}", dest="size", action="store_const", const=size,
                             default="usual")
     arguments = parser.parse_args()
