@@ -11,7 +11,7 @@ simulated ones, and prints the table of docs/sharing.md.
 A real node is a process on a core of its own, as far as there are cores; nodes talk by TCP.
 Simulated nodes have 10 Gbit/s and 50 us. Seconds are those of training, without reading and
 measuring. "Same quality" is the best that both runs reach; between epochs it is interpolated.
-Cores of one machine slow each other, so the prediction starts from a run beside another run.
+Cores of a machine may slow each other, so the prediction starts from a run beside another run.
 
 The bench fails if 2 simulated nodes and 2 real ones differ by more than the factor --most, or if
 another scheme is a fifth faster on 2 nodes than the one that the program takes.
