@@ -5,6 +5,7 @@ set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
+set(CMAKE_POSITION_INDEPENDENT_CODE ON)  # so that the libraries may go into a shared one
 set(HEMIOLA_SANITIZE "" CACHE STRING "address, undefined or thread: build with that sanitizer")
 option(CMAKE_UNITY_BUILD "compile the sources of a sub-folder together" ON)
 option(HEMIOLA_TESTS "build the tests and benches, if GoogleTest is here" ON)
@@ -15,9 +16,10 @@ if(NOT CMAKE_BUILD_TYPE)
 endif()
 set(CMAKE_CXX_FLAGS_RELEASE "-O2")
 set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O1 -g1")  # for sanitizers and fuzzers
-set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
 add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wno-missing-field-initializers
                     -Wno-restrict)  # GCC 12 sees overlaps in std::string that are none
+add_compile_options(-fno-semantic-interposition)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   add_compile_options(-Wno-maybe-uninitialized)  # cries wolf when a std::variant is moved
 endif()
@@ -28,7 +30,7 @@ if(HEMIOLA_SANITIZE)
   string(TOUPPER HEMIOLA_SANITIZE_${HEMIOLA_SANITIZE} sanitizer_macro)
   add_compile_definitions(${sanitizer_macro})
 endif()
-include_directories(${CMAKE_SOURCE_DIR})
+include_directories(${PROJECT_SOURCE_DIR})
 
 if(HEMIOLA_FUZZ)
   add_compile_options(-fsanitize=fuzzer-no-link,address)
@@ -77,7 +79,7 @@ function(hemiola_test name)
     set(run setarch -R)  # GCC 12's sanitizer does not know every layout of addresses
   endif()
   add_test(NAME ${name} COMMAND ${run} $<TARGET_FILE:${name}> --gtest_brief=1
-           --gtest_output=xml:${CMAKE_BINARY_DIR}/tests/${name}.xml)
+           --gtest_output=xml:${PROJECT_BINARY_DIR}/tests/${name}.xml)
   set_tests_properties(${name} PROPERTIES TIMEOUT 900)
 endfunction()
 
@@ -85,7 +87,7 @@ endfunction()
 # file needs no line here. hemiola_folder(NAME folders-below...) makes NAME's library
 # `hemiola_NAME` and its test program `NAME_test`.
 function(hemiola_folder name)
-  file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/hemiola/${name}/*.cc)
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/hemiola/${name}/*.cc)
   set(tests ${sources})
   list(FILTER sources EXCLUDE REGEX "(_test|/main|simd)\\.cc$")
   list(FILTER tests INCLUDE REGEX "_test\\.cc$")

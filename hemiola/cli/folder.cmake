@@ -1,5 +1,5 @@
 hemiola_folder(cli launch tune train storage report job net sim cluster table average models data
                core)
 
-add_executable(hemiola ${CMAKE_SOURCE_DIR}/hemiola/cli/main.cc)
+add_executable(hemiola ${PROJECT_SOURCE_DIR}/hemiola/cli/main.cc)
 target_link_libraries(hemiola PRIVATE hemiola_cli)
