@@ -1,11 +1,11 @@
 #include "hemiola/net/views/etcd_client.h"
 
-#include <curl/curl.h>
 #include <openssl/evp.h>
 
 #include <sstream>
 
 #include "hemiola/core/check.h"
+#include "hemiola/net/views/curl.h"
 
 namespace hemiola::net {
 namespace {
@@ -57,21 +57,21 @@ int64_t number(const Json& object, const char* name) {
 class EtcdClient::Http {
  public:
   explicit Http(const std::atomic<bool>* ended) : ended_(ended) {
-    curl_ = ::curl_easy_init();
+    curl_ = HEMIOLA_CURL(easy_init)();
     HEMIOLA_CHECK(curl_ != nullptr);
-    ::curl_easy_setopt(curl_, CURLOPT_NOSIGNAL, 1L);
-    ::curl_easy_setopt(curl_, CURLOPT_NOPROXY, "*");
-    ::curl_easy_setopt(curl_, CURLOPT_PROTOCOLS_STR, "http,https");
-    ::curl_easy_setopt(curl_, CURLOPT_CONNECTTIMEOUT_MS, kEtcdConnectMs);
-    ::curl_easy_setopt(curl_, CURLOPT_TIMEOUT_MS, kAnswerMs);
-    ::curl_easy_setopt(curl_, CURLOPT_ERRORBUFFER, error_);
-    ::curl_easy_setopt(curl_, CURLOPT_WRITEFUNCTION, take);
-    ::curl_easy_setopt(curl_, CURLOPT_WRITEDATA, &body_);
-    ::curl_easy_setopt(curl_, CURLOPT_NOPROGRESS, 0L);
-    ::curl_easy_setopt(curl_, CURLOPT_XFERINFOFUNCTION, is_ended);
-    ::curl_easy_setopt(curl_, CURLOPT_XFERINFODATA, ended_);
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_NOSIGNAL, 1L);
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_NOPROXY, "*");
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_PROTOCOLS_STR, "http,https");
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_CONNECTTIMEOUT_MS, kEtcdConnectMs);
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_TIMEOUT_MS, kAnswerMs);
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_ERRORBUFFER, error_);
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_WRITEFUNCTION, take);
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_WRITEDATA, &body_);
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_NOPROGRESS, 0L);
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_XFERINFOFUNCTION, is_ended);
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_XFERINFODATA, ended_);
   }
-  ~Http() { ::curl_easy_cleanup(curl_); }
+  ~Http() { HEMIOLA_CURL(easy_cleanup)(curl_); }
   Http(const Http&) = delete;
   Http& operator=(const Http&) = delete;
 
@@ -80,16 +80,16 @@ class EtcdClient::Http {
                                   std::string& why) {
     body_.clear();
     error_[0] = '\0';
-    ::curl_easy_setopt(curl_, CURLOPT_URL, url.c_str());
-    ::curl_easy_setopt(curl_, CURLOPT_POSTFIELDSIZE, static_cast<long>(question.size()));
-    ::curl_easy_setopt(curl_, CURLOPT_POSTFIELDS, question.c_str());
-    const CURLcode code = ::curl_easy_perform(curl_);
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_URL, url.c_str());
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_POSTFIELDSIZE, static_cast<long>(question.size()));
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_POSTFIELDS, question.c_str());
+    const CURLcode code = HEMIOLA_CURL(easy_perform)(curl_);
     if (code != CURLE_OK) {
-      why = error_[0] != '\0' ? error_ : ::curl_easy_strerror(code);
+      why = error_[0] != '\0' ? error_ : HEMIOLA_CURL(easy_strerror)(code);
       return std::nullopt;
     }
     long status = 0;
-    ::curl_easy_getinfo(curl_, CURLINFO_RESPONSE_CODE, &status);
+    HEMIOLA_CURL(easy_getinfo)(curl_, CURLINFO_RESPONSE_CODE, &status);
     if (status == 200) return body_;
     why = "HTTP status " + std::to_string(status) + ": " + body_.substr(0, 200);
     return std::nullopt;

@@ -1,11 +1,10 @@
 #include "hemiola/net/views/etcd_watch.h"
 
-#include <curl/curl.h>
-
 #include <algorithm>
 #include <utility>
 
 #include "hemiola/core/check.h"
+#include "hemiola/net/views/curl.h"
 #include "hemiola/net/views/etcd_client.h"
 
 namespace hemiola::net {
@@ -23,54 +22,54 @@ constexpr long kIdleSeconds = 5, kProbeSeconds = 2;
 // The connection, and whether anything has arrived since the last question.
 class EtcdWatch::Stream {
  public:
-  Stream() : multi_(::curl_multi_init()), curl_(::curl_easy_init()) {
+  Stream() : multi_(HEMIOLA_CURL(multi_init)()), curl_(HEMIOLA_CURL(easy_init)()) {
     HEMIOLA_CHECK(multi_ != nullptr && curl_ != nullptr);
-    ::curl_easy_setopt(curl_, CURLOPT_NOSIGNAL, 1L);
-    ::curl_easy_setopt(curl_, CURLOPT_NOPROXY, "*");
-    ::curl_easy_setopt(curl_, CURLOPT_PROTOCOLS_STR, "http,https");
-    ::curl_easy_setopt(curl_, CURLOPT_CONNECTTIMEOUT_MS, kEtcdConnectMs);
-    ::curl_easy_setopt(curl_, CURLOPT_TCP_KEEPALIVE, 1L);
-    ::curl_easy_setopt(curl_, CURLOPT_TCP_KEEPIDLE, kIdleSeconds);
-    ::curl_easy_setopt(curl_, CURLOPT_TCP_KEEPINTVL, kProbeSeconds);
-    ::curl_easy_setopt(curl_, CURLOPT_FAILONERROR, 1L);
-    ::curl_easy_setopt(curl_, CURLOPT_WRITEFUNCTION, take);
-    ::curl_easy_setopt(curl_, CURLOPT_WRITEDATA, &heard_);
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_NOSIGNAL, 1L);
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_NOPROXY, "*");
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_PROTOCOLS_STR, "http,https");
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_CONNECTTIMEOUT_MS, kEtcdConnectMs);
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_TCP_KEEPALIVE, 1L);
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_TCP_KEEPIDLE, kIdleSeconds);
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_TCP_KEEPINTVL, kProbeSeconds);
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_FAILONERROR, 1L);
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_WRITEFUNCTION, take);
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_WRITEDATA, &heard_);
   }
   ~Stream() {
     close();
-    ::curl_easy_cleanup(curl_);
-    ::curl_multi_cleanup(multi_);
+    HEMIOLA_CURL(easy_cleanup)(curl_);
+    HEMIOLA_CURL(multi_cleanup)(multi_);
   }
   Stream(const Stream&) = delete;
   Stream& operator=(const Stream&) = delete;
 
   bool is_open() const { return open_; }
   void open(const std::string& url, const std::string& question) {
-    ::curl_easy_setopt(curl_, CURLOPT_URL, url.c_str());
-    ::curl_easy_setopt(curl_, CURLOPT_POSTFIELDSIZE, static_cast<long>(question.size()));
-    ::curl_easy_setopt(curl_, CURLOPT_COPYPOSTFIELDS, question.c_str());
-    HEMIOLA_CHECK(::curl_multi_add_handle(multi_, curl_) == CURLM_OK);
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_URL, url.c_str());
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_POSTFIELDSIZE, static_cast<long>(question.size()));
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_COPYPOSTFIELDS, question.c_str());
+    HEMIOLA_CHECK(HEMIOLA_CURL(multi_add_handle)(multi_, curl_) == CURLM_OK);
     open_ = true;
   }
   void close() {
-    if (std::exchange(open_, false)) ::curl_multi_remove_handle(multi_, curl_);
+    if (std::exchange(open_, false)) HEMIOLA_CURL(multi_remove_handle)(multi_, curl_);
   }
 
   // True if something has arrived. What changed, EtcdClient reads.
   bool heard() {
     int running = 0;
-    ::curl_multi_perform(multi_, &running);
+    HEMIOLA_CURL(multi_perform)(multi_, &running);
     return std::exchange(heard_, false);
   }
   bool has_ended() {
     int left = 0;
-    const CURLMsg* message = ::curl_multi_info_read(multi_, &left);
+    const CURLMsg* message = HEMIOLA_CURL(multi_info_read)(multi_, &left);
     return message != nullptr && message->msg == CURLMSG_DONE;
   }
   void wait(milliseconds most) {
-    ::curl_multi_poll(multi_, nullptr, 0, static_cast<int>(most.count()), nullptr);
+    HEMIOLA_CURL(multi_poll)(multi_, nullptr, 0, static_cast<int>(most.count()), nullptr);
   }
-  void wake() { ::curl_multi_wakeup(multi_); }
+  void wake() { HEMIOLA_CURL(multi_wakeup)(multi_); }
 
  private:
   static size_t take(const char*, size_t size, size_t count, void* heard) {
