@@ -42,7 +42,7 @@ LAYERS = {
             "launch", "tune"],
 }
 # The places that put the parts together: there train sees the drivers too.
-ASSEMBLY = re.compile(r"hemiola/(cli/main\.cc|launch/\w+\.\w+|train/(simulate|run)\w*\.\w+)")
+ASSEMBLY = re.compile(r"hemiola/(cli/program\.cc|launch/\w+\.\w+|train/(simulate|run)\w*\.\w+)")
 
 # Folders without clock, thread, socket, file or chance of their own.
 PURE = {"core", "cluster", "table", "average", "models"}
@@ -64,7 +64,7 @@ BANNED_CALLS = [
     ("a socket", r"(?<!\w)::socket\(|\bepoll_create1?\(",
      r"hemiola/net/", "only net/ opens sockets"),
     ("an environment variable", r"\b(secure_)?getenv\b|\bsetenv\b",
-     r"hemiola/cli/main\.cc", "read it in cli/main.cc and pass an option"),
+     r"hemiola/cli/program\.cc", "read it in cli/program.cc and pass an option"),
 ]
 
 # Headers that cost much to compile: one source file of a folder each.
@@ -74,6 +74,7 @@ HEAVY = ["CLI/", "toml++/", "spdlog/"]
 EXCEPTIONS = {
     "hemiola/average/replicas/options.cc": "settings: job/sync_test.cc",
     "hemiola/carry/calls.cc": "two messages that machine_test.cc sends",
+    "hemiola/cli/program.cc": "the whole program: tests/command_line_test.py",
     "hemiola/data/options.cc": "settings: job/job_test.cc",
     "hemiola/job/scheme.cc": "one of the settings of job/sync_test.cc",
     "hemiola/models/answers.cc": "needs saved models: cli/predict_test.cc",
@@ -109,6 +110,7 @@ CATCHES = {
 
 # Variables with static life, and why.
 STATICS = {
+    "hemiola/models/list.cc": "the models of a program are as fixed as its code",
     "hemiola/data/files/late_parts.cc": "what a signal handler sees has no owner",
 }
 
@@ -247,7 +249,10 @@ def layers(files):
             if found and found.group(1) not in allowed + [f.folder]:
                 yield f.path, number, (f"{f.folder} includes {found.group(1)}; it may only see "
                                        f"{', '.join(allowed) or 'nothing of ours'}")
-            if name == '"hemiola/hemiola.h"':
+            if f.path == "hemiola/cli/main.cc":
+                if name != '"hemiola/hemiola.h"':
+                    yield f.path, number, "the program is a user like others; include hemiola.h"
+            elif name == '"hemiola/hemiola.h"':
                 yield f.path, number, "includes hemiola.h; that is for users, name the header"
 
 

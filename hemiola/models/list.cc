@@ -1,18 +1,36 @@
 #include "hemiola/models/list.h"
 
+#include "hemiola/core/check.h"
+
 namespace hemiola {
+namespace {
 
-#define HEMIOLA_NAME(name) #name,
-#define HEMIOLA_MAKE(name) \
-  if (wanted == #name) return name##_model();
+#define HEMIOLA_KIND(name) {#name, name##_model},
 
-const std::vector<std::string>& model_names() {
-  static const std::vector<std::string> names = {HEMIOLA_MODELS(HEMIOLA_NAME)};
+std::vector<ModelKind>& model_kinds() {
+  static std::vector<ModelKind> kinds = {HEMIOLA_MODELS(HEMIOLA_KIND)};
+  return kinds;
+}
+
+}  // namespace
+
+void add_model(const ModelKind& kind) {
+  if (make_model(kind.name)) {
+    throw UserError("there is a model \"" + kind.name + "\" already; give yours another name");
+  }
+  model_kinds().push_back(kind);
+}
+
+std::vector<std::string> model_names() {
+  std::vector<std::string> names;
+  for (const ModelKind& kind : model_kinds()) names.push_back(kind.name);
   return names;
 }
 
-std::unique_ptr<Model> make_model(const std::string& wanted) {
-  HEMIOLA_MODELS(HEMIOLA_MAKE)
+std::unique_ptr<Model> make_model(const std::string& name) {
+  for (const ModelKind& kind : model_kinds()) {
+    if (kind.name == name) return kind.make();
+  }
   return nullptr;
 }
 

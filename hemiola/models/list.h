@@ -17,7 +17,19 @@ namespace hemiola {
 HEMIOLA_MODELS(HEMIOLA_MAKER)
 #undef HEMIOLA_MAKER
 
-const std::vector<std::string>& model_names();
+// A model of another program: model.kind = `name` chooses it.
+struct ModelKind {
+  std::string name;
+  std::unique_ptr<Model> (*make)();
+};
+template <class M>
+ModelKind model(std::string name) {
+  return {std::move(name), []() -> std::unique_ptr<Model> { return std::make_unique<M>(); }};
+}
+// REQUIRES: no job was made yet, and no other thread runs. Throws UserError if the name is taken.
+void add_model(const ModelKind& kind);
+
+std::vector<std::string> model_names();
 // nullptr: there is no such model.
 std::unique_ptr<Model> make_model(const std::string& name);
 
