@@ -26,6 +26,9 @@ void initialise_row(const TableSpec& spec, Key key, std::span<float> row) {
     case Initialiser::Kind::normal:
       fill().normal(row.data(), values, place, init.a, init.b);
       break;
+    case Initialiser::Kind::given:
+      std::copy_n(init.given + size_t{key.value} * spec.values(), values, row.begin());
+      break;
   }
   std::fill(row.begin() + static_cast<ptrdiff_t>(values), row.end(), init.state);
 }

@@ -12,13 +12,14 @@ namespace hemiola {
 // Initial values are a pure function of (seed, table, key, column), so no node sends them. The
 // first `value_columns` columns get the distribution, the others (optimiser state) get `state`.
 struct Initialiser {
-  enum class Kind : uint8_t { constant, uniform, normal };
+  enum class Kind : uint8_t { constant, uniform, normal, given };
 
   Kind kind = Kind::constant;
   float a = 0;      // constant: the value; uniform: low; normal: mean
   float b = 0;      // uniform: high; normal: standard deviation
   float state = 0;  // for the columns after the first value_columns
   uint64_t seed = 0;
+  const float* given = nullptr;  // value_columns for each row, the same on all nodes; not owned
 };
 
 enum class Access : uint8_t { read, write };
