@@ -383,3 +383,14 @@ def test_an_interrupt_ends_a_job_with_a_frozen_node_too(hemiola):
         assert not any(alive(pid) for pid in nodes)
     finally:
         end(run)
+
+
+def test_a_simulated_node_is_killed_and_comes_again(hemiola):
+    sim = ["sim", hemiola.job, "--nodes=3", "--workers=1", "--cost-per-example=50us"]
+    done = hemiola.run(*sim, "--kill=1:1s", "--restart=1:2s", "--json")
+    survived = json.loads(done.stdout)["survived"]
+    assert (survived["nodes_lost"], survived["nodes_joined"]) == (1, 1)
+    assert "the nodes are 0 to 2" in hemiola.refused(*sim, "--kill=3:1s")
+    assert "alive then" in hemiola.refused(*sim, "--kill=1:2s", "--restart=1:1s")
+    assert "for example 3:2s" in hemiola.run(*sim, "--kill=1").stderr
+    assert hemiola.run(*sim, *(f"--kill={node}:1s" for node in range(3))).returncode == 1

@@ -21,7 +21,7 @@ struct Raw {
   std::optional<uint64_t> seed;
   std::string rendezvous, hosts;
   std::string stall, latency, jitter, bandwidth, cost, time;
-  std::vector<std::string> slow_nodes;
+  std::vector<std::string> slow_nodes, kills, restarts;
   std::string throws;
   std::optional<std::string> resume;
 };
@@ -112,6 +112,12 @@ void add_world(CLI::App& app, Command& command, Raw& raw) {
   app.add_option("--slow-node", raw.slow_nodes, "this node computes this many times slower")
       ->type_name("NODE:TIMESx")
       ->allow_extra_args(false);  // the next word is a setting, not another node
+  app.add_option("--kill", raw.kills, "this node dies at this time")
+      ->type_name("NODE:TIME")
+      ->allow_extra_args(false);
+  app.add_option("--restart", raw.restarts, "a node that was killed joins again at this time")
+      ->type_name("NODE:TIME")
+      ->allow_extra_args(false);
   app.add_option("--spread", command.flags.spread,
                  "a step takes up to this share longer or shorter; else 0")
       ->type_name("SHARE")
@@ -232,6 +238,8 @@ void finish(Command& command, const Raw& raw) {
   }
   for (const auto& s : raw.slow_nodes)
     flags.slow_nodes.push_back(parse_slow_node(s, "--slow-node"));
+  for (const auto& s : raw.kills) flags.kills.push_back(parse_node_time(s, "--kill"));
+  for (const auto& s : raw.restarts) flags.restarts.push_back(parse_node_time(s, "--restart"));
   if (!raw.time.empty()) command.tuning_time = parse_wait(raw.time, "--time");
   if (!raw.cost.empty()) flags.ns_per_example = parse_nanoseconds(raw.cost, "--cost-per-example");
 }

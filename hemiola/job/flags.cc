@@ -78,6 +78,15 @@ std::pair<uint32_t, uint64_t> parse_throw(const std::string& text, const std::st
   return where;
 }
 
+std::pair<uint32_t, Duration> parse_node_time(const std::string& text, const std::string& flag) {
+  uint32_t node = 0;
+  const auto [at, error] = std::from_chars(text.data(), text.data() + text.size(), node);
+  if (error != std::errc() || *at != ':') {
+    throw UserError("`" + text + "` is no value for " + flag + "; write for example 3:2s");
+  }
+  return {node, parse_duration(at + 1, flag)};
+}
+
 std::pair<uint32_t, double> parse_slow_node(const std::string& text, const std::string& flag) {
   const size_t colon = text.find(':');
   uint32_t node = 0;

@@ -50,6 +50,7 @@ struct Flags {
   double ns_per_example = 0;                   // time to compute an example; 0: as calibrated
   std::vector<std::pair<uint32_t, double>> slow_nodes;  // {3, 6}: node 3 is 6 times slower
   double spread = 0;  // 0.1: a step takes up to 10 % longer or shorter
+  std::vector<std::pair<uint32_t, Duration>> kills, restarts;  // which node, and when
 };
 
 // With --json, text for people goes to standard error.
@@ -65,6 +66,8 @@ double parse_nanoseconds(const std::string& text, const std::string& flag);
 double parse_bandwidth(const std::string& text, const std::string& flag);
 // "2:100": node 2, step 100, counted from 1.
 std::pair<uint32_t, uint64_t> parse_throw(const std::string& text, const std::string& flag);
+// "3:2s": node 3, after 2 seconds.
+std::pair<uint32_t, Duration> parse_node_time(const std::string& text, const std::string& flag);
 // "3:6x" or "3:6": node 3 is 6 times slower.
 std::pair<uint32_t, double> parse_slow_node(const std::string& text, const std::string& flag);
 

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstdio>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "hemiola/cluster/machine.h"
@@ -21,6 +22,29 @@
 namespace hemiola {
 namespace {
 
+void require_node(const Job& job, uint32_t node, const std::string& flag) {
+  if (node < job.cluster.nodes) return;
+  throw UserError(flag + " names node " + std::to_string(node) + ", but the nodes are 0 to " +
+                  std::to_string(job.cluster.nodes - 1));
+}
+
+void inject_faults(const Job& job, const Flags& flags, sim::World& world) {
+  for (const auto& [node, after] : flags.kills) {
+    require_node(job, node, "--kill");
+    world.inject(sim::kill(Instant{} + after, NodeId{node}));
+  }
+  for (const auto& restart : flags.restarts) {
+    const auto before = [&](const auto& kill) {
+      return kill.first == restart.first && kill.second < restart.second;
+    };
+    if (std::ranges::none_of(flags.kills, before)) {
+      throw UserError("--restart names node " + std::to_string(restart.first) +
+                      ", which is alive then; add --kill with an earlier time");
+    }
+    world.inject(sim::restart(Instant{} + restart.second, NodeId{restart.first}));
+  }
+}
+
 sim::WorldOptions world_options(const Job& job, const Flags& flags, Progress& progress) {
   sim::WorldOptions options;
   options.seed = job.seed;
@@ -31,10 +55,7 @@ sim::WorldOptions world_options(const Job& job, const Flags& flags, Progress& pr
   if (job.sync.averages() && job.sync.average.rule.shares_in_node()) options.loop_ns_per_byte = 1;
   options.computer.spread = flags.spread;
   for (const auto& [node, times] : flags.slow_nodes) {
-    if (node >= job.cluster.nodes) {
-      throw UserError("--slow-node names node " + std::to_string(node) +
-                      ", but the nodes are 0 to " + std::to_string(job.cluster.nodes - 1));
-    }
+    require_node(job, node, "--slow-node");
     auto& speeds = options.computer.speeds;
     speeds.resize(std::max<size_t>(speeds.size(), node + 1), 1.0);
     speeds[node] = 1 / times;
@@ -45,12 +66,12 @@ sim::WorldOptions world_options(const Job& job, const Flags& flags, Progress& pr
   return options;
 }
 
-ClusterOptions simulated_cluster(const Job& job, uint32_t self) {
+ClusterOptions simulated_cluster(const Job& job, uint32_t self, uint64_t instance) {
   ClusterOptions options = job.cluster;
   options.self = NodeId{self};
   options.address = "sim:" + std::to_string(self);
   options.rendezvous = "sim:0";
-  options.instance = self + 1;
+  options.instance = instance;
   options.goes_on = job.survives();
   options.on_silence = options.goes_on ? OnSilence::remove : OnSilence::wait;
   options.keeper = options.goes_on ? ViewKeeper::store : ViewKeeper::leader;
@@ -98,27 +119,34 @@ JobOver simulate(const Job& job, const Flags& flags, Progress& progress) {
   std::vector<std::unique_ptr<NodeLife>> lives;
   sim::WorldOptions in_world = world_options(job, flags, progress);
   in_world.view_store = job.survives();
-  sim::World world(std::move(in_world));
-  for (uint32_t n = 0; n < job.cluster.nodes; ++n) {
-    lives.push_back(std::make_unique<NodeLife>(job, loaded, settings, sampling, NodeId{n},
-                                               modelled_codec_speeds()));
+  std::optional<sim::World> world;
+  const auto born = [&](NodeId node) {
+    lives.push_back(
+        std::make_unique<NodeLife>(job, loaded, settings, sampling, node, modelled_codec_speeds()));
     NodeLife& life = *lives.back();
     life.out = flags.out;
     life.listener = [&report] { return &report; };
-    life.counters = [&world, n] {
-      const sim::NodeCounters& c = world.counters(NodeId{n});
+    life.counters = [&world, node] {
+      const sim::NodeCounters& c = world->counters(node);
       return NodeCounters{c.bytes_sent, c.messages_sent, 0};
     };
-    auto core = std::make_unique<NodeCore>(NodeId{n});
-    ClusterOptions cluster = simulated_cluster(job, n);
+    auto core = std::make_unique<NodeCore>(node);
+    ClusterOptions cluster = simulated_cluster(job, node.value, lives.size());
     cluster.state_machines = NodeLife::state_machines(job);
     core->add(MachineId::cluster, std::make_unique<ClusterMachine>(cluster));
     life.live_in(*core);
-    world.add_node(std::move(core), [&life](WorkerPort& port) { life.run(port); });
+    return std::pair(std::move(core), [&life](WorkerPort& port) { life.run(port); });
+  };
+  in_world.reborn = born;
+  world.emplace(std::move(in_world));
+  for (uint32_t n = 0; n < job.cluster.nodes; ++n) {
+    auto [core, work] = born(NodeId{n});
+    world->add_node(std::move(core), work);
   }
-  const sim::Outcome outcome = world.run();
+  inject_faults(job, flags, *world);
+  const sim::Outcome outcome = world->run();
   if (!outcome.finished) return {false, "the simulation came to a halt: " + outcome.stuck_reason};
-  if (job.cluster.nodes > 1) progress.text(busy_text(world, outcome.end - Instant{}));
+  if (job.cluster.nodes > 1) progress.text(busy_text(*world, outcome.end - Instant{}));
   if (outcome.over.ok || report.has_result()) report.publish();
   return outcome.over;
 }
