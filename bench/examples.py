@@ -38,7 +38,7 @@ def quality(name, metric, settings, place):
     """What the run reaches, and its scheme; or the error that it ended with."""
     with tempfile.TemporaryDirectory() as out:
         with open(f"{ROOT}/examples/{name}.toml", encoding="utf-8") as file:
-            named = "epochs" in file.read()
+            named = "epochs" in file.read() or name == "lasso"  # which ends at its solution
         epochs = [] if named else [f"train.epochs={EPOCHS}"]
         command = [f"{ROOT}/build/hemiola", place[0], f"{ROOT}/examples/{name}.toml", *place[1:],
                    "--out", out, "--quiet", "train.save=false", *epochs, *settings]

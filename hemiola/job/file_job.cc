@@ -47,6 +47,8 @@ const std::vector<Course>& courses() {
        {{"model.dim", 128}, {"train.rate", 0.2}, {"train.evaluate_every", 5}}},
       {"table", Holds::table, "dense", kNet},
       {"libsvm", Holds::libsvm, "dense", kNet},
+      {"libsvm", Holds::libsvm, "lasso", {}},
+      {"table", Holds::table, "lasso", {}},
       {"libsvm", Holds::libsvm, "linear", {}},
       {"table", Holds::table, "linear", {}},
       {"text", Holds::text, "word2vec", {{"data.words", "plain"}}}};
@@ -249,7 +251,7 @@ FileJob job_for_file(std::string path, std::vector<std::string> overrides) {
         !list.empty()) {
       asked[kIgnored] = {list};
     }
-    const bool linear = typed.last("model.kind") == "linear";
+    const bool linear = typed.last("model.kind") == "linear" || course.model == "lasso";
     table = plan_table(path, asked, linear ? TableUse::linear : TableUse::net);
     if (typed.last("model.kind").empty()) {
       // A linear model tells two classes.

@@ -8,8 +8,9 @@
 
 #include "hemiola/models/model.h"
 
-#define HEMIOLA_MODELS(model) \
-  model(mf) model(linear) model(kge) model(word2vec) model(dense) model(count) model(ranking)
+#define HEMIOLA_MODELS(model)                                                                 \
+  model(mf) model(linear) model(kge) model(word2vec) model(dense) model(count) model(ranking) \
+      model(lasso)
 
 namespace hemiola {
 

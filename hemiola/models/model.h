@@ -56,6 +56,7 @@ struct LoadedTask {
   uint64_t digest = 0;          // of all examples, the same on nodes with the same data
   std::function<void(uint64_t examples)> was_read;  // called after each block; may be empty
   std::map<std::string, double> facts = {};         // more than Task::facts() has
+  bool solves = false;  // its metrics have to_gain, which ends a run (report/standing.h)
 
   bool holds_out() const { return measured_on != kOnTraining; }
   RowNames row_names(TableId table) const {

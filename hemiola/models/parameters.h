@@ -2,6 +2,7 @@
 // does not know whether a row is owned by this node, a copy, or part of a replica.
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <span>
 #include <vector>
@@ -61,6 +62,10 @@ class Parameters {
     std::vector<Samples> samples;
   };
   std::optional<Promised> promised;
+
+  // What a task has worked out from the rows, kept here between two blocks to save time. It may be
+  // gone before any block.
+  std::shared_ptr<void> worked_out;
 
   // Take a LatchGuard on these for each in-place change of a row.
   virtual Latches& latches(TableId table) = 0;

@@ -12,8 +12,18 @@ constexpr uint32_t kPatience = 3, kMostPatience = 30;  // epochs
 constexpr uint64_t kExamples = 30'000;                 // and on so many examples
 constexpr uint32_t kLooks = 2;                         // evaluations, where not every epoch has one
 constexpr double kMuch = 1e-3;                         // as a part of the error
+constexpr double kSolved = 1e-10;
+
+const Metric* to_gain(const EpochRecord& epoch) {
+  const auto found = std::ranges::find(epoch.metrics, "to_gain", &Metric::name);
+  return found == epoch.metrics.end() ? nullptr : &*found;
+}
 
 }  // namespace
+
+bool is_unsolved(const EpochRecord& epoch) {
+  return to_gain(epoch) && !(to_gain(epoch)->value <= kSolved);
+}
 
 const Metric& deciding(const std::vector<Metric>& metrics) {
   const auto find = [&](auto&& fits) { return std::find_if(metrics.begin(), metrics.end(), fits); };
@@ -37,6 +47,10 @@ Standing standing_of(std::span<const EpochRecord> epochs) {
   uint32_t better_at = 0, looks = 0;  // since then
   for (const EpochRecord& e : epochs) {
     if (e.metrics.empty()) continue;
+    if (to_gain(e)) {
+      standing = {e.epoch, !is_unsolved(e)};
+      continue;
+    }
     const double error = error_of(deciding(e.metrics));
     if (standing.best == 0 || error < best) {
       standing.best = e.epoch;

@@ -20,6 +20,11 @@ const Metric& deciding(const std::vector<Metric>& metrics);
 // How far a model is from a perfect one.
 double error_of(const Metric& metric);
 
+// A task that solves a problem with one answer has the metric to_gain: the share of its objective
+// that it can still gain. Then the last epoch is the best, and the run ends when next to nothing is
+// left.
+bool is_unsolved(const EpochRecord& epoch);
+
 Standing standing_of(std::span<const EpochRecord> epochs);
 
 }  // namespace hemiola

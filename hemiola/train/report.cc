@@ -56,6 +56,11 @@ void Report::finished(const RunTotals& totals, double seconds) {
   has_result_ = true;
   if (settings_.open) summary_.kept = standing_of(summary_.epochs).best;  // until kept() says more
   const EpochRecord* kept = summary_.result();
+  if (settings_.open && !totals.ended_early && kept && is_unsolved(*kept)) {
+    progress_.log(Level::warning, "the weights still move after " + std::to_string(kept->epoch) +
+                                      " epochs, so they are not the exact solution; set "
+                                      "train.epochs higher, or take fewer workers");
+  }
   const double loss = kept ? kept->loss : 0;
   const double guessing = loss > 0 ? task_.guessing() : 0;
   if (guessing == 0 || loss < 0.99 * guessing) return;

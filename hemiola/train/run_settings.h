@@ -11,7 +11,8 @@ namespace hemiola {
 inline RunSettings run_settings(const Job& job, const Flags& flags, const LoadedTask& loaded) {
   constexpr uint32_t kMost = 300, kBlind = 10;  // epochs, where nobody named a number
   RunSettings settings;
-  settings.open = job.train.epochs == 0 && job.train.evaluate_every > 0 && loaded.holds_out();
+  settings.open = job.train.epochs == 0 && job.train.evaluate_every > 0 &&
+                  (loaded.holds_out() || loaded.solves);
   settings.epochs = job.train.epochs > 0 ? job.train.epochs : settings.open ? kMost : kBlind;
   settings.evaluate_every = job.train.evaluate_every;
   settings.seed = job.seed;

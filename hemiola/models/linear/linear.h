@@ -1,4 +1,4 @@
-// Linear models on sparse examples: logistic regression, and least squares (with L1: the Lasso).
+// Linear models on sparse examples: logistic regression, and least squares.
 //
 // One table, "weights": a row for each feature, then one for the bias. Columns: the weight, and
 // with AdaGrad the sum of its squared gradients.

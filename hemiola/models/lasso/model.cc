@@ -1,0 +1,77 @@
+// model.kind = "lasso": its settings and its data.
+#include <cstdio>
+
+#include "hemiola/core/check.h"
+#include "hemiola/models/descent.h"
+#include "hemiola/models/lasso/lasso.h"
+#include "hemiola/models/linear/source.h"
+#include "hemiola/models/list.h"
+
+namespace hemiola {
+namespace {
+
+class LassoModel final : public Model {
+ public:
+  DataForm form() const override { return DataForm::examples; }
+  // In a mean of replicas a weight is 0 only if it is in all.
+  bool can_average() const override { return false; }
+
+  void declare(Settings& s, const DataOptions& data) override {
+    source_.declare(s, data);
+    s.add("model.l1", options_.l1,
+          "weight of the L1 penalty; else a hundredth of the one that leaves no weight")
+        .from(1e-30, 1e300)
+        .automatic();
+    declare_l2(s, options_.l2);
+    s.add("train.rate", options_.rate,
+          "share of its best move that a weight takes; else all, but less when the objective rises")
+        .from(1e-6, 1)
+        .automatic();
+    s.add("train.batch", options_.batch, "features in a step of a worker; its clock then ticks")
+        .from(1, 1e9)
+        .automatic();
+  }
+
+  std::vector<SearchRange> searched() const override {
+    const double middle = options_.l1 > 0 ? options_.l1 : 1e-2;
+    return {{"model.l1", middle / 1000, middle * 1000}};
+  }
+
+  LoadedTask load(const DataOptions& data, const RunShape& shape,
+                  const Runner& run) const override {
+    const LoadedExamples from = source_.load(data, LinearLoss::squared, shape, run);
+    const SparseExamples& train = from.set->train;
+    train.label.check(0, train.rows());
+    FeatureColumns columns;
+    read_packed(shape.packed, from.worked_out("columns"), run, columns,
+                [&](FeatureColumns& into, const Runner& r) { into.fill(train, r); });
+    LassoOptions options = options_;
+    options.workers = shape.workers;
+    options.epochs = shape.epochs;
+    auto task = std::make_unique<LassoTask>(*from.set, std::move(columns), options);
+    char penalty[96];
+    std::snprintf(penalty, sizeof penalty, "; model.l1 is %.3g, and from %.3g on no weight is left",
+                  task->l1(), task->l1_for_none());
+    LoadedTask loaded = from.with(std::move(task));
+    loaded.description += penalty;
+    loaded.facts = from.facts;
+    loaded.facts.erase("mean");  // it is in the bias
+    loaded.solves = true;
+    return loaded;
+  }
+
+  ScoredFile score(const DataOptions& data, const ModelReader& model,
+                   const ScoreRequest& wanted) const override {
+    return source_.score(data, LinearLoss::squared, model, wanted);
+  }
+
+ private:
+  LassoOptions options_;
+  ExampleSource source_;
+};
+
+}  // namespace
+
+std::unique_ptr<Model> lasso_model() { return std::make_unique<LassoModel>(); }
+
+}  // namespace hemiola

@@ -1,0 +1,45 @@
+// Where linear models get their examples: from a file in LIBSVM's format, a table or a generator.
+#pragma once
+
+#include "hemiola/data/examples.h"
+#include "hemiola/data/made/synthetic.h"
+#include "hemiola/models/linear/linear.h"
+#include "hemiola/models/model.h"
+
+namespace hemiola {
+
+struct LoadedExamples {
+  std::shared_ptr<NamedExamples> set;
+  bool from_file = false;
+  uint64_t digest = 0;
+  std::map<std::string, double> facts;  // what ExampleSource::score needs of the saved model
+
+  // For a packed copy of what a pass over the training set gives.
+  PackedFrom worked_out(const std::string& name) const;
+  // The task's first table has a row for each feature, then one for the bias.
+  LoadedTask with(std::unique_ptr<const Task> task) const;
+};
+
+class ExampleSource {
+ public:
+  void declare(Settings& s, const DataOptions& data);
+  // Throws UserError with file and line.
+  LoadedExamples load(const DataOptions& data, LinearLoss loss, const RunShape& shape,
+                      const Runner& run) const;
+  ScoredFile score(const DataOptions& data, LinearLoss loss, const ModelReader& model,
+                   const ScoreRequest& wanted) const;
+
+ private:
+  using Generator = DataOptions::Generator;
+
+  void read(const DataOptions& data, LinearLoss loss, const Dictionary& before, const Runner& run,
+            NamedExamples& into) const;
+  MadeExamples make(Generator generator, uint64_t seed, const Runner& run) const;
+
+  LibsvmOptions file_;
+  SyntheticClicks clicks_{.skew = 1.1, .signal = 0.5};
+  SyntheticLogistic sparse_;
+  SyntheticRegression lasso_;
+};
+
+}  // namespace hemiola

@@ -1,0 +1,104 @@
+"""The Lasso finds the one solution, however its work is shared."""
+
+import csv
+import json
+import random
+
+import pytest
+
+from conftest import ROOT
+
+L1 = 0.02
+SIM = ["--workers=1", "--cost-per-example=100us", "train.save=false"]
+
+
+def write_job(hemiola, common=0.0):
+    """Of 120 features 6 count, and 3 of these have a twin. `common`: a part that all have."""
+    chance = random.Random(1)
+    rows = []
+    for _ in range(300):
+        shared = common * chance.gauss(0, 1)
+        x = [chance.gauss(0, 1) for _ in range(120)]
+        for j in (0, 20, 40):
+            x[119 - j] = 0.9 * x[j] + 0.436 * x[119 - j]
+        x = [round(v + shared + 2, 3) for v in x]
+        rows.append((sum(x[::20]) + chance.gauss(0, 0.1), x))
+    hemiola.write("data.libsvm", "".join(
+        f"{y} " + " ".join(f"{j + 1}:{v}" for j, v in enumerate(x)) + "\n" for y, x in rows))
+    hemiola.write("job.toml", '[data]\ntrain = "data.libsvm"\nhold_out = 0\n'
+                              f'[model]\nkind = "lasso"\nl1 = {L1}\n[train]\nbatch = 10\n')
+    return rows
+
+
+def weights_of(hemiola, run="job"):
+    assert hemiola.run("export", run, "--to", "csv").returncode == 0
+    with open(hemiola.run_in(f"runs/{run}") / "export/weights.csv", newline="") as file:
+        return {name: float(value) for name, value in list(csv.reader(file))[1:]}
+
+
+def simulate(hemiola, *words):
+    done = hemiola.run("sim", hemiola.job, *SIM, "--json", *words)
+    assert done.returncode == 0, done.stderr
+    summary = json.loads(done.stdout)
+    assert ("survived" in summary) == any("--kill" in word for word in words)
+    return summary["final"]["metrics"]
+
+
+@pytest.mark.parametrize("place", ["--workers=1", "--workers=3", "--nodes=4"])
+def test_the_saved_model_meets_the_conditions_of_the_optimum(hemiola, place):
+    rows = write_job(hemiola)
+    hemiola.train(place)
+    scores = hemiola.run("predict", "job", "--input", "data.libsvm").stdout.split()
+    rests = [y - float(score) for (y, _), score in zip(rows, scores, strict=True)]
+    assert abs(sum(rests)) / len(rows) < 1e-4
+    *weights, bias = weights_of(hemiola).values()
+    by_hand = bias + sum(w * v for w, v in zip(weights, rows[0][1]))
+    assert by_hand == pytest.approx(float(scores[0]), abs=1e-4)
+    for j, weight in enumerate(weights):
+        pull = sum(rest * x[j] for rest, (_, x) in zip(rests, rows)) / len(rows)
+        if weight == 0:
+            assert abs(pull) <= L1 + 1e-4
+        else:
+            assert pull == pytest.approx(L1 if weight > 0 else -L1, abs=1e-4)
+
+
+@pytest.mark.parametrize("words", [
+    *([f"sync.scheme={scheme}"] for scheme in ("bsp", "bsp strict", "ssp(3)", "essp(3)", "async")),
+    *([f"sync.placement={way}"] for way in ("relocate", "replicate", "nups", "intent")),
+    ["--kill=0:15ms"], ["--kill=2:15ms", "sync.copies=1"]], ids=" ".join)
+def test_four_nodes_find_the_solution_of_one(hemiola, words):
+    write_job(hemiola)
+    one, four = simulate(hemiola, "--nodes=1"), simulate(hemiola, "--nodes=4", *words)
+    assert four["nonzeros"] == one["nonzeros"] < 20
+    assert four["objective"] == pytest.approx(one["objective"], rel=1e-8)
+
+
+def test_workers_become_cautious_where_whole_moves_would_diverge(hemiola):
+    write_job(hemiola, common=0.7)
+    at_once = ["--nodes=12", "sync.scheme=bsp strict"]
+    one, many = simulate(hemiola, "--nodes=1"), simulate(hemiola, *at_once)
+    assert many["objective"] == pytest.approx(one["objective"], rel=1e-8)
+    bold = hemiola.run("sim", hemiola.job, *SIM, *at_once, "train.rate=1")
+    assert "diverged" in bold.stderr
+
+
+def test_a_run_says_when_it_ends_before_the_solution(hemiola):
+    write_job(hemiola)
+    assert "not the exact solution" in hemiola.train("train.rate=0.001", "train.save=false").stderr
+    assert "not the exact solution" not in hemiola.train().stderr
+
+
+def test_the_example_keeps_as_many_weights_as_are_real(hemiola):
+    assert hemiola.run("train", str(ROOT / "examples/lasso.toml")).returncode == 0
+    assert hemiola.summary("runs/lasso")["final"]["metrics"]["nonzeros"] == 200
+
+
+def test_the_columns_of_a_table_are_selected_by_name(hemiola):
+    chance = random.Random(1)
+    pairs = [(chance.random(), chance.random()) for _ in range(500)]
+    hemiola.write("flats.csv", "size,luck,label\n" + "".join(
+        f"{size},{luck},{100 + 50 * size}\n" for size, luck in pairs))
+    done = hemiola.run("train", "flats.csv", "model.kind=lasso")
+    assert done.returncode == 0, done.stderr
+    kept = " ".join(name for name, weight in weights_of(hemiola, "flats").items() if weight)
+    assert "size" in kept and "luck" not in kept
