@@ -162,6 +162,7 @@ void add_predict(CLI::App& app, PredictOptions& options) {
   part("--tail", options.tail, "with --relation: the best heads");
   part("--user", options.user, "the best items for this user", "ID");
   part("--item", options.item, "with --user: the rating of this one", "ID");
+  part("--topic", options.topic, "the likeliest words of this topic; all: of each", "NUMBER");
   app.add_option("--input", options.input,
                  "score each example of this file, which is like the training data; -: of the "
                  "standard input")

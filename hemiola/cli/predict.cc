@@ -59,6 +59,7 @@ std::vector<Part> parts_of(const PredictOptions& o) {
   add("tail", o.tail);
   add("user", o.user);
   add("item", o.item);
+  add("topic", o.topic);
   return parts;
 }
 

@@ -315,9 +315,9 @@ TEST_F(PredictLinks, A_manifest_that_does_not_fit_its_tables_is_told) {
 TEST_F(Predict, Questions_that_make_no_sense_are_told) {
   save_words();
   EXPECT_EQ(refused({}).substr(0, 40), "say what to predict: --near NAME, --anal");
-  EXPECT_EQ(
-      refused({.near = "east", .analogy = "a b c"}),
-      "ask one question at a time: --near, --analogy, the end of a fact, a rating or --input");
+  EXPECT_EQ(refused({.near = "east", .analogy = "a b c"}),
+            "ask one question at a time: --near, --analogy, the end of a fact, a rating, --topic "
+            "or --input");
   EXPECT_EQ(refused({.near = "east", .input = "x"}).substr(0, 26), "ask one question at a time");
   EXPECT_EQ(refused({.input = "x"}), "--input needs a model that scores examples, but " +
                                          folder.path("run/model") + " holds one of kind word2vec");

@@ -20,7 +20,8 @@ const Supply& source_of(DataForm form) {
                                          {"triples", From::triples, {}},
                                          {"text", From::text, {}},
                                          {"images", From::images, {}},
-                                         {"numbers", From::synthetic, Generator::numbers}};
+                                         {"numbers", From::synthetic, Generator::numbers},
+                                         {"documents (data.kind = \"bow\")", From::bow, {}}};
   return kSupplies[static_cast<size_t>(form)];
 }
 
@@ -36,26 +37,27 @@ void declare(Settings& s, DataOptions& o) {
          {"table", From::table},
          {"triples", From::triples},
          {"text", From::text},
+         {"bow", From::bow},
          {"images", From::images}},
         "what the data are; else what model.kind learns from");
   s.add("data.train", o.train,
         "file to train on, plain or packed (.gz, .zst, .bz2); or several, separated by commas, a "
         "folder, or a pattern")
-      .only("data.kind=ratings|libsvm|table|triples|text|images")
+      .only("data.kind=ratings|libsvm|table|triples|text|bow|images")
       .path(true);
   s.add("data.valid", o.valid, "held-out file for choosing settings")
       .only("data.kind=triples")
       .path(true);
   s.add("data.test", o.test,
         "held-out file to evaluate on; without it a share of the training data is")
-      .only("data.kind=ratings|libsvm|table|triples|images")
+      .only("data.kind=ratings|libsvm|table|triples|bow|images")
       .path(true);
   s.add("data.source", o.source, "where to get the files; told when one is missing")
-      .only("data.kind=ratings|libsvm|table|triples|text|images");
+      .only("data.kind=ratings|libsvm|table|triples|text|bow|images");
   s.add("data.hold_out", o.hold_out,
         "without data.test: share of the training data that is held out at random to evaluate on")
       .from(0, 0.9)
-      .only("data.kind=ratings|libsvm|table|triples|text|images");
+      .only("data.kind=ratings|libsvm|table|triples|text|bow|images");
   s.add("data.columns", o.columns, column_name,
         "names or numbers of the columns for user, item, rating; head, relation, tail; label, and "
         "those to ignore; else those that look like it")
@@ -66,7 +68,7 @@ void declare(Settings& s, DataOptions& o) {
   s.add(
        "data.packed", o.packed,
        "folder for packed copies of files over 64 MB, which later runs need not parse; empty: none")
-      .only("data.kind=ratings|libsvm|table|triples|text|images");
+      .only("data.kind=ratings|libsvm|table|triples|text|bow|images");
   s.add("data.memory_mb", o.memory_mb,
         "most memory for packed copies in each node; 0: as much as the system has to spare")
       .only("data.kind=ratings|libsvm|table|triples|text");

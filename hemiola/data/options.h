@@ -10,10 +10,10 @@
 namespace hemiola {
 
 // What a model learns from.
-enum class DataForm : uint8_t { ratings, examples, triples, text, images, numbers };
+enum class DataForm : uint8_t { ratings, examples, triples, text, images, numbers, documents };
 
 struct DataOptions {
-  enum class Kind : uint8_t { synthetic, ratings, libsvm, triples, text, images, table };
+  enum class Kind : uint8_t { synthetic, ratings, libsvm, triples, text, images, table, bow };
   enum class Generator : uint8_t { ratings, clicks, sparse, lasso, numbers };
 
   Kind kind = Kind::synthetic;

@@ -50,7 +50,8 @@ std::vector<DataOptions> sources() {
                             Generator::lasso, Generator::numbers}) {
     all.push_back({.generator = g});
   }
-  for (const Kind k : {Kind::ratings, Kind::libsvm, Kind::triples, Kind::text, Kind::images}) {
+  for (const Kind k :
+       {Kind::ratings, Kind::libsvm, Kind::triples, Kind::text, Kind::images, Kind::bow}) {
     all.push_back({.kind = k});
   }
   return all;
@@ -64,6 +65,7 @@ std::vector<KnownSetting> collect() {
       if (!model->learns_from(source)) continue;
       Job job;
       job.data = source;
+      job.train.evaluate_every = model->usual_evaluate_every();
       Settings settings = settings_of(job, *model);
       for (const Setting& s : settings.all()) merge(all, s, name);
     }

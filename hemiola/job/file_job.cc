@@ -51,6 +51,7 @@ const std::vector<Course>& courses() {
       {"table", Holds::table, "lasso", {}},
       {"libsvm", Holds::libsvm, "linear", {}},
       {"table", Holds::table, "linear", {}},
+      {"bow", Holds::text, "lda", {}},
       {"text", Holds::text, "word2vec", {{"data.words", "plain"}}}};
   return all;
 }
@@ -130,6 +131,7 @@ std::string quoted(const std::string& word) {
 
 // Something that the finished model can be asked.
 std::string question_for(const Course& course, const FileLook& look) {
+  if (course.model == "lda") return "--topic all";
   if (course.holds != look.holds || look.first.empty() || look.first[0].empty()) return "";
   const std::string first = quoted(look.first[0]);
   if (look.holds == Holds::ratings || look.holds == Holds::clicks) return "--user " + first;
@@ -139,6 +141,7 @@ std::string question_for(const Course& course, const FileLook& look) {
 }
 
 std::string said_of(const std::string& path, const Course& course, const FileLook& look) {
+  if (course.kind == "bow") return path + " holds documents\n";
   const bool clicks = course.holds == Holds::clicks;
   std::string text = path + " holds " + (clicks ? "clicks" : std::string(course.kind));
   if (course.holds != look.holds) return text + "\n";

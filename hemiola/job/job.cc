@@ -97,6 +97,15 @@ Team team_of(const Job& job) {
           .scales = job.train.scaling};
 }
 
+void refuse_inexact(const Job& job) {
+  const bool rounds = job.sync.average.codec != CodecRule::Kind::none;
+  if (!rounds && job.sync.updates == SyncOptions::Updates::exact) return;
+  throw UserError(
+      "model.kind = \"" + job.model_name + "\" needs exact counts, but " +
+      (rounds ? "sync.compress rounds them" : "sync.updates = \"lockfree\" loses some") +
+      "; leave it out");
+}
+
 void complete(Settings& settings, Model& model, Job& job) {
   const Setting &kind = *settings.find("data.kind").setting,
                 &generator = *settings.find("data.generator").setting;
@@ -115,6 +124,7 @@ void complete(Settings& settings, Model& model, Job& job) {
   });
   complete(job.sync, {job.cluster.nodes, job.survives(), model.can_average(), model.is_dense(),
                       model.lends(), job.model_name, names_tables});
+  if (model.is_exact()) refuse_inexact(job);
   model.check(team_of(job));
   if (job.train.epochs == 0) job.train.epochs = model.usual_epochs();
 }
@@ -236,6 +246,7 @@ Job make_job(const JobText& text) {
   const std::shared_ptr<Model> model = make_model(job.model_name);
   choose_source(job.data, model->form(), given.has("data.kind"), given.has("data.generator"));
   job.named.clear();
+  job.train.evaluate_every = model->usual_evaluate_every();
   Settings settings = settings_of(job, *model);
   given.put_into(settings, job);
   // Where to get the job file's data does not help with other data.

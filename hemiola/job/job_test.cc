@@ -129,9 +129,9 @@ TEST(Job, A_wrong_type_says_what_would_be_right) {
             "`train.epochs` in job.toml:12 is 2.5, but must be a whole number from 0 to 1e+06");
   EXPECT_EQ(error_in_file("job.name", true),
             "`job.name` in job.toml:12 is true, but must be a text");
-  EXPECT_EQ(
-      error_in_file("model.kind", "lda"),
-      "`model.kind` in job.toml:12 is the text \"lda\", but must be " + words_text(model_names()));
+  EXPECT_EQ(error_in_file("model.kind", "forest"),
+            "`model.kind` in job.toml:12 is the text \"forest\", but must be " +
+                words_text(model_names()));
 }
 
 TEST(Job, A_name_that_leads_out_of_the_folder_of_runs_is_refused) {

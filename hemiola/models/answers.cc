@@ -186,15 +186,16 @@ double fact(const ModelReader& model, const std::string& name) {
 void check(const PredictOptions& o) {
   const bool about_links = o.head || o.relation || o.tail, about_ratings = o.user || o.item;
   const int questions = (o.near ? 1 : 0) + (o.analogy ? 1 : 0) + about_links + about_ratings +
-                        (o.input.empty() ? 0 : 1);
+                        (o.topic ? 1 : 0) + (o.input.empty() ? 0 : 1);
   if (questions == 0) {
     throw UserError(
         "say what to predict: --near NAME, --analogy \"A B C\", --relation with --head or --tail, "
-        "--user with or without --item, or --input FILE");
+        "--user with or without --item, --topic NUMBER, or --input FILE");
   }
   if (questions > 1) {
     throw UserError(
-        "ask one question at a time: --near, --analogy, the end of a fact, a rating or --input");
+        "ask one question at a time: --near, --analogy, the end of a fact, a rating, --topic or "
+        "--input");
   }
   if (!o.table.empty() && !o.near && !o.analogy) {
     throw UserError("--table goes with --near and --analogy only");
@@ -230,6 +231,7 @@ std::unique_ptr<Answerer> Model::answerer(const DataOptions&, const PredictOptio
                     " holds one of kind " + model.manifest().model);
   };
   require(o.head || o.relation || o.tail, "kind kge", "--head, --relation and --tail");
+  require(o.topic.has_value(), "kind lda", "questions with --topic");
   require(o.user || o.item, "users and items", "--user and --item");
   const StoredTable& table = o.table.empty() ? model.manifest().tables[0] : model.table(o.table);
   if (o.near) return std::make_unique<Neighbours>(model, table);

@@ -25,6 +25,7 @@ struct PredictOptions {
   std::optional<std::string> analogy;  // "man king woman": man is to king as woman to ?
   std::optional<std::string> head, relation, tail;  // two of them; the answer is the third
   std::optional<std::string> user, item;            // both: a rating; only the user: the best items
+  std::optional<std::string> topic;                 // a number: its words; "all": those of each
 
   // Instead of a question: a file whose examples are scored; "-": standard input.
   std::string input;

@@ -84,6 +84,10 @@ class Model {
   virtual void complete(DataOptions&) {}
   // Passes over the data, where nobody says how many. 0: until it predicts held-out data no better.
   virtual uint32_t usual_epochs() const { return 0; }
+  // Epochs between two evaluations, where nobody says how many.
+  virtual uint32_t usual_evaluate_every() const { return 1; }
+  // Its rows hold whole numbers, of which none may be rounded or lost.
+  virtual bool is_exact() const { return false; }
   // Whether the mean of several replicas is a sensible model.
   virtual bool can_average() const { return true; }
   // Each step changes all values, not only a few rows.

@@ -39,6 +39,19 @@ struct Work {
   std::optional<uint32_t> last_known = {};  // of this worker's next blocks
 };
 
+// Work on the tables while nobody trains. All workers do their parts of a round, and then see what
+// the others did. After a death a chore may be done again, from its first round.
+struct Chore {
+  enum class When : uint8_t {
+    start,  // of a run, a resumed run, or a new membership: blocks may have been half done
+    epoch,  // after its last block
+    save,   // before a model or a checkpoint is written
+  };
+  When when = When::start;
+  uint32_t round = 0;
+  uint32_t worker = 0, workers = 1;
+};
+
 class Task {
  public:
   virtual ~Task() = default;
@@ -71,6 +84,10 @@ class Task {
 
   // Reads rows, changes them in place, and calls params.step() after each batch of the block.
   virtual LossSum train(const Work& work, Parameters& params) const = 0;
+
+  // Only under schemes of tables. do_chore() takes no step.
+  virtual uint32_t chore_rounds(Chore::When) const { return 0; }
+  virtual void do_chore(const Chore&, Parameters&) const {}
 
   // The loss of a model that only guesses; a run that ends no better has learnt nothing. 0:
   // unknown.

@@ -12,18 +12,31 @@ namespace {
 
 class SharedTables final : public SharedState {
  public:
-  SharedTables(TableSet& tables, WorkerPort& port, const StepCost& cost,
+  SharedTables(TableSet& tables, const Task& task, WorkerPort& port, const StepCost& cost,
                std::function<void(size_t)> after_step)
-      : client_(tables, port), params_(client_, port, cost, std::move(after_step)) {}
+      : task_(task),
+        worker_(port.worker()),
+        client_(tables, port),
+        params_(client_, port, cost, std::move(after_step)) {}
 
   Parameters& training() override { return params_; }
   Parameters& evaluation() override { return params_; }
-  void begin() override { client_.barrier(); }
+  void begin() override {
+    client_.barrier();
+    do_chores(Chore::When::start);
+  }
   void begin_pass(uint32_t pass) override { client_.begin_pass(pass); }
-  void end_pass() override { client_.barrier(); }
+  void end_pass() override {
+    client_.barrier();
+    do_chores(Chore::When::epoch);
+    gathered_ = false;
+  }
   uint64_t secure(bool wait) override { return client_.secure(wait); }
   uint64_t secured() const override { return client_.safe_point(); }
-  void hand_over() override {}
+  void gather() override {
+    if (!std::exchange(gathered_, true)) do_chores(Chore::When::save);
+  }
+  void hand_over() override { gather(); }
 
   std::vector<TableStats> stats() const override { return client_.stats(); }
   Duration waited() const override {
@@ -35,6 +48,16 @@ class SharedTables final : public SharedState {
   Duration stalled() const override { return params_.stalled(); }
 
  private:
+  void do_chores(Chore::When when) {
+    for (uint32_t round = 0; round < task_.chore_rounds(when); ++round) {
+      task_.do_chore({when, round, worker_.value, client_.tables().place().workers()}, params_);
+      client_.barrier();
+    }
+  }
+
+  const Task& task_;
+  const WorkerId worker_;
+  bool gathered_ = false;  // since the last pass
   Client client_;
   TableParameters params_;
 };
@@ -181,9 +204,10 @@ class SharedReplicas final : public SharedState {
 
 }  // namespace
 
-std::unique_ptr<SharedState> shared_tables(TableSet& tables, WorkerPort& port, const StepCost& cost,
+std::unique_ptr<SharedState> shared_tables(TableSet& tables, const Task& task, WorkerPort& port,
+                                           const StepCost& cost,
                                            std::function<void(size_t)> after_step) {
-  return std::make_unique<SharedTables>(tables, port, cost, std::move(after_step));
+  return std::make_unique<SharedTables>(tables, task, port, cost, std::move(after_step));
 }
 
 std::unique_ptr<SharedState> shared_replicas(ReplicaSet& replicas, TableSet& tables,

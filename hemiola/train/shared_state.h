@@ -84,7 +84,8 @@ class SharedState {
   virtual std::map<std::string, uint64_t> rounds() const { return {}; }
 };
 
-std::unique_ptr<SharedState> shared_tables(TableSet& tables, WorkerPort& port, const StepCost& cost,
+std::unique_ptr<SharedState> shared_tables(TableSet& tables, const Task& task, WorkerPort& port,
+                                           const StepCost& cost,
                                            std::function<void(size_t)> after_step);
 
 // hand_over() fills `tables`.

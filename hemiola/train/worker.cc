@@ -280,7 +280,7 @@ class Worker {
   std::unique_ptr<SharedState> make_state(std::function<void(size_t)> after_step) {
     const StepCost& cost = share_.settings.cost;
     if (!share_.replicas) {
-      return shared_tables(share_.tables, port_, cost, std::move(after_step));
+      return shared_tables(share_.tables, share_.task, port_, cost, std::move(after_step));
     }
     return shared_replicas(*share_.replicas, share_.tables, share_.task, port_, cost,
                            std::move(after_step));

@@ -1,0 +1,56 @@
+// The Dirichlet priors, and how they are learnt: one step of the fixed-point iteration of Minka,
+// "Estimating a Dirichlet distribution" (2000), after each epoch. Each topic has an alpha, and all
+// words one beta, as Wallach et al. advise in "Rethinking LDA: Why Priors Matter" (NIPS 2009).
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <vector>
+
+namespace hemiola {
+
+struct LdaPriors {
+  static constexpr float kLeast = 1e-6F, kMost = 1e3F;
+
+  std::vector<float> alpha;  // by topic
+  float beta = 0;
+
+  double alpha_sum() const;
+};
+
+// 1/x + 1/(x + 1) + ... with n terms, which is digamma(x + n) - digamma(x).
+double reciprocals(double x, double n);
+
+// Sums over documents and tokens. Only their ratios count, so a block may be missing, or be in them
+// twice.
+class LdaEvidence {
+ public:
+  static uint32_t length(uint32_t topics) { return topics + 3; }
+
+  // `priors` must outlive it.
+  explicit LdaEvidence(const LdaPriors& priors);
+
+  void add_document(std::span<const uint16_t> topics);
+  // `count`: of the token's word in the token's topic, itself included.
+  void add_token(float count) {
+    const auto n = static_cast<size_t>(count);
+    words_ += n < per_token_.size() ? per_token_[n] : most_ / count;
+  }
+  // To be added to those of other blocks.
+  std::vector<float> sums() const;
+
+ private:
+  const LdaPriors& priors_;
+  const double alpha_sum_;
+  std::vector<double> topics_;
+  double documents_ = 0, words_ = 0, tokens_ = 0;
+  std::vector<float> seen_;       // zeros between documents
+  std::vector<float> per_token_;  // by count n: reciprocals(beta, n) / n
+  float most_ = 0;                // reciprocals() hardly grows behind that table
+};
+
+// `totals`: the tokens of each topic. Without evidence the priors stay.
+LdaPriors better_priors(LdaPriors priors, std::span<const float> evidence,
+                        std::span<const double> totals, uint32_t words);
+
+}  // namespace hemiola

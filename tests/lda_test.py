@@ -1,0 +1,185 @@
+"""Topics, from the file to the answers. Counts are compared with the saved topics of the tokens."""
+import json
+import math
+import os
+import random
+import shutil
+import signal
+
+import pytest
+
+from conftest import PACE, ROOT, end, nodes_of, wait_until
+from model_files import ask, model_rows
+
+TOPICS, SUBJECTS, EACH = 8, 4, 150
+WORDS = [f"{'abcd'[w // EACH]}{w % EACH}" for w in range(SUBJECTS * EACH)]
+LEARNT = 110  # a perplexity; the frequencies of the words alone give twice as much
+
+
+def documents(count, seed):
+    """Each has words of one subject, common and rare ones."""
+    chance = random.Random(seed)
+    return [[d % SUBJECTS * EACH + int(EACH * chance.random() ** 3) for _ in range(40)]
+            for d in range(count)]
+
+
+def text_of(some):
+    return "".join(" ".join(WORDS[w] for w in document) + "\n" for document in some)
+
+
+TRAIN, TEST = documents(300, 1), documents(20, 2)
+
+
+@pytest.fixture(autouse=True)
+def job(hemiola):
+    hemiola.write("train.txt", text_of(TRAIN))
+    hemiola.write("test.txt", text_of(TEST))
+    hemiola.write("vocab.txt", "\n".join(WORDS))
+    hemiola.write("job.toml", f"""
+data = {{ kind = "bow", train = "train.txt", test = "test.txt", vocab = "vocab.txt" }}
+model = {{ kind = "lda", topics = {TOPICS} }}
+train = {{ epochs = 30, evaluate_every = 1, batch = 200 }}
+""")
+
+
+def saved(hemiola, table, out="runs/job"):
+    return model_rows(hemiola.run_in(out) / "model", table)
+
+
+def check_run(hemiola, out="runs/job"):
+    summary = hemiola.summary(out)
+    assert {e["metrics"]["miscounted"] for e in summary["epochs"]} == {0}
+    assert summary["final"]["metrics"]["perplexity"] < LEARNT
+    topics = [(int(x) >> shift) % 128 - 1
+              for row in saved(hemiola, "tokens", out) for x in row for shift in (0, 7, 14)]
+    counts = [[0] * TOPICS for _ in WORDS]
+    for word, topic in zip((w for document in TRAIN for w in document), topics):
+        counts[word][topic] += 1
+    assert saved(hemiola, "words", out) == counts
+    assert saved(hemiola, "totals", out) == [[sum(topic) for topic in zip(*counts)]]
+    return summary
+
+
+def simulate(hemiola, *words):
+    shutil.rmtree(hemiola.folder / "sim", ignore_errors=True)
+    done = hemiola.run("sim", hemiola.job, "--nodes=3", "--workers=2", "--cost-per-example=1us",
+                       "--spread=0.3", "--out=sim", *words)
+    assert done.returncode == 0, done.stderr
+    return check_run(hemiola, "sim")
+
+
+SCHEMES = [*((s, "static") for s in ("bsp", "bsp strict", "ssp(3)", "essp(3)", "async")),
+           ("bsp", "relocate"), ("ssp(3)", "replicate"), ("essp(3)", "nups"), ("async", "intent")]
+
+
+@pytest.mark.parametrize("scheme, placement", SCHEMES)
+def test_counts_are_exact_under_every_scheme_also_when_a_node_dies(hemiola, scheme, placement):
+    sync = [f"sync.scheme={scheme}", f"sync.placement={placement}"]
+    seconds = simulate(hemiola, *sync)["seconds"]
+    for copies, victim in ((1, 1), (2, 0)):
+        summary = simulate(hemiola, *sync, f"sync.copies={copies}",
+                           f"--kill={victim}:{round(seconds * 0.25e6)}us")
+        assert summary["survived"]["nodes_lost"] == 1
+
+
+def test_threads_lose_no_count(hemiola):
+    hemiola.train("--workers=4")
+    check_run(hemiola)
+
+
+@pytest.mark.parametrize("victim, placement", [(0, "static"), (2, "intent")])
+def test_a_killed_node_costs_no_count_and_nothing_that_was_learnt(hemiola, victim, placement):
+    run = hemiola.start("train", hemiola.job, "--nodes=3", "--workers=1", "sync.scheme=ssp(3)",
+                        f"sync.placement={placement}", "train.epochs=100", *PACE)
+    try:
+        wait_until(lambda: hemiola.epochs_done() >= 30, of=[run])
+        os.kill(nodes_of(run.pid)[victim], signal.SIGKILL)
+        said = run.communicate(timeout=120)[1]
+        assert run.returncode == 0, said
+    finally:
+        end(run)
+    summary = check_run(hemiola)
+    assert summary["survived"]["nodes_lost"] >= 1
+    assert max(e["loss"] for e in summary["epochs"][29:]) < summary["epochs"][28]["loss"] + 0.05
+
+
+def test_a_resumed_run_is_the_one_that_was_not_interrupted(hemiola):
+    hemiola.train("--workers=1", "--out=whole")
+    hemiola.train("--workers=1", "train.epochs=15")
+    hemiola.train("--workers=1", "--resume")
+    for table in ("tokens", "words", "priors"):
+        assert saved(hemiola, table) == saved(hemiola, table, "whole")
+    hemiola.train("--nodes=2", "--resume", "train.epochs=31")
+    check_run(hemiola)
+    hemiola.write("train.txt", text_of(TRAIN[::-1]))
+    done = hemiola.run("train", hemiola.job, "--resume", "train.epochs=40")
+    assert done.returncode == 1 and "resume with the same documents" in done.stderr
+
+
+def test_priors_are_learnt_unless_they_are_set(hemiola):
+    hemiola.train("--workers=1", "model.alpha=0.5")
+    *alpha, beta = saved(hemiola, "priors")[0]
+    assert set(alpha) == {0.5} and beta > 0.02
+    hemiola.train("--workers=1", "model.beta=0.25")
+    *alpha, beta = saved(hemiola, "priors")[0]
+    assert len(set(alpha)) > 1 and max(alpha) < 0.1 and beta == 0.25
+
+
+def test_shares_and_perplexity_are_those_of_the_formulas(hemiola):
+    hemiola.train("--nodes=2")
+    *alpha, beta = saved(hemiola, "priors")[0]
+    (totals,) = saved(hemiola, "totals")
+    chances = [[(n + beta) / (total + len(WORDS) * beta) for n, total in zip(row, totals)]
+               for row in saved(hemiola, "words")]
+
+    def joint(shares, word):
+        return [s * c for s, c in zip(shares, chances[word])]
+
+    def fit(tokens):
+        shares = [1] * TOPICS
+        for _ in range(50):
+            parts = [[p / sum(j) for p in j] for j in (joint(shares, w) for w in tokens)]
+            shares = [sum(topic) / (len(tokens) + sum(alpha)) for topic in zip(alpha, *parts)]
+        return shares
+
+    losses = [-math.log(sum(joint(shares, w)))
+              for d in TEST for shares in [fit(d[::2])] for w in d[1::2]]
+    perplexity = hemiola.summary()["final"]["metrics"]["perplexity"]
+    assert perplexity == pytest.approx(math.exp(sum(losses) / len(losses)), rel=1e-4)
+    done = ask(hemiola, "--input", "-", lines=text_of(TEST) + "unheard of\n")
+    for line, document in zip(done.stdout.splitlines(), [*TEST, []], strict=True):
+        assert [float(x) for x in line.split("\t")] == pytest.approx(fit(document), abs=1e-4)
+    assert float(done.stderr.split("perplexity ")[1].split()[0]) == pytest.approx(perplexity, 1e-3)
+    assert "no known word in 1 of the documents" in done.stderr
+    numbered = ask(hemiola, "--input", "-", "--json", lines="0 1:2 7:1\n").stdout
+    assert json.loads(numbered)["shares"] == pytest.approx(fit([0, 0, 6]), abs=1e-4)
+
+
+def test_a_file_is_a_job_that_stops_by_itself_and_finds_the_subjects(hemiola):
+    done = hemiola.run("train", "train.txt", "model.kind=lda", "model.topics=8", "--workers=1")
+    assert done.returncode == 0, done.stderr
+    assert 20 < hemiola.epochs_done("runs/train") < 300
+    lines = ask(hemiola, "--topic", "all", "--top", "5", run="train").stdout.splitlines()
+    topics = [line.split() for line in lines]
+    assert sum(float(topic[0]) for topic in topics) == pytest.approx(1, abs=1e-3)
+    assert {"".join(w[0] for w in topic[2:]) for topic in topics} >= {5 * s for s in "abcd"}
+    one = ask(hemiola, "--topic", topics[0][1].rstrip(":"), "--top", "5", run="train")
+    assert one.stdout.split()[1::2] == topics[0][2:]
+    assert hemiola.refused("predict", "train", "--topic", "8") == (
+        "there is no topic `8`; write a number from 0 to 7, or all")
+
+
+@pytest.mark.parametrize("setting, why", [
+    ("sync.compress=bf16", "needs exact counts"), ("sync.updates=lockfree", "needs exact counts"),
+    ("sync.scheme=gossip", "cannot be averaged"), ("data.kind=text", 'data.kind = "bow"')])
+def test_what_cannot_work_is_refused(hemiola, setting, why):
+    assert why in hemiola.refused("train", hemiola.job, "--nodes=2", setting)
+
+
+def test_the_example_finds_the_plants(hemiola):
+    (hemiola.folder / "examples").mkdir()
+    hemiola.job = hemiola.write("examples/topics.toml", (ROOT / "examples/topics.toml").read_text())
+    assert hemiola.run("data", "wordnet").returncode == 0
+    hemiola.train("train.epochs=40", "--workers=1")
+    topics = ask(hemiola, "--topic", "all", run="topics").stdout.splitlines()
+    assert any({"flowers", "leaves"} <= set(topic.split()) for topic in topics)
