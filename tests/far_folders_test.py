@@ -97,6 +97,7 @@ OF_KINDS = {
     ("table", "linear"): b"size,town,label\n" + b"1,Bath,yes\n2,York,no\n" * 300,
     ("libsvm", "linear"): b"+1 3:1 11:0.5\n-1 4:1 7:2\n" * 300,
     ("text", "word2vec"): b"some words come again and again\n" * 300,
+    ("bow", "lda"): b"some words come again and again\n" * 300,
     ("images", "dense"): IMAGES,
 }
 

@@ -166,11 +166,6 @@ void LdaTask::do_chore(const Chore& chore, Parameters& params) const {
   }
 }
 
-std::span<const uint32_t> LdaTask::words_of(uint32_t part, uint32_t parts) const {
-  const auto all = layout_.order();
-  return {all.data() + all.size() * part / parts, all.data() + all.size() * (part + 1) / parts};
-}
-
 // The row is new, or was lost.
 void LdaTask::mend_priors(LdaCounts& counts) const {
   const LdaPriors priors = counts.priors();
@@ -249,28 +244,29 @@ void LdaTask::count_rare_words(const Chore& chore, LdaCounts& counts) const {
     counts.set(LdaLayout::kWords, rows[i], counts.counts(words[i], lists[i]));
 }
 
-// sums[0]: tokens that words have too many or too few; then by topic: its words less its total.
-void LdaTask::check_counts(uint32_t part, LdaCounts& counts, std::span<double> sums) const {
-  const auto words = words_of(part, kParts);
+double LdaTask::miscounted(LdaCounts& counts) const {
+  const auto words = layout_.order();
   const auto rows = counts.rows_of(words, Access::read);
+  std::vector<double> left = counts.totals();
+  double off = 0;
   for (size_t i = 0; i < words.size(); ++i) {
     if (layout_.is_rare(words[i])) {
-      for (const uint16_t k : counts.list(words[i], rows[i])) ++sums[1 + k];
+      for (const uint16_t k : counts.list(words[i], rows[i])) --left[k];
       continue;
     }
     const auto word = counts.counts(words[i], rows[i]);
     double tokens = 0;
-    for (size_t k = 0; k < word.size(); ++k) tokens += std::abs(word[k]), sums[1 + k] += word[k];
-    sums[0] += std::abs(tokens - layout_.word(words[i]).tokens);
+    for (size_t k = 0; k < word.size(); ++k) tokens += std::abs(word[k]), left[k] -= word[k];
+    off += std::abs(tokens - layout_.word(words[i]).tokens);
   }
-  if (part > 0) return;
-  const std::vector<double> totals = counts.totals();
-  for (size_t k = 0; k < totals.size(); ++k) sums[1 + k] -= totals[k];
+  for (const double tokens : left) off += std::abs(tokens);
+  return off;
 }
 
 void LdaTask::evaluate(uint32_t part, Parameters& params, std::span<double> sums) const {
   LdaCounts counts(layout_, params);
-  check_counts(part, counts, sums.subspan(2));
+  // All in one part: between two parts a death may change the topics.
+  if (part == 0) sums[2] += miscounted(counts);
   // Where nothing is held out, a thousand documents will do.
   const bool held = data_.test.size() > 0;
   const Documents& documents = held ? data_.test : data_.train;
@@ -292,8 +288,7 @@ void LdaTask::evaluate(uint32_t part, Parameters& params, std::span<double> sums
 
 std::vector<Metric> LdaTask::metrics(std::span<const double> sums) const {
   std::vector<Metric> metrics = TopicShares::quality({sums[0], sums[1]});
-  metrics.push_back({"miscounted", 0});
-  for (const double off : sums.subspan(2)) metrics.back().value += std::abs(off);
+  metrics.push_back({"miscounted", sums[2]});
   return metrics;
 }
 

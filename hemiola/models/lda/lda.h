@@ -41,7 +41,7 @@ class LdaTask final : public Task {
   // perplexity and log_loss (shares.h). miscounted: by how many tokens the counts of the words
   // differ from the corpus and from the totals.
   uint32_t evaluation_parts() const override { return kParts; }
-  size_t metric_sums() const override { return 3 + layout_.topics(); }
+  size_t metric_sums() const override { return 3; }
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
   std::vector<Metric> metrics(std::span<const double> sums) const override;
 
@@ -49,14 +49,13 @@ class LdaTask final : public Task {
   static constexpr uint32_t kParts = 16;
 
   bool learns_priors() const { return options_.alpha == 0 || options_.beta == 0; }
-  std::span<const uint32_t> words_of(uint32_t part, uint32_t parts) const;
   void mend_priors(LdaCounts& counts) const;
   void mend_topics(const Chore& chore, LdaCounts& counts) const;
   void clear_counts(const Chore& chore, LdaCounts& counts) const;
   void count_block(const LdaBlock& block, LdaCounts& counts) const;
   void learn_priors(LdaCounts& counts) const;
   void count_rare_words(const Chore& chore, LdaCounts& counts) const;
-  void check_counts(uint32_t part, LdaCounts& counts, std::span<double> sums) const;
+  double miscounted(LdaCounts& counts) const;
 
   const DocumentSet& data_;
   const LdaOptions options_;

@@ -105,6 +105,17 @@ TEST(Lda, A_start_mends_lost_rows_to_which_changes_were_sent_again) {
   EXPECT_EQ(run.counts.priors().beta, 0.01F);
 }
 
+TEST(Lda, Rows_that_are_lost_during_an_evaluation_are_no_miscount) {
+  LdaRun run(subjects(), 5);
+  run.train(0);
+  std::vector<double> sums(run.task.metric_sums());
+  run.task.evaluate(0, run.params, sums);
+  std::ranges::fill(run.tables.row(LdaLayout::kTokens, Key{0}), 0.0F);
+  run.chores(Chore::When::start);
+  for (uint32_t p = 1; p < run.task.evaluation_parts(); ++p) run.task.evaluate(p, run.params, sums);
+  EXPECT_EQ(run.task.metrics(sums).back().value, 0);
+}
+
 TEST(Lda, A_topic_may_have_more_tokens_than_a_float_counts_but_a_word_may_not) {
   constexpr uint32_t kTokens = (1 << 24) + 1;
   DocumentSet set;
