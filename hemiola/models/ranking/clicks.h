@@ -10,6 +10,17 @@
 
 namespace hemiola {
 
+// How many of the rising values are at most this one. It searches without jumps, which a processor
+// could not guess.
+template <class T>
+size_t count_up_to(std::span<const T> rising, T value) {
+  if (rising.empty()) return 0;
+  size_t at = 0;
+  for (size_t n = rising.size(); n > 1; n -= n / 2)
+    at = value >= rising[at + n / 2] ? at + n / 2 : at;
+  return at + (value >= rising[at]);
+}
+
 class Clicks {
  public:
   Clicks() = default;
@@ -26,7 +37,8 @@ class Clicks {
   }
   bool has(uint32_t user, uint32_t item) const {
     const auto items = of(user);
-    return std::binary_search(items.begin(), items.end(), item);
+    const size_t up_to = count_up_to(items, item);
+    return up_to > 0 && items[up_to - 1] == item;
   }
 
  private:

@@ -7,6 +7,7 @@
 
 #include "hemiola/core/check.h"
 #include "hemiola/kernels/vec.h"
+#include "hemiola/models/ranking/kernels.h"
 #include "hemiola/models/shuffled_order.h"
 #include "hemiola/models/user_items.h"
 
@@ -36,33 +37,35 @@ void find_rows(std::span<const Key> keys, Access access, Parameters& params,
   }
 }
 
-// Steps down the gradient of -log sigmoid(user . clicked - user . wrong), which it returns, plus
-// l2 / 2 times the squares of the three rows. `room`: scratch memory.
-double step_down(const std::array<float*, 3>& rows, const RankingOptions& options, Latches& latches,
-                 std::vector<float>& room) {
-  const size_t n = options.factors, length = n + 1;
-  room.resize(6 * length);
-  // Other workers may change the rows meanwhile, so changes are worked out on copies, and added.
-  for (size_t r = 0; r < 3; ++r) vec().copy(&room[r * length], rows[r], length);
-  const float *const user = room.data(), *const clicked = user + length,
-                     *const wrong = clicked + length;
-  float* change[] = {&room[3 * length], &room[4 * length], &room[5 * length]};
-  const float margin = vec().dot(user, clicked, n) - vec().dot(user, wrong, n);
-  const float pull = 1 / (1 + std::exp(margin)), l2 = options.l2;
-  for (size_t c = 0; c < n; ++c) {
-    change[0][c] = pull * (clicked[c] - wrong[c]) - l2 * user[c];
-    change[1][c] = pull * user[c] - l2 * clicked[c];
-    change[2][c] = -pull * user[c] - l2 * wrong[c];
-  }
+// Steps down the gradient of -log sigmoid(user . clicked - user . wrong) plus l2 / 2 times the
+// squares of the three rows. `room`: scratch memory.
+void step_down(const RankingKernels& kernels, const std::array<float*, 3>& rows, float pull,
+               const RankingStep& step, Latches& latches, std::vector<float>& room) {
+  if (!latches.needed()) return kernels.step(rows.data(), pull, step, rows.data());
+  const size_t length = step.factors + 1;
+  room.assign(3 * length, 0);
+  float* const change[] = {&room[0], &room[length], &room[2 * length]};
+  kernels.step(rows.data(), pull, step, change);
   for (size_t r = 0; r < 3; ++r) {
-    float* const d = change[r];
-    const float rate = options.rate / std::sqrt(first_squares(options.team) + room[r * length + n]);
-    d[n] = vec().dot(d, d, n) / static_cast<float>(n);
-    for (size_t c = 0; c < n; ++c) d[c] *= rate;
     LatchGuard guard(latches, rows[r]);
-    vec().add(rows[r], d, length);
+    vec().add(rows[r], change[r], length);
   }
-  return std::log1p(std::exp(-margin));
+}
+
+// The place of the highest score that is allowed; scores.size(): there is none.
+template <class Allowed>
+size_t best_of(std::span<float> scores, Allowed allowed) {
+  for (;;) {
+    size_t best = 0;
+    float most = scores[0];
+    for (size_t j = 1; j < scores.size(); ++j) {
+      best += (j - best) * (scores[j] > most);
+      most = std::max(most, scores[j]);
+    }
+    if (most == kNoScore) return scores.size();
+    if (allowed(best)) return best;
+    scores[best] = kNoScore;
+  }
 }
 
 // Adds to the sums how high a user's wanted items rank: below others of the same score. Both are
@@ -74,7 +77,7 @@ void add_ranks(std::vector<float>& wanted, std::span<const float> others, std::s
   for (const float score : others) {
     if (score == kNoScore) continue;
     ++count;
-    ++above[std::upper_bound(wanted.begin(), wanted.end(), score) - wanted.begin()];
+    ++above[count_up_to<float>(wanted, score)];
   }
   double better = 0, wrong_pairs = 0, gain = 0, most = 0;
   for (size_t i = 0; i < wanted.size(); ++i) {
@@ -181,23 +184,29 @@ LossSum RankingTask::train(const Work& work, Parameters& params) const {
   }
   LossSum loss{0, static_cast<double>(clicks.size())};
   std::vector<float*> rows;
-  std::vector<float> room;
+  std::vector<float> room, scores(n);
+  const RankingKernels& kernels = kernels_for<RankingKernels>();
+  const RankingStep step{options_.factors, options_.rate, options_.l2,
+                         first_squares(options_.team)};
+  Latches& latches = params.latches(kFactors);
   for (size_t s = 0; s < draws.size(); ++s) {
     const size_t batch = take(s);
     keys.resize(batch * (2 + n));
     params.sample(draws[s], std::span(keys).subspan(2 * batch));
     find_rows(keys, Access::write, params, rows);
     for (size_t i = 0; i < batch; ++i) {
-      float *const user = rows[2 * i], *wrong = nullptr;
-      float most = kNoScore;
-      for (size_t j = 2 * batch + i * n; j < 2 * batch + (i + 1) * n; ++j) {
-        const float score = vec().dot(user, rows[j], options_.factors);
-        if (score <= most || clicks_.has(keys[2 * i].value, keys[j].value - users_)) continue;
-        most = score, wrong = rows[j];
-      }
-      if (!wrong) continue;  // the user clicked all that were drawn
-      loss.sum +=
-          step_down({user, rows[2 * i + 1], wrong}, options_, params.latches(kFactors), room);
+      float *const user = rows[2 * i], *const clicked = rows[2 * i + 1], own = 0;
+      const size_t drawn = 2 * batch + i * n;
+      kernels.score(user, &rows[drawn], n, step.factors, scores.data());
+      kernels.score(user, &clicked, 1, step.factors, &own);
+      const size_t wrong = best_of(scores, [&](size_t j) {
+        return !clicks_.has(keys[2 * i].value, keys[drawn + j].value - users_);
+      });
+      if (wrong == n) continue;  // the user clicked all that were drawn
+      const float odds = std::exp(scores[wrong] - own);
+      loss.sum += std::log(1 + odds);
+      step_down(kernels, {user, clicked, rows[drawn + wrong]}, odds / (1 + odds), step, latches,
+                room);
     }
     params.step(batch);
   }
@@ -227,9 +236,8 @@ void RankingTask::evaluate(uint32_t part, Parameters& params, std::span<double> 
   std::vector<float> scores(items_), wanted;
   for (size_t u = items_; u < keys.size(); ++u) {
     const auto wanted_items = test_.of(keys[u].value), clicked = clicks_.of(keys[u].value);
-    for (uint32_t i = 0; i < items_; ++i) {
-      scores[i] = vec().dot(rows[u], rows[i], options_.factors);
-    }
+    kernels_for<RankingKernels>().score(rows[u], rows.data(), items_, options_.factors,
+                                        scores.data());
     wanted.clear();
     for (const uint32_t item : wanted_items) wanted.push_back(scores[item]);
     for (uint32_t i = 0; i < items_; ++i) {
