@@ -1,5 +1,5 @@
 # One command per wish. Everything works without make as well: see CONTRIBUTING.md.
-.PHONY: all test demo bench format tidy dev asan ubsan tsan fuzz swarm clean
+.PHONY: all test demo wheel bench bench-peers format tidy dev asan ubsan tsan fuzz swarm clean
 
 all:           # the program, at build/hemiola
 	scripts/setup.sh && scripts/build.sh hemiola
@@ -12,6 +12,12 @@ demo:          # learn the facts of WordNet
 
 bench:         # every bench, with its budget
 	scripts/setup.sh --dev && scripts/build.sh && python3 bench/compare.py
+
+wheel:         # for pip, in build/dist: built, checked, installed and tested
+	scripts/wheel.sh
+
+bench-peers:   # the estimators beside the libraries that people would take; ARGS="clicks -r 1"
+	scripts/bench_peers.sh $(ARGS)
 
 format:
 	git ls-files '*.h' '*.cc' | xargs clang-format-14 -i

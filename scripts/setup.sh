@@ -2,6 +2,7 @@
 # Installs what is missing on Debian 12 or newer. Where all is there it says and changes nothing.
 #
 #   scripts/setup.sh          for the program and its demo: compiler, libraries, WordNet's files
+#   scripts/setup.sh --python also for `pip install .`: Python's headers, virtual environments
 #   scripts/setup.sh --tests  also for the tests: git, GoogleTest, pytest, etcd, Fashion-MNIST
 #   scripts/setup.sh --dev    also for `make format`, `make fuzz`, `make bench`: clang, ccache, the
 #                             benches' peers, and launchers that runs are tested under
@@ -9,15 +10,17 @@ set -eu
 
 packages="g++ cmake ninja-build libcli11-dev libtomlplusplus-dev libssl-dev
   libcurl4-openssl-dev zlib1g-dev libzstd-dev libbz2-dev libboost-context-dev wordnet-base"
+python="python3-dev python3-venv"
 tests="git libgtest-dev python3-pytest python3-yaml dataset-fashion-mnist etcd-server iproute2
-  nftables"
+  nftables $python"
 dev="make ccache clang-14 libclang-rt-14-dev clang-format-14 liblinear-tools slurm-wlm openmpi-bin"
 case "${1:-}" in
   "") ;;
+  --python) packages="$packages $python" ;;
   --tests) packages="$packages $tests" ;;
   --dev) packages="$packages $tests $dev" ;;
   *)
-    echo "setup.sh: unknown argument '$1'; write --tests or --dev" >&2
+    echo "setup.sh: unknown argument '$1'; write --python, --tests or --dev" >&2
     exit 2
     ;;
 esac

@@ -48,6 +48,10 @@ if(HEMIOLA_TESTS AND NOT HEMIOLA_SANITIZE)
     add_test(NAME ${name} COMMAND /usr/bin/python3 -m pytest -q ${test}
              --program $<TARGET_FILE:hemiola> --junitxml ${PROJECT_BINARY_DIR}/tests/${name}.xml)
   endforeach()
+  # The wheel, and python/tests with it. Alone: it takes times, and Ray needs all processors.
+  add_test(NAME wheel COMMAND ${PROJECT_SOURCE_DIR}/scripts/wheel.sh ${PROJECT_BINARY_DIR}
+           --junitxml ${PROJECT_BINARY_DIR}/tests/wheel.xml)
+  set_tests_properties(wheel PROPERTIES RUN_SERIAL ON)
   # The longest begin first: 4 minutes and 2.
   set_tests_properties(survival_test.py launching_test.py PROPERTIES COST 1000)
   set_tests_properties(second_machine_test.py PROPERTIES RUN_SERIAL ON)  # it takes times

@@ -66,6 +66,13 @@ void add_launching(CLI::App& app, Command& command, Raw& raw) {
   app.add_option("--ssh", command.launching.ssh,
                  "starts a command on a host; else `ssh -o BatchMode=yes`")
       ->type_name("COMMAND");
+  // The command that pip installs takes --on itself, and names a program that stands in for nodes.
+  app.add_option("--on", "start the nodes on a Ray cluster")
+      ->type_name("ray")
+      ->check([](const std::string&) {
+        return "it takes `ray`, and needs the `hemiola` that pip installs (docs/python/ray.md)";
+      });
+  app.add_option("--node-program", command.launching.program)->group("");
 }
 
 // For commands about a running job, which is found by its name or folder.

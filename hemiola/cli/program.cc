@@ -99,8 +99,10 @@ int train_here(const Job& job, const Flags& flags, LaunchOptions launching = {})
     Progress progress(progress_options(flags));
     say_settings(progress, job);
   }
-  if (job.cluster.nodes > 1 || job.survives() || !launching.hosts.empty()) {
-    launching.program = std::filesystem::read_symlink("/proc/self/exe");
+  if (job.cluster.nodes > 1 || job.survives() || !launching.hosts.empty() ||
+      !launching.program.empty()) {
+    if (launching.program.empty())
+      launching.program = std::filesystem::read_symlink("/proc/self/exe");
     return launch(job, flags, launching).status;
   }
   net::LeaveRequests requests(net::LeaveRequests::From::user);

@@ -144,6 +144,9 @@ std::unique_ptr<Model> learnt_model(const ModelReader& model, DataOptions& data)
   take_settings(std::move(about_data), model);
   learnt->declare(own, data);
   take_settings(std::move(own), model);
+  // The training data may have moved with the run's folder.
+  const std::string moved = model.run_folder() + "/" + data.train.substr(data.train.rfind('/') + 1);
+  if (!moved.ends_with('/') && !is_there(data.train) && is_there(moved)) data.train = moved;
   return learnt;
 }
 

@@ -1,0 +1,115 @@
+#!/usr/bin/env python3
+"""The estimators beside what people would take instead: CPU and memory of `fit`, to equal quality.
+
+`make bench-peers` installs all of them and runs this. Each has one thread, and the same data in
+memory. The goal is the quality of a task's first peer at its usual effort, less a small tolerance.
+Each program gets the least effort (mostly epochs) of a ladder that reaches it. Memory is the peak
+above that before `fit`, plus the peak of the process that it starts.
+"""
+
+import argparse
+import contextlib
+import ctypes
+import functools
+import multiprocessing
+import os
+import re
+import resource
+import statistics
+from pathlib import Path
+
+os.environ.update(OMP_NUM_THREADS="1", OPENBLAS_NUM_THREADS="1", MKL_NUM_THREADS="1")
+
+import libraries_tasks as tasks
+
+LADDER = [1, 2, 3, 4, 5, 6, 8, 10, 12, 15, 20, 25, 30, 40, 60]
+
+
+def megabytes(pid, field):
+    found = re.search(rf"{field}:\s*(\d+)", Path(f"/proc/{pid}/status").read_text())
+    return int(found[1]) * 1024 / 1e6 if found else 0
+
+
+def cpu_seconds():
+    return sum(sum(resource.getrusage(who)[:2])
+               for who in (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN))
+
+
+def trial(fit, quality):
+    """Quality, seconds and megabytes, in a process of its own."""
+    def inside():
+        ctypes.CDLL(None).malloc_trim(0)
+        Path("/proc/self/clear_refs").write_text("5")
+        memory, begun = megabytes("self", "VmRSS"), cpu_seconds()
+        model = fit()
+        cost = cpu_seconds() - begun, megabytes("self", "VmHWM") - memory
+        theirs.send((quality(model), *cost))
+    ours, theirs = multiprocessing.Pipe()
+    process, started = multiprocessing.get_context("fork").Process(target=inside), 0
+    process.start()
+    theirs.close()
+    while not ours.poll(0.01):
+        with contextlib.suppress(OSError):
+            for pid in Path(f"/proc/{process.pid}/task/{process.pid}/children").read_text().split():
+                if Path(f"/proc/{pid}/comm").read_text() == "hemiola\n":
+                    started = max(started, megabytes(pid, "VmHWM"))
+    reached, seconds, memory = ours.recv()
+    process.join()
+    return reached, seconds, memory + started
+
+
+def compare(name, task, repeats):
+    @functools.cache
+    def run(program, effort, _repeat):
+        fit, quality = task.programs[program]
+        return trial(lambda: fit(effort), quality)
+    usual = run(next(iter(task.programs)), task.effort, 0)[0]
+    goal, costs = usual - task.tolerance * abs(usual), {}
+    print(f"\n{name}: {task.measure} of {abs(goal):.4f}", flush=True)
+    for program in task.programs:
+        for effort in [step for step in LADDER if step <= 3 * task.effort]:
+            if arrives := run(program, effort, 0)[0] >= goal:
+                break
+        quality, *cost = map(statistics.median,
+                             zip(*(run(program, effort, n) for n in range(repeats))))
+        costs[program] = cost if arrives else [float("inf"), cost[1]]
+        print(f"  {program:13} effort {effort:2}  {abs(quality):.4f}  {cost[0]:7.2f} s  "
+              f"{cost[1]:5.0f} MB{'' if arrives else '  does not reach it'}", flush=True)
+    ours, best = costs.pop("hemiola"), min(costs.values())
+    print(f"RESULT {name}_time {ours[0] / best[0]:.2f} x <=0.5")
+    print(f"RESULT {name}_memory {ours[1] / best[1]:.2f} x <=1")
+
+
+def frame_memory():
+    """20 M events with ids of text: the frame and the peak of one epoch, against the frame."""
+    frame = tasks.made_clicks(1_000_000, 20_000_000)
+    for column in frame:
+        names = tasks.pd.array([f"{column}-{n}" for n in range(frame[column].max() + 1)], "str")
+        frame[column] = names.take(frame[column].to_numpy())
+    size = frame.memory_usage(deep=True).sum() / 1e6
+    model = tasks.hm.Recommender(epochs=1, settings={"data.hold_out": 0.1})
+    _, seconds, more = trial(lambda: model.fit(frame), lambda _: 0)
+    print(f"\nframe: {size:.0f} MB; fit takes {more:.0f} MB more, and {seconds:.1f} s")
+    print(f"RESULT frame_memory {1 + more / size:.2f} x <=2")
+
+
+def main():
+    names = ["clicks", "ratings", "words", "graph", "two_classes", "many_classes", "frame", "large"]
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("tasks", nargs="*", default=names, help=", ".join(names))
+    parser.add_argument("-r", "--repeats", type=int, default=5, help="`large` runs once")
+    parser.add_argument("--data", type=Path, default="../shared/data")
+    given = parser.parse_args()
+    for name in given.tasks:
+        if name not in names:
+            parser.error(f"there is no task {name}; there are {', '.join(names)}")
+        elif name == "frame":
+            frame_memory()
+        elif name != "large" and not given.data.exists():
+            print(f"{name} is skipped: there are no data in {given.data} (--data)")
+        else:
+            compare(name, getattr(tasks, name)(given.data), 1 if name == "large" else given.repeats)
+
+
+if __name__ == "__main__":
+    main()

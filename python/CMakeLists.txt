@@ -1,0 +1,37 @@
+# What the wheel holds beside python/hemiola: the program, and the module hemiola._core.
+cmake_minimum_required(VERSION 3.25)
+if(NOT CMAKE_HOST_SYSTEM_NAME STREQUAL "Linux")
+  message(FATAL_ERROR "Hemiola runs on Linux only: on Windows use WSL, on macOS a container.")
+endif()
+project(hemiola_python LANGUAGES CXX)
+set(CMAKE_CXX_STANDARD 20)
+set(CMAKE_CXX_FLAGS_RELEASE "-O2")
+set(HEMIOLA_BUILT "" CACHE PATH "a folder in which the program is built already")
+
+find_package(Python REQUIRED COMPONENTS Interpreter Development.Module)
+find_package(nanobind CONFIG REQUIRED)
+file(GLOB bindings CONFIGURE_DEPENDS bindings/*.cc)
+nanobind_add_module(_core NOMINSIZE ${bindings})
+set_target_properties(_core PROPERTIES UNITY_BUILD ON)
+target_include_directories(_core PRIVATE ..)
+target_compile_definitions(_core PRIVATE HEMIOLA_VERSION="${SKBUILD_PROJECT_VERSION}")
+target_link_options(_core PRIVATE LINKER:--exclude-libs,ALL LINKER:--as-needed)
+
+if(HEMIOLA_BUILT)
+  file(GLOB libraries ${HEMIOLA_BUILT}/libhemiola_*.a)
+  list(FILTER libraries EXCLUDE REGEX "libhemiola_(tests|processes)[a-z_]*\\.a$")
+  target_link_libraries(_core PRIVATE "$<LINK_GROUP:RESCAN,${libraries}>" ssl crypto z bz2 zstd
+                        boost_context)
+  set(program ${HEMIOLA_BUILT}/hemiola)
+else()
+  set(HEMIOLA_TESTS OFF)
+  add_subdirectory(.. core EXCLUDE_FROM_ALL)
+  target_link_libraries(_core PRIVATE hemiola_launch)
+  add_dependencies(_core hemiola)
+  set(program $<TARGET_FILE:hemiola>)
+endif()
+
+install(TARGETS _core DESTINATION hemiola COMPONENT python)
+install(PROGRAMS ${program} DESTINATION hemiola/bin COMPONENT python)
+install(CODE "execute_process(COMMAND ${CMAKE_STRIP} \${CMAKE_INSTALL_PREFIX}/hemiola/bin/hemiola)"
+        COMPONENT python)

@@ -1,0 +1,80 @@
+// Saved models, and what `hemiola predict` asks them.
+#include <nanobind/ndarray.h>
+#include <nanobind/stl/unique_ptr.h>
+
+#include "hemiola/models/answers.h"
+#include "hemiola/models/ranking/fold_in.h"
+#include "hemiola/storage/run_folder.h"
+#include "hemiola/train/runner.h"
+#include "python/bindings/parts.h"
+
+namespace hemiola {
+namespace {
+
+nb::ndarray<nb::numpy, float> values(const ModelReader& model, const std::string& table) {
+  const nb::object owner = nb::cast(std::make_unique<Matrix>(model.values(model.table(table))));
+  const Matrix& rows = nb::cast<Matrix&>(owner);
+  return {rows.data.data(), {rows.rows, rows.columns}, owner};
+}
+
+nb::list labels(const ModelReader& model, const std::string& table) {
+  const RowLabels of(model, model.table(table));
+  nb::list all;
+  for (uint32_t row = 0; row < of.rows(); ++row) all.append(python_text(of.label(row)));
+  return all;
+}
+
+std::unique_ptr<Answerer> answerer(const ModelReader& model, const std::string& given,
+                                   bool only_new) {
+  PredictOptions o{.only_new = only_new};
+  (given == "user" ? o.user : given == "head" ? o.head : given == "tail" ? o.tail : o.near) = "-";
+  if (o.head || o.tail) o.relation = "-";
+  return answerer_for(o, model);
+}
+
+// Holds Python's lock: an Answerer is for one thread at a time.
+nb::list answer(Answerer& asked, const std::vector<nb::bytes>& names, uint32_t top) {
+  std::vector<std::string> parts;
+  for (const nb::bytes& name : names) parts.emplace_back(name.c_str(), name.size());
+  nb::list all;
+  for (const Answer& a : asked.answer(parts, top))
+    all.append(nb::make_tuple(python_text(a.name), a.score));
+  return all;
+}
+
+auto score(const ModelReader& model, const std::string& path, uint32_t threads) {
+  std::pair<std::string, std::map<std::string, double>> said;
+  const auto write = [&](std::string_view lines) { said.first += lines; };
+  const ScoredFile scored = score_file(model, {path, false, thread_runner(threads), write});
+  for (const Metric& metric : scored.quality) said.second[metric.name] = metric.value;
+  said.second["unknown"] = static_cast<double>(scored.unscored);
+  return said;
+}
+
+void fold_file_in(const ModelReader& model, const std::string& path, const std::string& folder,
+                  const std::map<std::string, std::string>& columns) {
+  RatingsOptions options{.clicks = true, .to_score = true};
+  for (const auto& [role, name] : columns) options.columns[role] = {name};
+  fold_in(model, read_ratings(path, options), folder);
+}
+
+}  // namespace
+
+void bind_models(nb::module_& m) {
+  const nb::call_guard<nb::gil_scoped_release> unlocked;
+  nb::class_<Matrix>(m, "_Matrix");
+  nb::class_<Answerer>(m, "Answerer").def("answer", answer);
+  nb::class_<ModelReader>(m, "Model")
+      .def(nb::init<std::string>())
+      .def("folder", &ModelReader::folder)
+      .def("known", &ModelReader::known)
+      .def("values", values)
+      .def("labels", labels)
+      .def("answerer", answerer, nb::keep_alive<0, 1>())
+      .def("score", score, unlocked)
+      .def("fold_in", fold_file_in, unlocked);
+  m.def("runs_in", runs_in);
+  m.def("run_meant", [](const std::string& said) { return run_meant(said, has_trained_model); });
+}
+
+}  // namespace hemiola

@@ -1,0 +1,10 @@
+#include "python/bindings/parts.h"
+
+NB_MODULE(_core, m) {
+  nanobind::exception<hemiola::UserError>(m, "Error", PyExc_ValueError);
+  m.attr("version") = HEMIOLA_VERSION;
+  hemiola::bind_arrow(m);
+  hemiola::bind_lines(m);
+  hemiola::bind_models(m);
+  hemiola::bind_launch(m);
+}

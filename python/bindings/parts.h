@@ -1,0 +1,28 @@
+// The parts of the module hemiola._core. python/hemiola/_core.pyi says what they offer.
+#pragma once
+
+#include <nanobind/nanobind.h>
+#include <nanobind/stl/map.h>
+#include <nanobind/stl/pair.h>
+#include <nanobind/stl/string.h>
+#include <nanobind/stl/vector.h>
+
+#include <string_view>
+
+#include "hemiola/core/check.h"
+
+namespace hemiola {
+
+namespace nb = nanobind;
+
+// Names in files need not be UTF-8: Python keeps other bytes as it does in names of files.
+inline nb::object python_text(std::string_view text) {
+  return nb::steal(PyUnicode_DecodeUTF8(text.data(), std::ssize(text), "surrogateescape"));
+}
+
+void bind_arrow(nb::module_& m);
+void bind_lines(nb::module_& m);
+void bind_models(nb::module_& m);
+void bind_launch(nb::module_& m);
+
+}  // namespace hemiola

@@ -1,0 +1,86 @@
+"""Ids of any kind, as the names that rows of a model have."""
+
+import datetime
+import decimal
+import json
+import re
+import uuid
+
+import numpy as np
+
+from ._core import Error
+
+# What would not survive as a column of a line, or as a word of a text.
+ODD_IN_COLUMN = re.compile(r'[\x00-\x1f\\]|^[ "#%]| \Z')
+ODD_IN_WORD = re.compile(r"[\x00-\x20\\]")
+
+# Other ids than text and whole numbers are called `\KIND:TEXT`. By kind: type, to text, from text.
+KINDS: dict = {
+    "str": (str, str, str),
+    "int": (int, str, int),
+    "float": (float, repr, float),
+    "bytes": (bytes, bytes.hex, bytes.fromhex),
+    "uuid": (uuid.UUID, str, uuid.UUID),
+    "decimal": (decimal.Decimal, str, decimal.Decimal),
+    "time": (datetime.datetime, str, datetime.datetime.fromisoformat),
+    "date": (datetime.date, str, datetime.date.fromisoformat),
+    "tuple": (tuple, lambda parts: json.dumps([tagged(plain(part)) for part in parts]),
+              lambda text: tuple(untagged(part) for part in json.loads(text))),
+}
+
+
+def plain(value):
+    """Python's own type for it. 7.0 is 7: an array with ratings has its ids so."""
+    if isinstance(value, np.datetime64):
+        value = value.astype("datetime64[us]")
+    if isinstance(value, np.generic):
+        value = value.item()
+    if value is None or (value != value) is not False:
+        raise Error("an id is missing; leave such rows out")
+    whole = isinstance(value, int) or (isinstance(value, float) and value.is_integer())
+    return int(value) if whole else value
+
+
+def tagged(value):
+    for kind, (cls, write, _) in KINDS.items():
+        if isinstance(value, cls):
+            return f"{kind}:{write(value)}"
+    raise Error(f"a {type(value).__name__} is no id; take text, a number, a date, bytes, a UUID, "
+                "or a tuple of them")
+
+
+def untagged(text):
+    kind, _, rest = text.partition(":")
+    return KINDS[kind][2](rest)
+
+
+def is_number(name):
+    return re.fullmatch("0|-?[1-9][0-9]*", name) is not None
+
+
+class Ids:
+    """Of users, of words or the like. 7 and "7" are one id; `numbers` says which comes back."""
+
+    def __init__(self, numbers=None, of_file=False, words=False):
+        self.numbers, self.of_file, self.words = numbers, of_file, words
+
+    def see(self, values):
+        if self.numbers is None and values:
+            self.numbers = not isinstance(values[0], str)
+
+    def name(self, value):
+        value = plain(value)
+        if self.of_file or isinstance(value, int):
+            return str(value)
+        mark, text = ("", value) if isinstance(value, str) and value else ("\\", tagged(value))
+        odd = ODD_IN_WORD if self.words else ODD_IN_COLUMN
+        return mark + odd.sub(lambda found: f"\\x{ord(found[0]):02x}", text)
+
+    def spell(self, value):
+        return self.name(value).encode(errors="surrogateescape")
+
+    def value(self, name):
+        if self.of_file or "\\" not in name:
+            return int(name) if self.numbers and is_number(name) else name
+        text = re.sub(r"\\x(..)", lambda found: chr(int(found[1], 16)), name)
+        return untagged(text[1:]) if name[0] == "\\" and name[1] != "x" else text

@@ -1,0 +1,189 @@
+"""The model `softmax`."""
+
+import dataclasses
+import json
+from typing import Any, Self
+
+import numpy as np
+
+from ._core import Error
+from ._estimator import Estimator, scratch
+from ._tables import is_text_file, opened
+
+VALUES = 1 << 16  # that are converted at once
+
+
+def names_of(X):
+    names = list(getattr(X, "column_names", getattr(X, "columns", [])))
+    return names if all(isinstance(name, str) for name in names) else []
+
+
+def as_matrix(X):
+    if hasattr(X, "tocsr"):
+        X = X.tocsr()
+        if not X.has_canonical_format:
+            (X := X.copy()).sum_duplicates()
+        values = X.data
+    else:
+        if hasattr(X, "__arrow_c_stream__") and not hasattr(X, "__array__"):
+            names, parts = opened(X)
+            X = np.hstack([np.array(part) for part in parts(list(range(len(names))))]).T
+        try:
+            X = np.asarray(X)
+            values = X = X if X.dtype.kind in "biufc" else X.astype(float)
+        except (TypeError, ValueError) as error:
+            raise Error(f"X must hold numbers only, so encode its words first: {error}") from None
+    if X.ndim != 2 or 0 in X.shape:
+        raise Error(f"X has the shape {X.shape}, but needs a row for each example and a column for "
+                    "each feature")
+    if values.dtype.kind == "c" or not np.isfinite(values.sum(dtype=float)):
+        raise Error("X holds NaN, infinite or complex numbers; replace them first")
+    return X
+
+
+def by_example(values, name, rows):
+    values = np.asarray(values)
+    if values.shape not in ((rows,), (rows, 1)):
+        raise Error(f"{name} has the shape {values.shape}, but needs a value for each of the "
+                    f"{rows} rows of X")
+    return values.ravel()
+
+
+def pieces(array):
+    rows = max(1, VALUES // (array.shape[1] if array.ndim == 2 else 1))
+    return (array[at:at + rows] for at in range(0, len(array), rows))
+
+
+def arrays_of(X):
+    """Pieces of each array of hemiola/data/example_arrays.h."""
+    if hasattr(X, "indptr"):
+        arrays = {"length": [np.diff(X.indptr)], "index": pieces(X.indices[:X.nnz])}
+        ones = all((piece == 1).all() for piece in pieces(X.data))
+        return arrays if ones else arrays | {"value": pieces(X.data[:X.nnz])}
+    # A column with few zeros keeps them, so that it counts from its mean.
+    full = sum((piece != 0).sum(0) for piece in pieces(X)) > len(X) / 2
+    return {"length": (((piece != 0) | full).sum(1) for piece in pieces(X)),
+            "index": (((piece != 0) | full).nonzero()[1] for piece in pieces(X)),
+            "value": (piece[(piece != 0) | full] for piece in pieces(X))}
+
+
+def write_arrays(path, arrays):
+    room, header, at = 1016, {}, 0
+    with open(path, "wb") as file:
+        file.seek(8 + room)
+        for name, parts in arrays.items():
+            ours, theirs = ("<u4", "U32") if name in ("length", "index") else ("<f4", "F32")
+            size = sum(file.write(part.astype(ours).data) for part in parts)
+            header[name] = {"dtype": theirs, "shape": [size // 4], "data_offsets": [at, at + size]}
+            at += size
+        file.seek(0)
+        file.write(room.to_bytes(8, "little") + json.dumps(header).ljust(room).encode())
+
+
+def classes_in(y):
+    try:
+        classes, labels = np.unique(y, return_inverse=True)
+    except TypeError:
+        raise Error("y has missing labels, or labels of several types") from None
+    if classes.dtype.kind == "f" and not all(label.is_integer() for label in classes):
+        raise Error("y has NaN or continuous values, but must hold classes")
+    if len(classes) < 2:
+        raise Error("y has only one class, but needs two or more")
+    return classes, labels
+
+
+@dataclasses.dataclass(kw_only=True, eq=False, repr=False)
+class LogisticRegression(Estimator):
+    """Learns two classes or many. It minimises what scikit-learn does with the same `C`."""
+
+    C: float = 1.0
+    class_weight: str | dict | None = None
+
+    _KINDS = ("softmax",)
+    _KEYS = Estimator._KEYS | {"C": "model.c"}
+
+    def fit(self, X: Any, y: Any = None, sample_weight: Any = None) -> Self:
+        """`X`: numbers, dense or sparse; or a file in LIBSVM's format, which has the labels too."""
+        usual: dict = {"data.kind": "libsvm", "model.kind": "softmax", "train.epochs": 10}
+        if is_text_file(X):
+            if y is not None or sample_weight is not None or self.class_weight:
+                raise Error("a file has its own labels and takes no weights; read it into X and y")
+            return self._train(X, usual, {})
+        names, X = names_of(X), as_matrix(X)
+        rows, features = X.shape
+        classes, labels = classes_in(by_example(y, "y", rows))
+        arrays = arrays_of(X) | {"label": [labels]}
+        if sample_weight is not None or self.class_weight:
+            arrays["weight"] = [self._weights(classes, labels, sample_weight)]
+        usual["train.epochs"] = int(np.clip(300_000 // rows, 10, 200))  # few examples need more
+        if features < 1000 or rows < 10_000:  # threads would only fight for the same weights
+            usual["cluster.workers"] = 1
+        with scratch("examples.safetensors") as path:
+            write_arrays(path, arrays)
+            (job := path.with_name("job.toml")).touch()
+            return self._train(job, usual | {"data.train": path}, {
+                "classes": [classes.tolist(), classes.dtype.str], "features": features,
+                "columns": names})
+
+    def _weights(self, classes, labels, given):
+        weights = np.ones(len(labels))
+        if given is not None:
+            weights *= by_example(given, "sample_weight", len(labels))
+        if not (np.isfinite(weights) & (weights >= 0)).all():
+            raise Error("each sample_weight must be a number, 0 or more")
+        if self.class_weight == "balanced":
+            sums = np.bincount(labels, weights)
+            return weights * sums.mean() / sums.clip(1e-300)[labels]
+        named = self.class_weight or {}
+        if not isinstance(named, dict) or named.keys() - set(classes.tolist()):
+            raise Error(f'class_weight must be "balanced" or have keys of {classes.tolist()}')
+        return weights * np.array([named.get(c, 1) for c in classes.tolist()])[labels]
+
+    def decision_function(self, X: Any) -> np.ndarray:
+        """A score for each class; of two classes that of the second."""
+        names, learnt, X = names_of(X), self._about.get("columns"), as_matrix(X)
+        if names and learnt and names != learnt:
+            raise Error(f"X has the columns {names}, but fit() had {learnt}")
+        if X.shape[1] != self.n_features_in_:
+            raise Error(f"X has {X.shape[1]} features, but LogisticRegression is expecting "
+                        f"{self.n_features_in_} features as input")
+        scores = X @ self.coef_.T + self.intercept_
+        return scores[:, 0] if scores.shape[1] == 1 else scores
+
+    def predict_log_proba(self, X: Any) -> np.ndarray:
+        scores = self.decision_function(X)
+        if scores.ndim == 1:
+            scores = np.column_stack([np.zeros_like(scores), scores])
+        return scores - np.logaddexp.reduce(scores, axis=1, keepdims=True)
+
+    def predict_proba(self, X: Any) -> np.ndarray:
+        """A column for each of classes_."""
+        return np.exp(self.predict_log_proba(X))
+
+    def predict(self, X: Any) -> np.ndarray:
+        best = self.predict_log_proba(X).argmax(1)
+        return self.classes_[best]
+
+    def score(self, X: Any, y: Any, sample_weight: Any = None) -> float:
+        """The accuracy."""
+        guess = self.predict(X)
+        return float(np.average(guess == by_example(y, "y", len(guess)), weights=sample_weight))
+
+    def _take(self, run):
+        super()._take(run)
+        rows = run._reader.values("weights").astype(float)
+        labels, *centres = run._reader.known().splitlines()
+        for feature, centre in map(str.split, centres):
+            rows[-1] -= np.float32(centre) * rows[int(feature)]
+        self.classes_ = np.array(*self._about.get("classes", [labels.split(), float]))
+        self.n_features_in_ = self._about.get("features", len(rows) - 1)
+        unused = self.n_features_in_ + 1 - len(rows)
+        self.coef_ = (np.pad(rows[:-1], ((0, unused), (0, 0))) if unused else rows[:-1]).T
+        self.intercept_ = rows[-1]
+
+    def __sklearn_tags__(self):
+        from sklearn.utils import ClassifierTags
+        tags = super().__sklearn_tags__()
+        tags.estimator_type, tags.classifier_tags = "classifier", ClassifierTags()
+        tags.target_tags.required = tags.input_tags.sparse = True
+        return tags

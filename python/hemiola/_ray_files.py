@@ -1,0 +1,111 @@
+"""Brings data to Ray's actors, and what they write into the run's folder. They share no disk."""
+
+import json
+import os
+import shutil
+import tempfile
+import threading
+from pathlib import Path
+
+import ray
+from ray.exceptions import RayActorError
+
+from ._ray_node import PIECE, pieces_of, stamp
+
+
+def send(actor, path, name):
+    if not ray.get(actor.link.remote(name, os.path.abspath(path), stamp(path))):
+        for piece in pieces_of(path):
+            ray.get(actor.append.remote(name, piece))
+    return name
+
+
+def send_inputs(actor, order):
+    """Returns the settings that name the files there."""
+    for path in Path(order.resume).glob("*") if order.resume and not order.later else []:
+        send(actor, path, f"resume/{path.name}")
+    return {key: ",".join(send(actor, path, f"{key}/{n}/{Path(path).name}")
+                          for n, path in enumerate(paths))
+            for key, paths in order.files().items()}
+
+
+def files_in(manifest):
+    """By name."""
+    files = {}
+
+    def note(entry):
+        if "crc32" in entry and entry.get("file"):
+            files[entry["file"]] = entry
+    json.loads(manifest, object_hook=note)
+    return files
+
+
+def answers(calls):
+    """(actor, answer) of those that still live."""
+    for actor, call in calls.items():
+        try:
+            yield actor, ray.get(call)
+        except RayActorError:
+            continue
+
+
+class Collector:
+    """A model or a checkpoint appears here whole or not at all. For any thread."""
+
+    def __init__(self, order):
+        self.out, self.keep = Path(order.out), int(order.setting("checkpoint.keep"))
+        self.patterns = ["metrics.jsonl", "model/manifest.json", "summary.json"]
+        if not order.setting("checkpoint.dir"):
+            self.patterns.insert(1, "checkpoints/*/manifest.json")
+        self.lock = threading.Lock()
+        self.known = {}  # by actor: the stamps of what was fetched
+        self.lacks_model = False
+
+    def checkpoints(self):
+        return sorted((self.out / "checkpoints").glob("ckpt-*"))
+
+    def collect(self, actors):
+        with self.lock:
+            calls = {a: a.texts.remote(self.patterns, self.known.setdefault(a, {})) for a in actors}
+            for actor, texts in answers(calls):
+                for name, (now, text) in texts.items():
+                    self.take(Path(name), text, actors)
+                    self.known[actor][name] = now
+
+    def take(self, name, text, actors):
+        with tempfile.TemporaryDirectory(dir=self.out, prefix=".fetched") as drafts:
+            draft = Path(drafts, "new")
+            draft.mkdir()
+            (draft / name.name).write_bytes(text)
+            if name.name != "manifest.json":
+                (draft / name).replace(self.out / name)
+                return
+            whole = self.fetch(name.parent, files_in(text), draft, actors)
+            if name.parent.name == "model":
+                self.lacks_model = not whole
+            if not whole:
+                return
+            place = self.out / name.parent
+            place.parent.mkdir(exist_ok=True)
+            if place.exists():
+                place.rename(Path(drafts, "old"))
+            draft.rename(place)
+        for old in self.checkpoints()[:-self.keep] if name.parent.name != "model" else []:
+            shutil.rmtree(old)
+
+    @staticmethod
+    def fetch(folder, files, into, actors):
+        held = answers({actor: actor.hold.remote(str(folder), files) for actor in actors})
+        holders = {name: actor for actor, names in held for name in names}
+        if len(holders) < len(files):
+            return False
+        try:
+            for name, actor in holders.items():
+                with open(into / name, "wb") as file:
+                    for at in range(0, files[name]["bytes"], PIECE):
+                        file.write(ray.get(actor.read.remote(name, at)))
+                    file.flush()
+                    os.fsync(file.fileno())
+        except RayActorError:
+            return False
+        return True

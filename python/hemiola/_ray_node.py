@@ -1,0 +1,137 @@
+"""The actor of Ray in which a node lives. _ray.py is its other end."""
+
+import contextlib
+import os
+import queue
+import shutil
+import socket
+import subprocess
+import tempfile
+import threading
+import zlib
+from pathlib import Path
+
+import ray
+
+from ._program import PROGRAM
+
+PIECE = 1 << 24  # bytes of a file that travel at once
+
+
+def stamp(path):
+    with contextlib.suppress(OSError):
+        about = os.stat(path)
+        return about.st_size, about.st_mtime_ns
+    return None
+
+
+def pieces_of(path):
+    with open(path, "rb") as file:
+        yield from iter(lambda: file.read(PIECE), b"")
+
+
+def beside(work, *arguments):
+    thread = threading.Thread(target=work, args=arguments, daemon=True)
+    thread.start()
+    return thread
+
+
+def pump(fd, take):
+    """Hands on all that is read, then b""."""
+    with contextlib.suppress(OSError):
+        while data := os.read(fd, 1 << 16):
+            take(data)
+    take(b"")
+
+
+@ray.remote(max_concurrency=8)
+class HemiolaNode:
+    """Has a folder and a process. Both go with it: their input closes, however it dies."""
+
+    def __init__(self):
+        self.folder = Path(tempfile.mkdtemp(prefix="hemiola_node_"))
+        self.sweeper = subprocess.Popen(
+            ["sh", "-c", 'exec 3<&0; (read _ <&3; sleep 1; rm -rf "$0") &', self.folder],
+            stdin=subprocess.PIPE, start_new_session=True)
+        os.chdir(self.folder)
+        self.said, self.sockets = queue.Queue(), {}
+        self.port = socket.socket()  # kept from others until the node listens
+
+    def place(self):
+        self.port.bind(("", 0))
+        return (ray.get_runtime_context().get_node_id(), ray.util.get_node_ip_address(),
+                self.port.getsockname()[1])
+
+    def link(self, name, path, known):
+        """True if this machine sees the file, so that it need not be sent."""
+        Path(name).parent.mkdir(parents=True, exist_ok=True)
+        sees = stamp(path) == known
+        Path(name).symlink_to(path) if sees else Path(name).touch()
+        return sees
+
+    def append(self, name, data):
+        with open(name, "ab") as file:
+            file.write(data)
+
+    def start(self, order):
+        self.sockets["control"], theirs = socket.socketpair()
+        beside(self._serve_views, socket.create_server("views", family=socket.AF_UNIX))
+        self.port.close()
+        with theirs:
+            process = subprocess.Popen([PROGRAM, "node", str(theirs.fileno())],
+                                       pass_fds=[theirs.fileno()], stdout=subprocess.PIPE,
+                                       stderr=subprocess.PIPE)
+        self.hear("control", len(order).to_bytes(4, "little") + order)
+        beside(self._watch, process)
+
+    def _pump(self, channel, file):
+        pump(file.fileno(), lambda data: self.said.put((channel, data)))
+
+    def _serve_views(self, listener):
+        while True:
+            self.sockets["views"] = listener.accept()[0]
+            self.said.put(("connects", b""))
+            self._pump("views", self.sockets["views"])
+
+    def _watch(self, process):
+        files = {"out": process.stdout, "err": process.stderr, "control": self.sockets["control"]}
+        for thread in [beside(self._pump, *pair) for pair in files.items()]:
+            thread.join()
+        self.said.put(("ended", process.wait()))
+
+    def hear(self, channel, data):
+        with contextlib.suppress(OSError):
+            to = self.sockets[channel]
+            to.sendall(data) if data else to.shutdown(socket.SHUT_RDWR)
+
+    def news(self):
+        """Waits until the node says something."""
+        return [self.said.get() for _ in range(max(1, self.said.qsize()))]
+
+    def texts(self, patterns, known):
+        """Stamp and content of the run's files whose stamps are not the known ones."""
+        found = {}
+        for pattern in patterns:
+            with contextlib.suppress(FileNotFoundError):
+                for path in sorted(Path("run").glob(pattern)):
+                    if (now := stamp(path)) != known.get(name := str(path.relative_to("run"))):
+                        found[name] = now, path.read_bytes()
+        return found
+
+    def hold(self, folder, files):
+        """Keeps a manifest's files that are here for read(), since the node may replace them."""
+        shutil.rmtree("held", ignore_errors=True)
+        os.mkdir("held")
+        for name in files:
+            with contextlib.suppress(FileNotFoundError):
+                os.link(Path("run", folder, name), Path("held", name))
+        sums = dict.fromkeys(os.listdir("held"), 0)
+        for name in sums:
+            for piece in pieces_of(Path("held", name)):
+                sums[name] = zlib.crc32(piece, sums[name])
+        return [name for name in sums if sums[name] == files[name]["crc32"]]
+
+    def read(self, name, at):
+        with open(Path("held", name), "rb") as file:
+            file.seek(at)
+            return file.read(PIECE)

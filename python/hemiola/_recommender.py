@@ -1,0 +1,106 @@
+"""The models `mf` and `ranking`."""
+
+import dataclasses
+from collections.abc import Sequence
+from functools import cached_property
+from typing import Any, Self
+
+import numpy as np
+
+from ._estimator import Estimator, copy_run, is_many, own_run, scratch
+from ._ids import Ids
+from ._tables import as_list, is_text_file, write_table
+
+
+@dataclasses.dataclass(kw_only=True, eq=False, repr=False)
+class Recommender(Estimator):
+    """Learns from rows of user and item (clicks), or of user, item and rating.
+
+    Without `epochs` it holds a tenth of the rows out, and ends when it predicts them no better.
+    """
+
+    factors: int | None = None
+    regularization: float | None = None
+
+    _KINDS = ("mf", "ranking")
+    _ROLES = ("user", "item", "rating")
+    _KEYS = Estimator._KEYS | {"factors": "model.factors", "regularization": "model.l2"}
+
+    def fit(self, events: Any, *, columns: Sequence[str | int] | None = None) -> Self:
+        """`events`: a table, a file, or a sparse matrix of users by items."""
+        if is_text_file(events):
+            kind = "clicks" if columns and len(columns) == 2 else "ratings"
+            return self._train(events, {"data.kind": kind} | self._columns_of_file(columns),
+                               {"columns": columns})
+        ids = [Ids(), Ids()]
+        with scratch("events.tsv") as path:
+            columns = write_table(events, path, self._ROLES, ids, columns)
+            kind = "mf" if len(columns) == 3 else "ranking"
+            return self._train(path, {"data.kind": "ratings", "model.kind": kind},
+                               {"ids": [vars(i) for i in ids], "columns": columns})
+
+    def fold_in(self, events: Any) -> Self:
+        """Learns new users and items from their events. All others keep their vectors.
+
+        It writes the whole model anew, so give it many events at once.
+        """
+        grown = own_run()
+        copy_run(self.run_, grown.path, model=False)
+        (grown.path / "model").mkdir()
+        with self._like_training(events, self._ids) as path:
+            self.run_._reader.fold_in(path, str(grown.path / "model"), self._called)
+        self._take(grown)
+        return self
+
+    def recommend(self, users: Any, n: int = 10) -> list:
+        """The best (item, score) that a user has not seen. For a list of users, a list of those."""
+        if is_many(users):
+            return [self.recommend(user, n) for user in as_list(users)]
+        return self._items(self._ask("user", [self._ids[0].spell(users)], n))
+
+    def similar_items(self, item: Any, n: int = 10) -> list[tuple[Any, float]]:
+        """The nearest (item, cosine)."""
+        return self._items(self._ask("near", [b"item " + self._ids[1].spell(item)], n))
+
+    def predict(self, pairs: Any) -> np.ndarray:
+        """The rating or score for each row of user and item; NaN if one of them is unknown."""
+        return self._scored(pairs, self._ids)[0]
+
+    def evaluate(self, events: Any) -> dict[str, float]:
+        """rmse, or auc, hit10 and ndcg10; and how many rows were left out for `unknown` ids."""
+        return self._quality(events, self._ids)
+
+    def score(self, events: Any) -> float:
+        """More is better: ndcg10 for clicks, minus the RMSE for ratings."""
+        quality = self.evaluate(events)
+        return -quality["rmse"] if "rmse" in quality else quality["ndcg10"]
+
+    def _items(self, answers):
+        return [(self._ids[1].value(name.removeprefix("item ")), score) for name, score in answers]
+
+    @cached_property
+    def _names(self):
+        labels = self.run_._reader.labels("factors")
+        return [[label.removeprefix(kind) for label in labels if label.startswith(kind)]
+                for kind in ("user ", "item ")]
+
+    @cached_property
+    def users_(self) -> list:
+        return [self._ids[0].value(name) for name in self._names[0]]
+
+    @cached_property
+    def items_(self) -> list:
+        return [self._ids[1].value(name) for name in self._names[1]]
+
+    @cached_property
+    def _factors(self):
+        return self.run_._reader.values("factors")
+
+    @property
+    def user_factors_(self) -> np.ndarray:
+        """A row for each of users_. Where ratings were learnt, the last column is the bias."""
+        return self._factors[:len(self._names[0])]
+
+    @property
+    def item_factors_(self) -> np.ndarray:
+        return self._factors[len(self._names[0]):]

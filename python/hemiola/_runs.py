@@ -1,0 +1,131 @@
+"""Runs, whoever has made them: the command line or an estimator."""
+
+import functools
+import json
+import os
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+from . import _core
+from ._core import Error
+from ._program import needed
+
+
+def keyed_vectors(names, values):
+    vectors = needed("gensim.models", "to_gensim()").KeyedVectors(values.shape[1])
+    vectors.add_vectors(names, values)
+    return vectors
+
+
+class Run:
+    """The folder of a run: how it went, and what it has learnt."""
+
+    def __init__(self, path: str | os.PathLike):
+        self.path = Path(path).absolute()
+
+    def __repr__(self):
+        figures = "".join(f", {key} {value:.5g}" for key, value in self.result.items())
+        return f"<Run {os.path.relpath(self.path)}{figures}>"
+
+    def __reduce__(self):
+        return Run, (self.path,)
+
+    @functools.cached_property
+    def _reader(self):
+        return _core.Model(str(self.path))
+
+    @functools.cached_property
+    def _manifest(self):
+        return json.loads(Path(self._reader.folder(), "manifest.json").read_bytes())
+
+    def _text(self, name):
+        return (self.path / name).read_text() if (self.path / name).exists() else ""
+
+    def _epochs(self):
+        return [json.loads(line) for line in self._text("metrics.jsonl").split("\n")[:-1]]
+
+    @property
+    def summary(self) -> dict[str, Any]:
+        """What summary.json says; empty until the run has ended."""
+        return json.loads(self._text("summary.json") or "{}")
+
+    @property
+    def result(self) -> dict[str, float]:
+        """Number, loss and metrics of the epoch whose model is kept, or else of the newest."""
+        epochs = self._epochs()[:self.summary.get("final", {}).get("epoch")]
+        return {key: value for e in epochs[-1:] for key, value in
+                {"epoch": e["epoch"], "loss": e["loss"], **e.get("metrics", {})}.items()
+                if value is not None}
+
+    @property
+    def history(self) -> Any:
+        """A pandas frame with a row for each epoch so far."""
+        epochs = self._epochs()
+        for epoch in epochs:
+            epoch.update(epoch.pop("metrics", {}))
+        return needed("pandas", "history").DataFrame(epochs)
+
+    def plot(self) -> Any:
+        """A matplotlib figure of the loss and of each metric, by epoch."""
+        curves: dict[str, list] = {"loss": []}
+        for epoch in self._epochs():
+            for name, value in {"loss": epoch["loss"], **epoch.get("metrics", {})}.items():
+                curves.setdefault(name, []).append((epoch["epoch"], value))
+        figure, (axes,) = needed("matplotlib.pyplot", "plot()").subplots(
+            1, len(curves), figsize=(3.2 * len(curves), 2.8), squeeze=False, layout="constrained")
+        for axis, (name, points) in zip(axes, curves.items()):
+            axis.plot(*zip(*points), marker=".")
+            axis.set(xlabel="epoch", title=name)
+        return figure
+
+    @property
+    def settings(self) -> dict[str, str]:
+        return self._manifest["settings"]
+
+    @property
+    def tables(self) -> list[str]:
+        return [table["name"] for table in self._manifest["tables"]]
+
+    def vectors(self, table: str | None = None) -> tuple[list[str], np.ndarray]:
+        """Names and values of the rows of a table; without its name, of the first."""
+        table = table or self.tables[0]
+        return self._reader.labels(table), self._reader.values(table)
+
+    def to_parquet(self, path: str | os.PathLike, table: str | None = None) -> None:
+        """Writes the columns `name` and `vector`."""
+        arrow, parquet = needed("pyarrow", "Parquet"), needed("pyarrow.parquet", "Parquet")
+        names, values = self.vectors(table)
+        vectors = arrow.FixedSizeListArray.from_arrays(values.ravel(), values.shape[1])
+        parquet.write_table(arrow.table({"name": names, "vector": vectors}), path)
+
+    def to_gensim(self, table: str | None = None) -> Any:
+        """gensim's KeyedVectors."""
+        return keyed_vectors(*self.vectors(table))
+
+    @functools.cached_property
+    def model(self) -> Any:
+        """The estimator that answers questions to this run's model."""
+        from . import KnowledgeGraph, LogisticRegression, Recommender, Word2Vec
+        kind = self._manifest["model"]
+        for cls in (Recommender, Word2Vec, KnowledgeGraph, LogisticRegression):
+            if kind in cls._KINDS:
+                return cls.load(self.path)
+        raise Error(f"no estimator is made for a model of kind {kind}; take its vectors(), or ask "
+                    "it with `hemiola predict`")
+
+
+def runs(name: str = "*", folder: str | os.PathLike = "runs") -> list[Run]:
+    """All runs, or those of the job with this name; of each job the newest first."""
+    return [Run(run) for job in sorted(Path(folder).glob(name)) if job.is_dir()
+            for run in _core.runs_in(str(job))]
+
+
+def load(run: str | os.PathLike) -> Run:
+    """Opens a folder, NAME/7, or the newest run of the job NAME that has a model."""
+    for path in (Path(run), Path(_core.run_meant(os.fspath(run)))):
+        if any((path / file).exists()
+               for file in ("metrics.jsonl", "model/manifest.json", "manifest.json")):
+            return Run(path.resolve())
+    raise Error(f"there is no run {os.fspath(run)}; hemiola.runs() lists those in ./runs")

@@ -1,0 +1,125 @@
+"""Tables of whatever library, some rows at a time: none is copied as a whole."""
+
+import itertools
+import os
+from collections.abc import Iterable, Mapping
+
+import numpy as np
+
+from . import _core
+from ._core import Error
+from ._program import needed
+
+ROWS = 1 << 13
+
+
+def is_path(data):
+    return isinstance(data, (str, os.PathLike))
+
+
+def is_text_file(data):
+    """The program reads these by itself."""
+    return is_path(data) and not os.fspath(data).rstrip("/").endswith((".parquet", ".pq"))
+
+
+def as_list(column):
+    if not hasattr(column, "__array__"):
+        return list(column)
+    array = np.asarray(column)
+    if array.dtype.kind == "f" and (np.abs(array) < 2**53).all() and (array == array.round()).all():
+        array = array.astype(np.int64)
+    return list(array) if array.dtype.kind == "M" else array.tolist()
+
+
+def of_columns(names, columns):
+    if len({len(column) for column in columns}) > 1:
+        raise Error(f"the columns have different lengths: {[len(c) for c in columns]}")
+    cut = [getattr(column, "iloc", column) for column in columns]
+    return names, lambda places: ([as_list(cut[p][at:at + ROWS]) for p in places]
+                                  for at in range(0, len(columns[0]), ROWS))
+
+
+def of_rows(rows):
+    first = next(rows, None)
+    if first is None:
+        raise Error("the data have no rows")
+    if isinstance(first, (str, bytes)) or not hasattr(first, "__len__"):
+        raise Error(f"a row must be a tuple or the like, not {first!r}")
+    names = list(first if isinstance(first, Mapping) else range(len(first)))
+
+    def parts(places):
+        rest = itertools.chain([first], rows)
+        while part := list(itertools.islice(rest, ROWS)):
+            for row in part:
+                if len(row) != len(names):
+                    raise Error(f"the row {row!r} must have {len(names)} values, as the first has")
+            yield [[row[names[p]] for row in part] for p in places]
+    return names, parts
+
+
+def opened(data):
+    """The names of the columns, and parts(places), which yields a list for each of these."""
+    if is_path(data):
+        data = needed("pyarrow.dataset", "Parquet").dataset(data).scanner().to_reader()
+    if hasattr(data, "tocoo"):
+        cells = data.tocoo(copy=False)
+        columns = [cells.row, cells.col, cells.data]
+        if not cells.data.all():
+            columns = [column[cells.data != 0] for column in columns]
+        count = 2 if (columns[2] == 1).all() else 3
+        return of_columns(list(range(count)), columns[:count])
+    if isinstance(data, Mapping) or (hasattr(data, "iloc") and data.ndim == 2):
+        return of_columns(list(data), [column for _, column in data.items()])
+    if hasattr(data, "__arrow_c_stream__"):
+        rows = _core.ArrowRows(data.__arrow_c_stream__())
+        return rows.names(), lambda places: iter(lambda: rows.next(places, ROWS), [])
+    if isinstance(data, np.ndarray) and data.dtype.names:
+        return opened({name: data[name] for name in data.dtype.names})
+    if isinstance(data, np.ndarray) and data.ndim == 2:
+        return of_columns(list(range(data.shape[1])), list(data.T))
+    if not isinstance(data, Iterable):
+        raise Error(f"a {type(data).__name__} is no table; take a data frame, an array or a file")
+    return of_rows(iter(data))
+
+
+def layout(roles, called):
+    """By column of a file: the index of its role, or None. `called`: as data.columns has it."""
+    fixed = {int(called[role]) - 1: r for r, role in enumerate(roles)
+             if called.get(role, "").isdigit()}
+    free = (r for r in range(len(roles)) if r not in fixed.values())
+    # With fewer than three columns, commas in ids could pass for separators.
+    return [fixed[c] if c in fixed else next(free, None) for c in range(max([2, *fixed]) + 1)]
+
+
+def write_table(data, path, roles, ids, columns=None, usual=None, called=None):
+    """Writes the columns with these roles; those beyond `ids` may be missing. Returns their names.
+
+    They are `columns`, else those of `usual` if the table has them, else all in their order.
+    """
+    names, parts = opened(data)
+    if columns is None and usual and all(name in names for name in usual[:len(ids)]):
+        columns = [name for name in usual if name in names]
+    if columns is None and set(names) == set(roles[:len(names)]):
+        columns = roles[:len(names)]
+    for name in columns or []:
+        if name not in names:
+            raise Error(f"there is no column {name!r}; the columns are {names}")
+    places = [names.index(name) for name in columns] if columns else list(range(len(names)))
+    if not len(ids) <= len(places) <= len(roles):
+        raise Error(f"the columns are {columns or names}; choose those of "
+                    f"{', '.join(roles)}, in this order")
+    rows, called = 0, called or {}
+    order = layout(roles[:len(places)], called)
+    heading = [role if called.get(role, "0").isdigit() else called[role] for role in roles]
+    spell = [str if r is None else ids[r].spell if r < len(ids) else None for r in order]
+    with open(path, "wb") as file:
+        file.write("\t".join("x" if r is None else heading[r] for r in order).encode() + b"\n")
+        for part in parts(places):
+            for kind, values in zip(ids, part):
+                kind.see(values)
+            cells = [["x"] * len(part[0]) if r is None else part[r] for r in order]
+            file.write(_core.records(cells, spell, rows))
+            rows += len(part[0])
+    if rows == 0:
+        raise Error("the data have no rows")
+    return [names[p] for p in places]

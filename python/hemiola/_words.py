@@ -1,0 +1,124 @@
+"""The model `word2vec`."""
+
+import dataclasses
+from functools import cached_property
+from typing import Any, Self
+
+import numpy as np
+
+from . import _core
+from ._core import Error
+from ._estimator import Estimator, is_many, scratch
+from ._ids import Ids
+from ._runs import keyed_vectors
+from ._tables import as_list, is_path, is_text_file, opened
+
+
+def sentences_in(data):
+    is_series = hasattr(data, "iloc") and data.ndim == 1
+    if is_series or not (is_path(data) or hasattr(data, "__arrow_c_stream__")):
+        return data
+    names, parts = opened(data)
+    if len(names) != 1:
+        raise Error(f"the columns are {names}; choose the one with the sentences")
+    return (sentence for (part,) in parts([0]) for sentence in part)
+
+
+def ranks(values):
+    _, places, counts = np.unique(values, return_inverse=True, return_counts=True)
+    return (np.cumsum(counts) - counts / 2)[places]
+
+
+@dataclasses.dataclass(kw_only=True, eq=False, repr=False)
+class Word2Vec(Estimator):
+    """Learns vectors of words by skip-gram with negative sampling. Names are those of gensim."""
+
+    vector_size: int | None = None
+    window: int | None = None
+    min_count: int | None = None
+    negative: int | None = None
+    sample: float | None = None
+
+    _KINDS = ("word2vec",)
+    _KEYS = Estimator._KEYS | {
+        "vector_size": "model.dim", "window": "model.window", "min_count": "data.min_count",
+        "negative": "model.negatives", "sample": "model.subsample"}
+
+    def fit(self, sentences: Any) -> Self:
+        """`sentences`: a file, or lists of words, or texts with blanks. They are read once."""
+        usual = {"data.kind": "text", "model.kind": "word2vec", "data.words": "as_is",
+                 "data.hold_out": 0}
+        if is_text_file(sentences):
+            return self._train(sentences, usual, {})
+        ids = Ids(words=True)
+        with scratch("sentences.txt") as path:
+            with open(path, "wb") as file:
+                for row, sentence in enumerate(sentences_in(sentences)):
+                    if not hasattr(sentence, "__iter__"):
+                        raise Error(f"sentence {row} is {sentence!r}, not a text or list of words")
+                    words = sentence.split() if isinstance(sentence, str) else as_list(sentence)
+                    ids.see(words)
+                    file.write(_core.sentence(words, ids.spell))
+            (job := path.with_name("job.toml")).touch()
+            return self._train(job, usual | {"data.train": path}, {"ids": [vars(ids)]})
+
+    def most_similar(self, positive: Any, negative: Any = None,
+                     topn: int = 10) -> list[tuple[Any, float]]:
+        """The (word, cosine) nearest to a word, or to the sum of some minus that of others."""
+        plus, minus = ([self._row(word) for word in (words if is_many(words) else [words])]
+                       for words in (positive, [] if negative is None else negative))
+        wanted = self._units[plus].sum(0) - self._units[minus].sum(0)
+        cosines = self._units @ (wanted / (np.linalg.norm(wanted) or 1))
+        best = np.argsort(-cosines)[:topn + len(plus + minus)]
+        return [(self.words_[r], float(cosines[r])) for r in best if r not in plus + minus][:topn]
+
+    def similarity(self, one: Any, other: Any) -> float:
+        return float(self._units[self._row(one)] @ self._units[self._row(other)])
+
+    def score(self, pairs: Any) -> float:
+        """Spearman's correlation with rows of word, word and how alike people find them.
+
+        Rows with unknown words are left out.
+        """
+        if is_text_file(pairs):
+            pairs = np.loadtxt(pairs, str, ndmin=2)
+        names, parts = opened(pairs)
+        known = [(self.similarity(a, b), float(alike))
+                 for part in (parts([0, 1, 2]) if len(names) == 3 else [])
+                 for a, b, alike in zip(*part) if a in self and b in self]
+        if len(known) < 2:
+            raise Error("score() needs two rows or more, each of two known words and a number")
+        return float(np.corrcoef([ranks(column) for column in zip(*known)])[0, 1])
+
+    def to_gensim(self) -> Any:
+        """gensim's KeyedVectors."""
+        return keyed_vectors(self.words_, self.vectors_)
+
+    def __contains__(self, word: Any) -> bool:
+        return self._ids[0].name(word) in self._rows
+
+    def __getitem__(self, words: Any) -> np.ndarray:
+        return self.vectors_[[self._row(w) for w in words] if is_many(words) else self._row(words)]
+
+    def _row(self, word):
+        if word not in self:
+            raise Error(f"the text does not have {word!r}, or less than min_count times")
+        return self._rows[self._ids[0].name(word)]
+
+    @cached_property
+    def _rows(self):
+        return {name: row for row, name in enumerate(self._names[0])}
+
+    @cached_property
+    def _units(self):
+        return self.vectors_ / np.linalg.norm(self.vectors_, axis=1, keepdims=True).clip(1e-30)
+
+    @cached_property
+    def words_(self) -> list:
+        """The most frequent first."""
+        return [self._ids[0].value(name) for name in self._names[0]]
+
+    @cached_property
+    def vectors_(self) -> np.ndarray:
+        """A row for each of words_."""
+        return self.run_._reader.values(self.run_.tables[0])

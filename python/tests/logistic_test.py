@@ -1,0 +1,71 @@
+"""LogisticRegression, with scikit-learn as its oracle."""
+
+import duckdb
+import hemiola as hm
+import numpy as np
+import polars as pl
+import pytest
+import scipy.sparse
+from conftest import command
+from sklearn import datasets, linear_model, model_selection, pipeline, preprocessing
+
+IRIS = datasets.load_iris(as_frame=True)
+
+
+def distance(X, y, weights=None, how=None, **params):
+    """The mean share of probability that the exact minimum puts elsewhere."""
+    ours = hm.LogisticRegression(**params, **how or {}).fit(X, y, weights)
+    exact = linear_model.LogisticRegression(solver="newton-cholesky", **params).fit(X, y, weights)
+    return np.abs(ours.predict_proba(X) - exact.predict_proba(X)).sum(1).mean() / 2
+
+
+@pytest.mark.parametrize("name", ["iris", "wine", "breast_cancer", "digits"])
+def test_it_finds_the_minimum_without_scaled_features(name):
+    assert distance(*getattr(datasets, f"load_{name}")(return_X_y=True)) < 0.01
+
+
+@pytest.mark.parametrize("classes", [2, 5])
+@pytest.mark.parametrize("how", [{}, {"nodes": 4},
+                                 {"nodes": 2, "settings": {"sync.scheme": "bsp"}}])
+def test_sparse_examples_have_weights_on_any_number_of_nodes(classes, how):
+    random = np.random.default_rng(0)
+    X = scipy.sparse.random_array((30_000, 50), density=0.2, rng=random)
+    y = (X @ random.normal(size=(50, classes)) + random.gumbel(size=(30_000, classes))).argmax(1)
+    assert distance(X, y, 1 + 4.0 * (y == 0), how, C=0.01, class_weight={1: 2}) < 0.01
+
+
+def test_it_works_inside_scikit_learn():
+    steps = pipeline.make_pipeline(preprocessing.StandardScaler(), hm.LogisticRegression())
+    search = model_selection.GridSearchCV(steps, {"logisticregression__C": np.array([1e-4, 10])},
+                                          cv=2, scoring="neg_log_loss", error_score="raise")
+    assert search.fit(IRIS.data, IRIS.target).best_params_ == {"logisticregression__C": 10}
+
+
+def test_frames_and_named_classes_survive_saving():
+    y = IRIS.target_names[IRIS.target]
+    hm.LogisticRegression(class_weight="balanced").fit(pl.from_pandas(IRIS.data), y).save("m")
+    model = hm.load("m").model
+    assert model.score(duckdb.from_df(IRIS.data), y) > 0.95
+    with pytest.raises(hm.Error, match="but fit"):
+        model.predict(IRIS.data.iloc[:, ::-1])
+
+
+def test_the_command_line_has_the_same_model():
+    X = IRIS.data.to_numpy()
+    datasets.dump_svmlight_file(X, 3 * IRIS.target, "iris.svm", zero_based=False)
+    command("train", "iris.svm", "model.kind=softmax", "train.epochs=100")
+    lines = np.loadtxt(command("predict", "iris", "--input", "iris.svm").splitlines())
+    run = hm.load("iris")
+    assert run.result["accuracy"] > 0.8 and (run.model.predict(X) == lines[:, 0]).all()
+    assert run.model.predict_proba(X).max(1) == pytest.approx(lines[:, 1], abs=1e-4)
+    assert hm.LogisticRegression().fit("iris.svm").score(X, 3 * IRIS.target) > 0.9
+
+
+@pytest.mark.parametrize("arguments, said", [
+    (([[1], [np.nan]], [0, 1]), "NaN"), (([["a"], ["b"]], [0, 1]), "numbers only"),
+    (([[1], [2]], [0]), "each of the 2 rows"), (([[1], [2]], [1, 1]), "one class"),
+    (([[1], [2]], [0.5, 1]), "continuous"), (([[1], [2]], [0, 1], [1, -1]), "0 or more"),
+    (([[1], [2]], [0, 1], [0, 0]), "weight zero")])
+def test_a_mistake_gets_a_sentence(arguments, said):
+    with pytest.raises(hm.Error, match=said):
+        hm.LogisticRegression().fit(*arguments)

@@ -1,0 +1,38 @@
+"""Runs the blocks of Python and `sh` in the documents, as they are written."""
+
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pyarrow as pa
+import pytest
+from conftest import ROOT, ratings
+
+PAGES = [ROOT / "README.md", *sorted((ROOT / "docs/python").glob("*.md"))]
+
+
+def run_page(page):
+    events = ratings().set_axis(["user", "item", "rating"], axis=1)
+    events.replace({"u1": "ann", "u2": "bob"}).to_csv("ratings.csv", index=False)
+    blocks, names = re.findall(r"(?s)```(python|sh)\n(.*?)```", page.read_text()), {}
+    assert blocks
+    for language, code in blocks:
+        if language == "python":
+            exec(compile(code, page.name, "exec"), names)
+        else:
+            path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
+            subprocess.run(["sh", "-ec", code], check=True, env=os.environ | {"PATH": path})
+
+
+@pytest.mark.parametrize("page", [page for page in PAGES if page.name != "ray.md"],  # ray_test.py
+                         ids=lambda page: page.stem)
+def test_the_page_runs(page):
+    real = ROOT.parent / "shared/data/ml-100k/u.data.zst"
+    if real.exists():
+        Path("u.data").write_bytes(pa.input_stream(real).read())
+    else:  # MovieLens may not be passed on: a file of its form
+        made = ratings().assign(who=lambda table: table.who.str[1:], time=881250949)
+        made.to_csv("u.data", sep="\t", header=False, index=False)
+    run_page(page)

@@ -1,0 +1,129 @@
+"""A real cluster of Ray on this machine: a head without CPUs, four raylets and a spare one."""
+
+import contextlib
+import os
+import re
+import signal
+import subprocess
+import time
+from pathlib import Path
+
+import hemiola as hm
+import pytest
+import ray
+from conftest import COMMAND, ROOT, command, ratings, wait_until
+from hemiola import _ray_files
+from hemiola._ray_node import beside
+from pages_test import run_page
+from ray.cluster_utils import Cluster
+
+import psutil  # Ray brings it
+
+
+@pytest.fixture(scope="module", autouse=True)
+def cluster():
+    checks = {"health_check_period_ms": 500, "health_check_initial_delay_ms": 0,
+              "health_check_timeout_ms": 5000, "health_check_failure_threshold": 1,
+              "worker_niceness": 0}  # else all other programs of this machine go first
+    made = Cluster()
+    made.add_node(num_cpus=0, include_dashboard=False, _system_config=checks)
+    for _ in range(5):
+        made.add_node(num_cpus=1, wait=False)
+    made.wait_for_nodes(120)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("RAY_ADDRESS", made.address)
+        yield made
+    ray.shutdown()
+    made.shutdown()
+
+
+def test_the_page_runs():
+    run_page(ROOT / "docs/python/ray.md")
+
+
+def test_data_and_model_travel_where_no_disk_is_shared(monkeypatch):
+    ray.init(ignore_reinit_error=True)
+    sent = []
+    monkeypatch.setattr(_ray_files, "stamp", lambda path: sent.append(path) or "unseen")
+    far, here = (hm.Recommender(nodes=nodes, workers=1).fit(ratings()) for nodes in (4, 1))
+    assert len(sent) == 4 and far.run_.summary["nodes"] == 4
+    assert far.score(ratings(seed=1)) == pytest.approx(here.score(ratings(seed=1)), rel=0.01)
+    wait_until(lambda: ray.available_resources().get("CPU") == 5)
+
+
+def test_a_run_goes_on_from_its_checkpoint():
+    ratings().to_csv("r.csv", index=False)
+    command("train", "r.csv", "train.epochs=2")
+    command("train", "r.csv", "train.epochs=4", "--resume", "--on=ray", "--nodes=2")
+    assert hm.load("r").summary["resumed"]["epoch"] == 2
+    command("train", "r.csv", "train.epochs=5", "--resume")
+    assert hm.load("r").summary["resumed"]["epoch"] == 4
+
+
+class Counting:
+    """A job whose right result is known, and when it has said what."""
+
+    def __init__(self, cluster):
+        Path("count.toml").touch()
+        self.cluster, self.lines = cluster, []
+        self.process = subprocess.Popen(
+            [*COMMAND, "train", "count.toml", "--on", "ray", "--nodes=4", "model.kind=count",
+             "data.generator=numbers", "data.examples=10000", "train.epochs=10000",
+             "train.evaluate_every=0", "sync.scheme=async", "--stall-chance=1", "--stall=5ms"],
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        beside(self.listen)
+
+    def listen(self):
+        for line in self.process.stdout:
+            self.lines.append((time.monotonic(), line))
+            if not line.startswith("epoch"):
+                print(line, end="")
+
+    def said(self, pattern, after=0):
+        return wait_until(lambda: next((at for at, line in self.lines
+                                        if at > after and re.search(pattern, line)), None))
+
+    def node(self, leads):
+        """Its process and its raylet. Only the leader writes metrics."""
+        for raylet in self.cluster.worker_nodes:
+            own = psutil.Process(raylet.all_processes["raylet"][0].process.pid)
+            for process in own.children(recursive=True):
+                with contextlib.suppress(psutil.Error):
+                    writes = Path(process.cwd(), "run/metrics.jsonl").exists()
+                    if process.name() == "hemiola" and writes == leads:
+                        return process, raylet
+        raise AssertionError("no such node")
+
+    def survives(self, leads, kill):
+        process, raylet = self.node(leads)
+        begun, folder = time.monotonic(), Path(process.cwd())
+        kill(process.parent(), raylet)
+        wait_until(lambda: not Path(f"/proc/{process.pid}/cwd").exists())
+        ended = time.monotonic()
+        on, back = (self.said(f"going on with {n} nodes", begun) for n in (3, 4))
+        print(f"the others went on after {on - ended:.2f} s; back after {back - begun:.1f} s")
+        assert on - ended <= 1 and back - begun <= 30
+        self.said("^epoch", back + 2)  # the launcher gives up on a node that always dies young
+        wait_until(lambda: not folder.exists())
+
+
+def test_actors_and_raylets_die_or_are_preempted_and_nothing_is_lost(cluster):
+    ray.init(ignore_reinit_error=True)
+    job = Counting(cluster)
+    try:
+        job.said("^epoch")
+        job.survives(False, lambda actor, _: actor.kill())
+        job.survives(True, lambda actor, _: actor.kill())
+        job.survives(True, lambda _, raylet: beside(cluster.remove_node, raylet, False))
+        cluster.add_node(num_cpus=1)
+        job.survives(False, lambda _, raylet: ray._raylet.GcsClient(cluster.address).drain_node(
+            raylet.node_id, 2, "preempted", int(time.time() + 600) * 1000))
+        os.kill(job.process.pid, signal.SIGINT)
+        assert job.process.wait(60) == 130
+    finally:
+        job.process.kill()
+    run = hm.load("count")
+    survived = run.summary["survived"]
+    assert [survived[n] for n in ("nodes_lost", "nodes_left", "rows_lost")] == [3, 1, 0]
+    assert set(run.history.samples) == {10_000}, "each block counts once"
+    assert run.vectors()[1].min() >= len(run.history)

@@ -1,0 +1,204 @@
+"""Recommender, and with it what all estimators do."""
+
+import datetime
+import gc
+import pickle
+import signal
+import subprocess
+import sys
+import uuid
+from pathlib import Path
+
+import duckdb
+import hemiola as hm
+import numpy as np
+import pandas as pd
+import polars as pl
+import pyarrow as pa
+import pytest
+import scipy.sparse
+from conftest import clicks, command, ratings
+from hemiola import Recommender
+
+RATINGS, LATER, CLICKS = ratings(), ratings(5000, seed=1), clicks()
+
+
+@pytest.fixture(scope="module")
+def rated():
+    return Recommender(workers=1).fit(RATINGS)
+
+
+def in_file(name, write):
+    write(name, index=False)
+    return name
+
+
+FORMS = {
+    "csv": lambda df: in_file("r.csv", df.to_csv),
+    "parquet": lambda df: in_file("r.parquet", df.to_parquet),
+    "arrow": lambda df: pa.concat_tables([pa.table(df)[:777], pa.table(df)[777:]]),
+    "dictionary": lambda df: pa.table(df.astype({"who": "category", "stars": "int8"})),
+    "polars": pl.from_pandas,
+    "duckdb": lambda df: duckdb.from_df(df).select("who, what, stars::decimal(3, 1) as stars"),
+    "categories": lambda df: df.astype({"who": "category", "what": float}),
+    "array": pd.DataFrame.to_numpy,
+    "tuples": lambda df: df.itertuples(index=False),
+    "dict": lambda df: df.to_dict("list"),
+}
+
+
+@pytest.mark.parametrize("form", FORMS)
+def test_each_form_of_data_gives_the_same_model(rated, form):
+    other = Recommender(workers=1).fit(FORMS[form](RATINGS))
+    assert other.recommend("u5") == rated.recommend("u5")
+    assert other.score(FORMS[form](LATER)) == other.score(LATER) == rated.score(LATER) > -0.9
+
+
+def test_four_nodes_learn_as_well_as_one(rated):
+    four = Recommender(nodes=4).fit(RATINGS)
+    assert four.run_.summary["nodes"] == 4
+    assert four.score(LATER) == pytest.approx(rated.score(LATER), rel=0.01)
+
+
+def test_predictions_are_in_order_and_unknown_ids_have_none(rated):
+    liked, unknown, disliked = rated.predict([("u1", 5), ("nobody", 5), ("u1", 6)])
+    assert liked > 3 > disliked and np.isnan(unknown)
+    errors = rated.predict(LATER[["what", "who"]]) - LATER.stars
+    assert np.sqrt(np.mean(errors**2)) == pytest.approx(-rated.score(LATER), rel=1e-4)
+
+
+def test_what_was_clicked_is_not_recommended():
+    matrix = scipy.sparse.csr_array((np.ones(len(CLICKS)), (CLICKS.who, CLICKS.what))) > 0
+    model = Recommender(factors=4, epochs=20, workers=1).fit(matrix)
+    for user, best in enumerate(model.recommend(np.arange(20))):
+        assert [(item % 4, matrix[user, item]) for item, _ in best] == [(user % 4, False)] * 10
+    assert {item % 4 for item, _ in model.similar_items(7)} == {3}
+
+
+@pytest.mark.parametrize("items", [
+    ["a b", " c ", "d\te", "f\ng", "", '"h', "#i", "%j", "\\x41", "7", "07", "é", "NA", "\\str:"],
+    ["a,b,c", "d,e,f", "a name of more than, say, twelve bytes"], [-1, 2**70, 0], [b"\0\xff", 1.5],
+    [uuid.UUID(int=1), datetime.date(2020, 1, 2), ("a b", 1, ("1",)), pd.Timestamp(2020, 1, 2)]])
+def test_ids_come_back_as_they_were(items):
+    rows = [(item, item) for item in items] * 5
+    tables = [rows] + ([pl.DataFrame(rows, orient="row")] if isinstance(items[0], str) else [])
+    for table in tables:
+        Recommender(epochs=1).fit(table).save("m")
+        model = Recommender.load("m")
+        assert set(model.users_) == set(model.items_) == set(items)
+        assert {item for item, _ in model.recommend(items[0], 99)} == set(items[1:])
+        assert np.isfinite(model.predict(table)).sum() == len(rows)
+
+
+@pytest.mark.parametrize("events, later", [(RATINGS, LATER), (CLICKS, clicks(seed=1))])
+def test_who_is_folded_in_is_served_nearly_as_well_as_after_training(events, later):
+    def new(table):
+        return table.who.isin(events.who[:30]) | (table.what < 20)
+    model = Recommender(factors=4, epochs=20, workers=1).fit(events[~new(events)])
+    before = model.predict(later[~new(later)])
+    model = pickle.loads(pickle.dumps(model.fold_in(events[new(events)])))
+    assert (model.predict(later[~new(later)]) == before).all()
+    whole = Recommender(factors=4, epochs=20, workers=1).fit(events)
+    for part in (later[later.who.isin(events.who[:30])], later[later.what < 20]):
+        ours, best = model.evaluate(part), whole.evaluate(part)
+        name = "auc" if "auc" in best else "rmse"
+        assert ours["unknown"] == 0 and ours[name] == pytest.approx(best[name], rel=0.05)
+    seen = set(events.what[events.who == events.who[0]])
+    assert set(dict(model.recommend(events.who[0], 999))) == set(events.what) - seen
+
+
+@pytest.mark.parametrize("columns", [["who", "what", "stars"], [3, 2, 0]])
+def test_a_model_of_chosen_columns_of_a_file_takes_frames(rated, columns):
+    RATINGS.assign(day=7)[["stars", "day", "what", "who"]].to_csv("r.csv", index=False)
+    model = Recommender(workers=1).fit("r.csv", columns=columns)
+    assert model.score(LATER) == rated.score(LATER)
+    assert model.fold_in([("new", 1, 5), ("new", 5, 5)]).recommend("new")
+
+
+def test_a_saved_model_is_one_of_the_command_line_and_replaces_only_its_like(rated):
+    rated.save("shop")
+    rated.save("shop")
+    model = Recommender.load("shop")
+    assert model.workers == 1 and model.recommend("u1") == rated.recommend("u1")
+    assert f"item {model.recommend('u1')[0][0]}\n" in command("predict", "shop", "--user", "u1")
+    Path("shop/mine.txt").touch()
+    with pytest.raises(hm.Error, match="holds something else"):
+        rated.save("shop")
+    with pytest.raises(hm.Error, match="kind mf, which is no Word2Vec"):
+        hm.Word2Vec.load("shop")
+    folder = model.run_.path
+    del model
+    gc.collect()
+    assert not folder.exists()
+
+
+@pytest.mark.parametrize("wrong, said", [
+    (lambda r: r.fit(RATINGS.assign(day=1)), "choose those of user, item, rating"),
+    (lambda r: r.fit(RATINGS, columns=["who", "wat"]), "no column 'wat'"),
+    (lambda r: r.fit(RATINGS[:0]), "no rows"),
+    (lambda r: r.fit(pa.table({"u": ["a", None], "i": [1, 2]})), "row 1: an id is missing"),
+    (lambda r: r.fit([(1, 2), (pd.NA, 2)]), "row 1: an id is missing"),
+    (lambda r: r.fit([(1, 2, "good")]), "row 0: a rating must be a number, not 'good'"),
+    (lambda r: r.fit("none.csv"), "none.csv"),
+    (lambda r: r.recommend("nobody"), "no user nobody"),
+    (lambda r: r.fold_in([("new", 1)]), "need a rating"),
+    (lambda r: r.score([("u1", 1)]), "nothing can be measured"),
+    (lambda r: Recommender(factors=0).fit(CLICKS), "model.factors"),
+    (lambda r: Recommender().recommend(1), "call fit"),
+])
+def test_a_mistake_gets_a_sentence_and_the_model_stays(rated, wrong, said):
+    with pytest.raises(hm.Error, match=said):
+        wrong(rated)
+    assert rated.recommend("u1")
+
+
+def test_it_trains_alone_inside_another_launcher(monkeypatch):
+    monkeypatch.setenv("RANK", "1")
+    monkeypatch.setenv("WORLD_SIZE", "2")
+    assert Recommender(epochs=1).fit(CLICKS).run_.summary["nodes"] == 1
+
+
+def endless(nodes):
+    RATINGS.to_csv("r.csv", index=False)
+    script = (f"import hemiola, signal; signal.signal(2, signal.default_int_handler)\n"
+              f"r = hemiola.Recommender(epochs=100_000, nodes={nodes}, verbose=True)\n"
+              "print(len(r.fit('r.csv').recommend('u1')), r.run_.summary['ended_early'])")
+    python = subprocess.Popen([sys.executable, "-c", script], stdout=-1, stderr=-1)
+    assert python.stderr.read(30) == b"\r[" + b" " * 20 + b"] epoch "
+    return python
+
+
+@pytest.mark.parametrize("nodes", [1, 2])
+def test_a_bar_is_shown_and_ctrl_c_keeps_what_was_learnt(nodes):
+    python = endless(nodes)
+    python.send_signal(signal.SIGINT)
+    out, err = python.communicate(timeout=60)
+    assert out == b"10 True\n" and b"interrupted" in err, err
+
+
+def test_training_dies_with_python(monkeypatch, tmp_path):
+    monkeypatch.setenv("TMPDIR", str(tmp_path))
+    python = endless(1)
+    python.kill()
+    python.wait()
+    lock = next(tmp_path.glob("hemiola_model_*/lock"))
+    script = "import fcntl, sys; fcntl.lockf(f := open(sys.argv[1], 'a'), 2); fcntl.flock(f, 2)"
+    subprocess.run([sys.executable, "-c", script, lock], timeout=30, check=True)
+
+
+def test_runs_of_the_command_line_are_objects(rated):
+    RATINGS.to_csv("shop.csv", index=False)
+    command("train", "shop.csv", "train.epochs=2")
+    command("train", "shop.csv", "--workers=1")
+    assert [run.path.name for run in hm.runs()] == ["2", "1"]
+    assert list(hm.load("shop/1").history.epoch) == [1, 2]
+    run = hm.load("shop")
+    assert run.result["rmse"] == run.history.rmse.min()
+    assert list(run.plot().axes[1].lines[0].get_ydata()) == list(run.history.rmse)
+    assert run.model.recommend("u1") == rated.recommend("u1")
+    run.to_parquet("v.parquet")
+    row = rated.item_factors_[rated.items_.index(7)]
+    assert (pd.read_parquet("v.parquet").set_index("name").vector["item 7"] == row).all()
+    assert (run.to_gensim()["item 7"] == row).all()
+    with pytest.raises(hm.Error, match="there is no run shp"):
+        hm.load("shp")

@@ -1,0 +1,58 @@
+"""Word2Vec and KnowledgeGraph."""
+
+import gc
+import pickle
+from pathlib import Path
+
+import hemiola as hm
+import numpy as np
+import pandas as pd
+import polars as pl
+import pyarrow as pa
+import pytest
+
+RANDOM = np.random.default_rng(0)
+SENTENCES = [[f"{topic}{n}" for n in RANDOM.integers(10, size=8)] for topic in "Abc" * 700]
+
+
+def words(sentences):
+    return hm.Word2Vec(vector_size=16, sample=0, workers=1).fit(sentences)
+
+
+def test_words_of_a_topic_are_near_and_gensim_agrees():
+    model = pickle.loads(pickle.dumps(words(SENTENCES)))
+    assert {word[0] for word, _ in model.most_similar("A1", topn=9)} == {"A"}
+    question = ["A1", "b1"], ["A2"]
+    assert dict(model.most_similar(*question, topn=9)) == pytest.approx(
+        dict(model.to_gensim().most_similar(*question, topn=9)), abs=1e-5)
+    assert model.score([("A1", "A2", 9), ("A1", "b2", 1), ("A1", "?", 5)]) == pytest.approx(1)
+    with pytest.raises(hm.Error, match="does not have 'z'"):
+        model.most_similar("z")
+
+
+def test_each_form_of_text_gives_the_same_vectors():
+    texts, wanted = [" ".join(sentence) for sentence in SENTENCES], words(SENTENCES)["b1"]
+    Path("t.txt").write_text("\n".join(texts) + "\n")
+    for form in ("t.txt", iter(texts), pd.Series(SENTENCES), pl.Series(SENTENCES),
+                 pa.table({"text": texts})):
+        assert (words(form)["b1"] == wanted).all()
+
+
+@pytest.mark.parametrize("sentence", [["New York", "[a", "b\n"], [3, 4, 5]])
+def test_words_may_have_blanks_or_be_numbers(sentence):
+    assert words([sentence] * 50).words_ == sentence
+
+
+def test_a_graph_is_completed_and_remembers_its_facts():
+    facts = [(f"p {a}", step, f"p {b}") for a in range(60) for b in range(60) for step in (1, 2)
+             if (a + step) % 6 == b % 6]
+    hidden = facts[::23]
+    model = hm.KnowledgeGraph(dim=4, epochs=60, workers=1).fit(f for f in facts if f not in hidden)
+    model = pickle.loads(pickle.dumps(model))
+    gc.collect()
+    head, relation, tail = hidden[3]
+    assert model.score(hidden) > 0.9
+    (best, score), = model.predict_tails(head, relation, 1, new=True)
+    assert best == tail and model.predict([hidden[3]]) == pytest.approx([score], rel=1e-4)
+    assert all((h, relation, tail) in facts for h, _ in model.predict_heads(relation, tail))
+    assert int(model.most_similar("p 7")[0][0][2:]) % 6 == 1

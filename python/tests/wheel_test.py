@@ -1,0 +1,48 @@
+"""What people install."""
+
+import os
+import subprocess
+import sys
+import tarfile
+import zipfile
+from pathlib import Path
+
+import hemiola
+import pytest
+from conftest import command, ratings
+
+
+@pytest.fixture
+def dist(request):
+    return Path(request.config.getoption("--dist-folder") or pytest.skip("needs --dist-folder"))
+
+
+def test_the_wheel_is_small_and_has_types(dist):
+    (wheel,) = dist.glob("*manylinux*.whl")
+    names = zipfile.ZipFile(wheel).namelist()
+    assert wheel.stat().st_size <= 10e6 and not [name for name in names if "curl" in name]
+    assert {"hemiola/py.typed", "hemiola/_core.pyi"} <= set(names)
+    assert command("--version").split() == ["hemiola", hemiola.__version__]
+
+
+def test_the_source_package_has_sources_and_nothing_built(dist):
+    names = {name.partition("/")[2] for name in tarfile.open(*dist.glob("*.tar.gz")).getnames()}
+    assert {"CMakeLists.txt", "python/CMakeLists.txt", "hemiola/data/ratings.cc"} <= names
+    assert not [name for name in names if name.startswith("build")]
+
+
+def test_a_clean_environment_needs_only_numpy_and_half_a_minute(dist):
+    ratings().to_csv("mine.csv", index=False)
+    subprocess.run([sys.executable, "-m", "venv", "--without-pip", "clean"], check=True)
+    before = os.times()
+    (wheel,) = dist.glob("*.whl")
+    for words in ([sys.executable, "-m", "pip", "--python", "clean", "install", wheel],
+                  ["clean/bin/hemiola", "train", "mine.csv", "--nodes", "2"],
+                  ["clean/bin/python", "-c",
+                   "import hemiola; assert hemiola.Recommender().fit('mine.csv').recommend('u1')"]):
+        subprocess.run(words, check=True)
+    seconds = sum(os.times()[2:4]) - sum(before[2:4])  # of CPU: other tests run beside this one
+    print(f"first result after {seconds:.1f} CPU s, {os.times().elapsed - before.elapsed:.1f} s")
+    assert seconds <= 30
+    installed = Path("clean/lib").glob("*/site-packages/*.dist-info")
+    assert {path.name.partition("-")[0] for path in installed} == {"hemiola", "numpy"}

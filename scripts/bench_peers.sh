@@ -1,0 +1,13 @@
+#!/bin/sh
+# Installs the wheel and the libraries that people would take instead, and runs bench/libraries.py.
+set -eu
+cd "$(dirname "$0")/.."
+scripts/setup.sh --python
+scripts/build.sh hemiola
+scripts/wheel.sh build -k wheel_is_small
+python=build/wheel/tools/bin/python
+$python -m pip install -q implicit liblinear-official torch
+# LIBMF's package for Python leaves out its vector code unless it is told.
+flags="-O3 -march=native -DUSEAVX"
+CFLAGS="$flags" CXXFLAGS="$flags" $python -m pip install -q --no-cache-dir libmf
+$python bench/libraries.py "$@"

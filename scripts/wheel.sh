@@ -1,0 +1,30 @@
+#!/bin/sh
+# Makes the wheel for this machine's Python and the source package, in build/dist. Checks the wheel,
+# installs it in an environment of its own, and tests it there.
+#
+#   scripts/wheel.sh                 builds the program first
+#   scripts/wheel.sh FOLDER [ARG..]  takes the one that is built there; the rest goes to pytest
+#
+# PYTHON names another Python than that of the system.
+set -eu
+cd "$(dirname "$0")/.."
+if [ $# = 0 ]; then
+  scripts/setup.sh --tests
+  scripts/build.sh hemiola
+  set -- build
+fi
+built="$(realpath "$1")"
+shift
+work="$built/wheel"
+rm -rf "$built/dist" "$work/raw"
+[ -x "$work/tools/bin/pip" ] || "${PYTHON:-/usr/bin/python3}" -m venv "$work/tools"
+export PATH="$work/tools/bin:$PATH" PIP_DISABLE_PIP_VERSION_CHECK=1
+unset PYTHONDONTWRITEBYTECODE  # each process of Ray would compile it anew
+pip install -q --no-compile -r python/tests/requirements.txt
+
+python -m build -q --no-isolation --sdist -o "$built/dist"
+python -m build -q --no-isolation --wheel -o "$work/raw" -Cbuild-dir="$work/objects" \
+  -Ccmake.define.HEMIOLA_BUILT="$built"
+auditwheel repair -w "$built/dist" "$work"/raw/*.whl
+pip install -q --force-reinstall --no-deps "$built"/dist/*.whl
+OMP_NUM_THREADS=1 python -m pytest -q python/tests --dist-folder "$built/dist" "$@"
