@@ -394,3 +394,9 @@ def test_a_simulated_node_is_killed_and_comes_again(hemiola):
     assert "alive then" in hemiola.refused(*sim, "--kill=1:2s", "--restart=1:1s")
     assert "for example 3:2s" in hemiola.run(*sim, "--kill=1").stderr
     assert hemiola.run(*sim, *(f"--kill={node}:1s" for node in range(3))).returncode == 1
+
+
+def test_a_job_reads_no_memory_that_was_freed(hemiola):
+    spoilt = {"MALLOC_PERTURB_": "165", "GLIBC_TUNABLES": "glibc.malloc.tcache_count=0"}
+    done = hemiola.run("train", "job.toml", env=spoilt)
+    assert done.returncode == 0, done.stderr

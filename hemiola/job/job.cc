@@ -76,7 +76,9 @@ Written found_from(const std::string& folder, Setting::Path names, const Written
 
 void declare_model_kind(Settings& s, Job& job) {
   Words<std::string> models;
-  for (const std::string& name : model_names()) models.emplace_back(name, name);
+  // Words only borrow their texts. No model is added once a job was made.
+  static const std::vector<std::string> names = model_names();
+  for (const std::string& name : names) models.emplace_back(name, name);
   s.add("model.kind", job.model_name, models, "what is learnt");
 }
 
