@@ -7,8 +7,10 @@ set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)  # so that the libraries may go into a shared one
 set(HEMIOLA_SANITIZE "" CACHE STRING "address, undefined or thread: build with that sanitizer")
-option(CMAKE_UNITY_BUILD "compile the sources of a sub-folder together" ON)
-option(HEMIOLA_TESTS "build the tests and benches, if GoogleTest is here" ON)
+if(NOT DEFINED CMAKE_UNITY_BUILD)
+  set(CMAKE_UNITY_BUILD ON)  # no option: that would reach a project around this one
+endif()
+option(HEMIOLA_TESTS "build the tests and benches, if GoogleTest is here" ${PROJECT_IS_TOP_LEVEL})
 option(HEMIOLA_FUZZ "build the fuzzers (clang only)" OFF)
 
 if(NOT CMAKE_BUILD_TYPE)
@@ -120,13 +122,16 @@ endfunction()
 
 set(HEMIOLA_ONLY "" CACHE STRING "folders to build, to work on one floor alone; empty: all")
 set(HEMIOLA_FOLDERS core kernels codec net sim cluster table average data carry models job report
-    storage train tune launch cli)
+    storage train tune launch guest cli)
 if(HEMIOLA_ONLY)
   set(HEMIOLA_FOLDERS ${HEMIOLA_ONLY})
 endif()
 foreach(folder ${HEMIOLA_FOLDERS})
   include(hemiola/${folder}/folder.cmake OPTIONAL)
 endforeach()
+if(NOT HEMIOLA_ONLY)
+  include(hemiola/library.cmake)
+endif()
 
 if(HEMIOLA_TESTS)
   include(bench/folder.cmake OPTIONAL)

@@ -12,7 +12,7 @@ packages="g++ cmake ninja-build libcli11-dev libtomlplusplus-dev libssl-dev
   libcurl4-openssl-dev zlib1g-dev libzstd-dev libbz2-dev libboost-context-dev wordnet-base"
 python="python3-dev python3-venv"
 tests="git libgtest-dev python3-pytest python3-yaml dataset-fashion-mnist etcd-server iproute2
-  nftables $python"
+  nftables zstd $python"
 dev="make ccache clang-14 libclang-rt-14-dev clang-format-14 liblinear-tools slurm-wlm openmpi-bin"
 case "${1:-}" in
   "") ;;

@@ -255,7 +255,7 @@ def test_hosts_are_reached_over_ssh(hemiola, path):
 def test_a_run_over_ssh_takes_a_lost_node_in_again_and_ends_in_order(hemiola, path):
     ssh = pathlib.Path(hemiola.write("ssh", STAND_IN.replace("exec sh", "sh")))
     ssh.chmod(0o755)
-    run = subprocess.Popen([hemiola.program, "run", hemiola.job, *LONG, "--hosts=localhost",
+    run = subprocess.Popen([hemiola.program, "train", hemiola.job, *LONG, "--hosts=localhost",
                             "sync.scheme=essp(3)", "--nodes=3", "--ssh", str(ssh)],
                            cwd=hemiola.folder, text=True, stdout=subprocess.DEVNULL,
                            stderr=subprocess.PIPE,
@@ -286,9 +286,10 @@ def test_a_run_over_ssh_takes_a_lost_node_in_again_and_ends_in_order(hemiola, pa
 
 def test_a_host_that_ssh_cannot_reach_is_named(hemiola):
     false = shutil.which("false")
-    said = hemiola.run("run", hemiola.job, "--hosts=localhost", "--nodes=2", "--ssh", false).stderr
+    said = hemiola.run("train", hemiola.job, "--hosts=localhost", "--nodes=2", "--ssh",
+                       false).stderr
     assert "hemiola: node 0 on localhost ended with status 1" in said, said
-    assert "is no value for --hosts" in hemiola.refused("run", hemiola.job, "--hosts=a,-oX=y")
+    assert "is no value for --hosts" in hemiola.refused("train", hemiola.job, "--hosts=a,-oX=y")
 
 
 # ---- Kubernetes

@@ -38,11 +38,13 @@ LAYERS = {
               "storage", "models", "job"],
     "tune": ["core", "report", "models", "job", "train"],
     "launch": ["core", "cluster", "data", "net", "storage", "job", "train"],
+    "guest": ["core", "kernels", "cluster", "job", "train", "launch"],
     "cli": ["core", "kernels", "net", "data", "storage", "models", "job", "report", "train",
             "launch", "tune"],
 }
 # The places that put the parts together: there train sees the drivers too.
-ASSEMBLY = re.compile(r"hemiola/(cli/program\.cc|launch/\w+\.\w+|train/(simulate|run)\w*\.\w+)")
+ASSEMBLY = re.compile(
+    r"hemiola/(cli/program\.cc|guest/run\w*\.cc|launch/\w+\.\w+|train/(simulate|run)\w*\.\w+)")
 
 # Folders without clock, thread, socket, file or chance of their own.
 PURE = {"core", "cluster", "table", "average", "models"}
@@ -59,12 +61,12 @@ BANNED_CALLS = [
     ("a random device or generator of the library", r"\bstd::(random_device|mt19937\w*)|\bs?rand\(",
      r"hemiola/net/", "take a seed and use core/random.h"),
     ("a thread", r"\bstd::j?thread\b(?!::)|\bstd::async\b|\bpthread_create\b",
-     r"hemiola/(net/|carry/copies\.|train/(runner|loading)\.|storage/background\.)",
+     r"hemiola/(net/|guest/|carry/copies\.|train/(runner|loading)\.|storage/background\.)",
      "only net/ starts threads; post it to a Node"),
     ("a socket", r"(?<!\w)::socket\(|\bepoll_create1?\(",
      r"hemiola/net/", "only net/ opens sockets"),
     ("an environment variable", r"\b(secure_)?getenv\b|\bsetenv\b",
-     r"hemiola/cli/program\.cc", "read it in cli/program.cc and pass an option"),
+     r"hemiola/(cli/program|launch/gang)\.cc", "read it in cli/program.cc and pass an option"),
 ]
 
 # Headers that cost much to compile: one source file of a folder each.
@@ -110,6 +112,8 @@ CATCHES = {
 
 # Variables with static life, and why.
 STATICS = {
+    "hemiola/guest/run.cc": "counts the jobs of a process whose main is not ours",
+    "hemiola/net/socket.cc": "what a handler of fork() sees has no owner",
     "hemiola/models/list.cc": "the models of a program are as fixed as its code",
     "hemiola/data/files/late_parts.cc": "what a signal handler sees has no owner",
 }
@@ -137,7 +141,9 @@ class File:
         """(line number, what is included), with its quotes or brackets."""
         for number, line in enumerate(self.lines, 1):
             found = re.match(r'\s*#\s*include\s*(["<][^">]+[">])', line)
-            if found:
+            if found and self.path.startswith("examples/"):  # projects of their own
+                yield number, found.group(1).replace('"', f'"{Path(self.path).parent}/', 1)
+            elif found:
                 yield number, found.group(1)
 
     def matches(self, pattern):
@@ -314,7 +320,7 @@ def named_after(stem, ending, files):
     folder, _, name = stem.rpartition("/")
     words = name.split("_")
     nouns = ["_".join(words[:n]) for n in range(len(words), 0, -1)]
-    if folder.count("/") > 1 or folder.endswith(("/codec", "/launch")):
+    if folder.count("/") > 1 or folder.endswith(("/codec", "/launch", "/guest")):
         nouns.append(folder.rpartition("/")[2])  # models/kge/batch: kge
     return any(f"{folder}/{noun}{ending}" in files for noun in nouns)
 

@@ -269,6 +269,24 @@ std::optional<std::string> unknown_command(std::string_view word) {
          "predict, inspect and runs\n";
 }
 
+CLI::App* add_run(CLI::App& app, Command& command) {
+  CLI::App* run = app.add_subcommand("run", "start a program of your own: run -n 4 ./mine ...");
+  run->add_option("-n,--nodes", command.nodes.count, "processes on this machine")
+      ->check(CLI::Range(1, 1024));
+  return run->prefix_command();
+}
+
+std::variant<Command, Stop> with_words(Command command, std::vector<std::string> words) {
+  if (words.empty() || words[0].starts_with("-") || words[0].ends_with(".toml")) {
+    return Stop{2,
+                "hemiola: `run` starts a program, as in `hemiola run -n 4 ./mine`; for a job file "
+                "write `hemiola train`\n"};
+  }
+  command.verb = Verb::run;
+  command.words = std::move(words);
+  return command;
+}
+
 // Help that was asked for, or a mistake.
 Stop stop_with(const CLI::App& app, const CLI::ParseError& error) {
   std::ostringstream out, wrong;
@@ -289,7 +307,7 @@ std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv
   app.set_version_flag("--version", std::string("hemiola " HEMIOLA_VERSION));
   app.require_subcommand(1);
   CLI::App* train = app.add_subcommand("train", "train the job's model on this machine or cluster");
-  CLI::App* run = app.add_subcommand("run", "the same as train");
+  CLI::App* run = add_run(app, command);
   CLI::App* tune = app.add_subcommand("tune", "find settings with which it learns better");
   CLI::App* join = app.add_subcommand("join", "add nodes to a running job");
   CLI::App* leave = app.add_subcommand("leave", "remove nodes from a running job");
@@ -305,11 +323,11 @@ std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv
   CLI::App* listed = app.add_subcommand("runs", "list all runs, or delete some");
   CLI::App* node = app.add_subcommand("node", "")->group("");
   CLI::App* keep_views = app.add_subcommand("keep-views", "")->group("");
-  for (CLI::App* a : {train, run, tune, sim, calibrate}) add_run_options(*a, command, raw);
-  for (CLI::App* a : {train, run}) add_out(*a, command, "runs/NAME/7, the next number");
+  for (CLI::App* a : {train, tune, sim, calibrate}) add_run_options(*a, command, raw);
+  add_out(*train, command, "runs/NAME/7, the next number");
   add_out(*sim, command, "runs/NAME/sim/7, the next number");
-  for (CLI::App* a : {train, run, sim}) add_stalls(*a, command, raw);
-  for (CLI::App* a : {train, run}) add_launching(*a, command, raw);
+  for (CLI::App* a : {train, sim}) add_stalls(*a, command, raw);
+  add_launching(*train, command, raw);
   add_time(*tune, raw);
   add_running(*join, command,
               "run this node here; for jobs with etcd that another launcher has started");
@@ -334,7 +352,6 @@ std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv
     return stop_with(app, error);
   }
   command.verb = train->parsed()        ? Verb::train
-                 : run->parsed()        ? Verb::train
                  : tune->parsed()       ? Verb::tune
                  : join->parsed()       ? Verb::join
                  : leave->parsed()      ? Verb::leave
@@ -348,6 +365,7 @@ std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv
                  : listed->parsed()     ? Verb::runs
                  : keep_views->parsed() ? Verb::keep_views
                                         : Verb::node;
+  if (run->parsed()) return with_words(std::move(command), run->remaining());
   finish(command, raw);
   return command;
 }

@@ -19,6 +19,7 @@ namespace hemiola {
 
 enum class Verb : uint8_t {
   train,
+  run,
   sim,
   calibrate,
   tune,
@@ -50,6 +51,7 @@ struct Command {
   Duration tuning_time = seconds(600);
   LaunchOptions launching;  // without `program`
   NodesOptions nodes;
+  std::vector<std::string> words;  // what Verb::run starts
   DataSetOptions data;
   ExportOptions exporting;
   PredictOptions predicting;

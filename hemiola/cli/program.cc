@@ -27,6 +27,7 @@
 #include "hemiola/job/job.h"
 #include "hemiola/launch/desk.h"
 #include "hemiola/launch/external.h"
+#include "hemiola/launch/gang.h"
 #include "hemiola/launch/launch.h"
 #include "hemiola/launch/places.h"
 #include "hemiola/net/views/view_store.h"
@@ -67,16 +68,6 @@ bool has_state(const std::string& run) { return has_model(run) || has_checkpoint
 
 void end_on_signals() {
   for (const int s : {SIGINT, SIGTERM, SIGHUP}) ::signal(s, end_at_once);
-}
-
-Environment environment() {
-  Environment all;
-  for (char** entry = environ; *entry != nullptr; ++entry) {
-    const std::string text = *entry;
-    const size_t at = text.find('=');
-    if (at != std::string::npos) all[text.substr(0, at)] = text.substr(at + 1);
-  }
-  return all;
 }
 
 // This process is one of several that a launcher such as srun has started, each for one node. The
@@ -292,6 +283,7 @@ int make_data(const DataSetOptions& options) {
 int run(Command command) {
   if (command.verb == Verb::node) return obey(command.control_fd);
   if (command.verb == Verb::keep_views) net::serve_views(command.views);
+  if (command.verb == Verb::run) return run_command(command.nodes.count, command.words);
   if (command.verb == Verb::options) {
     std::fputs(settings_help(command.model).c_str(), stdout);
     return 0;

@@ -31,7 +31,7 @@ struct Preset {
 struct Course {
   std::string_view kind;  // data.kind
   Holds holds;
-  std::string_view model;
+  std::string model;
   std::vector<Preset> settings;
 };
 
@@ -104,7 +104,7 @@ std::string kind_asked(const JobText& overrides) {
                   "lines tell; if it does, say so with data.kind and data.columns");
 }
 
-const Course& course_for(const std::string& path, const JobText& typed, const FileLook& look) {
+Course course_for(const std::string& path, const JobText& typed, const FileLook& look) {
   const std::string kind = kind_asked(typed), model = typed.last("model.kind");
   const Course* best = nullptr;
   for (const Course& course : courses()) {
@@ -114,6 +114,18 @@ const Course& course_for(const std::string& path, const JobText& typed, const Fi
     if (!best || fits) best = &course;
   }
   if (best) return *best;
+  // A model of another program has no course: it learns from what the file holds, as it is set.
+  if (const auto other = make_model(model); other && kind.empty()) {
+    DataOptions data{.train = path};
+    choose_source(data, other->form(), false, false);
+    Settings names;
+    declare(names, data);
+    for (const Course& course : courses()) {
+      if (course.kind == names.find("data.kind").setting->text()) {
+        return {course.kind, course.holds, model, {}};
+      }
+    }
+  }
   if (kind.empty() && model.empty()) refuse(path);
   throw UserError((kind.empty() ? "model.kind=" + model : "data.kind=" + kind) +
                   " needs a job file, but " + path + " is none");
@@ -133,6 +145,7 @@ std::string quoted(const std::string& word) {
 // Something that the finished model can be asked.
 std::string question_for(const Course& course, const FileLook& look) {
   if (course.model == "lda") return "--topic all";
+  if (std::ranges::find(courses(), course.model, &Course::model) == courses().end()) return "";
   if (course.holds != look.holds || look.first.empty() || look.first[0].empty()) return "";
   const std::string first = quoted(look.first[0]);
   if (look.holds == Holds::ratings || look.holds == Holds::clicks) return "--user " + first;

@@ -9,6 +9,7 @@
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/nearest.h"
 #include "hemiola/data/files/source.h"
+#include "hemiola/job/bare_job.h"
 #include "hemiola/job/catalogue.h"
 #include "hemiola/job/job_text.h"
 #include "hemiola/models/list.h"
@@ -72,6 +73,12 @@ Written found_from(const std::string& folder, Setting::Path names, const Written
            (std::filesystem::path(folder) / part).lexically_normal().string();
   }
   return all;
+}
+
+void declare_name_and_seed(Settings& s, Job& job) {
+  s.add("job.name", job.name, "name of the run; else the job file's name");
+  s.add("job.seed", job.seed, "seed of initial values, the order of examples and generated data")
+      .from(0, 9e18);
 }
 
 void declare_model_kind(Settings& s, Job& job) {
@@ -223,9 +230,7 @@ class Given {
 
 Settings settings_of(Job& job, Model& model) {
   Settings s;
-  s.add("job.name", job.name, "name of the run; else the job file's name");
-  s.add("job.seed", job.seed, "seed of initial values, the order of examples and generated data")
-      .from(0, 9e18);
+  declare_name_and_seed(s, job);
   declare(s, job.data);
   declare_model_kind(s, job);
   model.declare(s, job.data);
@@ -268,6 +273,38 @@ Job make_job(const JobText& text) {
   }
   job.in_force = in_force_text(settings);
   job.model = model;
+  return job;
+}
+
+Job make_bare_job(const JobText& text) {
+  for (const Entry& entry : text.entries()) {
+    const std::string section = entry.key.substr(0, entry.key.find('.'));
+    if (section == "job" || section == "sync" || section == "cluster") continue;
+    throw UserError("`" + entry.key + "` in " + entry.where +
+                    " is not for a loop of your own, which takes job.*, sync.* and cluster.*");
+  }
+  Job job;
+  job.train.save = false;
+  Settings settings;
+  declare_name_and_seed(settings, job);
+  declare(settings, job.sync);
+  declare(settings, job.cluster);
+  declare(settings, job.meeting);
+  const Given given(text);
+  given.put_into(settings, job);
+  SyncOptions& sync = job.sync;
+  if (!sync.scheme) sync.scheme = parse_scheme(job.most_nodes() == 1 ? "shared" : "ssp(3)");
+  if (sync.averages() && sync.scheme->average->shares_in_node()) {
+    throw UserError("the scheme `" + sync.scheme->name() +
+                    "` must know a model and its data; for a loop of your own choose local(8)");
+  }
+  if (!sync.averages() && !given.has("sync.updates")) sync.updates = SyncOptions::Updates::exact;
+  complete(sync, {job.cluster.nodes, job.survives()});
+  given.refuse_rest(settings, job);
+  for (const Setting& s : settings.all()) {
+    for (auto& [key, value] : s.values()) job.values.emplace_back(key, value);
+  }
+  job.model_name = "of your own";
   return job;
 }
 

@@ -1,17 +1,22 @@
 #include "hemiola/net/socket.h"
 
 #include <arpa/inet.h>
+#include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <pthread.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
+#include <atomic>
 #include <cerrno>
 #include <cstring>
 #include <system_error>
 
 #include "hemiola/core/check.h"
+#include "hemiola/net/forks.h"
 
 namespace hemiola::net {
 namespace {
@@ -38,7 +43,33 @@ bool is_stale(const SocketAddress& at) {
 
 }  // namespace
 
+namespace {
+
+// By descriptor: it is a link or a listener.
+std::array<std::atomic<bool>, 1 << 16> sockets_of_nodes;
+
+void note_socket(int fd, bool open) {
+  if (static_cast<size_t>(fd) < sockets_of_nodes.size()) sockets_of_nodes[fd] = open;
+}
+
+// Their numbers stay taken, since the child may still close them.
+void drop_sockets() {
+  const Fd nothing(::open("/dev/null", O_RDWR | O_CLOEXEC));
+  for (int fd = 0; fd < std::ssize(sockets_of_nodes); ++fd) {
+    if (sockets_of_nodes[fd] && sockets_of_nodes[fd].exchange(false)) {
+      ::dup3(nothing.get(), fd, O_CLOEXEC);
+    }
+  }
+}
+
+}  // namespace
+
+void close_sockets_in_forks() {
+  [[maybe_unused]] static const int once = ::pthread_atfork(nullptr, nullptr, drop_sockets);
+}
+
 void Fd::reset() {
+  note_socket(fd_, false);
   if (fd_ >= 0) ::close(fd_);
   fd_ = -1;
 }
@@ -88,6 +119,7 @@ Fd start_connect(const SocketAddress& to) {
 }
 
 void tune(int fd, bool tcp, int silence_ms) {
+  note_socket(fd, true);
   if (!tcp) {
     set(fd, SOL_SOCKET, SO_SNDBUF, 1 << 20);
     return;
@@ -121,6 +153,7 @@ Listener Listener::open(const std::string& text) {
     ::getsockname(fd.get(), bound.get(), &bound.size);
     address.port = Address::parse(bound.text()).port;
   }
+  note_socket(fd.get(), true);
   return Listener(std::move(fd), address.text(), tcp ? "" : address.host);
 }
 

@@ -31,6 +31,8 @@ class NodeLife {
   // Makes the table and average machines of `core`, under each membership.
   void live_in(NodeCore& core);
 
+  NodeShare* share() const { return share_.get(); }
+
   // How many machines of a node report StateReady.
   static uint32_t state_machines(const Job& job) { return job.sync.averages() ? 2 : 1; }
 

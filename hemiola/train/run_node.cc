@@ -24,6 +24,7 @@
 #include "hemiola/train/report.h"
 #include "hemiola/train/run_choice.h"
 #include "hemiola/train/run_data.h"
+#include "hemiola/train/run_options.h"
 #include "hemiola/train/run_settings.h"
 #include "hemiola/train/state_options.h"
 
@@ -39,18 +40,6 @@ double cpu_seconds() {
   return seconds(usage.ru_utime) + seconds(usage.ru_stime);
 }
 
-net::NodeOptions node_options(const Job& job, const NodePlace& place, Progress& progress) {
-  net::NodeOptions options;
-  options.self = place.self;
-  options.nodes = job.most_nodes();
-  options.job = job.name;
-  options.secret = place.secret;
-  options.tls = job.meeting.tls;
-  options.join_ms = static_cast<int>(job.cluster.join_timeout.seconds() * 1e3);
-  options.log = [&progress](Level level, std::string_view line) { progress.log(level, line); };
-  return options;
-}
-
 // The time too: in containers every process may have the same id.
 uint64_t instance_of(const NodePlace& place) {
   if (place.instance != 0) return place.instance;
@@ -63,6 +52,20 @@ uint64_t instance_of(const NodePlace& place) {
 // A node that joins later gets its state from the others, and the checkpoint may be gone.
 bool resumes(const Flags& flags, bool joins_later) {
   return flags.resume && !(joins_later && !is_there(flags.resume.path));
+}
+
+}  // namespace
+
+net::NodeOptions node_options(const Job& job, const NodePlace& place, Progress& progress) {
+  net::NodeOptions options;
+  options.self = place.self;
+  options.nodes = job.most_nodes();
+  options.job = job.name;
+  options.secret = place.secret;
+  options.tls = job.meeting.tls;
+  options.join_ms = static_cast<int>(job.cluster.join_timeout.seconds() * 1e3);
+  options.log = [&progress](Level level, std::string_view line) { progress.log(level, line); };
+  return options;
 }
 
 ClusterOptions cluster_options(const Job& job, const Flags& flags, const NodePlace& place,
@@ -109,6 +112,8 @@ std::string reached_at(const NodePlace& place, const net::Listener& listener) {
   address.host = place.host;
   return address.text();
 }
+
+namespace {
 
 // What a node has once its data are read: its part of the job, and of the run on disk.
 class Workplace {

@@ -66,19 +66,6 @@ sim::WorldOptions world_options(const Job& job, const Flags& flags, Progress& pr
   return options;
 }
 
-ClusterOptions simulated_cluster(const Job& job, uint32_t self, uint64_t instance) {
-  ClusterOptions options = job.cluster;
-  options.self = NodeId{self};
-  options.address = "sim:" + std::to_string(self);
-  options.rendezvous = "sim:0";
-  options.instance = instance;
-  options.goes_on = job.survives();
-  options.on_silence = options.goes_on ? OnSilence::remove : OnSilence::wait;
-  options.keeper = options.goes_on ? ViewKeeper::store : ViewKeeper::leader;
-  options.most_nodes = job.most_nodes();
-  return options;
-}
-
 // Shows the bottleneck: the share of the time in which nodes' loops and network cards were busy, as
 // a mean and for the busiest node.
 std::string busy_text(const sim::World& world, Duration span) {
@@ -104,6 +91,19 @@ std::string busy_text(const sim::World& world, Duration span) {
 }
 
 }  // namespace
+
+ClusterOptions simulated_cluster(const Job& job, uint32_t self, uint64_t instance) {
+  ClusterOptions options = job.cluster;
+  options.self = NodeId{self};
+  options.address = "sim:" + std::to_string(self);
+  options.rendezvous = "sim:0";
+  options.instance = instance;
+  options.goes_on = job.survives();
+  options.on_silence = options.goes_on ? OnSilence::remove : OnSilence::wait;
+  options.keeper = options.goes_on ? ViewKeeper::store : ViewKeeper::leader;
+  options.most_nodes = job.most_nodes();
+  return options;
+}
 
 JobOver simulate(const Job& job, const Flags& flags, Progress& progress) {
   HEMIOLA_CHECK(flags.ns_per_example > 0);

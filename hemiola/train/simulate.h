@@ -15,4 +15,6 @@ namespace hemiola {
 // the job ended; the same seed gives the same run, bit by bit. Throws UserError.
 JobOver simulate(const Job& job, const Flags& flags, Progress& progress);
 
+ClusterOptions simulated_cluster(const Job& job, uint32_t self, uint64_t instance);
+
 }  // namespace hemiola

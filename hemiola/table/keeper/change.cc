@@ -62,6 +62,7 @@ bool Keeper::Batch::take_change(uint32_t slot, std::byte* to) {
   const uint32_t length = book_.rows->row_length();
   keeper_.change_.resize(length);
   float* const delta = packed_ ? keeper_.change_.data() : reinterpret_cast<float*>(to);
+  const LatchGuard guard(book_.rows->latches(), shelf.value(slot));  // an update travels whole
   if (!vec().take_delta(shelf.value(slot), shelf.base(slot), delta, length)) return false;
   if (!packed_) return true;
   const bool forgets = book_.rows->options().sabotage == Sabotage::rest_forgotten;

@@ -1,0 +1,59 @@
+// A net with one hidden layer learns the squares of a chessboard. Its weights are the program's own
+// vector, of which each worker has a replica.
+#include "example.h"
+
+constexpr size_t kHidden = 64, kTrain = 64'000, kTest = 8'000;
+constexpr float kRate = 0.01f;
+
+// Returns whether the net is right about point `n`, and adds the gradient of its log loss.
+bool look_at(size_t n, std::span<const float> net, std::span<float> gradient) {
+  hemiola::Random random(n);
+  const float x = random.uniform(-1.5, 1.5), y = random.uniform(-1.5, 1.5);
+  const bool black = (std::abs(x) < 0.5f) == (std::abs(y) < 0.5f);
+  constexpr size_t X = 0, Y = kHidden, kBias = 2 * kHidden, kOut = 3 * kHidden;
+  float hidden[kHidden];
+  for (size_t h = 0; h < kHidden; ++h) {
+    hidden[h] = std::max(0.0f, net[X + h] * x + net[Y + h] * y + net[kBias + h]);
+  }
+  const float score = dot(hidden, net.subspan(kOut));
+  const float error = 1 / (1 + std::exp(-std::clamp(score, -30.0f, 30.0f))) - black;
+  for (size_t h = 0; h < kHidden; ++h) {
+    const float back = hidden[h] > 0 ? error * net[kOut + h] : 0;
+    gradient[X + h] += back * x, gradient[Y + h] += back * y, gradient[kBias + h] += back;
+    gradient[kOut + h] += error * hidden[h];
+  }
+  return (score > 0) == black;
+}
+
+int main(int, char** argv) try {
+  start(argv + 1, [](hemiola::Worker& w) {
+    std::vector<float> net(4 * kHidden), gradient(net.size());
+    hemiola::Random random(1);  // the same in all workers
+    for (float& weight : net) weight = 0.5 * random.normal();
+    w.replica("net", net);
+
+    double seen = 0;
+    for (int epoch : w.epochs(8)) {
+      for (auto block : w.blocks(kTrain, 640)) {
+        for (size_t n : block) {
+          look_at(n, net, gradient);
+          if (n % 32 < 31) continue;
+          for (size_t i = 0; i < net.size(); ++i) {
+            net[i] -= kRate / (1 + epoch) * std::exchange(gradient[i], 0);
+          }
+          w.tick(32);
+        }
+        w.add(block.size());
+      }
+      seen += w.total();
+    }
+
+    w.once([&] {
+      double right = 0;
+      for (size_t n = kTrain; n < kTrain + kTest; ++n) right += look_at(n, net, gradient);
+      std::printf("accuracy %.4f after %.0f examples\n", right / kTest, seen);
+    });
+  });
+} catch (const std::exception& error) {
+  return complain(error);
+}

@@ -1,0 +1,78 @@
+// What the examples share: their arguments, and a reader of ratings.
+#pragma once
+
+#include <hemiola/hemiola.h>
+
+#include <algorithm>
+#include <charconv>
+#include <cmath>
+#include <cstdio>
+#include <fstream>
+#include <utility>
+
+// The arguments from `first` on are settings such as cluster.nodes=4. `sim` takes the simulator,
+// and `kill=0.5` kills node 1 there after half a second.
+inline void start(char** first, const std::function<void(hemiola::Worker&)>& work) {
+  hemiola::Options options{.listener = hemiola::terminal};
+  auto run = hemiola::run;
+  for (; *first; ++first) {
+    const std::string word = *first;
+    if (word == "sim") {
+      run = hemiola::simulate;
+    } else if (word.starts_with("kill=")) {
+      options.simulation.kills.push_back({.node = 1, .at = std::stod(word.substr(5))});
+    } else {
+      options.settings.push_back(word);
+    }
+  }
+  const hemiola::Result result = run(options, work);
+  std::fprintf(stderr, "%.4f s, %u nodes lost\n", result.seconds, result.nodes_lost);
+}
+
+inline int complain(const std::exception& error) {
+  std::fprintf(stderr, "%s\n", error.what());
+  return 1;
+}
+
+inline std::ifstream open_file(const char* path) {
+  std::ifstream file(path);
+  if (!file) throw hemiola::Error(std::string("cannot read ") + path);
+  return file;
+}
+
+inline float dot(std::span<const float> x, std::span<const float> y) {
+  float sum = 0;
+  for (size_t k = 0; k < x.size(); ++k) sum += x[k] * y[k];
+  return sum;
+}
+
+// The part of a column that a block has.
+inline std::span<const uint32_t> part(const std::vector<uint32_t>& all, hemiola::Examples block) {
+  return {&all[block[0]], block.size()};
+}
+
+// Lines "user item stars" with numbers as ids. Every tenth is held out.
+struct Data {
+  struct Ratings {
+    std::vector<uint32_t> user, item, stars;
+    size_t size() const { return user.size(); }
+  } train, test;
+  uint32_t users = 0, items = 0;
+
+  explicit Data(const char* path) {
+    std::ifstream file = open_file(path);
+    uint32_t number = 0;
+    for (std::string line; std::getline(file, line);) {
+      Ratings& to = ++number % 10 == 0 ? test : train;
+      const char *at = line.data(), *end = at + line.size();
+      for (auto* column : {&to.user, &to.item, &to.stars}) {
+        const auto [behind, error] = std::from_chars(at, end, column->emplace_back());
+        if (error != std::errc()) {
+          throw hemiola::Error(path + (":" + std::to_string(number)) + ": expected three numbers");
+        }
+        at = std::min(behind + 1, end);
+      }
+      users = std::max(users, to.user.back() + 1), items = std::max(items, to.item.back() + 1);
+    }
+  }
+};

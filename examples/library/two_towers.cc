@@ -1,0 +1,70 @@
+// A recommender with two towers. A user is a row; an item is its own row plus those of its genres.
+// The loss (BPR) ranks what a user has rated above an item drawn at random.
+#include <map>
+#include <sstream>
+
+#include "example.h"
+
+constexpr size_t kLength = 32;
+constexpr float kRate = 0.05f, kGenreRate = 0.002f, kL2 = 0.01f;
+
+int main(int argc, char** argv) try {
+  if (argc < 3) throw hemiola::Error("usage: two_towers RATINGS MOVIES [sim] [key=value ...]");
+  const Data data(argv[1]);
+  // Lines "1::Toy Story (1995)::Animation|Comedy".
+  std::vector<std::vector<size_t>> genres_of(data.items);
+  std::map<std::string, size_t> numbers;
+  std::ifstream movies = open_file(argv[2]);
+  for (std::string line, genre; std::getline(movies, line);) {
+    std::istringstream words(line.substr(line.rfind(':') + 1));
+    for (size_t item = std::stoul(line); item < data.items && std::getline(words, genre, '|');) {
+      genres_of[item].push_back(numbers.emplace(genre, numbers.size()).first->second);
+    }
+  }
+
+  start(argv + 3, [&](hemiola::Worker& w) {
+    auto users = w.table("users", {data.users, kLength, hemiola::normal(0.1)});
+    auto items = w.table("items", {data.items, kLength, hemiola::normal(0.1)});
+    auto genres = w.table("genres", {numbers.size(), kLength});
+
+    // Adds up the pairs, and those in the right order.
+    const auto pass = [&](const Data::Ratings& set, int epoch, bool learns) {
+      for (auto block : w.blocks(set.size(), 10'000 / w.workers())) {
+        hemiola::Random random(hemiola::mix(epoch, block[0]));
+        std::vector<size_t> pairs;
+        for (size_t e : block) pairs.insert(pairs.end(), {set.item[e], random.below(data.items)});
+        auto p = users.edit(part(set.user, block)), q = items.edit(pairs);
+        auto g = genres.edit(std::views::iota(size_t{0}, numbers.size()));
+        for (size_t i = 0; i < block.size(); ++i) {
+          // Each row of both items, with its sign and rate.
+          const auto each_row = [&](auto use) {
+            for (size_t j : {2 * i, 2 * i + 1}) {
+              use(q[j], j % 2 ? -1.0f : 1.0f, kRate);
+              for (size_t genre : genres_of[pairs[j]]) use(g[genre], j % 2 ? -1 : 1, kGenreRate);
+            }
+          };
+          float gap[kLength] = {}, *user = p[i].data();
+          each_row([&](auto row, float sign, float) {
+            for (size_t k = 0; k < kLength; ++k) gap[k] += sign * row[k];
+          });
+          const float wrong = 1 / (1 + std::exp(dot(gap, p[i])));
+          w.add(1), w.add(wrong < 0.5f, 1);
+          if (!learns) continue;
+          each_row([&](auto x, float sign, float rate) {
+            for (size_t k = 0; k < kLength; ++k)
+              x[k] += rate * (sign * wrong * user[k] - kL2 * x[k]);
+          });
+          for (size_t k = 0; k < kLength; ++k) user[k] += kRate * (wrong * gap[k] - kL2 * user[k]);
+        }
+      }
+      return w.total();
+    };
+
+    double seen = 0;
+    for (int epoch : w.epochs(8)) seen += pass(data.train, epoch, true);
+    const double pairs = pass(data.test, -1, false);
+    w.once([&] { std::printf("auc %.4f after %.0f examples\n", w.total(1) / pairs, seen); });
+  });
+} catch (const std::exception& error) {
+  return complain(error);
+}

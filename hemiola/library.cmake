@@ -1,0 +1,37 @@
+# The target hemiola::hemiola, and its package for find_package(hemiola).
+include(GNUInstallDirs)
+include(CMakePackageConfigHelpers)
+
+add_library(hemiola_library INTERFACE)
+add_library(hemiola::hemiola ALIAS hemiola_library)
+set_target_properties(hemiola_library PROPERTIES EXPORT_NAME hemiola)
+target_link_libraries(hemiola_library INTERFACE hemiola_guest hemiola_cli)
+target_compile_features(hemiola_library INTERFACE cxx_std_20)
+target_include_directories(hemiola_library SYSTEM INTERFACE
+  $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}> $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
+add_dependencies(hemiola hemiola_guest)  # who has built the program can install
+
+if(NOT PROJECT_IS_TOP_LEVEL)
+  return()
+endif()
+list(TRANSFORM HEMIOLA_FOLDERS PREPEND hemiola_ OUTPUT_VARIABLE archives)
+set(package ${CMAKE_INSTALL_LIBDIR}/cmake/hemiola)
+install(TARGETS hemiola RUNTIME COMPONENT library)
+install(TARGETS hemiola_library ${archives} EXPORT targets
+        ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR}/hemiola COMPONENT library)
+install(EXPORT targets NAMESPACE hemiola:: DESTINATION ${package} COMPONENT library)
+install(DIRECTORY hemiola TYPE INCLUDE COMPONENT library MESSAGE_NEVER
+        FILES_MATCHING PATTERN "*.h" PATTERN "*_test.h" EXCLUDE)
+
+set(config ${PROJECT_BINARY_DIR}/package/hemiola-config)
+file(WRITE ${config}.cmake [[
+include(CMakeFindDependencyMacro)
+find_dependency(Threads)
+find_dependency(OpenSSL)
+find_dependency(ZLIB)
+find_dependency(BZip2)
+find_dependency(Boost 1.74 COMPONENTS context)
+include(${CMAKE_CURRENT_LIST_DIR}/targets.cmake)
+]])
+write_basic_package_version_file(${config}-version.cmake COMPATIBILITY SameMinorVersion)
+install(FILES ${config}.cmake ${config}-version.cmake DESTINATION ${package} COMPONENT library)
