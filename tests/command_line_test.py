@@ -28,7 +28,7 @@ def test_a_run_shows_its_settings_its_epochs_its_quality_and_where_the_summary_i
     done = hemiola.train()
     lines = done.stdout.splitlines()
     assert lines[0].startswith("hemiola ")
-    assert lines[1].startswith("[job]     name = \"job\"  seed = 1")
+    assert lines[1] == "[data]    examples = 60000  users = 400  items = 300"
     epochs = [line for line in lines if line.startswith("epoch ")]
     assert len(epochs) == 4 and "rmse" in epochs[-1]
     assert lines[-4].startswith("result:  mf under shared") and "rmse" in lines[-4]
@@ -312,7 +312,7 @@ def test_a_killed_node_is_named_within_two_seconds(hemiola):
         nodes = nodes_of(run.pid)
         os.kill(nodes[2], signal.SIGKILL)
         begun = time.monotonic()
-        assert run.wait(timeout=10) == 1
+        assert run.wait(timeout=10) == 75
         assert time.monotonic() - begun < 2
         said = run.stderr.read()
         lines = said.splitlines()
@@ -323,7 +323,7 @@ def test_a_killed_node_is_named_within_two_seconds(hemiola):
         assert how.pop(nodes[2]) == "signal 9 (Killed)", said
         # The others end as well when they hear of it, if the launcher is not faster.
         assert set(how) == set(nodes) - {nodes[2]}, said
-        assert set(how.values()) <= {"ended by the launcher", "status 1"}, said
+        assert set(how.values()) <= {"ended by the launcher", "status 75"}, said
         assert not any(alive(pid) for pid in nodes)
     finally:
         end(run)
@@ -335,7 +335,7 @@ def test_a_node_that_is_killed_before_all_are_there_ends_the_job_too(hemiola):
         wait_until(lambda: len(nodes_of(run.pid)) == 4)
         nodes = nodes_of(run.pid)
         os.kill(nodes[3], signal.SIGKILL)
-        assert run.wait(timeout=2) == 1
+        assert run.wait(timeout=2) == 75
         assert "was ended by signal 9" in run.stderr.read()
         assert not any(alive(pid) for pid in nodes)
     finally:

@@ -137,7 +137,7 @@ def test_a_leader_that_is_cut_off_alone_does_not_train_on_what_it_has(hemiola, n
         cluster.await_epochs(5)
         set_link(0, "down")
         said, status = cluster.ended(0, seconds=20)
-        assert status == 1 and "this side is cut off" in said, said
+        assert status == 75 and "this side is cut off" in said, said
         for n in (1, 2):
             assert cluster.ended(n, seconds=20)[1] != 0
     finally:
@@ -147,12 +147,13 @@ def test_a_leader_that_is_cut_off_alone_does_not_train_on_what_it_has(hemiola, n
 @pytest.mark.parametrize("cut", [lambda: set_link(0, "down"), lambda: deafen(0, 1, 2)],
                          ids=["link", "firewall"])
 def test_with_etcd_the_side_that_has_it_goes_on_whoever_led(hemiola, etcd_at_1, cut):
-    cluster = Cluster(hemiola, f"cluster.etcd={etcd_at_1}", "train.epochs=36")
+    cluster = Cluster(hemiola, f"cluster.etcd={etcd_at_1}", "train.epochs=36",
+                      "cluster.patience_s=10")
     try:
         cluster.await_epochs(5)
         cut()
-        said, status = cluster.ended(0, seconds=30)  # 2 s of silence, and a lease of 10 s
-        assert status == 1 and "this side is cut off" in said, said
+        said, status = cluster.ended(0, seconds=30)  # 2 s of silence, and its patience
+        assert status == 75 and "this side is cut off" in said, said
         assert "the membership store has not answered for" in said, said
         said, status = cluster.ended(1, seconds=120)
         assert status == 0 and "going on with 2 nodes" in said, said
@@ -166,7 +167,7 @@ def test_of_two_who_cannot_talk_to_each_other_one_goes_though_both_have_etcd(hem
         cluster.await_epochs(5)
         deafen(2, 0)  # one way is enough
         said, status = cluster.ended(2, seconds=30)
-        assert status == 1 and "was dropped from the job" in said, said
+        assert status == 75 and "was dropped from the job" in said, said
         said, status = cluster.ended(0, seconds=120)
         assert status == 0 and "going on with 2 nodes" in said, said
     finally:

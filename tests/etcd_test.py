@@ -10,6 +10,7 @@ import time
 import pytest
 
 from conftest import PACE, end, nodes_of, wait_until
+from survival_test import kill_all_at_once
 
 JOB = ["--nodes", "3", "data.kind=synthetic", "data.generator=numbers", "data.examples=40000",
        "model.kind=count", "train.evaluate_every=0", "sync.scheme=async", "sync.copies=2",
@@ -96,4 +97,65 @@ def test_training_goes_on_while_members_of_etcd_die_and_nodes_too(hemiola, etcd)
 def test_an_etcd_that_is_not_there_is_told_before_the_run(hemiola):
     assert "should hold the membership (`cluster.etcd`), does not answer" in hemiola.refused(
         "train", hemiola.job, "--nodes", "2", "cluster.etcd=http://127.0.0.1:9",
-        "cluster.join_timeout_s=1")
+        "cluster.join_timeout_s=1", status=75)
+
+
+def stranded(hemiola, etcd, victim, *words):
+    """A run that has lost etcd and a node, and has written its emergency checkpoint."""
+    run = hemiola.start("train", hemiola.job, *words, "cluster.etcd=" + ",".join(etcd.urls),
+                        "--quiet")
+    try:
+        wait_until(lambda: hemiola.epochs_done() >= 5, of=[run])
+        etcd.stop()
+        os.kill(nodes_of(run.pid)[victim], signal.SIGKILL)
+        wait_until(lambda: any(hemiola.run_in().glob("checkpoints/*/manifest.json")), of=[run])
+    except BaseException:
+        end(run)
+        raise
+    return run
+
+
+@pytest.mark.parametrize("victim, placement", [(0, "static"), (1, "relocate")])
+def test_survivors_write_a_checkpoint_and_wait_for_etcd(hemiola, etcd, victim, placement):
+    words = [*JOB, "train.epochs=10", f"sync.placement={placement}"]
+    run = stranded(hemiola, etcd, victim, *words)
+    try:
+        hemiola.train(*words, "--resume", "runs/job/1/checkpoints/ckpt-000001", "--out", "rescued")
+        assert hemiola.summary("rescued")["resumed"]["epoch"] >= 4
+        assert hemiola.summary("rescued")["final"]["metrics"]["missing"] == 0
+        for m in range(3):
+            etcd.restart(m)
+        said = run.communicate(timeout=120)[1]
+        assert run.returncode == 0 and "an emergency checkpoint of epoch" in said, said
+        assert "resumed" not in hemiola.summary()
+        assert hemiola.summary()["final"]["metrics"]["missing"] == 0, said
+    finally:
+        end(run)
+
+
+@pytest.mark.parametrize("scheme", ["lend", "local", "allreduce"])
+def test_if_etcd_stays_away_another_try_has_what_was_learnt(hemiola, etcd, scheme):
+    words = ["--nodes=3", f"sync.scheme={scheme}", "train.epochs=12", "train.batch=64"]
+    run = stranded(hemiola, etcd, 2, *words, *PACE, "cluster.patience_s=5")
+    try:
+        said = run.communicate(timeout=60)[1]
+        assert run.returncode == 75, said
+    finally:
+        end(run)
+    hemiola.train(*words, "--resume")
+    losses = [e["loss"] for e in hemiola.summary()["epochs"]]
+    assert hemiola.summary()["resumed"]["epoch"] >= 5 and max(losses[5:]) < losses[3]
+
+
+def test_when_all_nodes_die_the_job_begins_again_from_the_newest_checkpoint(hemiola, etcd):
+    run = hemiola.start("train", hemiola.job, *JOB, "cluster.etcd=" + ",".join(etcd.urls),
+                        "train.epochs=10", "checkpoint.every=2 epochs", "--quiet")
+    try:
+        wait_until(lambda: any(hemiola.run_in().glob("checkpoints/*/manifest.json")), of=[run])
+        kill_all_at_once(run)
+        said = run.communicate(timeout=60)[1]
+        assert run.returncode == 0, said
+        assert hemiola.summary()["resumed"]["epoch"] >= 2
+        assert hemiola.summary()["final"]["metrics"] == {"missing": 0, "repeated": 0}
+    finally:
+        end(run)

@@ -216,7 +216,7 @@ def test_a_process_that_is_asked_to_leave_does_so_whoever_started_it(hemiola):
         wait_until(lambda: hemiola.epochs_done() >= 2)
         nodes[1].send_signal(signal.SIGTERM)
         said = nodes[1].communicate(timeout=20)[1]
-        assert nodes[1].returncode == 0 and "node 1 has left, as it was asked to" in said, said
+        assert nodes[1].returncode == 130 and "node 1 has left, as it was asked to" in said, said
         before = hemiola.epochs_done()
         wait_until(lambda: hemiola.epochs_done() >= before + 2)
         for node in (nodes[0], nodes[2]):
@@ -394,7 +394,7 @@ def test_pods_of_the_manifest_die_come_again_and_change_in_number(hemiola):
         for index in (4, 5):
             pods.start(index)
         wait_until(lambda: hemiola.epochs_done() >= 20)
-        assert [pods.delete(index) for index in (5, 4, 3)] == [0, 0, 0], pods.said
+        assert [pods.delete(index) for index in (5, 4, 3)] == [130] * 3, pods.said
         assert set(pods.join().values()) == {0}, pods.said
         summary = hemiola.summary()
         assert [e["epoch"] for e in summary["epochs"]] == list(range(1, 41))
@@ -447,7 +447,7 @@ def test_a_node_joins_by_hand_where_etcd_keeps_the_view(hemiola):
         time.sleep(5)  # who is not let in yet is interrupted, and does not leave
         nodes[2].send_signal(signal.SIGINT)
         said = nodes[2].communicate(timeout=20)[1]
-        assert nodes[2].returncode == 0 and "node 2 has left" in said, said
+        assert nodes[2].returncode == 130 and "node 2 has left" in said, said
         before = hemiola.epochs_done()
         wait_until(lambda: hemiola.epochs_done() >= before + 2)
     finally:

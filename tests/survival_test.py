@@ -105,7 +105,7 @@ def test_with_fewer_than_the_least_nodes_the_job_ends_and_says_so(hemiola):
         wait_until(lambda: hemiola.epochs_done() >= 1)
         os.kill(nodes_of(run.pid)[2], signal.SIGKILL)
         said = run.communicate(timeout=30)[1]
-        assert run.returncode == 1
+        assert run.returncode == 75
         # Who was killed is the reason; the leader's own sentence may come too late to be heard.
         assert "wants at least 3" in said or "node 2 (process" in said, said
     finally:

@@ -25,6 +25,12 @@ spec:
   completions: 4
   parallelism: 4
   backoffLimit: 100
+  podFailurePolicy:
+    rules:
+      - action: FailJob  # another try cannot help
+        onExitCodes: {containerName: node, operator: In, values: [1, 2]}
+      - action: Ignore  # it was asked to go: a new pod comes, and no try is counted
+        onExitCodes: {containerName: node, operator: In, values: [130]}
   template:
     spec:
       subdomain: hemiola
@@ -39,6 +45,7 @@ spec:
           args:
             - "--nodes=4"
             - "--max-nodes=6"
+            - "--resume=auto"
             - "--rendezvous=tcp:hemiola-0.hemiola:29400"
             - "cluster.etcd=http://hemiola-etcd-0.hemiola-etcd:2379"
             - "cluster.secret_file=/secret/secret"

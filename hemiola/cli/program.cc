@@ -52,15 +52,13 @@ void end_at_once(int) {
   ::_exit(kInterrupted);
 }
 
-void say_settings(Progress& progress, const Job& job) {
-  progress.text("hemiola " HEMIOLA_VERSION "\n" + job.in_force);
+void say_settings(Progress& progress, const Job& job, const Flags& flags) {
+  progress.text("hemiola " HEMIOLA_VERSION "\n" + (flags.verbose ? job.in_force : job.unusual));
 }
 
 int ended(const JobOver& over) {
-  if (over.left) std::fprintf(stderr, "hemiola: %s\n", over.reason.c_str());
-  if (over.ok) return over.early ? kInterrupted : 0;
-  std::fprintf(stderr, "hemiola: %s\n", over.reason.c_str());
-  return 1;
+  if (over.left || !over.ok) std::fprintf(stderr, "hemiola: %s\n", over.reason.c_str());
+  return exit_status(over);
 }
 
 // What `inspect` can describe.
@@ -78,7 +76,7 @@ int train_as(const LaunchPlace& launched, const Job& job, const Flags& flags) {
   if (launched.later) {
     progress.text("joins as node " + std::to_string(launched.rank) + "\n");
   } else if (launched.rank == 0) {
-    say_settings(progress, job);
+    say_settings(progress, job, flags);
     progress.text(launched.launcher + " has started " + std::to_string(launched.size) + " nodes\n");
   }
   return ended(run_node(job, flags, external_place(launched, job, progress), progress, &requests));
@@ -88,7 +86,7 @@ int train_as(const LaunchPlace& launched, const Job& job, const Flags& flags) {
 int train_here(const Job& job, const Flags& flags, LaunchOptions launching = {}) {
   {
     Progress progress(progress_options(flags));
-    say_settings(progress, job);
+    say_settings(progress, job, flags);
   }
   if (job.cluster.nodes > 1 || job.survives() || !launching.hosts.empty() ||
       !launching.program.empty()) {
@@ -208,7 +206,7 @@ int sim(const Job& job, Flags flags, const Command& command) {
   flags.out = folder.path();
   flags.mark = folder.mark();
   Progress progress(progress_options(flags));
-  say_settings(progress, job);
+  say_settings(progress, job, flags);
   if (flags.ns_per_example == 0) {
     flags.ns_per_example = read_calibration(command.calibration, job).value_or(0);
   }
@@ -311,9 +309,10 @@ int run(Command command) {
   if (!is_job_file(command.job_file)) file = job_for_file(command.job_file, command.overrides);
   Flags& flags = command.flags;
   if (file && command.resume) {
-    const std::string run = !command.resume->empty() ? *command.resume
-                            : !flags.out.empty()     ? flags.out
-                                                     : "runs/" + file->text.last("job.name");
+    const bool named = !command.resume->empty() && command.resume != kResumeIfAny;
+    const std::string run = named                ? *command.resume
+                            : !flags.out.empty() ? flags.out
+                                                 : "runs/" + file->text.last("job.name");
     keep_guesses(run_meant(run, has_checkpoint) + "/job.toml", file->text);
   }
   const JobText text = file ? file->text : job_of(command);

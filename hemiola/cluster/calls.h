@@ -25,6 +25,8 @@ struct Begin : ClusterCall {
   std::vector<PassTotals> totals;  // out: of the finished passes; the next one is to be done
   uint64_t view_changes = 0;       // out: since the job began
   History::Counts history;         // out: the same in detail
+  std::vector<BlockDone> blocks;   // out: those of the next pass that are done; the leader has all
+  Duration elapsed;                // out, on the leader: how long the job has run
 };
 
 // The next block of pass `pass`, or none if all its blocks are dealt. Passes count from 0 and are
@@ -40,9 +42,12 @@ struct NextBlock : ClusterCall {
   std::shared_ptr<const BlockPlan> plan;
   uint32_t holds = 0;           // blocks of the pass that the worker was given and has not done
   std::vector<BlockDone> done;  // of this pass, by this worker, not reported before
+  // On the leader: nobody gets another block until all workers have tried to close the pass. It
+  // stays open, and they may go on with it.
+  bool pauses = false;
 
   std::optional<uint32_t> block;  // out
-  bool cut = false;               // out: a block is left, but the job is to end
+  bool cut = false;               // out: a block is left, but the job ends or pauses
 };
 
 // The sum over all workers of the job, added in order of WorkerId (so the same bits everywhere).

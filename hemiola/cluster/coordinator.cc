@@ -97,7 +97,7 @@ void Coordinator::lead(const View& view, Duration elapsed, Instant now, Outbox& 
   plan_.reset();
   early_.clear();
   finished_.clear();
-  cut_ = false;
+  cut_ = pauses_ = false;
   reducer_.emplace(view.workers());
   change_view(now, out);
 }
@@ -118,8 +118,8 @@ void Coordinator::on_ready(NodeId from, const Ready& ready, Instant now, Outbox&
   if (const auto own = ready_.find(options_.self); own != ready_.end()) {
     for (const auto& [node, data] : ready_) {
       const std::string other = judge_data(node, data, options_.self, own->second);
-      if (!other.empty() && view_.begun) return remove(node, other, now, out);
-      if (!other.empty()) return end(false, other, now, out);
+      if (!other.empty() && view_.begun) return remove(node, other, now, out, How::failed);
+      if (!other.empty()) return end(How::failed, other, now, out);
     }
   }
   agenda_.merge(ready.agenda);
@@ -127,7 +127,7 @@ void Coordinator::on_ready(NodeId from, const Ready& ready, Instant now, Outbox&
   rows_recovered_ += ready.rows;
   if (ready_.size() < view_.parties()) return;
   if (view_.begun && agenda_.history().empty()) {
-    return end(false,
+    return end(How::for_now,
                std::string(kNobodyKnows) + "; continue from the last checkpoint with --resume", now,
                out);
   }
@@ -141,6 +141,7 @@ void Coordinator::on_ready(NodeId from, const Ready& ready, Instant now, Outbox&
     running_since_ = now;
     elapsed_before_ = done;
   }
+  if (agenda_.history().empty()) agenda_.history().resumed_at = elapsed(now);
   begun_with_ = options_.sabotage == ClusterSabotage::deals_again ? Agenda{} : agenda_;
   // If it dealt the blocks itself, it also knows those that lost nodes had in hand.
   agenda_.history().begun(view_, (now - *paused_since_).seconds(),
@@ -174,11 +175,11 @@ void Coordinator::on_finished(NodeId from, WorkerId worker, Instant now, Outbox&
   if (finished_.empty()) finishing_since_ = now;
   finished_.insert(worker);
   if (finished_.size() < view_.workers()) return;
-  end(true, winds_up_.empty() ? "all workers are done" : winds_up_, now, out);
+  end(How::well, winds_up_.empty() ? "all workers are done" : winds_up_, now, out);
 }
 
 void Coordinator::on_want_block(const WantBlock& want, Instant now, Outbox& out) {
-  if (!winds_up_.empty()) {
+  if (!winds_up_.empty() || pauses_) {
     const bool cut =
         !plan_ || plan_->first < want.pass || dealers_.at(plan_->second).any_left(want.pass);
     out.send(node_of(want.worker, view_), Kind::give_block,
@@ -194,7 +195,7 @@ void Coordinator::on_want_block(const WantBlock& want, Instant now, Outbox& out)
   if (want.pass == plan_->first &&
       (want.blocks != blocks || want.plan_hash != dealer.plan_hash())) {
     const NodeId node = node_of(want.worker, view_);
-    end(false,
+    end(How::failed,
         name_of(node) + " cuts the training data into " + std::to_string(want.blocks) +
             " blocks and " + name_of(options_.self) + " into " + std::to_string(blocks) +
             (want.blocks == blocks ? " others" : "") + ": are the data files the same?",
@@ -236,6 +237,7 @@ void Coordinator::on_reduce_part(NodeId from, ReducePart part, Instant now, Outb
     on_failed({Failed::What::worker, worker.value, result.error}, from, now, out);
   } else if (result.sum) {
     ReduceSum sum{round, closes, {}, !winds_up_.empty()};
+    if (closes) pauses_ = false;
     if (std::exchange(cut_, false)) sum.closes.reset();
     if (sum.closes && *sum.closes == agenda_.pass()) {
       sum.totals = agenda_.close(std::move(*result.sum), elapsed(now).seconds());
@@ -261,14 +263,15 @@ void Coordinator::on_failed(const Failed& failed, NodeId from, Instant now, Outb
   // A node that misses a lost one is not to blame.
   if (verdict.gone && !failed.of_worker() && known_to_be_gone(NodeId{failed.subject})) return;
   if (verdict.gone && failed.what == Failed::What::silent && cuts_off(*verdict.gone)) {
-    return end(false,
-               "this side is cut off: " + verdict.reason + ", and without it less " +
-                   "than half of the " + std::to_string(at_work_) + " working nodes are left",
+    return end(How::for_now,
+               kCutOff + verdict.reason + ", and without it less " + "than half of the " +
+                   std::to_string(at_work_) + " working nodes are left",
                now, out);
   }
+  const How how = may_pass(failed) ? How::for_now : How::failed;
   if (verdict.gone && phase_ != Phase::gathering)
-    return remove(*verdict.gone, verdict.reason, now, out);
-  end(false, verdict.reason, now, out);
+    return remove(*verdict.gone, verdict.reason, now, out, how);
+  end(how, verdict.reason, now, out);
 }
 
 void Coordinator::on_lost(NodeId node, const std::string& why, Instant now, Outbox& out) {
@@ -295,11 +298,11 @@ void Coordinator::on_tick(Instant now, Outbox& out, const std::set<NodeId>& read
     end_if_doomed(now, out);
   } else if (phase_ == Phase::gathering && !wants_view_) {
     if (passed < options_.join_timeout) return say_absent(now, out);
-    end(false, judge_absence(absent(), options_).reason, now, out);
+    end(How::for_now, judge_absence(absent(), options_).reason, now, out);
   } else if (phase_ == Phase::connecting &&
              now - std::max(phase_since_, read_until_) >= options_.join_timeout) {
     const std::string reason = judge_unready(late, options_).reason;
-    if (!options_.goes_on) return end(false, reason, now, out);
+    if (!options_.goes_on) return end(How::for_now, reason, now, out);
     // Nobody can tell from here which of them is in the others' way: the newest is to join again.
     phase_since_ = now;
     if (late.back() != options_.self) remove(late.back(), reason, now, out);
@@ -310,6 +313,13 @@ void Coordinator::on_tick(Instant now, Outbox& out, const std::set<NodeId>& read
   } else if (phase_ == Phase::ending) {
     for (const NodeId node : unaware_) out.send(node, Kind::end, end_);
   }
+  const TimeLimit& limit = options_.time_limit;
+  if (phase_ == Phase::running && limit.seconds > 0 && winds_up_.empty() &&
+      (elapsed(now) - agenda_.history().resumed_at).seconds() >= limit.seconds) {
+    out.say(Level::warning,
+            "the time is up (train.time = \"" + limit.name() + "\"): ending in order");
+    wind_up("ended early: its time was up", now, out);
+  }
   let_leave(now, out);
   if (wants_view_ && options_.keeper == ViewKeeper::store && now - asked_for_view_ >= seconds(1)) {
     wants_view_ = false;  // the membership store may have missed it
@@ -317,10 +327,11 @@ void Coordinator::on_tick(Instant now, Outbox& out, const std::set<NodeId>& read
   }
 }
 
-void Coordinator::end(bool ok, const std::string& reason, Instant now, Outbox& out) {
+void Coordinator::end(How how, const std::string& reason, Instant now, Outbox& out) {
   phase_ = Phase::ending;
   phase_since_ = now;
-  end_ = End{ok, 0, reason, ok && !winds_up_.empty()}.encode();
+  const bool ok = how == How::well;
+  end_ = End{ok, 0, reason, ok ? !winds_up_.empty() : how == How::for_now}.encode();
   std::set<NodeId> all;
   for (const auto& [node, join] : joined_) all.insert(node);
   for (size_t seat = 0; seat < view_.parties(); ++seat) all.insert(view_.party(seat).node);

@@ -54,6 +54,8 @@ class Coordinator {
   // How the data of a pass are cut, as this node's workers know it. Until then nobody gets a block.
   void on_plan(uint32_t pass, std::shared_ptr<const BlockPlan> plan, Instant now, Outbox& out);
   void on_blocks_done(const BlocksDone& done);
+  // As NextBlock::pauses.
+  void pause() { pauses_ = true; }
 
   // A member that the next view leaves out.
   std::optional<NodeId> first_gone() const {
@@ -64,9 +66,12 @@ class Coordinator {
   bool has_asked(NodeId node) const { return joined_.contains(node); }
   // Whom workers wait for now (empty texts: nobody), and how long the job has run.
   Heartbeat waits(Instant now) const;
+  Duration elapsed(Instant now) const;
+  bool known_to_be_gone(NodeId node) const;
 
  private:
   enum class Phase : uint8_t { gathering, connecting, running, ending, over };
+  enum class How : uint8_t { well, failed, for_now };  // for_now: another try may succeed
 
   void on_join(NodeId from, const Join& join, Instant now, Outbox& out);
   void on_ready(NodeId from, const Ready& ready, Instant now, Outbox& out);
@@ -75,7 +80,8 @@ class Coordinator {
   void on_reduce_part(NodeId from, ReducePart part, Instant now, Outbox& out);
 
   void refuse(NodeId from, const Join& join, const std::string& why, Outbox& out) const;
-  void remove(NodeId node, const std::string& reason, Instant now, Outbox& out);
+  void remove(NodeId node, const std::string& reason, Instant now, Outbox& out,
+              How otherwise = How::for_now);
   void change_view(Instant now, Outbox& out);
   View next_view() const;
   void note_change(Outbox& out);
@@ -84,14 +90,12 @@ class Coordinator {
   void say_absent(Instant now, Outbox& out);
   void say_unready(const std::set<NodeId>& reading, Instant now, Outbox& out);
   void wind_up(const std::string& reason, Instant now, Outbox& out);
-  void end(bool ok, const std::string& reason, Instant now, Outbox& out);
+  void end(How how, const std::string& reason, Instant now, Outbox& out);
   void end_host(Outbox& out);
   void acknowledged(NodeId node, Outbox& out);
   void send_all(Kind kind, const Bytes& body, Outbox& out) const;
 
-  Duration elapsed(Instant now) const;
   bool owns(NodeId node, WorkerId worker) const;
-  bool known_to_be_gone(NodeId node) const;
   bool cuts_off(NodeId node) const;
   std::vector<NodeId> absent() const;
   std::vector<NodeId> unready() const;
@@ -137,6 +141,7 @@ class Coordinator {
   std::set<WorkerId> finished_;
   Instant finishing_since_;
   std::string winds_up_;  // why the job ends early; empty: it does not
+  bool pauses_ = false;   // until the next sum that tries to close a pass
   bool cut_ = false;      // a block was refused: the current sum does not close its pass
 
   Bytes end_;                 // the message that all get

@@ -128,7 +128,8 @@ void Coordinator::change_view(Instant now, Outbox& out) {
 }
 
 // Continues without the node if the job may; otherwise ends the job.
-void Coordinator::remove(NodeId node, const std::string& reason, Instant now, Outbox& out) {
+void Coordinator::remove(NodeId node, const std::string& reason, Instant now, Outbox& out,
+                         How otherwise) {
   if (phase_ == Phase::ending) return acknowledged(node, out);
   if (phase_ == Phase::over || gone_.contains(node) || !view_.has(node)) return;
   const bool works = view_.rank_of(node).has_value();
@@ -141,7 +142,7 @@ void Coordinator::remove(NodeId node, const std::string& reason, Instant now, Ou
       why += "; " + std::to_string(left) + (left == 1 ? " node is" : " nodes are") +
              " left and the job wants at least " + std::to_string(options_.min_nodes);
     }
-    return end(false, why, now, out);
+    return end(otherwise, why, now, out);
   }
   gone_[node] = reason;
   wish_to_leave_.erase(node);
@@ -160,7 +161,7 @@ void Coordinator::on_ask_leave(NodeId from, const AskLeave& ask, Instant now, Ou
       return remove(from, name_of(from) + " leaves before the training begins", now, out);
     }
     winds_up_ = "interrupted before the training began";
-    return end(true, winds_up_, now, out);
+    return end(How::well, winds_up_, now, out);
   }
   if (ask.whole_job) return wind_up("ended early, as it was asked to", now, out);
   if (!view_.rank_of(from)) return;
@@ -203,7 +204,7 @@ void Coordinator::let_leave(Instant now, Outbox& out) {
 void Coordinator::end_if_doomed(Instant now, Outbox& out) {
   std::vector<NodeId> missing = absent();
   std::erase_if(missing, [&](NodeId n) { return n == doom_->from || n == options_.self; });
-  if (missing.empty() || now - doom_->since >= kTellAll) end(false, doom_->reason, now, out);
+  if (missing.empty() || now - doom_->since >= kTellAll) end(How::failed, doom_->reason, now, out);
 }
 
 void Coordinator::wind_up(const std::string& reason, Instant now, Outbox& out) {

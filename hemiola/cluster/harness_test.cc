@@ -231,7 +231,7 @@ void Harness::told(uint32_t node, const Notice& notice) {
     check(invariants_.started(NodeId{node}, n.ever_linked.size()));
   } else if (const auto* over = std::get_if<JobOver>(&notice)) {
     n.over = *over;
-    note(who + (over->early ? "ends early: " : over->ok ? "is done: " : "ends: ") + over->reason);
+    note(who + (!over->ok ? "ends: " : over->early ? "ends early: " : "is done: ") + over->reason);
     check(invariants_.ended(NodeId{node}, *over));
   }
 }

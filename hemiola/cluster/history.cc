@@ -35,12 +35,15 @@ void History::merge(const History& other) {
   if (later || at_work_.empty()) *this = other;
 }
 
-void History::encode(Writer& out) const { out.put_all(std::span(at_work_)).put(counts_); }
+void History::encode(Writer& out) const {
+  out.put_all(std::span(at_work_)).put(counts_).put(resumed_at);
+}
 
 History History::decode(Reader& in) {
   History history;
   history.at_work_ = in.get_all<Process>();
   history.counts_ = in.get<Counts>();
+  history.resumed_at = in.get<Duration>();
   return history;
 }
 

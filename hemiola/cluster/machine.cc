@@ -13,6 +13,8 @@ constexpr Duration kFirstPause = milliseconds(20);  // between two tries to conn
 constexpr Duration kLongestPause = milliseconds(500);
 constexpr size_t kMostEarly = 10'000;
 constexpr Duration kForgetWait = seconds(3);
+// Without the store and a member: by then all nodes have noticed both.
+constexpr Duration kUntilStranded = seconds(3);
 
 bool is_for_coordinator(Kind kind) {
   return kind == Kind::join || kind == Kind::ready || kind == Kind::failed ||
@@ -101,7 +103,7 @@ void ClusterMachine::tick(Instant now, Outbox& out) {
   }
   beat(now, out);
   judge_silences(now, out);
-  judge_losses(now, out);
+  if (phase_ != Phase::over) judge_losses(now, out);
   if (phase_ == Phase::over) return;
   for (auto& [peer, d] : dials_) {
     const Duration waited = now - d.since;
@@ -129,6 +131,7 @@ void ClusterMachine::beat(Instant, Outbox& out) {
   heartbeat.number = ++beats_;
   heartbeat.instance = options_.instance;
   heartbeat.reads = reading_.contains(options_.self);
+  heartbeat.waited = waited_[options_.self];
   const Bytes body = heartbeat.encode();
   for (NodeId peer : links_) out.send(peer, Kind::heartbeat, body);
 }
@@ -142,7 +145,11 @@ void ClusterMachine::judge_silences(Instant now, Outbox& out) {
     if (verdict.what == Silence::tell) {
       out.say(Level::warning, verdict.reason);
     } else if (options_.goes_on && !view_.has(peer)) {
-      continue;  // it joins or leaves, and holds nobody up
+      // It joins or leaves, and holds nobody up. But nobody replaces a node 0 that never begins.
+      const bool gathers = phase_ == Phase::joining && peer == leader() && !heard_of_view_;
+      if (gathers && now - entry_since_ >= options_.join_timeout) {
+        return over({false, verdict.reason + ", and the job has not begun", false, true}, out);
+      }
     } else {
       report({Failed::What::silent, peer.value, verdict.reason}, now, out);
     }
@@ -170,7 +177,11 @@ void ClusterMachine::dial_failed(Dialling& d, const PeerLost& lost, Instant now,
   if (!lost.final) text += "; tried for " + text_of(tried);
   d.busy = false;
   d.next = now + options_.join_timeout;
-  report({Failed::What::unreachable, lost.peer.value, std::move(text)}, now, out);
+  Failed failed{Failed::What::unreachable, lost.peer.value, std::move(text)};
+  if (lost.final && lost.peer == leader() && !report_) {  // another try would be refused too
+    return over({false, end_after(failed, false).reason}, out);
+  }
+  report(std::move(failed), now, out);
 }
 
 void ClusterMachine::redial(Instant now, Outbox& out) {
@@ -275,13 +286,10 @@ void ClusterMachine::judge_losses(Instant now, Outbox& out) {
     cut_since_.reset();
   } else if (!cut_since_) {
     cut_since_ = now;
-  } else if (now - *cut_since_ >= options_.lease) {
-    return over({false,
-                 "this side is cut off: " + name_of(*missing) +
-                     " is lost and the membership store has not answered for " +
-                     text_of(now - *store_lost_),
-                 true},
-                out);
+    at_cut_ = agenda_;
+  } else {
+    wait_for_store(*missing, now, out);
+    if (phase_ == Phase::over) return;
   }
   follow_lost_leader(now, out);
   std::vector<std::pair<NodeId, std::string>> judged;
@@ -298,6 +306,38 @@ void ClusterMachine::judge_losses(Instant now, Outbox& out) {
       out.send(leader(), Kind::failed, Failed{Failed::What::lost, peer.value, why}.encode());
     }
   }
+}
+
+// Nobody may go on without the store: the missing nodes may be at work behind a cut.
+void ClusterMachine::wait_for_store(NodeId missing, Instant now, Outbox& out) {
+  const Duration waited = now - *cut_since_;
+  if (waited < kUntilStranded) return;
+  const std::string why = name_of(missing) +
+                          " is lost and the membership store has not answered for " +
+                          text_of(now - *store_lost_);
+  if (auto agenda = std::exchange(at_cut_, std::nullopt)) {
+    out.say(coordinates() ? Level::warning : Level::info,
+            why + ": the job pauses, and waits up to " + text_of(options_.patience) +
+                " for the store (cluster.patience_s)");
+    if (phase_ != Phase::running) return;
+    stranded_ = {view_, {}, std::move(*agenda)};
+    for (const Member& m : view_.members) {
+      const bool linked = links_.contains(m.node) && !lost_.contains(m.node);
+      const bool gone = coordinates() && coordinator_->known_to_be_gone(m.node);
+      stranded_->lost.push_back(m.node != options_.self && (gone || !linked));
+    }
+  } else if (waited >= options_.patience || (leave_asked_ && leave_asked_->whole_job)) {
+    over({false, kCutOff + why, false, true}, out);
+  }
+}
+
+std::map<NodeId, Duration> ClusterMachine::waited() const {
+  std::map<NodeId, Duration> members;
+  if (phase_ != Phase::running || leader() != options_.self) return members;
+  for (const auto& [node, time] : waited_) {
+    if (view_.rank_of(node)) members[node] = time;
+  }
+  return members;
 }
 
 Duration ClusterMachine::elapsed(Instant now) const {
@@ -324,6 +364,7 @@ void ClusterMachine::on_heartbeat(NodeId from, Heartbeat heartbeat, Instant now,
   if (auto line = detector_.heard(from, now)) out.say(Level::warning, *line);
   if (!is_member(from, heartbeat.instance)) return replaced(from, now, out);
   if (links_.contains(from)) lost_.erase(from);
+  waited_[from] = heartbeat.waited;
   if (heartbeat.reads) {
     reading_.insert(from);
   } else {

@@ -24,6 +24,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "hemiola/cluster/calls.h"
@@ -35,12 +36,28 @@
 
 namespace hemiola {
 
+// Members are lost while the membership store is away, so the job stands still.
+struct Stranded {
+  View view;               // under which the workers run
+  std::vector<bool> lost;  // by rank
+  Agenda agenda;           // what was done some seconds ago
+};
+
 class ClusterMachine : public Machine {
  public:
   // Throws UserError when the options make no sense.
   explicit ClusterMachine(ClusterOptions options);
 
   void on(Event& event, Instant now, Outbox& out) override;
+
+  // For the node's loop, between two events:
+  // Once each time that it happens.
+  std::optional<Stranded> take_stranded() { return std::exchange(stranded_, std::nullopt); }
+  // How long a worker of each member has waited for others so far. Heartbeats carry it.
+  void set_waited(Duration own) { waited_[options_.self] = own; }
+  std::map<NodeId, Duration> waited() const;  // empty unless this node leads workers that run
+  // The data are cut into other blocks than before the job was resumed. REQUIRES: not ready yet.
+  void forget_resumed_blocks();
 
  private:
   enum class Phase : uint8_t { idle, joining, connecting, running, parting, over };
@@ -116,6 +133,7 @@ class ClusterMachine : public Machine {
   bool is_member(NodeId node, uint64_t instance) const;
   void follow_lost_leader(Instant now, Outbox& out);
   void judge_losses(Instant now, Outbox& out);
+  void wait_for_store(NodeId missing, Instant now, Outbox& out);
 
   void tell_done(uint32_t pass, std::vector<BlockDone>& done, Outbox& out);
   void on_next_block(NextBlock& call, Instant now, Outbox& out);
@@ -175,6 +193,10 @@ class ClusterMachine : public Machine {
   Agenda before_;      // what was done before the job was resumed
   Agenda agenda_;      // what this node knows of the work
   Agenda begun_with_;  // what was done when this view's work began
+
+  std::optional<Agenda> at_cut_;  // at cut_since_, until the node counts as stranded
+  std::optional<Stranded> stranded_;
+  std::map<NodeId, Duration> waited_;
 
   std::vector<Waiting> waiting_;  // calls not yet completed, in order of posting
   std::map<WorkerId, FixedShare> fixed_;

@@ -21,11 +21,16 @@ void ClusterMachine::on_call(ClusterCall& call, Instant now, Outbox& out) {
     return;
   }
   switch (call.op) {
-    case ClusterOp::begin:
-      static_cast<Begin&>(call).totals = agenda_.totals();
-      static_cast<Begin&>(call).view_changes = agenda_.history().counts().changes;
-      static_cast<Begin&>(call).history = agenda_.history().counts();
+    case ClusterOp::begin: {
+      auto& begin = static_cast<Begin&>(call);
+      begin.totals = agenda_.totals();
+      begin.view_changes = agenda_.history().counts().changes;
+      begin.history = agenda_.history().counts();
+      begin.blocks.clear();
+      for (const auto& [block, values] : agenda_.done()) begin.blocks.push_back({block, values});
+      begin.elapsed = coordinates() ? coordinator_->elapsed(now) : elapsed(now);
       return out.complete(call);
+    }
     case ClusterOp::next_block:
       return on_next_block(static_cast<NextBlock&>(call), now, out);
     case ClusterOp::reduce: {
@@ -66,6 +71,7 @@ void ClusterMachine::on_next_block(NextBlock& call, Instant now, Outbox& out) {
   call.cut = false;
   tell_done(call.pass, call.done, out);
   if (call.fixed) return give_fixed(call, out);
+  if (call.pauses && coordinates()) coordinator_->pause();
   if (plan_ != call.plan) {
     plan_ = call.plan;
     plan_hash_ = hash_of(*plan_);
@@ -226,6 +232,7 @@ bool ClusterMachine::others_go_on() const {
 JobOver ClusterMachine::end_after(const Failed& cause, bool others_go_on) const {
   JobOver how{false, judge_failure(cause, options_.self, options_.self).reason};
   how.alone = cause.what == Failed::What::alone && others_go_on;
+  how.early = may_pass(cause);
   return how;
 }
 
@@ -248,7 +255,7 @@ void ClusterMachine::ask_leave(Outbox& out) {
 void ClusterMachine::left(Outbox& out) {
   JobOver how{true, name_of(options_.self) + " has left, as it was asked to"};
   how.left = true;
-  how.early = view_.members.empty();
+  how.early = true;
   over(std::move(how), out);
 }
 

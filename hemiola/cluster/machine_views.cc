@@ -66,6 +66,11 @@ void ClusterMachine::on_prepared(const Prepared& prepared, Instant now, Outbox& 
   if (phase_ == Phase::connecting) become_ready(out);
 }
 
+void ClusterMachine::forget_resumed_blocks() {
+  before_.go_on_with_other_data(UINT32_MAX);
+  if (!view_.begun) agenda_ = before_;
+}
+
 // The leader tells the others. If it does not come soon, this node ends by itself.
 void ClusterMachine::tell_failure(Instant now, Outbox& out) {
   if (!untold_) return;

@@ -198,7 +198,7 @@ TEST_F(InTheView, The_time_in_which_a_node_was_frozen_is_not_time_without_the_ke
                        [](const Notice& n) { return std::holds_alternative<JobOver>(n); });
   };
   now_ = now_ + seconds(60);
-  wait(seconds(9), {0});
+  wait(ClusterOptions().patience - seconds(1), {0});
   EXPECT_FALSE(over());
   wait(seconds(2), {0});
   EXPECT_TRUE(over());

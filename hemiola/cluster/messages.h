@@ -64,6 +64,7 @@ struct Heartbeat {
   uint64_t instance = 0;
   bool winds_up = false;  // the job is to end: nobody gets another block
   bool reads = false;     // the sender still reads its data
+  Duration waited;        // by a worker of the sender for others, in all
 
   Bytes encode() const;
   static std::optional<Heartbeat> decode(const Bytes& body);
@@ -102,7 +103,7 @@ struct End {
   bool ok = false;
   uint64_t instance = 0;
   std::string reason;
-  bool early = false;
+  bool early = false;  // as in JobOver
 
   Bytes encode() const;
   static std::optional<End> decode(const Bytes& body);
@@ -141,7 +142,7 @@ struct GiveBlock {
   WorkerId worker;
   uint32_t pass = 0;
   std::optional<uint32_t> block;
-  bool cut = false;  // a block is left, but the job is to end
+  bool cut = false;  // a block is left, but the job ends or pauses
 
   Bytes encode() const;
   static std::optional<GiveBlock> decode(const Bytes& body);

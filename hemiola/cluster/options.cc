@@ -1,8 +1,31 @@
 #include "hemiola/cluster/options.h"
 
+#include <charconv>
+#include <cmath>
+
 #include "hemiola/core/check.h"
+#include "hemiola/core/text/number_text.h"
 
 namespace hemiola {
+
+std::string TimeLimit::name() const {
+  if (seconds == 0) return "none";
+  if (std::fmod(seconds, 3600) == 0) return number_text(seconds / 3600) + " h";
+  if (std::fmod(seconds, 60) == 0) return number_text(seconds / 60) + " min";
+  return number_text(seconds) + " s";
+}
+
+TimeLimit parse_time_limit(std::string_view text) {
+  if (text == "none") return {};
+  double number = 0;
+  const char* end = text.data() + text.size();
+  std::string_view unit(std::from_chars(text.data(), end, number).ptr, end);
+  while (unit.starts_with(' ')) unit.remove_prefix(1);
+  number *= unit == "s" ? 1 : unit == "min" || unit == "m" ? 60 : unit == "h" ? 3600 : 0;
+  if (number > 0 && number <= 1e9) return {number};
+  throw UserError("train.time = \"" + std::string(text) +
+                  "\" is no time; write \"none\", \"30 s\", \"10 min\" or \"8 h\"");
+}
 
 void validate(const ClusterOptions& o) {
   const auto refuse = [](const std::string& text) { throw UserError(text); };
@@ -32,6 +55,8 @@ void validate(const ClusterOptions& o) {
 
 void declare(Settings& s, ClusterOptions& o) {
   const char* const survives = "cluster.on_loss=go_on";
+  s.add("train.time", o.time_limit, parse_time_limit,
+        "train so long, then end in order; --resume goes on: none, N s, N min, N h");
   s.add("cluster.nodes", o.nodes, "nodes (processes)").from(1, 4096);
   s.add("cluster.workers", o.workers, "worker threads per node").from(1, 1024);
   s.add("cluster.join_timeout_s", o.join_timeout, "the job ends when a node has not joined by then")
@@ -39,6 +64,10 @@ void declare(Settings& s, ClusterOptions& o) {
       .unit("s");
   s.add("cluster.say_wait_s", o.say_wait, "a worker that waits longer logs for whom")
       .from(0.1, 1e6)
+      .unit("s");
+  s.add("cluster.patience_s", o.patience,
+        "how long a job that cannot go on waits for the membership store, or for room on a disk")
+      .from(0, 1e6)
       .unit("s");
   s.add("cluster.on_silence", o.on_silence, {{"wait", OnSilence::wait}, {"end", OnSilence::end}},
         "a node is connected but silent: keep waiting, or end the job");

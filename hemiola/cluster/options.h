@@ -26,6 +26,13 @@ enum class ClusterSabotage : uint8_t {
   deaf_until_it_leads  // a new leader forgets what was asked before it knew that it leads
 };
 
+struct TimeLimit {
+  double seconds = 0;  // 0: none
+  std::string name() const;
+};
+// "none", "30 s", "10 min", "8 h". Throws UserError that lists these.
+TimeLimit parse_time_limit(std::string_view text);
+
 struct ClusterOptions {
   NodeId self{0};
   uint32_t nodes = 1;       // at the start
@@ -53,8 +60,9 @@ struct ClusterOptions {
   bool goes_on = false;
   uint32_t min_nodes = 1;
   ViewKeeper keeper = ViewKeeper::leader;
-  // A node that has lost peers ends if the membership store does not answer for this long.
-  Duration lease = seconds(10);
+  // How long a job that cannot go on waits: for the membership store, or for room on a disk.
+  Duration patience = seconds(600);
+  TimeLimit time_limit;  // the job ends in order so long after it began or resumed to work
   Duration link_patience = seconds(1);      // to restore a link between two nodes that do not lead
   Duration connect_patience = seconds(10);  // to make the first link to a member
   uint32_t state_machines = 0;              // of this node that tell StateReady

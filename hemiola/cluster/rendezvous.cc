@@ -1,5 +1,6 @@
 #include "hemiola/cluster/rendezvous.h"
 
+#include <sstream>
 #include <vector>
 
 #include "hemiola/core/check.h"
@@ -78,9 +79,22 @@ bool open_mpi_here(const Environment& e) {
 }
 bool pmi_here(const Environment& e) { return e.contains("PMI_RANK") || e.contains("PMI_SIZE"); }
 bool kubernetes_here(const Environment& e) { return e.contains("JOB_COMPLETION_INDEX"); }
+// Whether the variable says that there are several nodes; `otherwise` if it is not set.
+bool several(const Environment& e, const char* size, bool otherwise) {
+  return e.contains(size) ? e.at(size) != "1" : otherwise;
+}
 // RANK alone is too common a name.
 bool torchrun_here(const Environment& e) {
-  return e.count("RANK") + e.count("WORLD_SIZE") + e.count("MASTER_ADDR") >= 2;
+  return e.count("RANK") + e.count("WORLD_SIZE") + e.count("MASTER_ADDR") >= 2 ||
+         several(e, "WORLD_SIZE", false);
+}
+bool kubeflow_here(const Environment& e) {
+  return e.contains("PET_NNODES") || e.contains("PET_NODE_RANK");
+}
+// It sets these for every command, so on one machine --nodes is free.
+bool skypilot_here(const Environment& e) {
+  return several(e, "SKYPILOT_NUM_NODES",
+                 e.contains("SKYPILOT_NODE_RANK") || e.contains("SKYPILOT_NODE_IPS"));
 }
 
 // MPI launchers do not say where rank 0 is, unless Slurm does or all are on one host.
@@ -112,6 +126,20 @@ std::string torchrun_rendezvous(const Reading& in, const LaunchPlace&, const Lau
   return tcp(in.text("MASTER_ADDR"), port == 65535 ? port - 1 : port + 1);
 }
 
+std::string kubeflow_rendezvous(const Reading& in, const LaunchPlace&, const LaunchHints& hints) {
+  const uint32_t port = in.number_or("PET_MASTER_PORT", hints.port);
+  if (port == 0 || port > 65535) in.fail("PET_MASTER_PORT is not a port");
+  return tcp(in.text("PET_MASTER_ADDR"), port);
+}
+
+// An address on each line, by rank.
+std::string skypilot_rendezvous(const Reading& in, const LaunchPlace&, const LaunchHints& hints) {
+  std::string first;
+  std::istringstream(in.text("SKYPILOT_NODE_IPS")) >> first;
+  if (first.empty()) in.fail("SKYPILOT_NODE_IPS is empty");
+  return tcp(first, hints.port);
+}
+
 std::string kubernetes_rendezvous(const Reading& in, const LaunchPlace&, const LaunchHints&) {
   in.fail("Kubernetes does not say where index 0 is: add --rendezvous tcp:JOB-0.SERVICE:PORT");
 }
@@ -136,6 +164,13 @@ const std::vector<Launcher>& launchers() {
        {"MPI_LOCALRANKID", "PMI_LOCAL_RANK", "SLURM_LOCALID"},
        pmi_rendezvous},
       {"torchrun", torchrun_here, "RANK", "WORLD_SIZE", {"LOCAL_RANK"}, torchrun_rendezvous},
+      {"Kubeflow", kubeflow_here, "PET_NODE_RANK", "PET_NNODES", {}, kubeflow_rendezvous},
+      {"SkyPilot",
+       skypilot_here,
+       "SKYPILOT_NODE_RANK",
+       "SKYPILOT_NUM_NODES",
+       {},
+       skypilot_rendezvous},
       {"Slurm",
        slurm_here,
        "SLURM_PROCID",

@@ -1,7 +1,7 @@
 // Where a node stands in its job, as its launcher tells it.
 //
-// Known launchers: Slurm's srun, Open MPI's mpirun, PMI (MPICH, Intel MPI), torchrun, and
-// indexed jobs of Kubernetes. Pure: the environment comes in as a map.
+// Known launchers: Slurm's srun, Open MPI's mpirun, PMI (MPICH, Intel MPI), torchrun, Kubeflow,
+// SkyPilot, and indexed jobs of Kubernetes (JobSet too). Pure: the environment comes in as a map.
 #pragma once
 
 #include <cstdint>

@@ -200,5 +200,26 @@ TEST(Rendezvous, The_first_host_of_a_list) {
   EXPECT_THROW(first_host("n[1-"), UserError);
 }
 
+TEST(Rendezvous, An_environment_of_several_nodes_is_never_taken_for_one) {
+  const Environment sky = {{"SKYPILOT_NUM_NODES", "2"},
+                           {"SKYPILOT_NODE_RANK", "1"},
+                           {"SKYPILOT_NODE_IPS", "10.0.0.7\n10.0.0.8"}};
+  const Environment pet = {{"PET_NNODES", "3"},
+                           {"PET_NODE_RANK", "2"},
+                           {"PET_MASTER_ADDR", "j-node-0-0.j"},
+                           {"PET_MASTER_PORT", "29500"},
+                           {"JOB_COMPLETION_INDEX", "2"}};
+  EXPECT_EQ(outcome(sky, {}), "SkyPilot: 1 of 2, local 0, tcp:10.0.0.7:29400");
+  EXPECT_EQ(outcome(pet, {}), "Kubeflow: 2 of 3, local 0, tcp:j-node-0-0.j:29500");
+  for (const auto& [name, value] : sky) {
+    EXPECT_EQ(outcome(without(sky, name.c_str()), {}),
+              "started by SkyPilot, but " + name + " is missing");
+  }
+  EXPECT_EQ(outcome(without(pet, "PET_NNODES"), {}),
+            "started by Kubeflow, but PET_NNODES is missing");
+  EXPECT_EQ(outcome({{"WORLD_SIZE", "4"}}, {}), "started by torchrun, but RANK is missing");
+  EXPECT_EQ(outcome(with(sky, {{"SKYPILOT_NUM_NODES", "1"}}), {}), "no launcher");
+}
+
 }  // namespace
 }  // namespace hemiola

@@ -30,6 +30,10 @@ Verdict judge_failure(const Failed& failed, NodeId from, NodeId judge, const Vie
   return {name_of(from) + " failed: " + failed.text};
 }
 
+bool may_pass(const Failed& failed) {
+  return !failed.of_worker() && failed.what != Failed::What::nonsense;
+}
+
 std::string judge_data(NodeId node, const DataMark& there, NodeId self, const DataMark& here) {
   if (there.digest == 0 || here.digest == 0 || there.digest == here.digest) return "";
   const std::string text = name_of(node) + " has read other data than " + name_of(self) + ": ";

@@ -15,6 +15,8 @@ namespace hemiola {
 
 // How a job ends if only new nodes are left.
 inline constexpr const char* kNobodyKnows = "all nodes that had the trained model are lost";
+// How the reason begins if nodes cannot know whether others go on without them.
+inline constexpr const char* kCutOff = "this side is cut off: ";
 
 // Without `gone` the failure ends the job. Otherwise the job may continue without that node, if it
 // survives lost nodes (options.h).
@@ -26,6 +28,9 @@ struct Verdict {
 // `from` reports `failed`; `judge` is the node that decides, and needs no witness. If two nodes
 // have no connection, the one that joined later goes.
 Verdict judge_failure(const Failed& failed, NodeId from, NodeId judge, const View& view = {});
+
+// Machines or links have failed, not the job: it may succeed when it is started again.
+bool may_pass(const Failed& failed);
 
 // What the node's data have other than those of `here`; empty: as far as is known, nothing.
 std::string judge_data(NodeId node, const DataMark& there, NodeId self, const DataMark& here);

@@ -95,9 +95,11 @@ const KnownSetting* find_known(std::string_view key) {
   return nullptr;
 }
 
-std::string in_force_text(Settings& settings) {
+std::string in_force_text(Settings& settings, const std::function<bool(const Setting&)>& shown) {
   std::vector<const Setting*> all;
-  for (const Setting& s : settings.all()) all.push_back(&s);
+  for (const Setting& s : settings.all()) {
+    if (shown(s)) all.push_back(&s);
+  }
   std::stable_sort(all.begin(), all.end(),
                    [](auto* a, auto* b) { return place_of(*a) < place_of(*b); });
   std::string text, section;
@@ -113,7 +115,7 @@ std::string in_force_text(Settings& settings) {
     }
     text += s->key().substr(section.size() + 1) + " = " + value;
   }
-  return text + "\n";
+  return text.empty() ? text : text + "\n";
 }
 
 std::string settings_help(const std::string& model) {

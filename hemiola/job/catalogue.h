@@ -27,8 +27,8 @@ std::span<const KnownSetting> known_settings();
 // The setting that `key` belongs to: sync.tables for "sync.tables.items". nullptr: there is none.
 const KnownSetting* find_known(std::string_view key);
 
-// One line for each section, with the settings that have an effect in this job.
-std::string in_force_text(Settings& settings);
+// One line for each section, with the settings that have an effect in this job and are `shown`.
+std::string in_force_text(Settings& settings, const std::function<bool(const Setting&)>& shown);
 
 // For people: all settings, or those of `model`, with defaults, units and effects. Throws UserError
 // for an unknown model.

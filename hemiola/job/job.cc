@@ -138,6 +138,20 @@ void complete(Settings& settings, Model& model, Job& job) {
   if (job.train.epochs == 0) job.train.epochs = model.usual_epochs();
 }
 
+std::string unusual_text(Settings& settings, const Job& job) {
+  Job plain;
+  const auto model = make_model(job.model_name);
+  // Models have defaults for each kind of data.
+  plain.data = {.kind = job.data.kind, .generator = job.data.generator};
+  Settings usual = settings_of(plain, *model);
+  plain.data.kind = DataOptions().kind, plain.data.generator = DataOptions().generator;
+  return in_force_text(settings, [&](const Setting& s) {
+    const auto sets = [&](const Job::Named& n) { return s.entry_of(n.key).has_value(); };
+    const Setting* same = usual.find(s.key()).setting;
+    return std::ranges::any_of(job.named, sets) && (!same || same->values() != s.values());
+  });
+}
+
 // What somebody wrote: for each key the last entry.
 class Given {
  public:
@@ -271,7 +285,8 @@ Job make_job(const JobText& text) {
   for (const Setting& s : settings.all()) {
     for (auto& [key, value] : s.values()) job.values.emplace_back(key, value);
   }
-  job.in_force = in_force_text(settings);
+  job.in_force = in_force_text(settings, [](const Setting&) { return true; });
+  job.unusual = unusual_text(settings, job);
   job.model = model;
   return job;
 }

@@ -59,6 +59,7 @@ struct Job {
   // All settings of this job as key and text, and for people a text with those that have an effect.
   std::vector<std::pair<std::string, std::string>> values;
   std::string in_force;
+  std::string unusual;  // those of in_force that somebody has set to another value than the default
 
   bool has_named(std::string_view key) const;
   // The text of a setting, such as "ssp(3)"; empty: this job has no such setting.

@@ -51,13 +51,26 @@ constexpr int kHope = 3;
 // A node that has died this early, this many times in a row, is not started again.
 constexpr auto kShortLife = std::chrono::seconds(2);
 constexpr int kShortLives = 3;
-// How often to check that the membership store still runs.
+// How often to check that the membership store and the nodes still run.
 constexpr int kLookMs = 200;
+// Before the nodes have met, none of them can drop one that is stopped for so many looks.
+constexpr int kStoppedLooks = 15;
 
 // Give up when all nodes have died this many times without a new checkpoint.
 constexpr int kInVain = 3;
 
 using Process = NodeProcess;
+
+// On a terminal the cursor may be behind the live line of a node.
+void tell_user(const std::string& line) {
+  std::fprintf(stderr, "%shemiola: %s\n", ::isatty(STDERR_FILENO) == 1 ? "\r\x1b[K" : "",
+               line.c_str());
+}
+
+// Its machine or the others have failed it: the job itself may be sound.
+bool had_bad_luck(const Process& p) {
+  return p.killed() || p.exited_with(kFencedStatus) || p.exited_with(kAgainStatus);
+}
 
 // The newest checkpoint after number `known`, or else the one that this attempt resumed from.
 ResumeFlags last_checkpoint(const Job& job, const Flags& flags, uint32_t known) {
@@ -98,7 +111,7 @@ class Launcher {
   void block_signals() {
     sigset_t set;
     sigemptyset(&set);
-    for (const int s : {SIGINT, SIGTERM, SIGHUP}) sigaddset(&set, s);
+    for (const int s : {SIGINT, SIGTERM, SIGHUP, SIGUSR1}) sigaddset(&set, s);
     sigprocmask(SIG_BLOCK, &set, nullptr);
     signals_ = Fd(::signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK));
     if (!signals_) {
@@ -149,26 +162,41 @@ class Launcher {
     for (const auto& p : processes_) {
       if (p->running()) fds.push_back({p->fd(), POLLIN, 0});
     }
-    ::poll(fds.data(), fds.size(), timeout_ms());
+    if (::poll(fds.data(), fds.size(), timeout_ms()) == 0 && !deadline_) look();
     if (fds[0].revents & POLLIN) interrupted();
     if (fds[1].revents & POLLIN) desk_->serve([this](const DeskRequest& r) { return answer(r); });
     for (size_t i = 0; i < processes_.size(); ++i) {
       if (processes_[i]->take_end()) ended(*processes_[i]);
     }
     if (service_ > 0 && ::waitpid(service_, nullptr, WNOHANG) == service_) {
-      std::fprintf(stderr, "hemiola: the membership store has ended and is started again\n");
+      tell_user("the membership store has ended and is started again");
       start_service();
     }
     if (deadline_ && steady_clock::now() >= *deadline_) out_of_time();
+  }
+
+  void look() {
+    for (const auto& p : processes_) {
+      int& looks = stopped_looks_[p.get()];
+      looks = p->stopped() ? looks + 1 : 0;
+      if (looks != kStoppedLooks || places_.job_has_begun()) continue;
+      tell_user("node " + std::to_string(p->node()) + " is stopped, and the others cannot begin");
+      ::kill(p->pid(), SIGKILL);
+    }
+    if (!unsure_ || is_over() || !no_member_runs()) return;
+    all_dead_ = true;
+    end_all();
   }
 
   // The job is over, but some nodes still run. Wait for those that write their results; end those
   // that are frozen or have never joined.
   void out_of_time() {
     deadline_.reset();
+    // They may be writing an emergency checkpoint.
+    const bool all_wait = first_failed_ && first_failed_->exited_with(kAgainStatus);
     for (const auto& p : processes_) {
       const bool may_write = p->finishing() || (p->remote() && waited_for_[p.get()] < kHope);
-      if (first_failed_ || !may_write) p->end();
+      if ((first_failed_ && !done_ && !all_wait) || !may_write || p->stopped()) p->end();
     }
     if (!any_running()) return;
     deadline_ = steady_clock::now() + kSayWait;
@@ -180,7 +208,7 @@ class Launcher {
   }
 
   int timeout_ms() const {
-    if (!deadline_) return service_ > 0 ? kLookMs : -1;
+    if (!deadline_) return job_.survives() ? kLookMs : -1;
     const auto left =
         std::chrono::ceil<std::chrono::milliseconds>(*deadline_ - steady_clock::now());
     return static_cast<int>(std::max<int64_t>(0, left.count()));
@@ -261,10 +289,14 @@ class Launcher {
     any_left_ = any_left_ || (p.exited_with(kLeftStatus) && !interrupted_);
     if (p.ended_by_us() || p.exited_with(kLeftStatus)) return;
     if (p.well()) return job_done(p.exited_with(kEarlyStatus));
+    if (done_ && (had_bad_luck(p) || came_later_.contains(&p))) {
+      replaced_.insert(&p);
+      return tell_user(p.why() + "; the job was over by then");
+    }
     const bool lost = p.killed() || p.exited_with(kFencedStatus);
     const bool gone = lost || (p.exited_with(kAloneStatus) && any_running());
     if (job_.survives() && !is_over() && nobody_knows(p, gone)) {
-      std::fprintf(stderr, "hemiola: %s\n", p.why().c_str());
+      tell_user(p.why());
       all_dead_ = true;
       return end_all();
     }
@@ -272,9 +304,10 @@ class Launcher {
     if (may_go_on && lost) return lost_node(p);
     // A node that fails to join, or is refused, does not end the job. If the job itself has failed,
     // the others end too.
-    if (may_go_on && (came_later_.contains(&p) || p.exited_with(kAloneStatus))) {
+    const bool cut_off = p.why().starts_with(kCutOff);
+    if (may_go_on && !cut_off && (came_later_.contains(&p) || p.exited_with(kAloneStatus))) {
       replaced_.insert(&p);
-      std::fprintf(stderr, "hemiola: %s; it is not restarted\n", p.why().c_str());
+      tell_user(p.why() + "; it is not restarted");
       return;
     }
     if (!first_failed_) first_failed_ = &p;
@@ -284,20 +317,32 @@ class Launcher {
 
   // True if no process that is still running is in the last view: the others joined too late to
   // know the job's state.
-  bool nobody_knows(const Process& ended, bool gone) const {
-    if (!gone) return ended.why().find(kNobodyKnows) != std::string::npos;
-    if (places_.views().empty()) return false;
-    const auto view = net::view_kept_at(places_.views());
-    return view && std::none_of(processes_.begin(), processes_.end(), [&](const auto& p) {
-             return p->running() && view->has(NodeId{p->node()}, p->instance());
-           });
+  bool nobody_knows(const Process& ended, bool gone) {
+    return gone ? no_member_runs() : ended.why().find(kNobodyKnows) != std::string::npos;
   }
 
-  // One node has seen the end of the job, so the other members have too.
+  bool no_member_runs() {
+    const auto view = places_.kept_view();
+    unsure_ = !view && job_.in_etcd();
+    if (!view || view->over()) return false;
+    // If the store has no view, new processes alone would begin the job without its checkpoint.
+    return std::none_of(processes_.begin(), processes_.end(), [&](const auto& p) {
+      return p->running() && (view->epoch > Epoch{0} ? view->has(NodeId{p->node()}, p->instance())
+                                                     : !came_later_.contains(p.get()));
+    });
+  }
+
+  // One node has seen the end of the job, so its results are on disk. Nobody needs the processes
+  // that are no members.
   void job_done(bool early) {
-    done_ = true;
     early_ = early_ || early;
+    if (std::exchange(done_, true)) return;
     if (!deadline_ && job_.survives()) deadline_ = steady_clock::now() + kLeave;
+    const auto view = places_.views().empty() ? std::nullopt : places_.kept_view();
+    for (const auto& p : processes_) {
+      const bool member = !view || view->has(NodeId{p->node()}, p->instance());
+      if (!member && p->running() && (p->stopped() || !p->finishing())) p->end();
+    }
   }
 
   // The job goes on. Restarts the node, unless it was asked to leave or keeps dying early.
@@ -308,14 +353,13 @@ class Launcher {
     const bool soon = p.ended() - p.started() < kShortLife;
     short_lives_[node] = soon ? short_lives_[node] + 1 : 0;
     if (interrupted_ || leaving_.contains(node)) {
-      std::fprintf(stderr, "hemiola: %s\n", why.c_str());
+      tell_user(why);
     } else if (short_lives_[node] >= kShortLives) {
-      std::fprintf(stderr,
-                   "hemiola: %s; it has died early %d times in a row and is not restarted\n",
-                   why.c_str(), kShortLives);
+      tell_user(why + "; it has died early " + std::to_string(kShortLives) +
+                " times in a row and is not restarted");
     } else {
       const Process& next = start_node(node, true);
-      std::fprintf(stderr, "hemiola: %s; started again as process %d\n", why.c_str(), next.pid());
+      tell_user(why + "; started again as process " + std::to_string(next.pid()));
     }
   }
 
@@ -329,9 +373,15 @@ class Launcher {
     if (interrupted_) std::fprintf(stderr, "hemiola: interrupted; all nodes have ended\n");
     say_reasons();
     say_ends();
-    if (interrupted_) return kEarlyStatus;
-    if (first_failed_) return 1;
-    return early_ ? kEarlyStatus : done_ ? 0 : 1;
+    if (first_failed_ && !had_bad_luck(*first_failed_)) return 1;
+    if (done_) return early_ ? kEarlyStatus : 0;
+    const bool unsaved = first_failed_ && says_full(first_failed_->why());
+    if (interrupted_ && !unsaved) return kEarlyStatus;
+    // Those that lose a node which has failed by itself may end before it.
+    const auto failed = [&](const auto& p) {
+      return p->exited_with(1) && !replaced_.contains(p.get());
+    };
+    return std::any_of(processes_.begin(), processes_.end(), failed) ? 1 : kAgainStatus;
   }
 
   void say_reasons() const {
@@ -353,7 +403,7 @@ class Launcher {
     for (const std::string& r : reasons) {
       const size_t name = r.starts_with("node ") ? r.find(": ") : std::string::npos;
       if (!said.insert(name == std::string::npos ? r : r.substr(name + 2)).second) continue;
-      std::fprintf(stderr, "hemiola: %s\n", r.c_str());
+      tell_user(r);
     }
   }
 
@@ -387,9 +437,11 @@ class Launcher {
   std::map<uint32_t, int> short_lives_;              // by node: early deaths in a row
   std::set<uint32_t> leaving_;                       // nodes that this launcher asked to leave
   std::map<const Process*, int> waited_for_;         // how many times kSayWait, at the end
+  std::map<const Process*, int> stopped_looks_;      // in a row
   const Process* first_failed_ = nullptr;
   std::optional<steady_clock::time_point> deadline_;  // then the remaining processes are ended
   bool all_dead_ = false;
+  bool unsure_ = false;  // of that, since etcd did not answer
   bool any_left_ = false;
   bool done_ = false;  // some node has seen the end of the job
   bool interrupted_ = false;
@@ -412,7 +464,7 @@ LaunchResult launch(const Job& job, const Flags& flags, const LaunchOptions& opt
       std::fprintf(stderr,
                    "hemiola: the job ends: all nodes have died %d times without a new checkpoint\n",
                    kInVain);
-      return {1};
+      return {kAgainStatus};
     }
     const std::string where = from.resume ? "resumes from " + from.resume.path
                                           : "starts from the beginning: there is no checkpoint yet";

@@ -11,7 +11,7 @@
 namespace hemiola {
 
 struct LaunchResult {
-  // 0: as planned; 1: failed, and the reasons were printed; 130: interrupted.
+  // As exit_status() in train/run_node.h. The reasons of a failure were printed.
   int status = 0;
 };
 

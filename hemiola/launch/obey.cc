@@ -56,7 +56,8 @@ int obey(int control_fd) {
     Progress progress(progress_options(order.flags));
     const JobOver over = run_node(order.job, order.flags, order.place, progress, &requests);
     if (over.left) return kLeftStatus;
-    if (over.ok) return over.early ? kEarlyStatus : 0;
+    status = exit_status(over);
+    if (over.ok) return status;
     reason = over.reason;
     if (over.fenced) status = kFencedStatus;
     if (over.alone) status = kAloneStatus;

@@ -17,6 +17,7 @@
 #include "hemiola/launch/secret.h"
 #include "hemiola/net/address.h"
 #include "hemiola/net/socket.h"
+#include "hemiola/net/views/etcd_store.h"
 #include "hemiola/net/views/view_store.h"
 
 namespace hemiola {
@@ -132,7 +133,17 @@ NodeOrder LaunchPlaces::order_for(uint32_t node, bool later) {
 
 // Until there is a view, other nodes know only the rendezvous: node 0 must listen there.
 bool LaunchPlaces::job_has_begun() const {
-  return views().empty() || std::filesystem::exists(net::view_file(views()));
+  const auto view = kept_view();
+  return !view || view->epoch > Epoch{0};
+}
+
+std::optional<View> LaunchPlaces::kept_view() const {
+  if (!views().empty()) return net::view_kept_at(views()).value_or(View{});
+  const Job& job = common_.job;
+  if (!job.in_etcd()) return std::nullopt;
+  const NodePlace& place = common_.place;
+  return net::view_kept_in(
+      {job.meeting.etcd, net::etcd_key(job.name, place.secret, place.rendezvous)});
 }
 
 std::string LaunchPlaces::unix_address(uint32_t node) {

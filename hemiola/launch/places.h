@@ -36,6 +36,9 @@ class LaunchPlaces {
   const std::string& folder() const { return folder_.path(); }
   // Where the launcher's membership store listens; empty: the job needs none.
   const std::string& views() const { return common_.place.views; }
+  // What that store or etcd holds; epoch 0: no membership. Nothing: it is not known.
+  std::optional<View> kept_view() const;
+  bool job_has_begun() const;
   Whereabouts where(uint32_t node) const;
   // Each process of a node gets another address, because the old process may still use its own.
   NodeOrder order_for(uint32_t node, bool later);
@@ -43,7 +46,6 @@ class LaunchPlaces {
  private:
   std::string host(uint32_t node) const { return hosts_[node % hosts_.size()]; }
   bool by_tcp() const;
-  bool job_has_begun() const;
   std::string unix_address(uint32_t node);
 
   const PrivateFolder folder_;

@@ -137,6 +137,12 @@ bool NodeProcess::finishing() {
   return finishing_;
 }
 
+bool NodeProcess::stopped() const {
+  siginfo_t info{};
+  const int how = WSTOPPED | WNOHANG | WNOWAIT;
+  return running_ && ::waitid(P_PID, static_cast<id_t>(pid_), &info, how) == 0 && info.si_pid != 0;
+}
+
 void NodeProcess::tell(Wish wish) {
   if (running_) write_all(control_.get(), &wish, sizeof wish);
 }

@@ -12,11 +12,10 @@
 
 namespace hemiola {
 
-// Exit statuses of a node:
-inline constexpr int kFencedStatus = 3;   // the others removed it while it was away
-inline constexpr int kLeftStatus = 4;     // it left in order; the job goes on
-inline constexpr int kAloneStatus = 5;    // one of its workers failed; the others go on
-inline constexpr int kEarlyStatus = 130;  // in order, after a request to end the job early
+// Exit statuses of a node, beside those of exit_status():
+inline constexpr int kFencedStatus = 3;  // the others removed it while it was away
+inline constexpr int kLeftStatus = 4;    // it left in order; the job goes on
+inline constexpr int kAloneStatus = 5;   // one of its workers failed; the others go on
 
 struct Whereabouts {
   std::string program;
@@ -46,6 +45,8 @@ class NodeProcess {
   bool take_end();
   // True if it has seen the end of the job and now writes its results. Unknown over ssh: false.
   bool finishing();
+  // By SIGSTOP or the like.
+  bool stopped() const;
   bool remote() const { return remote_; }
   void tell(Wish wish);
   // Kills it at once.

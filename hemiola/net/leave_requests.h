@@ -1,5 +1,6 @@
-// How a process is asked to leave its job: by SIGINT, SIGTERM or SIGHUP, or by its launcher. The
-// first request lets it end in order; the effect of a second signal depends on who started it.
+// How a process is asked to leave its job: by SIGINT, SIGTERM, SIGHUP or SIGUSR1, or by its
+// launcher. The first request lets it end in order; the effect of a second signal depends on who
+// started it.
 #pragma once
 
 #include <chrono>

@@ -73,6 +73,7 @@ Json::Object final_json(const Summary& s) {
     if (!e.metrics.empty()) metrics = metrics_json(e.metrics);
     if (e.epoch == s.kept) break;
   }
+  if (s.totals.beyond.saved) metrics = metrics_json(s.totals.beyond.metrics);
   Json::Object json = {{"loss", loss}, {"metrics", std::move(metrics)}};
   if (s.kept > 0) json.emplace_back("epoch", s.kept);
   return json;
@@ -133,6 +134,7 @@ std::string to_json(const Summary& s) {
   json.emplace_back("gaps", Json::Object{{"held", s.totals.gaps.held},
                                          {"passed_over", s.totals.gaps.passed_over}});
   if (s.totals.ended_early) json.emplace_back("ended_early", true);
+  if (s.totals.ended_early) json.emplace_back("share_of_next_epoch", s.totals.beyond.share);
   Json::Array tables, epochs;
   for (size_t t = 0; t < s.totals.tables.tables.size(); ++t) {
     const std::string name = t < s.table_names.size() ? s.table_names[t] : "";

@@ -1,5 +1,8 @@
 #include "hemiola/report/progress.h"
 
+#include <sys/ioctl.h>
+#include <unistd.h>
+
 #include <algorithm>
 
 #include "hemiola/core/text/human.h"
@@ -85,6 +88,18 @@ std::string epoch_text(uint32_t epoch, uint32_t epochs) {
   return epochs > 0 ? format("epoch %u/%u", epoch, epochs) : format("epoch %u", epoch);
 }
 
+// Where a run stands that has ended early, and what follows from it.
+std::string early_lines(const Summary& s) {
+  const Beyond& beyond = s.totals.beyond;
+  std::string text = format("\nended early, with %zu whole epochs", s.epochs.size());
+  if (beyond.share > 0) text += format(" and %.0f %% of the next", 100 * beyond.share);
+  if (beyond.saved && beyond.metrics.empty()) text += "; the saved model is not measured";
+  if (!s.checkpoints || !s.checkpoints->has_last) return text + "; no checkpoint has this state";
+  if (!beyond.again) return text + "; --resume goes on from there";
+  return text + "; to stay equal bit by bit --resume does that part again, which took " +
+         human_seconds(beyond.seconds);
+}
+
 }  // namespace
 
 std::string live_line(const LiveState& s) {
@@ -95,6 +110,14 @@ std::string live_line(const LiveState& s) {
   text += format("  %u node%s", s.nodes, s.nodes == 1 ? "" : "s");
   text += format("  staleness %.2g", s.staleness);
   return text;
+}
+
+std::string fitted(std::string line, size_t columns) {
+  while (!line.empty() && line.size() >= columns) {
+    const size_t part = line.rfind("  ");
+    line.resize(part == line.npos ? line.size() - 1 : part);
+  }
+  return line;
 }
 
 std::string metrics_text(const std::vector<Metric>& metrics) {
@@ -124,12 +147,14 @@ std::string result_lines(const Summary& s, const std::string& folder) {
   }
   std::string text = "result:  " + s.model + " under " + s.sync;
   if (last) text += format("  loss %.5g", last->loss);
-  if (measured) text += metrics_text(measured->metrics);
-  if (measured && !s.measured_on.empty()) text += " on " + s.measured_on;
-  if (s.kept > 0) {
+  std::vector<Metric> metrics = s.totals.beyond.metrics;
+  if (measured && !s.totals.beyond.saved) metrics = measured->metrics;
+  text += metrics_text(metrics);
+  if (!metrics.empty() && !s.measured_on.empty()) text += " on " + s.measured_on;
+  if (s.kept > 0 && !s.totals.beyond.saved) {
     text += format("\nepochs:  %zu; the result is that of epoch %u", s.epochs.size(), s.kept);
   }
-  if (s.totals.ended_early) text += format("\nended early, with %zu whole epochs", s.epochs.size());
+  if (s.totals.ended_early) text += early_lines(s);
   text += "\n" + human_count(s.totals.samples) + " samples in " + human_seconds(s.seconds) +
           (s.world == "sim" ? " of virtual time" : "");
   text += format(", %u node%s x %u worker%s", s.nodes, s.nodes == 1 ? "" : "s", s.workers / s.nodes,
@@ -174,18 +199,27 @@ void Progress::log(Level level, std::string_view line) {
   std::lock_guard lock(mutex_);
   clear_live();
   std::fflush(options_.out);
-  std::fprintf(stderr, "hemiola: %.*s\n", static_cast<int>(line.size()), line.data());
+  // The live line may be that of another process.
+  const char* wipe = shows_live() && ::isatty(STDERR_FILENO) == 1 ? "\r\x1b[K" : "";
+  std::fprintf(stderr, "%shemiola: %.*s\n", wipe, static_cast<int>(line.size()), line.data());
 }
 
 bool Progress::wants_live() {
-  if (options_.quiet || !options_.terminal) return false;
+  if (!shows_live()) return false;
   return std::chrono::steady_clock::now() - last_live_ >= kLiveInterval;
 }
 
 void Progress::live(const LiveState& state) {
-  std::lock_guard lock(mutex_);
   last_live_ = std::chrono::steady_clock::now();
-  write("\r" + live_line(state) + "\x1b[K");
+  status(live_line(state));
+}
+
+void Progress::status(const std::string& line) {
+  std::lock_guard lock(mutex_);
+  if (line.empty()) return clear_live();
+  winsize size{};  // asked each time: people resize windows
+  ::ioctl(::fileno(options_.out), TIOCGWINSZ, &size);
+  write("\r" + fitted(line, size.ws_col > 0 ? size.ws_col : 80) + "\x1b[K");
   live_shown_ = true;
 }
 

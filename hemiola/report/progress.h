@@ -28,6 +28,8 @@ struct LiveState {
 };
 
 std::string live_line(const LiveState& state);
+// Shorter than `columns`, so that a terminal does not wrap it: without its last parts.
+std::string fitted(std::string line, size_t columns);
 std::string epoch_line(const EpochRecord& epoch, uint32_t epochs);  // 0: open
 std::string metrics_text(const std::vector<Metric>& metrics);       // "  auc 0.9  accuracy 0.8"
 // The last lines of a run.
@@ -56,6 +58,9 @@ class Progress {
   // calls this and live().
   bool wants_live();
   void live(const LiveState& state);
+  // Another text in the place of the live line; empty: none.
+  bool shows_live() const { return options_.terminal && !options_.quiet; }
+  void status(const std::string& line);
 
  private:
   void clear_live();

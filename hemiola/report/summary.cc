@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <cstdio>
 #include <filesystem>
 #include <system_error>
 
@@ -48,8 +49,13 @@ void write_summary(const std::string& folder, const Summary& summary) {
 
 MetricsFile::MetricsFile(const std::string& folder) : path_(folder + "/metrics.jsonl") {
   make_folder(folder);
-  fd_ = ::open(path_.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0666);
-  if (fd_ < 0) {
+  // A leader that was taken for dead may wake, and add to the file that it has open.
+  std::error_code error;
+  const bool taken =
+      std::filesystem::is_regular_file(std::filesystem::symlink_status(path_, error));
+  const std::string name = taken ? path_ + ".part" + std::to_string(::getpid()) + "-0" : path_;
+  fd_ = ::open(name.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0666);
+  if (fd_ < 0 || (taken && ::rename(name.c_str(), path_.c_str()) != 0)) {
     throw UserError("cannot write " + path_ + ": " + std::generic_category().message(errno));
   }
 }

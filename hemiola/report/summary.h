@@ -50,6 +50,15 @@ struct WorkerTotals {
   void add_earlier(const WorkerTotals& earlier);
 };
 
+// What a run that ended early has done beyond its last measured epoch.
+struct Beyond {
+  double share = 0;             // of the next epoch that is trained
+  double seconds = 0;           // that this took
+  bool again = false;           // the checkpoint is without it, so that runs are equal bit by bit
+  bool saved = false;           // the saved model is with it
+  std::vector<Metric> metrics;  // of that model; empty: they would have taken too long
+};
+
 // Sums over all nodes and workers of the job.
 struct RunTotals {
   uint64_t samples = 0;
@@ -61,6 +70,7 @@ struct RunTotals {
   uint64_t view_changes = 0;
   History::Counts history;
   bool ended_early = false;  // in order, on request; epochs has the complete ones
+  Beyond beyond;
   WorkerStats tables;
   std::string compress;   // the codec that `auto` has chosen, and why
   DelayHistogram delays;  // of steps under averages
@@ -76,6 +86,7 @@ struct CheckpointTotals {
   uint64_t bytes = 0;          // of those written
   double blocked = 0;          // seconds that training was stopped for them
   double longest_blocked = 0;  // for one of them
+  bool has_last = false;       // that of the end of the run is whole
 };
 
 // The checkpoint that the run was resumed from.

@@ -29,6 +29,13 @@ std::string name_of(const Manifest& m) {
   return "the checkpoint of epoch " + std::to_string(m.epoch());
 }
 
+bool are_alike(const ReplicaSet& replicas, WorkerId worker, const Checkpoints::Sum& sum) {
+  if (replicas.shared()) return true;
+  const double own = values_print(replicas.of(worker).rows(), replicas.layout());
+  const double first = sum({worker.value == 0 ? own : 0})[0];
+  return sum({own == first ? 0.0 : 1.0})[0] == 0;
+}
+
 }  // namespace
 
 Checkpoints::Checkpoints(CheckpointOptions options, Manifest about, JobData data, double elapsed,
@@ -47,6 +54,8 @@ void Checkpoints::at(const Point& point, WorkerPort& port, const Sum& sum) {
   if (!due(point, port, sum)) return;
   const Instant start = port.now();
   const bool speaks = port.worker() == point.tables.place().first_worker();
+  if (point.last) settle(point.tables.place(), port, sum);
+  if (speaks) has_last_ = false;
   const Next next = agree(point, speaks, sum);
   const Seen folder = next.sequence == 0 ? Seen::not_by_all
                       : !next.has_folder ? Seen::by_all
@@ -65,6 +74,26 @@ void Checkpoints::at(const Point& point, WorkerPort& port, const Sum& sum) {
   totals_.longest_blocked = std::max(totals_.longest_blocked, blocked);
 }
 
+std::optional<Checkpoints::Contents> Checkpoints::hold(const Point& point, WorkerPort& port,
+                                                       const Sum& sum) {
+  auto contents = content(point, port, sum);
+  if (!contents) return contents;
+  for (ShardContent& one : *contents) one.detach();
+  sum({});
+  return contents;
+}
+
+// Node 0 waits last. While it waits for the disk it would not notice that another node has died.
+bool Checkpoints::settle(const Place& place, WorkerPort& port, const Sum& sum) {
+  const bool speaks = port.worker() == place.first_worker();
+  const bool leads = port.worker().value == 0;
+  if (speaks && !leads) background_.wait();
+  const bool failed = sum({speaks && part_failed_ ? 1.0 : 0.0})[0] > 0;
+  if (leads && failed) hurry_ = true;
+  if (leads) background_.wait();
+  return sum({speaks && was_full_ ? 1.0 : 0.0})[0] > 0;
+}
+
 // Worker 0's clock decides, so the others must hear of it.
 bool Checkpoints::due(const Point& point, WorkerPort& port, const Sum& sum) const {
   if (options_.every.never()) return false;
@@ -78,7 +107,6 @@ bool Checkpoints::due(const Point& point, WorkerPort& port, const Sum& sum) cons
 Checkpoints::Next Checkpoints::agree(const Point& point, bool speaks, const Sum& sum) {
   std::vector<double> own(4);
   const bool leads = speaks && point.tables.place().self.value == 0;
-  if (speaks && point.last) background_.wait();
   if (leads) {
     const uint32_t sequence = next_sequence(options_.folder);
     own[0] = sequence;
@@ -145,7 +173,7 @@ Checkpoints::Seen Checkpoints::seen(const Point& point, uint32_t sequence, bool 
 bool Checkpoints::copy(const Point& point, uint32_t sequence, WorkerPort& port, const Sum& sum) {
   const bool speaks = port.worker() == point.tables.place().first_worker();
   if (point.gather) point.gather();
-  const auto own = content(point, port, sum);
+  const auto own = point.held ? *point.held : content(point, port, sum);
   if (!own) return false;
   if (speaks) begin_writing(point, sequence, *own);
   sum({});
@@ -157,14 +185,18 @@ bool Checkpoints::copy(const Point& point, uint32_t sequence, WorkerPort& port, 
 std::optional<Checkpoints::Contents> Checkpoints::content(const Point& point, WorkerPort& port,
                                                           const Sum& sum) {
   const bool speaks = port.worker() == point.tables.place().first_worker();
+  const bool alike = point.replicas && are_alike(*point.replicas, port.worker(), sum);
   for (int tries = 0; tries < kTries; ++tries) {
     Contents contents;
     if (speaks && point.replicas) {
-      contents.emplace_back(*point.replicas, [&](StateFields& fields) {
-        KeepCall keep;
-        keep.fields = &fields;
-        port.call(keep);
-      });
+      contents.emplace_back(
+          *point.replicas,
+          [&](StateFields& fields) {
+            KeepCall keep;
+            keep.fields = &fields;
+            port.call(keep);
+          },
+          alike);
     }
     for (uint32_t t = 0; speaks && !point.replicas && t < point.tables.size(); ++t) {
       contents.emplace_back(point.tables.rows(TableId{t}));
@@ -187,7 +219,7 @@ std::optional<Checkpoints::Contents> Checkpoints::content(const Point& point, Wo
 
 void Checkpoints::begin_writing(const Point& point, uint32_t sequence, const Contents& contents) {
   const Place& place = point.tables.place();
-  hurry_ = false;
+  hurry_ = was_full_ = false;
   begun_.push_back(sequence);
   if (begun_.size() > options_.keep + 1) begun_.erase(begun_.begin());
   auto writing = std::make_shared<Writing>();
@@ -199,8 +231,11 @@ void Checkpoints::begin_writing(const Point& point, uint32_t sequence, const Con
   manifest.workers = place.workers_per_node;
   manifest.examples = point.examples;
   for (const PassTotals& pass : point.passes) manifest.agenda.close(manifest.agenda.pass(), pass);
+  for (const BlockDone& block : point.blocks) manifest.agenda.add(manifest.agenda.pass(), block);
+  manifest.cut = point.cut;
   manifest.epochs = point.epochs();
   writing->path = path_of(sequence);
+  writing->last = point.last;
   writing->node = place.self.value;
   for (size_t i = 0; i < contents.size(); ++i) {
     const std::string name = manifest.averages ? replicas_name(writing->node)
@@ -231,8 +266,9 @@ void Checkpoints::end_of_writing(const std::shared_ptr<Writing>& writing) {
   } catch (const std::exception& error) {
     ++failed_;
     part_failed_ = true;
-    log_(Level::warning,
-         name_of(writing->manifest) + " was not written, training goes on: " + error.what());
+    was_full_ = says_full(error.what());
+    log_(Level::warning, name_of(writing->manifest) + " was not written" +
+                             (writing->last ? ": " : ", training goes on: ") + error.what());
     if (writing->node == 0) remove_checkpoint(writing->path, store_);
   }
 }
@@ -260,6 +296,7 @@ void Checkpoints::publish(Writing& writing) {
     [[maybe_unused]] const int ignored = store_.remove(writing.path + "/" + part_file(n));
   }
   ++written_;
+  has_last_ = writing.last;
   bytes_ += manifest.bytes();
   const NumberRange useless{options_.resumed + 1, options_.last_before + 1};
   remove_old(options_.folder, manifest.sequence, options_.keep, store_, useless);
@@ -273,7 +310,7 @@ Manifest Checkpoints::wait_for_part(const Writing& writing, uint32_t node) const
     if (waited.count() >= options_.patience_seconds ||
         hurried.count() >= options_.short_patience_seconds) {
       throw UserError("node " + std::to_string(node) + " has not written its part into " +
-                      writing.path + "; all nodes must see this folder");
+                      writing.path + (hurry_ ? "" : "; all nodes must see this folder"));
     }
     std::this_thread::sleep_for(look);
     if (waited < kSayWait && waited + look >= kSayWait) {
@@ -296,6 +333,7 @@ CheckpointTotals Checkpoints::totals() const {
   totals.written = written_;
   totals.failed = failed_;
   totals.bytes = bytes_;
+  totals.has_last = has_last_;
   return totals;
 }
 

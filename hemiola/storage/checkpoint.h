@@ -1,6 +1,6 @@
 // Writes the checkpoints of a run while training goes on.
 //
-// At the end of an epoch, when no worker trains, the nodes agree on the next checkpoint. Each node
+// When no worker trains, mostly between epochs, the nodes agree on the next checkpoint. Each node
 // copies its rows into buffers and trains on; a thread writes the buffers to a file, syncs it, and
 // puts a small file beside it. When node 0 has found the small files of all nodes, it writes the
 // manifest and removes old checkpoints. So the last whole checkpoint always stays.
@@ -43,16 +43,22 @@ class Checkpoints {
   // Waits for the checkpoint that is being written.
   ~Checkpoints();
 
-  // The end of an epoch, after its evaluation.
+  // By file; empty for workers that do not speak for their node.
+  using Contents = std::vector<ShardContent>;
+
+  // Where the run stands.
   struct Point {
     const std::vector<PassTotals>& passes;
     double elapsed = 0;  // seconds since the run began
-    bool last = false;   // the last epoch
+    bool last = false;   // of the run
     const TableSet& tables;
     ReplicaSet* replicas = nullptr;
     uint64_t examples = 0;         // in a pass
     std::function<void()> gather;  // brings the whole model to each node; all workers call it
     std::function<std::vector<EpochRecord>()> epochs;
+    std::vector<BlockDone> blocks;   // of the next pass that are done,
+    uint64_t cut = 0;                // as in Manifest
+    const Contents* held = nullptr;  // is written in place of the present state
 
     uint32_t epoch() const { return static_cast<uint32_t>(passes.size() / 2); }
     bool moves() const;  // rows may move between nodes at any time
@@ -62,8 +68,15 @@ class Checkpoints {
   // learnt is in the tables, or in replicas at rest.
   using Sum = std::function<std::vector<double>(std::vector<double>)>;  // over all workers
   void at(const Point& point, WorkerPort& port, const Sum& sum);
-  // On node 0: there is one of this time of the run, or a later one.
-  bool has(double elapsed) const { return last_elapsed_ >= elapsed; }
+  // As at(), but copies the state into memory, for Point::held.
+  std::optional<Contents> hold(const Point& point, WorkerPort& port, const Sum& sum);
+  // As at(): waits for the checkpoint that is being written. True for all if a disk was too full.
+  bool settle(const Place& place, WorkerPort& port, const Sum& sum);
+  // On node 0: workers that have trained for so many `seconds` without a break should take one.
+  bool is_overdue(double elapsed, double seconds) const {
+    const double every = options_.every.seconds;
+    return every > 0 && elapsed - last_elapsed_ >= every && seconds >= every / 4;
+  }
 
   // The view changes: node 0 now waits only briefly for other nodes.
   void hurry() { hurry_ = true; }
@@ -74,6 +87,7 @@ class Checkpoints {
   // REQUIRES: no worker runs.
   const std::vector<uint32_t>& begun() const { return begun_; }
   const std::string& folder() const { return options_.folder; }
+  const Manifest& about() const { return about_; }
 
   // What this node counted. Call it after finish().
   CheckpointTotals totals() const;
@@ -85,6 +99,7 @@ class Checkpoints {
     std::string path;
     std::vector<std::shared_ptr<ShardFile>> files;  // by table; averages: the replicas
     uint32_t node = 0;
+    bool last = false;
   };
 
   bool due(const Point& point, WorkerPort& port, const Sum& sum) const;
@@ -98,8 +113,6 @@ class Checkpoints {
   enum class Seen : uint8_t { not_by_all, by_all, by_carrier };  // some nodes send their parts
   Seen seen(const Point& point, uint32_t sequence, bool speaks, const Sum& sum);
   bool copy(const Point& point, uint32_t sequence, WorkerPort& port, const Sum& sum);
-  // By file; empty for workers that do not speak for their node.
-  using Contents = std::vector<ShardContent>;
   std::optional<Contents> content(const Point& point, WorkerPort& port, const Sum& sum);
   void begin_writing(const Point& point, uint32_t sequence, const Contents& contents);
   void end_of_writing(const std::shared_ptr<Writing>& writing);
@@ -118,6 +131,7 @@ class Checkpoints {
   std::atomic<uint64_t> written_{0}, failed_{0}, bytes_{0};
   std::atomic<bool> part_failed_{false};  // this node's part, since the nodes last agreed
   std::atomic<bool> hurry_{false};
+  std::atomic<bool> was_full_{false}, has_last_{false};  // of the latest that was begun
   bool said_blind_ = false;  // the log already says that not all nodes see the folder
   Background background_;
 };

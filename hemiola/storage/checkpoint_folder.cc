@@ -168,4 +168,19 @@ void remove_checkpoint(const std::string& checkpoint, const FileStore& store) {
   [[maybe_unused]] const int ignored = store.remove(checkpoint);  // harmless without a manifest
 }
 
+std::string spare_checkpoint(const std::string& folder) {
+  const auto newest = newest_good(folder, [](const std::string&) {});
+  for (const CheckpointPlace& place : checkpoints_in(folder)) {
+    if (newest && place.path == newest->path) continue;
+    remove_checkpoint(place.path, disk());
+    if (!is_there(place.path)) return place.path;
+  }
+  return "";
+}
+
+bool says_full(std::string_view error) {
+  return error.find(error_text(ENOSPC)) != error.npos ||
+         error.find(error_text(EDQUOT)) != error.npos;
+}
+
 }  // namespace hemiola

@@ -61,5 +61,11 @@ struct NumberRange {
 void remove_old(const std::string& folder, uint32_t newest, uint32_t keep, const FileStore& store,
                 NumberRange useless = {});
 void remove_checkpoint(const std::string& checkpoint, const FileStore& store);
+// Removes the oldest checkpoint, but never the newest whole one. Returns its path; empty: there is
+// none to spare. REQUIRES: nobody writes.
+std::string spare_checkpoint(const std::string& folder);
+
+// Whether an error's text says that a disk or a quota is full.
+bool says_full(std::string_view error);
 
 }  // namespace hemiola

@@ -41,8 +41,7 @@ CheckpointEvery parse_every(std::string_view text) {
 }
 
 void declare(Settings& s, CheckpointOptions& o) {
-  s.add("checkpoint.every", o.every, parse_every,
-        "how often, at the end of an epoch: none, N epochs, N s, N min, N h");
+  s.add("checkpoint.every", o.every, parse_every, "how often: none, N epochs, N s, N min, N h");
   s.add("checkpoint.keep", o.keep, "checkpoints that are kept").from(1, 1e6);
   s.add("checkpoint.dir", o.folder,
         "folder, which all nodes must see; else checkpoints/ in the run's folder");

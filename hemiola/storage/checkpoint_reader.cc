@@ -166,14 +166,20 @@ CheckpointReader::RowsIn CheckpointReader::rows_in(const SafetensorsFile& file,
 
 void CheckpointReader::open_replicas(size_t table) {
   Table& t = tables_[table];
+  const StoredTable& s = spec(table);
   const Manifest& m = good_.manifest;
   for (uint32_t w = 0; w < m.nodes * m.workers; ++w) {
     const SafetensorsFile& file = *files_[w / m.workers];
-    const std::string name = "worker." + std::to_string(w) + "." + spec(table).name;
-    if (w == 1 && !file.find(name)) break;  // nodes that lend or merge have one model
-    t.replicas.push_back(rows_in(file, name, spec(table).rows, spec(table).row_length()));
+    const std::string name = std::to_string(w) + "." + s.name;
+    if (w > 0 && file.find("state." + name)) {
+      t.replicas.push_back(rows_in(file, "state." + name, s.rows, s.state_columns));
+      continue;
+    }
+    if (w == 1 && !file.find("worker." + name)) break;  // all have the same model
+    t.replicas.push_back(rows_in(file, "worker." + name, s.rows, s.row_length()));
   }
-  t.mean = rows_in(*files_[0], "mean." + spec(table).name, spec(table).rows, spec(table).columns);
+  const std::string mean = "mean." + s.name;
+  t.mean = files_[0]->find(mean) ? rows_in(*files_[0], mean, s.rows, s.columns) : t.replicas[0];
 }
 
 void CheckpointReader::row(TableId table, Key key, std::span<float> row) const {
@@ -188,7 +194,7 @@ void CheckpointReader::row(TableId table, Key key, std::span<float> row) const {
   std::vector<float> one(row.size());
   std::vector<double> sum(state.size());
   for (const RowsIn& replica : t.replicas) {
-    replica.copy(key.value, one);
+    replica.copy(key.value, std::span(one).last(replica.length));
     for (size_t i = 0; i < sum.size(); ++i) sum[i] += one[s.columns + i];
   }
   for (size_t i = 0; i < sum.size(); ++i) {
@@ -199,7 +205,10 @@ void CheckpointReader::row(TableId table, Key key, std::span<float> row) const {
 void CheckpointReader::replica_row(WorkerId worker, TableId table, Key key,
                                    std::span<float> row) const {
   if (!find(table, key, row)) return;
-  tables_[table.value].replicas.at(worker.value).copy(key.value, row);
+  const auto& replicas = tables_[table.value].replicas;
+  const RowsIn& own = replicas.at(replicas.size() == 1 ? 0 : worker.value);
+  if (own.length < row.size()) replicas[0].copy(key.value, row);
+  own.copy(key.value, row.last(own.length));
 }
 
 std::unique_ptr<StateFields> CheckpointReader::kept(uint32_t node) const {
@@ -230,7 +239,7 @@ std::vector<float> CheckpointReader::momentum() const {
 
 // The tensor may start at any address.
 void CheckpointReader::RowsIn::copy(size_t row, std::span<float> out) const {
-  HEMIOLA_CHECK(out.size() == length && (row + 1) * length * sizeof(float) <= bytes.size());
+  HEMIOLA_CHECK(out.size() <= length && (row + 1) * length * sizeof(float) <= bytes.size());
   std::memcpy(out.data(), bytes.data() + row * length * sizeof(float), out.size_bytes());
 }
 

@@ -62,13 +62,14 @@ class CheckpointReader {
   // A tensor of rows.
   struct RowsIn {
     std::span<const std::byte> bytes;
-    size_t length = 0;  // of a row
-    void copy(size_t row, std::span<float> out) const;
+    size_t length = 0;                                  // of a row
+    void copy(size_t row, std::span<float> out) const;  // its first floats
   };
   // Where to find the rows of a table.
   struct Table {
     std::optional<StoredRows> rows;
-    std::vector<RowsIn> replicas;  // averages: by worker
+    // Averages, by worker: the ends of rows. What is missing is as the first worker has it.
+    std::vector<RowsIn> replicas;
     RowsIn mean;
     RowMatch match;
   };

@@ -89,6 +89,7 @@ void fields(F& f, RunOf& run) {
   f("examples", m.examples), f("data", m.data);
   f("averages", m.averages), f("replicas", m.replicas);
   f("epochs", m.epochs), f("agenda", m.agenda);
+  f.maybe("cut", m.cut, !m.agenda.done().empty());
 }
 
 template <class F>

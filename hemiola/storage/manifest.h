@@ -79,7 +79,8 @@ struct Manifest {
   bool averages = false;             // has replicas instead of shards
   std::vector<StoredFile> replicas;  // by node
   Agenda agenda;                     // which work is done
-  std::vector<EpochRecord> epochs;   // finished ones, for people
+  uint64_t cut = 0;  // hash of the plan of blocks, if the agenda has some of an unfinished epoch
+  std::vector<EpochRecord> epochs;  // finished ones, for people
 
   std::vector<StoredFile> files() const;  // all but manifest.json
   uint64_t bytes() const;                 // of these files

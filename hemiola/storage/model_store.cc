@@ -53,6 +53,20 @@ uint32_t ModelSaver::epoch_there() const {
   }
 }
 
+// Without their drafts they have nothing to put in place.
+void ModelSaver::fence() {
+  fenced_ = text_in(folder_ + "/" + std::string(kManifestFile));
+  for (const std::string& name : names_in(folder_)) {
+    for (const std::string_view draft : {".safetensors.part", ".txt.part", ".json.part"}) {
+      const size_t at = name.find(draft);
+      if (at == name.npos || name.find('-', at) == name.npos) continue;
+      if (name.find_first_not_of("0123456789-", at + draft.size()) != name.npos) continue;
+      std::error_code ignored;
+      fs::remove(folder_ + "/" + name, ignored);
+    }
+  }
+}
+
 std::string ModelSaver::shard_of(size_t table, uint32_t node) const {
   const std::string& name = manifest_.tables[table].name;
   return shard_name(epoch_ > 0 ? name + "-" + std::to_string(epoch_) : name, node);
@@ -75,6 +89,7 @@ std::vector<double> ModelSaver::step(uint32_t number, std::span<const double> su
   try {
     if (number == 0) {
       for (StoredTable& table : manifest_.tables) table.shards.clear();
+      drafts_.clear();
       elsewhere_.clear();
       failure_.clear();
       write_shards(out);
@@ -157,6 +172,7 @@ void ModelSaver::remove_old_model() {
   const std::string path = folder_ + "/" + std::string(kManifestFile);
   old_.clear();
   if (!fs::exists(path)) return;
+  if (fenced_ && *fenced_ != text_in(path)) throw UserError("another node has written " + path);
   Manifest old;
   try {
     old = read_manifest(folder_);

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -41,6 +42,10 @@ class ModelSaver {
   void set_epoch(uint32_t epoch);
   // On node 0: set_epoch() of the model in the folder; 0: there is none that has it.
   uint32_t epoch_there() const;
+
+  // On node 0, before any node takes the first step. Nodes that were taken for dead while they
+  // saved may wake: from now on they cannot touch the model.
+  void fence();
 
   // How many numbers step() returns.
   size_t length() const;
@@ -80,6 +85,7 @@ class ModelSaver {
   std::vector<std::unique_ptr<SafetensorsWriter>> shards_;  // by table, until committed
   Drafts drafts_;  // of the first node: the other files, the manifest last
   std::string failure_;
+  std::optional<std::string> fenced_;  // the manifest in the folder at that time
   uint64_t bytes_ = 0;
   std::vector<uint32_t> elsewhere_;
 };

@@ -40,6 +40,14 @@ class Named final : public StateFields {
 
 }  // namespace
 
+double values_print(float* replica, const ReplicaLayout& layout) {
+  uint64_t print = 0;
+  layout.for_each_run(replica, [&](const float* values, size_t, size_t n) {
+    print = mix(print, fingerprint_of({values, n}));
+  });
+  return static_cast<double>(print >> 11);
+}
+
 // Remembers where rows that may move are now: they stay readable there until workers tick, even if
 // another node becomes their owner.
 ShardContent::ShardContent(const Rows& rows) {
@@ -70,15 +78,20 @@ ShardContent::ShardContent(const Rows& rows) {
 }
 
 ShardContent::ShardContent(const ReplicaSet& replicas,
-                           const std::function<void(StateFields&)>& keep) {
+                           const std::function<void(StateFields&)>& keep, bool alike) {
+  const ReplicaLayout& layout = replicas.layout();
   const Place& place = replicas.place();
   for (uint32_t w = 0; w < place.workers_per_node; ++w) {
     const WorkerId worker{place.first_worker().value + w};
     if (replicas.shared() && worker.value > 0) break;  // all have the same model
-    add_replica("worker." + std::to_string(worker.value) + ".", replicas.of(worker).rows(),
-                replicas.layout(), false);
+    const bool whole = !alike || worker.value == 0;
+    add_replica((whole ? "worker." : "state.") + std::to_string(worker.value) + ".",
+                replicas.of(worker).rows(), layout, whole ? Columns::all : Columns::state);
   }
-  if (place.self.value == 0) add_replica("mean.", replicas.mean(), replicas.layout(), true);
+  if (place.self.value == 0 && values_print(replicas.mean(), layout) !=
+                                   values_print(replicas.of(WorkerId{0}).rows(), layout)) {
+    add_replica("mean.", replicas.mean(), layout, Columns::values);
+  }
   Named named;
   keep(named);
   metadata_ = std::move(named.numbers);
@@ -89,12 +102,14 @@ ShardContent::ShardContent(const ReplicaSet& replicas,
 }
 
 void ShardContent::add_replica(const std::string& name, float* replica, const ReplicaLayout& layout,
-                               bool values_only) {
+                               Columns columns) {
   for (uint32_t t = 0; t < layout.tables().size(); ++t) {
     const TableSpec& spec = layout.tables()[t];
-    const float* base = replica + layout.table_at(TableId{t});
+    const size_t from = columns == Columns::state ? spec.values() : 0;
+    const float* base = replica + layout.table_at(TableId{t}) + from;
     const size_t stride = layout.stride(TableId{t});
-    const size_t length = values_only ? spec.values() : spec.row_length;
+    const size_t length = columns == Columns::values ? spec.values() : spec.row_length - from;
+    if (length == 0) continue;
     add(name + spec.name, DType::f32, {spec.rows, length}, [=, n = spec.rows](const Sink& sink) {
       for (size_t i = 0; i < n; ++i) sink(std::as_bytes(std::span(base + i * stride, length)));
     });
@@ -110,6 +125,15 @@ double ShardContent::key_sum_of_all(uint32_t rows) {
   double sum = 0;
   for (uint32_t k = 0; k < rows; ++k) sum += share_of(Key{k});
   return sum;
+}
+
+void ShardContent::detach() {
+  size_t size = 0;
+  for (const TensorInfo& tensor : tensors_) size += tensor.bytes();
+  auto copy = std::make_shared<std::vector<std::byte>>();
+  copy->reserve(size);
+  feed([&](std::span<const std::byte> b) { copy->insert(copy->end(), b.begin(), b.end()); });
+  feeds_ = {[copy](const Sink& sink) { sink(*copy); }};
 }
 
 void ShardContent::feed(const Sink& sink) const {

@@ -20,6 +20,9 @@ namespace hemiola {
 // Gets pieces of data in order.
 using Sink = std::function<void(std::span<const std::byte>)>;
 
+// A hash of a replica without the optimiser's state, exact in a double.
+double values_print(float* replica, const ReplicaLayout& layout);
+
 // The tensors of a file. REQUIRES: no worker trains from the constructor until feed() has returned.
 class ShardContent {
  public:
@@ -37,7 +40,17 @@ class ShardContent {
   //   average.NAME      f32 [length]            residuals, momentum
   //
   // Numbers of the scheme are in the file's metadata, as "average.NAME".
-  ShardContent(const ReplicaSet& replicas, const std::function<void(StateFields&)>& keep);
+  //
+  // `alike`: all replicas have the same values. Then workers but the first have only
+  //
+  //   state.W.TABLE     f32 [rows, state columns], if there are any
+  //
+  // The mean is left out where it has the values of the first worker.
+  ShardContent(const ReplicaSet& replicas, const std::function<void(StateFields&)>& keep,
+               bool alike);
+
+  // Takes a copy of everything, so that workers may train before feed().
+  void detach();
 
   const std::vector<TensorInfo>& tensors() const { return tensors_; }
   const TextPairs& metadata() const { return metadata_; }
@@ -55,8 +68,9 @@ class ShardContent {
   using Feed = std::function<void(const Sink&)>;
 
   void add(std::string name, DType type, std::vector<uint64_t> shape, Feed feed);
+  enum class Columns : uint8_t { all, values, state };
   void add_replica(const std::string& name, float* replica, const ReplicaLayout& layout,
-                   bool values_only);
+                   Columns columns);
 
   std::vector<TensorInfo> tensors_;
   std::vector<Feed> feeds_;

@@ -40,6 +40,8 @@ class TableMachine : public TableSurvivor {
   void on(Event& event, Instant now, Outbox& out) override;
 
   TableSalvage salvage() override;
+  // All rows that the node before this one has changed; nullptr: some may be missing.
+  const BackupShelf* whole_backups() const { return vouches_ ? backups_.shelf() : nullptr; }
 
   // By table: rows that had to return to their initial values when this generation began.
   const std::vector<uint64_t>& rows_lost() const { return rows_lost_; }

@@ -18,7 +18,7 @@ bool may_differ(std::string_view key) {
                                 "data.valid",        "data.test",      "data.train_labels",
                                 "data.test_labels",  "data.analogies", "data.similarity",
                                 "data.packed",       "data.memory_mb", "model.l2",
-                                "data.vocab"};
+                                "data.vocab",        "train.time"};
   return std::any_of(kSections.begin(), kSections.end(),
                      [&](std::string_view s) { return key.starts_with(s); }) ||
          std::find(kKeys.begin(), kKeys.end(), key) != kKeys.end();

@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <utility>
 
+#include "hemiola/cluster/dealer.h"
 #include "hemiola/core/check.h"
 #include "hemiola/data/files/publish.h"
 #include "hemiola/report/standing.h"
@@ -74,6 +75,9 @@ ResumeFlags checkpoint_to_resume(const Job& job, const Flags& flags, const std::
   require_fits(manifest, job);
   std::string text = "resumes from " + good->path + ", epoch " + std::to_string(manifest.epoch());
   if (job.train.epochs > 0) text += " of " + std::to_string(job.train.epochs);
+  if (const size_t blocks = manifest.agenda.done().size(); blocks > 0) {
+    text += " and " + std::to_string(blocks) + (blocks == 1 ? " block" : " blocks");
+  }
   const ResumePlan plan = resume_plan(manifest, job);
   if (!plan.text.empty()) text += "; " + plan.text;
   progress.text(text + "\n");
@@ -100,6 +104,9 @@ std::unique_ptr<const Resumed> resumed_from(const Job& job, const Flags& flags,
   const bool again = other_data && (complete || settings.open);
   if (other_data) good.manifest.agenda.go_on_with_other_data(again ? 0 : 2 * settings.epochs);
   if (again) good.manifest.epochs.clear();
+  const bool cut_anew =
+      !good.manifest.agenda.done().empty() &&
+      good.manifest.cut != hash_of(loaded.task->plan(planned_workers(job, flags)));
   CheckpointReader checkpoint(std::move(good), data_of(loaded));
   if (checkpoint.finds_few()) {
     throw UserError("these data lack most of what the model has learnt (" + checkpoint.changes() +
@@ -113,7 +120,13 @@ std::unique_ptr<const Resumed> resumed_from(const Job& job, const Flags& flags,
     text += other_data ? "; the run was complete, so its epochs begin again on these data"
                        : "the run is complete; with a larger train.epochs it goes on";
   }
-  return std::make_unique<const Resumed>(std::move(checkpoint), plan, std::move(text));
+  if (cut_anew && !complete) {
+    text += text.empty() ? "" : "; ";
+    text +=
+        "the data are cut into other blocks now, so the unfinished epoch begins again, with what "
+        "it has learnt";
+  }
+  return std::make_unique<const Resumed>(std::move(checkpoint), plan, std::move(text), cut_anew);
 }
 
 Learnt learnt_before(const Job& job, const Flags& flags) {

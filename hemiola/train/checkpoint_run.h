@@ -34,6 +34,7 @@ struct Resumed {
   CheckpointReader checkpoint;
   ResumePlan plan;
   std::string text;  // for people: what has changed in the data, and what follows; may be empty
+  bool cut_anew = false;  // the blocks that are done of an unfinished epoch are others now
 };
 // nullptr: the run does not resume. Throws UserError if the checkpoint does not fit the data.
 std::unique_ptr<const Resumed> resumed_from(const Job& job, const Flags& flags,

@@ -54,13 +54,51 @@ void refuse_divergence(const NodeShare& share, std::span<const PassTotals> passe
                   "; lower train.rate, or take fewer workers");
 }
 
+RunTotals totals_of_all(WorkerTotals spent, const NodeCounters& node, const TableSet& tables,
+                        WorkerId worker, const Checkpoints::Sum& sum) {
+  const Place& place = tables.place();
+  std::vector<double> own = {spent.time.compute,
+                             spent.time.evaluate,
+                             spent.time.idle,
+                             spent.time.average,
+                             static_cast<double>(node.bytes_sent),
+                             static_cast<double>(node.messages),
+                             node.cpu_seconds,
+                             static_cast<double>(spent.gaps.held),
+                             static_cast<double>(spent.gaps.passed_over)};
+  const auto delays = spent.delays.pack();
+  own.insert(own.end(), delays.begin(), delays.end());
+  const size_t own_values = own.size();
+  const StatsSum packing(tables.size(), place.nodes, place.workers());
+  const auto packed = packing.pack(spent.tables, worker);
+  own.insert(own.end(), packed.begin(), packed.end());
+  const auto sums = sum(std::move(own));
+  RunTotals totals;
+  totals.time.compute = sums[0];
+  totals.time.evaluate = sums[1];
+  totals.time.idle = sums[2];
+  totals.time.average = sums[3];
+  totals.bytes_sent = static_cast<uint64_t>(sums[4]);
+  totals.messages = static_cast<uint64_t>(sums[5]);
+  totals.cpu_seconds = sums[6];
+  totals.gaps = {static_cast<uint64_t>(sums[7]), static_cast<uint64_t>(sums[8])};
+  totals.rounds = std::move(spent.rounds);
+  totals.delays = DelayHistogram::unpack(
+      std::span(sums).subspan(own_values - DelayHistogram::kPacked, DelayHistogram::kPacked));
+  totals.tables = packing.unpack(std::span(sums).subspan(own_values));
+  const TableStats job = totals.tables.total();
+  totals.time.wait_rows = job.wait_rows.seconds();
+  totals.time.wait_clock = job.wait_clock.seconds();
+  return totals;
+}
+
 LiveState live_state(const NodeShare& share, uint32_t first, uint32_t epoch, uint64_t examples,
-                     double seconds) {
+                     double seconds, uint64_t before) {
   LiveState live;
   live.nodes = share.tables.place().nodes;
   const auto per_epoch = static_cast<double>(std::max<uint64_t>(share.examples_per_epoch, 1));
   const double here = static_cast<double>(examples) * live.nodes;
-  const double all = first * per_epoch + here;
+  const double all = first * per_epoch + static_cast<double>(before) + here;
   live.epoch = epoch + 1;
   if (!share.settings.open) live.epochs = share.settings.epochs;
   live.epoch_share = std::clamp(all / per_epoch - epoch, 0.0, 1.0);

@@ -20,8 +20,13 @@ std::vector<EpochRecord> records_of(const NodeShare& share, std::span<const Pass
 // than it began, and than guessing; that reads all data.
 void refuse_divergence(const NodeShare& share, std::span<const PassTotals> passes, bool thorough);
 
-// How far `epoch` is, from the examples and seconds of this node since epoch `first` began.
+// Adds up the counters of all workers, each of which calls it.
+RunTotals totals_of_all(WorkerTotals spent, const NodeCounters& node, const TableSet& tables,
+                        WorkerId worker, const Checkpoints::Sum& sum);
+
+// How far `epoch` is, from the examples and seconds of this node since it began in epoch `first`,
+// of which `before` examples were done.
 LiveState live_state(const NodeShare& share, uint32_t first, uint32_t epoch, uint64_t examples,
-                     double seconds);
+                     double seconds, uint64_t before = 0);
 
 }  // namespace hemiola

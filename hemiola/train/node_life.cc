@@ -67,6 +67,7 @@ void NodeLife::renew(NodeCore& core, const View& view) {
   restore.lost_rows = row_source_.get();
   core.replace(MachineId::average, nullptr);
   if (share_) {
+    concluded_ = share_->concluded;
     earlier_ = std::move(share_->earlier);
     auto& tables = earlier_[0].tables.tables;
     tables.resize(tables_->size());
@@ -128,7 +129,9 @@ void NodeLife::make_share(bool leads) {
   share_->saver = saver_.get();
   share_->checkpoints = checkpoints;
   share_->counters = counters;
-  if (leads && listener) share_->listener = listener();
+  share_->publish = publish;
+  share_->concluded = concluded_;
+  if (leads && listener && concluded_ == Concluded::not_yet) share_->listener = listener();
 }
 
 }  // namespace hemiola

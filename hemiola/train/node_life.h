@@ -39,6 +39,11 @@ class NodeLife {
   // Runs one worker of this node, from JobStarted on.
   void run(WorkerPort& port) { run_worker(port, *share_); }
 
+  // REQUIRES: no worker runs.
+  Concluded concluded() const { return share_ ? share_->concluded : concluded_; }
+  // Under the present membership; nullptr: this node does not work in it.
+  const NodeShare* share() const { return share_.get(); }
+
   // Set these before the run, or in `enters`, which is called with the first membership that this
   // node is in. `listener` is called under each membership that this node leads.
   std::function<void(const View&)> enters;
@@ -46,6 +51,7 @@ class NodeLife {
   const FileStore* store = &disk();  // by this
   std::function<RunListener*()> listener;
   std::function<NodeCounters()> counters;
+  std::function<void()> publish;       // as in NodeShare
   uint32_t planned_workers;            // the training data are cut for this many; default: all
   const Resumed* resumed = nullptr;    // nullptr: the run does not resume
   Checkpoints* checkpoints = nullptr;  // nullptr: the job writes no checkpoints
@@ -72,6 +78,7 @@ class NodeLife {
   std::unique_ptr<ModelSaver> saver_;
   std::unique_ptr<NodeShare> share_;
   std::vector<WorkerTotals> earlier_;  // by worker
+  Concluded concluded_ = Concluded::not_yet;
 };
 
 }  // namespace hemiola

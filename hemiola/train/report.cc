@@ -37,6 +37,7 @@ void Report::epoch(const EpochRecord& record) {
 }
 
 void Report::done_before(const std::vector<EpochRecord>& records) {
+  saving(0);
   for (size_t e = summary_.epochs.size(); e < records.size(); ++e) {
     add(records[e]);
   }
@@ -73,6 +74,11 @@ void Report::finished(const RunTotals& totals, double seconds) {
   progress_.log(Level::warning, text);
 }
 
+void Report::saving(uint64_t bytes) {
+  saving_.reset();
+  if (bytes > 0) saving_.emplace(progress_, Activity::Is::saving, bytes);
+}
+
 void Report::saved(const std::string& folder, uint64_t bytes,
                    const std::vector<uint32_t>& elsewhere) {
   model_line_ = "model:   " + folder + "  " + human_bytes(bytes) + "\n";
@@ -86,6 +92,7 @@ void Report::saved(const std::string& folder, uint64_t bytes,
 }
 
 void Report::publish() {
+  saving(0);
   // Signals wait until the file is complete, so that no half of it is left.
   sigset_t all, before;
   sigfillset(&all);

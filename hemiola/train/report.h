@@ -7,11 +7,12 @@
 #include "hemiola/job/job.h"
 #include "hemiola/report/progress.h"
 #include "hemiola/report/summary.h"
+#include "hemiola/train/run_node_activity.h"
 #include "hemiola/train/worker.h"
 
 namespace hemiola {
 
-// Thread safety: worker 0 makes the RunListener calls; publish() is called after it has ended.
+// Thread safety: worker 0 makes the RunListener calls; publish() is called by it or after it.
 class Report : public RunListener {
  public:
   // `loaded` must outlive this. Makes the folder. Throws UserError if it cannot.
@@ -23,6 +24,8 @@ class Report : public RunListener {
   void epoch(const EpochRecord& record) override;
   void done_before(const std::vector<EpochRecord>& records) override;
   void finished(const RunTotals& totals, double seconds) override;
+  void saving(uint64_t bytes) override;
+  void warn(const std::string& line) override { progress_.log(Level::warning, line); }
   void kept(uint32_t epoch) override { summary_.kept = epoch; }
   void saved(const std::string& folder, uint64_t bytes,
              const std::vector<uint32_t>& elsewhere) override;
@@ -48,6 +51,7 @@ class Report : public RunListener {
   bool said_unwritten_ = false;
   const Task& task_;
   std::string model_line_;
+  std::optional<Activity> saving_;
   std::vector<uint32_t> elsewhere_;
 };
 

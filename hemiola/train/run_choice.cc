@@ -27,6 +27,17 @@ std::string resumes_from(const Job& job, const std::string& said, const Flags& f
 RunFolder begin_run(const Job& job, const std::optional<std::string>& resume, Flags& flags,
                     Progress& progress) {
   const bool named = !flags.out.empty();
+  if (resume == kResumeIfAny) {
+    const std::string run = named ? flags.out : run_meant("runs/" + job.name, has_checkpoint);
+    // Then this node joins it, and need not wait for the folder.
+    if (job.in_etcd() && is_alive(run)) throw UserError("the run in " + run + " is alive");
+    if (has_checkpoint(run)) return begin_run(job, "", flags, progress);
+    const bool died = named && has_run(run) && !is_there(run + "/summary.json");
+    if (!died) return begin_run(job, std::nullopt, flags, progress);
+    RunFolder folder = RunFolder::resume(run);
+    flags.mark = folder.mark();
+    return folder;
+  }
   const std::string from = resume ? resumes_from(job, *resume, flags) : "";
   std::error_code error;
   const bool continues =

@@ -13,6 +13,10 @@
 
 namespace hemiola {
 
+// For `resume`: as the empty text if there is a checkpoint, else the run begins. So one command
+// serves for the first start and for each retry.
+inline constexpr const char* kResumeIfAny = "auto";
+
 // Begins a run in flags.out, or if that is empty under the next number in runs/NAME.
 //
 // With `resume` the run that it names goes on in its own folder; an empty text means the newest run

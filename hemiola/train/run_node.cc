@@ -8,6 +8,7 @@
 #include <filesystem>
 #include <memory>
 #include <optional>
+#include <sstream>
 #include <string_view>
 
 #include "hemiola/carry/machine.h"
@@ -24,6 +25,8 @@
 #include "hemiola/train/report.h"
 #include "hemiola/train/run_choice.h"
 #include "hemiola/train/run_data.h"
+#include "hemiola/train/run_node_rescue.h"
+#include "hemiola/train/run_node_watch.h"
 #include "hemiola/train/run_options.h"
 #include "hemiola/train/run_settings.h"
 #include "hemiola/train/state_options.h"
@@ -94,15 +97,22 @@ ClusterOptions cluster_options(const Job& job, const Flags& flags, const NodePla
 }
 
 // Where the membership is stored outside of the nodes; nullptr: the leader stores it.
-std::unique_ptr<net::ViewStore> keeper_of_views(const Job& job, const NodePlace& place) {
+// `silence` gets the reason if it does not answer.
+std::unique_ptr<net::ViewStore> keeper_of_views(const Job& job, const NodePlace& place,
+                                                std::string& silence) {
   if (!place.views.empty()) return net::view_service_at(place.views);
   if (!job.in_etcd()) return nullptr;
   const net::EtcdPlace etcd{job.meeting.etcd,
                             net::etcd_key(job.name, place.secret, place.rendezvous),
                             instance_of(place)};
   // The nodes of a running job continue without etcd, so a node that joins later may wait for it.
-  if (!place.comes_later) net::etcd_must_answer(etcd, job.cluster.join_timeout.seconds());
-  return net::views_in_etcd(etcd);
+  auto store = net::views_in_etcd(etcd);
+  try {
+    if (!place.comes_later) net::etcd_must_answer(etcd, job.cluster.join_timeout.seconds());
+  } catch (const UserError& error) {
+    silence = error.what();
+  }
+  return store;
 }
 
 std::string reached_at(const NodePlace& place, const net::Listener& listener) {
@@ -114,13 +124,31 @@ std::string reached_at(const NodePlace& place, const net::Listener& listener) {
 }
 
 namespace {
+std::unique_ptr<Activity> show_loading(const Job& job, const NodePlace& place, Progress& progress) {
+  if (place.self.value != 0 || place.comes_later || !progress.shows_live()) return nullptr;
+  const DataOptions& data = job.data;
+  std::istringstream paths(data.train + "," + data.valid + "," + data.test);
+  uint64_t bytes = 0;
+  for (std::string path; std::getline(paths, path, ',');) bytes += size_of(path);
+  return std::make_unique<Activity>(progress, Activity::Is::loading, bytes);
+}
+
+void serve_files(const Ask& ask, RunData& read, std::optional<RunOffer>& offer) {
+  const FilePlaces data = [&](const std::string& name) { return read.place(name); };
+  FileServer(ask, offer ? offer->fetched(data) : data, offer ? offer->sent() : FilePlaces())
+      .serve();
+}
+
+NodeCounters counters_of(const net::Node& node) {
+  return {node.stats().bytes_sent, node.stats().messages_sent, cpu_seconds()};
+}
 
 // What a node has once its data are read: its part of the job, and of the run on disk.
 class Workplace {
  public:
   // All that it is given must outlive it.
   Workplace(const Job& job, const FarRun& run, const NodePlace& place, const RunData& data,
-            const Ask& ask, Progress& progress)
+            const Ask& ask, ClusterMachine& cluster, Progress& progress)
       : life(job, data.loaded, run_settings(job, run.flags, data.loaded),
              sampling_of(job, *data.loaded.task), place.self,
              job.sync.average.codec == CodecRule::Kind::automatic ? measured_codec_speeds()
@@ -136,11 +164,14 @@ class Workplace {
       far_ = std::make_unique<SendingStore>(ask, NodeId{0}, flags_.out, there_);
     }
     open(place.comes_later);
-    life.enters = [this](const View& view) {
-      if (!join_run(job_, view.run, flags_) && !job_.in_etcd()) return;
-      enter_folder();
-      open(view.begun);
+    life.enters = [this, &cluster](const View& view) {
+      if (join_run(job_, view.run, flags_) || job_.in_etcd()) {
+        enter_folder();
+        open(view.begun);
+      }
+      if (resumed_ && resumed_->cut_anew) cluster.forget_resumed_blocks();
     };
+    life.publish = [this] { publish(); };
     life.lost_rows = [this] {
       return lost_rows(job_, flags_, data_.loaded, checkpoints_.get(), progress_);
     };
@@ -152,17 +183,36 @@ class Workplace {
     if (!job.in_etcd()) report();
   }
 
-  void finish(const JobOver& over) {
+  void rescue(Stranded stranded, NodeCore& core) {
+    if (!checkpoints_ || !life.share()) return;
+    rescuer_.post(
+        rescue_work(std::move(stranded), core, *life.share(), data_of(data_.loaded), progress_));
+  }
+
+  // Once the results are on disk, no death makes a failure of the run.
+  JobOver finish(JobOver over) {
     if (checkpoints_) checkpoints_->finish(over.ok);
-    if (!report_) return;
-    if (checkpoints_) report_->checkpointed(checkpoints_->totals());
-    const bool whole = over.ok && !over.early;
-    if (!over.left && (whole || report_->has_result())) report_->publish();
+    const bool others_go_on = over.left || over.fenced || over.alone;
+    if (life.concluded() != Concluded::not_yet) {
+      return {true, over.reason, false, life.concluded() == Concluded::early, others_go_on};
+    }
+    if (others_go_on || !report_ || !report_->has_result()) return over;
+    try {
+      publish();
+    } catch (const UserError&) {
+      if (over.ok) throw;  // else the job has its reason
+    }
+    return over;
   }
 
   NodeLife life;
 
  private:
+  void publish() {
+    if (checkpoints_) report()->checkpointed(checkpoints_->totals());
+    report()->publish();
+  }
+
   void enter_folder() {
     if (flags_.mark.empty()) return;
     folder_.emplace(RunFolder::join(flags_.out, flags_.mark));
@@ -203,9 +253,15 @@ class Workplace {
   std::unique_ptr<const Resumed> resumed_;
   std::unique_ptr<Checkpoints> checkpoints_;
   std::unique_ptr<Report> report_;
+  Background rescuer_{0, 0};
 };
 
 }  // namespace
+
+int exit_status(const JobOver& over) {
+  if (over.ok) return over.early ? kEarlyStatus : 0;
+  return over.early || over.fenced || says_full(over.reason) ? kAgainStatus : 1;
+}
 
 std::string agreement_text(const Job& job) {
   std::string text;
@@ -222,32 +278,37 @@ JobOver run_node(const Job& job, const Flags& flags, const NodePlace& place, Pro
   const bool alone = place.listen.empty();
   const auto read = std::make_shared<RunData>(job, flags, progress);
   const auto load = [read] { read->load(); };
+  auto reading = show_loading(job, place, progress);
   if (alone) load();
 
   net::Listener listener = alone ? net::Listener::none() : net::Listener::open(place.listen);
   const std::string address = reached_at(place, listener);
   const ClusterOptions cluster = cluster_options(job, flags, place, address);
   auto core = std::make_unique<NodeCore>(place.self);
-  core->add(MachineId::cluster, std::make_unique<ClusterMachine>(cluster));
+  core->add(MachineId::cluster, std::make_unique<WatchedCluster>(cluster, progress));
+  auto& watch = static_cast<WatchedCluster&>(*core->machine(MachineId::cluster));
   core->add(MachineId::files, std::make_unique<FileMachine>(cluster.instance));
   core->await_prepared();
 
   std::unique_ptr<Workplace> workplace;
   NodeCore& machines = *core;
   net::NodeOptions options = node_options(job, place, progress);
-  std::unique_ptr<net::ViewStore> store = keeper_of_views(job, place);
+  watch.stranded = [&](Stranded is) { workplace->rescue(std::move(is), machines); };
+  std::string silence;
+  std::unique_ptr<net::ViewStore> store = keeper_of_views(job, place, silence);
+  if (!silence.empty()) return {.reason = silence, .early = true};
   if (store) options.propose = [&](Outbox::Proposal p) { store->propose(std::move(p)); };
+  const auto work = [&workplace](WorkerPort& port) { workplace->life.run(port); };
   net::Node node(std::move(options), std::move(listener), std::move(core),
-                 [&workplace](WorkerPort& port) { workplace->life.run(port); });
+                 [&](WorkerPort& port) { alone ? work(port) : watch.run(port, work); });
   const Ask ask = [&node](Call& call) { node.call(call); };
   // Later, or with etcd, node 0 may be another process than the one that began the run.
   const bool from_start = !alone && !place.comes_later && !job.in_etcd();
   FarRun run{flags, ""};
   const auto settle = [&] {
-    workplace = std::make_unique<Workplace>(job, run, place, *read, ask, progress);
-    workplace->life.counters = [&node] {
-      return NodeCounters{node.stats().bytes_sent, node.stats().messages_sent, cpu_seconds()};
-    };
+    reading.reset();
+    workplace = std::make_unique<Workplace>(job, run, place, *read, ask, watch, progress);
+    workplace->life.counters = [&node] { return counters_of(node); };
     workplace->life.live_in(machines);
     const BlockPlan plan = read->loaded.task->plan(workplace->life.planned_workers);
     node.tell(Prepared{"", read->loaded.digest, plan.examples()});
@@ -271,21 +332,14 @@ JobOver run_node(const Job& job, const Flags& flags, const NodePlace& place, Pro
   if (requests) requests->tell([&node](LeaveAsked asked) { node.tell(asked); });
   std::optional<RunOffer> offer;
   if (from_start && place.self.value == 0) offer.emplace(job, flags);
-  if (!alone) {
-    node.beside([&] {
-      const FilePlaces data = [&](const std::string& name) { return read->place(name); };
-      FileServer(ask, offer ? offer->fetched(data) : data, offer ? offer->sent() : FilePlaces())
-          .serve();
-    });
-  }
+  if (!alone) node.beside([&] { serve_files(ask, *read, offer); });
   JobOver over = node.run();
   if (requests) requests->finish();
   read->hush();
   loading.reset();
   if (store && over.ok && !over.left) store->job_over(place.self);
   store.reset();  // it uses `node`
-  if (workplace) workplace->finish(over);
-  return over;
+  return workplace ? workplace->finish(over) : over;
 }
 
 }  // namespace hemiola

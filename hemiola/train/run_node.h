@@ -29,6 +29,12 @@ struct NodePlace {
 JobOver run_node(const Job& job, const Flags& flags, const NodePlace& place, Progress& progress,
                  net::LeaveRequests* requests = nullptr);
 
+// Exit statuses of the program, beside 0 (done) and 1 (failed, and another try cannot help).
+inline constexpr int kAgainStatus =
+    75;  // machines, links or a disk failed: try again (EX_TEMPFAIL)
+inline constexpr int kEarlyStatus = 130;  // unfinished, because somebody asked it to end
+int exit_status(const JobOver& over);
+
 // The settings that must be equal on all nodes, as lines "key = value".
 std::string agreement_text(const Job& job);
 

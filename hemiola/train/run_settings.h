@@ -17,6 +17,7 @@ inline RunSettings run_settings(const Job& job, const Flags& flags, const Loaded
   settings.evaluate_every = job.train.evaluate_every;
   settings.seed = job.seed;
   settings.fixed_blocks = job.sync.strict;
+  settings.patience = job.cluster.patience;
   settings.cost.stall_chance = flags.stall_chance;
   settings.cost.stall = flags.stall;
   settings.cost.seed = mix(job.seed, 0x57a11);

@@ -14,17 +14,25 @@
 #include "hemiola/core/random.h"
 #include "hemiola/report/standing.h"
 #include "hemiola/train/epochs.h"
+#include "hemiola/train/worker_files.h"
 
 namespace hemiola {
 namespace {
 
 // While it trains such a block, a worker asks for the next one.
 constexpr Duration kShortBlock = milliseconds(20);
+// A run that is asked to end measures its model for at most so long.
+constexpr Duration kLastMeasure = seconds(3);
 
 class Worker {
  public:
   Worker(WorkerPort& port, NodeShare& share)
-      : port_(port), share_(share), state_(make_state([this](size_t n) { after_step(n); })) {
+      : port_(port),
+        share_(share),
+        state_(make_state([this](size_t n) { after_step(n); })),
+        files_(
+            port, share, *state_, [this](auto v) { return sum(std::move(v)); }, totals_,
+            reduce_.winds_up) {
     next_.fixed = share.settings.fixed_blocks;
   }
 
@@ -45,31 +53,47 @@ class Worker {
     if (is_first() && share_.listener) {
       share_.listener->done_before(records());
     }
+    examples_before_ = examples_in(begin_.blocks);
+    if (share_.first_pass || !files_.was_concluded()) {
+      learn();
+      conclude();
+    }
+    Finish finish;
+    port_.call(finish);
+  }
+
+  void learn() {
     state_->begin();
     // A barrier: nobody may take a step while others still count as at rest.
     if (share_.replicas) sum({});
     trained_from_ = port_.now();
     const size_t passes = 2 * size_t{share_.settings.epochs};
-    for (size_t pass = totals_.size(); pass < passes && !reduce_.winds_up; ++pass) {
-      epoch_ = static_cast<uint32_t>(pass / 2);
-      if (pass % 2 == 0) {
-        if (has_learnt()) break;
-        if (fresh_ && is_best()) save(false);
-        fresh_ = false;
-        train();
-      } else {
+    while (totals_.size() < passes && !reduce_.winds_up) {
+      epoch_ = static_cast<uint32_t>(totals_.size() / 2);
+      if (totals_.size() % 2 == 1) {
         evaluate();
+        continue;
       }
+      if (has_learnt()) break;
+      if (fresh_ && is_best()) files_.save_best();
+      const bool begins = share_.first_pass == totals_.size() && begin_.blocks.empty();
+      if (share_.settings.fixed_blocks && (fresh_ || begins)) files_.hold();
+      fresh_ = false;
+      epoch_loss_ = {};
+      state_->begin_pass(epoch_);
+      while (!train() && !reduce_.winds_up) checkpoint(false, true);
     }
-    if (reduce_.winds_up && lacks_checkpoint()) checkpoint(*share_.checkpoints);
-    report_totals();
-    if (keeps_best()) {
-      if (is_first() && share_.listener) share_.listener->kept(standing_of(records()).best);
-    } else {
-      save(true);
-    }
-    Finish finish;
-    port_.call(finish);
+  }
+
+  void conclude() {
+    const bool early = totals_.size() / 2 < share_.settings.epochs && !has_learnt();
+    // A death may have cost the checkpoint of the last epoch.
+    if (early || (!fresh_ && !share_.first_pass)) files_.checkpoint_to_end();
+    const uint32_t best = share_.settings.open ? standing_of(records()).best : 0;
+    const bool saves = !files_.has_model_of(best);
+    report_totals(early ? std::optional(beyond(saves && share_.saver)) : std::nullopt);
+    if (!saves && is_first() && share_.listener) share_.listener->kept(best);
+    files_.conclude(saves, early ? Concluded::early : Concluded::whole);
   }
 
   // This worker's totals under the present membership. Waits for rows are in own.tables; moved rows
@@ -131,6 +155,7 @@ class Worker {
   // `holds`: blocks that this worker was given and has not done. The answer is next_block().
   void ask_for_block(size_t holds) {
     next_.holds = static_cast<uint32_t>(holds);
+    next_.pauses = next_pauses_;
     next_.done = take_secured();
     static_cast<Call&>(next_).done.store(0, std::memory_order_relaxed);
     port_.post(next_);
@@ -157,8 +182,8 @@ class Worker {
     return blocks;
   }
 
-  // Ends the pass and adds up the `values` of all workers. Returns false if the job ends early and
-  // the rest of the pass is dropped.
+  // Ends the pass and adds up the `values` of all workers. Returns false if the job ends early or
+  // pauses, and the pass stays open.
   bool close(std::vector<double> values) {
     if (!done_.empty()) state_->secure(true);
     reduce_.closes = next_.pass;
@@ -171,9 +196,9 @@ class Worker {
     return true;
   }
 
-  void train() {
-    epoch_loss_ = {};
-    state_->begin_pass(epoch_);
+  // False as for close().
+  bool train() {
+    const Instant start = port_.now();
     ask_for(2 * epoch_, share_.plan);
     const size_t ahead = state_->looks_ahead() ? 2 : share_.task.looks_ahead() ? 1 : 0;
     std::deque<uint32_t> hand;
@@ -188,13 +213,19 @@ class Worker {
       if (more && (state_->looks_ahead() || hurried_)) ask_for_block(hand.size());
       train(
           {hand[0], epoch_, hand.size() > 1 ? std::optional(hand[1]) : std::nullopt, hand.back()});
+      next_pauses_ = is_first() && share_.checkpoints &&
+                     share_.checkpoints->is_overdue(begin_.elapsed.seconds() + since(trained_from_),
+                                                    since(start));
     }
+    next_pauses_ = false;
     state_->end_pass();
     // So the model that is measured last is the one that is saved, whoever dies between.
     if (share_.settings.is_last(epoch_)) state_->gather();
     refuse_unlike_replicas();
     const auto [distance2, mean2] = state_->spread();
-    if (close({distance2, mean2, 1})) refuse_divergence(share_, totals_, is_first());
+    if (!close({distance2, mean2, 1})) return false;
+    refuse_divergence(share_, totals_, is_first());
+    return true;
   }
 
   void train(const Work& work) {
@@ -217,15 +248,51 @@ class Worker {
     done_.push_back({{part, std::move(sums)}, 0});
   }
 
-  // The parts whose rows this node has; its workers take turns.
-  void evaluate_here(const std::vector<bool>& pieces) {
+  // The parts whose rows this node has, or else its share; its workers take turns.
+  std::vector<uint32_t> parts_here() const {
     const Place& place = share_.tables.place();
+    const std::vector<bool>* pieces = state_->pieces();
+    std::vector<uint32_t> parts;
     uint32_t turn = port_.worker().value - place.first_worker().value;
     for (uint32_t part = 0; part < share_.task.evaluation_parts(); ++part) {
-      if (!pieces.at(share_.task.piece_for(part))) continue;
-      if (turn == 0) evaluate(part);
+      if (pieces ? !pieces->at(share_.task.piece_for(part))
+                 : part % place.nodes != place.self.value)
+        continue;
+      if (turn == 0) parts.push_back(part);
       turn = turn == 0 ? place.workers_per_node - 1 : turn - 1;
     }
+    return parts;
+  }
+
+  // Measures the model as it stands, if it is saved and no epoch has done so.
+  Beyond beyond(bool saves) {
+    Begin stands;
+    ask(stands);
+    const double all = std::max<uint64_t>(share_.examples_per_epoch, 1);
+    Beyond more{totals_.size() % 2 == 1 ? 1 : examples_in(stands.blocks) / all,
+                stands.elapsed.seconds() - trained_until()};
+    more.again = files_.goes_back() && more.share > 0;
+    more.saved = saves && !(fresh_ && share_.settings.evaluates(epoch_));
+    if (!more.saved) return more;
+    const Instant until = port_.now() + kLastMeasure;
+    std::vector<double> sums(share_.task.metric_sums());
+    bool late = false;
+    for (const uint32_t part : parts_here()) {
+      late = port_.now() > until;
+      if (late) break;
+      std::vector<double> one(sums.size());
+      share_.task.evaluate(part, state_->evaluation(), one);
+      for (size_t i = 0; i < one.size(); ++i) sums[i] += one[i];
+    }
+    if (sum({late ? 1.0 : 0.0})[0] == 0) more.metrics = share_.task.metrics(sum(std::move(sums)));
+    return more;
+  }
+
+  uint64_t examples_in(const std::vector<BlockDone>& blocks) const {
+    if (totals_.size() % 2 == 1) return 0;
+    uint64_t examples = 0;
+    for (const BlockDone& b : blocks) examples += share_.plan->blocks.at(b.block).examples;
+    return examples;
   }
 
   void evaluate() {
@@ -234,7 +301,7 @@ class Worker {
     const Duration waited = blocked();
     const Duration idle = idle_;
     if (share_.settings.evaluates(epoch_) && state_->pieces()) {
-      evaluate_here(*state_->pieces());
+      for (const uint32_t part : parts_here()) evaluate(part);
     } else if (share_.settings.evaluates(epoch_)) {
       for (auto part = next_block(); part; part = next_block()) {
         ask_for_block(1);
@@ -245,22 +312,14 @@ class Worker {
     if (!close({})) return;
     fresh_ = true;
     if (is_first() && share_.listener) share_.listener->epoch(record_of(share_, totals_, epoch_));
-    if (share_.checkpoints) checkpoint(*share_.checkpoints);
+    const bool last = share_.settings.is_last(epoch_) || has_learnt();
+    if (last || !reduce_.winds_up) checkpoint(last, false);
   }
 
-  void checkpoint(Checkpoints& checkpoints) {
-    const Checkpoints::Point point{
-        .passes = totals_,
-        .elapsed = trained_until(),
-        .last = share_.settings.is_last(epoch_) || has_learnt() || reduce_.winds_up,
-        .tables = share_.tables,
-        .replicas = share_.replicas,
-        .examples = share_.examples_per_epoch,
-        .gather = [this] { state_->gather(); },
-        .epochs = [this] { return records(); }};
+  void checkpoint(bool last, bool within) {
     const Instant start = port_.now();
     const Duration idle = idle_;
-    checkpoints.at(point, port_, [this](std::vector<double> v) { return sum(std::move(v)); });
+    files_.checkpoint(last, within);
     idle_ = idle + (port_.now() - start);
   }
 
@@ -312,8 +371,8 @@ class Worker {
   void after_step(size_t examples) {
     const uint64_t done = share_.examples_done.fetch_add(examples, std::memory_order_relaxed);
     if (!is_first() || !share_.listener || !share_.listener->wants_live()) return;
-    LiveState live =
-        live_state(share_, first_epoch_, epoch_, done + examples, since(trained_from_));
+    LiveState live = live_state(share_, first_epoch_, epoch_, done + examples, since(trained_from_),
+                                examples_before_);
     if (epoch_loss_.examples > 0) live.loss = epoch_loss_.sum / epoch_loss_.examples;
     live.staleness = WorkerStats{state_->stats()}.total().staleness.mean();
     share_.listener->live(live);
@@ -324,66 +383,27 @@ class Worker {
     return share_.replicas ? state_->waited() - state_->averaged() : Duration{};
   }
 
-  void report_totals() {
+  void report_totals(const std::optional<Beyond>& early) {
     const double seconds = trained_until();
-    const Place& place = share_.tables.place();
     WorkerTotals spent_here = spent();
     for (uint32_t t = 0; speaks() && t < spent_here.tables.tables.size(); ++t) {
       spent_here.tables.tables[t].moved_rows = share_.tables.moves(TableId{t}).moved;
     }
     spent_here.add_earlier(earlier());
     const NodeCounters node = speaks() && share_.counters ? share_.counters() : NodeCounters{};
-    std::vector<double> own = {spent_here.time.compute,
-                               spent_here.time.evaluate,
-                               spent_here.time.idle,
-                               spent_here.time.average,
-                               static_cast<double>(node.bytes_sent),
-                               static_cast<double>(node.messages),
-                               node.cpu_seconds,
-                               static_cast<double>(spent_here.gaps.held),
-                               static_cast<double>(spent_here.gaps.passed_over)};
-    const auto delays = spent_here.delays.pack();
-    own.insert(own.end(), delays.begin(), delays.end());
-    const size_t own_values = own.size();
-    const StatsSum packing(share_.tables.size(), place.nodes, place.workers());
-    const auto packed = packing.pack(spent_here.tables, port_.worker());
-    own.insert(own.end(), packed.begin(), packed.end());
-    const auto sums = sum(std::move(own));
+    RunTotals totals = totals_of_all(std::move(spent_here), node, share_.tables, port_.worker(),
+                                     [this](auto v) { return sum(std::move(v)); });
     if (!is_first() || !share_.listener) return;
-    RunTotals totals;
-    const auto whole = static_cast<uint32_t>(totals_.size() / 2);
-    totals.ended_early = whole < share_.settings.epochs && !has_learnt();
-    for (uint32_t e = 0; e < whole; ++e) totals.samples += record_of(share_, totals_, e).samples;
+    totals.ended_early = early.has_value();
+    totals.beyond = early.value_or(Beyond{});
+    for (const EpochRecord& record : records()) totals.samples += record.samples;
     totals.view_changes = begin_.view_changes;
     totals.history = begin_.history;
-    totals.time.compute = sums[0];
-    totals.time.evaluate = sums[1];
-    totals.time.idle = sums[2];
-    totals.time.average = sums[3];
-    totals.bytes_sent = static_cast<uint64_t>(sums[4]);
-    totals.messages = static_cast<uint64_t>(sums[5]);
-    totals.cpu_seconds = sums[6];
-    totals.gaps = {static_cast<uint64_t>(sums[7]), static_cast<uint64_t>(sums[8])};
     totals.ns_per_example = typical_cost();
-    totals.rounds = std::move(spent_here.rounds);
     totals.compress = state_->codec_note();
-    totals.delays = DelayHistogram::unpack(
-        std::span(sums).subspan(own_values - DelayHistogram::kPacked, DelayHistogram::kPacked));
-    totals.tables = packing.unpack(std::span(sums).subspan(own_values));
-    const TableStats job = totals.tables.total();
-    totals.time.wait_rows = job.wait_rows.seconds();
-    totals.time.wait_clock = job.wait_clock.seconds();
     share_.listener->finished(totals, seconds);
   }
 
-  // A run that is ended in the middle of an epoch keeps what it has learnt, and does that epoch
-  // again. Runs that are to be equal bit by bit begin it as it was, if a checkpoint has that.
-  bool lacks_checkpoint() {
-    if (!share_.checkpoints) return false;
-    const bool fits = fresh_ || (share_.settings.fixed_blocks && !totals_.empty());
-    const bool has = is_first() && fits && share_.checkpoints->has(trained_until());
-    return sum({has ? 1.0 : 0.0})[0] == 0;
-  }
   double trained_until() const { return totals_.empty() ? 0 : totals_.back().ended; }
 
   // Whether a run whose number of epochs is open ends here. The same for all workers.
@@ -392,36 +412,6 @@ class Worker {
   bool is_best() const {
     return share_.settings.open && !totals_.empty() &&
            standing_of(records()).best == totals_.size() / 2;
-  }
-  // The best model is in the run's folder. It is not if a node died before it was saved, or if the
-  // run was resumed in another folder.
-  bool keeps_best() {
-    if (!share_.settings.open || !share_.saver) return false;
-    const bool here = is_first() && share_.saver->epoch_there() == standing_of(records()).best;
-    return sum({here ? 1.0 : 0.0})[0] > 0;
-  }
-
-  // The first worker of each node saves. The others wait, so that nobody changes a row.
-  // Before the end a disk that is full is no reason to end the run.
-  void save(bool at_end) {
-    if (!share_.saver) return;
-    const auto epoch = static_cast<uint32_t>(totals_.size() / 2);
-    ModelSaver& saver = *share_.saver;
-    if (speaks() && share_.settings.open) saver.set_epoch(epoch);
-    state_->hand_over();
-    std::vector<double> sums;
-    for (uint32_t s = 0; s < ModelSaver::kSteps; ++s) {
-      sums = sum(speaks() ? saver.step(s, sums) : std::vector<double>(saver.length()));
-    }
-    if (!speaks()) return;
-    try {
-      saver.finish(sums);
-    } catch (const UserError&) {
-      if (at_end) throw;
-    }
-    if (!is_first() || !share_.listener || sums[0] > 0 || saver.bytes() == 0) return;
-    if (share_.settings.open) share_.listener->kept(epoch);
-    share_.listener->saved(saver.folder(), saver.bytes(), saver.elsewhere());
   }
 
   WorkerPort& port_;
@@ -438,6 +428,9 @@ class Worker {
   };
   std::deque<Done> done_;  // not reported yet
   std::vector<PassTotals> totals_;
+  WorkerFiles files_;
+  bool next_pauses_ = false;      // a checkpoint is overdue
+  uint64_t examples_before_ = 0;  // of the first epoch, when this worker began
 
   uint32_t epoch_ = 0, first_epoch_ = 0;
   bool fresh_ = false;  // the state is that of the end of the last epoch

@@ -29,6 +29,7 @@ struct RunSettings {
   bool fixed_blocks = false;  // each worker always gets the same blocks
   StepCost cost;
   uint32_t throwing_node = 0;  // only this node's workers heed cost.throws_at
+  Duration patience;           // for room on a full disk, at the end
 
   // Epochs count from 0.
   bool is_last(uint32_t epoch) const { return epoch + 1 == epochs; }
@@ -56,6 +57,9 @@ class RunListener {
   virtual void done_before(const std::vector<EpochRecord>& records) = 0;
   // Once, after the last epoch. `seconds`: since the start of training.
   virtual void finished(const RunTotals& totals, double seconds) = 0;
+  // This node begins to write about so many bytes of the model; 0: it has ended.
+  virtual void saving(uint64_t) {}
+  virtual void warn(const std::string&) {}
   // The model in the run's folder is that of this epoch. Only in runs of open length.
   virtual void kept(uint32_t) {}
   // After finished(), when the whole model is on disk. The nodes `elsewhere` have written their
@@ -63,6 +67,9 @@ class RunListener {
   virtual void saved(const std::string& folder, uint64_t bytes,
                      const std::vector<uint32_t>& elsewhere) = 0;
 };
+
+// How a run has ended whose results are on disk.
+enum class Concluded : uint8_t { not_yet, early, whole };
 
 // What the workers of a node share under one membership. Must outlive them.
 struct NodeShare {
@@ -75,6 +82,10 @@ struct NodeShare {
   RunListener* listener = nullptr;     // only on worker 0's node
   ModelSaver* saver = nullptr;         // set on all nodes or on none
   Checkpoints* checkpoints = nullptr;  // also on all nodes or on none
+  // Worker 0 calls it when model and checkpoint are on disk, and the others still stand by to do so
+  // in its place. May be unset, and may throw UserError.
+  std::function<void()> publish;
+  Concluded concluded = Concluded::not_yet;  // as this node knows; its first worker writes it
 
   std::vector<WorkerTotals> earlier;   // of this node's workers, under earlier memberships
   std::optional<uint32_t> first_pass;  // this node's state is that of the start of this pass

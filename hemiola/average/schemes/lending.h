@@ -35,6 +35,11 @@ class Lending final : public Strategy {
   void settle() override;
   std::string waits_for(WorkerId worker) const override;
 
+  // How new this node's rows of the piece are, to compare with other nodes; 0: as the view began.
+  uint32_t freshness(uint32_t piece) const {
+    return pieces_[piece].here ? UINT32_MAX - 1 : pieces_[piece].known;
+  }
+
  private:
   static constexpr uint32_t kUnsaved = 4;  // passes
 

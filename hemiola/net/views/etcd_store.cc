@@ -213,6 +213,12 @@ std::unique_ptr<ViewStore> views_in_etcd(const EtcdPlace& place) {
   return std::make_unique<EtcdStore>(place);
 }
 
+std::optional<View> view_kept_in(const EtcdPlace& place) {
+  const std::atomic<bool> ended{false};
+  const auto entry = EtcdClient(place.endpoints, &ended).get(place.key);
+  return entry ? view_in(*entry) : std::nullopt;
+}
+
 void etcd_must_answer(const EtcdPlace& place, double within_s) {
   const std::atomic<bool> ended{false};
   EtcdClient client(place.endpoints, &ended);

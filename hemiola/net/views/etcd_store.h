@@ -31,6 +31,9 @@ std::string etcd_key(const std::string& job, const std::string& secret,
 // Throws UserError if the endpoints are no such addresses.
 std::unique_ptr<ViewStore> views_in_etcd(const EtcdPlace& place);
 
+// Asks once. Nothing: no member answers; epoch 0: there is no view.
+std::optional<View> view_kept_in(const EtcdPlace& place);
+
 // Waits for an answer; throws UserError if no member gives one within `within_s`.
 void etcd_must_answer(const EtcdPlace& place, double within_s);
 

@@ -10,6 +10,7 @@
 #include <atomic>
 #include <cerrno>
 #include <chrono>
+#include <cstdio>
 #include <cstring>
 #include <filesystem>
 #include <fstream>
@@ -190,12 +191,12 @@ class Service {
   explicit Service(const std::string& path) : file_(view_file(path)) {
     const SocketAddress address = unix_address(path);
     ::unlink(path.c_str());
+    view_ = view_kept_at(path).value_or(View{});
     listener_ = Fd(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
     if (!listener_ || ::bind(listener_.get(), address.get(), address.size) != 0 ||
         ::listen(listener_.get(), 128) != 0) {
       throw UserError("the membership store cannot listen at " + path + ": " + system_text(errno));
     }
-    view_ = view_kept_at(path).value_or(View{});
   }
 
   [[noreturn]] void run() {
@@ -232,7 +233,7 @@ class Service {
         send_all(fd, frame(view_.epoch, view_));
         return;
       }
-      if (!remember(told.view)) return;  // the view stays; the node will propose again
+      if (!remember(told.view)) forget(errno);
       view_ = told.view;
       const Bytes news = frame(view_.epoch, view_);
       for (const auto& [number, client] : clients_) send_all(number, news);
@@ -253,9 +254,20 @@ class Service {
     return out && !error;
   }
 
+  // A service that is started again then has no view, and the nodes store theirs again.
+  void forget(int error) {
+    ::unlink(file_.c_str());
+    if (std::exchange(said_, true)) return;
+    std::fprintf(stderr,
+                 "hemiola: cannot write %s in the folder for temporary files: %s; the job goes on, "
+                 "with its membership in memory only\n",
+                 file_.c_str(), system_text(error).c_str());
+  }
+
   const std::string file_;
   Fd listener_;
   View view_;
+  bool said_ = false;
   std::map<int, Client> clients_;
 };
 
@@ -270,7 +282,17 @@ std::string view_file(const std::string& path) { return path + ".view"; }
 std::optional<View> view_kept_at(const std::string& path) {
   std::ifstream in(view_file(path), std::ios::binary);
   const std::string bytes((std::istreambuf_iterator<char>(in)), {});
-  return decode_view(Bytes::copy_of(bytes));
+  std::optional<View> view = decode_view(Bytes::copy_of(bytes));
+  if (view) return view;
+  const SocketAddress address = unix_address(path);
+  const Fd socket(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  if (::connect(socket.get(), address.get(), address.size) != 0) return view;
+  pollfd answer{socket.get(), POLLIN, 0};
+  ::poll(&answer, 1, 10 * kRetryMs);
+  Inbox().read_from(socket.get(), [&](const Told& told) {
+    if (told.view.epoch > Epoch{0}) view = told.view;
+  });
+  return view;
 }
 
 void serve_views(const std::string& path) { Service(path).run(); }

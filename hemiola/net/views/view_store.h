@@ -36,7 +36,7 @@ std::unique_ptr<ViewStore> view_service_at(const std::string& path);
 // service finds it. Serves until this process is ended. Throws UserError if it cannot listen.
 [[noreturn]] void serve_views(const std::string& path);
 std::string view_file(const std::string& path);
-// The view in that file, also while no service runs. Nothing: no view yet.
+// The view in that file, also while no service runs; else the service's. Nothing: no view yet.
 std::optional<View> view_kept_at(const std::string& path);
 
 }  // namespace hemiola::net

@@ -87,6 +87,7 @@ class Backups {
   size_t queued_bytes() const;
   // Rows whose last change may not have reached the backup.
   std::vector<std::pair<TableId, Key>> unsafe() const;
+  const BackupShelf* shelf() const { return shelf_.get(); }
   std::unique_ptr<BackupShelf> take_shelf() { return std::move(shelf_); }
   std::vector<std::unique_ptr<UnitLog>> take_logs() { return std::move(logs_); }
 

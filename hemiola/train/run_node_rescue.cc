@@ -1,0 +1,126 @@
+#include "hemiola/train/run_node_rescue.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdio>
+#include <thread>
+
+#include "hemiola/average/machine.h"
+#include "hemiola/average/schemes/lending.h"
+#include "hemiola/cluster/dealer.h"
+#include "hemiola/storage/rescue.h"
+#include "hemiola/table/machine.h"
+#include "hemiola/train/epochs.h"
+
+namespace hemiola {
+namespace {
+
+// A row on its way between two nodes is still among the backups of the one that gave it.
+Remains remains_of(const TableSet& tables, const BackupShelf* backups, bool backs_lost) {
+  Remains remains{{}, backs_lost && backups ? 2U : 1U};
+  for (TableId t{0}; t.value < tables.size(); ++t.value) {
+    const Rows& rows = tables.rows(t);
+    Remains::Table& table = remains.tables.emplace_back();
+    for (Key k{0}; k.value < rows.partition().rows(); ++k.value) {
+      if (const float* own = rows.if_owned(k)) {
+        table.add(k, UINT32_MAX, {own, rows.row_length()});
+      } else if (backups && (backs_lost || rows.adapts())) {
+        const auto found = backups->find(t, k);
+        if (found.row) table.add(k, found.moves, {found.row, rows.row_length()});
+      }
+    }
+  }
+  return remains;
+}
+
+// A replica may be in the middle of a round, so the last mean counts. Rows that are lent have none.
+Remains remains_of(const ReplicaSet& replicas, const Lending* lending, bool backs_lost) {
+  const ReplicaLayout& layout = replicas.layout();
+  const float* own = replicas.of(replicas.place().first_worker()).rows();
+  Remains remains{std::vector<Remains::Table>(layout.tables().size()), !lending
+                                                                           ? replicas.place().nodes
+                                                                       : backs_lost ? 2
+                                                                                    : 1};
+  for (TableId t{0}; t.value < remains.tables.size(); ++t.value) {
+    const TableSpec& spec = layout.tables()[t.value];
+    Remains::Table& table = remains.tables[t.value];
+    for (Key k{0}; k.value < spec.rows; ++k.value) {
+      const size_t at = layout.table_at(t) + k.value * layout.stride(t);
+      table.add(k, 0, {own + at, spec.row_length});
+      if (!lending)
+        std::copy_n(replicas.mean() + at, spec.values(), table.rows.end() - spec.row_length);
+    }
+  }
+  for (uint32_t p = 0; lending && p < replicas.options().pieces.size(); ++p) {
+    const RowPiece& piece = replicas.options().pieces[p];
+    auto& freshness = remains.tables[piece.table.value].freshness;
+    for (uint32_t i = 0; i < piece.rows; ++i)
+      freshness[piece.first + i * piece.apart] = lending->freshness(p);
+  }
+  return remains;
+}
+
+Manifest manifest_at(Agenda agenda, const NodeShare& share) {
+  Manifest manifest = share.checkpoints->about();
+  manifest.nodes = share.tables.place().nodes;
+  manifest.workers = share.tables.place().workers_per_node;
+  manifest.examples = share.examples_per_epoch;
+  manifest.epochs = records_of(share, agenda.totals());
+  // Only tables protect the blocks that count as done.
+  if (share.replicas || agenda.pass() % 2 == 1) agenda.go_on_with_other_data(UINT32_MAX);
+  manifest.agenda = std::move(agenda);
+  manifest.cut = hash_of(*share.plan);
+  return manifest;
+}
+
+void await_files(const std::vector<std::string>& files) {
+  const auto until = std::chrono::steady_clock::now() + std::chrono::seconds(60);
+  for (const std::string& file : files) {
+    for (; !is_there(file); std::this_thread::sleep_for(std::chrono::milliseconds(20))) {
+      if (std::chrono::steady_clock::now() > until) throw UserError("no node has written " + file);
+    }
+  }
+}
+
+}  // namespace
+
+Background::Work rescue_work(Stranded stranded, NodeCore& core, const NodeShare& share,
+                             JobData data, Progress& progress) {
+  const Place& place = share.tables.place();
+  const auto* average = dynamic_cast<AverageMachine*>(core.machine(MachineId::average));
+  const auto* lending = average ? dynamic_cast<const Lending*>(&average->strategy()) : nullptr;
+  const std::string folder = share.checkpoints->folder();
+  const auto file_of = [&](uint32_t rank) {
+    return folder + "/rescue-" + std::to_string(stranded.view.members[rank].instance) + "-" +
+           std::to_string(stranded.view.epoch.value) + ".safetensors";
+  };
+  std::vector<std::string> files;
+  for (uint32_t rank = 0; rank < place.nodes; ++rank) {
+    if (!stranded.lost[rank]) files.push_back(file_of(rank));
+  }
+  const std::string own = file_of(place.self.value);
+  if (average && !lending) {  // all nodes have the same mean
+    if (own != files[0]) return [](const auto&) {};
+    files.resize(1);
+  }
+  const bool backs_lost = stranded.lost[(place.self.value + place.nodes - 1) % place.nodes];
+  const auto* table = static_cast<TableMachine*>(core.machine(MachineId::table));
+  Remains remains = average ? remains_of(*share.replicas, lending, backs_lost)
+                            : remains_of(share.tables, table->whole_backups(), backs_lost);
+  return [=, &progress, remains = std::move(remains),
+          manifest = manifest_at(std::move(stranded.agenda), share)](const auto&) {
+    try {
+      write_remains(own, remains);
+      if (own != files[0]) return;
+      await_files(files);
+      progress.log(Level::warning, "an emergency checkpoint of epoch " +
+                                       std::to_string(manifest.epoch()) + " is in " +
+                                       rescue(folder, files, manifest, data));
+    } catch (const std::exception& error) {
+      progress.log(Level::warning, std::string("no emergency checkpoint: ") + error.what());
+    }
+    for (const std::string& file : files) std::remove(file.c_str());
+  };
+}
+
+}  // namespace hemiola

@@ -1,0 +1,48 @@
+// The cluster machine of a real node, with what only real runs need: it names the node that stalls,
+// and calls for an emergency checkpoint.
+#pragma once
+
+#include <atomic>
+#include <functional>
+#include <vector>
+
+#include "hemiola/cluster/machine.h"
+#include "hemiola/core/worker_port.h"
+#include "hemiola/report/progress.h"
+#include "hemiola/report/stalls.h"
+
+namespace hemiola {
+
+class WatchedCluster final : public ClusterMachine {
+ public:
+  WatchedCluster(const ClusterOptions& options, Progress& progress)
+      : ClusterMachine(options),
+        beat_(options.heartbeat),
+        progress_(progress),
+        waits_(options.workers) {}
+
+  void on(Event& event, Instant now, Outbox& out) override;
+  // In a worker's thread: runs `worker` on a port that measures how long it waits.
+  void run(WorkerPort& port, const std::function<void(WorkerPort&)>& worker);
+
+  std::function<void(Stranded)> stranded;  // the loop calls it
+
+ private:
+  // One number, so that the loop reads it whole: twice the nanoseconds that a worker has waited.
+  // While it waits the number is odd, and the time at which that began is subtracted.
+  struct alignas(64) Wait {
+    std::atomic<int64_t> twice{0};
+  };
+  class Port;
+
+  void look(Instant now);
+
+  const Duration beat_;
+  Progress& progress_;
+  std::vector<Wait> waits_;  // by worker
+  Instant looked_;
+  Duration seen_, counted_;  // of the mean wait
+  Stalls stalls_;
+};
+
+}  // namespace hemiola

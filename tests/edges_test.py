@@ -1,0 +1,288 @@
+"""The edges of a run: its first and last moments, orderly ends, full disks, and what it shows."""
+import concurrent.futures
+import fcntl
+import json
+import os
+import pty
+import re
+import signal
+import struct
+import subprocess
+import termios
+import time
+
+import pytest
+
+import edges
+from conftest import PACE, end, free_port, nodes_of, wait_until
+from resume_test import checkpoints_of, kill_all, metrics_of, model_of
+
+COUNT = ["model.kind=count", "data.generator=numbers", "data.examples=40000"]
+RATINGS = ["data.examples=20000", "train.batch=64"]
+# An epoch takes seconds, so that a signal falls into it.
+CRAWL = ["--stall-chance=1", "--stall=30ms"]
+
+
+def newest(hemiola, out="runs/job"):
+    """What the newest whole checkpoint says of its run."""
+    for path in reversed(checkpoints_of(hemiola, out)):
+        try:
+            return json.loads((path / "manifest.json").read_text())["run"]
+        except OSError:
+            continue
+    return None
+
+
+def ended(run, status):
+    try:
+        said = "".join(text or "" for text in run.communicate(timeout=90))
+        assert run.returncode == status, said
+        return said
+    finally:
+        if run.poll() is None:
+            end(run)
+
+
+def test_forty_aimed_kills_and_freezes_cost_nothing(hemiola):
+    aimed = [n for n in range(48) if edges.AIMS[n % len(edges.AIMS)] != "middle"]
+    with concurrent.futures.ThreadPoolExecutor(3) as pool:
+        trials = list(pool.map(lambda n: edges.trial(hemiola.program, n), aimed))
+    assert [t for t in trials if t["flaw"]] == []
+    assert len(trials) == 40 and sum(t["hit"] for t in trials) >= 20
+
+
+# ---- orderly ends
+
+def interrupted(hemiola, words, after, how=signal.SIGINT):
+    """So long after the second epoch began. Returns what the run has said."""
+    hemiola.train(*words, "train.epochs=1")
+    (hemiola.run_in() / "metrics.jsonl").unlink()
+    run = hemiola.start("train", hemiola.job, *words, *CRAWL, "--resume")
+    wait_until(lambda: hemiola.epochs_done() >= 1, of=[run])
+    time.sleep(after)
+    run.send_signal(how)
+    return ended(run, 130)
+
+
+@pytest.mark.parametrize("nodes, how, after", [(1, signal.SIGINT, 0.5), (4, signal.SIGINT, 0.5),
+                                               (4, signal.SIGTERM, 0), (1, signal.SIGUSR1, 1)])
+def test_tables_never_do_a_finished_block_again(hemiola, nodes, how, after):
+    words = [*COUNT, "sync.scheme=ssp(2)", f"--nodes={nodes}"]
+    assert "--resume goes on from there" in interrupted(hemiola, words, after, how)
+    hemiola.train(*words, "--resume")
+    assert hemiola.summary()["final"]["metrics"] == {"missing": 0, "repeated": 0}
+
+
+@pytest.mark.parametrize("nodes", [1, 4])
+def test_gossip_never_does_a_finished_block_again(hemiola, nodes):
+    words = ["train.batch=64", "sync.scheme=gossip", f"--nodes={nodes}"]
+    interrupted(hemiola, words, 0.7)
+    done = sum(block["values"][1] for block in newest(hemiola)["agenda"]["done"])
+    assert 0 < done < 54_000
+    hemiola.train(*words, "--resume", "train.epochs=2")
+    rest = hemiola.summary()
+    assert rest["samples"] == 2 * 54_000
+    hemiola.train(*words, "train.epochs=1")
+    steps = hemiola.summary()["delays"]["steps"]
+    assert steps - rest["delays"]["steps"] >= done / 64
+
+
+@pytest.mark.parametrize("nodes", [1, 4])
+@pytest.mark.parametrize("scheme", ["bsp", "allreduce"])
+def test_strict_runs_go_back_to_the_last_epoch_and_come_to_the_same_bits(hemiola, scheme, nodes):
+    words = [*RATINGS, f"sync.scheme={scheme}", "sync.strict=true", f"--nodes={nodes}",
+             "train.optimizer=adagrad", "train.epochs=6"]
+    hemiola.train(*words, "--out", "whole")
+    # In the first epoch, and after an epoch of which there is no checkpoint.
+    run = hemiola.start("train", hemiola.job, *words, *CRAWL, "train.time=0.2 s")
+    assert "--resume does that part again, which took" in ended(run, 130)
+    run = hemiola.start("train", hemiola.job, *words, "--resume", "--stall-chance=1",
+                        f"--stall={3 * nodes}ms")
+    wait_until(lambda: hemiola.epochs_done() >= 1, of=[run])
+    time.sleep(0.1)
+    run.send_signal(signal.SIGINT)
+    ended(run, 130)
+    assert newest(hemiola)["epochs"]
+    hemiola.train(*words, "--resume")
+    assert model_of(hemiola, "runs/job") == model_of(hemiola, "whole")
+    assert metrics_of(hemiola, "runs/job") == metrics_of(hemiola, "whole")
+
+
+def test_the_result_of_an_interrupted_run_is_that_of_the_saved_model(hemiola):
+    said = interrupted(hemiola, [*COUNT, "--nodes=2"], 0.5)
+    summary = hemiola.summary()
+    missing = summary["final"]["metrics"]["missing"]
+    left = 4 - len(summary["epochs"]) - summary["share_of_next_epoch"]
+    assert missing == round(2 * 40_000 * left)  # an example counts in two tables
+    assert f"missing {missing:.5g}" in said.partition("result:")[2]
+
+
+def test_one_command_serves_for_the_start_and_for_each_retry(hemiola):
+    words = [*COUNT, "--nodes=2", "train.epochs=3", "train.time=0.5 s", *PACE, "--resume=auto"]
+    codes = []
+    while not codes or codes[-1] == 130 and len(codes) < 100:
+        codes.append(hemiola.run("train", hemiola.job, *words).returncode)
+    assert codes[0] == 130 and codes[-1] == 0
+    assert hemiola.run_in().name == "1"
+    assert hemiola.summary()["final"]["metrics"] == {"missing": 0, "repeated": 0}
+    assert "is no time; write" in hemiola.refused("train", hemiola.job, "train.time=soon")
+
+
+def test_an_unfinished_epoch_begins_again_if_the_blocks_are_others(hemiola):
+    interrupted(hemiola, ["train.batch=64", "--nodes=4"], 0.7)
+    assert newest(hemiola)["agenda"]["done"]
+    done = hemiola.train("train.batch=64", "--nodes=2", "--resume")
+    assert "the unfinished epoch begins again" in done.stdout
+    assert hemiola.summary()["samples"] == 4 * 54_000
+
+
+def test_a_long_epoch_has_checkpoints_within_it(hemiola):
+    words = [*COUNT, "--nodes=2", "train.epochs=1", "checkpoint.every=0.2 s"]
+    run = hemiola.start("train", hemiola.job, *words, *CRAWL)
+    wait_until(lambda: newest(hemiola), of=[run])
+    kill_all(run)
+    assert newest(hemiola)["agenda"]["done"]
+    hemiola.train(*words, "--resume")
+    assert hemiola.summary()["final"]["metrics"] == {"missing": 0, "repeated": 0}
+
+
+@pytest.mark.parametrize("scheme", ["lend", "local", "allreduce", "gossip", "backup", "bsp"])
+def test_an_epoch_goes_on_after_each_checkpoint_within_it(hemiola, scheme):
+    hemiola.train("train.batch=64", "--nodes=3", "train.epochs=1", "checkpoint.every=0.01 s",
+                  f"sync.scheme={scheme}", *PACE)
+    summary = hemiola.summary()
+    assert summary["samples"] == 54_000 and summary["checkpoints"]["written"] > 1
+
+
+def test_equal_replicas_are_kept_once(hemiola):
+    size = {}
+    for scheme in ("allreduce", "gossip"):
+        hemiola.train(*RATINGS, "--nodes=2", "--workers=2", "model.factors=32", "train.epochs=1",
+                      f"sync.scheme={scheme}")
+        size[scheme] = sum(file["bytes"] for file in newest(hemiola)["replicas"]) / (700 * 33 * 4)
+    assert size["allreduce"] < 1.3 and size["gossip"] > 4
+
+
+# ---- full disks
+
+@pytest.fixture(name="disk")
+def small_disk(hemiola):
+    folder = hemiola.folder / "disk"
+    folder.mkdir()
+    if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1m", "tmpfs", folder], check=False,
+                      capture_output=True).returncode != 0:
+        pytest.skip("needs the right to mount a tmpfs")
+    yield folder
+    subprocess.run(["umount", "--lazy", folder], check=True)
+
+
+def fill(folder):
+    with pytest.raises(OSError), open(f"{folder}/fill", "wb") as file:
+        file.write(bytes(2 << 20))
+
+
+def on_a_disk_that_fills(hemiola, disk, *words):
+    run = hemiola.start("train", hemiola.job, *RATINGS, *PACE, "--nodes=2", "train.epochs=20",
+                        "--out=disk/run", *words)
+    wait_until(lambda: hemiola.epochs_done("disk/run") >= 8, of=[run])
+    fill(disk)
+    return run
+
+
+def test_a_full_disk_costs_checkpoints_and_not_the_run(hemiola, disk):
+    run = on_a_disk_that_fills(hemiola, disk, "checkpoint.every=1 epoch", "checkpoint.keep=99")
+    said = ended(run, 0)
+    assert "No space left on device" in said and "is deleted to make room" in said, said
+    assert len(hemiola.summary("disk/run")["epochs"]) == 20 and newest(hemiola, "disk/run")
+    assert hemiola.run("inspect", "disk/run/model").returncode == 0
+
+
+def test_a_model_that_does_not_fit_waits_for_room(hemiola, disk):
+    run = on_a_disk_that_fills(hemiola, disk)
+    assert any("waiting up to 600 s for room" in line for line in run.stderr)
+    (disk / "fill").unlink()
+    ended(run, 0)
+    assert hemiola.run("inspect", "disk/run/model").returncode == 0
+
+
+def test_if_no_room_comes_the_run_is_to_be_tried_again(hemiola, disk):
+    said = ended(on_a_disk_that_fills(hemiola, disk, "cluster.patience_s=1"), 75)
+    assert re.search("the model was not saved: .*No space left on device", said), said
+
+
+def test_a_node_may_die_while_the_folder_for_temporary_files_is_full(hemiola, disk):
+    if subprocess.run(["unshare", "-m", "true"], check=False).returncode != 0:
+        pytest.skip("needs a namespace of mounts")
+    # The test's own folder may be below /tmp, and the program too.
+    script = ('touch bound && mount --bind "$0" bound && mount --rbind . /mnt && cd /mnt && '
+              'mount --bind disk /tmp && exec ./bound "$@"')
+    run = subprocess.Popen(["unshare", "-m", "sh", "-c", script, hemiola.program, "train",
+                            "job.toml", *COUNT, *PACE, "--nodes=3", "train.epochs=8"],
+                           cwd=hemiola.folder, env=hemiola.environment(), text=True,
+                           stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+    wait_until(lambda: hemiola.epochs_done() >= 1, of=[run])
+    fill(disk)
+    os.kill(nodes_of(run.pid)[2], signal.SIGKILL)
+    assert "folder for temporary files: No space left on device" in ended(run, 0)
+    assert hemiola.summary()["final"]["metrics"]["missing"] == 0
+
+
+# ---- fleets
+
+@pytest.mark.parametrize("launcher", ["SkyPilot", "Kubeflow"])
+def test_machines_of_a_fleet_train_together(hemiola, launcher):
+    port = free_port()
+    env, rank, words = {
+        "SkyPilot": ({"SKYPILOT_NUM_NODES": "2", "SKYPILOT_NODE_IPS": "127.0.0.1\n127.0.0.1"},
+                     "SKYPILOT_NODE_RANK", [f"--rendezvous=tcp:127.0.0.1:{port}"]),
+        "Kubeflow": ({"PET_NNODES": "2", "PET_MASTER_ADDR": "127.0.0.1",
+                      "PET_MASTER_PORT": str(port)}, "PET_NODE_RANK", [])}[launcher]
+    assert hemiola.refused("train", hemiola.job, env=env) == (
+        f"started by {launcher}, but {rank} is missing")
+    nodes = [hemiola.start("train", hemiola.job, *words, env={**env, rank: n}) for n in "01"]
+    assert f"{launcher} has started 2 nodes" in [ended(node, 0) for node in nodes][0]
+    assert hemiola.summary()["nodes"] == 2
+
+
+# ---- the terminal
+
+def test_a_node_that_stalls_is_named_with_who_waits_and_how_much(hemiola):
+    log = hemiola.folder / "log"
+    with log.open("w") as out:
+        run = hemiola.start("train", hemiola.job, *RATINGS, *PACE, "--nodes=3",
+                            "sync.scheme=ssp(3)", "train.epochs=100000", stdout=out)
+    try:
+        wait_until(lambda: hemiola.epochs_done() >= 10, of=[run])
+        slow = nodes_of(run.pid)[2]
+        for _ in range(3):
+            os.kill(slow, signal.SIGSTOP)
+            time.sleep(0.8)
+            os.kill(slow, signal.SIGCONT)
+            time.sleep(0.2)
+        assert re.search(r"node 2 stalls: nodes 0 and 1 waited \d+ % of the last \d+ s for it",
+                         log.read_text()), log.read_text()
+    finally:
+        end(run)
+
+
+def test_live_lines_fit_a_narrow_terminal_and_loading_shows(hemiola):
+    ours, theirs = pty.openpty()
+    fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("4H", 24, 40, 0, 0))
+    run = hemiola.start("train", hemiola.job, "data.examples=8000000", "train.epochs=1",
+                        stdout=theirs)
+    os.close(theirs)
+    shown = b""
+    with pytest.raises(OSError):
+        while part := os.read(ours, 65536):
+            shown += part
+    os.close(ours)
+    ended(run, 0)
+    live = re.findall(r"\r([^\r\n\x1b]+)\x1b\[K", shown.decode())
+    assert max(map(len, live)) < 40
+    assert {"loading", "epoch"} <= {line.split()[0] for line in live}
+
+
+def test_only_settings_that_differ_from_the_defaults_are_shown(hemiola):
+    said = hemiola.train("job.seed=1", "checkpoint.keep=3").stdout
+    assert "[checkpoint] keep = 3\n" in said and "seed" not in said and "[cluster]" not in said
+    assert "seed = 1" in hemiola.train("-v").stdout
