@@ -53,6 +53,11 @@ def test_forty_aimed_kills_and_freezes_cost_nothing(hemiola):
 
 # ---- orderly ends
 
+def four_workers(nodes):
+    """For one worker so few ratings would be one block."""
+    return [f"--nodes={nodes}", f"--workers={4 // nodes}"]
+
+
 def interrupted(hemiola, words, after, how=signal.SIGINT):
     """So long after the second epoch began. Returns what the run has said."""
     hemiola.train(*words, "train.epochs=1")
@@ -75,7 +80,7 @@ def test_tables_never_do_a_finished_block_again(hemiola, nodes, how, after):
 
 @pytest.mark.parametrize("nodes", [1, 4])
 def test_gossip_never_does_a_finished_block_again(hemiola, nodes):
-    words = ["train.batch=64", "sync.scheme=gossip", f"--nodes={nodes}"]
+    words = ["train.batch=64", "sync.scheme=gossip", *four_workers(nodes)]
     interrupted(hemiola, words, 0.7)
     done = sum(block["values"][1] for block in newest(hemiola)["agenda"]["done"])
     assert 0 < done < 54_000
@@ -90,14 +95,14 @@ def test_gossip_never_does_a_finished_block_again(hemiola, nodes):
 @pytest.mark.parametrize("nodes", [1, 4])
 @pytest.mark.parametrize("scheme", ["bsp", "allreduce"])
 def test_strict_runs_go_back_to_the_last_epoch_and_come_to_the_same_bits(hemiola, scheme, nodes):
-    words = [*RATINGS, f"sync.scheme={scheme}", "sync.strict=true", f"--nodes={nodes}",
+    words = [*RATINGS, f"sync.scheme={scheme}", "sync.strict=true", *four_workers(nodes),
              "train.optimizer=adagrad", "train.epochs=6"]
     hemiola.train(*words, "--out", "whole")
     # In the first epoch, and after an epoch of which there is no checkpoint.
     run = hemiola.start("train", hemiola.job, *words, *CRAWL, "train.time=0.2 s")
     assert "--resume does that part again, which took" in ended(run, 130)
     run = hemiola.start("train", hemiola.job, *words, "--resume", "--stall-chance=1",
-                        f"--stall={3 * nodes}ms")
+                        "--stall=10ms")
     wait_until(lambda: hemiola.epochs_done() >= 1, of=[run])
     time.sleep(0.1)
     run.send_signal(signal.SIGINT)
