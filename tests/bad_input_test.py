@@ -252,7 +252,7 @@ def test_port_in_use(hemiola):
 
 def test_node_that_never_arrives(hemiola):
     said = hemiola.refused("train", hemiola.job, "cluster.join_timeout_s=1", "--quiet",
-                           env=launched(0, 2, free_port()))
+                           env=launched(0, 2, free_port()), status=75)
     assert "node 1 never arrived" in said
 
 

@@ -103,6 +103,8 @@ int inspect(const InspectOptions& options, std::ostream& out) {
   bool newest = true;
   if (!model || std::filesystem::exists(folder + "/checkpoints")) {
     for (const CheckpointPlace& place : checkpoints_meant(folder)) {
+      // A leader that was lost before anybody wrote leaves an empty folder.
+      if (model && names_in(place.path).empty()) continue;
       newest = write_about(place.path, options.fast, out);
     }
   }

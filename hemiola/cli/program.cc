@@ -348,6 +348,7 @@ int main(int argc, char** argv, const std::vector<ModelKind>& models) {
     std::fputs("hemiola: out of memory\n", stderr);
   } catch (const std::exception& e) {
     std::fprintf(stderr, "hemiola: %s\n", e.what());
+    if (dynamic_cast<const TryAgain*>(&e)) return kAgainStatus;
   }
   return 1;
 }

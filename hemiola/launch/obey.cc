@@ -65,6 +65,7 @@ int obey(int control_fd) {
     reason = "out of memory";
   } catch (const std::exception& e) {
     reason = e.what();
+    if (dynamic_cast<const TryAgain*>(&e)) status = kAgainStatus;
   }
   say_why(control_fd, reason);
   return status;

@@ -76,6 +76,7 @@ void Checkpoints::at(const Point& point, WorkerPort& port, const Sum& sum) {
 
 std::optional<Checkpoints::Contents> Checkpoints::hold(const Point& point, WorkerPort& port,
                                                        const Sum& sum) {
+  if (point.gather) point.gather();
   auto contents = content(point, port, sum);
   if (!contents) return contents;
   for (ShardContent& one : *contents) one.detach();
@@ -89,7 +90,7 @@ bool Checkpoints::settle(const Place& place, WorkerPort& port, const Sum& sum) {
   const bool leads = port.worker().value == 0;
   if (speaks && !leads) background_.wait();
   const bool failed = sum({speaks && part_failed_ ? 1.0 : 0.0})[0] > 0;
-  if (leads && failed) hurry_ = true;
+  if (leads && (failed || hurry_)) hurry_ = hopeless_ = true;
   if (leads) background_.wait();
   return sum({speaks && was_full_ ? 1.0 : 0.0})[0] > 0;
 }
@@ -108,7 +109,9 @@ Checkpoints::Next Checkpoints::agree(const Point& point, bool speaks, const Sum&
   std::vector<double> own(4);
   const bool leads = speaks && point.tables.place().self.value == 0;
   if (leads) {
-    const uint32_t sequence = next_sequence(options_.folder);
+    // Not the number of one that was given up: a frozen node may wake and write its part.
+    const uint32_t sequence =
+        std::max(next_sequence(options_.folder), begun_.empty() ? 0 : begun_.back() + 1);
     own[0] = sequence;
     own[3] = make_folder(path_of(sequence)) ? 1 : 0;
   }
@@ -219,7 +222,7 @@ std::optional<Checkpoints::Contents> Checkpoints::content(const Point& point, Wo
 
 void Checkpoints::begin_writing(const Point& point, uint32_t sequence, const Contents& contents) {
   const Place& place = point.tables.place();
-  hurry_ = was_full_ = false;
+  hurry_ = hopeless_ = was_full_ = false;
   begun_.push_back(sequence);
   if (begun_.size() > options_.keep + 1) begun_.erase(begun_.begin());
   auto writing = std::make_shared<Writing>();
@@ -307,7 +310,7 @@ Manifest Checkpoints::wait_for_part(const Writing& writing, uint32_t node) const
   std::chrono::duration<double> waited(0), hurried(0);
   for (std::chrono::milliseconds look = kFirstLook; !is_there(path);
        look = std::min(2 * look, kLook)) {
-    if (waited.count() >= options_.patience_seconds ||
+    if ((hopeless_ && !is_there(path)) || waited.count() >= options_.patience_seconds ||
         hurried.count() >= options_.short_patience_seconds) {
       throw UserError("node " + std::to_string(node) + " has not written its part into " +
                       writing.path + (hurry_ ? "" : "; all nodes must see this folder"));

@@ -131,6 +131,7 @@ class Checkpoints {
   std::atomic<uint64_t> written_{0}, failed_{0}, bytes_{0};
   std::atomic<bool> part_failed_{false};  // this node's part, since the nodes last agreed
   std::atomic<bool> hurry_{false};
+  std::atomic<bool> hopeless_{false};                    // parts that are missing now will not come
   std::atomic<bool> was_full_{false}, has_last_{false};  // of the latest that was begun
   bool said_blind_ = false;  // the log already says that not all nodes see the folder
   Background background_;

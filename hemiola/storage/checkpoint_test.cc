@@ -269,5 +269,15 @@ TEST(Checkpoint, A_node_that_does_not_write_its_part_is_named) {
   EXPECT_FALSE(newest(folder.path("c")));
 }
 
+// A frozen node may wake, and write its part under that number.
+TEST(Checkpoint, The_number_of_one_that_was_given_up_is_not_used_again) {
+  const TempFolder folder;
+  CheckpointedJob job(folder.path("c"), 2);
+  job.whole_epoch();
+  remove_checkpoint(newest(folder.path("c"))->path, disk());
+  job.whole_epoch();
+  EXPECT_EQ(newest(folder.path("c"))->manifest.sequence, 2U);
+}
+
 }  // namespace
 }  // namespace hemiola

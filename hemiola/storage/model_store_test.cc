@@ -90,6 +90,26 @@ TEST(ModelStore, A_manifest_that_is_none_is_replaced_too) {
   EXPECT_EQ(ModelReader(folder.path("")).manifest().tables.size(), 2U);
 }
 
+TEST(ModelStore, A_node_that_wakes_in_the_middle_of_saving_leaves_the_later_model_whole) {
+  for (uint32_t frozen_at = 0; frozen_at < ModelSaver::kSteps; ++frozen_at) {
+    const test::TempFolder folder;
+    const auto tables = example_model();
+    const auto set = test_tables(tables, 0, 1);
+    ModelSaver sleeper(folder.path("model"), about(), test_data(tables), *set);
+    sleeper.fence();
+    std::vector<double> sums;
+    for (uint32_t s = 0; s < ModelSaver::kSteps; ++s) {
+      sums = sleeper.step(s, sums);
+      if (s != frozen_at) continue;
+      ModelSaver(folder.path("model"), about(), test_data(tables), *set).fence();
+      save_model(folder.path("model"), about(), example_model(9), 2);
+    }
+    EXPECT_THROW(sleeper.finish(sums), UserError);
+    const ModelReader model(folder.path(""));
+    EXPECT_EQ(model.values(model.table("words")).rows, 9U);
+  }
+}
+
 // The other nodes hear of the failure, the old model stays, and no files are left over.
 TEST(ModelStore, When_one_node_fails_the_old_model_stays_as_it_was) {
   const test::TempFolder folder;

@@ -97,9 +97,7 @@ ClusterOptions cluster_options(const Job& job, const Flags& flags, const NodePla
 }
 
 // Where the membership is stored outside of the nodes; nullptr: the leader stores it.
-// `silence` gets the reason if it does not answer.
-std::unique_ptr<net::ViewStore> keeper_of_views(const Job& job, const NodePlace& place,
-                                                std::string& silence) {
+std::unique_ptr<net::ViewStore> keeper_of_views(const Job& job, const NodePlace& place) {
   if (!place.views.empty()) return net::view_service_at(place.views);
   if (!job.in_etcd()) return nullptr;
   const net::EtcdPlace etcd{job.meeting.etcd,
@@ -110,7 +108,7 @@ std::unique_ptr<net::ViewStore> keeper_of_views(const Job& job, const NodePlace&
   try {
     if (!place.comes_later) net::etcd_must_answer(etcd, job.cluster.join_timeout.seconds());
   } catch (const UserError& error) {
-    silence = error.what();
+    throw TryAgain(error.what());
   }
   return store;
 }
@@ -148,7 +146,7 @@ class Workplace {
  public:
   // All that it is given must outlive it.
   Workplace(const Job& job, const FarRun& run, const NodePlace& place, const RunData& data,
-            const Ask& ask, ClusterMachine& cluster, Progress& progress)
+            const Ask& ask, WatchedCluster& cluster, Progress& progress)
       : life(job, data.loaded, run_settings(job, run.flags, data.loaded),
              sampling_of(job, *data.loaded.task), place.self,
              job.sync.average.codec == CodecRule::Kind::automatic ? measured_codec_speeds()
@@ -171,7 +169,10 @@ class Workplace {
       }
       if (resumed_ && resumed_->cut_anew) cluster.forget_resumed_blocks();
     };
-    life.publish = [this] { publish(); };
+    life.publish = [this, &cluster] {
+      cluster.names_stalls = false;
+      publish();
+    };
     life.lost_rows = [this] {
       return lost_rows(job_, flags_, data_.loaded, checkpoints_.get(), progress_);
     };
@@ -294,9 +295,7 @@ JobOver run_node(const Job& job, const Flags& flags, const NodePlace& place, Pro
   NodeCore& machines = *core;
   net::NodeOptions options = node_options(job, place, progress);
   watch.stranded = [&](Stranded is) { workplace->rescue(std::move(is), machines); };
-  std::string silence;
-  std::unique_ptr<net::ViewStore> store = keeper_of_views(job, place, silence);
-  if (!silence.empty()) return {.reason = silence, .early = true};
+  std::unique_ptr<net::ViewStore> store = keeper_of_views(job, place);
   if (store) options.propose = [&](Outbox::Proposal p) { store->propose(std::move(p)); };
   const auto work = [&workplace](WorkerPort& port) { workplace->life.run(port); };
   net::Node node(std::move(options), std::move(listener), std::move(core),

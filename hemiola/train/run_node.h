@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "hemiola/core/check.h"
 #include "hemiola/core/machine.h"
 #include "hemiola/job/flags.h"
 #include "hemiola/job/job.h"
@@ -34,6 +35,10 @@ inline constexpr int kAgainStatus =
     75;  // machines, links or a disk failed: try again (EX_TEMPFAIL)
 inline constexpr int kEarlyStatus = 130;  // unfinished, because somebody asked it to end
 int exit_status(const JobOver& over);
+// An error before the node has joined that ends it with kAgainStatus.
+class TryAgain : public UserError {
+  using UserError::UserError;
+};
 
 // The settings that must be equal on all nodes, as lines "key = value".
 std::string agreement_text(const Job& job);

@@ -48,6 +48,7 @@ void WatchedCluster::look(Instant now) {
   if (now - looked_ < beat_ + beat_) counted_ = counted_ + (mean - seen_);
   seen_ = mean, looked_ = now;
   set_waited(counted_);
+  if (!names_stalls) return;
   if (const auto line = stalls_.look(waited(), now)) progress_.text(*line + "\n");
 }
 

@@ -26,6 +26,7 @@ class WatchedCluster final : public ClusterMachine {
   void run(WorkerPort& port, const std::function<void(WorkerPort&)>& worker);
 
   std::function<void(Stranded)> stranded;  // the loop calls it
+  std::atomic<bool> names_stalls{true};
 
  private:
   // One number, so that the loop reads it whole: twice the nanoseconds that a worker has waited.
