@@ -41,8 +41,6 @@ class NodeLife {
 
   // REQUIRES: no worker runs.
   Concluded concluded() const { return share_ ? share_->concluded : concluded_; }
-  // Under the present membership; nullptr: this node does not work in it.
-  const NodeShare* share() const { return share_.get(); }
 
   // Set these before the run, or in `enters`, which is called with the first membership that this
   // node is in. `listener` is called under each membership that this node leads.
