@@ -13,7 +13,8 @@ packages="g++ cmake ninja-build libcli11-dev libtomlplusplus-dev libssl-dev
 python="python3-dev python3-venv"
 tests="git libgtest-dev python3-pytest python3-yaml dataset-fashion-mnist etcd-server iproute2
   nftables zstd $python"
-dev="make ccache clang-14 libclang-rt-14-dev clang-format-14 liblinear-tools slurm-wlm openmpi-bin"
+dev="make ccache clang-14 libclang-rt-14-dev clang-format-14 liblinear-tools slurm-wlm openmpi-bin
+  webp"
 case "${1:-}" in
   "") ;;
   --python) packages="$packages $python" ;;

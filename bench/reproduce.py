@@ -1,0 +1,75 @@
+#!/usr/bin/env python3
+"""Do the claims of the five works hold here? Makes the pictures and tables of docs/reproduction.md.
+
+Each run is kept in bench-results/reproduction until the program or its job changes, so the command
+goes on where it stopped. Exit code 1: a claim does not hold, or a run failed.
+"""
+
+import argparse
+import math
+import re
+import sys
+from pathlib import Path
+
+from reproduction.claims import WORKS
+from reproduction.lab import Failed, Lab
+
+ROOT = Path(__file__).resolve().parent.parent
+PAGE = ROOT / "docs" / "reproduction.md"
+
+
+def cell(value):
+    if isinstance(value, str):
+        return value
+    return f"{value:.2f}" if math.isfinite(value) else "not reached"
+
+
+def markdown(finding):
+    rows = []
+    for table in finding.tables:
+        head, *body = ("| " + " | ".join(map(cell, row)) + " |" for row in table)
+        rows += [head, "|---" * len(table[0]) + "|", *body, ""]
+    return "\n".join(rows + [f"- {'Holds' if holds else '**Does not hold**'}: {claim}."
+                             for claim, holds in finding.holds.items()])
+
+
+def publish(name, finding):
+    picture = f"img/{name}.svg"
+    (PAGE.parent / "img").mkdir(exist_ok=True)
+    (PAGE.parent / picture).write_text(finding.picture, encoding="utf-8")
+    made = f"<!-- {name} -->\n![The results of `{name}`]({picture})\n\n{markdown(finding)}\n"
+    page, places = re.subn(f"(?s)<!-- {name} -->.*?(?=<!-- end -->)", lambda _: made,
+                           PAGE.read_text(encoding="utf-8"))
+    if places != 1:
+        raise Failed(f"{PAGE} must have <!-- {name} --> once, and <!-- end --> behind it")
+    PAGE.write_text(page, encoding="utf-8")
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("works", nargs="*", help=f"of {', '.join(WORKS)}; else all")
+    parser.add_argument("--search", action="store_true",
+                        help="first search the best rates, and write them into the job files")
+    parser.add_argument("--data", type=Path, default=ROOT.parent / "shared" / "data",
+                        help="folder with kos/, mnist/ and cifar10/")
+    parser.add_argument("--program", type=Path, default=ROOT / "build" / "hemiola")
+    args = parser.parse_args()
+    for name in set(args.works) - set(WORKS):
+        parser.error(f"there is no work `{name}`; choose from {', '.join(WORKS)}")
+    lab = Lab(args.program, ROOT / "bench-results" / "reproduction", args.data.resolve(),
+              search=args.search)
+    all_hold = True
+    for name in args.works or WORKS:
+        print(f"## {name}\n", flush=True)
+        finding = WORKS[name](lab)
+        print(markdown(finding) + "\n", flush=True)
+        publish(name, finding)
+        all_hold &= all(finding.holds.values())
+    return 0 if all_hold else 1
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main())
+    except (Failed, OSError) as error:
+        sys.exit(str(error))
