@@ -32,10 +32,7 @@ class LassoModel final : public Model {
         .automatic();
   }
 
-  std::vector<SearchRange> searched() const override {
-    const double middle = options_.l1 > 0 ? options_.l1 : 1e-2;
-    return {{"model.l1", middle / 1000, middle * 1000}};
-  }
+  std::vector<SearchRange> searched() const override { return {{"model.l1", 1e-5, 10}}; }
 
   LoadedTask load(const DataOptions& data, const RunShape& shape,
                   const Runner& run) const override {
