@@ -1,6 +1,8 @@
 #include "hemiola/guest/course.h"
 
 #include <algorithm>
+#include <cstdio>
+#include <iostream>
 #include <utility>
 
 #include "hemiola/core/random.h"
@@ -129,7 +131,6 @@ void Course::open_blocks(size_t count, size_t size) {
   }
   step(name);
   in_loop_ = true;
-  if (plan_) blocks_before_ += plan_->blocks.size();
   if (count == count_ && size == size_) return;
   count_ = count;
   size_ = size;
@@ -193,6 +194,7 @@ std::optional<Examples> Course::next_block() {
   });
   show_replicas();
   in_loop_ = in_hand_.has_value();
+  if (!in_loop_) blocks_before_ += plan_->blocks.size();
   return in_loop_ ? std::optional(examples_of(*in_hand_)) : std::nullopt;
 }
 
@@ -224,6 +226,22 @@ bool Course::leads() {
   bool first = false;
   seat_.with([&](Shift& shift) { first = shift.port.worker().value == 0 && !memory_.replays; });
   return first;
+}
+
+void Course::once(const std::function<void()>& action) {
+  step("once()");
+  memory_.block = blocks_before_++;
+  memory_.pushed = 0;
+  for (bool done = false; !done;) {
+    const bool mine = leads();
+    if (mine) {
+      action();
+      std::cout.flush();  // what it printed must not die with this process
+      std::fflush(stdout);
+    }
+    done = step("the end of once()", {mine ? 1.0 : 0.0})[0] > 0;
+  }
+  memory_.block.reset();
 }
 
 void Course::end_epoch(int done, int count) {

@@ -37,8 +37,7 @@ class Course {
   double total(size_t which) const { return which < totals_.size() ? totals_[which] : 0; }
   void tick(size_t examples);
   void end_epoch(int done, int count);
-  // This worker is the first of those that live, and its step is not over.
-  bool leads();
+  void once(const std::function<void()>& action);
   uint32_t workers() const { return job_.cluster.nodes * job_.cluster.workers; }
   uint32_t id() const { return id_; }
 
@@ -58,6 +57,8 @@ class Course {
   void ask(Shift& shift);
   std::optional<uint32_t> take_block(Shift& shift);
   Examples examples_of(uint32_t block) const;
+  // This worker is the first of those that live, and its step is not over.
+  bool leads();
   void show_replicas();
   void refuse_open_loop(const std::string& name) const;
   void heed_stop() const;
@@ -78,7 +79,7 @@ class Course {
   std::shared_ptr<const BlockPlan> plan_;
   bool in_loop_ = false;
   size_t count_ = 0, size_ = 0;
-  uint64_t blocks_before_ = 0;       // in earlier loops
+  uint64_t blocks_before_ = 0;       // in earlier loops; a once() counts as one
   std::optional<uint32_t> in_hand_;  // the guest works on it
   std::deque<uint32_t> spare_;       // dealt to this worker, and not begun
   std::deque<Done> done_;            // not reported yet

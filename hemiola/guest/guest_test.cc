@@ -121,6 +121,33 @@ TEST(Guest, Who_comes_back_gets_the_sums_of_then_and_repeats_nothing) {
   EXPECT_EQ(actions, 1);
 }
 
+TEST(Guest, Who_would_catch_up_with_later_values_leaves_the_job_to_the_others) {
+  std::string heard;
+  Options options{.nodes = 3, .simulation = {.ns_per_example = 1e7, .kills = {{1, 0.5, 0.1}}}};
+  options.listener = [&](const News& news) { heard += news.text; };
+  simulate(options, [&](Worker& w) {
+    const Table table = w.table("t", {1, 1, constant(1), true});
+    const float first = table.pull({0})[0][0];
+    for ([[maybe_unused]] const Examples block : w.blocks(300, 1)) table.push({0}, {first});
+    EXPECT_EQ(table.values()[0], 301);
+  });
+  EXPECT_NE(heard.find("node 1 cannot catch up"), heard.npos);
+}
+
+TEST(Guest, What_once_pushes_to_an_exact_table_counts_once_if_its_worker_dies) {
+  int actions = 0;
+  simulate({.nodes = 3, .simulation = {.ns_per_example = 1e7, .kills = {{0, 0.5}}}},
+           [&](Worker& w) {
+             const Table table = w.table("t", {.rows = 9, .exact = true});
+             w.once([&] {
+               ++actions;
+               for (int i = 0; i < 90; ++i) table.push({i % 9}, {1}), w.tick();
+             });
+             EXPECT_EQ(table.values(), std::vector<float>(9, 10));
+           });
+  EXPECT_EQ(actions, 2);
+}
+
 TEST(Guest, Rows_start_as_given_and_edits_count_once_in_place_and_in_copies) {
   // Few keys of many rows are hashed.
   for (const auto& size : {std::pair(1, 3U), {2, 3}, {2, 5000}}) {

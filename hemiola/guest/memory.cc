@@ -202,6 +202,7 @@ RowsOf<Float> Memory::take(TableId table, const Keys& keys) {
   taken.length_ = taken.stride_ = spec.values();
   taken.size_ = keys.all.size();
   seat_.with([&](Shift& shift) {
+    if (replays) throw ReadTooLate();
     const auto copies = free_copies(shift, table);
     if (const auto own = in_place ? shift.state.training().direct(table) : std::nullopt) {
       check(spec, keys);
@@ -234,7 +235,10 @@ Edited Memory::edit(TableId table, const Keys& keys) {
 
 std::vector<float> Memory::values(TableId table) {
   const TableSpec& spec = tables_[table.value].spec;
-  seat_.with([&](Shift& shift) { push_edits(shift); });
+  seat_.with([&](Shift& shift) {
+    if (replays) throw ReadTooLate();
+    push_edits(shift);
+  });
   std::vector<float> all(size_t{spec.rows} * spec.values());
   const size_t at_once = (size_t{1} << 20) / spec.row_length + 1;
   for (uint32_t k = 0; k < spec.rows;) {
@@ -261,7 +265,7 @@ void Memory::add(Shift& shift, TableId table, std::span<const Key> keys,
                  std::span<const float> values, float* base, float times) {
   if (replays) return;
   const TableSpec& spec = tables_[table.value].spec;
-  const size_t length = spec.values(), stamps = block ? spec.row_length - length : 0;
+  const size_t length = spec.values(), stamps = spec.row_length - length;
   if (stamps > 0 && (pushed + keys.size() > kStamps || *block >= kStamps)) {
     throw UserError("`" + spec.name + "` is exact, so the job may have " + std::to_string(kStamps) +
                     " blocks, each of which pushes so many rows; choose another size of blocks");
@@ -288,6 +292,9 @@ void Memory::push(TableId table, const Keys& keys, std::span<const float> deltas
     throw UserError("a push of " + std::to_string(deltas.size()) + " floats to " +
                     std::to_string(keys.all.size()) + " rows of table `" + spec.name +
                     "`: each row needs " + std::to_string(spec.values()));
+  }
+  if (tables_[table.value].exact && !block) {
+    throw UserError("`" + spec.name + "` is exact, so push to it only in blocks() or in once()");
   }
   const auto checked = keys_in(table, keys);
   seat_.with([&](Shift& shift) { add(shift, table, checked, deltas, nullptr); });

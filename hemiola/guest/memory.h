@@ -19,6 +19,10 @@
 
 namespace hemiola::guest {
 
+// A process that catches up has read a table, which no longer has the values of that time. All
+// that it would do with them is in doubt, so it leaves the job to the others.
+struct ReadTooLate {};
+
 // Thread safety: the guest's thread. Functions that take a shift: whoever has that.
 class Memory {
  public:
@@ -55,7 +59,7 @@ class Memory {
   // Course sets these, with a shift.
   bool replays = false;           // the job is beyond this worker's step: pushes do not count
   bool changed = false;           // since the last step; until then reads give the mean
-  std::optional<uint64_t> block;  // numbered through the whole job
+  std::optional<uint64_t> block;  // or once(); numbered through the whole job
   uint32_t pushed = 0;            // rows of exact tables, in this block
 
  private:

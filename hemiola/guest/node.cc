@@ -80,11 +80,30 @@ Node::Node(const Job& job, const Options& options, NodeId self, const Script& sc
   }
 }
 
+// Ends with what end() is given.
+void Node::withdraw(Seat& seat) {
+  const std::string why = "the new process of node " + std::to_string(self_.value) +
+                          " cannot catch up: it reads a table outside of blocks() and once()";
+  if (!withdrawn_.exchange(true) && options_.listener)
+    options_.listener({News::Kind::warning, why});
+  for (;;) {
+    seat.attempt([&](Shift& shift) {
+      if (shift.tables.place().nodes <= job_.cluster.min_nodes) throw UserError(why);
+      leave();
+      shift.port.sleep(seconds(1));
+    });
+  }
+}
+
 void Node::work(uint32_t local) {
   Guest& guest = *guests_[local];
   try {
     Worker worker(guest.course, guest.memory);
-    script_(worker);
+    try {
+      script_(worker);
+    } catch (const ReadTooLate&) {
+      withdraw(guest.seat);
+    }
     guest.course.finish();
   } catch (...) {
     const std::exception_ptr error = std::current_exception();
@@ -135,7 +154,7 @@ std::unique_ptr<NodeCore> Node::make_core(ClusterOptions cluster, std::set<const
 }
 
 void Node::serve(WorkerPort& port) {
-  served_ = true;
+  if (!served_.exchange(true) && begins) begins();
   NodeShare& share = *life_->share();
   Guest& guest = *guests_[port.worker().value - share.tables.place().first_worker().value];
   const auto nothing = [](size_t) {};

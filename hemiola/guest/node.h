@@ -36,6 +36,9 @@ class Node {
   // What the driver's workers run, under each membership.
   void serve(WorkerPort& port);
   bool has_served() const { return served_; }
+  // Set these before serve(): it is called for the first time; this node is to leave in order.
+  std::function<void()> begins, leave;
+  bool has_withdrawn() const { return withdrawn_; }
 
   // The job is over: all calls of the script throw `why`.
   void end(const std::exception_ptr& why);
@@ -55,6 +58,8 @@ class Node {
     std::thread thread;
   };
 
+  [[noreturn]] void withdraw(Seat& seat);
+
   const Job& job_;
   const Options& options_;
   const NodeId self_;
@@ -63,7 +68,7 @@ class Node {
   std::vector<std::unique_ptr<Guest>> guests_;
   LoadedTask declared_;
   std::optional<NodeLife> life_;
-  std::atomic<bool> served_ = false;
+  std::atomic<bool> served_ = false, withdrawn_ = false;
   std::mutex mutex_;  // guards the next two
   bool over_ = false;
   std::exception_ptr failure_;

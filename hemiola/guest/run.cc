@@ -46,14 +46,18 @@ class RealNode {
     };
   }
 
-  std::unique_ptr<net::ViewStore> store;  // set it before run(); else as the job says
+  // Set these before run().
+  std::unique_ptr<net::ViewStore> store;  // else as the job says
+  // Copies are silent when a person stops them (Ctrl-Z, a debugger), and none can replace the
+  // caller.
+  bool waits_for_silent = false;
 
   // From any thread, at any time. The first reason counts.
   void stop(const std::exception_ptr& why) {
     if (const std::lock_guard lock(stopping_); !why_) why_ = why;
     stop_.request_stop();
   }
-  bool has_begun() const { return guests_.has_served(); }
+  guest::Node& guests() { return guests_; }
 
   Result run() {
     const std::stop_callback asked(options_.stop,
@@ -84,6 +88,7 @@ class RealNode {
     ClusterOptions cluster = cluster_options(job_, {}, place_, reached_at(place_, listener));
     if (!store) store = keeper_of_views(job_, place_);
     if (store) cluster.keeper = ViewKeeper::store;
+    if (waits_for_silent) cluster.on_silence = OnSilence::wait;
     Progress unused({.quiet = true});
     net::NodeOptions options = node_options(job_, place_, unused);
     options.log = [this](Level level, std::string_view line) {
@@ -97,9 +102,10 @@ class RealNode {
                    [this](WorkerPort& port) { guests_.serve(port); });
     const std::stop_callback stops(stop_.get_token(), [&] { node.stop(guest::what(why_)); });
     if (store) store->start([&node](Event event) { node.tell(std::move(event)); });
+    guests_.leave = [&node] { node.tell(LeaveAsked{}); };
     const JobOver over = node.run();
     ended_well_ = over.ok;
-    if (store && over.ok) store->job_over(place_.self);
+    if (store && over.ok && !over.left) store->job_over(place_.self);
     store.reset();  // it uses `node`
     if (over.fenced) throw Dropped(over.reason);
     throw Error(over.reason);
@@ -123,7 +129,10 @@ int be_a_copy(const Job& job, const Options& options, const Script& script, cons
     flush_output();
   };
   try {
-    RealNode(job, options, flushing, place.in_job(0)).run();
+    RealNode node(job, options, flushing, place.in_job(0));
+    node.waits_for_silent = true;
+    node.run();
+    place.mark(GangPlace::State::on_its_own);
     return 0;
   } catch (const Dropped&) {
     place.mark(GangPlace::State::dropped);
@@ -151,6 +160,7 @@ Result run_with_copies(const Job& job, const Options& options, const Script& scr
   net::Fd heard(ends[0]), told(ends[1]);
   flush_output();  // or each copy would write it too
   RealNode node(job, options, script, gang.place(0).in_job(0));
+  node.waits_for_silent = true;
   std::jthread watch;
   const FirstCopy first{fork_child([&] {
     for (const int s : {SIGINT, SIGHUP}) ::signal(s, SIG_IGN);  // they are for the caller
@@ -176,12 +186,18 @@ Result run_in_gang(const Job& job, const Options& options, const Script& script,
   if (net::is_over_in_folder(views)) return {.took_part = false};
   RealNode node(job, options, script, place.in_job(number));
   const auto over = [&] {
-    if (!node.has_begun()) node.stop(std::make_exception_ptr(Dropped("the job is over")));
+    if (!node.guests().has_served()) node.stop(std::make_exception_ptr(Dropped("the job is over")));
   };
   if (job.survives()) node.store = net::views_in_folder(views, over);
-  place.mark(GangPlace::State::in_job);
+  place.mark(GangPlace::State::joining);
+  node.guests().begins = [&] { place.mark(GangPlace::State::in_job); };
   try {
     const Result result = node.run();
+    while (node.guests().has_withdrawn() && !net::is_over_in_folder(views)) {
+      place.mark(GangPlace::State::joining);
+      if (options.stop.stop_requested()) throw Interrupted();
+      std::this_thread::sleep_for(std::chrono::milliseconds(50));
+    }
     net::end_in_folder(views);
     if (result.took_part) place.mark(GangPlace::State::on_its_own);
     return result;

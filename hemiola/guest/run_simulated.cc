@@ -46,9 +46,11 @@ Result simulate(const Options& options, const std::function<void(Worker&)>& work
   std::list<guest::Node> nodes;
   std::set<const float*> buffers;
   sim::WorldOptions in_world = world_for(job, options);
+  std::function<void(NodeId)> leave;
   in_world.reborn = [&](NodeId id) {
     if (nodes.size() >= job.cluster.nodes) buffers.clear();  // some may be free by now
     guest::Node& node = nodes.emplace_back(job, options, id, work, true);
+    node.leave = [&leave, id] { leave(id); };
     for (uint32_t w = 0; w < job.cluster.workers; ++w) node.start(w);
     const ClusterOptions cluster = simulated_cluster(job, id.value, nodes.size());
     return std::pair(node.make_core(cluster, buffers),
@@ -57,6 +59,7 @@ Result simulate(const Options& options, const std::function<void(Worker&)>& work
   std::exception_ptr end;
   try {
     sim::World world(in_world);
+    leave = [&](NodeId id) { world.inject(sim::leave(world.now(), id)); };
     for (NodeId id{0}; id.value < job.cluster.nodes; ++id.value) {
       auto [core, serve] = in_world.reborn(id);
       world.add_node(std::move(core), std::move(serve));

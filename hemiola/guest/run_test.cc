@@ -86,6 +86,7 @@ TEST(Run, An_exception_or_a_crash_ends_the_job) {
     };
     EXPECT_THROW(in(1, [] { throw std::out_of_range("mine"); }), std::out_of_range);
     expect_error("mine", [&] { in(3, [] { throw std::out_of_range("mine"); }); });
+    expect_error("exit code 0", [&] { in(4, [] { ::_exit(0); }); });
     expect_error("node 2 ended with exit code 7", [&] { in(4, [] { ::_exit(7); }); });
   }
 }

@@ -61,7 +61,7 @@ void Seat::take_turns(Shift& shift) {
     } catch (const JobEnded&) {
       thrown_ = std::current_exception();
       ended = true;
-    } catch (const std::exception&) {
+    } catch (...) {
       thrown_ = std::current_exception();
     }
   }

@@ -1,7 +1,5 @@
 #include "hemiola/guest/worker.h"
 
-#include <cstdio>
-#include <iostream>
 #include <utility>
 
 #include "hemiola/guest/course.h"
@@ -65,18 +63,7 @@ std::vector<double> Worker::sum(std::vector<double> values) {
 }
 void Worker::barrier() { course_.step("barrier()"); }
 
-void Worker::once(const std::function<void()>& action) {
-  course_.step("once()");
-  for (bool done = false; !done;) {
-    const bool mine = course_.leads();
-    if (mine) {
-      action();
-      std::cout.flush();  // what it printed must not die with this process
-      std::fflush(stdout);
-    }
-    done = course_.step("the end of once()", {mine ? 1.0 : 0.0})[0] > 0;
-  }
-}
+void Worker::once(const std::function<void()>& action) { course_.once(action); }
 
 int Worker::workers() const { return static_cast<int>(course_.workers()); }
 int Worker::id() const { return static_cast<int>(course_.id()); }

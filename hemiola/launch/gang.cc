@@ -87,8 +87,18 @@ class GangKeeper {
   // Nobody waits for a process that froze in a job which the others have finished.
   bool is_needed() const {
     return std::ranges::any_of(children_, [&](const auto& child) {
-      return !(any_done_ && child.second.frozen && child.second.place.state() == State::in_job);
+      if (!any_done_ || !child.second.frozen) return true;
+      const State state = child.second.place.state();
+      return state != State::in_job && state != State::joining;
     });
+  }
+
+  bool any_child(bool (*is)(const GangPlace&)) const {
+    return std::ranges::any_of(children_, [&](const auto& c) { return is(c.second.place); });
+  }
+  static bool works(const GangPlace& place) { return place.state() == State::in_job; }
+  static bool may_know(const GangPlace& place) {
+    return place.restarts == 0 || works(place) || place.state() == State::on_its_own;
   }
 
   void tell_all(int signal) const {
@@ -108,19 +118,20 @@ class GangKeeper {
   void ended(Child child, int status) {
     const int code = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
     any_done_ = any_done_ || code == 0;
-    if (code == 0 || end_.status != 0) return;
+    const State state = child.place.state();
+    // A copy that calls exit(0) in its work has not done it.
+    if ((code == 0 && (launches_ || state == State::on_its_own)) || end_.status != 0) return;
     const std::string why = "node " + std::to_string(child.place.node) + " ended with " +
                             (WIFSIGNALED(status) ? "signal " + std::to_string(code - 128) + " (" +
                                                        ::strsignal(code - 128) + ")"
                                                  : "exit code " + std::to_string(code));
-    const State state = child.place.state();
     const bool killed = code == 128 + SIGKILL || code == 128 + SIGTERM || state == State::dropped;
-    const bool others_know = !launches_ || any_done_ || !children_.empty();
+    const bool others_know = !launches_ || any_done_ || any_child(may_know);
     const int short_lives = Time::now() - child.started < kShortLife ? child.short_lives + 1 : 0;
     const bool gives_up = short_lives >= kShortLives;
     if (!killed || !others_know || state == State::on_its_own ||
-        (gives_up && launches_ && state == State::unknown)) {
-      end_ = {code, why};
+        (gives_up && launches_ && !any_child(works))) {
+      end_ = {std::max(code, 1), why};
       deadline_ = Time::now() + (launches_ ? kLastWords : Time::duration{});
       return;
     }

@@ -17,9 +17,10 @@ namespace hemiola {
 
 // One process's place.
 struct GangPlace {
-  // What its death would mean. in_job: the others have all that counts. dropped: they go on without
-  // it, so its failure is none of the job. on_its_own: nobody else does what it does now.
-  enum class State : char { unknown, in_job = 'j', dropped = 'd', on_its_own = 'o' };
+  // What its death would mean. joining, in_job: the others have all that counts. dropped: they go
+  // on without it, so its failure is none of the job. on_its_own: nobody else does what it does
+  // now.
+  enum class State : char { unknown, joining = 'w', in_job = 'j', dropped = 'd', on_its_own = 'o' };
 
   std::string folder;
   uint32_t node = 0, nodes = 1;
