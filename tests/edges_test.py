@@ -186,15 +186,26 @@ def fill(folder):
         file.write(bytes(2 << 20))
 
 
-def on_a_disk_that_fills(hemiola, disk, *words):
+def on_a_disk_that_fills(hemiola, disk, *words, reserve=False):
+    if not reserve:
+        (disk / "fill").write_bytes(bytes(990_000))
     run = hemiola.start("train", hemiola.job, *RATINGS, *PACE, "--nodes=2", "train.epochs=20",
                         "--out=disk/run", *words)
+    wait_until(lambda: hemiola.epochs_done("disk/run") >= 1, of=[run])
+    (disk / "fill").unlink(missing_ok=True)
     wait_until(lambda: hemiola.epochs_done("disk/run") >= 8, of=[run])
     fill(disk)
     return run
 
 
-def test_a_full_disk_costs_checkpoints_and_not_the_run(hemiola, disk):
+def test_a_full_disk_costs_a_checkpoint_and_not_the_run(hemiola, disk):
+    said = ended(on_a_disk_that_fills(hemiola, disk, reserve=True), 0)
+    assert re.search("checkpoint of epoch 20 was not written: .*No space left on device", said)
+    assert len(hemiola.summary("disk/run")["epochs"]) == 20
+    assert hemiola.run("inspect", "disk/run/model").returncode == 0
+
+
+def test_older_checkpoints_make_room_for_the_model(hemiola, disk):
     run = on_a_disk_that_fills(hemiola, disk, "checkpoint.every=1 epoch", "checkpoint.keep=99")
     said = ended(run, 0)
     assert "No space left on device" in said and "is deleted to make room" in said, said

@@ -1,7 +1,12 @@
 #include "hemiola/train/report.h"
 
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <algorithm>
 #include <csignal>
 #include <cstdio>
+#include <filesystem>
 #include <utility>
 
 #include "hemiola/core/text/human.h"
@@ -29,7 +34,22 @@ Report::Report(const Job& job, const LoadedTask& loaded, const Flags& flags, std
   if (flags.resume) summary_.resumed = ResumedFrom{flags.resume.path, flags.resume.epoch};
   summary_.measured_on = loaded.measured_on;
   for (const TableSpec& table : loaded.task->tables()) summary_.table_names.push_back(table.name);
+  // About as much as model and summary need. A disk that cannot give it is no reason not to train.
+  uint64_t bytes = (64 << 10) + 512 * std::min(settings_.epochs, 1000U);
+  for (const TableSpec& table : loaded.task->tables()) {
+    constexpr size_t kKeyAndName = 24;
+    if (job.train.save) bytes += table.rows * (sizeof(float) * table.row_length + kKeyAndName);
+  }
+  // Some models list their examples in known.txt.
+  const uint64_t examples = job.train.save ? loaded.task->plan(summary_.workers).examples() : 0;
+  bytes += std::min<uint64_t>(8 * examples, 64 << 20);
+  std::error_code unknown;
+  bytes = std::min<uint64_t>(bytes, std::filesystem::space(flags.out, unknown).available / 2);
+  reserve_ = ::open(flags.out.c_str(), O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
+  if (::fallocate(reserve_, 0, 0, static_cast<off_t>(bytes)) != 0) Report::free_reserve();
 }
+
+bool Report::free_reserve() { return reserve_ >= 0 && ::close(std::exchange(reserve_, -1)) == 0; }
 
 void Report::epoch(const EpochRecord& record) {
   add(record);

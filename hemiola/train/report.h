@@ -19,6 +19,8 @@ class Report : public RunListener {
   Report(const Job& job, const LoadedTask& loaded, const Flags& flags, std::string world,
          double load_seconds, Progress& progress);
 
+  ~Report() override { Report::free_reserve(); }
+
   bool wants_live() override { return progress_.wants_live(); }
   void live(const LiveState& state) override { progress_.live(state); }
   void epoch(const EpochRecord& record) override;
@@ -26,6 +28,7 @@ class Report : public RunListener {
   void finished(const RunTotals& totals, double seconds) override;
   void saving(uint64_t bytes) override;
   void warn(const std::string& line) override { progress_.log(Level::warning, line); }
+  bool free_reserve() override;
   void kept(uint32_t epoch) override { summary_.kept = epoch; }
   void saved(const std::string& folder, uint64_t bytes,
              const std::vector<uint32_t>& elsewhere) override;
@@ -52,6 +55,7 @@ class Report : public RunListener {
   const Task& task_;
   std::string model_line_;
   std::optional<Activity> saving_;
+  int reserve_ = -1;  // a file without a name, so it goes with this process
   std::vector<uint32_t> elsewhere_;
 };
 

@@ -60,6 +60,8 @@ class RunListener {
   // This node begins to write about so many bytes of the model; 0: it has ended.
   virtual void saving(uint64_t) {}
   virtual void warn(const std::string&) {}
+  // Frees the room on the disk that was set aside for the results. False: there is none.
+  virtual bool free_reserve() { return false; }
   // The model in the run's folder is that of this epoch. Only in runs of open length.
   virtual void kept(uint32_t) {}
   // After finished(), when the whole model is on disk. The nodes `elsewhere` have written their

@@ -58,8 +58,9 @@ bool WorkerFiles::settle() {
 }
 
 bool WorkerFiles::make_room() {
-  if (!share_.checkpoints) return false;
   settle();
+  if (any(is_first() && share_.listener && share_.listener->free_reserve())) return true;
+  if (!share_.checkpoints) return false;
   const std::string gone = is_first() ? spare_checkpoint(share_.checkpoints->folder()) : "";
   if (!gone.empty()) warn("the disk is full, so " + gone + " is deleted to make room");
   return any(!gone.empty());
