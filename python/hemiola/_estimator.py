@@ -196,7 +196,9 @@ class Estimator:
 
     def save(self, path: str | os.PathLike) -> None:
         """Writes a folder that load() and `hemiola predict` open. It replaces an earlier one."""
-        path = Path(path).resolve()
+        path = Path(path).expanduser().resolve()
+        if path == Path.cwd():
+            raise Error("save() replaces a folder, so name another than the working directory")
         if path.exists():
             there = set(os.listdir(path)) if path.is_dir() else {path.name}
             if there and (ABOUT not in there or there - {"model", *KEPT}):
@@ -206,12 +208,16 @@ class Estimator:
             copy_run(self.run_, Path(drafts, "new"))
             Path(drafts, "new", ABOUT).touch()
             if path.exists():
+                shutil.copymode(path, Path(drafts, "new"))
                 path.rename(Path(drafts, "old"))
             Path(drafts, "new").rename(path)
 
     @classmethod
     def load(cls, path: str | os.PathLike) -> Self:
         """Opens what save() or `hemiola train` has written."""
+        path = os.path.expanduser(path)
+        if Path(path).name == "model" and Path(path).with_name(ABOUT).exists():
+            path = Path(path).parent
         saved, run, self = _runs.load(path), own_run(), cls()
         if (kind := saved._manifest["model"]) not in cls._KINDS:
             raise Error(f"{path} holds a model of kind {kind}, which is no {cls.__name__}; "
@@ -233,7 +239,8 @@ class Estimator:
         params, files = state
         vars(self).update(params)
         if files:
-            self._take(own_run())
-            (self.run_.path / "model").mkdir()
+            run = own_run()
+            (run.path / "model").mkdir()
             for name, content in files.items():
-                (self.run_.path / name).write_bytes(content)
+                (run.path / name).write_bytes(content)
+            self._take(run)

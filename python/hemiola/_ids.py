@@ -32,6 +32,8 @@ KINDS: dict = {
 def plain(value):
     """Python's own type for it. 7.0 is 7: an array with ratings has its ids so."""
     if isinstance(value, np.datetime64):
+        if not np.isnat(value) and value != value.astype("datetime64[us]"):
+            raise Error(f"the id {value} is finer than a microsecond; make it a number or a text")
         value = value.astype("datetime64[us]")
     if isinstance(value, np.generic):
         value = value.item()
@@ -70,8 +72,10 @@ class Ids:
 
     def name(self, value):
         value = plain(value)
-        if self.of_file or isinstance(value, int):
+        if isinstance(value, int):
             return str(value)
+        if self.of_file:
+            return re.sub("[\t\r\n]", "\x1f", str(value))  # it stays one cell of one line
         mark, text = ("", value) if isinstance(value, str) and value else ("\\", tagged(value))
         odd = ODD_IN_WORD if self.words else ODD_IN_COLUMN
         return mark + odd.sub(lambda found: f"\\x{ord(found[0]):02x}", text)

@@ -2,12 +2,14 @@
 
 import dataclasses
 import json
+import warnings
 from typing import Any, Self
 
 import numpy as np
 
 from ._core import Error
 from ._estimator import Estimator, scratch
+from ._ids import plain, tagged, untagged
 from ._tables import is_text_file, opened
 
 VALUES = 1 << 16  # that are converted at once
@@ -121,9 +123,29 @@ class LogisticRegression(Estimator):
         with scratch("examples.safetensors") as path:
             write_arrays(path, arrays)
             (job := path.with_name("job.toml")).touch()
-            return self._train(job, usual | {"data.train": path}, {
-                "classes": [classes.tolist(), classes.dtype.str], "features": features,
-                "columns": names})
+            self._train(job, usual | {"data.train": path}, {
+                "classes": [[tagged(plain(c)) for c in classes], classes.dtype.str],
+                "features": features, "columns": names})
+        if features <= 256 and self._still_to_gain(X, labels, *arrays.get("weight", [])) > 0.05:
+            warnings.warn("training has ended far from the minimum: take more epochs, clip "
+                          "outliers, centre the columns, or decorrelate them", stacklevel=2)
+        return self
+
+    def _still_to_gain(self, X, labels, weights=None):
+        """In log loss, by one step of Newton's method for one class, judged on a sample."""
+        some = np.random.default_rng(0).choice(len(labels), min(len(labels), 4000), replace=False)
+        penalty = len(some) / len(labels) / self.C
+        weights = np.ones(len(some)) if weights is None else weights[some]
+        X = X[some].toarray() if hasattr(X, "toarray") else X[some]
+        chance = self.predict_proba(X)[:, -1]
+        low, high = np.quantile(X := X.astype(float), [0.01, 0.99], axis=0)
+        reach = np.where(high > low, 10 * (high - low), np.inf)
+        X = X.clip(low - reach, high + reach)  # an outlier would hide what its column can gain
+        X -= X.mean(0)
+        wrong = chance - (labels[some] == len(self.classes_) - 1)
+        slope = X.T @ (weights * wrong) + penalty * self.coef_[-1]
+        bend = (X.T * (weights * wrong**2)) @ X + (penalty + 1e-9) * np.eye(X.shape[1])
+        return slope @ np.linalg.lstsq(bend, slope, rcond=None)[0] / 2 / max(weights.sum(), 1e-9)
 
     def _weights(self, classes, labels, given):
         weights = np.ones(len(labels))
@@ -175,7 +197,8 @@ class LogisticRegression(Estimator):
         labels, *centres = run._reader.known().splitlines()
         for feature, centre in map(str.split, centres):
             rows[-1] -= np.float32(centre) * rows[int(feature)]
-        self.classes_ = np.array(*self._about.get("classes", [labels.split(), float]))
+        names, kind = self._about.get("classes", [[f"float:{c}" for c in labels.split()], float])
+        self.classes_ = np.array([untagged(name) for name in names], kind)
         self.n_features_in_ = self._about.get("features", len(rows) - 1)
         unused = self.n_features_in_ + 1 - len(rows)
         self.coef_ = (np.pad(rows[:-1], ((0, unused), (0, 0))) if unused else rows[:-1]).T

@@ -2,6 +2,7 @@
 
 import itertools
 import os
+import re
 from collections.abc import Iterable, Mapping
 
 import numpy as np
@@ -94,13 +95,16 @@ def layout(roles, called):
 def write_table(data, path, roles, ids, columns=None, usual=None, called=None):
     """Writes the columns with these roles; those beyond `ids` may be missing. Returns their names.
 
-    They are `columns`, else those of `usual` if the table has them, else all in their order.
+    They are `columns`, else those of `usual` if the table has them, else all: by names such as
+    user_id, or in their order.
     """
     names, parts = opened(data)
     if columns is None and usual and all(name in names for name in usual[:len(ids)]):
         columns = [name for name in usual if name in names]
-    if columns is None and set(names) == set(roles[:len(names)]):
-        columns = roles[:len(names)]
+    by_role = {re.sub("_?id$", "", str(name).lower()): name for name in names}
+    if columns is None and all(role in by_role for role in roles[:len(ids)]):
+        columns = [by_role[role] for role in roles[:len(ids)]]
+        columns += [name for name in names if name not in columns]
     for name in columns or []:
         if name not in names:
             raise Error(f"there is no column {name!r}; the columns are {names}")

@@ -1,5 +1,8 @@
 """LogisticRegression, with scikit-learn as its oracle."""
 
+import datetime
+import pickle
+
 import duckdb
 import hemiola as hm
 import numpy as np
@@ -69,3 +72,27 @@ def test_the_command_line_has_the_same_model():
 def test_a_mistake_gets_a_sentence(arguments, said):
     with pytest.raises(hm.Error, match=said):
         hm.LogisticRegression().fit(*arguments)
+
+
+def noisy():
+    random = np.random.default_rng(1)
+    X = random.normal(size=(300, 3))
+    return X, (X[:, 0] + 0.5 * random.normal(size=300) > 0) * 1
+
+
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize("names", [[b"a", b"c"], [False, True], ["x", "yy"],
+                                   [datetime.date(2020, 1, 1), datetime.date(2021, 1, 1)]])
+def test_labels_of_any_kind_come_back_from_a_pickle(names):
+    X, y = noisy()
+    model = pickle.loads(pickle.dumps(hm.LogisticRegression().fit(X, np.array(names)[y])))
+    assert model.classes_.tolist() == names and model.score(X, np.array(names)[y]) > 0.8
+
+
+def test_it_says_when_it_ends_far_from_the_minimum():
+    X, y = noisy()
+    outlier = X.copy()
+    outlier[0, 0] = 99999 * (2 * y[0] - 1)
+    for hard in X + 1.7e9, np.c_[X[:, 1] * 100, X[:, 1] * 100 + X[:, 0]], outlier:
+        with pytest.warns(UserWarning, match="far from the minimum"):
+            hm.LogisticRegression().fit(hard, y)

@@ -202,3 +202,8 @@ def test_runs_of_the_command_line_are_objects(rated):
     assert (run.to_gensim()["item 7"] == row).all()
     with pytest.raises(hm.Error, match="there is no run shp"):
         hm.load("shp")
+
+
+def test_columns_are_found_by_names_such_as_user_id():
+    events = {"item_id": [f"i{n % 7}" for n in range(40)], "UserId": [n % 9 for n in range(40)]}
+    assert sorted(hm.Recommender(epochs=1).fit(events).users_) == list(range(9))
