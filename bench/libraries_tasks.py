@@ -74,14 +74,16 @@ def ratings(data):
         model = mf.MF(k=32, nr_threads=1, nr_iters=effort, lambda_p1=0, lambda_q1=0, lambda_p2=0.05,
                       lambda_q2=0.05, eta=0.05, quiet=True)
         model.fit(array)
-        return model
+        learnt = model.model
+        users = np.ctypeslib.as_array(learnt.P, (learnt.m, 32))
+        return users, np.ctypeslib.as_array(learnt.Q, (learnt.n, 32))
 
-    def quality(model):
-        guesses = model.predict(np.ascontiguousarray(test[["user", "item"]]))
+    def quality(guesses):
         return -np.sqrt(np.mean((guesses - test.rating.to_numpy()) ** 2))
     return Task("RMSE", 30, 0.01, {
-        "LIBMF": (libmf, quality),
-        "hemiola": (lambda effort: hm.Recommender(epochs=effort, **ALONE).fit(array), quality)})
+        "LIBMF": (libmf, lambda m: quality((m[0][test.user] * m[1][test.item]).sum(1))),
+        "hemiola": (lambda effort: hm.Recommender(epochs=effort, **ALONE).fit(array),
+                    lambda m: quality(m.predict(test)))})
 
 
 def words(data):

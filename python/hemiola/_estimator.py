@@ -8,7 +8,7 @@ import os
 import shutil
 import tempfile
 import warnings
-import weakref
+from multiprocessing.util import Finalize
 from pathlib import Path
 from typing import Any, ClassVar, Self
 
@@ -28,14 +28,10 @@ class NotFitted(Error, AttributeError):
     pass
 
 
-def remove(path, owner):
-    if os.getpid() == owner:  # not in a child that was forked
-        shutil.rmtree(path, ignore_errors=True)
-
-
 def own_run():
     run = _runs.Run(tempfile.mkdtemp(prefix="hemiola_model_"))
-    weakref.finalize(run, remove, run.path, os.getpid())
+    # Unlike weakref's, it runs when a forked child ends too, and only in the process that made it.
+    Finalize(run, shutil.rmtree, (run.path, True), exitpriority=0)
     return run
 
 

@@ -17,6 +17,7 @@ from . import _core
 from ._core import Error
 
 PROGRAM = str(Path(_core.__file__).parent / "bin" / "hemiola")
+EARLY = 130  # its exit status if it was asked to end, and has done so in order
 
 
 def needed(module, what):
@@ -87,7 +88,7 @@ def follow(process, output, bar):
 
 
 def train(words, out, nodes, verbose):
-    """Trains into the folder `out`. Returns whether Ctrl-C has ended it early."""
+    """Trains into the folder `out`. Returns whether it has ended early."""
     shows = Bar.is_seen() if verbose is None else verbose
     command = [PROGRAM, "train", *words, "--out", str(out), *([] if shows else ["--quiet"])]
     with contextlib.ExitStack() as stack:
@@ -113,8 +114,8 @@ def train(words, out, nodes, verbose):
     if process.returncode < 0:
         raise Error(f"signal {-process.returncode} has ended the training; if it is 9, the memory "
                     f"may have been full. {said}".strip())
-    if not has_model or (process.returncode != 0 and not interrupted):
+    if not has_model or (process.returncode not in (0, EARLY) and not interrupted):
         raise Error(said or "training has left no model")
     if said and not interrupted:
         warnings.warn(said, stacklevel=4)
-    return interrupted
+    return process.returncode != 0

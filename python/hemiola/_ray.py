@@ -7,6 +7,7 @@ only stands in for a node. The Broker asks Ray for an actor, and passes bytes be
 
 import contextlib
 import os
+import re
 import select
 import shlex
 import signal
@@ -128,7 +129,8 @@ class Node:
                 elif channel == "views":
                     with contextlib.suppress(OSError):
                         self.views.sendall(data)
-                else:
+                else:  # what a node says of its folder, as it holds for the one here
+                    data = re.sub(rb".*; copy them together\n", b"", data)
                     self.write(channel, data.replace(b" run/", os.fsencode(f" {self.order.out}/")))
 
     def write(self, channel, data):

@@ -122,6 +122,7 @@ def test_actors_and_raylets_die_or_are_preempted_and_nothing_is_lost(cluster):
         assert job.process.wait(60) == 130
     finally:
         job.process.kill()
+    assert not [line for _, line in job.lines if "lacks the parts" in line]
     run = hm.load("count")
     survived = run.summary["survived"]
     assert [survived[n] for n in ("nodes_lost", "nodes_left", "rows_lost")] == [3, 1, 0]
