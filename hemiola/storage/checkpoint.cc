@@ -149,15 +149,16 @@ bool Checkpoints::make_folder(const std::string& path) const {
 Checkpoints::Seen Checkpoints::seen(const Point& point, uint32_t sequence, bool speaks,
                                     const Sum& sum) {
   const Place& place = point.tables.place();
-  std::vector<double> blind(place.nodes + 1);
-  if (speaks && store_.is_far()) {
-    blind.back() = 1;
-  } else if (speaks && !is_there(path_of(sequence))) {
-    blind[place.self.value] = 1;
-  }
+  std::vector<double> blind(2 * place.nodes);  // then, by node too: it sends its files
+  if (speaks) blind[place.self.value] = is_there(path_of(sequence)) ? 0 : 1;
+  if (speaks) blind[place.nodes + place.self.value] = store_.is_far() ? 1 : 0;
   blind = sum(std::move(blind));
-  const bool carried = blind.back() > 0;
-  blind.pop_back();
+  bool carried = false;
+  // If even the first node sends, the one that took the files has gone.
+  for (uint32_t n = 1; n < place.nodes && blind[place.nodes] == 0; ++n) {
+    if (blind[place.nodes + n] > 0) blind[n] = 0, carried = true;
+  }
+  blind.resize(place.nodes);
   const auto first = std::find_if(blind.begin(), blind.end(), [](double b) { return b > 0; });
   if (first == blind.end()) return carried ? Seen::by_carrier : Seen::by_all;
   if (!speaks || place.self.value != 0) return Seen::not_by_all;
