@@ -84,7 +84,10 @@ def test_workers_become_cautious_where_whole_moves_would_diverge(hemiola):
 
 def test_a_run_says_when_it_ends_before_the_solution(hemiola):
     write_job(hemiola)
-    assert "not the exact solution" in hemiola.train("train.rate=0.001", "train.save=false").stderr
+    for workers in (1, 2):
+        said = hemiola.train("train.rate=0.001", "train.save=false", f"--workers={workers}").stderr
+        assert "not the exact solution" in said
+        assert ("fewer workers" in said) == (workers > 1)
     assert "not the exact solution" not in hemiola.train().stderr
 
 
@@ -102,3 +105,33 @@ def test_the_columns_of_a_table_are_selected_by_name(hemiola):
     assert done.returncode == 0, done.stderr
     kept = " ".join(name for name, weight in weights_of(hemiola, "flats").items() if weight)
     assert "size" in kept and "luck" not in kept
+
+
+def train_file(hemiola, *words):
+    done = hemiola.run("train", *words, "model.kind=lasso", "data.hold_out=0")
+    assert done.returncode == 0 and "still move" not in done.stderr, done.stderr
+
+
+def test_a_number_has_one_weight_in_its_own_units_and_a_missing_one_is_the_mean(hemiola):
+    for first, more in ((0, []), (1000, ["--resume", "train.epochs=40"])):
+        hemiola.write("flats.csv", "area,bias,town,label\n" + "".join(
+            f"{area},{b},{'ab'[b % 2]},{3 * (first + 50 if area == '' else area) + 2 * b + 10}\n"
+            for area in [*range(first, first + 101), ""] for b in range(30)))
+        train_file(hemiola, "flats.csv", "model.l1=1e-4", *more)
+        assert weights_of(hemiola, "flats") == pytest.approx(
+            {"area": 3, "bias (column)": 2, "town=a": 0, "town=b": 0, "bias": 10}, abs=0.01)
+        hemiola.write("new.csv", "town,area,bias\na,10000,0\nc,,1\n")
+        scores = hemiola.run("predict", "flats", "--input", "new.csv").stdout.split()[1:]
+        assert [float(s) for s in scores] == pytest.approx([30010, 3 * first + 162], abs=0.1)
+
+
+@pytest.mark.parametrize("slope", [3, 0])
+def test_a_column_far_from_0_is_solved_also_with_constant_labels(hemiola, slope):
+    chance = random.Random(1)
+    pairs = [(chance.gauss(0, 1), chance.gauss(0, 1)) for _ in range(500)]
+    hemiola.write("far.svm", "".join(
+        f"{5 + slope * (a + b)} 1:{1e6 + a} 2:{b}\n" for a, b in pairs))
+    train_file(hemiola, "far.svm")
+    assert hemiola.epochs_done("runs/far") < 20
+    *weights, _ = weights_of(hemiola, "far").values()
+    assert weights == pytest.approx([slope, slope], rel=0.02, abs=0)

@@ -116,6 +116,31 @@ def test_a_resumed_run_is_the_one_that_was_not_interrupted(hemiola):
     assert done.returncode == 1 and "resume with the same documents" in done.stderr
 
 
+def test_only_a_resume_that_trains_replaces_the_job_of_the_run(hemiola):
+    def train(*words):
+        done = hemiola.run("train", *words, "model.kind=lda", "--out=run")
+        return done.returncode, (hemiola.folder / "run/job.toml").read_text()
+
+    hemiola.write("other.txt", text_of(TRAIN[::-1]))
+    _, first = train("train.txt", "train.epochs=2")
+    assert train("other.txt", "train.epochs=4", "--resume") == (1, first)
+    assert train("train.txt", "train.epochs=4", "--resume") == (
+        0, first.replace("epochs = 2", "epochs = 4"))
+
+
+def test_a_run_that_learns_nothing_gets_advice_that_fits(hemiola):
+    assert "; train longer\n" in hemiola.train("model.beta=1000", "train.epochs=2").stderr
+    run = hemiola.start("train", hemiola.job, "model.beta=1000", "train.epochs=100000",
+                        "--out=long", *PACE)
+    try:
+        wait_until(lambda: hemiola.epochs_done("long") >= 2, of=[run])
+        run.send_signal(signal.SIGINT)
+        assert "learnt nothing" not in run.communicate(timeout=120)[1]
+    finally:
+        end(run)
+    assert hemiola.summary("long")["ended_early"]
+
+
 def test_priors_are_learnt_unless_they_are_set(hemiola):
     hemiola.train("--workers=1", "model.alpha=0.5")
     *alpha, beta = saved(hemiola, "priors")[0]

@@ -32,8 +32,10 @@
 #include "hemiola/launch/places.h"
 #include "hemiola/net/views/view_store.h"
 #include "hemiola/report/progress.h"
+#include "hemiola/storage/checkpoint_folder.h"
 #include "hemiola/storage/run_files.h"
 #include "hemiola/storage/run_folder.h"
+#include "hemiola/train/checkpoint_run.h"
 #include "hemiola/train/run_choice.h"
 #include "hemiola/train/run_node.h"
 #include "hemiola/train/simulate.h"
@@ -151,9 +153,19 @@ int train(JobText text, Flags flags, const Command& command, const FileJob* file
   const auto folder = begin(launched, job, command.resume, flags);
   if (launched && launched->rank > 0) file = nullptr;
   if (file) Progress(progress_options(flags)).text(file->said);
-  const std::string job_file = file && folder ? keep_job(job, flags) : "";
+  // The nodes may yet refuse to resume. So an old job stays until the new one has saved something.
+  const bool keeps = file && folder;
+  const bool waits = keeps && flags.resume && std::filesystem::exists(flags.out + "/job.toml");
+  std::string job_file = keeps && !waits ? keep_job(job, flags) : "";
+  const auto saved = [&] {
+    std::string paths;
+    for (const auto& place : checkpoints_in(checkpoint_folder(job, flags))) paths += place.path;
+    return paths;
+  };
+  const std::string before = waits ? saved() : "";
   const int status =
       launched ? train_as(*launched, job, flags) : train_here(job, flags, command.launching);
+  if (waits && (status == 0 || saved() != before)) job_file = keep_job(job, flags);
   if (file && status == 0) say_next(*file, job_file, job, flags);
   return status;
 }

@@ -332,9 +332,9 @@ std::vector<std::string> read_table(const std::string& train, const std::string&
 }
 
 bool read_table_to_score(const std::string& path, const Runner& run, NamedExamples& into,
-                         const std::vector<std::string>& classes) {
+                         const std::vector<std::string>& classes, TableUse use) {
   const bool net = !classes.empty();
-  const TableFileOptions options{.use = net ? TableUse::net : TableUse::linear,
+  const TableFileOptions options{.use = net ? TableUse::net : use,
                                  .classify = net || !ExamplesForm(into.form).positive.empty(),
                                  .to_score = true};
   return TableReader(options, run, into).score(path, classes);

@@ -28,7 +28,7 @@ struct TableFileOptions {
 
 // Fills an empty set from a file to train on, and one to test on; `test` may be empty. Features are
 // called "age 20", "job=painter", "review:good" (table_plan.h). Words that only `test` has are no
-// features. For nets a column of numbers is one feature, "age", whose value is NaN where it is
+// features. Without knots a column of numbers is one feature, "age", whose value is NaN where it is
 // missing. Returns the names of a net's classes, in order. Throws UserError with file and line.
 std::vector<std::string> read_table(const std::string& train, const std::string& test,
                                     const TableFileOptions& options, const Runner& run,
@@ -37,8 +37,10 @@ std::vector<std::string> read_table(const std::string& train, const std::string&
 // For a file that a model shall score: fills `into.test`. `into` has the names of the model's
 // features, and the form of the table that it was trained on. Columns may be in another order if
 // they have names, and the label may be missing: then it is NaN. `into.about` says how many words
-// the model does not know. `classes`: those of a net. Returns whether the columns have names.
+// the model does not know. `classes`: those of a net; `use`: of another model. Returns whether the
+// columns have names.
 bool read_table_to_score(const std::string& path, const Runner& run, NamedExamples& into,
-                         const std::vector<std::string>& classes = {});
+                         const std::vector<std::string>& classes = {},
+                         TableUse use = TableUse::linear);
 
 }  // namespace hemiola

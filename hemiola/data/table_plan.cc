@@ -174,10 +174,15 @@ std::vector<bool> columns_ignored(const ColumnNames& asked, const std::vector<st
   return ignored;
 }
 
+// The last row of a linear model is called "bias".
+std::string scale_name(const std::string& name, TableUse use) {
+  return use == TableUse::plain && name == "bias" ? "bias (column)" : name;
+}
+
 void add_scale(TableColumn& column, const char* part, std::vector<float> numbers, size_t lines,
                TableUse use) {
   Scale& scale = column.scales.emplace_back();
-  scale.name = column.name + part;
+  scale.name = scale_name(column.name + part, use);
   scale.days = column.kind == TableColumn::Kind::date && column.scales.size() == 1;
   std::sort(numbers.begin(), numbers.end());
   if (use == TableUse::linear) scale.knots = knots_for(numbers, lines);
@@ -216,7 +221,7 @@ void set_kind(TableColumn& column, const ColumnSample& sample, size_t lines, Tab
     const size_t knots = knots_for(sample.numbers, lines).size();
     const bool codes = sample.is_whole() && sample.words.size() > knots &&
                        20 * sample.words.size() <= sample.filled;
-    if (codes) column.kind = TableColumn::Kind::code;
+    if (codes && use != TableUse::plain) column.kind = TableColumn::Kind::code;
   } else if (const auto order = sample.order()) {
     column.kind = TableColumn::Kind::date;
     column.order = kOrders[*order];
@@ -374,11 +379,11 @@ TablePlan planned_before(const ExamplesForm& form, const Dictionary& features, T
                                   : is_number ? 1U
                                               : 0U);
          ++part) {
-      Scale scale{column.name + kDateParts[part], {}, 0, is_date && part == 0};
-      const bool net = use == TableUse::net;
-      const uint32_t last = features.find(scale.name + (net ? "" : " missing"));
+      Scale scale{scale_name(column.name + kDateParts[part], use), {}, 0, is_date && part == 0};
+      const bool knots = use == TableUse::linear;
+      const uint32_t last = features.find(scale.name + (knots ? " missing" : ""));
       if (last == Dictionary::kNone) continue;
-      if (!net) read_knots(features, last, scale);
+      if (knots) read_knots(features, last, scale);
       column.scales.push_back(std::move(scale));
     }
   }

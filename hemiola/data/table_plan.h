@@ -21,13 +21,14 @@
 namespace hemiola {
 
 // Who learns from a table. A net tells up to kMostClasses classes, a linear model two.
-enum class TableUse : uint8_t { linear, net };
+// plain: a linear model with one weight for a number, which has no knots and is never a code.
+enum class TableUse : uint8_t { linear, net, plain };
 constexpr size_t kMostClasses = 256;
 
 // A number of each line, and what a model learns of it.
 struct Scale {
   std::string name;          // "age", "born weekday"
-  std::vector<float> knots;  // ascending; empty: a net takes the number as it is
+  std::vector<float> knots;  // ascending; empty: the number is taken as it is
   uint32_t first = 0;        // the feature of the first knot; a missing number's is behind the last
   bool days = false;         // knots are called by their dates
 

@@ -22,7 +22,8 @@ Report::Report(const Job& job, const LoadedTask& loaded, const Flags& flags, std
       settings_(run_settings(job, flags, loaded)),
       progress_(progress),
       metrics_(flags.out),
-      task_(*loaded.task) {
+      task_(*loaded.task),
+      has_rate_(std::ranges::any_of(job.values, [](auto& v) { return v.first == "train.rate"; })) {
   summary_.job = job.name;
   summary_.model = job.model_name;
   summary_.sync = sync_text(job);
@@ -77,10 +78,12 @@ void Report::finished(const RunTotals& totals, double seconds) {
   has_result_ = true;
   if (settings_.open) summary_.kept = standing_of(summary_.epochs).best;  // until kept() says more
   const EpochRecord* kept = summary_.result();
-  if (settings_.open && !totals.ended_early && kept && is_unsolved(*kept)) {
+  if (totals.ended_early) return;
+  if (settings_.open && kept && is_unsolved(*kept)) {
     progress_.log(Level::warning, "the weights still move after " + std::to_string(kept->epoch) +
                                       " epochs, so they are not the exact solution; set "
-                                      "train.epochs higher, or take fewer workers");
+                                      "train.epochs higher" +
+                                      (summary_.workers > 1 ? ", or take fewer workers" : ""));
   }
   const double loss = kept ? kept->loss : 0;
   const double guessing = loss > 0 ? task_.guessing() : 0;
@@ -88,9 +91,8 @@ void Report::finished(const RunTotals& totals, double seconds) {
   char text[160];
   std::snprintf(
       text, sizeof text,
-      "the model has learnt nothing: its loss is %.4g, and guessing has %.4g; train longer, or "
-      "try another train.rate",
-      loss, guessing);
+      "the model has learnt nothing: its loss is %.4g, and guessing has %.4g; train longer%s", loss,
+      guessing, has_rate_ ? ", or try another train.rate" : "");
   progress_.log(Level::warning, text);
 }
 

@@ -53,6 +53,7 @@ class Report : public RunListener {
   bool has_result_ = false;
   bool said_unwritten_ = false;
   const Task& task_;
+  const bool has_rate_;
   std::string model_line_;
   std::optional<Activity> saving_;
   int reserve_ = -1;  // a file without a name, so it goes with this process

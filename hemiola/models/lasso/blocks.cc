@@ -61,7 +61,7 @@ double correlation(const FeatureColumns& columns, uint32_t a, uint32_t b, std::s
   columns.add(a, 1, zeros);
   const double product = columns.dot(b, zeros) / columns.examples;
   columns.add(a, -1, zeros);
-  return (product - columns.mean[a] * columns.mean[b]) /
+  return (product - columns.centred_mean(a) * columns.centred_mean(b)) /
          std::sqrt(columns.variance[a] * columns.variance[b]);
 }
 

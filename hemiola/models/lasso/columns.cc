@@ -77,18 +77,20 @@ double FeatureColumns::dot(uint32_t feature, std::span<const double> with) const
     return sum;
   }
   const float* x = &value[first_value[feature]];
+  const double from = centre(feature);
   double lanes[kLanes] = {};
   size_t e = 0;
   for (; e + kLanes <= examples; e += kLanes) {
 #pragma GCC unroll 8
-    for (size_t k = 0; k < kLanes; ++k) lanes[k] += x[e + k] * with[e + k];
+    for (size_t k = 0; k < kLanes; ++k) lanes[k] += (x[e + k] - from) * with[e + k];
   }
-  for (; e < examples; ++e) sum += x[e] * with[e];
+  for (; e < examples; ++e) sum += (x[e] - from) * with[e];
   return std::accumulate(lanes, lanes + kLanes, sum);
 }
 
 void FeatureColumns::add(uint32_t feature, double times, std::span<double> to) const {
-  each(feature, [=](size_t e, double x) { to[e] += times * x; });
+  const double from = centre(feature);
+  each(feature, [=](size_t e, double x) { to[e] += times * (x - from); });
 }
 
 }  // namespace hemiola

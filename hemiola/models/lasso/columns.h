@@ -36,6 +36,10 @@ struct FeatureColumns {
     }
   }
 
+  // dot() and add() measure values from here, so that a column far from 0 loses no digits.
+  double centre(uint32_t feature) const { return length(feature) == examples ? mean[feature] : 0; }
+  double centred_mean(uint32_t feature) const { return mean[feature] - centre(feature); }
+
   // The vectors have a number for each example. Results do not depend on the instruction set.
   double dot(uint32_t feature, std::span<const double> with) const;
   void add(uint32_t feature, double times, std::span<double> to) const;

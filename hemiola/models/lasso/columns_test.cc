@@ -21,8 +21,8 @@ TEST(FeatureColumns, Empty_sparse_and_dense_ones_have_what_the_rows_have) {
     columns.add(j, 2, twice);
     double dot = 0;
     for (size_t e = 0; e < 37; ++e) {
-      ASSERT_EQ(twice[e], 2 * rows[e][j]);
-      dot += rows[e][j] * labels[e];
+      ASSERT_EQ(twice[e], 2 * (rows[e][j] - columns.centre(j)));
+      dot += (rows[e][j] - columns.centre(j)) * labels[e];
     }
     ASSERT_NEAR(columns.dot(j, labels), dot, 1e-12);
   }

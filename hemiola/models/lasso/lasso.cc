@@ -32,8 +32,9 @@ struct LassoTask::Fit {
   };
 
   std::vector<double> weights;
-  std::vector<double> residuals;  // label - features . weights, always
-  double mean = 0;                // of the residuals: the best bias
+  std::vector<double> residuals;  // label - features . weights - offset, always
+  double offset = 0;              // keeps the residuals near 0
+  double mean = 0;                // of the residuals
   float bias = 0;                 // in the table
   std::vector<float*> rows;
 
@@ -43,11 +44,14 @@ struct LassoTask::Fit {
   // as it does (CoCoA+, Ma et al. 2015). The number of blocks is always enough.
   double caution = 1;
 
+  double best_bias() const { return offset + mean; }
+
   void set(const FeatureColumns& columns, uint32_t feature, double weight) {
     const double less = weights[feature] - weight;
     if (less == 0) return;
     columns.add(feature, less, residuals);
-    mean += less * columns.mean[feature];
+    mean += less * columns.centred_mean(feature);
+    offset += less * columns.centre(feature);
     weights[feature] = weight;
   }
 
@@ -96,7 +100,7 @@ LassoTask::Fit& LassoTask::fit_of(Parameters& params, std::optional<uint32_t> ep
   if (fit.weights.empty() || (epoch && epoch != fit.epoch)) {
     fit.weights.assign(columns_.features(), 0);
     fit.residuals.assign(data_.train.label.begin(), data_.train.label.end());
-    for (double& r : fit.residuals) r += data_.mean;
+    fit.offset = data_.mean;
     fit.mean = std::accumulate(fit.residuals.begin(), fit.residuals.end(), 0.0) / columns_.examples;
     fit.rows.resize(keys_.size());
   }
@@ -112,7 +116,7 @@ LassoTask::Move LassoTask::best_move(const Fit& fit, uint32_t feature, float fro
   const double curve = caution * columns_.variance[feature] + options_.l2;
   if (columns_.variance[feature] == 0) return {0, l1 * std::abs(from)};
   const double pull = columns_.dot(feature, fit.residuals) / columns_.examples -
-                      columns_.mean[feature] * fit.mean - options_.l2 * from;
+                      columns_.centred_mean(feature) * fit.mean - options_.l2 * from;
   const double free = curve * from + pull;
   const double to = std::abs(free) <= l1 ? 0 : (free - std::copysign(l1, free)) / curve;
   if (is_rounding(from, to)) return {from, 0};
@@ -157,7 +161,7 @@ LossSum LassoTask::train(const Work& work, Parameters& params) const {
     fit.at_first = before;
   }
   // Each block adds to the bias what its own moves ask for. One also mends what was wrong before.
-  double bias = work.block == 0 ? fit.mean - fit.bias : 0;
+  double bias = work.block == 0 ? fit.best_bias() - fit.bias : 0;
   std::vector<float> weights;
   for (const Key j : block) weights.push_back(static_cast<float>(fit.weights[j.value]));
   descend(fit, block, penalty, weights);
@@ -194,21 +198,21 @@ void LassoTask::evaluate(uint32_t part, Parameters& params, std::span<double> su
     }
   }
   if (part == 0) {
-    const double of_bias = (fit.mean - fit.bias) * (fit.mean - fit.bias) / 2;
+    const double of_bias = (fit.best_bias() - fit.bias) * (fit.best_bias() - fit.bias) / 2;
     sums[kObjective] += fit.objective(options_.l2).at(l1()) + of_bias;
     if (!std::isfinite(sums[kObjective])) {
       throw UserError(
           "training diverged: the weights are no longer finite; leave train.rate out, or take "
           "fewer workers");
     }
-    if (!is_rounding(fit.bias, fit.mean)) sums[kGain] += of_bias;
+    if (!is_rounding(fit.bias, fit.best_bias())) sums[kGain] += of_bias;
   }
   const SparseExamples& test = data_.test;
   const size_t all = measured().rows();
   const SparseExamples::Rows rows{all * part / parts, all * (part + 1) / parts};
   if (test.rows() > 0 && test.on_disk()) test.check({&rows, 1});
   const auto residual_of = [&](size_t e) {
-    if (test.rows() == 0) return fit.residuals[e];
+    if (test.rows() == 0) return fit.residuals[e] + fit.offset;
     double rest = test.label[e] + data_.mean;
     for (uint64_t i = test.offset[e]; i < test.offset[e + 1]; ++i) {
       rest -= fit.weights[test.index[i]] * (test.value.empty() ? 1 : test.value[i]);

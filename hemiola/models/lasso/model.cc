@@ -4,6 +4,7 @@
 #include "hemiola/core/check.h"
 #include "hemiola/models/descent.h"
 #include "hemiola/models/lasso/lasso.h"
+#include "hemiola/models/linear/scores.h"
 #include "hemiola/models/linear/source.h"
 #include "hemiola/models/list.h"
 
@@ -42,6 +43,9 @@ class LassoModel final : public Model {
     FeatureColumns columns;
     read_packed(shape.packed, from.worked_out("columns"), run, columns,
                 [&](FeatureColumns& into, const Runner& r) { into.fill(train, r); });
+    auto facts = from.facts;
+    facts.erase("mean");  // it is in the bias
+    for (uint32_t j = 0; j < from.plain_numbers; ++j) facts[mean_fact(j)] = columns.mean[j];
     LassoOptions options = options_;
     options.workers = shape.workers;
     options.epochs = shape.epochs;
@@ -51,8 +55,7 @@ class LassoModel final : public Model {
                   task->l1(), task->l1_for_none());
     LoadedTask loaded = from.with(std::move(task));
     loaded.description += penalty;
-    loaded.facts = from.facts;
-    loaded.facts.erase("mean");  // it is in the bias
+    loaded.facts = std::move(facts);
     loaded.solves = true;
     return loaded;
   }
@@ -64,7 +67,7 @@ class LassoModel final : public Model {
 
  private:
   LassoOptions options_;
-  ExampleSource source_;
+  ExampleSource source_{TableUse::plain};
 };
 
 }  // namespace

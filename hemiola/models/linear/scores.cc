@@ -139,7 +139,18 @@ ScoredFile table_scores(LinearLoss loss, const ModelReader& model, const ScoreRe
   const ScoreRequest wanted = with_gaps(request, *file.skipped.gaps);
   file.names = model.names(model.table("weights"));
   file.form = model.known();
-  if (read_table_to_score(wanted.path, wanted.run, file)) wanted.write(scorer.lines.heading());
+  std::vector<float> means;
+  for (double mean; !std::isnan(mean = fact_or(model, mean_fact(means.size()).c_str(), NAN));) {
+    means.push_back(static_cast<float>(mean));
+  }
+  const TableUse use = means.empty() ? TableUse::linear : TableUse::plain;
+  if (read_table_to_score(wanted.path, wanted.run, file, {}, use)) {
+    wanted.write(scorer.lines.heading());
+  }
+  for (size_t i = 0; i < file.test.value.size(); ++i) {
+    const uint32_t j = file.test.index[i];
+    if (j < means.size() && std::isnan(file.test.value[i])) file.test.value[i] = means[j];
+  }
   const SparseExamples& rows = file.test;
   ScoredFile scored = scorer.scored(
       write_scores(rows.rows(), kRowsInPart, scorer.quality.sums(), wanted,

@@ -15,4 +15,8 @@ ScoredFile sparse_scores(LinearLoss loss, LibsvmOptions options, const ModelRead
 // The same for a table.
 ScoredFile table_scores(LinearLoss loss, const ModelReader& model, const ScoreRequest& wanted);
 
+// A model that takes the numbers of a table as they are has this fact for each: what a missing one
+// counts as.
+inline std::string mean_fact(size_t feature) { return "mean_" + std::to_string(feature); }
+
 }  // namespace hemiola

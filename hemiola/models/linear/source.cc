@@ -24,13 +24,31 @@ std::string form_with(const Classes& classes) {
 }
 
 // A run that goes on on more data reads numbers as it did before, so it has a copy of its own.
-PackedFrom packed_like(const DataOptions& data, const Dictionary& before) {
+PackedFrom packed_like(const DataOptions& data, const Dictionary& before, TableUse use) {
   PackedFrom from = packed_from(data);
-  if (data.kind != DataOptions::Kind::table || before.size() == 0) return from;
+  if (data.kind != DataOptions::Kind::table) return from;
+  if (use == TableUse::plain) from.name += "-plain";
+  if (use == TableUse::plain || before.size() == 0) return from;
   uint64_t digest = before.size();
   for (uint32_t f = 0; f < before.size(); ++f) digest = mix(digest, hash_of(before.name(f)));
   from.name += "-" + std::to_string(digest);
   return from;
+}
+
+// A missing number becomes the mean of those in the training set.
+void fill_missing(NamedExamples& all) {
+  std::vector<double> sum(all.train.features), count(sum.size());
+  for (size_t i = 0; i < all.train.value.size(); ++i) {
+    if (std::isnan(all.train.value[i])) continue;
+    sum[all.train.index[i]] += all.train.value[i], ++count[all.train.index[i]];
+  }
+  for (SparseExamples* set : {&all.train, &all.test}) {
+    for (size_t i = 0; i < set->value.size(); ++i) {
+      if (!std::isnan(set->value[i])) continue;
+      const uint32_t j = set->index[i];
+      set->value[i] = static_cast<float>(sum[j] / std::max(count[j], 1.0));
+    }
+  }
 }
 
 }  // namespace
@@ -71,7 +89,7 @@ LoadedExamples ExampleSource::load(const DataOptions& data, LinearLoss loss, con
   if (from_file) {
     const Dictionary& before = shape.learnt.rows(0);
     digest = read_packed(
-        shape.packed, packed_like(data, before), run, *loaded,
+        shape.packed, packed_like(data, before, use_), run, *loaded,
         [&](NamedExamples& into, const Runner& r) { read(data, loss, before, r, into); });
   } else {
     MadeExamples made = make(data.generator, shape.seed, run);
@@ -89,7 +107,9 @@ LoadedExamples ExampleSource::load(const DataOptions& data, LinearLoss loss, con
   std::map<std::string, double> facts;
   if (from_file && loss == LinearLoss::squared) facts["mean"] = loaded->mean;
   if (data.kind != DataOptions::Kind::table) facts["first_index"] = file_.first_index;
-  return {loaded, from_file, digest, std::move(facts)};
+  const bool plain = data.kind == DataOptions::Kind::table && use_ == TableUse::plain;
+  return {loaded, from_file, digest, std::move(facts),
+          plain ? planned_before(ExamplesForm(loaded->form), loaded->names, use_).numbers : 0};
 }
 
 ScoredFile ExampleSource::score(const DataOptions& data, LinearLoss loss, const ModelReader& model,
@@ -105,10 +125,12 @@ void ExampleSource::read(const DataOptions& data, LinearLoss loss, const Diction
     read_table(data.train, data.test,
                {.columns = data.columns,
                 .skip_bad = data.skip_bad,
+                .use = use_,
                 .classify = classify,
                 .hold_out = data.hold_out,
-                .before = before.size() > 0 ? &before : nullptr},
+                .before = use_ == TableUse::linear && before.size() > 0 ? &before : nullptr},
                run, into);
+    if (use_ == TableUse::plain) fill_missing(into);
   } else {
     LibsvmOptions options = file_;
     options.classify = classify;

@@ -3,6 +3,7 @@
 
 #include "hemiola/data/examples.h"
 #include "hemiola/data/made/synthetic.h"
+#include "hemiola/data/table_plan.h"
 #include "hemiola/models/linear/linear.h"
 #include "hemiola/models/model.h"
 
@@ -14,6 +15,8 @@ struct LoadedExamples {
   uint64_t digest = 0;
   std::map<std::string, double> facts;  // what ExampleSource::score needs of the saved model
 
+  uint32_t plain_numbers = 0;  // the first features: numbers of a table, as they are
+
   // For a packed copy of what a pass over the training set gives.
   PackedFrom worked_out(const std::string& name) const;
   // The task's first table has a row for each feature, then one for the bias.
@@ -22,6 +25,8 @@ struct LoadedExamples {
 
 class ExampleSource {
  public:
+  explicit ExampleSource(TableUse use = TableUse::linear) : use_(use) {}
+
   void declare(Settings& s, const DataOptions& data);
   // Throws UserError with file and line.
   LoadedExamples load(const DataOptions& data, LinearLoss loss, const RunShape& shape,
@@ -36,6 +41,7 @@ class ExampleSource {
             NamedExamples& into) const;
   MadeExamples make(Generator generator, uint64_t seed, const Runner& run) const;
 
+  TableUse use_;
   LibsvmOptions file_;
   SyntheticClicks clicks_{.skew = 1.1, .signal = 0.5};
   SyntheticLogistic sparse_;
