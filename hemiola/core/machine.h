@@ -119,7 +119,7 @@ struct JobOver {
   bool ok = false;
   std::string reason;
   bool fenced = false;  // only this node ends: the others removed it and go on
-  bool early = false;   // in order, but unfinished, because somebody asked for it
+  bool early = false;   // unfinished, and can go on: as asked (ok), or because machines failed
   bool left = false;    // only this node ends, in order: the others have its state
   bool alone = false;   // only this node ends: its worker failed, and the others go on
 };
