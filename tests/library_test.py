@@ -8,6 +8,7 @@ import shutil
 import signal
 import socket
 import subprocess
+import time
 
 import pytest
 from conftest import ROOT, Hemiola
@@ -139,6 +140,20 @@ def test_it_takes_its_place_under_other_launchers(built, rank, size):
              for n in range(3)]
     assert [node.communicate(timeout=120)[0] for node in nodes] == ["right\nright\n", "", ""]
     assert [node.returncode for node in nodes] == [0, 0, 0]
+
+
+def test_a_node_waits_while_another_job_has_the_address(built):
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        at = f"cluster.rendezvous=tcp:127.0.0.1:{free.getsockname()[1]}"
+
+    def start(rank, name):
+        return subprocess.Popen([built / "two_jobs", "9", "9", at, f"job.name={name}"],
+                                env={"RANK": str(rank), "WORLD_SIZE": "2"})
+
+    last, early = start(0, "last"), start(1, "next")
+    time.sleep(1)
+    last.kill(), last.wait()
+    assert [start(0, "next").wait(120), early.wait(120)] == [0, 0]
 
 
 def test_our_launcher_starts_any_command_line(hemiola):

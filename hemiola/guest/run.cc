@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <cstdio>
+#include <cstring>
 #include <iostream>
 #include <utility>
 
@@ -65,7 +66,7 @@ class RealNode {
     for (uint32_t w = 1; w < job_.cluster.workers; ++w) guests_.start(w);
     std::thread loop([this] {
       try {
-        drive();
+        drive_when_admitted();
       } catch (...) {
         stop(std::current_exception());
       }
@@ -80,6 +81,20 @@ class RealNode {
   }
 
  private:
+  // Jobs that follow each other meet at one address, where node 0 may still be ending the last one.
+  [[noreturn]] void drive_when_admitted() {
+    constexpr Duration kPause = milliseconds(50), kPatience = seconds(10);
+    for (Duration waited;; waited = waited + kPause) {
+      try {
+        drive();
+      } catch (const Error& error) {
+        const bool too_soon = std::strstr(error.what(), "it runs another job") != nullptr;
+        if (!too_soon || guests_.has_served() || waited >= kPatience) throw;
+      }
+      std::this_thread::sleep_for(std::chrono::nanoseconds(kPause.ns));
+    }
+  }
+
   // Throws why the job has ended.
   [[noreturn]] void drive() {
     const bool alone = place_.listen.empty();
