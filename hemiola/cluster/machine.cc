@@ -308,6 +308,16 @@ void ClusterMachine::judge_losses(Instant now, Outbox& out) {
   }
 }
 
+// A new leader may still wait for a link that broke before it led. If another node misses that peer
+// too, the peer must go, and not the node that says so.
+void ClusterMachine::confirm_loss(const Envelope& report, Instant now, Outbox& out) {
+  const auto failed = Failed::decode(report.body);
+  if (!options_.goes_on || !failed || !may_pass(*failed) || !view_.has(report.from)) return;
+  const auto loss = lost_.find(NodeId{failed->subject});
+  if (loss == lost_.end() || std::exchange(loss->second.reported, true)) return;
+  coordinator_->on_lost(loss->first, loss->second.why, now, out);
+}
+
 // Nobody may go on without the store: the missing nodes may be at work behind a cut.
 void ClusterMachine::wait_for_store(NodeId missing, Instant now, Outbox& out) {
   const Duration waited = now - *cut_since_;
@@ -387,6 +397,7 @@ void ClusterMachine::on_message(const Envelope& message, Instant now, Outbox& ou
   if (is_for_coordinator(message.kind)) {
     const bool asks = message.kind == Kind::join || message.kind == Kind::ask_leave;
     if (coordinates()) {
+      if (message.kind == Kind::failed) confirm_loss(message, now, out);
       coordinator_->on_message(message, now, out);
     } else if (asks && options_.sabotage != ClusterSabotage::deaf_until_it_leads) {
       asks_.insert_or_assign({message.from, message.kind}, message);

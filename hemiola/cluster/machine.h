@@ -132,6 +132,7 @@ class ClusterMachine : public Machine {
   void replaced(NodeId peer, Instant now, Outbox& out);
   bool is_member(NodeId node, uint64_t instance) const;
   void follow_lost_leader(Instant now, Outbox& out);
+  void confirm_loss(const Envelope& report, Instant now, Outbox& out);
   void judge_losses(Instant now, Outbox& out);
   void wait_for_store(NodeId missing, Instant now, Outbox& out);
 

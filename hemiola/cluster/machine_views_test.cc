@@ -143,6 +143,18 @@ TEST_F(InTheView, Whoever_is_next_leads_when_there_never_was_a_connection_to_the
   EXPECT_EQ(wanted(), "1.11 2.12");
 }
 
+TEST_F(InTheView, A_new_leader_keeps_who_reports_a_node_that_it_misses_too) {
+  be(1);
+  link({0, 2});
+  on(PeerLost{NodeId{2}, "closed"});
+  View next = without_node_0();
+  next.members.push_back({NodeId{3}, "tcp:a:1", 1, WorkerId{2}, 13});
+  on(ViewStored{next});
+  link({3});
+  say(3, Kind::failed, Failed{Failed::What::lost, 2, "closed"}.encode());
+  EXPECT_EQ(wanted(), "1.11 3.13");
+}
+
 TEST_F(InTheView, Who_wants_to_come_in_where_a_member_was_is_not_forgotten_with_it) {
   be(0);
   on(PeerUp{NodeId{1}});
