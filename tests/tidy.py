@@ -95,7 +95,6 @@ EXCEPTIONS = {
     "hemiola/average/schemes/mean_rounds.cc": "needs a job around it: tests/average_mean_test.cc",
     "hemiola/average/schemes/pushsum.cc": "needs a job around it: tests/average_pushsum_test.cc",
     "hemiola/average/replicas/strategy.cc": "needs a job around it: tests/average_mean_test.cc",
-    "hemiola/train/node_life.cc": "needs a job around it: tests/swarm_test.cc, survival_test.py",
     "hemiola/train/shared_state.cc": "needs a run around it: tests/every_scheme_test.cc",
     "hemiola/train/run_data.cc": "needs a run around it: far_folders_test.py",
     "hemiola/train/checkpoint_run.cc": "needs a run around it: tests/resume_test.py",

@@ -78,8 +78,9 @@ void NodeLife::renew(NodeCore& core, const View& view) {
   if (first) earlier_.clear();
   share_.reset();
   saver_.reset();
-  const bool usable = first && untouched && tables_ && tables_->place().nodes == place.nodes &&
-                      tables_->place().self == place.self;
+  if (first) restore.salvage = {};  // tables that are made from it wait for a restore to fill them
+  bool usable = first && untouched && place.nodes == job_.cluster.nodes;
+  for (uint32_t n = 0; n < place.nodes; ++n) usable &= view.members[n].node == NodeId{n};
   if (!usable) make_tables(place, view, restore.salvage);
   if (place.leaves()) return leave(core, view, std::move(restore));
   auto rows = first || replicas_ ? std::make_unique<TableMachine>(*tables_)

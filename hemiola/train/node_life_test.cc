@@ -1,0 +1,63 @@
+#include "hemiola/train/node_life.h"
+
+#include <gtest/gtest.h>
+
+#include "hemiola/job/job_text.h"
+#include "hemiola/train/run_settings.h"
+
+namespace hemiola {
+namespace {
+
+class TellsViews : public Machine {
+  void on(Event& event, Instant, Outbox& out) override {
+    if (const auto* stored = std::get_if<ViewStored>(&event)) out.tell(ViewChanged{stored->view});
+  }
+};
+
+// A job of three nodes goes through these memberships before any worker runs. Then each row must
+// have one owner, and its initial value.
+void expect_initial_rows(const std::string& placement,
+                         const std::vector<std::vector<uint32_t>>& memberships) {
+  JobText text({"data.examples=800", "data.users=30", "data.items=20", "cluster.nodes=3",
+                "cluster.workers=1", "sync.scheme=bsp", "train.save=false"});
+  text.set("sync.placement=" + placement);
+  const Job job = make_job(text);
+  const LoadedTask loaded = load_task(job, in_order);
+  const TableSpec spec = loaded.task->tables()[0];
+  std::vector<int> owners(spec.rows);
+  for (const uint32_t self : memberships.back()) {
+    NodeLife life(job, loaded, run_settings(job, {}, loaded), {}, NodeId{self}, {});
+    NodeCore core(NodeId{self});
+    core.add(MachineId::cluster, std::make_unique<TellsViews>());
+    life.live_in(core);
+    Outbox out;
+    for (const auto& nodes : memberships) {
+      View view{Epoch{core.epoch().value + 1}, {}};
+      for (const uint32_t n : nodes) view.members.push_back({NodeId{n}, "", 1, {}, n + 1});
+      core.on(ViewStored{view}, {}, out);
+    }
+    for (uint32_t k = 0; k < spec.rows; ++k) {
+      const float* row = life.share()->tables.rows(TableId{0}).if_owned(Key{k});
+      if (row == nullptr) continue;
+      ++owners[k];
+      std::vector<float> initial(spec.row_length);
+      initialise_row(spec, Key{k}, initial);
+      ASSERT_EQ(std::vector(row, row + spec.row_length), initial) << placement << ", row " << k;
+    }
+  }
+  EXPECT_EQ(owners, std::vector(spec.rows, 1)) << placement;
+}
+
+TEST(NodeLife, Rows_have_their_initial_values_when_a_node_is_lost_before_the_start) {
+  for (const char* placement : {"static", "relocate"}) {
+    expect_initial_rows(placement, {{0, 1, 2}, {0, 2}});
+    expect_initial_rows(placement, {{0, 1, 2}, {1}});
+  }
+}
+
+TEST(NodeLife, Nodes_agree_on_homes_when_a_spare_node_is_among_the_first) {
+  for (const char* placement : {"static", "relocate"}) expect_initial_rows(placement, {{0, 1, 3}});
+}
+
+}  // namespace
+}  // namespace hemiola
