@@ -17,15 +17,15 @@ class BytePool {
   explicit BytePool(size_t keep_bytes) : keep_bytes_(keep_bytes) {}
 
   MutableBytes get(size_t size) {
+    const size_t rounded = (size + kRound - 1) / kRound * kRound;
     for (size_t i = 0; i < blocks_.size(); ++i) {
       next_ = next_ + 1 < blocks_.size() ? next_ + 1 : 0;
       const Block& block = blocks_[next_];
-      if (block.size < size || block.size / 4 > size || block.memory.use_count() != 1) continue;
+      if (block.size < size || block.size / 4 > rounded || block.memory.use_count() != 1) continue;
       // Other threads' reads of the last messages must happen before the block is overwritten.
       const auto acquire = block.memory;
       return MutableBytes(block.memory, size);
     }
-    const size_t rounded = (size + kRound - 1) / kRound * kRound;
     if (kept_bytes_ + rounded > keep_bytes_) drop_unused();
     if (kept_bytes_ + rounded > keep_bytes_) return MutableBytes(size);
     kept_bytes_ += rounded;

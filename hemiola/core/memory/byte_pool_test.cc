@@ -27,6 +27,12 @@ TEST(BytePool, It_keeps_no_more_than_it_may) {
   EXPECT_EQ(pool.kept_bytes(), size_t{60} << 10);
 }
 
+TEST(BytePool, Tiny_messages_use_one_block_again) {
+  BytePool pool(1 << 20);
+  for (int i = 0; i < 100; ++i) pool.get(100);
+  EXPECT_EQ(pool.kept_bytes(), size_t{4} << 10);
+}
+
 TEST(BytePool, A_small_message_does_not_hold_a_large_block) {
   BytePool pool(1 << 20);
   const std::byte* large = pool.get(512 << 10).data();
