@@ -36,8 +36,9 @@ class Port : public WorkerPort {
     told_.clear();
     auto& posted = static_cast<ClusterCall&>(call);
     if (posted.op != ClusterOp::next_block) return;
-    const auto block = static_cast<NextBlock&>(posted).block;
-    if (block) watch_.block_given(life_, pass_, *block);
+    for (const uint32_t block : static_cast<NextBlock&>(posted).blocks) {
+      watch_.block_given(life_, pass_, block);
+    }
   }
   Instant now() override { return real_.now(); }
   void spend(Duration cost) override { real_.spend(cost); }

@@ -29,7 +29,7 @@ struct Begin : ClusterCall {
   Duration elapsed;                // out, on the leader: how long the job has run
 };
 
-// The next block of pass `pass`, or none if all its blocks are dealt. Passes count from 0 and are
+// The next blocks of pass `pass`, or none if all its blocks are dealt. Passes count from 0 and are
 // worked in order. Each block goes to exactly one worker; blocks that are not done when the view
 // changes are dealt again.
 // plan: the same on every node. The leader learns it from its own workers.
@@ -41,13 +41,14 @@ struct NextBlock : ClusterCall {
   bool fixed = false;
   std::shared_ptr<const BlockPlan> plan;
   uint32_t holds = 0;           // blocks of the pass that the worker was given and has not done
+  uint32_t most = 1;            // blocks that it takes at once
   std::vector<BlockDone> done;  // of this pass, by this worker, not reported before
   // On the leader: nobody gets another block until all workers have tried to close the pass. It
   // stays open, and they may go on with it.
   bool pauses = false;
 
-  std::optional<uint32_t> block;  // out
-  bool cut = false;               // out: a block is left, but the job ends or pauses
+  std::vector<uint32_t> blocks;  // out
+  bool cut = false;              // out: a block is left, but the job ends or pauses
 };
 
 // The sum over all workers of the job, added in order of WorkerId (so the same bits everywhere).

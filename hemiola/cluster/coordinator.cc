@@ -183,7 +183,7 @@ void Coordinator::on_want_block(const WantBlock& want, Instant now, Outbox& out)
     const bool cut =
         !plan_ || plan_->first < want.pass || dealers_.at(plan_->second).any_left(want.pass);
     out.send(node_of(want.worker, view_), Kind::give_block,
-             GiveBlock{want.worker, want.pass, std::nullopt, cut}.encode());
+             GiveBlock{want.worker, want.pass, {}, cut}.encode());
     return;
   }
   if (!plan_ || plan_->first < want.pass) {
@@ -202,8 +202,8 @@ void Coordinator::on_want_block(const WantBlock& want, Instant now, Outbox& out)
         now, out);
     return;
   }
-  const auto given = dealer.next(want.worker, want.pass, want.seed, want.holds);
-  if (given) in_hand_.insert(*given);
+  const auto given = dealer.several(want.worker, want.pass, want.seed, want.holds, want.most);
+  in_hand_.insert(given.begin(), given.end());
   out.send(node_of(want.worker, view_), Kind::give_block,
            GiveBlock{want.worker, want.pass, given}.encode());
 }

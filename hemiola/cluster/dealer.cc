@@ -85,7 +85,7 @@ std::optional<uint32_t> Dealer::next(WorkerId worker, uint32_t pass, uint64_t se
     forget_old_passes();
   }
   Left& left = left_of(pass, seed);
-  if (!left.any()) return std::nullopt;
+  if (left.blocks() == 0) return std::nullopt;
   if (!grid_) {
     hand.last = left.in_order.front();
     left.in_order.pop_front();
@@ -103,6 +103,19 @@ std::optional<uint32_t> Dealer::next(WorkerId worker, uint32_t pass, uint64_t se
   return hand.last;
 }
 
+std::vector<uint32_t> Dealer::several(WorkerId worker, uint32_t pass, uint64_t seed, uint32_t holds,
+                                      uint32_t most) {
+  std::vector<uint32_t> blocks;
+  while (const auto block = next(worker, pass, seed, holds++)) {
+    blocks.push_back(*block);
+    // In a grid the blocks of one worker keep others from their rows.
+    const size_t left = left_.at(pass).blocks();
+    const size_t spare = grid_ ? std::min(left / 2, grid_->rows()) : left;
+    if (blocks.size() >= std::min<size_t>(most, spare / hands_.size() / 2)) break;
+  }
+  return blocks;
+}
+
 // The nodes whose workers have all ended the pass.
 NumberSet Dealer::away(uint32_t pass) const {
   const auto workers = static_cast<uint32_t>(hands_.size());
@@ -117,7 +130,7 @@ NumberSet Dealer::away(uint32_t pass) const {
 
 bool Dealer::any_left(uint32_t pass) const {
   const auto at = left_.find(pass);
-  if (at != left_.end()) return at->second.any();
+  if (at != left_.end()) return at->second.blocks() > 0;
   return pass != agenda_.pass() || agenda_.done().size() < plan_->blocks.size();
 }
 

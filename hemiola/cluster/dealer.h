@@ -46,6 +46,9 @@ class Dealer {
   // nullopt: all blocks of the pass are dealt out. The worker has done the blocks that it was given
   // but for the last `holds`. A pass has the seed of the first worker that asks.
   std::optional<uint32_t> next(WorkerId worker, uint32_t pass, uint64_t seed, uint32_t holds = 0);
+  // Up to `most` of next(). They become fewer as the pass ends, so that all workers end together.
+  std::vector<uint32_t> several(WorkerId worker, uint32_t pass, uint64_t seed, uint32_t holds,
+                                uint32_t most);
   // Whether blocks are left. REQUIRES: the pass is not over.
   bool any_left(uint32_t pass) const;
 
@@ -60,7 +63,7 @@ class Dealer {
   struct Left {
     std::deque<uint32_t> in_order;
     std::optional<Grid::Left> in_grid;
-    bool any() const { return !in_order.empty() || (in_grid && in_grid->blocks() > 0); }
+    size_t blocks() const { return in_grid ? in_grid->blocks() : in_order.size(); }
   };
 
   NumberSet away(uint32_t pass) const;

@@ -54,6 +54,20 @@ std::string play(const Deal& deal, uint32_t blocks, uint32_t workers, uint32_t p
   return "";
 }
 
+TEST(Dealer, A_worker_gets_several_blocks_at_once_but_the_last_ones_singly) {
+  for (const auto& plan : {loose(400), grid(20, 20)}) {
+    Dealer dealer(plan, 2, 1);
+    std::multiset<uint32_t> dealt;
+    for (uint32_t turn = 0; dealer.any_left(0); ++turn) {
+      const auto blocks = dealer.several(WorkerId{turn % 2}, 0, 1, 0, 5);
+      EXPECT_GE(blocks.size(), dealt.size() < 300 ? 5U : 0U);
+      EXPECT_LE(blocks.size(), dealt.size() < 394 ? 5U : 1U);
+      dealt.insert(blocks.begin(), blocks.end());
+    }
+    for (uint32_t b = 0; b < 400; ++b) EXPECT_EQ(dealt.count(b), 1U);
+  }
+}
+
 TEST(Dealer, Each_block_is_given_once_per_pass_whatever_the_schedule) {
   for (uint64_t seed = 0; seed < 500; ++seed) {
     Random random(seed);

@@ -58,6 +58,7 @@ class Grid {
  public:
   // REQUIRES: each block has a row group and a column group, and no two blocks have the same ones.
   Grid(const BlockPlan& plan, uint32_t nodes);
+  size_t rows() const { return sides_[kRows].node.size(); }
 
   // The blocks of a pass that are not dealt yet.
   class Left {

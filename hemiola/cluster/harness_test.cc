@@ -77,9 +77,9 @@ std::string describe(Kind kind, const Bytes& body) {
     case Kind::give_block: {
       const auto m = GiveBlock::decode(body).value();
       return "give_block worker " + number(m.worker.value) + " pass " + number(m.pass) + ": " +
-             (m.block ? "block " + number(*m.block)
-              : m.cut ? "none: the job is to end"
-                      : "none");
+             (!m.blocks.empty() ? "block " + number(m.blocks[0])
+              : m.cut           ? "none: the job is to end"
+                                : "none");
     }
     case Kind::reduce_part: {
       const auto m = ReducePart::decode(body).value();
@@ -245,8 +245,8 @@ void Harness::completed_call(Call& call) {
     line += "is told: " + call.error;
   } else if (cluster.op == ClusterOp::next_block) {
     const auto& next = static_cast<NextBlock&>(call);
-    line += next.block ? "gets block " + number(*next.block) : "gets no block";
-    if (next.block) check(invariants_.given(call.worker, next.pass, *next.block));
+    line += next.blocks.empty() ? "gets no block" : "gets block " + number(next.blocks[0]);
+    for (const uint32_t b : next.blocks) check(invariants_.given(call.worker, next.pass, b));
   } else if (cluster.op == ClusterOp::reduce) {
     const auto& reduce = static_cast<Reduce&>(call);
     line += "gets the sum" + text(reduce.values);

@@ -67,7 +67,7 @@ void ClusterMachine::tell_done(uint32_t pass, std::vector<BlockDone>& done, Outb
 
 void ClusterMachine::on_next_block(NextBlock& call, Instant now, Outbox& out) {
   HEMIOLA_CHECK(call.plan);
-  call.block.reset();
+  call.blocks.clear();
   call.cut = false;
   tell_done(call.pass, call.done, out);
   if (call.fixed) return give_fixed(call, out);
@@ -79,7 +79,7 @@ void ClusterMachine::on_next_block(NextBlock& call, Instant now, Outbox& out) {
   waiting_.push_back({&call, now});
   out.send(leader(), Kind::want_block,
            WantBlock{call.worker, call.pass, call.seed, static_cast<uint32_t>(plan_->blocks.size()),
-                     plan_hash_, call.holds}
+                     plan_hash_, call.holds, call.most}
                .encode());
   if (coordinates()) coordinator_->on_plan(call.pass, plan_, now, out);
 }
@@ -95,8 +95,8 @@ void ClusterMachine::give_fixed(NextBlock& call, Outbox& out) {
   }
   if (share.at < share.blocks.size()) {
     call.cut = told_.winds_up;
-    if (!call.cut) call.block = share.blocks[share.at++];
-    if (call.block) in_hand_.insert(*call.block);
+    if (!call.cut) call.blocks = {share.blocks[share.at++]};
+    in_hand_.insert(call.blocks.begin(), call.blocks.end());
   }
   out.complete(call);
 }
@@ -107,9 +107,9 @@ void ClusterMachine::on_give_block(const GiveBlock& give, Outbox& out) {
   });
   if (asked == waiting_.end()) return;
   auto& call = static_cast<NextBlock&>(*asked->call);
-  call.block = give.block;
+  call.blocks = give.blocks;
   call.cut = give.cut;
-  if (give.block) in_hand_.insert(*give.block);
+  in_hand_.insert(give.blocks.begin(), give.blocks.end());
   waiting_.erase(asked);
   out.complete(call);
 }

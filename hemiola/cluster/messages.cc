@@ -9,7 +9,10 @@ namespace {
 
 void put(Writer& out, const Packed auto& value) { out.put(value); }
 void put(Writer& out, const std::string& text) { out.put_text(text); }
-void put(Writer& out, const std::vector<double>& values) { out.put_all(std::span(values)); }
+template <Packed T>
+void put(Writer& out, const std::vector<T>& values) {
+  out.put_all(std::span(values));
+}
 void put(Writer& out, const std::vector<BlockDone>& blocks) { encode(out, blocks); }
 void put(Writer& out, const PassTotals& totals) { encode(out, totals); }
 void put(Writer& out, const Agenda& agenda) { agenda.encode(out); }
@@ -22,7 +25,10 @@ void get(Reader& in, T& value) {
   value = in.get<T>();
 }
 void get(Reader& in, std::string& text) { text = in.get_text(); }
-void get(Reader& in, std::vector<double>& values) { values = in.get_all<double>(); }
+template <Packed T>
+void get(Reader& in, std::vector<T>& values) {
+  values = in.get_all<T>();
+}
 void get(Reader& in, std::vector<BlockDone>& blocks) { blocks = decode_blocks(in); }
 void get(Reader& in, PassTotals& totals) { totals = decode_totals(in); }
 void get(Reader& in, Agenda& agenda) { agenda = Agenda::decode(in); }
@@ -100,13 +106,14 @@ using AskLeaveForm = Form<AskLeave, &AskLeave::whole_job>;
 Bytes AskLeave::encode() const { return AskLeaveForm::write(*this); }
 std::optional<AskLeave> AskLeave::decode(const Bytes& body) { return AskLeaveForm::read(body); }
 
-using WantBlockForm = Form<WantBlock, &WantBlock::worker, &WantBlock::pass, &WantBlock::seed,
-                           &WantBlock::blocks, &WantBlock::plan_hash, &WantBlock::holds>;
+using WantBlockForm =
+    Form<WantBlock, &WantBlock::worker, &WantBlock::pass, &WantBlock::seed, &WantBlock::blocks,
+         &WantBlock::plan_hash, &WantBlock::holds, &WantBlock::most>;
 Bytes WantBlock::encode() const { return WantBlockForm::write(*this); }
 std::optional<WantBlock> WantBlock::decode(const Bytes& body) { return WantBlockForm::read(body); }
 
 using GiveBlockForm =
-    Form<GiveBlock, &GiveBlock::worker, &GiveBlock::pass, &GiveBlock::block, &GiveBlock::cut>;
+    Form<GiveBlock, &GiveBlock::worker, &GiveBlock::pass, &GiveBlock::blocks, &GiveBlock::cut>;
 Bytes GiveBlock::encode() const { return GiveBlockForm::write(*this); }
 std::optional<GiveBlock> GiveBlock::decode(const Bytes& body) { return GiveBlockForm::read(body); }
 

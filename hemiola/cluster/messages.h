@@ -133,6 +133,7 @@ struct WantBlock {
   uint32_t blocks = 0;     // in the asker's plan
   uint64_t plan_hash = 0;  // of the asker's plan
   uint32_t holds = 0;      // blocks that it was given and has not done
+  uint32_t most = 1;       // blocks that it takes at once
 
   Bytes encode() const;
   static std::optional<WantBlock> decode(const Bytes& body);
@@ -141,7 +142,7 @@ struct WantBlock {
 struct GiveBlock {
   WorkerId worker;
   uint32_t pass = 0;
-  std::optional<uint32_t> block;
+  std::vector<uint32_t> blocks;
   bool cut = false;  // a block is left, but the job ends or pauses
 
   Bytes encode() const;

@@ -37,7 +37,7 @@ std::vector<std::pair<Kind, Bytes>> samples() {
       {Kind::finished, Finished{WorkerId{4}}.encode()},
       {Kind::end, End{false, 0, "node 1 was lost"}.encode()},
       {Kind::want_block, WantBlock{WorkerId{4}, 1, 7, 12, 99}.encode()},
-      {Kind::give_block, GiveBlock{WorkerId{4}, 1, 5}.encode()},
+      {Kind::give_block, GiveBlock{WorkerId{4}, 1, {5, 6}}.encode()},
       {Kind::reduce_part, ReducePart{WorkerId{4}, 2, 1, {0.5, -1}}.encode()},
       {Kind::reduce_sum, ReduceSum{2, 1, totals}.encode()},
       {Kind::blocks_done, BlocksDone{1, {{5, {0.5}}}}.encode()},
@@ -119,8 +119,8 @@ TEST(ClusterMessages, Each_comes_back_as_it_was) {
   for (size_t i = 0; i < all.size(); ++i) {
     EXPECT_EQ(describe(all[i].first, all[i].second), expected[i]);
   }
-  const auto none = GiveBlock::decode(GiveBlock{WorkerId{1}, 0, std::nullopt}.encode()).value();
-  EXPECT_FALSE(none.block);
+  const auto none = GiveBlock::decode(GiveBlock{WorkerId{1}, 0, {}}.encode()).value();
+  EXPECT_TRUE(none.blocks.empty());
 }
 
 TEST(ClusterMessages, None_decodes_when_a_byte_is_missing_or_too_many) {

@@ -53,7 +53,7 @@ void advance_worker(Job& job, WorkerId worker) {
       const auto workers = static_cast<double>(job.harness.workers());
       EXPECT_EQ(static_cast<Reduce*>(last)->values.at(0), workers);
       ++step.pass;
-    } else if (!static_cast<NextBlock*>(last)->block) {
+    } else if (static_cast<NextBlock*>(last)->blocks.empty()) {
       auto reduce = std::make_unique<Reduce>();
       reduce->round = step.pass;
       reduce->values = {1, 0.1 * worker.value};
@@ -71,6 +71,7 @@ void advance_worker(Job& job, WorkerId worker) {
   auto next = std::make_unique<NextBlock>();
   next->pass = step.pass;
   next->seed = 3;
+  next->most = 1 + (worker.value + step.pass) % 3;
   next->fixed = job.fixed;
   next->plan = job.plan;
   job.harness.post(std::move(next), worker);
@@ -226,9 +227,9 @@ TEST(ClusterSweep, Control_a_block_that_is_given_twice_is_caught) {
   EXPECT_GT(caught([&](Envelope& e) {
               if (e.kind != Kind::give_block) return;
               GiveBlock give = GiveBlock::decode(e.body).value();
-              if (!give.block) return;
-              if (last) give.block = last;
-              last = give.block;
+              if (give.blocks.empty()) return;
+              if (last) give.blocks[0] = *last;
+              last = give.blocks[0];
               e.body = give.encode();
             }),
             10u);

@@ -154,9 +154,9 @@ void Course::ask(Shift& shift) {
     for (auto done = done_.begin(); done != unsafe; ++done) next.done.push_back(done->block);
     shift.port.call(next);
     done_.erase(done_.begin(), unsafe);
-  } while (next.block && held_.contains(*next.block));
+  } while (!next.blocks.empty() && held_.contains(next.blocks[0]));
   if (next.cut) throw UserError("the job was ended before all its blocks were done");
-  if (next.block) spare_.push_back(*next.block);
+  if (!next.blocks.empty()) spare_.push_back(next.blocks[0]);
 }
 
 // A worker has one stamp in a row. It must not overwrite that of a block that may be done again:

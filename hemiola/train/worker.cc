@@ -21,6 +21,8 @@ namespace {
 
 // While it trains such a block, a worker asks for the next one.
 constexpr Duration kShortBlock = milliseconds(20);
+// A request costs the nodes 50 us, so a worker asks for so much work at once.
+constexpr Duration kAtOnce = milliseconds(5);
 // A run that is asked to end measures its model for at most so long.
 constexpr Duration kLastMeasure = seconds(3);
 
@@ -152,8 +154,9 @@ class Worker {
     next_.seed = mix(share_.settings.seed, epoch_);
   }
 
-  // `holds`: blocks that this worker was given and has not done. The answer is next_block().
-  void ask_for_block(size_t holds) {
+  // `holds`: blocks that this worker was given and has not done. The answer is next_blocks().
+  void ask_for_block(size_t holds, uint32_t most = 1) {
+    next_.most = most;
     next_.holds = static_cast<uint32_t>(holds);
     next_.pauses = next_pauses_;
     next_.done = take_secured();
@@ -162,14 +165,14 @@ class Worker {
     asks_ = true;
   }
 
-  std::optional<uint32_t> next_block() {
+  std::vector<uint32_t> next_blocks() {
     if (!asks_) ask_for_block(0);
     const Instant start = port_.now();
     port_.wait(next_);
     asks_ = false;
     idle_ = idle_ + (port_.now() - start);
     reduce_.cut = reduce_.cut || next_.cut;
-    return next_.block;
+    return std::move(next_.blocks);
   }
 
   // Blocks that are done and would survive the death of this node, so nobody has to repeat them.
@@ -202,15 +205,16 @@ class Worker {
     ask_for(2 * epoch_, share_.plan);
     const size_t ahead = state_->looks_ahead() ? 2 : share_.task.looks_ahead() ? 1 : 0;
     std::deque<uint32_t> hand;
-    for (bool more = true;; hand.pop_front()) {
-      while (more && hand.size() < 1 + ahead) {
-        if (!asks_) ask_for_block(hand.size());
-        const auto block = next_block();
-        if (block) hand.push_back(*block);
-        more = block.has_value();
+    for (size_t got = 1;; hand.pop_front()) {
+      while (got > 0 && hand.size() < 1 + ahead) {
+        if (!asks_) ask_for_block(hand.size(), at_once_);
+        const auto blocks = next_blocks();
+        hand.insert(hand.end(), blocks.begin(), blocks.end());
+        got = blocks.size();
       }
       if (hand.empty()) break;
-      if (more && (state_->looks_ahead() || hurried_)) ask_for_block(hand.size());
+      const bool runs_out = got > 0 && !asks_ && hand.size() <= 1 + ahead + got / 2;
+      if (runs_out && (state_->looks_ahead() || hurried_)) ask_for_block(hand.size(), at_once_);
       train(
           {hand[0], epoch_, hand.size() > 1 ? std::optional(hand[1]) : std::nullopt, hand.back()});
       next_pauses_ = is_first() && share_.checkpoints &&
@@ -237,8 +241,10 @@ class Worker {
     epoch_loss_.sum += loss.sum;
     epoch_loss_.examples += loss.examples;
     if (share_.was_read) share_.was_read(static_cast<uint64_t>(loss.examples));
-    const Duration busy = (port_.now() - start) - (blocked() - waited);
+    const Duration took = port_.now() - start, busy = took - (blocked() - waited);
     hurried_ = busy < kShortBlock && share_.tables.place().nodes > 1;
+    const int64_t fit = hurried_ && loss.examples > 0 ? kAtOnce.ns / (took.ns + 1) : 1;
+    at_once_ = static_cast<uint32_t>(std::clamp<int64_t>(fit, 1, 32));
     if (loss.examples > 0) block_costs_.push_back(static_cast<double>(busy.ns) / loss.examples);
   }
 
@@ -303,9 +309,9 @@ class Worker {
     if (share_.settings.evaluates(epoch_) && state_->pieces()) {
       for (const uint32_t part : parts_here()) evaluate(part);
     } else if (share_.settings.evaluates(epoch_)) {
-      for (auto part = next_block(); part; part = next_block()) {
+      for (auto part = next_blocks(); !part.empty(); part = next_blocks()) {
         ask_for_block(1);
-        evaluate(*part);
+        evaluate(part[0]);
       }
     }
     evaluating_ = evaluating_ + (port_.now() - start) - (blocked() - waited) - (idle_ - idle);
@@ -421,6 +427,7 @@ class Worker {
   NextBlock next_;
   bool asks_ = false;     // next_ is under way
   bool hurried_ = false;  // the last block was short
+  uint32_t at_once_ = 1;  // blocks
   Reduce reduce_;
   struct Done {
     BlockDone block;
