@@ -76,6 +76,15 @@ TEST(AverageMean, Under_local_without_a_number_nobody_waits_for_a_slow_worker) {
   EXPECT_LE(result.means[0][0], 100);
 }
 
+TEST(AverageMean, The_steps_of_the_last_worker_count_no_more_than_others) {
+  Trial trial = mean_trial("allreduce", 7);
+  trial.nodes = 4;
+  trial.workers_per_node = trial.passes = 1;
+  trial.steps_of = [](WorkerId w) { return w.value == 2 ? 10 : 2; };
+  trial.change = [](WorkerId, uint32_t, std::span<float> x) { x[0] += 1; };
+  EXPECT_EQ(run(trial).means[0][0], (10 + 3 * 2) / 4);
+}
+
 // Several nodes tell a worker without work left of the last round, in any order.
 TEST(AverageMean, What_a_run_comes_to_does_not_depend_on_how_messages_overtake_each_other) {
   for (uint64_t seed = 1; seed <= 120; ++seed) {
