@@ -63,6 +63,18 @@ TEST(AverageMerge, Busy_rows_are_fresh_and_rare_ones_wait_for_the_end_of_the_pas
   EXPECT_EQ(seen, (std::vector<float>{4 * 14, 4 * 8 + 6, 14}));
 }
 
+TEST(AverageMerge, Under_adagrad_later_passes_have_fewer_rounds) {
+  const auto bytes = [](uint32_t passes) {
+    Trial trial = merge_trial(4, 2000, [](uint32_t) { return 16; });
+    trial.options.merge.rule = MergePlan::Rule::adagrad;
+    trial.steps = 256;
+    trial.passes = passes;
+    trial.options.merge_rounds = trial.options.merge_after = 16;
+    return static_cast<double>(run(trial).bytes_sent);
+  };
+  EXPECT_NEAR(bytes(9) / bytes(1), 3, 0.5);
+}
+
 TEST(AverageMerge, A_rare_value_costs_two_bytes_to_its_node_and_two_back) {
   const Result result = run(merge_trial(4, 100'000, [](uint32_t k) { return k < 100 ? 8 : 0; }));
   EXPECT_LT(result.bytes_sent, 1.05 * 3 * 4 * 100'000);

@@ -121,8 +121,10 @@ Result run(const Trial& trial) {
   sim::World world(options);
   // One row, or rows of one number, so that all numbers are contiguous.
   const bool many = trial.borrows || trial.options.rule.merges();
-  const TableSpec spec{
+  TableSpec spec{
       .name = "x", .rows = many ? trial.floats : 1, .row_length = many ? 1 : trial.floats};
+  if (trial.options.merge.rule == MergePlan::Rule::adagrad)
+    spec = {"x", trial.floats / 2, 2, 1, {}};
   View view{Epoch{1}, {}};
   for (uint32_t n = 0; n < trial.nodes; ++n) {
     const Place place{NodeId{n}, trial.nodes, trial.workers_per_node};

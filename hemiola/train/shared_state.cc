@@ -74,17 +74,22 @@ LocalTables tables_in(float* replica, const ReplicaLayout& layout) {
 class ReplicaParameters final : public LocalParameters {
  public:
   ReplicaParameters(LocalTables& tables, const Task& task, uint64_t seed, WorkerPort& port,
-                    const StepCost& cost, std::function<void(size_t)> after_step, bool lends)
+                    const StepCost& cost, std::function<void(size_t)> after_step,
+                    const AverageOptions& options)
       : LocalParameters(tables, task.samplers(), seed),
-        lends_(lends),
+        lends_(options.rule.kind == AverageRule::Kind::lend),
+        few_(options.rule.merges() ? options.merge_after / 8 : 0),
         port_(port),
         pace_(port, cost, std::move(after_step)) {}
 
   void step(size_t examples) override {
     pace_.step(examples);
     if (lends_) return;
-    step_.examples = examples;
+    untold_ += examples;
+    if (untold_ < few_ && port_.now() - told_ < kShortStep) return;
+    step_.examples = std::exchange(untold_, 0);
     averaged_ = averaged_ + timed(step_);
+    told_ = port_.now();
     delays_.add(step_.delay);
     gaps_.held += step_.held ? 1 : 0;
     gaps_.passed_over += step_.passed_over;
@@ -111,7 +116,13 @@ class ReplicaParameters final : public LocalParameters {
   Duration stalled() const { return pace_.stalled(); }
 
  private:
+  // A call costs 2 us. So where nodes merge, one call tells of several short steps.
+  static constexpr Duration kShortStep = microseconds(200);
+
   const bool lends_;
+  const uint64_t few_;   // examples, beside those between two merges
+  uint64_t untold_ = 0;  // examples
+  Instant told_;
   WorkerPort& port_;
   StepPace pace_;
   StepCall step_;
@@ -131,7 +142,7 @@ class SharedReplicas final : public SharedState {
         own_(tables_in(replicas.of(port.worker()).rows(), replicas.layout())),
         mean_(tables_in(replicas.mean(), replicas.layout())),
         lends_(replicas.options().rule.kind == AverageRule::Kind::lend),
-        training_(own_, task, seed(0), port, cost, std::move(after_step), lends_),
+        training_(own_, task, seed(0), port, cost, std::move(after_step), replicas.options()),
         evaluation_(lends_ ? own_ : mean_) {}
 
   Parameters& training() override { return training_; }

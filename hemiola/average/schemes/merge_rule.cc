@@ -25,6 +25,8 @@ void MergeRule::begin(const TableSpec& table, std::span<const float> before) {
   before_ = before;
   sum_.assign(before.size(), 0);
   apart_.assign(rows_, 0);
+  by_sums_ = plan_.rule == MergePlan::Rule::adagrad && values_ > 1 && width_ == 2 * values_;
+  if (by_sums_) all_steps_.assign(rows_, 0);
   steps_.resize(rows_);
 }
 
@@ -49,13 +51,30 @@ void MergeRule::find_steps(const float* changes) {
   }
 }
 
+// f(value of sum_, its place, root of its sum of squares with the change)
+template <class F>
+void MergeRule::each_with_root(size_t row, const float* changes, F&& f) {
+  const size_t at = row * width_, n = values_;
+  const float first = plan_.first_squares + kTiny;
+  const float *squares = &before_[at + n], *more = changes + at + n;
+  float* __restrict sum = &sum_[at];
+  for (size_t i = 0; i < n; ++i)
+    f(sum[i], at + i, std::sqrt(first + squares[i] + std::abs(more[i])));
+}
+
 void MergeRule::add(std::span<const float> changes, float share) {
   const VecKernels& kernels = vec();
   const bool mean = plan_.rule == MergePlan::Rule::mean;
-  kernels.axpy(sum_.data(), mean ? share : 1, changes.data(), changes.size());
+  if (!by_sums_) kernels.axpy(sum_.data(), mean ? share : 1, changes.data(), changes.size());
   if (plan_.rule == MergePlan::Rule::adagrad) {
     find_steps(changes.data());
     for (size_t k = 0; k < rows_; ++k) apart_[k] += steps_[k] / (1 + steps_[k]);
+    for (size_t k = 0; k < rows_ && by_sums_; ++k) {
+      all_steps_[k] += steps_[k];
+      each_with_root(k, changes.data(),
+                     [&](float& sum, size_t at, float root) { sum += changes[at] * root; });
+      kernels.add(&sum_[k * width_ + values_], &changes[k * width_ + values_], values_);
+    }
   } else if (!mean) {
     for (size_t k = 0; k < rows_; ++k) {
       const float* row = &changes[k * width_];
@@ -69,8 +88,9 @@ std::span<const float> MergeRule::end() {
   std::vector<float>& times = apart_;
   if (plan_.rule == MergePlan::Rule::adagrad) {
     find_steps(sum_.data());
+    const std::vector<float>& all = by_sums_ ? all_steps_ : steps_;
     for (size_t k = 0; k < rows_; ++k) {
-      times[k] = (steps_[k] + kTiny) / ((1 + steps_[k]) * (apart_[k] + kTiny));
+      times[k] = (all[k] + kTiny) / ((1 + steps_[k]) * (apart_[k] + kTiny));
     }
   } else {
     for (size_t k = 0; k < rows_; ++k) {
@@ -84,7 +104,12 @@ std::span<const float> MergeRule::end() {
     return sum_;
   }
   for (size_t k = 0; k < rows_; ++k) {
-    for (size_t i = 0; i < values_; ++i) sum_[k * width_ + i] *= times[k];
+    const float by = times[k];
+    if (by_sums_) {
+      each_with_root(k, sum_.data(), [&](float& sum, size_t, float root) { sum *= by / root; });
+    } else {
+      for (size_t i = 0; i < values_; ++i) sum_[k * width_ + i] *= by;
+    }
   }
   return sum_;
 }

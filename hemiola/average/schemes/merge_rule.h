@@ -6,7 +6,9 @@
 // adagrad    AdaGrad's sum S estimates the curvature. Steps that added dS to it would have closed
 //            the gap c = rate * dS / sqrt(S + dS) times over, and did close c / (1 + c) of it. The
 //            sum of changes is scaled to what one process would have closed with all these steps.
-//            AdaGrad's sums add up.
+//            AdaGrad's sums add up. In vectors with a sum for each value, a node's change counts by
+//            the root of its S + dS, since AdaGrad's first step is as long for a tiny gradient as
+//            for a large one.
 // short_sum  For vectors of words, which have no such sums. Changes add up while their sum is short
 //            beside a vector. A longer sum is cut, but not below the longest change of one node.
 #pragma once
@@ -32,13 +34,17 @@ class MergeRule {
 
  private:
   void find_steps(const float* changes);
+  template <class F>
+  void each_with_root(size_t row, const float* changes, F&& f);
 
   const MergePlan& plan_;
   size_t rows_ = 0, width_ = 0, values_ = 0;
   std::span<const float> before_;
   std::vector<float> sum_;
-  std::vector<float> apart_;  // by row, over the nodes: sum of c / (1 + c), or largest square
-  std::vector<float> steps_;  // by row: c
+  std::vector<float> apart_;      // by row, over the nodes: sum of c / (1 + c), or largest square
+  std::vector<float> steps_;      // by row: c
+  bool by_sums_ = false;          // changes count by the roots of their sums
+  std::vector<float> all_steps_;  // then, by row: the sum of c over the nodes
 };
 
 }  // namespace hemiola

@@ -41,6 +41,18 @@ TEST(MergeRule, What_only_one_node_has_changed_counts_whole) {
   EXPECT_EQ(merged(kShortSum, {0, 0}, {30, 40}), (TwoFloats{30, 40}));
 }
 
+TEST(MergeRule, In_a_vector_the_step_of_a_tiny_gradient_does_not_undo_that_of_a_large_one) {
+  const std::vector<float> before(4), large = {1, 0, 1, 0}, tiny = {-1, 1, 1e-6F, 1e-6F};
+  MergeRule rule(kByAdaGrad);
+  rule.begin({"rows", 1, 4, 2, {}}, before);
+  rule.add(large, 0.5F);
+  rule.add(tiny, 0.5F);
+  const auto change = rule.end();
+  EXPECT_NEAR(change[0], 1, 0.01);
+  EXPECT_NEAR(change[1], 1, 0.01) << "where it is alone it counts whole";
+  EXPECT_EQ(change[3], 1e-6F);
+}
+
 TEST(MergeRule, What_nobody_has_changed_stays) {
   for (const MergePlan& plan : {MergePlan{}, kByAdaGrad, kShortSum}) {
     EXPECT_EQ(merged(plan, {0, 0}, {0, 0}), (TwoFloats{0, 0}));

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <cmath>
 #include <numbers>
 #include <numeric>
 #include <utility>
@@ -16,6 +17,7 @@ constexpr size_t kPiece = 32 << 10, kSlice = 2 << 10;  // floats
 constexpr uint32_t kAhead = 2;                         // pieces on their way to each node
 constexpr size_t kHalf = 2;                            // bytes of a bf16
 constexpr double kLeastWeight = 1e-6;  // if no node has done anything, all count alike
+constexpr double kWidest = 8;  // rounds are at most so much nearer or further apart than usual
 
 void decode(const Bytes& body, size_t at, size_t floats, std::vector<float>& into) {
   into.resize(floats);
@@ -30,6 +32,7 @@ Merging::Merging(Crew& crew) : Strategy(crew), rule_(crew.options().merge) {
     lists_.push_back(list_of(static_cast<float>(times) / std::numbers::sqrt2_v<float>));
   }
   lists_.push_back(list_of(0));
+  plan_round();
 }
 
 // The rows that should be merged at least so often in an epoch.
@@ -52,11 +55,28 @@ Merging::List Merging::list_of(float times) const {
   return list;
 }
 
-// Not all rows just before the pass ends.
+// All nodes have seen the same rounds, so they plan the same one.
+void Merging::plan_round() {
+  const AverageOptions& o = crew_.options();
+  const bool settles = o.merge.rule == MergePlan::Rule::adagrad && !o.merge.times.empty();
+  const double usual = 1.0 / o.merge_rounds;  // of a pass
+  const double longer =
+      settles ? std::clamp(2 * std::sqrt(passes_ + in_pass_) + usual, 1 / kWidest, kWidest) : 1;
+  share_ = static_cast<uint64_t>(longer * static_cast<double>(o.merge_after));
+  in_pass_ += longer * usual;
+  const uint32_t number = round_ / kLists + 1;
+  auto level = std::min<uint32_t>(std::countr_zero(number), lists_.size() - 1);
+  // Rows wait for the end of the pass if that comes soon enough for them.
+  const auto waits = [&] {
+    const double between = std::ldexp(longer * usual, static_cast<int>(level));
+    return between > 0.5 || between > 2 * (1 - in_pass_);
+  };
+  while (level > 0 && waits()) --level;
+  round_ = number * kLists + level;
+}
+
 const Merging::List& Merging::list(uint32_t round) const {
-  if (round == kLast) return lists_.back();
-  const auto level = static_cast<size_t>(std::countr_zero(round));
-  return lists_[level + 1 < lists_.size() ? level : 0];
+  return round == kLast || round % kLists >= lists_.size() ? lists_.back() : lists_[round % kLists];
 }
 
 std::vector<Merging::Slice> Merging::slices(const PieceHead& head) const {
@@ -103,8 +123,7 @@ void Merging::each_value(const Slice& slice, F&& f) {
 
 void Merging::stepped(WorkerId worker, Instant, Outbox& out) {
   done_ += crew_.examples(worker);
-  const uint64_t share = crew_.options().merge_after;
-  if (done_ < share && due_.empty() && !wanted()) return crew_.go_on_alone(worker, out);
+  if (done_ < share_ && due_.empty() && !wanted()) return crew_.go_on_alone(worker, out);
   due_.push_back(worker);
   try_round(out);
 }
@@ -230,7 +249,9 @@ void Merging::take_total(const PieceHead& head, const Bytes& body, Outbox& out) 
     const Slice bias{.first = rows - 1, .rows = 1, .width = 1};
     each_value(bias, [&](float& own, float& mean, float&) { own += more, mean += more; });
   }
-  ++round_, done_ = 0;
+  if (round_ == kLast) ++passes_, in_pass_ = 0;
+  done_ = 0;
+  plan_round();
   for (const WorkerId w : std::exchange(due_, {})) crew_.go_on_alone(w, out);
 }
 

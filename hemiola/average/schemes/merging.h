@@ -5,6 +5,9 @@
 // Rows travel by frequency. The busiest are in each round, others in each second, fourth, ... one,
 // and all in the round that ends a pass. All nodes know these lists, so no keys travel.
 //
+// AdaGrad's steps shrink with the root of the time, and the time between rounds grows with it: half
+// of the first pass's rounds are in its first quarter, and the second pass has 0.4 times as many.
+//
 // The rows of a round are cut into pieces, which are dealt to the nodes in turn. Each node sends
 // its changes of a piece there, as bf16, and gets back one change (merge_rule.h). It adds that to
 // ReplicaSet::mean(), which so has the same bits everywhere, and goes on from there.
@@ -42,7 +45,9 @@ class Merging final : public Strategy {
   void settle() override { crew_.replica(crew_.local()[0]).take_in(); }
 
  private:
-  static constexpr uint32_t kLast = 0;  // the number of the round that ends a pass
+  // A round is named by its number in the pass, times kLists, plus the number of its list.
+  static constexpr uint32_t kLists = 32;
+  static constexpr uint32_t kLast = 0;  // the round that ends a pass
 
   // The rows of a round.
   struct List {
@@ -68,6 +73,7 @@ class Merging final : public Strategy {
   void each_value(const Slice& slice, F&& f);  // f(in the replica, in the mean, in scratch_)
 
   bool wanted() const { return parts_.contains({round_, crew_.place().self.value}); }
+  void plan_round();
   void try_round(Outbox& out);
   void begin_round(Outbox& out);
   template <class F>
@@ -79,9 +85,12 @@ class Merging final : public Strategy {
 
   MergeRule rule_;
   std::vector<List> lists_;  // of each round, each second, each fourth, ..., the last
-  uint32_t round_ = 1;       // in this pass: the one that is under way, or the next
+  uint32_t round_ = kLast;   // the one that is under way, or the next
   uint32_t open_ = 0;        // its pieces that are not merged yet
   uint64_t done_ = 0;        // examples of this node since the last round
+  uint64_t share_ = 0;       // after so many it begins the next
+  uint32_t passes_ = 0;      // that have ended under this membership
+  double in_pass_ = 0;       // 0 .. 1: when the round is expected
   std::vector<WorkerId> due_;
   // By round and piece, then by node.
   std::map<std::pair<uint32_t, uint32_t>, std::map<NodeId, Bytes>> parts_;

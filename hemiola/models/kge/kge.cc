@@ -157,8 +157,10 @@ std::vector<SamplerSpec> KgeTask::samplers() const {
 }
 
 MergePlan KgeTask::merge_plan() const {
-  constexpr float kUses = 1;
   if (options_.optimizer != Optimizer::adagrad) return {};
+  // More nodes drift apart sooner, so they merge more often.
+  const uint32_t nodes = std::clamp(options_.team.workers, 2U, 16U);
+  const float once = 1 / std::sqrt(static_cast<float>(nodes));
   // Negatives are uses too, but more than 8 merges for their sake teach little.
   const float drawn = options_.negatives == 0 ? 1
                                               : static_cast<float>(options_.negatives) /
@@ -172,11 +174,10 @@ MergePlan KgeTask::merge_plan() const {
     ++relations[data_.train.relation[i]];
     if (options_.reciprocal) ++relations[data_.relations + data_.train.relation[i]];
   }
-  return {
-      .rule = MergePlan::Rule::adagrad,
-      .rate = 0.4F * options_.rate,
-      .examples = uint64_t{8} * options_.batch,
-      .times = {merges_for(std::move(entities), kUses), merges_for(std::move(relations), kUses)}};
+  return {.rule = MergePlan::Rule::adagrad,
+          .rate = 0.2F * options_.rate,
+          .examples = uint64_t{std::min(4U, 32 / nodes)} * options_.batch,
+          .times = {merges_for(std::move(entities), once), merges_for(std::move(relations), once)}};
 }
 
 KgeCut KgeTask::cut() const { return {data_.train.size(), options_.batch, options_.block}; }
