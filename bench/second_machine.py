@@ -119,9 +119,10 @@ class Run:
         self.scheme, self.megabytes = summary["sync"], summary["bytes_sent"] / 1e6
         self.metric = next(iter(summary["final"]["metrics"]))
         sign = 1 if self.metric in ("mrr", "accuracy") else -1
-        self.curve = [(e["seconds"], sign * e["metrics"][self.metric]) for e in summary["epochs"]]
+        self.curve = [(e["seconds"], sign * e["metrics"][self.metric]) for e in summary["epochs"]
+                      if e.get("metrics")]
         self.best = max(quality for _, quality in self.curve)
-        self.seconds = sum(seconds for seconds, _ in self.curve)
+        self.seconds = sum(e["seconds"] for e in summary["epochs"])
         self.cost = self.seconds / summary["samples"]
 
     @staticmethod
@@ -247,6 +248,7 @@ def compare_cpu(jobs, arguments):
         def cpu(words, *place):
             if not epochs:
                 return Run(jobs.program, words, *place).cpu
+            words = [*words, "train.evaluate_every=0"]
             long, short = (Run(jobs.program, [*words, f"train.epochs={e}"], *place).cpu
                            for e in (epochs + 1, 1))
             return long - short
@@ -264,12 +266,14 @@ def compare_cpu(jobs, arguments):
                          "train.epochs=20"], 4)
     for negatives in (200, 1000):
         case(f"`kge`, {negatives} negatives",
-             [*jobs.kge("usual"), f"model.negatives={negatives}", "train.epochs=1"], 4)
+             [*jobs.kge("usual"), f"model.negatives={negatives}"], 4)
     case("`linear`, 1 M x 1 M", ["model.kind=linear"], 1, epochs=30)
     case("`linear`, a9a", ["model.kind=linear", f"data.train={jobs.unpacked('a9a/a9a.zst')}",
                            f"data.test={jobs.unpacked('a9a/a9a.t.zst')}"], 1, epochs=40)
     for scheme in ("local", "local(8)", "allreduce"):
         case(f"`dense`, `{scheme}`", [*jobs.dense("usual"), "train.epochs=3"], 4, scheme)
+    case("`dense`, `allreduce`, steps of 64 on both sides",
+         [*jobs.dense("usual"), "train.epochs=3", "train.scaling=none"], 4, "allreduce")
 
 
 def main():
