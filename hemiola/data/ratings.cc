@@ -134,6 +134,7 @@ void read_ratings(const std::string& train, const std::string& test, const Ratin
 }
 
 void hold_out(RatingsSplit& ratings, double share) {
+  if (share == 0) return;
   Ratings &train = ratings.train, &test = ratings.test;
   const auto users = hashes_of(ratings.user_names), items = hashes_of(ratings.item_names);
   size_t kept = 0;

@@ -1,15 +1,37 @@
 #include "hemiola/models/known_items.h"
 
+#include <charconv>
+#include <numeric>
 #include <utility>
 
 #include "hemiola/data/files/number.h"
 
 namespace hemiola {
 
+// By one digit after the other, the last one first.
+void sort_pairs(std::vector<UserItem>& pairs) {
+  std::vector<UserItem> sorted(pairs.size());
+  for (const auto id : {&UserItem::item, &UserItem::user}) {
+    uint64_t bits = 0;
+    for (const UserItem& pair : pairs) bits |= pair.*id;
+    for (int shift = 0; bits >> shift != 0; shift += 8, pairs.swap(sorted)) {
+      size_t place[257] = {};
+      for (const UserItem& pair : pairs) ++place[(pair.*id >> shift & 255) + 1];
+      std::partial_sum(place, place + 257, place);
+      for (const UserItem& pair : pairs) sorted[place[pair.*id >> shift & 255]++] = pair;
+    }
+  }
+}
+
 std::string KnownItems::line(uint32_t user, std::span<const uint32_t> items) {
   std::string text = std::to_string(user) + ":";
-  for (const uint32_t item : items) text += " " + std::to_string(item);
-  return text + "\n";
+  const size_t head = text.size();
+  text.resize(head + 11 * items.size() + 1, ' ');
+  char* at = &text[head];
+  for (const uint32_t item : items) at = std::to_chars(at + 1, at + 11, item).ptr;
+  *at++ = '\n';
+  text.resize(static_cast<size_t>(at - text.data()));
+  return text;
 }
 
 KnownItems::KnownItems(std::string text) : text_(std::move(text)) {

@@ -8,6 +8,13 @@
 
 namespace hemiola {
 
+struct UserItem {
+  uint32_t user, item;
+  auto operator<=>(const UserItem&) const = default;
+};
+// As std::sort, but several times as fast.
+void sort_pairs(std::vector<UserItem>& pairs);
+
 // Which users rated or clicked which items in the training data: Task::known() has it as text, a
 // line "USER: ITEM ITEM ..." for each user, in any order.
 class KnownItems {

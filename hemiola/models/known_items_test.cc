@@ -7,6 +7,15 @@ namespace {
 
 using Items = std::vector<uint32_t>;
 
+TEST(KnownItems, Pairs_are_sorted_whatever_their_digits) {
+  std::vector<UserItem> pairs;
+  for (uint32_t i = 0; i < 999; ++i) pairs.push_back({i % 7 * 700'000'001U, i * i * i % 70'001});
+  auto wanted = pairs;
+  std::sort(wanted.begin(), wanted.end());
+  sort_pairs(pairs);
+  EXPECT_EQ(pairs, wanted);
+}
+
 TEST(KnownItems, Each_line_has_the_items_of_a_user_in_any_order_of_users) {
   const Items two = {3, 12'345'678}, one = {0};
   const KnownItems known(KnownItems::line(2, two) + KnownItems::line(0, one));

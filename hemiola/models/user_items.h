@@ -16,11 +16,6 @@
 
 namespace hemiola {
 
-struct UserItem {
-  uint32_t user, item;
-  auto operator<=>(const UserItem&) const = default;
-};
-
 // What users knew in the training of an earlier model, as these ratings number them; nothing if the
 // folder has no such model. New ratings may lack all of it.
 std::vector<UserItem> known_to(const std::string& model, const RatingsSplit& ratings);

@@ -81,7 +81,7 @@ Links::Links(const LinksOptions& options, Listener listener, Poller& poller, Lin
       listener_(std::move(listener)),
       poller_(poller),
       sink_(sink),
-      tls_(options.tls),
+      tls_(options.identity.nodes > 1 ? std::optional<TlsContext>(options.tls) : std::nullopt),
       peers_(options.identity.nodes) {
   if (listener_.fd() >= 0) poller_.add(listener_.fd(), kListener, EPOLLIN);
 }
@@ -245,7 +245,7 @@ void Links::commit(Connection& connection, Instant now) {
   }
   std::unique_ptr<TlsSession> tls;
   if (connection.handshake.opening().encrypted) {
-    tls = std::make_unique<TlsSession>(tls_, connection.handshake.dialled(),
+    tls = std::make_unique<TlsSession>(tls_.value(), connection.handshake.dialled(),
                                        connection.handshake.session_key());
   }
   connection.link = std::make_unique<Link>(connection.fd.get(), options_.identity.self, node,

@@ -121,7 +121,7 @@ class Links {
   Listener listener_;
   Poller& poller_;
   LinkSink& sink_;
-  TlsContext tls_;
+  std::optional<TlsContext> tls_;  // OpenSSL needs 3 MB to start, so only where links can be
   BytePool pool_{kKeepBytes};
   std::vector<Peer> peers_;                                      // by NodeId
   std::map<uint64_t, std::unique_ptr<Connection>> connections_;  // by token

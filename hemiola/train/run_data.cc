@@ -1,5 +1,7 @@
 #include "hemiola/train/run_data.h"
 
+#include <malloc.h>
+
 #include <chrono>
 #include <utility>
 #include <vector>
@@ -42,6 +44,7 @@ void RunData::load() {
   };
   loaded = load_task(job_, thread_runner(job_.cluster.workers), {.say = say, .far = copies_.get()},
                      learnt_before(job_, flags));
+  ::malloc_trim(0);  // what reading has freed would stay beside the tables
   if (own_) own_->ready();
   seconds = std::chrono::duration<double>(std::chrono::steady_clock::now() - begun).count();
 }

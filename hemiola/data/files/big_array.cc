@@ -19,13 +19,19 @@ namespace {
 
 constexpr size_t kFirstRoom = 256;
 constexpr size_t kFirstFileRoom = size_t{1} << 20;
+// From this room on an array has its own pages. malloc would copy it as it grows, and keep the old
+// places.
+constexpr size_t kOwnPages = size_t{256} << 10;
 
 }  // namespace
 
 BigBytes::~BigBytes() {
   source_.reset();
-  if (mapped_ && data_) ::munmap(data_, room_);
-  if (!mapped_) std::free(data_);
+  if (!mapped_ && room_ < kOwnPages) {
+    std::free(data_);
+  } else if (data_) {
+    ::munmap(data_, room_);
+  }
   if (file_ >= 0) ::close(file_);
 }
 
@@ -100,6 +106,15 @@ void BigBytes::grow(size_t wanted) {
     *this = std::move(own);
   } else if (mapped_) {
     grow_file(std::max(room, kFirstFileRoom));
+  } else if (room >= kOwnPages) {
+    const bool had = room_ >= kOwnPages;
+    void* data =
+        had ? ::mremap(data_, room_, room, MREMAP_MAYMOVE)
+            : ::mmap(nullptr, room, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (data == MAP_FAILED) throw std::bad_alloc();
+    if (!had && data_) std::memcpy(data, data_, size_), std::free(data_);
+    data_ = static_cast<std::byte*>(data);
+    room_ = room;
   } else {
     void* data = std::realloc(data_, room);
     if (!data) throw std::bad_alloc();

@@ -146,9 +146,10 @@ struct Wave {
 template <class Part, class Parse, class Append>
 uint64_t parse_lines(Chunks& file, const Runner& run, Parse&& parse, Append&& append,
                      SkippedLines* skipped = nullptr) {
-  constexpr size_t kWidth = 8;
-  Wave now{std::vector<TextBuffer>(kWidth)}, next{std::vector<TextBuffer>(kWidth)};
-  std::vector<Part> parts(kWidth);
+  const auto* const plain = run.target<decltype(&in_order)>();
+  const size_t width = plain && *plain == in_order ? 1 : 8;  // chunks in memory, two times
+  Wave now{std::vector<TextBuffer>(width)}, next{std::vector<TextBuffer>(width)};
+  std::vector<Part> parts(width);
   uint64_t lines = 0;
   now.read_from(file);
   while (now.filled > 0) {

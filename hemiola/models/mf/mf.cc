@@ -185,7 +185,7 @@ void MfTask::known(const std::function<void(std::string_view)>& write) const {
     if (cut_.item_group(b) + 1 < cut_.item_groups()) continue;
     const auto& more = others[cut_.user_group(b)];
     rated.insert(rated.end(), more.begin(), more.end());
-    std::sort(rated.begin(), rated.end());
+    sort_pairs(rated);
     rated.erase(std::unique(rated.begin(), rated.end()), rated.end());
     std::vector<uint32_t> of_user;
     for (size_t i = 0; i < rated.size(); ++i) {

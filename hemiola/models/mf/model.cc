@@ -67,8 +67,8 @@ class MfModel final : public Model {
     auto task = std::make_unique<MfTask>(spans_of, options, std::move(cut), std::move(test));
     const auto was_read = memory_limit(
         shape.packed, [cut = &task->cut()](DataFields& f) { cut->fields(f); }, train.size());
-    // The task has the ratings in another order.
-    if (measured) ratings->train.user = {}, ratings->train.item = {}, ratings->train.value = {};
+    // The task has the ratings in another order. If it is measured on them, it needs their number.
+    ratings->train.user = {}, ratings->train.item = {}, ratings->train.value = {};
     return {ratings,
             std::move(task),
             std::move(loaded.description),
