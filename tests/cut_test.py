@@ -125,8 +125,7 @@ def test_who_is_cut_from_the_leader_ends_and_says_so_and_the_others_go_on(hemiol
         assert status == 0, said
         assert "node 2 is silent for" in said and "going on with 2 nodes" in said, said
         # Each has a folder of its own here.
-        assert "no checkpoints are written: the node of rank 1 does not see" in said, said
-        assert "the model in out0/model lacks the parts of the nodes of rank 1" in said, said
+        assert "no checkpoints" not in said and "lacks the parts" not in said, said
     finally:
         cluster.stop()
 

@@ -8,6 +8,11 @@ namespace {
 
 constexpr Duration kAnswerTime = milliseconds(5000);  // while others wait for this node's workers
 
+// Workers wait for the files of a model that they send.
+bool holds_workers(const AskFile& ask) {
+  return !ask.patient || ask.request.what != FileRequest::What::read;
+}
+
 std::string gone_text(NodeId node) {
   return "node " + std::to_string(node.value) + " has left the job before it had the whole file";
 }
@@ -17,10 +22,14 @@ std::string gone_text(NodeId node) {
 template <class Which>
 void FileMachine::give_up(const Which& which, Outbox& out) {
   std::erase_if(asked_, [&](const auto& at) {
-    if (at.second->patient || !which(at)) return false;
+    if (!which(at)) return false;
     out.complete(*at.second, "node " + std::to_string(at.second->to.value) + " does not answer");
     return true;
   });
+}
+
+bool FileMachine::is_in_vain(const AskFile& ask) const {
+  return changes_ && ask.request.what != FileRequest::What::read && !links_.contains(ask.to);
 }
 
 void FileMachine::on(Event& event, Instant now, Outbox& out) {
@@ -35,7 +44,8 @@ void FileMachine::on(Event& event, Instant now, Outbox& out) {
     }
   } else if (auto* lost = std::get_if<PeerLost>(&event)) {
     links_.erase(lost->peer);
-    give_up([&](const auto& at) { return at.second->to == lost->peer; }, out);
+    give_up([&](const auto& at) { return !at.second->patient && at.second->to == lost->peer; },
+            out);
     for (const auto& [id, ask] : asked_) {
       if (ask->to == kAnyNode) send(id, *ask, out);
     }
@@ -49,8 +59,9 @@ void FileMachine::on(Event& event, Instant now, Outbox& out) {
     if (const auto* changed = std::get_if<ViewChanged>(notice)) on_view(changed->view, out);
     if (std::holds_alternative<Parting>(*notice)) {
       changes_ = true;
+      give_up([&](const auto& at) { return is_in_vain(*at.second); }, out);
       for (const auto& [id, ask] : asked_) {
-        if (!ask->patient) out.wake_at(MachineId::files, now + kAnswerTime, id);
+        if (holds_workers(*ask)) out.wake_at(MachineId::files, now + kAnswerTime, id);
       }
     }
   } else if (auto* fired = std::get_if<TimerFired>(&event)) {
@@ -62,11 +73,11 @@ void FileMachine::on(Event& event, Instant now, Outbox& out) {
 void FileMachine::on_call(FileCall& call, Instant now, Outbox& out) {
   if (call.op == FileCall::Op::ask) {
     auto& ask = static_cast<AskFile&>(call);
-    if (ask.to != kAnyNode && !view_.members.empty() && !view_.has(ask.to)) {
+    if (is_in_vain(ask) || (ask.to != kAnyNode && !view_.members.empty() && !view_.has(ask.to))) {
       return out.complete(ask, gone_text(ask.to));
     }
     asked_[++last_] = &ask;
-    if (changes_ && !ask.patient) out.wake_at(MachineId::files, now + kAnswerTime, last_);
+    if (changes_ && holds_workers(ask)) out.wake_at(MachineId::files, now + kAnswerTime, last_);
     send(last_, ask, out);
   } else if (call.op == FileCall::Op::next) {
     servers_.push_back(static_cast<NextFileRequest*>(&call));

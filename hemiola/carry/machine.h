@@ -30,9 +30,10 @@ class FileMachine : public Machine {
   void on_message(const Envelope& message, Outbox& out);
   void send(uint64_t id, const AskFile& ask, Outbox& out) const;
   void on_view(const View& view, Outbox& out);
-  // Impatient requests fail.
+  // These requests fail.
   template <class Which>
   void give_up(const Which& which, Outbox& out);
+  bool is_in_vain(const AskFile& ask) const;
   void hand_out(Outbox& out);
 
   uint64_t last_;                                    // request of this node

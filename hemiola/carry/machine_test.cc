@@ -80,6 +80,16 @@ TEST_F(FileMachineTest, While_the_membership_changes_an_impatient_request_waits_
   EXPECT_EQ(out_.completions, std::vector<Call*>{&after});
 }
 
+TEST_F(FileMachineTest, A_file_for_a_dead_leader_does_not_hold_up_the_next_membership) {
+  AskFile sent;
+  sent.to = kServer, sent.request.what = FileRequest::What::write;
+  on(CallPosted{&sent});
+  on(PeerLost{kServer, "reset"});
+  EXPECT_TRUE(out_.completions.empty());
+  on(Notice{Parting{}});
+  EXPECT_EQ(out_.completions, std::vector<Call*>{&sent});
+}
+
 TEST_F(FileMachineTest, A_request_that_comes_twice_is_served_once) {
   hear(kOther, Kind::ask_file, request(5));
   hear(kOther, Kind::ask_file, request(5));

@@ -8,28 +8,32 @@
 namespace hemiola {
 namespace {
 
-TEST(SendingStore, A_file_appears_there_or_stays_here_if_that_node_is_gone) {
+TEST(SendingStore, A_file_goes_to_whoever_leads_or_stays_here_if_that_node_is_gone) {
   const test::TempFolder here, there;
-  FileServer server({}, {}, files_in(there.path("")));
-  bool reachable = true;
+  SendingStore leader({}, NodeId{2}, 22), neighbour({}, NodeId{3}, 33);
+  FileServer server({}, {}, [&](const std::string& name) { return leader.place(name); });
   const Ask ask = [&](Call& call) {
-    if (!reachable) throw JobEnded("over");
     auto& asked = static_cast<AskFile&>(call);
+    if (asked.to != NodeId{2}) throw UserError("gone");
     asked.answer = server.answer(NodeId{1}, asked.request);
   };
-  const SendingStore store(ask, NodeId{0}, here.path("run"), "run");
-  std::filesystem::create_directory(there.path("run"));
-  const auto write = [&](const std::string& name) {
-    Publisher file(here.path("run/") + name, store);
+  SendingStore store(ask, NodeId{1}, 11);
+  std::filesystem::create_directory(here.path("a"));
+  leader.enter(there.path("b"), there.path("safe"));
+  for (SendingStore* one : {&store, &neighbour}) one->enter(here.path("a"), here.path("a/safe"));
+  const auto write = [&](uint32_t leads, uint64_t instance, const std::string& name) {
+    store.follow({.node = NodeId{leads}, .instance = instance});
+    Publisher file(here.path("a/") + name, store);
     file.write("abc", 3);
     file.commit();
+    return std::pair(store.is_far(), here.has("a/" + name));
   };
-  write("shard");
-  EXPECT_EQ(there.read("run/shard"), "abc");
-  EXPECT_TRUE(names_in(here.path("run")).empty());
-  reachable = false;
-  write("other");
-  EXPECT_EQ(here.read("run/other"), "abc");
+  EXPECT_EQ(write(2, 22, "model/shard"), std::pair(true, false));
+  EXPECT_EQ(write(2, 22, "safe/part"), std::pair(true, false));
+  EXPECT_EQ(there.read("b/model/shard") + there.read("safe/part"), "abcabc");
+  EXPECT_EQ(write(1, 11, "own"), std::pair(false, true));
+  EXPECT_EQ(write(3, 33, "same folder"), std::pair(false, true));
+  EXPECT_EQ(write(3, 34, "came back elsewhere, and is gone"), std::pair(true, true));
 }
 
 }  // namespace

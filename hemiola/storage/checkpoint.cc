@@ -154,8 +154,7 @@ Checkpoints::Seen Checkpoints::seen(const Point& point, uint32_t sequence, bool 
   if (speaks) blind[place.nodes + place.self.value] = store_.is_far() ? 1 : 0;
   blind = sum(std::move(blind));
   bool carried = false;
-  // If even the first node sends, the one that took the files has gone.
-  for (uint32_t n = 1; n < place.nodes && blind[place.nodes] == 0; ++n) {
+  for (uint32_t n = 1; n < place.nodes; ++n) {
     if (blind[place.nodes + n] > 0) blind[n] = 0, carried = true;
   }
   blind.resize(place.nodes);

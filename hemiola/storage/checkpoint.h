@@ -5,8 +5,9 @@
 // puts a small file beside it. When node 0 has found the small files of all nodes, it writes the
 // manifest and removes old checkpoints. So the last whole checkpoint always stays.
 //
-// All nodes must see the folder. If one does not, no checkpoints are written, and the log says so.
-// If a disk fails, the checkpoint is lost, the log has a warning, and training goes on.
+// All nodes must see the folder, or send their files there (FileStore::is_far). Else no checkpoints
+// are written, and the log says so. If a disk fails, the checkpoint is lost, the log has a warning,
+// and training goes on.
 #pragma once
 
 #include <atomic>

@@ -107,31 +107,6 @@ TEST(Checkpoint, Where_a_node_has_a_folder_of_its_own_none_is_written_and_a_line
   EXPECT_EQ(job.checkpoints[0]->totals().left_out, 2U);
 }
 
-TEST(Checkpoint, Nobody_waits_for_parts_that_would_be_sent_to_a_node_that_has_gone) {
-  struct FarDisk : FileStore {
-    int create(const std::string& p, std::unique_ptr<File>& f) const override {
-      return disk().create(p, f);
-    }
-    int rename(const std::string& a, const std::string& b) const override {
-      return disk().rename(a, b);
-    }
-    int remove(const std::string& p) const override { return disk().remove(p); }
-    int make_folder(const std::string& p) const override { return disk().make_folder(p); }
-    int sync_folder(const std::string&) const override { return 0; }
-    bool is_far() const override { return true; }
-  } far;
-  const TempFolder folder;
-  CheckpointedJob job(folder.path("a"), 2, far);
-  CheckpointOptions other = job.options;
-  other.folder = folder.path("b");
-  job.checkpoints[1] = std::make_unique<Checkpoints>(
-      other, CheckpointedJob::about(), CheckpointedJob::data(), 0, [](Level, const std::string&) {},
-      far);
-  job.whole_epoch();
-  ASSERT_EQ(job.said.size(), 1U);
-  EXPECT_NE(job.said[0].find("the node of rank 1 does not see"), std::string::npos) << job.said[0];
-}
-
 TEST(Checkpoint, Training_goes_on_while_a_slow_disk_writes) {
   using std::chrono::steady_clock;
   const TempFolder folder;

@@ -41,8 +41,7 @@ bool sees_files(const DataOptions& data) {
   return true;
 }
 
-RunOffer::RunOffer(const Job& job, const Flags& flags)
-    : out_(flags.out), checkpoints_(checkpoint_folder(job, flags)), resumed_(flags.resume.path) {
+RunOffer::RunOffer(const Flags& flags) : out_(flags.out), resumed_(flags.resume.path) {
   std::error_code ignored;
   std::filesystem::create_directories(out_, ignored);
   const std::string text = run_text(flags);
@@ -60,18 +59,6 @@ FilePlaces RunOffer::fetched(FilePlaces data) const {
   return [out = out_, resumed = resumed_, data = std::move(data)](const std::string& name) {
     if (name == kOffer) return out + "/" + kOffer;
     return !resumed.empty() && is_below(name, resumed) ? place_below(name, resumed) : data(name);
-  };
-}
-
-FilePlaces RunOffer::sent() const {
-  return [out = out_, checkpoints = checkpoints_](const std::string& name) {
-    if (!is_below(name, out) && !is_below(name, checkpoints)) {
-      throw UserError("`" + name + "` is not in the run's folder " + out);
-    }
-    const std::string place = place_below(name, is_below(name, out) ? out : checkpoints);
-    std::error_code ignored;
-    std::filesystem::create_directories(folder_of(place), ignored);
-    return place;
   };
 }
 

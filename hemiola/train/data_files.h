@@ -12,20 +12,19 @@ namespace hemiola {
 bool sees_files(const DataOptions& data);
 
 // Node 0 offers its run to the others as long as this exists: what it tells about it (run_text) and
-// the checkpoint that it resumes from. It takes files for the run's folder.
+// the checkpoint that it resumes from.
 class RunOffer {
  public:
-  RunOffer(const Job& job, const Flags& flags);
+  explicit RunOffer(const Flags& flags);
   ~RunOffer();
   RunOffer(const RunOffer&) = delete;
   RunOffer& operator=(const RunOffer&) = delete;
 
   // `data`: for all other names.
   FilePlaces fetched(FilePlaces data) const;
-  FilePlaces sent() const;
 
  private:
-  const std::string out_, checkpoints_, resumed_;
+  const std::string out_, resumed_;
 };
 
 // What a node that does not see node 0's folders needs to know of the run.

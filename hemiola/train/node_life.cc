@@ -46,6 +46,7 @@ void NodeLife::make_tables(const Place& place, const View& view, const TableSalv
 
 void NodeLife::renew(NodeCore& core, const View& view) {
   if (enters && view_.epoch == Epoch{0}) enters(view);
+  if (follows) follows(view.party(0));
   const Place place{NodeId{*view.seat_of(self_)}, static_cast<uint32_t>(view.nodes()),
                     job_.cluster.workers, static_cast<uint32_t>(view.leaving.size())};
   // Until workers have run, all nodes start from the same initial values, or from a checkpoint.

@@ -45,8 +45,9 @@ class NodeLife {
   // Set these before the run, or in `enters`, which is called with the first membership that this
   // node is in. `listener` is called under each membership that this node leads.
   std::function<void(const View&)> enters;
-  std::string out;                   // the model is saved in this folder
-  const FileStore* store = &disk();  // by this
+  std::function<void(const Member& leader)> follows;  // called with each view
+  std::string out;                                    // the model is saved in this folder
+  const FileStore* store = &disk();                   // by this
   std::function<RunListener*()> listener;
   std::function<NodeCounters()> counters;
   std::function<void()> publish;       // as in NodeShare

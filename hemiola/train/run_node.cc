@@ -131,10 +131,12 @@ std::unique_ptr<Activity> show_loading(const Job& job, const NodePlace& place, P
   return std::make_unique<Activity>(progress, Activity::Is::loading, bytes);
 }
 
-void serve_files(const Ask& ask, RunData& read, std::optional<RunOffer>& offer) {
+void serve_files(const Ask& ask, RunData& read, std::optional<RunOffer>& offer,
+                 const SendingStore& files) {
   const FilePlaces data = [&](const std::string& name) { return read.place(name); };
-  FileServer(ask, offer ? offer->fetched(data) : data, offer ? offer->sent() : FilePlaces())
-      .serve();
+  FileServer(ask, offer ? offer->fetched(data) : data, [&](const std::string& name) {
+    return files.place(name);
+  }).serve();
 }
 
 NodeCounters counters_of(const net::Node& node) {
@@ -146,7 +148,7 @@ class Workplace {
  public:
   // All that it is given must outlive it.
   Workplace(const Job& job, const FarRun& run, const NodePlace& place, const RunData& data,
-            const Ask& ask, WatchedCluster& cluster, Progress& progress)
+            std::shared_ptr<SendingStore> files, WatchedCluster& cluster, Progress& progress)
       : life(job, data.loaded, run_settings(job, run.flags, data.loaded),
              sampling_of(job, *data.loaded.task), place.self,
              job.sync.average.codec == CodecRule::Kind::automatic ? measured_codec_speeds()
@@ -155,12 +157,11 @@ class Workplace {
         data_(data),
         progress_(progress),
         flags_(run.flags),
-        there_(run.there) {
+        there_(run.there),
+        far_(place.host.empty() ? nullptr : std::move(files)) {
     // With etcd the job may have begun already. Then this node hears which run it is when it joins.
     if (!job.in_etcd()) enter_folder();
-    if (!there_.empty()) {
-      far_ = std::make_unique<SendingStore>(ask, NodeId{0}, flags_.out, there_);
-    }
+    if (far_) life.follows = [this](const Member& leader) { far_->follow(leader); };
     open(place.comes_later);
     life.enters = [this, &cluster](const View& view) {
       if (join_run(job_, view.run, flags_) || job_.in_etcd()) {
@@ -223,6 +224,7 @@ class Workplace {
     }
     flags_.out = folder_->path();
     link_checkpoints(job_, flags_);
+    if (far_) far_->enter(flags_.out, checkpoint_folder(job_, flags_));
   }
 
   void open(bool joins_later) {
@@ -250,7 +252,7 @@ class Workplace {
   Flags flags_;                      // which run this is; it may be known only when the node joins
   const std::string there_;          // as in FarRun
   std::optional<RunFolder> folder_;  // none: nobody else knows the folder, or it is not known yet
-  std::unique_ptr<const FileStore> far_;  // if node 0 has the folder and this node does not see it
+  const std::shared_ptr<SendingStore> far_;  // none: all nodes are on this machine
   std::unique_ptr<const Resumed> resumed_;
   std::unique_ptr<Checkpoints> checkpoints_;
   std::unique_ptr<Report> report_;
@@ -301,12 +303,13 @@ JobOver run_node(const Job& job, const Flags& flags, const NodePlace& place, Pro
   net::Node node(std::move(options), std::move(listener), std::move(core),
                  [&](WorkerPort& port) { alone ? work(port) : watch.run(port, work); });
   const Ask ask = [&node](Call& call) { node.call(call); };
+  const auto files = std::make_shared<SendingStore>(ask, place.self, cluster.instance);
   // Later, or with etcd, node 0 may be another process than the one that began the run.
   const bool from_start = !alone && !place.comes_later && !job.in_etcd();
   FarRun run{flags, ""};
   const auto settle = [&] {
     reading.reset();
-    workplace = std::make_unique<Workplace>(job, run, place, *read, ask, watch, progress);
+    workplace = std::make_unique<Workplace>(job, run, place, *read, files, watch, progress);
     workplace->life.counters = [&node] { return counters_of(node); };
     workplace->life.live_in(machines);
     const BlockPlan plan = read->loaded.task->plan(workplace->life.planned_workers);
@@ -330,8 +333,8 @@ JobOver run_node(const Job& job, const Flags& flags, const NodePlace& place, Pro
 
   if (requests) requests->tell([&node](LeaveAsked asked) { node.tell(asked); });
   std::optional<RunOffer> offer;
-  if (from_start && place.self.value == 0) offer.emplace(job, flags);
-  if (!alone) node.beside([&] { serve_files(ask, *read, offer); });
+  if (from_start && place.self.value == 0) offer.emplace(flags);
+  if (!alone) node.beside([&] { serve_files(ask, *read, offer, *files); });
   JobOver over = node.run();
   if (requests) requests->finish();
   read->hush();
