@@ -1,5 +1,7 @@
 // Python's values as lines that the program reads. Numbers and plain words are written here, for
 // speed; python/hemiola/_ids.py spells all other ids.
+#include <nanobind/ndarray.h>
+
 #include <algorithm>
 #include <charconv>
 #include <cmath>
@@ -49,16 +51,29 @@ void add_rating(std::string& text, nb::handle rating) {
   whole ? add_number(text, static_cast<int>(number)) : add_number(text, number);
 }
 
-nb::bytes records(const std::vector<nb::list>& columns, const nb::list& spell, size_t before) {
+using Numbers = nb::ndarray<const int64_t, nb::ndim<1>, nb::c_contig>;
+
+nb::bytes records(const std::vector<nb::object>& columns, const nb::list& spell, size_t before) {
+  const size_t rows = nb::len(columns.at(0));
+  std::vector<const int64_t*> numbers;  // by column; nullptr: it is a list
+  for (const nb::object& column : columns) {
+    if (nb::len(column) != rows || columns.size() > spell.size())
+      throw UserError("a column is missing");
+    numbers.push_back(PyList_Check(column.ptr()) ? nullptr
+                                                 : nb::cast<Numbers>(column, false).data());
+  }
   std::string text;
   size_t row = 0;
   try {
-    for (; row < columns.at(0).size(); ++row) {
+    for (; row < rows; ++row) {
       for (size_t c = 0; c < columns.size(); ++c) {
-        if (row >= columns[c].size() || c >= spell.size()) throw UserError("a column is missing");
-        PyObject* const value = PyList_GET_ITEM(columns[c].ptr(), row);
-        PyObject* const how = PyList_GET_ITEM(spell.ptr(), c);
-        how == Py_None ? add_rating(text, value) : add_id(text, value, how);
+        if (numbers[c]) {
+          add_number(text, numbers[c][row]);
+        } else {
+          PyObject* const value = PyList_GET_ITEM(columns[c].ptr(), row);
+          PyObject* const how = PyList_GET_ITEM(spell.ptr(), c);
+          how == Py_None ? add_rating(text, value) : add_id(text, value, how);
+        }
         text += c + 1 < columns.size() ? '\t' : '\n';
       }
     }

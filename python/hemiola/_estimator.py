@@ -18,6 +18,7 @@ from . import _program, _runs
 from ._core import Error
 from ._ids import Ids, is_number
 from ._tables import is_text_file, write_table
+from ._temp import own_folder
 
 ABOUT = "estimator.json"
 FACTS = "facts.tsv"
@@ -29,7 +30,7 @@ class NotFitted(Error, AttributeError):
 
 
 def own_run():
-    run = _runs.Run(tempfile.mkdtemp(prefix="hemiola_model_"))
+    run = _runs.Run(tempfile.mkdtemp(prefix="model_", dir=own_folder()))
     # Unlike weakref's, it runs when a forked child ends too, and only in the process that made it.
     Finalize(run, shutil.rmtree, (run.path, True), exitpriority=0)
     return run
@@ -37,7 +38,7 @@ def own_run():
 
 @contextlib.contextmanager
 def scratch(name):
-    with tempfile.TemporaryDirectory(prefix="hemiola_data_") as folder:
+    with tempfile.TemporaryDirectory(prefix="data_", dir=own_folder()) as folder:
         yield Path(folder, name)
 
 

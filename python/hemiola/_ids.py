@@ -67,7 +67,7 @@ class Ids:
         self.numbers, self.of_file, self.words = numbers, of_file, words
 
     def see(self, values):
-        if self.numbers is None and values:
+        if self.numbers is None and len(values):
             self.numbers = not isinstance(values[0], str)
 
     def name(self, value):

@@ -136,15 +136,20 @@ class LogisticRegression(Estimator):
         some = np.random.default_rng(0).choice(len(labels), min(len(labels), 4000), replace=False)
         penalty = len(some) / len(labels) / self.C
         weights = np.ones(len(some)) if weights is None else weights[some]
-        X = X[some].toarray() if hasattr(X, "toarray") else X[some]
-        chance = self.predict_proba(X)[:, -1]
-        low, high = np.quantile(X := X.astype(float), [0.01, 0.99], axis=0)
-        reach = np.where(high > low, 10 * (high - low), np.inf)
-        X = X.clip(low - reach, high + reach)  # an outlier would hide what its column can gain
-        X -= X.mean(0)
-        wrong = chance - (labels[some] == len(self.classes_) - 1)
-        slope = X.T @ (weights * wrong) + penalty * self.coef_[-1]
-        bend = (X.T * (weights * wrong**2)) @ X + (penalty + 1e-9) * np.eye(X.shape[1])
+        slope, bend = penalty * self.coef_[-1], (penalty + 1e-9) * np.eye(X.shape[1])
+        for at in range(0, len(some), 400):
+            rows, weight = some[at:at + 400], weights[at:at + 400]
+            part = np.asarray(X[rows].toarray() if hasattr(X, "toarray") else X[rows], float)
+            wrong = self.predict_proba(part)[:, -1] - (labels[rows] == len(self.classes_) - 1)
+            if at == 0:  # an outlier would hide what its column can gain
+                low, high = np.sort(part, 0)[[len(part) // 50, -1 - len(part) // 50]]
+                reach = np.where(high > low, 10 * (high - low), np.inf)
+                centre = part.clip(low - reach, high + reach).mean(0)
+            part.clip(low - reach, high + reach, out=part)
+            part -= centre
+            slope += part.T @ (weight * wrong)
+            part *= (np.sqrt(weight) * wrong)[:, None]
+            bend += part.T @ part
         return slope @ np.linalg.lstsq(bend, slope, rcond=None)[0] / 2 / max(weights.sum(), 1e-9)
 
     def _weights(self, classes, labels, given):

@@ -24,11 +24,18 @@ def is_text_file(data):
 
 
 def as_list(column):
+    return part if isinstance(part := as_part(column), list) else part.tolist()
+
+
+def as_part(column):
+    """A list, or for whole numbers an array of int64, which is written faster."""
     if not hasattr(column, "__array__"):
         return list(column)
     array = np.asarray(column)
     if array.dtype.kind == "f" and (np.abs(array) < 2**53).all() and (array == array.round()).all():
         array = array.astype(np.int64)
+    if array.ndim == 1 and array.dtype.kind in "iu" and np.can_cast(array.dtype, np.int64):
+        return array.astype(np.int64)
     return list(array) if array.dtype.kind == "M" else array.tolist()
 
 
@@ -36,8 +43,24 @@ def of_columns(names, columns):
     if len({len(column) for column in columns}) > 1:
         raise Error(f"the columns have different lengths: {[len(c) for c in columns]}")
     cut = [getattr(column, "iloc", column) for column in columns]
-    return names, lambda places: ([as_list(cut[p][at:at + ROWS]) for p in places]
+    return names, lambda places: ([as_part(cut[p][at:at + ROWS]) for p in places]
                                   for at in range(0, len(columns[0]), ROWS))
+
+
+def of_sparse(cells):
+    cuts = [slice(at, min(at + ROWS, cells.nnz)) for at in range(0, cells.nnz, ROWS)]
+
+    def parts(places):
+        for cut in cuts:
+            if cells.format == "csr":
+                at = np.arange(cut.start, cut.stop, dtype=cells.indptr.dtype)
+                ids = cells.indptr.searchsorted(at, "right") - 1, cells.indices[cut]
+            else:
+                ids = cells.row[cut], cells.col[cut]
+            columns = *ids, cells.data[cut]
+            yield [as_part(columns[p][columns[2] != 0]) for p in places]
+    clicks = all(((cells.data[cut] == 1) | (cells.data[cut] == 0)).all() for cut in cuts)
+    return list(range(2 if clicks else 3)), parts
 
 
 def of_rows(rows):
@@ -59,16 +82,11 @@ def of_rows(rows):
 
 
 def opened(data):
-    """The names of the columns, and parts(places), which yields a list for each of these."""
+    """The names of the columns, and parts(places), which yields a part of each of these."""
     if is_path(data):
         data = needed("pyarrow.dataset", "Parquet").dataset(data).scanner().to_reader()
     if hasattr(data, "tocoo"):
-        cells = data.tocoo(copy=False)
-        columns = [cells.row, cells.col, cells.data]
-        if not cells.data.all():
-            columns = [column[cells.data != 0] for column in columns]
-        count = 2 if (columns[2] == 1).all() else 3
-        return of_columns(list(range(count)), columns[:count])
+        return of_sparse(data if data.format == "csr" else data.tocoo(copy=False))
     if isinstance(data, Mapping) or (hasattr(data, "iloc") and data.ndim == 2):
         return of_columns(list(data), [column for _, column in data.items()])
     if hasattr(data, "__arrow_c_stream__"):

@@ -1,0 +1,21 @@
+"""A folder for temporary files that goes with this process and its forks, however they end."""
+
+import os
+import subprocess
+import tempfile
+
+_folders: dict = {}  # by the folder that they are in
+
+
+def own_folder():
+    place = tempfile.gettempdir()
+    if not os.path.isdir(_folders.get(place, "")):
+        folder = tempfile.mkdtemp(prefix="hemiola_")
+        ended, _never_closed = os.pipe()
+        # The second try finds what a dying program has still written.
+        sweep = 'trap "" TERM HUP; exec 3<&0; (read _ <&3; rm -rf "$0"; sleep 1; rm -rf "$0") &'
+        subprocess.run(["/bin/sh", "-c", sweep, folder], stdin=ended, stdout=subprocess.DEVNULL,
+                       stderr=subprocess.DEVNULL, cwd="/", start_new_session=True, check=False)
+        os.close(ended)
+        _folders[place] = folder
+    return _folders[place]
