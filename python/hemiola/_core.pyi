@@ -4,6 +4,7 @@ from typing import Any
 import numpy as np
 
 version: str
+no_view: bytes
 left_status: int  # of a node that has left its job in order
 
 class Error(ValueError):
@@ -15,7 +16,7 @@ class ArrowRows:
     def next(self, columns: Sequence[int], most: int, /) -> list[list]:
         """The next rows, a list for each column; at the end no list."""
 
-def records(columns: Sequence[list], spell: list[Callable[[Any], bytes] | None], before: int,
+def records(columns: Sequence[Any], spell: list[Callable[[Any], bytes] | None], before: int,
             /) -> bytes:
     """Lines with tabs. A column that nothing spells holds ratings."""
 

@@ -1,13 +1,14 @@
 """Runs the nodes of a job in actors of Ray.
 
 The usual launcher runs here, beside the driver, whose death would end the actors anyway. It makes
-the secret, keeps the membership, and decides what starts again. But each process that it starts
-only stands in for a node. The Broker asks Ray for an actor, and passes bytes between both.
+the secret and decides what starts again. But each process that it starts only stands in for a node.
+The Broker asks Ray for an actor, and passes bytes between both. Another actor keeps the membership.
 """
 
 import contextlib
 import os
 import re
+import secrets
 import select
 import shlex
 import signal
@@ -20,12 +21,15 @@ from pathlib import Path
 
 import ray
 from ray.exceptions import RayActorError
+from ray.util.scheduling_strategies import NodeAffinitySchedulingStrategy
 
 from . import _core
 from ._core import Error
 from ._program import PROGRAM
 from ._ray_files import Collector, send_inputs
+from ._ray_keeper import HemiolaKeeper, forget, watch
 from ._ray_node import HemiolaNode, beside, pump
+from ._temp import own_folder
 
 PATIENCE_S = 600  # for room at the start: an autoscaler needs minutes
 
@@ -51,7 +55,7 @@ class Node:
     def __init__(self, broker, stand_in):
         self.broker, self.stand_in = broker, stand_in
         self.fds = dict(zip(("control", "out", "err"), socket.recv_fds(stand_in, 1, 3)[1]))
-        self.actor = self.order = self.machine = self.address = self.views = None
+        self.actor = self.order = self.machine = self.address = None
         self.runs = self.warned = False
 
     def live(self):
@@ -97,9 +101,9 @@ class Node:
         self.wait(lambda: self.broker.rendezvous(order))
         place = {"listen": f"tcp:0.0.0.0:{port}", "host": host, "out": "run", "views": "views",
                  "resume": "resume", "rendezvous": self.broker.rendezvous(order)}
-        ray.get(self.actor.start.remote(order.moved(place, settings)))
+        ray.get(self.actor.start.remote(order.moved(place, settings), self.broker.keeper_for(self)))
         self.runs = True
-        beside(self.forward, "control", control)
+        beside(self.forward, control)
         status = self.relay()
         self.broker.collect()
         return status
@@ -122,44 +126,37 @@ class Node:
             for channel, data in ray.get(self.actor.news.remote()):
                 if channel == "ended":
                     return data
-                if channel == "connects":
-                    self.views = socket.socket(socket.AF_UNIX)
-                    self.views.connect_ex(self.order.views)
-                    beside(self.forward, "views", self.views)
-                elif channel == "views":
-                    with contextlib.suppress(OSError):
-                        self.views.sendall(data)
-                else:  # what a node says of its folder, as it holds for the one here
-                    data = re.sub(rb".*; copy them together\n", b"", data)
-                    self.write(channel, data.replace(b" run/", os.fsencode(f" {self.order.out}/")))
+                # What a node says of its folder, as it holds for the one here.
+                data = re.sub(rb".*; copy them together\n", b"", data)
+                self.write(channel, data.replace(b" run/", os.fsencode(f" {self.order.out}/")))
 
     def write(self, channel, data):
         with contextlib.suppress(OSError):
             while data:
                 data = data[os.write(self.fds[channel], data):]
 
-    def tell(self, channel, data):
+    def tell(self, data):
         if actor := self.actor:
             with contextlib.suppress(RayActorError):
-                ray.get(actor.hear.remote(channel, data))
+                ray.get(actor.hear.remote(data))
 
-    def forward(self, channel, connection):
+    def forward(self, connection):
         with connection:
-            pump(connection.fileno(), lambda data: self.runs and self.tell(channel, data))
+            pump(connection.fileno(), lambda data: self.runs and self.tell(data))
 
     def heed(self, going):
         if self.runs and not self.warned and self.machine in going:
             self.warned = True
             self.write("err", f"hemiola: Ray takes the machine of node {self.order.node} away; the "
                               "node leaves and starts again elsewhere\n".encode())
-            self.tell("control", b"l")
+            self.tell(b"l")
 
 
 class Broker:
     """While it is entered, `hemiola train` with its `words` has the nodes run on Ray."""
 
     def __enter__(self):
-        self.folder = tempfile.TemporaryDirectory(prefix="hemiola_ray_")
+        self.folder = tempfile.TemporaryDirectory(dir=own_folder())
         address, program = f"{self.folder.name}/broker", Path(self.folder.name, "node")
         script = Path(__file__).with_name("_ray_stand_in.py")
         stand_in = [sys.executable, "-IS", str(script), address]
@@ -170,6 +167,7 @@ class Broker:
         self.listener = socket.create_server(address, family=socket.AF_UNIX)
         self.lock, self.over = threading.Lock(), threading.Event()
         self.nodes, self.collector, self.workers = [], None, 0
+        self.name, self.keepers = f"hemiola/{secrets.token_hex(8)}", {}  # by attempt
         self.threads = [beside(self.accept), beside(self.each_second, self.collect),
                         beside(self.each_second, self.heed_notices)]
         return self
@@ -183,8 +181,13 @@ class Broker:
         finally:
             for actor in filter(None, [node.actor for node in self.nodes]):
                 ray.kill(actor)
+            for keeper, watcher in list(self.keepers.values()):
+                ray.wait([keeper.close.remote()], timeout=5)
+                watcher.join(1)
+                ray.kill(keeper)
             for thread in self.threads:
                 thread.join()
+            forget(self.name)
             self.listener.close()
             self.folder.cleanup()
         if not failure and self.collector and self.collector.lacks_model:
@@ -207,6 +210,23 @@ class Broker:
             self.collector = self.collector or Collector(node.order)
             self.workers = self.workers or workers_for(node.order)
         return self.workers
+
+    def keeper_for(self, node):
+        """It begins on the machine of a node, which is known to have Hemiola."""
+        def show_launcher(view):
+            with contextlib.suppress(OSError):
+                Path(f"{node.order.views}.draft").write_bytes(view)
+                os.replace(f"{node.order.views}.draft", f"{node.order.views}.view")
+        with self.lock:
+            if node.order.views and node.order.attempt not in self.keepers:
+                near = NodeAffinitySchedulingStrategy(node.machine, soft=True)
+                keeper = HemiolaKeeper.options(scheduling_strategy=near).remote(
+                    f"{self.name}/{len(self.keepers)}")
+                self.keepers[node.order.attempt] = keeper, beside(watch, keeper, show_launcher)
+            keeper, _ = self.keepers.get(node.order.attempt, (None, None))
+        if keeper:
+            ray.get(keeper.newer.remote(-1))
+        return keeper
 
     def rendezvous(self, order):
         """Where node 0 listens, once all have a place and their data."""

@@ -6,14 +6,16 @@ import queue
 import shutil
 import socket
 import subprocess
-import tempfile
 import threading
 import zlib
 from pathlib import Path
 
 import ray
+from ray.exceptions import RayActorError
 
 from ._program import PROGRAM
+from ._ray_keeper import epoch_of, frame_of, proposals_on, watch
+from ._temp import own_folder
 
 PIECE = 1 << 24  # bytes of a file that travel at once
 
@@ -49,12 +51,8 @@ class HemiolaNode:
     """Has a folder and a process. Both go with it: their input closes, however it dies."""
 
     def __init__(self):
-        self.folder = Path(tempfile.mkdtemp(prefix="hemiola_node_"))
-        self.sweeper = subprocess.Popen(
-            ["sh", "-c", 'exec 3<&0; (read _ <&3; sleep 1; rm -rf "$0") &', self.folder],
-            stdin=subprocess.PIPE, start_new_session=True)
-        os.chdir(self.folder)
-        self.said, self.sockets = queue.Queue(), {}
+        os.chdir(own_folder())
+        self.said, self.control = queue.Queue(), None
         self.port = socket.socket()  # kept from others until the node listens
 
     def place(self):
@@ -73,36 +71,43 @@ class HemiolaNode:
         with open(name, "ab") as file:
             file.write(data)
 
-    def start(self, order):
-        self.sockets["control"], theirs = socket.socketpair()
-        beside(self._serve_views, socket.create_server("views", family=socket.AF_UNIX))
+    def start(self, order, keeper):
+        self.control, theirs = socket.socketpair()
+        beside(self._serve_views, socket.create_server("views", family=socket.AF_UNIX), keeper)
         self.port.close()
         with theirs:
             process = subprocess.Popen([PROGRAM, "node", str(theirs.fileno())],
                                        pass_fds=[theirs.fileno()], stdout=subprocess.PIPE,
                                        stderr=subprocess.PIPE)
-        self.hear("control", len(order).to_bytes(4, "little") + order)
+        self.hear(len(order).to_bytes(4, "little") + order)
         beside(self._watch, process)
 
     def _pump(self, channel, file):
         pump(file.fileno(), lambda data: self.said.put((channel, data)))
 
-    def _serve_views(self, listener):
-        while True:
-            self.sockets["views"] = listener.accept()[0]
-            self.said.put(("connects", b""))
-            self._pump("views", self.sockets["views"])
+    def _serve_views(self, listener, keeper):
+        connection, lock, told = listener.accept()[0], threading.Lock(), b""
+
+        def tell(view):
+            nonlocal told
+            with lock:
+                told = max(view, told, key=epoch_of)  # two threads tell, and views never go back
+                connection.sendall(frame_of(told))
+        beside(watch, keeper, tell)
+        with contextlib.suppress(OSError, RayActorError):
+            for proposal in proposals_on(connection):
+                if other := ray.get(keeper.propose.remote(*proposal)):
+                    tell(other)
 
     def _watch(self, process):
-        files = {"out": process.stdout, "err": process.stderr, "control": self.sockets["control"]}
+        files = {"out": process.stdout, "err": process.stderr, "control": self.control}
         for thread in [beside(self._pump, *pair) for pair in files.items()]:
             thread.join()
         self.said.put(("ended", process.wait()))
 
-    def hear(self, channel, data):
+    def hear(self, data):
         with contextlib.suppress(OSError):
-            to = self.sockets[channel]
-            to.sendall(data) if data else to.shutdown(socket.SHUT_RDWR)
+            self.control.sendall(data) if data else self.control.shutdown(socket.SHUT_RDWR)
 
     def news(self):
         """Waits until the node says something."""

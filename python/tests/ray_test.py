@@ -69,7 +69,8 @@ class Counting:
         self.process = subprocess.Popen(
             [*COMMAND, "train", "count.toml", "--on", "ray", "--nodes=4", "model.kind=count",
              "data.generator=numbers", "data.examples=10000", "train.epochs=10000",
-             "train.evaluate_every=0", "sync.scheme=async", "--stall-chance=1", "--stall=5ms"],
+             "train.evaluate_every=0", "sync.scheme=async", "--stall-chance=1", "--stall=5ms",
+             "checkpoint.every=1s"],
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         beside(self.listen)
 
@@ -83,28 +84,35 @@ class Counting:
         return wait_until(lambda: next((at for at, line in self.lines
                                         if at > after and re.search(pattern, line)), None))
 
-    def node(self, leads):
+    def node(self, role):
         """Its process and its raylet. Only the leader writes metrics."""
+        keeper, = (actor["Address"]["NodeID"] for actor in ray._private.state.actors().values()
+                   if (actor["ActorClassName"], actor["State"]) == ("HemiolaKeeper", "ALIVE"))
         for raylet in self.cluster.worker_nodes:
             own = psutil.Process(raylet.all_processes["raylet"][0].process.pid)
             for process in own.children(recursive=True):
                 with contextlib.suppress(psutil.Error):
-                    writes = Path(process.cwd(), "run/metrics.jsonl").exists()
-                    if process.name() == "hemiola" and writes == leads:
+                    leads = Path(process.cwd(), "run/metrics.jsonl").exists()
+                    fits = {"plain": not leads, "leader": leads, "keeper": raylet.node_id == keeper}
+                    if process.name() == "hemiola" and fits[role]:
                         return process, raylet
         raise AssertionError("no such node")
 
-    def survives(self, leads, kill):
-        process, raylet = self.node(leads)
+    def checkpoint(self):
+        return max(Path("runs/count/1/checkpoints").glob("ckpt-*"), default=None)
+
+    def survives(self, role, kill):
+        process, raylet = self.node(role)
         begun, folder = time.monotonic(), Path(process.cwd())
         kill(process.parent(), raylet)
         wait_until(lambda: not Path(f"/proc/{process.pid}/cwd").exists())
         ended = time.monotonic()
         on, back = (self.said(f"going on with {n} nodes", begun) for n in (3, 4))
         print(f"the others went on after {on - ended:.2f} s; back after {back - begun:.1f} s")
-        assert on - ended <= 1 and back - begun <= 30
+        assert on - ended <= (5 if role == "keeper" else 1) and back - begun <= 30
         self.said("^epoch", back + 2)  # the launcher gives up on a node that always dies young
-        wait_until(lambda: not folder.exists())
+        last = self.checkpoint()
+        wait_until(lambda: not folder.exists() and self.checkpoint() != last, 20)
 
 
 def test_actors_and_raylets_die_or_are_preempted_and_nothing_is_lost(cluster):
@@ -112,17 +120,17 @@ def test_actors_and_raylets_die_or_are_preempted_and_nothing_is_lost(cluster):
     job = Counting(cluster)
     try:
         job.said("^epoch")
-        job.survives(False, lambda actor, _: actor.kill())
-        job.survives(True, lambda actor, _: actor.kill())
-        job.survives(True, lambda _, raylet: beside(cluster.remove_node, raylet, False))
+        job.survives("keeper", lambda _, raylet: beside(cluster.remove_node, raylet, False))
         cluster.add_node(num_cpus=1)
-        job.survives(False, lambda _, raylet: ray._raylet.GcsClient(cluster.address).drain_node(
+        job.survives("plain", lambda actor, _: actor.kill())
+        job.survives("leader", lambda actor, _: actor.kill())
+        job.survives("plain", lambda _, raylet: ray._raylet.GcsClient(cluster.address).drain_node(
             raylet.node_id, 2, "preempted", int(time.time() + 600) * 1000))
         os.kill(job.process.pid, signal.SIGINT)
         assert job.process.wait(60) == 130
     finally:
         job.process.kill()
-    assert not [line for _, line in job.lines if "lacks the parts" in line]
+    assert not [line for _, line in job.lines if re.search("lacks the parts|no checkpoints", line)]
     run = hm.load("count")
     survived = run.summary["survived"]
     assert [survived[n] for n in ("nodes_lost", "nodes_left", "rows_lost")] == [3, 1, 0]
