@@ -2,10 +2,12 @@
 
 import datetime
 import gc
+import os
 import pickle
 import signal
 import subprocess
 import sys
+import tempfile
 import uuid
 from pathlib import Path
 
@@ -17,7 +19,7 @@ import polars as pl
 import pyarrow as pa
 import pytest
 import scipy.sparse
-from conftest import clicks, command, ratings
+from conftest import clicks, command, ratings, wait_until
 from hemiola import Recommender
 
 RATINGS, LATER, CLICKS = ratings(), ratings(5000, seed=1), clicks()
@@ -58,6 +60,12 @@ def test_four_nodes_learn_as_well_as_one(rated):
     four = Recommender(nodes=4).fit(RATINGS)
     assert four.run_.summary["nodes"] == 4
     assert four.score(LATER) == pytest.approx(rated.score(LATER), rel=0.01)
+
+
+def test_clicks_are_learnt_alike_by_threads_and_nodes():
+    one, *others = (Recommender(factors=4, epochs=12, **team).fit(CLICKS).predict(CLICKS)
+                    for team in ({"workers": 1}, {"workers": 3}, {"nodes": 4}))
+    assert (others[0] == one).all() and np.abs(others[1] - one).mean() < 0.01 * one.mean()
 
 
 def test_predictions_are_in_order_and_unknown_ids_have_none(rated):
@@ -176,14 +184,17 @@ def test_a_bar_is_shown_and_ctrl_c_keeps_what_was_learnt(nodes):
     assert out == b"10 True\n" and b"interrupted" in err, err
 
 
-def test_training_dies_with_python(monkeypatch, tmp_path):
-    monkeypatch.setenv("TMPDIR", str(tmp_path))
-    python = endless(1)
-    python.kill()
-    python.wait()
-    lock = next(tmp_path.glob("hemiola_model_*/lock"))
-    script = "import fcntl, sys; fcntl.lockf(f := open(sys.argv[1], 'a'), 2); fcntl.flock(f, 2)"
-    subprocess.run([sys.executable, "-c", script, lock], timeout=30, check=True)
+@pytest.mark.parametrize("nodes, how", [(1, signal.SIGKILL), (2, signal.SIGTERM)])
+def test_training_and_its_files_go_with_python(monkeypatch, nodes, how):
+    with tempfile.TemporaryDirectory() as folder:
+        monkeypatch.setenv("TMPDIR", folder)
+        python = endless(nodes)
+        with next(Path(folder).glob("hemiola_*/model_*/lock")).open("a") as lock:
+            python.send_signal(how)
+            python.wait()
+            script = "import fcntl; fcntl.lockf(1, 2); fcntl.flock(1, 2)"
+            subprocess.run([sys.executable, "-c", script], stdout=lock, timeout=30, check=True)
+        wait_until(lambda: not os.listdir(folder), 10)
 
 
 def test_runs_of_the_command_line_are_objects(rated):

@@ -23,10 +23,14 @@ size_t count_up_to(std::span<const T> rising, T value) {
 
 class Clicks {
  public:
-  Clicks() = default;
+  Clicks() {}
   // Ratings of at least `least`, but for the clicks that `others` has too.
   Clicks(const Ratings& ratings, float least, const Clicks& others = {});
 
+  // The same clicks, in which users and items have changed places.
+  Clicks turned() const;
+
+  uint32_t items() const { return item_count_; }
   uint32_t users() const { return first_.empty() ? 0 : static_cast<uint32_t>(first_.size() - 1); }
   size_t size() const { return items_.size(); }
 
@@ -40,8 +44,16 @@ class Clicks {
     const size_t up_to = count_up_to(items, item);
     return up_to > 0 && items[up_to - 1] == item;
   }
+  // With all clicks in the order of their users: the first user who begins at this one or later.
+  uint32_t user_from(size_t click) const {
+    return static_cast<uint32_t>(std::ranges::lower_bound(first_, click) - first_.begin());
+  }
 
  private:
+  template <class EachClick>
+  void fill(uint32_t users, uint32_t items, const EachClick& each_click);
+
+  uint32_t item_count_ = 0;
   std::vector<size_t> first_;  // of a user's items, and the end
   std::vector<uint32_t> items_;
 };

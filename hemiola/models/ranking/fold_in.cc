@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <cmath>
 #include <numeric>
+#include <utility>
 
 #include "hemiola/core/check.h"
-#include "hemiola/core/random.h"
-#include "hemiola/kernels/vec.h"
+#include "hemiola/models/ranking/least_squares.h"
 #include "hemiola/models/user_items.h"
 
 namespace hemiola {
@@ -18,7 +18,6 @@ class GrownModel {
       : model_(model),
         clicks_(model.manifest().model == "ranking"),
         l2_(setting("model.l2")),
-        negatives_(clicks_ ? static_cast<uint32_t>(setting("model.negatives")) : 0),
         old_users_(static_cast<uint32_t>(fact(model, "users"))),
         old_items_(model.table("factors").rows - old_users_) {
     const RowLabels labels(model, model.table("factors"));
@@ -118,10 +117,7 @@ class GrownModel {
       learnt_[row] = std::ranges::any_of(old.row(r), [](float v) { return v != 0; });
     }
     const KnownItems known(model_.known());
-    for (uint32_t user = 0; user < old_users_; ++user) {
-      seen_[user] = known.of(user);
-      if (clicks_) clickers_.insert(clickers_.end(), seen_[user].size(), user);
-    }
+    for (uint32_t user = 0; user < old_users_; ++user) seen_[user] = known.of(user);
   }
 
   // Ridge regression, one column after the other.
@@ -145,65 +141,37 @@ class GrownModel {
     }
   }
 
-  // The steps of ranking.h, on this row only. An item is also drawn against the clicks on others,
-  // as often as in training: else it would come first for everybody.
   void learn_clicks(uint32_t row, std::span<const Event> events) {
-    constexpr size_t kEpochs = 20;
     const bool is_user = row < users_;
-    const size_t in_epoch =
-        events.size() + (is_user ? 0 : clickers_.size() * negatives_ / old_items_);
-    const size_t steps = kEpochs * in_epoch;
-    for (size_t step = 0; step < steps; ++step) {
-      const size_t drawn = draw(in_epoch);
-      uint32_t user = row, clicked = row;
-      if (drawn < events.size()) {
-        (is_user ? clicked : user) = events[drawn].other;
-      } else {
-        user = clickers_[draw(clickers_.size())];
-        clicked = users_ + seen_[user][draw(seen_[user].size())];
+    std::vector<float*> others;
+    if (!squares_ || fits_users_ != is_user) {
+      fits_users_ = is_user;
+      squares_.emplace(rows_.columns, setting("model.unclicked"), fact(model_, "penalty"));
+      for (uint32_t r = 0; r < rows_.rows; ++r) {
+        if ((r < users_) != is_user && learnt_[r]) others.push_back(at(r));
       }
-      const uint32_t wrong =
-          wrong_item(user, drawn < events.size() ? users_ + draw(old_items_) : row);
-      if (wrong == Dictionary::kNone || (drawn >= events.size() && wrong != row)) continue;
-      const float pull = 1 / (1 + std::exp(score(user, clicked) - score(user, wrong)));
-      const float rate = 0.1F * static_cast<float>(steps - step) / static_cast<float>(steps);
-      for (uint32_t c = 0; c < rows_.columns; ++c) {
-        const float way = is_user        ? at(clicked)[c] - at(wrong)[c]
-                          : wrong == row ? -at(user)[c]
-                                         : at(user)[c];
-        at(row)[c] += rate * (pull * way - l2_ * at(row)[c]);
-      }
+      squares_->add_others(std::exchange(others, {}));
     }
+    for (const Event& event : events) others.push_back(at(event.other));
+    std::ranges::sort(others);
+    others.erase(std::unique(others.begin(), others.end()), others.end());
+    std::ranges::copy(squares_->way_down(at(row), others, rows_.columns).change, at(row));
   }
 
-  // Of this row and some drawn ones the best that the user has not seen, or Dictionary::kNone.
-  uint32_t wrong_item(uint32_t user, uint32_t item) {
-    uint32_t wrong = Dictionary::kNone;
-    float most = kLeftOut;
-    for (uint32_t n = 0; n < negatives_; ++n, item = users_ + draw(old_items_)) {
-      const float own = score(user, item);
-      if (own <= most || std::ranges::binary_search(seen_[user], item - users_)) continue;
-      most = own, wrong = item;
-    }
-    return wrong;
-  }
-
-  uint32_t draw(size_t below) { return static_cast<uint32_t>(random_.below(below)); }
   float* at(uint32_t row) const { return rows_.row(row).data(); }
-  float score(uint32_t a, uint32_t b) const { return vec().dot(at(a), at(b), rows_.columns); }
 
   const ModelReader& model_;
   const bool clicks_;
   const float l2_;
-  const uint32_t negatives_, old_users_, old_items_;
+  const uint32_t old_users_, old_items_;
   uint32_t users_ = 0;
   Dictionary names_;  // of rows: old users, new users, old items, new items
   Matrix rows_;
   std::vector<bool> learnt_;                       // by row
   std::vector<std::vector<uint32_t>> seen_;        // by user: items, rising
-  std::vector<uint32_t> clickers_;                 // the user of each old click
   std::map<uint32_t, std::vector<Event>> events_;  // of new rows
-  Random random_{1};
+  std::optional<LeastSquares> squares_;
+  bool fits_users_ = false;  // with squares_
 };
 
 }  // namespace

@@ -18,6 +18,15 @@ float product(std::span<const float> user, std::span<const float> item) {
   return vec().dot(user.data(), item.data(), user.size());
 }
 
+// Empties the ratings as early as it can.
+RankingTask task_of(RatingsSplit& ratings, const RankingOptions& options) {
+  Clicks clicks(ratings.train, options.min_rating);
+  std::optional<Clicks> test;
+  if (ratings.test.size() > 0) test.emplace(ratings.test, options.min_rating, clicks);
+  ratings.train = Ratings{}, ratings.test = Ratings{};
+  return {std::move(clicks), std::move(test), options};
+}
+
 // The quality of a file's clicks, measured like that of a test set in training.
 std::vector<Metric> quality_of(const Ratings& clicks, const UserItems& model,
                                RankingOptions options, const Runner& run) {
@@ -39,7 +48,7 @@ std::vector<Metric> quality_of(const Ratings& clicks, const UserItems& model,
   ratings.train.users = ratings.test.users = model.users();
   ratings.train.items = ratings.test.items = model.rows().rows - model.users();
   options.factors = model.rows().columns;
-  const RankingTask task(ratings, options);
+  const RankingTask task = task_of(ratings, options);
   const auto tables = task.tables();
   const Parameters::Direct rows{model.rows().data.data(), model.rows().columns};
   LocalTables local(tables, std::span(&rows, 1));
@@ -65,17 +74,18 @@ class RankingModel final : public Model {
   void declare(Settings& s, const DataOptions& data) override {
     hemiola::declare(s, source_, data);
     s.add("model.factors", options_.factors, "floats per user and per item").from(1, 4096);
-    s.add("model.negatives", options_.negatives, "drawn items, of which the best is set against it")
-        .from(1, 1e6);
+    s.add("model.unclicked", options_.unclicked, "weight of a pair without a click; a click has 1")
+        .from(1e-6, 1);
     s.add("model.min_rating", options_.min_rating, "a rating below it is no click")
         .from(-1e30, 1e30);
     declare_l2(s, options_.l2);
-    declare_rate(s, options_.rate);
+    s.add("train.rate", options_.rate, "the part of the way to its best values that a row goes")
+        .from(1e-12, 1.9);
     declare_batch(s, options_.batch);
   }
   void complete(DataOptions& data) override { hemiola::check(source_, data); }
   std::vector<SearchRange> searched() const override {
-    return {{"train.rate", 0.02, 2}, {"model.l2", 0.003, 0.3}, {"model.factors", 8, 128}};
+    return {{"model.unclicked", 0.003, 0.5}, {"model.l2", 0.1, 2}, {"model.factors", 8, 128}};
   }
 
   LoadedTask load(const DataOptions& data, const RunShape& shape,
@@ -89,20 +99,20 @@ class RankingModel final : public Model {
     const auto loaded = std::make_shared<RatingsSplit>(std::move(source.split));
     RatingsSplit& ratings = *loaded;
     options.known = known_to(shape.learnt.model, ratings);
-    auto task = std::make_unique<RankingTask>(ratings, options);
     const auto low =
         static_cast<size_t>(std::count_if(ratings.train.value.begin(), ratings.train.value.end(),
                                           [&](float value) { return value < options.min_rating; }));
-    const size_t tested = ratings.test.size() > 0 ? task->test().size() : 0;
+    const RowNames names = row_names(ratings);
+    const bool has_test = ratings.test.size() > 0;
+    auto task = std::make_unique<RankingTask>(task_of(ratings, options));
+    const size_t tested = has_test ? task->test().size() : 0;
     const std::string text =
         human_count(task->clicks().size()) + " clicks to train on, " + human_count(tested) +
-        " to test; " + human_count(ratings.train.users) + " users, " +
-        human_count(ratings.train.items) + " items" +
+        " to test; " + human_count(task->clicks().users()) + " users, " +
+        human_count(task->clicks().items()) + " items" +
         (low == 0 ? ""
                   : "; " + human_count(low) + " ratings are below model.min_rating: no clicks") +
         ratings.skipped.text();
-    const RowNames names = row_names(ratings);
-    ratings.train = ratings.test = Ratings{};  // the task has its own copy
     return {loaded,
             std::move(task),
             text,

@@ -1,7 +1,6 @@
 #include "hemiola/models/ranking/ranking.h"
 
 #include <algorithm>
-#include <array>
 #include <cmath>
 #include <limits>
 
@@ -20,6 +19,7 @@ constexpr uint32_t kUsersInPart = 256;
 uint32_t most_measured(uint32_t items) {
   return static_cast<uint32_t>(std::clamp(2e8 / (items + 1.0), 1000.0, 10'000.0));
 }
+constexpr size_t kConjugateSteps = 3;
 constexpr uint32_t kFirstOnes = 10;
 constexpr float kNoScore = -std::numeric_limits<float>::infinity();
 
@@ -37,35 +37,10 @@ void find_rows(std::span<const Key> keys, Access access, Parameters& params,
   }
 }
 
-// Steps down the gradient of -log sigmoid(user . clicked - user . wrong) plus l2 / 2 times the
-// squares of the three rows. `room`: scratch memory.
-void step_down(const RankingKernels& kernels, const std::array<float*, 3>& rows, float pull,
-               const RankingStep& step, Latches& latches, std::vector<float>& room) {
-  if (!latches.needed()) return kernels.step(rows.data(), pull, step, rows.data());
-  const size_t length = step.factors + 1;
-  room.assign(3 * length, 0);
-  float* const change[] = {&room[0], &room[length], &room[2 * length]};
-  kernels.step(rows.data(), pull, step, change);
-  for (size_t r = 0; r < 3; ++r) {
-    LatchGuard guard(latches, rows[r]);
-    vec().add(rows[r], change[r], length);
-  }
-}
-
-// The place of the highest score that is allowed; scores.size(): there is none.
-template <class Allowed>
-size_t best_of(std::span<float> scores, Allowed allowed) {
-  for (;;) {
-    size_t best = 0;
-    float most = scores[0];
-    for (size_t j = 1; j < scores.size(); ++j) {
-      best += (j - best) * (scores[j] > most);
-      most = std::max(most, scores[j]);
-    }
-    if (most == kNoScore) return scores.size();
-    if (allowed(best)) return best;
-    scores[best] = kNoScore;
-  }
+double root_of_mean(const Clicks& clicks) {
+  double active = 0;
+  for (uint32_t user = 0; user < clicks.users(); ++user) active += !clicks.of(user).empty();
+  return std::sqrt(static_cast<double>(clicks.size()) / active);
 }
 
 // Adds to the sums how high a user's wanted items rank: below others of the same score. Both are
@@ -95,28 +70,33 @@ void add_ranks(std::vector<float>& wanted, std::span<const float> others, std::s
 
 }  // namespace
 
-RankingTask::RankingTask(const RatingsSplit& ratings, const RankingOptions& options)
+RankingTask::RankingTask(Clicks clicks, std::optional<Clicks> tested, const RankingOptions& options)
     : options_(options),
-      users_(ratings.train.users),
-      items_(ratings.train.items),
-      clicks_(ratings.train, options.min_rating),
-      test_(ratings.test.size() == 0 ? clicks_
-                                     : Clicks(ratings.test, options.min_rating, clicks_)) {
+      users_(clicks.users()),
+      items_(clicks.items()),
+      clicks_(std::move(clicks)),
+      by_item_(clicks_.turned()),
+      test_(std::move(tested)) {
   if (clicks_.size() == 0) {
     throw UserError("ranking: there are no clicks to train on; lower model.min_rating");
   }
+  Ratings old{.users = users_, .items = items_};
+  for (const auto [user, item] : options.known) {
+    if (clicks_.has(user, item) || test().has(user, item)) continue;
+    old.user.push_back(user), old.item.push_back(item), old.value.push_back(0);
+  }
+  if (old.size() > 0) earlier_ = Clicks(old, 0), earlier_by_item_ = earlier_.turned();
+  penalty_ = options.l2 * static_cast<float>(root_of_mean(clicks_) + root_of_mean(by_item_)) / 2;
   pace_ = keep_pace(options_, pace_of_rows(options_.team, options_.batch, true, clicks_.size()));
   // Enough blocks that workers share them evenly, with 16 steps in each where the data allow it.
   const size_t blocks = std::max<size_t>(64, clicks_.size() / (size_t{16} * options_.batch));
-  blocks_ = static_cast<uint32_t>(std::min<size_t>(users_, blocks));
+  blocks_ = static_cast<uint32_t>(std::min({size_t{users_}, clicks_.size(), blocks}));
   const ShuffledOrder order(users_, options.seed, 0);
-  offered_.resize(items_);
-  for (uint32_t user = 0; user < users_; ++user) {
-    for (const uint32_t item : clicks_.of(user)) offered_[item] = true;
-  }
-  for (uint32_t i = 0; i < users_ && measured_.size() < most_measured(items_); ++i) {
+  // How training clicks rank only shows that something was learnt, so few users are enough.
+  const uint32_t most = test_ ? most_measured(items_) : kUsersInPart;
+  for (uint32_t i = 0; i < users_ && measured_.size() < most; ++i) {
     const auto user = static_cast<uint32_t>(order[i]);
-    if (!test_.of(user).empty()) measured_.push_back(user);
+    if (!test().of(user).empty()) measured_.push_back(user);
   }
 }
 
@@ -124,96 +104,100 @@ std::vector<TableSpec> RankingTask::tables() const {
   TableSpec spec;
   spec.name = "factors";
   spec.rows = users_ + items_;
-  spec.value_columns = options_.factors;
-  spec.row_length = options_.factors + 1;
+  spec.row_length = options_.factors;
   spec.init = {Initialiser::Kind::uniform, -0.1f, 0.1f, 0, options_.seed};
   return {spec};
 }
 
 std::map<std::string, double> RankingTask::facts() const {
-  return {{"users", users_}, {"items", items_}};
+  return {{"users", users_}, {"items", items_}, {"penalty", penalty_}};
 }
 
 void RankingTask::known(const std::function<void(std::string_view)>& write) const {
   auto more = options_.known.begin();
   for (uint32_t user = 0; user < users_; ++user) {
-    const auto clicked = clicks_.of(user), tested = test_.of(user);
+    const auto clicked = clicks_.of(user), tested = test().of(user);
     std::vector<uint32_t> items(clicked.begin(), clicked.end());
     if (options_.knows_test) items.insert(items.end(), tested.begin(), tested.end());
     for (; more != options_.known.end() && more->user == user; ++more) items.push_back(more->item);
-    std::sort(items.begin(), items.end());
+    if (items.size() > clicked.size()) std::sort(items.begin(), items.end());
     items.erase(std::unique(items.begin(), items.end()), items.end());
     if (!items.empty()) write(KnownItems::line(user, items));
   }
 }
 
-std::vector<SamplerSpec> RankingTask::samplers() const {
-  return {{"negatives", kFactors, item_key(0), items_, nullptr}};
-}
-
 BlockPlan RankingTask::plan(uint32_t) const {
   BlockPlan plan;
-  plan.blocks.resize(blocks_);
-  for (uint32_t user = 0; user < users_; ++user) {
-    plan.blocks[user % blocks_].examples += static_cast<uint32_t>(clicks_.of(user).size());
+  for (uint32_t b = 0; b < blocks_; ++b) {
+    plan.blocks.push_back({static_cast<uint32_t>(begin_of(b + 1) - begin_of(b))});
   }
   return plan;
 }
 
-LossSum RankingTask::train(const Work& work, Parameters& params) const {
-  std::vector<std::array<Key, 2>> clicks;  // user, item
-  for (uint32_t user = work.block; user < users_; user += blocks_) {
-    for (const uint32_t item : clicks_.of(user)) clicks.push_back({Key{user}, item_key(item)});
-  }
-  Random random(mix(options_.seed, work.epoch, work.block));
-  shuffle(clicks, random);
-  std::vector<Key> keys;  // of a step's clicks, then of the draws for each
-  const auto take = [&](size_t step) {
-    keys.clear();
-    const size_t begin = step * options_.batch, end = begin + options_.batch;
-    for (size_t i = begin; i < std::min(end, clicks.size()); ++i) {
-      keys.insert(keys.end(), clicks[i].begin(), clicks[i].end());
-    }
-    return keys.size() / 2;
+// It has the rows that stand still in this epoch, but for those without clicks.
+LeastSquares& RankingTask::squares_for(uint32_t epoch, Parameters& params) const {
+  struct OfEpoch : LeastSquares {
+    using LeastSquares::LeastSquares;
+    uint32_t epoch = 0;
   };
-  const size_t n = options_.negatives;
-  std::vector<Parameters::Samples> draws;  // by step
-  for (uint32_t s = 0; const size_t batch = take(s); ++s) {
-    params.intend(kFactors, keys, s, s + 1);
-    draws.push_back(params.prepare_sample(0, static_cast<uint32_t>(batch * n), s, s + 1));
-  }
-  LossSum loss{0, static_cast<double>(clicks.size())};
+  const auto kept = static_cast<OfEpoch*>(params.worked_out.get());
+  if (kept && kept->epoch == epoch) return *kept;
+  const auto squares = std::make_shared<OfEpoch>(options_.factors, options_.unclicked, penalty_);
+  const bool fits_users = epoch % 2 == 0;
+  const Clicks& still = fits_users ? by_item_ : clicks_;
+  const Clicks& earlier = fits_users ? earlier_by_item_ : earlier_;
+  std::vector<Key> keys;
   std::vector<float*> rows;
-  std::vector<float> room, scores(n);
-  const RankingKernels& kernels = kernels_for<RankingKernels>();
-  const RankingStep step{options_.factors, options_.rate, options_.l2,
-                         first_squares(options_.team)};
-  Latches& latches = params.latches(kFactors);
-  for (size_t s = 0; s < draws.size(); ++s) {
-    const size_t batch = take(s);
-    keys.resize(batch * (2 + n));
-    params.sample(draws[s], std::span(keys).subspan(2 * batch));
-    find_rows(keys, Access::write, params, rows);
-    for (size_t i = 0; i < batch; ++i) {
-      float *const user = rows[2 * i], *const clicked = rows[2 * i + 1], own = 0;
-      const size_t drawn = 2 * batch + i * n;
-      kernels.score(user, &rows[drawn], n, step.factors, scores.data());
-      kernels.score(user, &clicked, 1, step.factors, &own);
-      const size_t wrong = best_of(scores, [&](size_t j) {
-        return !clicks_.has(keys[2 * i].value, keys[drawn + j].value - users_);
-      });
-      if (wrong == n) continue;  // the user clicked all that were drawn
-      const float odds = std::exp(scores[wrong] - own);
-      loss.sum += std::log(1 + odds);
-      step_down(kernels, {user, clicked, rows[drawn + wrong]}, odds / (1 + odds), step, latches,
-                room);
+  for (uint32_t r = 0; r < still.users(); keys.clear()) {
+    for (; r < still.users() && keys.size() < 4096; ++r) {
+      if (still.of(r).empty() && earlier.of(r).empty()) continue;
+      keys.push_back(fits_users ? item_key(r) : Key{r});
+    }
+    find_rows(keys, Access::read, params, rows);
+    squares->add_others(rows);
+  }
+  squares->epoch = epoch;
+  params.worked_out = squares;
+  return *squares;
+}
+
+LossSum RankingTask::train(const Work& work, Parameters& params) const {
+  const bool fits_users = work.epoch % 2 == 0;
+  const Clicks& clicks = fits_users ? clicks_ : by_item_;
+  const Clicks& earlier = fits_users ? earlier_ : earlier_by_item_;
+  const uint32_t first_own = fits_users ? 0 : users_, first_other = users_ - first_own;
+  const size_t begin = begin_of(work.block), end = begin_of(work.block + 1);
+  LossSum loss{0, static_cast<double>(end - begin)};
+  std::vector<Key> own, others;
+  std::vector<float*> rows, clicked;
+  LeastSquares& squares = squares_for(work.epoch, params);
+  for (size_t at = begin; at < end; at += options_.batch) {
+    const size_t batch = std::min<size_t>(options_.batch, end - at);
+    own.clear(), others.clear();
+    for (uint32_t r = clicks.user_from(at), last = clicks.user_from(at + batch); r < last; ++r) {
+      if (clicks.of(r).empty()) continue;
+      own.push_back(Key{first_own + r});
+      for (const auto of_row : {clicks.of(r), earlier.of(r)}) {
+        others.resize(others.size() + of_row.size());
+        std::ranges::transform(of_row, others.end() - std::ssize(of_row),
+                               [=](uint32_t other) { return Key{first_other + other}; });
+      }
+    }
+    find_rows(others, Access::read, params, clicked);
+    find_rows(own, Access::write, params, rows);
+    for (size_t i = 0, used = 0; i < own.size(); ++i) {
+      const uint32_t r = own[i].value - first_own;
+      const size_t n = clicks.of(r).size() + earlier.of(r).size();
+      const auto way = squares.way_down(rows[i], {&clicked[used], n}, kConjugateSteps);
+      used += n, loss.sum += way.loss;
+      LatchGuard guard(params.latches(kFactors), rows[i]);
+      vec().axpy(rows[i], options_.rate, way.change.data(), options_.factors);
     }
     params.step(batch);
   }
   if (!std::isfinite(loss.sum)) {
-    throw UserError(
-        "ranking: the loss is not a finite number in epoch " + std::to_string(work.epoch + 1) +
-        ": training diverged; lower train.rate (it is " + std::to_string(options_.rate) + ")");
+    throw UserError("ranking: the loss is not a finite number in epoch " +
+                    std::to_string(work.epoch + 1) + ": training diverged; lower train.rate");
   }
   return loss;
 }
@@ -226,7 +210,11 @@ size_t RankingTask::metric_sums() const { return kSums; }
 
 void RankingTask::evaluate(uint32_t part, Parameters& params, std::span<double> sums) const {
   std::vector<Key> keys;
-  for (uint32_t item = 0; item < items_; ++item) keys.push_back(item_key(item));
+  std::vector<uint32_t> unoffered;
+  for (uint32_t item = 0; item < items_; ++item) {
+    keys.push_back(item_key(item));
+    if (by_item_.of(item).empty()) unoffered.push_back(item);
+  }
   const auto users = std::span(measured_).subspan(size_t{part} * kUsersInPart);
   for (const uint32_t user : users.first(std::min<size_t>(users.size(), kUsersInPart))) {
     keys.push_back(Key{user});
@@ -235,14 +223,12 @@ void RankingTask::evaluate(uint32_t part, Parameters& params, std::span<double> 
   find_rows(keys, Access::read, params, rows);
   std::vector<float> scores(items_), wanted;
   for (size_t u = items_; u < keys.size(); ++u) {
-    const auto wanted_items = test_.of(keys[u].value), clicked = clicks_.of(keys[u].value);
+    const auto wanted_items = test().of(keys[u].value), clicked = clicks_.of(keys[u].value);
     kernels_for<RankingKernels>().score(rows[u], rows.data(), items_, options_.factors,
                                         scores.data());
     wanted.clear();
     for (const uint32_t item : wanted_items) wanted.push_back(scores[item]);
-    for (uint32_t i = 0; i < items_; ++i) {
-      if (!offered_[i]) scores[i] = kNoScore;
-    }
+    for (const uint32_t item : unoffered) scores[item] = kNoScore;
     for (const uint32_t item : wanted_items) scores[item] = kNoScore;
     for (const uint32_t item : clicked) scores[item] = kNoScore;
     add_ranks(wanted, scores, sums);

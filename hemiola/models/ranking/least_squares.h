@@ -1,0 +1,45 @@
+// The best row for a user while the rows of all items stand still, or the other way round. With s
+// the row's score for one of these others, its loss is
+//
+//   sum over its clicks of (1 - s)^2  +  unclicked * sum over the rest of s^2  +  penalty * |row|^2
+//
+// The sum of the others' outer products stands for all of them, so the work grows only with the
+// clicks: Hu, Koren, Volinsky, Collaborative Filtering for Implicit Feedback Datasets (ICDM 2008).
+// A few conjugate gradients come near enough: Takacs, Pilaszy, Tikk, Applications of the Conjugate
+// Gradient Method for Implicit Feedback Collaborative Filtering (RecSys 2011).
+//
+// For one thread.
+#pragma once
+
+#include <span>
+#include <vector>
+
+namespace hemiola {
+
+class LeastSquares {
+ public:
+  using Rows = std::span<float* const>;
+
+  LeastSquares(size_t factors, float unclicked, float penalty);
+  LeastSquares(const LeastSquares&) = delete;
+
+  void add_others(Rows others);
+
+  struct Way {
+    std::span<const float> change;  // valid until the next call
+    float loss;                     // before the change, without the penalty
+  };
+  // As many `steps` as there are factors reach the minimum. REQUIRES: `clicked` were added.
+  Way way_down(const float* row, Rows clicked, size_t steps);
+
+ private:
+  float slope_at(const float* row, Rows clicked, float wanted, std::vector<float>& slope) const;
+
+  const size_t factors_;
+  const float unclicked_, penalty_;
+  std::vector<float> square_;  // unclicked * the outer products, and the penalty on the diagonal
+  std::vector<float*> lines_;  // of square_
+  std::vector<float> change_, slope_, direction_, bend_;
+};
+
+}  // namespace hemiola
