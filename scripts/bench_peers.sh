@@ -10,4 +10,4 @@ $python -m pip install -q implicit liblinear-official torch
 # LIBMF's package for Python leaves out its vector code unless it is told.
 flags="-O3 -march=native -DUSEAVX"
 CFLAGS="$flags" CXXFLAGS="$flags" $python -m pip install -q --no-cache-dir libmf
-$python bench/libraries.py "$@"
+$python -W ignore::SyntaxWarning bench/libraries.py "$@"
