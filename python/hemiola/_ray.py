@@ -2,7 +2,7 @@
 
 The usual launcher runs here, beside the driver, whose death would end the actors anyway. It makes
 the secret and decides what starts again. But each process that it starts only stands in for a node.
-The Broker asks Ray for an actor, and passes bytes between both. Another actor keeps the membership.
+The Broker asks Ray for an actor, and passes bytes between both. Other actors keep the membership.
 """
 
 import contextlib
@@ -20,7 +20,7 @@ import time
 from pathlib import Path
 
 import ray
-from ray.exceptions import RayActorError
+from ray.exceptions import RayActorError, RayError
 from ray.util.scheduling_strategies import NodeAffinitySchedulingStrategy
 
 from . import _core
@@ -101,7 +101,8 @@ class Node:
         self.wait(lambda: self.broker.rendezvous(order))
         place = {"listen": f"tcp:0.0.0.0:{port}", "host": host, "out": "run", "views": "views",
                  "resume": "resume", "rendezvous": self.broker.rendezvous(order)}
-        ray.get(self.actor.start.remote(order.moved(place, settings), self.broker.keeper_for(self)))
+        keepers = self.broker.keepers_for(order)
+        ray.get(self.actor.start.remote(order.moved(place, settings), keepers))
         self.runs = True
         beside(self.forward, control)
         status = self.relay()
@@ -181,9 +182,11 @@ class Broker:
         finally:
             for actor in filter(None, [node.actor for node in self.nodes]):
                 ray.kill(actor)
-            for keeper, watcher in list(self.keepers.values()):
-                ray.wait([keeper.close.remote()], timeout=5)
-                watcher.join(1)
+            keepers = sum(self.keepers.values(), [])
+            with contextlib.suppress(RayError):
+                ray.get([keeper.close.remote() for keeper in keepers], timeout=5)
+                ray.get([keeper.newer.remote(0) for keeper in keepers], timeout=5)  # the last call
+            for keeper in keepers:
                 ray.kill(keeper)
             for thread in self.threads:
                 thread.join()
@@ -211,22 +214,24 @@ class Broker:
             self.workers = self.workers or workers_for(node.order)
         return self.workers
 
-    def keeper_for(self, node):
-        """It begins on the machine of a node, which is known to have Hemiola."""
+    def keepers_for(self, order):
+        """They begin on two machines of nodes, which are known to have Hemiola."""
         def show_launcher(view):
             with contextlib.suppress(OSError):
-                Path(f"{node.order.views}.draft").write_bytes(view)
-                os.replace(f"{node.order.views}.draft", f"{node.order.views}.view")
+                Path(f"{order.views}.draft").write_bytes(view)
+                os.replace(f"{order.views}.draft", f"{order.views}.view")
+
+        def keeper_on(machine):
+            near = NodeAffinitySchedulingStrategy(machine, soft=True)
+            return HemiolaKeeper.options(scheduling_strategy=near).remote(
+                f"{self.name}/{len(self.keepers)}")
         with self.lock:
-            if node.order.views and node.order.attempt not in self.keepers:
-                near = NodeAffinitySchedulingStrategy(node.machine, soft=True)
-                keeper = HemiolaKeeper.options(scheduling_strategy=near).remote(
-                    f"{self.name}/{len(self.keepers)}")
-                self.keepers[node.order.attempt] = keeper, beside(watch, keeper, show_launcher)
-            keeper, _ = self.keepers.get(node.order.attempt, (None, None))
-        if keeper:
-            ray.get(keeper.newer.remote(-1))
-        return keeper
+            if order.views and order.attempt not in self.keepers:
+                machines = list({node.machine for node in self.nodes if node.machine})
+                self.keepers[order.attempt] = keepers = [keeper_on(m) for m in machines[:2]]
+                ray.get([keeper.newer.remote(-1) for keeper in keepers])
+                beside(watch, keepers, show_launcher)
+            return self.keepers.get(order.attempt)
 
     def rendezvous(self, order):
         """Where node 0 listens, once all have a place and their data."""

@@ -1,7 +1,8 @@
 """The actor that keeps the membership. It speaks the frames of hemiola/net/views/view_store.cc.
 
 The view that follows epoch 7 is the key 7 in Ray's own store, which only one can make. So a keeper
-that Ray starts again knows all, and two that overlap cannot disagree.
+that Ray starts again knows all, and two keepers cannot disagree. A job has two, since a start
+takes seconds.
 """
 
 import asyncio
@@ -19,7 +20,8 @@ def epoch_of(view):
 
 
 # Ray places an actor that asks for nothing at random.
-@ray.remote(num_cpus=0, memory=1 << 20, max_restarts=-1, max_task_retries=-1, max_concurrency=100_000)
+@ray.remote(num_cpus=0, memory=1 << 20, max_restarts=-1, max_task_retries=-1,
+            max_concurrency=100_000)
 class HemiolaKeeper:
     def __init__(self, name):
         self.name, self.view, self.changed = name, no_view, asyncio.Event()
@@ -34,6 +36,7 @@ class HemiolaKeeper:
 
     async def propose(self, after, view):
         """Returns the view that holds, unless it is this one: newer() tells of that."""
+        self._catch_up()
         if after == epoch_of(self.view) < epoch_of(view):
             internal_kv._internal_kv_put(f"{self.name}/{after}", view, overwrite=False)
             self._catch_up()
@@ -54,11 +57,15 @@ def forget(name):
     internal_kv._internal_kv_del(f"{name}/", del_by_prefix=True)
 
 
-def watch(keeper, take):
-    """Hands on the view, and each later one, until the keeper is ended."""
+def first_answer(calls):
+    return ray.get(ray.wait(calls)[0][0])
+
+
+def watch(keepers, take):
+    """Hands on the view, and each later one, until the keepers are closed."""
     epoch = -1
     with contextlib.suppress(RayActorError, OSError):
-        while view := ray.get(keeper.newer.remote(epoch)):
+        while view := first_answer([keeper.newer.remote(epoch) for keeper in keepers]):
             take(view)
             epoch = epoch_of(view)
 

@@ -14,7 +14,7 @@ import ray
 from ray.exceptions import RayActorError
 
 from ._program import PROGRAM
-from ._ray_keeper import epoch_of, frame_of, proposals_on, watch
+from ._ray_keeper import epoch_of, first_answer, frame_of, proposals_on, watch
 from ._temp import own_folder
 
 PIECE = 1 << 24  # bytes of a file that travel at once
@@ -71,9 +71,9 @@ class HemiolaNode:
         with open(name, "ab") as file:
             file.write(data)
 
-    def start(self, order, keeper):
+    def start(self, order, keepers):
         self.control, theirs = socket.socketpair()
-        beside(self._serve_views, socket.create_server("views", family=socket.AF_UNIX), keeper)
+        beside(self._serve_views, socket.create_server("views", family=socket.AF_UNIX), keepers)
         self.port.close()
         with theirs:
             process = subprocess.Popen([PROGRAM, "node", str(theirs.fileno())],
@@ -85,7 +85,7 @@ class HemiolaNode:
     def _pump(self, channel, file):
         pump(file.fileno(), lambda data: self.said.put((channel, data)))
 
-    def _serve_views(self, listener, keeper):
+    def _serve_views(self, listener, keepers):
         connection, lock, told = listener.accept()[0], threading.Lock(), b""
 
         def tell(view):
@@ -93,10 +93,10 @@ class HemiolaNode:
             with lock:
                 told = max(view, told, key=epoch_of)  # two threads tell, and views never go back
                 connection.sendall(frame_of(told))
-        beside(watch, keeper, tell)
+        beside(watch, keepers, tell)
         with contextlib.suppress(OSError, RayActorError):
             for proposal in proposals_on(connection):
-                if other := ray.get(keeper.propose.remote(*proposal)):
+                if other := first_answer([keeper.propose.remote(*proposal) for keeper in keepers]):
                     tell(other)
 
     def _watch(self, process):

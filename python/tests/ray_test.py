@@ -60,6 +60,11 @@ def test_a_run_goes_on_from_its_checkpoint():
     assert hm.load("r").summary["resumed"]["epoch"] == 4
 
 
+def raylets_of_keepers():
+    return [actor["Address"]["NodeID"] for actor in ray._private.state.actors().values()
+            if (actor["ActorClassName"], actor["State"]) == ("HemiolaKeeper", "ALIVE")]
+
+
 class Counting:
     """A job whose right result is known, and when it has said what."""
 
@@ -86,14 +91,14 @@ class Counting:
 
     def node(self, role):
         """Its process and its raylet. Only the leader writes metrics."""
-        keeper, = (actor["Address"]["NodeID"] for actor in ray._private.state.actors().values()
-                   if (actor["ActorClassName"], actor["State"]) == ("HemiolaKeeper", "ALIVE"))
+        keepers = raylets_of_keepers()
         for raylet in self.cluster.worker_nodes:
             own = psutil.Process(raylet.all_processes["raylet"][0].process.pid)
             for process in own.children(recursive=True):
                 with contextlib.suppress(psutil.Error):
                     leads = Path(process.cwd(), "run/metrics.jsonl").exists()
-                    fits = {"plain": not leads, "leader": leads, "keeper": raylet.node_id == keeper}
+                    fits = {"plain": not leads, "leader": leads,
+                            "keeper": raylet.node_id in keepers}
                     if process.name() == "hemiola" and fits[role]:
                         return process, raylet
         raise AssertionError("no such node")
@@ -121,6 +126,7 @@ def test_actors_and_raylets_die_or_are_preempted_and_nothing_is_lost(cluster):
     try:
         job.said("^epoch")
         job.survives("keeper", lambda _, raylet: beside(cluster.remove_node, raylet, False))
+        wait_until(lambda: len(raylets_of_keepers()) == 2, 20)
         cluster.add_node(num_cpus=1)
         job.survives("plain", lambda actor, _: actor.kill())
         job.survives("leader", lambda actor, _: actor.kill())
