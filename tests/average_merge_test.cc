@@ -72,7 +72,7 @@ TEST(AverageMerge, Under_adagrad_later_passes_have_fewer_rounds) {
     trial.options.merge_rounds = trial.options.merge_after = 16;
     return static_cast<double>(run(trial).bytes_sent);
   };
-  EXPECT_NEAR(bytes(9) / bytes(1), 3, 0.5);
+  EXPECT_NEAR(bytes(9) / bytes(1), 1 + 8 * 0.4, 0.5);
 }
 
 TEST(AverageMerge, A_rare_value_costs_two_bytes_to_its_node_and_two_back) {

@@ -17,7 +17,6 @@ constexpr size_t kPiece = 32 << 10, kSlice = 2 << 10;  // floats
 constexpr uint32_t kAhead = 2;                         // pieces on their way to each node
 constexpr size_t kHalf = 2;                            // bytes of a bf16
 constexpr double kLeastWeight = 1e-6;  // if no node has done anything, all count alike
-constexpr double kWidest = 8;  // rounds are at most so much nearer or further apart than usual
 
 void decode(const Bytes& body, size_t at, size_t floats, std::vector<float>& into) {
   into.resize(floats);
@@ -60,8 +59,10 @@ void Merging::plan_round() {
   const AverageOptions& o = crew_.options();
   const bool settles = o.merge.rule == MergePlan::Rule::adagrad && !o.merge.times.empty();
   const double usual = 1.0 / o.merge_rounds;  // of a pass
+  // A linear model has one minimum. Vectors drift apart: with 8, WordNet loses 2 % of its mrr.
+  const double most = o.merge.mean_example.empty() ? 2.5 : 8;
   const double longer =
-      settles ? std::clamp(2 * std::sqrt(passes_ + in_pass_) + usual, 1 / kWidest, kWidest) : 1;
+      settles ? std::clamp(2 * std::sqrt(passes_ + in_pass_) + usual, 0.125, most) : 1;
   share_ = static_cast<uint64_t>(longer * static_cast<double>(o.merge_after));
   in_pass_ += longer * usual;
   const uint32_t number = round_ / kLists + 1;

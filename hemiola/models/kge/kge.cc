@@ -175,7 +175,7 @@ MergePlan KgeTask::merge_plan() const {
     if (options_.reciprocal) ++relations[data_.relations + data_.train.relation[i]];
   }
   return {.rule = MergePlan::Rule::adagrad,
-          .rate = 0.2F * options_.rate,
+          .rate = 0.4F * options_.rate,
           .examples = uint64_t{std::min(4U, 32 / nodes)} * options_.batch,
           .times = {merges_for(std::move(entities), once), merges_for(std::move(relations), once)}};
 }
