@@ -2,6 +2,7 @@
 """What does a death cost the other nodes of a large table, in time and in memory?
 
 usage: bench/recovery.py [--rows 10000000] [--examples 20000] [--program build/hemiola]
+                         [SETTING ...]
 
 Four processes train `mf` on rows of 16 floats. After two epochs one is killed; the launcher starts
 it again, and it joins. The bench prints the longest pause of the others, and their peak of memory
@@ -49,7 +50,7 @@ def measure(args, folder):
                f"data.items={args.rows // 10}", "data.skew=0", "model.factors=14",
                "train.epochs=1000000", "train.evaluate_every=0", "train.save=false",
                "checkpoint.every=none", "sync.scheme=async", "--nodes", "4", "--workers", "1",
-               "--out", folder / "run"]
+               "--out", folder / "run", *args.settings]
     with log.open("w") as file, subprocess.Popen(command, stdout=file, stderr=file) as launcher:
         try:
             await_lines(launcher, log, "samples/s", 2)
@@ -70,6 +71,7 @@ def main():
     parser.add_argument("--rows", type=int, default=10_000_000)
     parser.add_argument("--examples", type=int, default=20_000)
     parser.add_argument("--program", default=ROOT / "build" / "hemiola")
+    parser.add_argument("settings", nargs="*")
     with tempfile.TemporaryDirectory() as folder:
         before, after, survived = measure(parser.parse_args(), Path(folder))
     print(f"peak memory in MB: {before} before, {after} after; {survived}")

@@ -97,6 +97,7 @@ class Worker {
       port_.sleep(milliseconds(15));
       client_.tick();
     }
+    client_.await_rows();
     client_.barrier();
   }
 
@@ -224,7 +225,7 @@ Town::Ending Town::live(sim::WorldOptions options, const std::vector<Kill>& kill
   options.deadline = end;
   sets_.clear();
   std::vector<TableMachine*> machines;
-  Homes homes{{}, story_.nodes};
+  Homes homes{{}, story_.nodes, !first};
   for (const Citizen& citizen : citizens_) homes.nodes.push_back(citizen.name);
   for (uint32_t rank = 0; rank < nodes; ++rank) {
     const Place place{NodeId{rank}, nodes, each};
@@ -273,6 +274,8 @@ Town::Ending Town::live(sim::WorldOptions options, const std::vector<Kill>& kill
   const sim::Outcome outcome = world.run();
   left_ = {};
   count_remembered(machines, world, left_);
+  whole_ = started_ && std::ranges::all_of(machines, &TableMachine::whole_backups);
+  moving_ = started_ && std::ranges::any_of(sets_, &TableSet::any_due);
   if (story_.copies == 1) count_lost_rows(machines, world);
   settle(world, machines);
   return {outcome.finished, outcome.stuck_reason, outcome.events};

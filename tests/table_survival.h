@@ -92,6 +92,9 @@ class Town {
   float start(Key key, uint32_t cell) const {
     return start_[size_t{key.value} * story_.cells() + cell];
   }
+  // At the end of the last generation: all rows were on two nodes; workers ran while rows were due.
+  bool whole() const { return whole_; }
+  bool moving() const { return moving_; }
   bool started() const { return started_; }
   void added(uint32_t cell, Key key, Instant when) {
     Count& count = this->count(cell, key);
@@ -122,6 +125,7 @@ class Town {
   std::vector<uint32_t> ring_;  // names in the last generation in which workers ran
   std::vector<uint32_t> dead_;  // nodes that have died since
   std::vector<std::unique_ptr<TableSet>> sets_;  // of the last generation, by rank
+  bool whole_ = true, moving_ = false;
   uint64_t lost_ = 0;
   uint64_t reads_ = 0;
   TableMachine::Remembered most_;

@@ -170,7 +170,9 @@ void Client::push(TableId table, std::span<const Key> keys, std::span<const floa
   std::vector<uint32_t> remote;
   if (rows.direct()) {
     locate_direct(rows, keys, pointers_);
-  } else if (rows.options().staleness.strict) {
+  } else if (rows.options().staleness.strict ||
+             (rows.any_due() &&
+              std::ranges::any_of(keys, [&](Key key) { return rows.due(key); }))) {
     this->rows(table, keys, Access::write, pointers_);
   } else {
     // Any copy will do, however old; where there is none the owner adds.
@@ -239,8 +241,9 @@ void Client::intend(TableId table, std::span<const Key> keys, Clock first, Clock
   if (!rows.adapts()) {
     std::vector<Key>& remote = intents_.back().keys;
     const bool for_good = tables_.place().nodes == 2;  // see Keeper::set_up
-    std::erase_if(remote,
-                  [&](Key key) { return rows.owns(key) || (for_good && rows.shelf().lasts(key)); });
+    std::erase_if(remote, [&](Key key) {
+      return rows.at_home(key) || (for_good && rows.shelf().lasts(key));
+    });
     if (std::ranges::all_of(remote, [&](Key key) { return rows.shelf().lasts(key); })) return;
   }
   if (first > clock_ + 1) return;
@@ -278,6 +281,14 @@ uint64_t Client::secure(bool wait) {
   wait_for(call, TableId{0}, &TableStats::wait_clock);
   count_sent(call.dirty);
   return call.point;
+}
+
+void Client::await_rows() {
+  if (!tables_.any_due()) return;
+  TableCall call(TableOp::await_rows);
+  call.worker = port_.worker();
+  port_.post(call);
+  wait_for(call, TableId{0}, &TableStats::wait_rows);
 }
 
 void Client::barrier() {

@@ -78,6 +78,10 @@ class Client final : public SampledRows {
   uint64_t secure(bool wait);
   uint64_t safe_point() const { return tables_.safe_point.load(std::memory_order_acquire); }
 
+  // Returns when this node has all its rows. After a change of the membership some may still be
+  // due.
+  void await_rows();
+
   // By table.
   const std::vector<TableStats>& stats() const { return stats_; }
 
@@ -105,7 +109,7 @@ class Client final : public SampledRows {
     uint32_t ticks() const { return ticks_; }  // since the last take()
 
    private:
-    std::vector<uint8_t> used_;  // by key: the tick of its last use, 1 .. 255; 0: not in keys_
+    Arena<uint8_t> used_;  // by key: the tick of its last use, 1 .. 255; 0: not in keys_
     std::vector<Key> keys_;
     uint64_t uses_ = 0;
     uint32_t ticks_ = 0;

@@ -29,6 +29,7 @@ class GenerationsTest : public testing::Test {
     uint32_t rows = 12;
     Sabotage sabotage = Sabotage::none;
     Duration pace;
+    size_t large_bytes = TableOptions{}.large_bytes;
   };
 
   void start(const Job& job) {
@@ -70,6 +71,7 @@ class GenerationsTest : public testing::Test {
     for (uint32_t n = 0; n < newcomers; ++n) salvages.emplace_back(), names.push_back(next_name_++);
     for (const uint32_t n : leave) take(n);
     homes_.nodes = std::move(names);
+    homes_.begun = true;
     lines_.clear();
     lost_rows_ = lost_rows;
     const auto leaving = static_cast<uint32_t>(leave.size());
@@ -82,13 +84,16 @@ class GenerationsTest : public testing::Test {
                         RowSource* lost_rows = nullptr, const std::vector<uint32_t>& leave = {}) {
     change(stay, newcomers, lost_rows, leave);
     settle();
+    start_workers();
+    settle();
+  }
+  void start_workers() {
     for (uint32_t n = 0; n < parties(); ++n) EXPECT_EQ(ready_[n], 1) << "node " << n;
     leavers_.clear();
     std::erase_if(lines_, [&](const auto& line) {
       return line.first.first >= machines_.size() || line.first.second >= machines_.size();
     });
     for (uint32_t n = 0; n < machines_.size(); ++n) feed(n, Notice{JobStarted{}});
-    settle();
   }
 
   uint32_t parties() const { return static_cast<uint32_t>(machines_.size() + leavers_.size()); }
@@ -248,6 +253,7 @@ class GenerationsTest : public testing::Test {
     table.staleness = parse_staleness(job_.scheme);
     table.placement = parse_placement(job_.placement);
     table.pace = job_.pace;
+    table.large_bytes = job_.large_bytes;
     table.sabotage = job_.sabotage;
     machines_.clear();
     leavers_.clear();

@@ -4,7 +4,6 @@
 
 #include <optional>
 
-#include "hemiola/core/streams.h"
 #include "hemiola/table/rows/table_set.h"
 #include "hemiola/table/survival/restore.h"
 #include "hemiola/table/survival/salvage.h"
@@ -18,15 +17,15 @@ class TableLeaver : public TableSurvivor {
   // For tables that nobody has trained: there is nothing to hand over.
   explicit TableLeaver(TableSet& tables);
 
-  // Tells StateReady when others have confirmed that they have everything.
+  // Tells StateReady when it has sent all that it was not asked for. It answers until workers
+  // start.
   void on(Event& event, Instant now, Outbox& out) override;
 
-  TableSalvage salvage() override { return restore_ ? restore_->give_back() : TableSalvage(); }
+  TableSalvage salvage() override {
+    return restore_ ? restore_->give_back(nullptr) : TableSalvage();
+  }
 
  private:
-  void go_on(Outbox& out);
-
-  Streams streams_;
   std::optional<Restore> restore_;
   bool ready_ = false;
 };

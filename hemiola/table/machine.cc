@@ -15,7 +15,7 @@ TableMachine::TableMachine(TableSet& tables) : TableMachine(tables, true) {}
 
 TableMachine::TableMachine(TableSet& tables, bool initial)
     : tables_(tables),
-      streams_(tables.place().parties()),
+      streams_(tables.place().nodes),
       backups_(tables, streams_),
       keeper_(tables, streams_, backups_, initial),
       safe_points_(tables, keeper_, backups_),
@@ -28,8 +28,9 @@ TableMachine::~TableMachine() = default;
 
 void TableMachine::on(Event& event, Instant now, Outbox& out) {
   keeper_.set_time(now);
+  const bool restores = restore_ && restore_->on(event, out);
   if (auto* arrived = std::get_if<MessageArrived>(&event)) {
-    on_message(arrived->envelope, now, out);
+    if (!restores && !holds_back(arrived->envelope, out)) on_message(arrived->envelope, out);
   } else if (auto* posted = std::get_if<CallPosted>(&event)) {
     on_call(static_cast<TableCall&>(*posted->call), now, out);
   } else if (auto* fired = std::get_if<TimerFired>(&event)) {
@@ -41,11 +42,12 @@ void TableMachine::on(Event& event, Instant now, Outbox& out) {
       on_timer(now, out);
     }
   } else if (auto* up = std::get_if<PeerUp>(&event)) {
-    if (up->again) streams_.link_again(up->peer, out);
+    if (up->again && up->peer.value < tables_.place().nodes) streams_.link_again(up->peer, out);
   } else if (const auto* notice = std::get_if<Notice>(&event)) {
     on_notice(*notice, now, out);
   }
-  if (safe_points_.advance()) release_waiting(out);
+  restore_more(out);
+  if (safe_points_.advance() || restores) release_waiting(out);
   backups_.round(now, !ready_ || safe_points_.waited_for(), out);
 }
 
@@ -88,6 +90,8 @@ void TableMachine::on_call(TableCall& call, Instant now, Outbox& out) {
       if (!secure.wait) return out.complete(call);
       break;
     }
+    case TableOp::await_rows:
+      break;
   }
   wait(call, now, out);
   clocks_moved(out);
@@ -129,19 +133,18 @@ bool TableMachine::clocks_settled() {
   return any;
 }
 
-void TableMachine::on_message(const Envelope& envelope, Instant now, Outbox& out) {
+void TableMachine::on_message(const Envelope& envelope, Outbox& out) {
   const NodeId from = envelope.from;
-  if (from.value >= tables_.place().parties()) return;
+  if (from.value >= tables_.place().nodes) return;
   const bool has_head = envelope.body.size() >= sizeof(StreamHead);
   if (!has_head || (streams_.accept(envelope) && !take(envelope, out))) {
     out.say(Level::error, "dropped an unreadable message to the tables");
   }
   // Any message may acknowledge a round.
-  if (from.value < tables_.place().nodes) keeper_.heard_from(from, out);
+  keeper_.heard_from(from, out);
   backups_.collect(out);
   const auto own = backups_.take_own_safe();
   if (!own.empty()) HEMIOLA_CHECK(keeper_.safe(own));
-  restored(now, out);
   clocks_settled() ? clocks_moved(out) : release_waiting(out);
   streams_.acknowledge(from, envelope.kind == Kind::backup_end, out);
 }
@@ -149,7 +152,6 @@ void TableMachine::on_message(const Envelope& envelope, Instant now, Outbox& out
 // False: the message cannot be read.
 bool TableMachine::take(const Envelope& envelope, Outbox& out) {
   const NodeId from = envelope.from;
-  if (from.value >= tables_.place().nodes) return restore_ && restore_->take(envelope, out);
   if (envelope.kind >= Kind::backup) return take_survival(envelope, out);
   if (ready_) begin_work(out);
   if (envelope.kind != Kind::mark) return keeper_.take(envelope, out);
@@ -202,6 +204,8 @@ bool TableMachine::may_go_on(const TableCall& call) const {
       return static_cast<const BarrierCall&>(call).clock != kClockNever;
     case TableOp::secure:
       return safe_points_.safe(static_cast<const SecureCall&>(call).point);
+    case TableOp::await_rows:
+      return !tables_.any_due();
   }
   return true;
 }
@@ -265,6 +269,8 @@ std::string TableMachine::why_waits(const TableCall& call) const {
       return "at a barrier: " + board_.why();
     case TableOp::secure:
       return "for its changes to be on two nodes: " + safe_points_.why();
+    case TableOp::await_rows:
+      return "for rows that move to this node";
   }
   return {};
 }

@@ -30,7 +30,7 @@ class TableMachine : public TableSurvivor {
 
   // For a later generation: resumes from what the nodes have saved. All nodes of the membership
   // must use this constructor. Once told Connected it trades with the others, and tells StateReady
-  // when this node has all of its rows, and their backups unless these are many.
+  // when workers may start; rows may still be due then.
   TableMachine(TableSet& tables, TableRestore restore);
 
   // The rows came from a checkpoint, so they need backups before workers start. To be called before
@@ -41,7 +41,9 @@ class TableMachine : public TableSurvivor {
 
   TableSalvage salvage() override;
   // All rows that the node before this one has changed; nullptr: some may be missing.
-  const BackupShelf* whole_backups() const { return vouches_ ? backups_.shelf() : nullptr; }
+  const BackupShelf* whole_backups() const {
+    return vouches_ && (!restore_ || restore_->whole()) ? backups_.shelf().get() : nullptr;
+  }
 
   // By table: rows that had to return to their initial values when this generation began.
   const std::vector<uint64_t>& rows_lost() const { return rows_lost_; }
@@ -61,8 +63,6 @@ class TableMachine : public TableSurvivor {
   TableMachine(TableSet& tables, bool initial);
 
   static constexpr Duration kLongWait = seconds(10);
-  // Workers do not wait for more than this; a second death meanwhile costs rows.
-  static constexpr size_t kMostBackups = size_t{16} << 20;  // bytes
 
   struct Waiting {
     TableCall* call = nullptr;
@@ -71,7 +71,7 @@ class TableMachine : public TableSurvivor {
   };
 
   void on_call(TableCall& call, Instant now, Outbox& out);
-  void on_message(const Envelope& envelope, Instant now, Outbox& out);
+  void on_message(const Envelope& envelope, Outbox& out);
   bool take(const Envelope& envelope, Outbox& out);
   void flush(WorkerId worker, Clock clock, std::vector<DirtyKeys>& dirty, Outbox& out);
   void add_what_was_left_out(std::vector<DirtyKeys>& dirty);
@@ -81,7 +81,8 @@ class TableMachine : public TableSurvivor {
   // machine_survival.cc
   bool take_survival(const Envelope& envelope, Outbox& out);
   void begin_work(Outbox& out);
-  void restored(Instant now, Outbox& out);
+  bool holds_back(const Envelope& envelope, Outbox& out);
+  void restore_more(Outbox& out);
   void on_timer(Instant now, Outbox& out);
   void clocks_moved(Outbox& out);
   void release_waiting(Outbox& out);
@@ -103,13 +104,11 @@ class TableMachine : public TableSurvivor {
     uint32_t batch = 0;
   };
   std::deque<Unsettled> unsettled_;
-  // Set in a later generation, until workers run.
-  std::unique_ptr<Restore> restore_;
-  uint32_t generation_ = 1;
-  bool complete_ = true;  // the rows are here
-  bool ready_ = true;     // workers may start
-  bool waits_ = true;     // until the rows have backups
-  bool vouches_ = true;   // all rows that the node before this one has changed have backups here
+  std::unique_ptr<Restore> restore_;  // in a later generation
+  // By sender: a message that names due rows, and all behind it; each with its Restore::seek.
+  std::map<NodeId, std::deque<std::pair<Envelope, uint64_t>>> held_;
+  bool ready_ = true;    // workers may start
+  bool vouches_ = true;  // all rows that the node before this one has changed have backups here
   bool connected_ = false;
   bool loaded_ = false;  // from a checkpoint
   std::vector<uint64_t> rows_lost_;

@@ -5,8 +5,8 @@
 namespace hemiola {
 
 TableMachine::TableMachine(TableSet& tables, TableRestore restore) : TableMachine(tables, false) {
-  restore_ = std::make_unique<Restore>(tables, streams_, std::move(restore));
-  complete_ = ready_ = vouches_ = false;
+  restore_ = std::make_unique<Restore>(tables, std::move(restore), &keeper_, &backups_);
+  ready_ = false;
 }
 
 void TableMachine::rows_were_loaded() {
@@ -26,11 +26,9 @@ void TableMachine::on_notice(const Notice& notice, Instant now, Outbox& out) {
             [&](Key key, const float*) { backups_.changed(table, key); });
       }
       backups_.round(now, true, out);
-      return restored(now, out);
+    } else if (!restore_) {
+      out.tell(StateReady{MachineId::table});
     }
-    if (!restore_) return out.tell(StateReady{MachineId::table});
-    restore_->begin(out);
-    restored(now, out);
   } else if (std::holds_alternative<JobStarted>(notice)) {
     begin_work(out);
   }
@@ -39,10 +37,9 @@ void TableMachine::on_notice(const Notice& notice, Instant now, Outbox& out) {
 // Workers run, here or on a node that has heard of the start sooner and may ask for rows.
 void TableMachine::begin_work(Outbox& out) {
   if (loaded_) vouches_ = true;
-  if (!restore_) return;
+  if (!restore_ || restore_->begun()) return;
   HEMIOLA_CHECK(ready_);
-  restore_->begin_work(backups_);
-  restore_.reset();
+  restore_->begin_work();
   keeper_.begin(out);
 }
 
@@ -50,8 +47,9 @@ bool TableMachine::take_survival(const Envelope& envelope, Outbox& out) {
   Reader reader(envelope.body);
   switch (envelope.kind) {
     case Kind::backup:
-      return backups_.on_backup(reader);
+      return backups_.on_backup(envelope.body);
     case Kind::backup_gone:
+      if (ready_) begin_work(out);
       return backups_.on_gone(reader);
     case Kind::backup_end:
       vouches_ |= reader.get<BackupEndBody>().whole != 0;
@@ -67,56 +65,72 @@ bool TableMachine::take_survival(const Envelope& envelope, Outbox& out) {
       return reader.finished() && keeper_.safe_gifts(head.table, records);
     }
     default:
-      return restore_ && restore_->take(envelope, out);
+      return false;
   }
 }
 
-void TableMachine::restored(Instant now, Outbox& out) {
-  if (ready_ || !connected_) return;
-  if (!complete_) {
-    restore_->go_on(out);
-    if (!restore_->done()) return;
-    complete_ = true;
-    generation_ = restore_->number();
-    rows_lost_ = restore_->lost();
-    rows_recovered_ = restore_->recovered();
-    restore_->ask_for_backups(backups_);
-    backups_.set_additions(&restore_->additions());
-    waits_ = backups_.queued_bytes() <= kMostBackups;
-    backups_.round(now, true, out);
+// To the keeper a message that waits for due rows is one that the network has delayed.
+bool TableMachine::holds_back(const Envelope& envelope, Outbox& out) {
+  if (held_.empty() && !tables_.any_due()) return false;
+  // An ask names a book of the keeper.
+  const TableId table{Reader(envelope.body).get<TableHead>().table.value % tables_.size()};
+  const Rows& rows = tables_.rows(table);
+  Reader reader(envelope.body);
+  std::vector<Key> keys;
+  if (envelope.kind == Kind::ask) {
+    reader.get<AskHead>();
+    keys = reader.get_all<Key>();
+  } else if (envelope.kind == Kind::change && rows.options().sabotage != Sabotage::due_rows_used) {
+    const RowForm& form = rows.update_form(reader.get<ChangeHead>().packed != 0);
+    if (const auto records = RowRecords::read(reader, form)) keys = records->keys();
   }
-  if (backups_.on() && waits_ && !backups_.idle()) return;
+  const uint64_t seeks = restore_->seek(table, keys, out);
+  if (restore_->has(seeks) && !held_.contains(envelope.from)) return false;
+  held_[envelope.from].emplace_back(envelope, seeks);
+  return true;
+}
+
+void TableMachine::restore_more(Outbox& out) {
+  if (restore_) restore_->go_on(out);
+  if (!held_.empty()) {
+    for (auto& [from, held] : held_) {
+      for (; !held.empty() && restore_->has(held.front().second); held.pop_front()) {
+        on_message(held.front().first, out);
+      }
+    }
+    std::erase_if(held_, [](const auto& of_node) { return of_node.second.empty(); });
+    restore_->go_on(out);
+  }
+  if (ready_ || !connected_ || !backups_.idle() || (restore_ && !restore_->ready())) return;
   ready_ = true;
+  if (restore_) rows_lost_ = restore_->lost(), rows_recovered_ = restore_->recovered();
   out.tell(StateReady{MachineId::table, rows_recovered_});
 }
 
 TableSalvage TableMachine::salvage() {
-  TableSalvage all;
-  if (restore_) all = restore_->give_back();
-  if (!restore_) all.valid = generation_;
-  if (!ready_ && !loaded_) return all;
   auto own = std::make_unique<TableGeneration>();
-  own->number = generation_;
-  own->vouches = vouches_;
   own->place = tables_.place();
   own->homes = tables_.homes();
-  own->tracks = backups_.on() && (connected_ || !loaded_);
-  if (restore_) {
-    own->additions = restore_->additions();
-    own->adopts = restore_->adopts();
-  }
+  own->vouches = vouches_ && backups_.on();
+  if (backups_.on() && (connected_ || !loaded_)) own->kept_by = backups_.kept_by();
   keeper_.add_held_back(kClockNever);
   for (const auto& of_worker : tables_.unreported) {
     for (const auto& [table, key] : of_worker) {
-      if (tables_.rows(table).owns(key)) backups_.changed(table, key);
+      if (tables_.rows(table).if_owned(key)) backups_.changed(table, key);
     }
   }
-  own->unsafe = backups_.unsafe();
-  for (uint32_t n = 0; n < own->place.nodes; ++n) own->now.push_back(NodeId{n});
-  keeper_.salvage(*own);
-  own->logs = backups_.take_logs();
-  own->backups = backups_.take_shelf();
+  own->loose.unsafe = backups_.unsafe();
+  keeper_.salvage(own->loose);
+  std::ranges::stable_sort(own->loose.unsafe, {}, &RowList::value_type::first);
+  own->loose.logs = backups_.take_logs();
   own->tables = tables_.take_rows();
+  for (const auto& rows : own->tables) {
+    rows->free_copies();
+    // Without backups nobody has noted which rows changed.
+    if (!own->kept_by) rows->for_each_owned([&](Key key, auto) { rows->set_changed(key); });
+  }
+  if (restore_) return restore_->give_back(std::move(own));
+  TableSalvage all{{}, backups_.shelf(), 1};
   all.generations.push_back(std::move(own));
   return all;
 }

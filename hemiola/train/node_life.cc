@@ -38,7 +38,7 @@ void NodeLife::live_in(NodeCore& core) {
 
 void NodeLife::make_tables(const Place& place, const View& view, const TableSalvage& before) {
   const uint32_t copies = replicas_ || place.nodes == 1 ? 1 : job_.sync.copies;
-  Homes homes{{}, job_.cluster.nodes};
+  Homes homes{{}, job_.cluster.nodes, view.begun && !replicas_};
   for (const Member& m : view.members) homes.nodes.push_back(m.node.value);
   tables_ = std::make_unique<TableSet>(table_options(job_, *loaded_.task), place, sampling_, copies,
                                        std::move(homes), tables_of(before));
@@ -79,7 +79,6 @@ void NodeLife::renew(NodeCore& core, const View& view) {
   if (first) earlier_.clear();
   share_.reset();
   saver_.reset();
-  if (first) restore.salvage = {};  // tables that are made from it wait for a restore to fill them
   bool usable = first && untouched && place.nodes == job_.cluster.nodes;
   for (uint32_t n = 0; n < place.nodes; ++n) usable &= view.members[n].node == NodeId{n};
   if (!usable) make_tables(place, view, restore.salvage);

@@ -34,6 +34,7 @@ class SharedTables final : public SharedState {
   uint64_t secure(bool wait) override { return client_.secure(wait); }
   uint64_t secured() const override { return client_.safe_point(); }
   void gather() override {
+    client_.await_rows();
     if (!std::exchange(gathered_, true)) do_chores(Chore::When::save);
   }
   void hand_over() override { gather(); }

@@ -8,6 +8,7 @@ namespace hemiola {
 
 // Also takes back a copy that we are leaving.
 bool Keeper::has_come(Book& book, Key key, Clock needed) {
+  if (book.rows->at_home(key)) return true;
   if (book.shelf->find(key) == Copies::kNone && take_back(book, key)) {
     book.unwanted.push_back(key);
   }
@@ -51,9 +52,10 @@ void Keeper::ask(TableId table, std::span<const Key> keys, bool want, Clock need
       continue;
     }
     const NodeId to = where(book, key);
-    HEMIOLA_CHECK(to != place_.self || book.strict);
+    // The machine holds an ask for a due row back, also our own.
+    HEMIOLA_CHECK(to != place_.self || book.strict || book.rows->due(key));
     by_node[to.value].push_back(key);
-    if (!timed_) {
+    if (!timed_ && to != place_.self) {
       timed_ = key;
       timed_table_ = table;
       timed_since_ = now_;
@@ -80,6 +82,8 @@ void Keeper::fetch(FetchCall& call, Outbox& out) {
 void Keeper::recheck(Outbox& out) {
   std::erase_if(waiting_, [&](Waiting& w) {
     Book& book = books_[w.book.value];
+    // A fetch may name many rows, and each message leads here.
+    if (std::exchange(w.asked, true) && book.fixed && comes(book, w.keys.back())) return false;
     const bool keep = book.fixed && book.rows->options().staleness.push;
     const NodeId awaited = w.keys.empty() ? place_.self : where(book, w.keys.front());
     std::vector<Key> lacking;

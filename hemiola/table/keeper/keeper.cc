@@ -106,7 +106,8 @@ void Keeper::begin(Outbox& out) {
 
 NodeId Keeper::where(const Book& book, Key key) const {
   const uint16_t known = book.fixed ? 0 : book.where[key.value];
-  return known != 0 ? NodeId{known - 1U} : book.rows->partition().owner(key);
+  if (known != 0) return NodeId{known - 1U};
+  return !book.fixed && book.shelf->owns(key) ? place_.self : book.rows->partition().owner(key);
 }
 
 void Keeper::learn(Book& book, Key key, NodeId owner, uint32_t moves) {

@@ -96,7 +96,11 @@ class Keeper {
     return gift_numbers_.empty() || *gift_numbers_.begin() > through;
   }
   uint32_t moves_of(TableId table, Key key) const { return books_[table.value].moves[key.value]; }
-  void salvage(TableGeneration& into);
+  // Drops the copies; what they have not sent goes into the salvage.
+  void salvage(TableGeneration::Loose& into);
+  // The last known owner of a row; found: one that has kept it from an earlier generation.
+  NodeId where(TableId table, Key key) const { return where(books_[table.value], key); }
+  void found(TableId table, Key key, NodeId owner) { learn(books_[table.value], key, owner, 0); }
 
   std::optional<NodeId> backlog() const;
   std::optional<NodeId> fetch_waits_for(const FetchCall& call) const;
@@ -190,6 +194,7 @@ class Keeper {
     FetchCall* call = nullptr;
     TableId book;
     std::vector<Key> keys;  // still missing
+    bool asked = false;
   };
   struct Leaving {
     TableId table;

@@ -67,7 +67,7 @@ bool Keeper::safe_gifts(TableId table, std::span<const GoneRecord> gifts) {
   return true;
 }
 
-void Keeper::salvage(TableGeneration& into) {
+void Keeper::salvage(TableGeneration::Loose& into) {
   journal_.each([&](uint32_t, const Journal::Batch& batch) {
     into.sent.insert(into.sent.end(), batch.bodies.begin(), batch.bodies.end());
   });
@@ -79,22 +79,32 @@ void Keeper::salvage(TableGeneration& into) {
     }
   }
   for (auto& [place, gift] : gifts_) {
-    into.given.push_back({TableId{static_cast<uint32_t>(place >> 32)},
-                          Key{static_cast<uint32_t>(place)}, std::move(gift)});
+    const TableId table{static_cast<uint32_t>(place >> 32)};
+    into.given[{table, Key{static_cast<uint32_t>(place)}}] = std::move(gift);
   }
-  // The salvage must not depend on the order of a hash table.
-  std::sort(into.given.begin(), into.given.end(), [](const auto& a, const auto& b) {
-    return std::pair(a.table, a.key) < std::pair(b.table, b.key);
-  });
-  for (uint32_t t = 0; t < books_.size(); ++t) {
-    for (auto& [key, early] : books_[t].early) {
-      if (!early.delta.empty()) into.unsent.push_back({TableId{t}, key, std::move(early.delta)});
+  for (const auto& [row, gift] : into.given) into.unsafe.push_back(row);
+  for (Book& book : books_) {
+    if (!book.rows) continue;
+    const auto unsent = [&](Key key, const std::vector<float>& delta) {
+      if (!delta.empty()) into.unsent.emplace_back(book.table, key);
+      into.deltas.insert(into.deltas.end(), delta.begin(), delta.end());
+    };
+    // The salvage must not depend on the order of a hash table.
+    for (const auto& [key, early] : std::map(book.early.begin(), book.early.end()))
+      unsent(key, early.delta);
+    const Copies& shelf = *book.shelf;
+    delta_.resize(book.rows->row_length());
+    // In the order of memory, since there may be millions.
+    for (uint32_t slot = 0; slot < shelf.slots(); ++slot) {
+      const Key key = shelf.key(slot);
+      const auto is_copy = [&] { return shelf.find_unlinked(key) == slot && !shelf.owns(key); };
+      if (!book.fixed && !is_copy()) continue;
+      const bool differs =
+          vec().take_delta(shelf.value(slot), shelf.base(slot), delta_.data(), delta_.size());
+      if (differs && is_copy()) unsent(key, delta_);
+      if (!book.fixed) book.shelf->drop(key);
     }
-    into.moves.push_back(std::move(books_[t].moves));
   }
-  std::sort(into.unsent.begin(), into.unsent.end(), [](const auto& a, const auto& b) {
-    return std::pair(a.table, a.key) < std::pair(b.table, b.key);
-  });
 }
 
 }  // namespace hemiola

@@ -12,7 +12,7 @@
 
 namespace hemiola {
 
-enum class TableOp : uint8_t { fetch, push, intend, tick, barrier, secure };
+enum class TableOp : uint8_t { fetch, push, intend, tick, barrier, secure, await_rows };
 
 struct TableCall : Call {
   explicit TableCall(TableOp o) : Call(MachineId::table), op(o) {}

@@ -133,14 +133,19 @@ struct HeatRecord {
   float share = 0;  // fraction of the sender's clocks in which it wanted the row
 };
 
-// Sends a head with lists behind it, and returns the message's number.
+// A head with lists behind it.
 template <Packed Head, class... T>
-uint32_t tell(Streams& streams, NodeId to, Kind kind, Outbox& out, const Head& head,
-              const std::vector<T>&... lists) {
+Writer written(const Head& head, const std::vector<T>&... lists) {
   Writer writer((sizeof head + ... + (4 + lists.size() * sizeof(T))));
   writer.put(head);
   (writer.put_all(std::span<const T>(lists)), ...);
-  return streams.send(to, kind, std::move(writer), out);
+  return writer;
+}
+
+// Sends that, and returns the message's number.
+template <class... T>
+uint32_t tell(Streams& streams, NodeId to, Kind kind, Outbox& out, const T&... parts) {
+  return streams.send(to, kind, written(parts...), out);
 }
 
 // Sends each node its list, unless that is empty.

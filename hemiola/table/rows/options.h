@@ -27,6 +27,8 @@ enum class Sabotage : uint8_t {
   backup_skipped,   // changed rows are not sent to their backup, but reported safe
   units_forgotten,  // rows do not record which updates they contain
   stale_copy_wins,  // of two offers of a row the older value wins
+  due_rows_used,    // an owner adds updates to rows that are still due
+  freed_too_soon,   // a node frees a slice before the others have done it
 };
 
 struct TableOptions {
@@ -50,6 +52,10 @@ struct TableOptions {
   // under static) or to its backup, so that changes by several nodes travel together. Keep it
   // short: nodes that change a hot row without seeing each other's changes overshoot.
   Duration pace = milliseconds(10);
+
+  // After a death or a leave workers do not wait for the rows of a larger table to move. They move
+  // in slices of a sixteenth of this for each node.
+  size_t large_bytes = size_t{16} << 20;
 
   Sabotage sabotage = Sabotage::none;
 };

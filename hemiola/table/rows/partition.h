@@ -18,6 +18,7 @@ namespace hemiola {
 struct Homes {
   std::vector<uint32_t> nodes;  // by rank: the node's number in the job; empty: the rank
   uint32_t first = 0;           // the job began with the nodes below this number
+  bool begun = false;           // the rows come from an earlier membership
 };
 
 class Partition {

@@ -13,10 +13,6 @@ Copies::Copies(uint32_t keys, uint32_t row_length)
       notes_(keys),
       unlinking_of_(keys) {}
 
-uint32_t Copies::find_unlinked(Key key) const {
-  return (slots_[key.value].load(std::memory_order_relaxed) & kSlot) - 1;
-}
-
 uint32_t Copies::make(Key key) {
   if ((slots_[key.value].load(std::memory_order_relaxed) & kUnlinked) != 0) {
     const uint32_t slot = find_unlinked(key);
@@ -32,6 +28,7 @@ uint32_t Copies::make(Key key) {
     std::fill_n(value(slot), stride_, 0.0f);
     std::fill_n(base(slot), stride_, 0.0f);
   }
+  notes_[slot].key = key;
   return slot;
 }
 
@@ -61,7 +58,11 @@ uint32_t Copies::unlink(Key key) {
 }
 
 void Copies::release(Key key, uint32_t unlinking) {
-  if (!is_unlinked(key, unlinking)) return;
+  if (is_unlinked(key, unlinking)) drop(key);
+}
+
+void Copies::drop(Key key) {
+  set_lasting(key, false);
   free_.push_back(find_unlinked(key));
   slots_[key.value].store(0, std::memory_order_relaxed);
 }
@@ -114,24 +115,25 @@ Rows::Rows(TableOptions options, const Place& place, const Homes& homes, const R
       stride_(row_stride(options_.spec.row_length)),
       direct_(is_direct(options_, place)),
       adapts_(options_.placement.adapts() && place.nodes > 1),
-      filled_(adapts_ || !before),
-      memory_(before && !before->adapts_ && !adapts_ ? before->memory_
-                                                     : std::make_shared<Memory>()),
+      due_(options_.spec.rows / 64 + 1),
       latches_(std::make_unique<Latches>(is_latched(options_, place))) {
   const TableSpec& spec = options_.spec;
+  const bool shares = homes.begun && before && before->adapts_ == adapts_ && !place.leaves();
+  memory_ = shares ? before->memory_ : std::make_shared<Memory>();
+  if (shares && adapts_) views_ = before->views_;
   if (!adapts_ && memory_->rows.size() == 0) {
     memory_->rows = Arena<float>(size_t{spec.rows} * stride_, place.nodes > 1);
   }
   if (memory_->changed.size() == 0) memory_->changed = Arena<uint64_t>(spec.rows / 64 + 1);
-  if (!adapts_ && !before && !starts_as_zeros(spec)) {
+  if (!adapts_ && !homes.begun && !starts_as_zeros(spec)) {
     partition_.each_of(self_, [&](Key key) {
       initialise_row(spec, key, {owned(key), spec.row_length});
     });
   }
-  for (uint32_t v = view_count(options_, place); v > 0; --v) {
-    views_.push_back(std::make_unique<Copies>(spec.rows, spec.row_length));
+  while (views_.size() < view_count(options_, place)) {
+    views_.push_back(std::make_shared<Copies>(spec.rows, spec.row_length));
   }
-  if (!adapts_) return;
+  if (!adapts_ || homes.begun) return;
   partition_.each_of(self_, [&](Key key) {
     const uint32_t slot = shelf().make(key);
     if (!starts_as_zeros(spec)) initialise_row(spec, key, {shelf().value(slot), spec.row_length});

@@ -26,7 +26,7 @@
 namespace hemiola {
 
 // The copies on a node. Its workers share them; under strict BSP each worker has its own. Costs 4
-// bytes per key, and 12 bytes and two rows per copy.
+// bytes per key, and 16 bytes and two rows per copy.
 class Copies {
   static constexpr uint32_t kOwned = uint32_t{1} << 31;
   static constexpr uint32_t kUnlinked = uint32_t{1} << 30;
@@ -100,7 +100,9 @@ class Copies {
   // Loop thread only.
   float* base(uint32_t slot) const { return bases_.data() + size_t{slot} * stride_; }
   // As find(), but also finds a copy that is unlinked and not yet released.
-  uint32_t find_unlinked(Key key) const;
+  uint32_t find_unlinked(Key key) const {
+    return (slots_[key.value].load(std::memory_order_relaxed) & kSlot) - 1;
+  }
   // Makes a slot for a key without one, filled with zeros, or relinks its unlinked slot. Workers
   // find it after publish().
   uint32_t make(Key key);
@@ -110,6 +112,11 @@ class Copies {
   // Returns the number of this unlinking. release() does nothing if the slot was relinked since.
   uint32_t unlink(Key key);
   void release(Key key, uint32_t unlinking);
+  // Frees the slot at once. REQUIRES: no worker runs.
+  void drop(Key key);
+  // The slots that were ever used, and the last key of each.
+  uint32_t slots() const { return slots_made_; }
+  Key key(uint32_t slot) const { return notes_[slot].key; }
   bool is_unlinked(Key key, uint32_t unlinking) const {
     const uint32_t entry = slots_[key.value].load(std::memory_order_relaxed);
     return (entry & kUnlinked) != 0 && unlinking_of_[(entry & kSlot) - 1] == unlinking;
@@ -128,6 +135,7 @@ class Copies {
   struct Note {
     std::atomic<int32_t> tag;
     std::atomic<uint32_t> source;  // node + 1
+    Key key;
   };
 
   Arena<std::atomic<uint32_t>> slots_;    // per key: slot + 1 and the flags above; 0: none
@@ -143,9 +151,8 @@ class Copies {
 
 class Rows {
  public:
-  // Fills the owned rows with their initial values. before: those of this node under the last
-  // membership. Rows that do not move by themselves then stay as they are in memory, and others are
-  // not filled.
+  // Fills the owned rows with their initial values, unless homes.begun. Then it shares the memory
+  // of `before`, the rows of this node under the last membership, so what stays is not copied.
   Rows(TableOptions options, const Place& place, const Homes& homes = {},
        const Rows* before = nullptr);
 
@@ -165,17 +172,30 @@ class Rows {
   bool adapts() const { return adapts_; }
   // The slots of a table that adapts, for owned rows and copies alike.
   Copies& shelf() const { return *views_[0]; }
-  // The row if this node owns it, else nullptr.
+  // The row if this node owns it and it is not due, else nullptr.
   float* if_owned(Key key) const {
-    if (!adapts_) return owns(key) ? owned(key) : nullptr;
+    if (!adapts_) return owns(key) && !due(key) ? owned(key) : nullptr;
     const Copies::Found found = shelf().look(key);
     return found.owned ? shelf().value(found.slot) : nullptr;
   }
   // REQUIRES: the table does not adapt. Then a row has the same place on all nodes.
   float* owned(Key key) const { return memory_->rows.data() + size_t{key.value} * stride_; }
   float* base() const { return memory_->rows.data(); }
-  // The constructor gave the owned rows their initial values.
-  bool filled() const { return filled_; }
+  // This node is the row's home, but has neither the row nor its owner's name yet
+  // (table/survival/restore.h). Only the loop thread sets it.
+  bool due(Key key) const {
+    return any_due() &&
+           (due_[key.value / 64].load(std::memory_order_acquire) >> (key.value % 64) & 1) != 0;
+  }
+  bool any_due() const { return dues_.load(std::memory_order_acquire) != 0; }
+  // REQUIRES: it is a change.
+  void set_due(Key key, bool due) {
+    auto& word = due_[key.value / 64];
+    word.store(word ^ uint64_t{1} << (key.value % 64), std::memory_order_release);
+    dues_.store(due ? dues_ + 1 : dues_ - 1, std::memory_order_release);
+  }
+  // The generation has ended. The shelf of a table that adapts lives on.
+  void free_copies() { views_.resize(adapts_ ? 1 : 0); }
   bool shares_memory_with(const Rows& other) const { return memory_ == other.memory_; }
   // This node owned these neighbours, and no longer does.
   void release(Key first, uint32_t count) const {
@@ -191,7 +211,9 @@ class Rows {
   }
 
   // Workers use the row where it lies for good: it does not move, and they need no copy of it.
-  bool at_home(Key key) const { return !adapts_ && !options_.staleness.strict && owns(key); }
+  bool at_home(Key key) const {
+    return !adapts_ && !options_.staleness.strict && owns(key) && !due(key);
+  }
 
   // Every row is here and no copies are needed: kernels may index base() themselves.
   bool direct() const { return direct_; }
@@ -231,14 +253,15 @@ class Rows {
   uint32_t stride_;
   bool direct_;
   bool adapts_;
-  bool filled_;
+  std::atomic<uint32_t> dues_{0};
+  Arena<std::atomic<uint64_t>> due_;  // a bit per row
   // Has a place for each row, but only owned rows cost memory.
   struct Memory {
     Arena<float> rows;
     Arena<uint64_t> changed;  // a bit per row
   };
   std::shared_ptr<Memory> memory_;
-  std::vector<std::unique_ptr<Copies>> views_;
+  std::vector<std::shared_ptr<Copies>> views_;
   std::unique_ptr<Latches> latches_;
 };
 

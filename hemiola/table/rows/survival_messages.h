@@ -9,11 +9,10 @@
 //   safe_gift    owner -> giver    rows that you gave away are safe here
 //
 //   survivor     all -> all        the generations of which I have something
-//   offer        all -> new owner  a row: from its old owner, its backup or its giver
-//   offered      all -> all        I have offered all that I have
-//   all_offered  all -> all        I have the best version of all my rows: send what is to be added
-//   add          all -> new owner  an update that the row may lack
-//   added        all -> all        I have sent all; whoever hears this from all is complete
+//   seek         home -> all       what have you of these rows?
+//   offer        all -> home       the answer: as their old owner, their backup or their giver
+//   add          any -> owner      updates that rows may lack
+//   stepped      all -> all        I have done one more step or slice (table/survival/restore.h)
 #pragma once
 
 #include "hemiola/table/rows/messages.h"
@@ -29,14 +28,23 @@ struct UnitRecord {
   uint32_t batch = 0;
 };
 
-// Among offers with the same number of moves, the highest version wins.
-enum class Version : uint32_t { given_away, backup, own };
-
-struct RowVersion {  // backup, offer: TableHead, then these, each with its units and its floats
+struct RowVersion {  // backup: TableHead, then these, each with its units and its floats
   Key key;
   uint32_t moves = 0;  // how often the row had changed its owner
-  Version version{};
   uint32_t units = 0;  // UnitRecords that follow
+};
+
+// kept: the sender still owns the row, and sends no floats.
+enum class Version : uint32_t { given_away, backup, own, kept };
+
+// offer: TableHead, then lists of these, of their units and of their floats. The first three
+// members decide, in this order, which offer is the newest.
+struct OfferRecord {
+  uint32_t generation = 0;
+  uint32_t moves = 0;
+  Version version{};
+  uint32_t index = 0;  // of the key in the `seek`
+  uint32_t units = 0;
 };
 
 struct GoneRecord {  // backup_gone: TableHead, then a list of these
@@ -49,11 +57,9 @@ struct SafeRecord {  // safe: StreamHead, then a list of these
   uint32_t rows = 0;
 };
 
-// Numbers of generations (table/survival/salvage.h); 0: none.
-struct SurvivorBody {
+struct SurvivorHead {  // an account of each generation follows
   StreamHead stream;
-  uint32_t valid = 0;   // the last in which workers ran
-  uint32_t latest = 0;  // the last of which the sender has anything
+  uint32_t valid = 0;   // the last generation in which workers ran; 0: none
   uint32_t source = 0;  // where rows that nobody has can come from (RowSource::newest)
 };
 
@@ -63,20 +69,20 @@ struct BackupEndBody {
   uint32_t whole = 0;
 };
 
-// Three lists of uint32_t follow: old ranks for which the sender vouches (Restore::tell_offered),
-// TableGeneration::received, and Homes::nodes.
-struct OfferedHead {
-  StreamHead stream;
-  uint32_t old_nodes = 0;  // 0: the sender has nothing
-  uint32_t old_rank = 0;
+// As in TableGeneration. Two lists follow: Homes::nodes, and `received`.
+struct AccountHead {
+  uint32_t number = 0, before = 0;
+  uint32_t nodes = 0, rank = 0;
   uint32_t first = 0;  // Homes::first
+  uint32_t kept = 0, vouches = 0;
 };
 
-struct AddRecord {  // add: TableHead, then a list of these, each with row_length floats
+struct AddRecord {  // add: TableHead, then lists of these and of their floats
   Key key;
   uint32_t origin = 0;  // kUnsent: was never sent, so no row contains it
   uint32_t batch = 0;
   static constexpr uint32_t kUnsent = UINT32_MAX;
+  static constexpr uint32_t kUnsafe = kUnsent - 1;  // no update: the row needs a new backup
 };
 
 }  // namespace hemiola

@@ -29,6 +29,9 @@ class TableSet {
   Rows& rows(TableId table) const { return *tables_[table.value]; }
   // Moves the rows out; the set must not be used afterwards.
   std::vector<std::unique_ptr<Rows>> take_rows() { return std::move(tables_); }
+  bool any_due() const {
+    return std::ranges::any_of(tables_, [](const auto& rows) { return rows->any_due(); });
+  }
   TableId find(std::string_view name) const;
 
   // What workers draw from; each Client makes its samplers from it.

@@ -13,7 +13,7 @@ BackupShelf::BackupShelf(const TableSet& tables) {
     shelf.stride = rows.stride();
     shelf.slots = Arena<uint32_t>(keys, true);
     shelf.rows = Arena<float>(keys * shelf.stride);
-    shelf.moves = Arena<uint32_t>(keys);
+    shelf.notes = Arena<Note>(keys);
   }
 }
 
@@ -31,35 +31,37 @@ bool BackupShelf::put(TableId table, const RowVersion& head, std::span<const Uni
       shelf.free.pop_back();
     }
   }
-  shelf.moves[slot - 1] = head.moves;
+  shelf.notes[slot - 1] = {generation_, head.moves, first_ + units_.size(), units.size()};
+  for (const UnitRecord& unit : units) units_.push_back(unit);
   vec().copy(shelf.rows.data() + size_t{slot - 1} * shelf.stride, row, shelf.length);
-  if (units.empty()) {
-    if (!shelf.units.empty()) shelf.units.erase(head.key.value);
-  } else {
-    shelf.units[head.key.value].assign(units.begin(), units.end());
+  return true;
+}
+
+bool BackupShelf::put(const Bytes& message) {
+  Reader reader(message);
+  const TableId table = reader.get<TableHead>().table;
+  if (!reader.ok() || table.value >= shelves_.size()) return false;
+  while (reader.left() > 0) {
+    const auto version = reader.get<RowVersion>();
+    const auto* units = reader.skip_all<UnitRecord>(version.units);
+    const auto* row = reader.skip_all<float>(shelves_[table.value].length);
+    if (!reader.ok()) return false;
+    const std::span all(reinterpret_cast<const UnitRecord*>(units), version.units);
+    if (!put(table, version, all, reinterpret_cast<const float*>(row))) return false;
   }
   return true;
 }
 
-void BackupShelf::go_on(std::span<const Rows* const> rows, NodeId owner, BackupShelf& newer) {
-  for (uint32_t t = 0; t < shelves_.size(); ++t) {
-    Shelf& shelf = shelves_[t];
-    if (rows[t]->adapts()) {  // all of them have come anew
-      std::swap(shelf, newer.shelves_[t]);
-      continue;
-    }
-    shelf.units.clear();  // they meant the old membership
-    for (uint32_t k = 0; k < shelf.slots.size(); ++k) {
-      uint32_t& slot = shelf.slots[k];
-      if (slot != 0 && rows[t]->partition().owner(Key{k}) != owner) {
-        shelf.free.push_back(slot);
-        --shelf.held;
-        slot = 0;
-      }
-      if (newer.shelves_[t].slots[k] == 0) continue;
-      const Found found = newer.find(TableId{t}, Key{k});
-      put(TableId{t}, {Key{k}, found.moves, Version::backup, 0}, found.units, found.row);
-    }
+void BackupShelf::begin(uint32_t generation, std::span<const Bytes> early) {
+  generation_ = generation;
+  first_ += std::exchange(units_, {}).size();
+  for (const Bytes& message : early) put(message);
+}
+
+void BackupShelf::prune(const std::vector<uint32_t>& low) {
+  for (; !units_.empty(); units_.pop_front(), ++first_) {
+    const UnitRecord& unit = units_.front();
+    if (unit.origin < low.size() && !is_later(low[unit.origin], unit.batch)) return;
   }
 }
 
@@ -67,9 +69,11 @@ BackupShelf::Found BackupShelf::find(TableId table, Key key) const {
   const Shelf& shelf = shelves_[table.value];
   const uint32_t slot = shelf.slots[key.value];
   if (slot == 0) return {};
-  Found found{shelf.moves[slot - 1], {}, shelf.rows.data() + size_t{slot - 1} * shelf.stride};
-  const auto units = shelf.units.find(key.value);
-  if (units != shelf.units.end()) found.units = units->second;
+  const Note& note = shelf.notes[slot - 1];
+  Found found{note.generation, note.moves, {}, shelf.rows.data() + size_t{slot - 1} * shelf.stride};
+  for (uint64_t at = std::max<uint64_t>(note.first, first_); at < note.first + note.units; ++at) {
+    found.units.push_back(units_[at - first_]);
+  }
   return found;
 }
 
@@ -78,9 +82,10 @@ bool BackupShelf::gone(TableId table, const GoneRecord& record) {
   Shelf& shelf = shelves_[table.value];
   if (record.key.value >= shelf.slots.size()) return false;
   uint32_t& slot = shelf.slots[record.key.value];
-  if (slot == 0 || shelf.moves[slot - 1] >= record.moves) return true;
+  if (slot == 0) return true;
+  const Note& note = shelf.notes[slot - 1];
+  if (note.generation == generation_ && note.moves >= record.moves) return true;
   shelf.free.push_back(std::exchange(slot, 0));
-  shelf.units.erase(record.key.value);
   --shelf.held;
   return true;
 }

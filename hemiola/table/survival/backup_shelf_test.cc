@@ -11,7 +11,7 @@ class BackupShelfTest : public testing::Test {
 
   bool put(uint32_t key, float value, uint32_t moves = 0, std::vector<UnitRecord> units = {}) {
     const float row[2] = {value, 0};
-    return shelf_.put(kTable, {Key{key}, moves, Version::backup, 0}, units, row);
+    return shelf_.put(kTable, {Key{key}, moves, 0}, units, row);
   }
 
   static TableOptions options() {

@@ -24,7 +24,7 @@ Backups::Backups(TableSet& tables, Streams& streams)
     if ((on_ || rows.adapts()) && logs) logs_[t] = std::make_unique<UnitLog>(keys);
     queued_.emplace_back(on_ ? (size_t{keys} + 63) / 64 : 0);
   }
-  if (on_) shelf_ = std::make_unique<BackupShelf>(tables);
+  if (on_ && !tables.homes().begun) shelf_ = std::make_shared<BackupShelf>(tables);
 }
 
 void Backups::changed(TableId table, Key key) {
@@ -45,14 +45,8 @@ void Backups::units(TableId table, Key key, std::vector<UnitRecord>& into) const
   });
 }
 
-size_t Backups::queued_bytes() const {
-  size_t bytes = 0;
-  for (const Queued& q : queue_) bytes += tables_.rows(q.table).row_length() * sizeof(float);
-  return bytes;
-}
-
-std::vector<std::pair<TableId, Key>> Backups::unsafe() const {
-  std::vector<std::pair<TableId, Key>> rows;
+RowList Backups::unsafe() const {
+  RowList rows;
   for (const Queued& q : queue_) rows.emplace_back(q.table, q.key);
   for (const Round& round : rounds_) {
     for (const Queued& q : round.rows) rows.emplace_back(q.table, q.key);
@@ -96,13 +90,14 @@ void Backups::forget_backup(TableId table, GoneRecord gone) {
 void Backups::keeps_from(NodeId origin, uint32_t low) {
   if (!is_later(low, low_[origin.value])) return;
   low_[origin.value] = low;
+  if (shelf_) shelf_->prune(low_);
   for (const auto& log : logs_) {
     if (log) log->prune(low_);
   }
 }
 
 void Backups::round(Instant now, bool hurry, Outbox& out) {
-  if (!on_ || (queue_.empty() && gone_.empty() && !owes_)) return;
+  if (!on_ || (queue_.empty() && gone_.empty())) return;
   if (rounds_.size() >= kRoundsOpen) return;
   if (now < next_round_ && !hurry) {
     if (!timer_set_) out.wake_at(MachineId::table, next_round_, kTimer);
@@ -110,7 +105,6 @@ void Backups::round(Instant now, bool hurry, Outbox& out) {
     return;
   }
   next_round_ = now + pace_;
-  owes_ = false;
   send_round(out);
 }
 
@@ -119,17 +113,16 @@ bool Backups::put_row(Writer& writer, TableId table, Key key) {
   const float* const row = rows.if_owned(key);
   if (row == nullptr || rows.options().sabotage == Sabotage::backup_skipped) return false;
   units(table, key, units_);
-  std::erase_if(units_, [](const UnitRecord& unit) { return unit.gift != 0; });
+  std::erase_if(units_, [&](const UnitRecord& unit) {
+    return unit.gift != 0 || is_later(low_[unit.origin], unit.batch);
+  });
   if (writer.size() == 0) writer.put(TableHead{{}, table});
   const uint32_t moves = rows.adapts() && moves_ ? moves_(table, key) : 0;
-  writer.put(RowVersion{key, moves, Version::backup, static_cast<uint32_t>(units_.size())});
+  writer.put(RowVersion{key, moves, static_cast<uint32_t>(units_.size())});
   for (const UnitRecord& unit : units_) writer.put(unit);
   auto* to = reinterpret_cast<float*>(writer.skip(rows.row_length() * sizeof(float)));
   LatchGuard guard(rows.latches(), row);
   vec().copy(to, row, rows.row_length());
-  if (additions_ == nullptr) return true;
-  const auto more = additions_->find({table, key});
-  if (more != additions_->end()) vec().add(to, more->second.data(), rows.row_length());
   return true;
 }
 
@@ -217,19 +210,9 @@ void Backups::report(const std::vector<uint64_t>& covers, Outbox& out) {
   tell_each(streams_, Kind::safe, out, StreamHead{}, safe);
 }
 
-bool Backups::on_backup(Reader& reader) {
-  const auto head = reader.get<TableHead>();
-  if (!reader.ok() || !shelf_ || head.table.value >= tables_.size()) return false;
-  const size_t bytes = tables_.rows(head.table).row_length() * sizeof(float);
-  while (reader.left() > 0) {
-    const auto version = reader.get<RowVersion>();
-    const auto* units = reader.skip_all<UnitRecord>(version.units);
-    const auto* row = reader.skip(bytes);
-    if (!reader.ok()) return false;
-    const std::span all(reinterpret_cast<const UnitRecord*>(units), version.units);
-    if (!shelf_->put(head.table, version, all, reinterpret_cast<const float*>(row))) return false;
-  }
-  return true;
+bool Backups::on_backup(const Bytes& message) {
+  if (on_ && !shelf_) early_.push_back(message);
+  return shelf_ ? shelf_->put(message) : on_;
 }
 
 bool Backups::on_gone(Reader& reader) {

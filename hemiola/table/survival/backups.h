@@ -56,14 +56,12 @@ class Backups {
 
   // Sends a round if it is time. hurry: without pace.
   void round(Instant now, bool hurry, Outbox& out);
-  // The next round goes even without rows: the backup learns from it that it has all.
-  void owe_round() { owes_ = true; }
   void on_timer() { timer_set_ = false; }
   // The backup has everything.
   bool idle() const { return queue_.empty() && rounds_.empty() && gone_.empty() && !sweep_; }
 
   // Messages of the node whose backups are here. False: cannot be read.
-  bool on_backup(Reader& reader);
+  bool on_backup(const Bytes& message);
   bool on_gone(Reader& reader);
   // After each message: acts on rounds that have arrived at the backup.
   void collect(Outbox& out);
@@ -81,14 +79,12 @@ class Backups {
   // Units remembered, in all tables.
   size_t units_logged() const;
 
-  void set_shelf(std::unique_ptr<BackupShelf> shelf) { shelf_ = std::move(shelf); }
-  // Until further notice rows count as if this had been added to them.
-  void set_additions(const Additions* additions) { additions_ = additions; }
-  size_t queued_bytes() const;
+  // A later generation has no shelf until workers start. Backups that come before wait here.
+  std::vector<Bytes> take_early() { return std::exchange(early_, {}); }
+  void set_shelf(std::shared_ptr<BackupShelf> shelf) { shelf_ = std::move(shelf); }
+  const std::shared_ptr<BackupShelf>& shelf() const { return shelf_; }
   // Rows whose last change may not have reached the backup.
-  std::vector<std::pair<TableId, Key>> unsafe() const;
-  const BackupShelf* shelf() const { return shelf_.get(); }
-  std::unique_ptr<BackupShelf> take_shelf() { return std::move(shelf_); }
+  RowList unsafe() const;
   std::vector<std::unique_ptr<UnitLog>> take_logs() { return std::move(logs_); }
 
  private:
@@ -137,11 +133,10 @@ class Backups {
   std::vector<uint64_t> reported_;  // by table: all before this place in the log were reported
   std::vector<SafeRecord> own_safe_;
   std::vector<UnitRecord> units_;
-  const Additions* additions_ = nullptr;
   Instant next_round_;
   bool timer_set_ = false;
-  bool owes_ = false;
-  std::unique_ptr<BackupShelf> shelf_;
+  std::vector<Bytes> early_;
+  std::shared_ptr<BackupShelf> shelf_;
 };
 
 }  // namespace hemiola

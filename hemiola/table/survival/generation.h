@@ -1,4 +1,4 @@
-// All that the tables of one node held when their generation ended. It no longer changes.
+// All that the tables of one node held when their generation ended.
 #pragma once
 
 #include <map>
@@ -25,45 +25,53 @@ struct Gift {
   std::vector<UnitRecord> more_units;
 };
 
-// What is to be added to rows, by table and key.
-using Additions = std::map<std::pair<TableId, Key>, std::vector<float>>;
+using RowList = std::vector<std::pair<TableId, Key>>;
+
+// What a generation has done to the rows before workers ran.
+struct Undo {
+  std::vector<std::span<float>> rows;
+  std::vector<float> values;  // that those had
+  RowList made;               // of tables that adapt
+
+  void save(std::span<float> row) {
+    rows.push_back(row);
+    values.insert(values.end(), row.begin(), row.end());
+  }
+  void apply(std::span<const std::unique_ptr<Rows>> tables) const;
+};
 
 struct TableGeneration {
-  struct Unsent {  // held-back updates of rows without a copy
-    TableId table;
-    Key key;
-    std::vector<float> delta;
-  };
-  struct Given {
-    TableId table;
-    Key key;
-    Gift gift;
-  };
-
   uint32_t number = 1;
+  uint32_t before = 0;  // rows or backups of that generation were still moving; 0: none
   Place place;
   Homes homes;
-  bool tracks = false;  // Rows::was_changed tells which rows may not have their initial values
-  // By old rank: the present one; nullopt: the node is gone.
-  std::vector<std::optional<NodeId>> now;
+  std::optional<NodeId> kept_by;  // the present rank of the node that had this one's backups
+  bool vouches = false;           // each row that backed() changed has a backup here
   std::vector<std::unique_ptr<Rows>> tables;
-  Additions additions;  // to these rows, if no worker had run yet
 
-  std::vector<uint32_t> received;  // by old rank: the number of its last `change` in the stream
-  std::vector<Bytes> sent;         // own `change` messages that rows or their backups may lack
-  // Tables that adapt:
-  std::vector<Arena<uint32_t>> moves;  // by table and key: how often it had moved
-  std::vector<Given> given;
-  std::vector<Unsent> unsent;
+  // If no worker had run yet.
+  Undo undo;
+  std::vector<Bytes> early_backups;
 
-  std::vector<std::unique_ptr<UnitLog>> logs;  // by table, where units were logged
-  std::unique_ptr<BackupShelf> backups;        // of the previous node's rows; or nullptr
-  bool adopts = false;  // `backups` lacks what the generation before it has, of the same node
-  std::vector<std::pair<TableId, Key>> unsafe;  // own rows whose last change may lack a backup
-  bool vouches = true;                          // rows missing in `backups` were never changed
+  // What was under way. It is needed until workers run again.
+  struct Loose {
+    std::vector<uint32_t> received;  // by rank: the number of its last `change` in the stream
+    std::vector<Bytes> sent;         // own `change` messages that rows or their backups may lack
+    RowList unsent;
+    std::vector<float> deltas;  // of those
+    RowList unsafe;             // own and given rows whose last change may lack a backup
+    std::map<std::pair<TableId, Key>, Gift> given;
+    std::vector<std::unique_ptr<UnitLog>> logs;  // by table, where units were logged
+  } loose;
 
-  bool gone(NodeId then) const { return !now[then.value]; }
-  NodeId kept_by() const { return NodeId{(place.self.value + 1) % place.nodes}; }
+  // Calls f(unit) for the updates in a row that this node owned.
+  template <class F>
+  void each_unit(TableId table, Key key, F&& f) const {
+    if (!loose.logs[table.value]) return;
+    loose.logs[table.value]->each(key, [&](const UnitLog::Entry& entry) {
+      if (!entry.gift) f(entry.unit);
+    });
+  }
   NodeId backed() const { return NodeId{(place.self.value + place.nodes - 1) % place.nodes}; }
 };
 

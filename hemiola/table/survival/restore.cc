@@ -3,385 +3,186 @@
 #include <algorithm>
 
 #include "hemiola/core/check.h"
-#include "hemiola/kernels/vec.h"
 
 namespace hemiola {
-namespace {
 
-// The offer with the highest score wins; 0: no offer.
-uint64_t score_of(const RowVersion& version) {
-  return (uint64_t{version.moves} << 2 | static_cast<uint64_t>(version.version)) + 1;
-}
-
-Version version_of(uint64_t score) { return static_cast<Version>((score - 1) & 3); }
-
-// `shelf` has the backups of the same node since `old` ended. Puts both together.
-void adopt(TableGeneration& old, std::span<const Rows* const> rows, NodeId owner,
-           std::unique_ptr<BackupShelf>& shelf) {
-  old.backups->go_on(rows, owner, *shelf);
-  shelf = std::move(old.backups);
-}
-
-uint64_t place_of(TableId table, Key key) { return uint64_t{table.value} << 32 | key.value; }
-
-}  // namespace
-
-Restore::Restore(TableSet& tables, Streams& streams, TableRestore from)
+Restore::Restore(TableSet& tables, TableRestore from, Keeper* keeper, Backups* backups)
     : tables_(tables),
-      streams_(streams),
+      keeper_(keeper),
+      backups_(backups),
+      streams_(tables.place().parties(), 0, Kind::all_offered),
       from_(std::move(from)),
       peers_(tables.place().parties()),
+      to_add_(tables.place().nodes),
       lost_(tables.size()) {
+  HEMIOLA_CHECK(tables.homes().begun);
   for (auto& generation : from_.salvage.generations) {
-    for (auto& now : generation->now) {
-      if (now) now = now->value < from_.now.size() ? from_.now[now->value] : std::nullopt;
-    }
+    auto& now = generation->kept_by;
+    if (now) now = now->value < from_.now.size() ? from_.now[now->value] : std::nullopt;
   }
-  for (uint32_t n = 0; n < peers_.size(); ++n) writers_.emplace_back(0);
-  for (uint32_t t = 0; t < tables.size(); ++t) {
-    best_.emplace_back(tables.rows(TableId{t}).partition().rows(), true);
-    written_to_.emplace_back(best_.back().size());
-  }
+  if (!from_.salvage.backups) from_.salvage.backups = std::make_shared<BackupShelf>(tables);
 }
 
-template <class Head>
-void Restore::tell_all(Kind kind, const Head& head, Outbox& out) {
-  for (uint32_t n = 0; n < peers_.size(); ++n) {
-    if (NodeId{n} != self()) tell(streams_, NodeId{n}, kind, out, head);
+bool Restore::on(const Event& event, Outbox& out) {
+  const auto* notice = std::get_if<Notice>(&event);
+  if (notice && std::holds_alternative<Connected>(*notice)) meet(out);
+  const auto* up = std::get_if<PeerUp>(&event);
+  if (up && up->again) streams_.link_again(up->peer, out);
+  const auto* arrived = std::get_if<MessageArrived>(&event);
+  if (!arrived || arrived->envelope.kind < Kind::survivor) return false;
+  const Envelope& envelope = arrived->envelope;
+  if (envelope.from.value >= peers_.size() || !streams_.accept(envelope)) return true;
+  if (!take(envelope.from, envelope.kind, Reader(envelope.body))) {
+    out.say(Level::error, "dropped an unreadable message about handing over rows");
   }
+  streams_.acknowledge(envelope.from, false, out);
+  return true;
 }
 
-void Restore::begin(Outbox& out) {
-  if (stage_ != Stage::before) return;
-  stage_ = Stage::meeting;
-  SurvivorBody body{{}, from_.salvage.valid, 0, 0};
-  for (const auto& generation : from_.salvage.generations) {
-    body.latest = std::max(body.latest, generation->number);
-  }
-  if (from_.lost_rows) body.source = from_.lost_rows->newest();
-  peers_[self().value].met = true;
-  peers_[self().value].survivor = body;
-  tell_all(Kind::survivor, body, out);
-  go_on(out);
+void Restore::post(NodeId to, Kind kind, Writer writer, Outbox& out) {
+  if (to != self()) return void(streams_.send(to, kind, std::move(writer), out));
+  HEMIOLA_CHECK(take(to, kind, Reader(std::move(writer).take())));
 }
 
-bool Restore::take(const Envelope& envelope, Outbox&) {
-  Peer& peer = peers_[envelope.from.value];
-  Reader reader(envelope.body);
-  switch (envelope.kind) {
-    case Kind::survivor:
-      peer.survivor = reader.get<SurvivorBody>();
-      peer.met = true;
-      return reader.finished();
-    case Kind::offer:
-      return on_offer(reader);
-    case Kind::offered:
-      return on_offered(peer, reader);
-    case Kind::all_offered:
-      peer.all_offered = true;
-      return true;
-    case Kind::add:
-      return on_add(reader);
-    case Kind::added:
-      peer.added = true;
-      return true;
-    default:
+// Keeps the message for go_on(). False: it cannot be read.
+bool Restore::take(NodeId from, Kind kind, Reader reader) {
+  stirred_ = true;
+  Peer& peer = peers_[from.value];
+  if (kind == Kind::survivor) return on_survivor(peer, reader);
+  if (kind == Kind::added) return ++peer.steps, true;
+  const TableId table = reader.get<TableHead>().table;
+  if (table.value >= tables_.size()) return false;
+  const TableSpec& spec = tables_.rows(table).options().spec;
+  size_t rows = 0, units = 0;
+  if (kind == Kind::offered) {
+    Seek seek{from, table, reader.get_all<Key>()};
+    if (std::ranges::any_of(seek.keys, [&](Key key) { return key.value >= spec.rows; }))
       return false;
+    asked_.push_back(std::move(seek));
+  } else if (kind == Kind::add && keeper_) {
+    Adds adds{table, reader.get_all<AddRecord>(), reader.get_all<float>(), {}};
+    for (const AddRecord& record : adds.records) {
+      if (record.key.value >= spec.rows) return false;
+      rows += record.origin != AddRecord::kUnsafe;
+    }
+    if (adds.deltas.size() != rows * spec.row_length) return false;
+    adds_.push_back(std::move(adds));
+  } else if (kind == Kind::offer && peer.offers.size() < seeks_.size()) {
+    const Seek& seek = seeks_[peer.offers.size()];
+    Offers offers{reader.get_all<OfferRecord>(), reader.get_all<UnitRecord>(),
+                  reader.get_all<float>()};
+    for (const OfferRecord& record : offers.records) {
+      if (record.index >= seek.keys.size() || table != seek.table) return false;
+      rows += record.version != Version::kept, units += record.units;
+    }
+    if (offers.rows.size() != rows * spec.row_length || offers.units.size() != units) return false;
+    peer.offers.push_back(std::move(offers));
   }
+  return reader.finished();
 }
 
-// All resume from the last generation in which workers ran. A node that was not in it is new.
-void Restore::choose() {
-  uint32_t valid = 0, latest = 0;
-  for (const Peer& peer : peers_) {
-    valid = std::max(valid, peer.survivor.valid);
-    latest = std::max(latest, peer.survivor.latest);
-  }
-  number_ = latest + 1;
-  from_.salvage.valid = valid;
-  auto& all = from_.salvage.generations;
-  if (all.size() == 2 && all[1]->number == valid && all[1]->adopts) {
-    std::vector<const Rows*> rows;
-    for (const auto& table : all[1]->tables) rows.push_back(table.get());
-    adopt(*all[0], rows, all[1]->backed(), all[1]->backups);
-  }
-  std::erase_if(all, [&](const auto& generation) { return generation->number != valid; });
-  if (all.empty()) return;
-  old_ = all.front().get();
-  HEMIOLA_CHECK(old_->tables.size() == tables_.size());
-  for (const auto& [place, delta] : std::exchange(old_->additions, {})) {
-    const Rows& rows = *old_->tables[place.first.value];
-    vec().add(rows.owned(place.second), delta.data(), rows.row_length());
-  }
+uint32_t Restore::least_steps(uint32_t nodes) const {
+  return std::ranges::min_element(std::span(peers_).first(nodes), {}, &Peer::steps)->steps;
+}
+
+void Restore::step(Outbox& out) {
+  for (NodeId n{0}; n.value < to_add_.size(); ++n.value) flush(n, out);
+  for (NodeId n{0}; n.value < parties(); ++n.value)
+    post(n, Kind::added, written(StreamHead{}), out);
 }
 
 void Restore::go_on(Outbox& out) {
-  if (stage_ == Stage::meeting && all([](const Peer& p) { return p.met; })) {
+  if (number_ == 0) {
+    if (std::ranges::any_of(peers_, [](const Peer& peer) { return !peer.survivor; })) return;
     choose();
-    stage_ = Stage::offering;
+    if (old_) send_updates(out);
+    step(out);
   }
-  if (stage_ == Stage::offering) {
-    while (!full()) {
-      if (offer_some(out)) continue;
-      tell_offered(out);
-      stage_ = Stage::waiting;
-      break;
+  const auto has_offered = [](const Peer& peer) { return !peer.offers.empty(); };
+  do {
+    stirred_ = false;
+    for (; !asked_.empty(); asked_.pop_front()) answer(asked_.front(), out);
+    for (; std::ranges::all_of(std::span(peers_).first(parties()), has_offered); ++answered_) {
+      take_offers(seeks_.front());
+      seeks_.pop_front();
+    }
+    if (!added_) take_adds(out);
+    if (added_ && keeper_ && (begun_ || !behind_) && freed_ < slices_.size()) move_slices(out);
+  } while (stirred_);
+}
+
+void Restore::move_slices(Outbox& out) {
+  for (; opened_ < slices_.size() && opened_ < slices_done() + kSlicesOpen; ++opened_) {
+    open(slices_[opened_], out);
+  }
+  const uint32_t& steps = peers_[self().value].steps;
+  for (uint32_t s = steps - kPassedOn; s < opened_ && has(slices_[s].seeks); ++s) {
+    Slice& slice = slices_[s];
+    if (!slice.sweep) slice.sweep = backups_->sweep_of_now();
+    if (backups_->sweeps() < *slice.sweep) continue;
+    // A row may have been given away before its backup went.
+    if (!slice.gift) slice.gift = keeper_->last_gift();
+    if (s == steps - kPassedOn && keeper_->gifts_safe(*slice.gift)) step(out);
+  }
+  if (whole()) say_lost(out);
+  for (; begun_ && freed_ < std::min(opened_, slices_done()); ++freed_) free(slices_[freed_]);
+  if (freed_ == slices_.size()) from_.salvage.generations.clear();
+}
+
+void Restore::open(Slice& slice, Outbox& out) {
+  const Rows& rows = tables_.rows(slice.table);
+  const bool renews = backups_->on() && (!same_keeper_ || rows.adapts());
+  std::vector<Key> due;
+  for (Key key{slice.begin}; key.value < slice.end; ++key.value) {
+    if (rows.due(key)) {
+      due.push_back(key);
+    } else if (renews && rows.was_changed(key) && rows.owns(key)) {
+      backups_->changed(slice.table, key);
     }
   }
-  Peer& own = peers_[self().value];
-  if (stage_ == Stage::waiting && !own.all_offered &&
-      all([](const Peer& p) { return p.offered; })) {
-    fill_lost(out);
-    own.all_offered = true;
-    tell_all(Kind::all_offered, StreamHead{}, out);
+  slice.seeks = seek(slice.table, due, out);
+  if (rows.options().sabotage == Sabotage::freed_too_soon) free(slice);
+}
+
+// Of the old backups only those stay that were not renewed: of fixed rows of the node before.
+void Restore::free(const Slice& slice) {
+  const Rows& rows = tables_.rows(slice.table);
+  const NodeId backed{(self().value + tables_.place().nodes - 1) % tables_.place().nodes};
+  const bool keeps = backups_->on() && !rows.adapts();
+  for (Key key{slice.begin}; key.value < slice.end; ++key.value) {
+    if (keeps && rows.partition().owner(key) == backed) continue;
+    from_.salvage.backups->gone(slice.table, {key, 0});
   }
-  if (stage_ == Stage::waiting && all([](const Peer& p) { return p.all_offered; })) {
-    table_ = 0;
-    stage_ = Stage::adding;
-  }
-  if (stage_ == Stage::adding) {
-    while (!full()) {
-      if (add_some(out)) continue;
-      own.added = true;
-      tell_all(Kind::added, StreamHead{}, out);
-      stage_ = Stage::ending;
-      break;
+  for (const auto& generation : from_.salvage.generations) {
+    Rows& then = *generation->tables[slice.table.value];
+    for (Key key{slice.begin}; !then.adapts() && key.value < slice.end; ++key.value) {
+      const Key first = key;
+      for (; key.value < slice.end && then.if_owned(key) && !rows.owns(key); ++key.value) {
+        then.set_due(key, true);
+      }
+      if (key != first) then.release(first, key.value - first.value);
     }
   }
-  done_ = stage_ == Stage::ending && all([](const Peer& p) { return p.added; });
 }
 
-bool Restore::full() const {
-  for (uint32_t n = 0; n < peers_.size(); ++n) {
-    if (NodeId{n} != self() && streams_.unacked_bytes(NodeId{n}) > kWindowBytes) return true;
-  }
-  return false;
+void Restore::begin_work() {
+  begun_ = true;
+  from_.salvage.valid = number_;
+  from_.salvage.backups->begin(number_, backups_->take_early());
+  backups_->set_shelf(from_.salvage.backups);
+  undo_ = {};
+  if (old_) std::exchange(old_, nullptr)->loose = {};
 }
 
-// ---- as a new owner
-
-// The row was this node's, is so again, and is where it was.
-bool Restore::stays(TableId table, Key key) const {
-  if (old_ == nullptr || home(table, key) != self()) return false;
-  const Rows& then = *old_->tables[table.value];
-  return then.shares_memory_with(tables_.rows(table)) && then.owns(key);
-}
-
-bool Restore::on_offer(Reader& reader) {
-  const auto head = reader.get<TableHead>();
-  if (!reader.ok() || head.table.value >= tables_.size()) return false;
-  const Rows& rows = tables_.rows(head.table);
-  while (reader.left() > 0) {
-    const auto version = reader.get<RowVersion>();
-    const std::byte* units = reader.skip_all<UnitRecord>(version.units);
-    const std::byte* row = reader.skip(rows.row_length() * sizeof(float));
-    if (!reader.ok() || version.key.value >= rows.partition().rows()) return false;
-    if (home(head.table, version.key) != self()) return false;
-    consider(head.table, version, units, reinterpret_cast<const float*>(row));
+TableSalvage Restore::give_back(std::unique_ptr<TableGeneration> own) {
+  if (own && number_ != 0) {
+    own->number = number_;
+    own->before = whole() ? 0 : pasts_.front().number;
+    own->undo = std::move(undo_);
+    own->early_backups = backups_->take_early();
+    from_.salvage.generations.push_back(std::move(own));
   }
-  return true;
-}
-
-void Restore::consider(TableId table, const RowVersion& head, const std::byte* units,
-                       const float* row) {
-  if (stays(table, head.key)) return;  // from a backup that is outdated
-  uint64_t& best = best_[table.value][head.key.value];
-  const uint64_t score = score_of(head);
-  const Rows& rows = tables_.rows(table);
-  const bool stale = rows.options().sabotage == Sabotage::stale_copy_wins;
-  if (best != 0 && (stale ? score >= best : score <= best)) return;
-  best = score;
-  written_to_[table.value][head.key.value] = true;
-  vec().copy(row_of(table, head.key), row, rows.row_length());
-  std::vector<Unit> in;
-  for (uint32_t i = 0; i < head.units; ++i) {
-    UnitRecord unit;
-    std::memcpy(&unit, units + i * sizeof unit, sizeof unit);
-    if (unit.gift == 0) in.push_back({NodeId{unit.origin}, unit.batch});
-  }
-  if (in.empty()) {
-    if (!units_.empty()) units_.erase(place_of(table, head.key));
-  } else {
-    units_[place_of(table, head.key)] = std::move(in);
-  }
-}
-
-bool Restore::on_offered(Peer& peer, Reader& reader) {
-  const auto head = reader.get<OfferedHead>();
-  const auto vouched = reader.get_all<uint32_t>();
-  peer.received = reader.get_all<uint32_t>();
-  Homes homes{reader.get_all<uint32_t>(), head.first};
-  if (!reader.finished()) return false;
-  peer.offered = true;
-  if (head.old_nodes == 0) return true;
-  peer.then = NodeId{head.old_rank};
-  old_nodes_ = head.old_nodes;
-  old_homes_ = std::move(homes);
-  vouched_.resize(std::max<size_t>(vouched_.size(), old_nodes_));
-  for (const uint32_t rank : vouched) {
-    if (rank >= old_nodes_) return false;
-    vouched_[rank] = true;
-  }
-  return true;
-}
-
-// Rows that nobody offered: if their node is here, or a backup vouches for them, they were never
-// changed, and their initial values are right. The others are lost.
-void Restore::fill_lost(Outbox& out) {
-  std::vector<bool> here(old_nodes_);  // by old rank
-  for (const Peer& peer : peers_) {
-    if (peer.then && peer.then->value < old_nodes_) here[peer.then->value] = true;
-  }
-  for (uint32_t t = 0; t < tables_.size(); ++t) {
-    const TableId table{t};
-    const Rows& rows = tables_.rows(table);
-    const TableSpec& spec = rows.options().spec;
-    const Partition old(spec.rows, std::max(1U, old_nodes_), rows.stride(), old_homes_);
-    const bool moved = rows.options().placement.adapts() && old_nodes_ > 1;
-    Lost lost{std::vector<bool>(old_nodes_)};
-    rows.partition().each_of(self(), [&](Key key) {
-      if (written_to_[t][key.value]) {
-        if (version_of(best_[t][key.value]) == Version::backup) ++recovered_.from_backups;
-        return;
-      }
-      if (stays(table, key)) return;
-      if (!rows.filled()) {
-        std::fill_n(row_of(table, key), spec.row_length, 0.0F);
-        initialise_row(spec, key, {row_of(table, key), spec.row_length});
-      }
-      const uint32_t then = old.owner(key).value;
-      if (old_nodes_ != 0 && (vouched_[then] || (here[then] && !moved))) return;
-      if (old_nodes_ != 0) lost.homes[then] = true;
-      if (fill_from_source(table, key)) {
-        written_to_[t][key.value] = true;
-        ++lost.taken;
-      } else {
-        ++lost.initial;
-      }
-    });
-    lost_[t] = lost.initial;
-    recovered_.from_checkpoint += lost.taken;
-    recovered_.initial += lost.initial;
-    say_lost(table, lost, out);
-  }
-  if (from_.lost_rows) from_.lost_rows->close();
-}
-
-bool Restore::fill_from_source(TableId table, Key key) {
-  if (!from_.lost_rows) return false;
-  if (!source_) {
-    uint32_t newest = 0;
-    for (const Peer& peer : peers_) newest = std::max(newest, peer.survivor.source);
-    source_ = from_.lost_rows->open(newest);
-  }
-  const std::span row(row_of(table, key), tables_.rows(table).row_length());
-  return !source_->empty() && from_.lost_rows->fill(table, key, row);
-}
-
-void Restore::say_lost(TableId table, const Lost& lost, Outbox& out) const {
-  std::string homes;
-  for (uint32_t n = 0; n < lost.homes.size(); ++n) {
-    if (lost.homes[n]) homes += (homes.empty() ? "" : ", ") + std::to_string(n);
-  }
-  const auto say = [&](uint64_t rows, const std::string& what) {
-    if (rows == 0) return;
-    out.say(Level::warning, std::to_string(rows) + " rows of table `" +
-                                tables_.rows(table).options().spec.name +
-                                "` were only on lost nodes (home rank " + homes + "): " + what);
-  };
-  say(lost.taken, "restored from " + source_.value_or(""));
-  say(lost.initial, "reset to their initial values");
-}
-
-bool Restore::on_add(Reader& reader) {
-  const auto head = reader.get<TableHead>();
-  if (!reader.ok() || head.table.value >= tables_.size()) return false;
-  const Rows& rows = tables_.rows(head.table);
-  while (reader.left() > 0) {
-    const auto record = reader.get<AddRecord>();
-    const std::byte* delta = reader.skip(rows.row_length() * sizeof(float));
-    if (!reader.ok() || record.key.value >= rows.partition().rows()) return false;
-    if (home(head.table, record.key) != self()) return false;
-    add(head.table, record, reinterpret_cast<const float*>(delta));
-  }
-  return true;
-}
-
-void Restore::add(TableId table, const AddRecord& head, const float* delta) {
-  if (head.origin != AddRecord::kUnsent) {
-    auto& in = units_[place_of(table, head.key)];
-    const Unit unit{NodeId{head.origin}, head.batch};
-    if (std::find(in.begin(), in.end(), unit) != in.end()) return;
-    in.push_back(unit);
-  }
-  written_to_[table.value][head.key.value] = true;
-  const uint32_t length = tables_.rows(table).row_length();
-  if (!stays(table, head.key)) return vec().add(row_of(table, head.key), delta, length);
-  std::vector<float>& sum = additions_[{table, head.key}];
-  sum.resize(length);
-  vec().add(sum.data(), delta, length);
-}
-
-void Restore::ask_for_backups(Backups& backups) const {
-  if (!backups.on()) return;
-  backups.owe_round();
-  for (uint32_t t = 0; t < best_.size(); ++t) {
-    tables_.rows(TableId{t}).partition().each_of(self(), [&](Key key) {
-      if (written_to_[t][key.value]) backups.changed(TableId{t}, key);
-    });
-  }
-  if (old_ != nullptr) back_up_what_stayed(backups);
-}
-
-bool Restore::adopts() const {
-  const uint32_t nodes = tables_.place().nodes;
-  const NodeId before{(self().value + nodes - 1) % nodes};
-  return old_ != nullptr && old_->backups && old_->now[old_->backed().value] == before;
-}
-
-void Restore::begin_work(Backups& backups) {
-  for (const auto& [place, delta] : std::exchange(additions_, {})) {
-    vec().add(row_of(place.first, place.second), delta.data(), delta.size());
-  }
-  backups.set_additions(nullptr);
-  release_what_left();
-  if (!backups.on() || !adopts()) return;
-  std::vector<const Rows*> rows;
-  for (uint32_t t = 0; t < tables_.size(); ++t) rows.push_back(&tables_.rows(TableId{t}));
-  auto shelf = backups.take_shelf();
-  const uint32_t nodes = tables_.place().nodes;
-  adopt(*old_, rows, NodeId{(self().value + nodes - 1) % nodes}, shelf);
-  backups.set_shelf(std::move(shelf));
-}
-
-void Restore::release_what_left() const {
-  for (uint32_t t = 0; old_ != nullptr && t < tables_.size(); ++t) {
-    const Rows& rows = *old_->tables[t];
-    if (!rows.shares_memory_with(tables_.rows(TableId{t}))) continue;
-    uint32_t first = 0, count = 0;
-    rows.partition().each_of(old_->place.self, [&](Key key) {
-      if (home(TableId{t}, key) == self()) return;
-      if (key.value != first + count) rows.release(Key{first}, std::exchange(count, 0));
-      if (count++ == 0) first = key.value;
-    });
-    rows.release(Key{first}, count);
-  }
-}
-
-// The same node as before has backups of most rows that stay.
-void Restore::back_up_what_stayed(Backups& backups) const {
-  const bool has = old_->tracks && old_->now[old_->kept_by().value] == backups.kept_by();
-  for (uint32_t t = 0; t < tables_.size(); ++t) {
-    const TableId table{t};
-    if (has || !tables_.rows(table).shares_memory_with(*old_->tables[t])) continue;
-    tables_.rows(table).partition().each_of(self(), [&](Key key) {
-      const bool changed = !old_->tracks || old_->tables[t]->was_changed(key);
-      if (changed && stays(table, key)) backups.changed(table, key);
-    });
-  }
-  for (const auto& [table, key] : old_->unsafe) {
-    if (stays(table, key)) backups.changed(table, key);
-  }
+  return std::move(from_.salvage);
 }
 
 }  // namespace hemiola

@@ -1,160 +1,205 @@
-// The begin of a later generation: nodes bring together what they have saved.
+// Brings the rows of earlier generations to their homes in this one.
+//
+// A node keeps in place what it still owns. Its other rows are *due* (Rows::due). It seeks a due
+// row from all nodes, and takes the newest offer: of an owner, a backup or a giver. Where rows move
+// by themselves, a living owner keeps the row and only says so. A row without an offer has never
+// changed, or is lost.
 //
 // 1. Each node says of which generations it has something. So all agree from which one to resume.
-// 2. Each offers rows to their new owners: rows that it owned, rows that it gave away and that may
-//    not have arrived, and backups of a lost node's rows. The new owner takes the offer with most
-//    moves; among equals the owner's, else the backup's, else the giver's.
-// 3. When all have offered, each sends the updates that rows may lack: sent ones, which the new
-//    owner adds unless the row's units list them, and unsent ones. So each update is in once. A
-//    node is done when all have said that they sent everything.
+// 2. Each sends the updates that rows may lack, and names the rows whose backups may be behind. The
+//    home seeks these rows. The owner adds what the row's units do not list, and renews the backup.
+// 3. All go through the keys in slices. Each seeks its due rows and renews missing backups. When
+// all
+//    have done a slice, they free what they had kept of it. So only open slices cost more memory.
 //
-// Rows that neither move by themselves nor change hands stay where they are in memory. Updates for
-// them wait until workers start.
+// Workers start before step 3 where that is possible (see choose()). Whoever needs a due row then
+// has it sought out of turn. A generation may end during step 3: each node still has what is left
+// of the generations before it, and an offer says from which one it is.
 //
-// A node that leaves takes part, but owns nothing: it may go when all are done.
+// Until workers start, all changes can be undone. So if the generation ends before it has begun,
+// the next one starts from the same. A node that leaves owns nothing, and is gone once workers
+// start.
 //
-// What a node brought is neither changed nor dropped before the end. So if the generation ends
-// before it has begun, the next one starts from the same. Messages have at most kChunkBytes, and at
-// most kWindowBytes are in flight to each node.
+// These messages have streams of their own, since those of the keeper wait for them.
 #pragma once
 
-#include <memory>
+#include <deque>
 #include <optional>
 #include <string>
 #include <unordered_map>
 #include <vector>
 
-#include "hemiola/core/machine.h"
-#include "hemiola/table/rows/table_set.h"
-#include "hemiola/table/survival/backups.h"
-#include "hemiola/table/survival/generation.h"
+#include "hemiola/table/keeper/keeper.h"
 #include "hemiola/table/survival/salvage.h"
 
 namespace hemiola {
 
 class Restore {
  public:
-  Restore(TableSet& tables, Streams& streams, TableRestore from);
+  // keeper, backups: nullptr on a node that leaves.
+  Restore(TableSet& tables, TableRestore from, Keeper* keeper = nullptr,
+          Backups* backups = nullptr);
 
-  // REQUIRES: links to all nodes are up.
-  void begin(Outbox& out);
-  // False: the message cannot be read.
-  bool take(const Envelope& envelope, Outbox& out);
-  // After each message: does what is possible by now.
+  // Sees each event. True: it was a message for this class.
+  bool on(const Event& event, Outbox& out);
+  // After each event: does what is possible by now.
   void go_on(Outbox& out);
 
-  bool done() const { return done_; }
-  // REQUIRES below: it is done.
-  uint32_t number() const { return number_; }  // of this generation
-  // Says which rows need backups.
-  void ask_for_backups(Backups& backups) const;
-  // The backups of the last generation are those of the same node, and still count.
-  bool adopts() const;
-  // Workers start, so the salvage is no longer needed.
-  void begin_work(Backups& backups);
-  // Until then: what it will add to rows.
-  const Additions& additions() const { return additions_; }
+  // Seeks those of the rows that are due. They have come when has() says so of the result.
+  uint64_t seek(TableId table, std::span<const Key> keys, Outbox& out);
+  bool has(uint64_t seeks) const { return answered_ >= seeks; }
+
+  // Workers may start once the queued backups have arrived.
+  bool ready() const { return behind_ ? added_ : whole(); }
+  void begin_work();
+  bool begun() const { return begun_; }
+  // All nodes have all their rows, and all backups.
+  bool whole() const { return added_ && slices_done() == slices_.size(); }
+
   const std::vector<uint64_t>& lost() const { return lost_; }
   const RowsRecovered& recovered() const { return recovered_; }
-  // The salvage from which it was made, for the next generation.
-  TableSalvage give_back() { return std::move(from_.salvage); }
+  // The salvage for the next generation. own: what this one leaves; nullptr on a node that leaves.
+  TableSalvage give_back(std::unique_ptr<TableGeneration> own);
 
  private:
   static constexpr size_t kChunkBytes = size_t{1} << 20;
-  static constexpr size_t kWindowBytes = size_t{4} << 20;
-  static constexpr uint32_t kKeysAtOnce = 4096;
+  static constexpr uint32_t kSlicesOpen = 4;
+  // A node's first steps: it has sent its updates, and passed on those for rows that are away.
+  static constexpr uint32_t kSent = 1, kPassedOn = 2;
 
-  enum class Stage : uint8_t { before, meeting, offering, waiting, adding, ending };
-
-  struct Peer {
-    bool met = false;
-    SurvivorBody survivor;
-    bool offered = false;
-    std::optional<NodeId> then;      // its old rank
-    std::vector<uint32_t> received;  // by old rank
-    bool all_offered = false;
-    bool added = false;
+  struct Account {
+    AccountHead head;
+    std::vector<uint32_t> homes, received;
   };
-
+  struct Offers {
+    std::vector<OfferRecord> records;
+    std::vector<UnitRecord> units;
+    std::vector<float> rows;
+  };
+  struct Peer {
+    std::optional<SurvivorHead> survivor;
+    std::vector<Account> accounts;
+    std::deque<Offers> offers;  // one for each of seeks_, as far as they have come
+    uint32_t steps = 0;
+  };
+  // Who has the rows of a node of an earlier generation.
+  enum class Cover : uint8_t { nobody, leaver, backup, itself, itself_safely };
+  struct Past {
+    uint32_t number = 0;
+    std::vector<Cover> covers;          // by rank then
+    std::vector<Partition> partitions;  // by table; empty: no rows are lost
+  };
+  struct Seek {
+    NodeId from;
+    TableId table;
+    std::vector<Key> keys;
+  };
+  struct Offer {
+    OfferRecord record;  // generation 0: none
+    NodeId from;
+    const UnitRecord* units = nullptr;
+    const float* row = nullptr;
+  };
+  struct Adds {
+    TableId table;
+    std::vector<AddRecord> records;
+    std::vector<float> deltas;
+    std::optional<uint64_t> seeks;
+  };
+  struct Slice {
+    TableId table;
+    uint32_t begin = 0, end = 0;
+    uint64_t seeks = 0;
+    std::optional<uint64_t> sweep, gift;  // it is done when these are safe
+  };
   // Rows of a table that nobody had.
   struct Lost {
-    std::vector<bool> homes;  // by old rank
-    uint64_t taken = 0;       // from the source
-    uint64_t initial = 0;
+    std::set<uint32_t> homes;  // ranks then
+    uint64_t taken = 0;        // from the source
   };
 
-  template <class F>
-  bool all(F&& f) const {
-    return std::all_of(peers_.begin(), peers_.end(), f);
+  static uint64_t place_of(TableId table, Key key) {
+    return uint64_t{table.value} << 32 | key.value;
   }
   NodeId self() const { return tables_.place().self; }
-  NodeId home(TableId table, Key key) const { return tables_.rows(table).partition().owner(key); }
-  float* row_of(TableId table, Key key) const { return tables_.rows(table).if_owned(key); }
-  bool stays(TableId table, Key key) const;
-  void release_what_left() const;
-  void back_up_what_stayed(Backups& backups) const;
-  template <class Head>
-  void tell_all(Kind kind, const Head& head, Outbox& out);
+  // The nodes that take part by now.
+  uint32_t parties() const {
+    return behind_ && added_ ? tables_.place().nodes : tables_.place().parties();
+  }
+  uint32_t least_steps(uint32_t nodes) const;
+  uint32_t slices_done() const { return least_steps(tables_.place().nodes) - kPassedOn; }
+  template <class... T>
+  void post(NodeId to, Kind kind, TableId table, Outbox& out, const std::vector<T>&... lists) {
+    post(to, kind, written(TableHead{{}, table}, lists...), out);
+  }
+  void post(NodeId to, Kind kind, Writer writer, Outbox& out);
+  bool take(NodeId from, Kind kind, Reader reader);
+  void step(Outbox& out);
+  void move_slices(Outbox& out);
+  void open(Slice& slice, Outbox& out);
+  void free(const Slice& slice);
 
+  // restore_meet.cc
+  void meet(Outbox& out);
+  static bool on_survivor(Peer& peer, Reader& reader);
   void choose();
-  bool full() const;
+  void resume_from(uint32_t valid);
+  uint32_t add_past(uint32_t number);
+  void plan(TableId table);
 
-  // Offers: own rows, given ones, backups; table by table.
-  bool offer_some(Outbox& out);
-  void offer_own(TableId table, uint32_t begin, uint32_t end, Outbox& out);
-  void offer_given(TableId table, Outbox& out);
-  void offer_backups(TableId table, uint32_t begin, uint32_t end, Outbox& out);
-  void offer(TableId table, RowVersion head, std::span<const UnitRecord> units, const float* row,
-             Outbox& out);
-  void tell_offered(Outbox& out);
-  bool on_offer(Reader& reader);
-  bool on_offered(Peer& peer, Reader& reader);
-  void consider(TableId table, const RowVersion& head, const std::byte* units, const float* row);
-  void fill_lost(Outbox& out);
-  bool fill_from_source(TableId table, Key key);
-  void say_lost(TableId table, const Lost& lost, Outbox& out) const;
+  // restore_offer.cc
+  void answer(const Seek& seek, Outbox& out);
+  Offer offer(TableId table, Key key);
+  Offer offer_gift(const Gift& gift, uint32_t length);
+  void take_offers(const Seek& seek);
+  void install(TableId table, Key key, const Offer& best);
+  bool is_lost(TableId table, Key key, uint32_t generation);
+  void fill_lost(TableId table, Key key, std::span<float> row);
+  void say_lost(Outbox& out);
 
-  // Sending the updates that rows may lack.
-  bool add_some(Outbox& out);
+  // restore_add.cc
+  void send_updates(Outbox& out);
   void resend(const Bytes& change, Outbox& out);
-  void send_unsent(Outbox& out);
-  void send_differences(TableId table, uint32_t view, uint32_t begin, uint32_t end, Outbox& out);
-  void send_add(TableId table, const AddRecord& head, const float* delta, Outbox& out);
-  bool on_add(Reader& reader);
-  void add(TableId table, const AddRecord& head, const float* delta);
-
-  Writer& writer_for(TableId table, NodeId to);
-  void flush(NodeId to, Kind kind, Outbox& out);
-  void flush_all(Kind kind, Outbox& out);
+  NodeId where(TableId table, Key key) const;
+  void send_add(TableId table, const AddRecord& record, const float* delta, Outbox& out);
+  void flush(NodeId to, Outbox& out);
+  void take_adds(Outbox& out);
+  void add(TableId table, const AddRecord& record, const float* delta);
 
   TableSet& tables_;
-  Streams& streams_;
+  Keeper* keeper_;
+  Backups* backups_;
+  Streams streams_;
   TableRestore from_;
-  TableGeneration* old_ = nullptr;  // the one to resume from; nullptr: this node was not in it
-  uint32_t number_ = 0;
-  Stage stage_ = Stage::before;
   std::vector<Peer> peers_;  // by rank, this node included
-  std::vector<Writer> writers_;
-  TableId written_;  // of the updates in writers_
+  bool stirred_ = false;     // a message has come since go_on() looked
 
-  // Progress of offering and adding.
-  uint32_t table_ = 0, view_ = 0, key_ = 0, part_ = 0;
-  size_t next_resent_ = 0;
-  bool unsent_sent_ = false;
+  uint32_t number_ = 0;             // of this generation; 0: the nodes have not met
+  TableGeneration* old_ = nullptr;  // the one to resume from, if this node was in it; until begun_
+  std::vector<Past> pasts_;         // the latest first
+  bool behind_ = false;             // slices move behind the training
+  bool inherits_ = false;           // a node whose backups are here is no member any more
+  bool same_keeper_ = true;         // the next node has the backups of rows that stay
+  bool added_ = false;              // step 2 is over
+  bool begun_ = false;
+  Undo undo_;
 
-  // As new owner, by table and key: score_of the best offer; 0: none.
-  std::vector<Arena<uint64_t>> best_;
-  std::vector<std::vector<bool>> written_to_;  // by table and key: it needs a new backup
-  Additions additions_;                        // for rows that stay
-  std::unordered_map<uint64_t, std::vector<Unit>> units_;  // by table and key: what is in the row
-  std::vector<bool> vouched_;                              // by old rank
-  uint32_t old_nodes_ = 0;
-  Homes old_homes_;
+  std::deque<Seek> asked_;  // of this node
+  std::deque<Seek> seeks_;  // by this node
+  uint64_t answered_ = 0;
+  std::vector<std::vector<bool>> sought_;  // by table and key
+  std::deque<Adds> adds_;
+  std::vector<Adds> to_add_;                       // by node
+  std::unordered_multimap<uint64_t, Unit> units_;  // by place_of(): what came with the row
+  std::vector<Slice> slices_;
+  uint32_t opened_ = 0, freed_ = 0;
+
   std::vector<uint64_t> lost_;
+  std::map<TableId, Lost> unsaid_;
   RowsRecovered recovered_;
   std::optional<std::string> source_;  // once opened: its name
   std::vector<float> scratch_;
-  bool done_ = false;
+  std::vector<UnitRecord> offered_units_;
 };
 
 }  // namespace hemiola

@@ -1,6 +1,5 @@
-// Restore: sends the updates that rows may lack.
+// Restore: the updates that rows or their backups may lack.
 #include <algorithm>
-#include <numeric>
 
 #include "hemiola/core/check.h"
 #include "hemiola/kernels/vec.h"
@@ -8,32 +7,16 @@
 
 namespace hemiola {
 
-// Sends a part of them; false: nothing is left.
-bool Restore::add_some(Outbox& out) {
-  if (old_ == nullptr) return false;
-  if (next_resent_ < old_->sent.size()) {
-    resend(old_->sent[next_resent_++], out);
-    return true;
+void Restore::send_updates(Outbox& out) {
+  const TableGeneration::Loose& loose = old_->loose;
+  for (const Bytes& change : loose.sent) resend(change, out);
+  const float* delta = loose.deltas.data();
+  for (const auto& [table, key] : loose.unsent) {
+    send_add(table, {key, AddRecord::kUnsent}, delta, out);
+    delta += tables_.rows(table).row_length();
   }
-  if (!unsent_sent_) {
-    flush_all(Kind::add, out);
-    send_unsent(out);
-    unsent_sent_ = true;
-    return true;
-  }
-  if (table_ == tables_.size()) return false;
-  const Rows& rows = *old_->tables[table_];
-  const uint32_t keys = rows.views() == 0 ? 0 : rows.partition().rows();
-  const uint32_t end = keys - key_ > kKeysAtOnce ? key_ + kKeysAtOnce : keys;
-  if (keys != 0) send_differences(TableId{table_}, view_, key_, end, out);
-  key_ = end;
-  if (key_ < keys) return true;
-  key_ = 0;
-  if (++view_ < rows.views()) return true;
-  flush_all(Kind::add, out);
-  view_ = 0;
-  ++table_;
-  return true;
+  for (const auto& [table, key] : loose.unsafe)
+    send_add(table, {key, AddRecord::kUnsafe}, nullptr, out);
 }
 
 // A fixed owner that is still here has said which changes it has. All others are sent: the new
@@ -45,63 +28,73 @@ void Restore::resend(const Bytes& change, Outbox& out) {
   auto records = RowRecords::read(reader, rows.update_form(resent.packed != 0));
   HEMIOLA_CHECK(records);
   const uint32_t rank = old_->place.self.value;
+  const NodeId owner = rows.partition().owner(records->key(0));
   for (const Peer& peer : peers_) {
-    if (rows.adapts() || peer.then != rows.partition().owner(records->key(0))) continue;
-    if (rank < peer.received.size() && !is_later(resent.stream.number, peer.received[rank])) return;
-  }
-  if (written_ != resent.table) flush_all(Kind::add, out);
-  written_ = resent.table;
-  // A batch may name a row twice: both updates are one unit.
-  std::vector<uint32_t> order(records->count());
-  std::iota(order.begin(), order.end(), 0);
-  std::stable_sort(order.begin(), order.end(),
-                   [&](uint32_t a, uint32_t b) { return records->key(a) < records->key(b); });
-  const uint32_t length = tables_.rows(resent.table).row_length();
-  for (size_t i = 0; i < order.size();) {
-    const Key key = records->key(order[i]);
-    scratch_.assign(length, 0);
-    for (; i < order.size() && records->key(order[i]) == key; ++i) {
-      vec().add(scratch_.data(), records->row(order[i]), length);
+    for (const auto& [head, homes, received] : peer.accounts) {
+      if (rows.adapts() || head.number != old_->number || head.rank != owner.value) continue;
+      if (rank < received.size() && !is_later(resent.stream.number, received[rank])) return;
     }
-    send_add(resent.table, {key, old_->place.self.value, resent.batch}, scratch_.data(), out);
+  }
+  for (size_t i = 0; i < records->count(); ++i) {
+    send_add(resent.table, {records->key(i), rank, resent.batch}, records->row(i), out);
   }
 }
 
-void Restore::send_unsent(Outbox& out) {
-  for (uint32_t t = 0; t < tables_.size(); ++t) {
-    for (const TableGeneration::Unsent& unsent : old_->unsent) {
-      if (unsent.table != TableId{t}) continue;
-      send_add(unsent.table, {unsent.key, AddRecord::kUnsent, 0}, unsent.delta.data(), out);
-    }
-    flush_all(Kind::add, out);
-  }
+NodeId Restore::where(TableId table, Key key) const {
+  const Rows& rows = tables_.rows(table);
+  return keeper_ && rows.adapts() ? keeper_->where(table, key) : rows.partition().owner(key);
 }
 
-void Restore::send_differences(TableId table, uint32_t view, uint32_t begin, uint32_t end,
-                               Outbox& out) {
-  const Rows& rows = *old_->tables[table.value];
-  const Copies& copies = rows.view(view);
-  const uint32_t length = rows.row_length();
-  scratch_.resize(length);
-  for (uint32_t k = begin; k < end; ++k) {
-    const Key key{k};
-    const uint32_t slot = copies.find_unlinked(key);
-    if (slot == Copies::kNone || copies.owns(key)) continue;
-    vec().copy(scratch_.data(), copies.value(slot), length);
-    vec().subtract(scratch_.data(), copies.base(slot), length);
-    const bool any = std::any_of(scratch_.begin(), scratch_.end(), [](float f) { return f != 0; });
-    if (any) send_add(table, {key, AddRecord::kUnsent, 0}, scratch_.data(), out);
-  }
-}
-
-void Restore::send_add(TableId table, const AddRecord& head, const float* delta, Outbox& out) {
-  const NodeId to = home(table, head.key);
-  if (to == self()) return add(table, head, delta);
+void Restore::send_add(TableId table, const AddRecord& record, const float* delta, Outbox& out) {
+  const NodeId to = where(table, record.key);
+  Adds& adds = to_add_[to.value];
   const uint32_t length = tables_.rows(table).row_length();
-  Writer& writer = writer_for(table, to);
-  writer.put(head);
-  vec().copy(reinterpret_cast<float*>(writer.skip(length * sizeof(float))), delta, length);
-  if (writer.size() >= kChunkBytes) flush(to, Kind::add, out);
+  const size_t bytes = adds.records.size() * length * sizeof(float);
+  if (adds.table != table || bytes >= kChunkBytes) flush(to, out);
+  adds.table = table;
+  adds.records.push_back(record);
+  if (delta) adds.deltas.insert(adds.deltas.end(), delta, delta + length);
+}
+
+void Restore::flush(NodeId to, Outbox& out) {
+  const Adds adds = std::exchange(to_add_[to.value], {});
+  if (!adds.records.empty()) post(to, Kind::add, adds.table, out, adds.records, adds.deltas);
+}
+
+void Restore::take_adds(Outbox& out) {
+  for (auto adds = adds_.rbegin(); adds != adds_.rend() && !adds->seeks; ++adds) {
+    std::vector<Key> keys;
+    for (const AddRecord& record : adds->records) keys.push_back(record.key);
+    adds->seeks = seek(adds->table, keys, out);
+  }
+  for (; !adds_.empty() && has(*adds_.front().seeks); adds_.pop_front()) {
+    const TableId table = adds_.front().table;
+    const float* next = adds_.front().deltas.data();
+    for (const AddRecord& record : adds_.front().records) {
+      const float* const delta = record.origin == AddRecord::kUnsafe ? nullptr : next;
+      if (delta) next += tables_.rows(table).row_length();
+      where(table, record.key) == self() ? add(table, record, delta)
+                                         : send_add(table, record, delta, out);
+    }
+  }
+  if (!adds_.empty()) return;
+  if (least_steps(parties()) == kSent && peers_[self().value].steps == kSent) step(out);
+  added_ = least_steps(parties()) >= kPassedOn;
+  if (added_) units_ = {};
+}
+
+void Restore::add(TableId table, const AddRecord& record, const float* delta) {
+  backups_->changed(table, record.key);
+  if (!delta) return;
+  const Unit unit{NodeId{record.origin}, record.batch};
+  const auto [begin, end] = units_.equal_range(place_of(table, record.key));
+  bool in = std::any_of(begin, end, [&](const auto& came) { return came.second == unit; });
+  if (old_) old_->each_unit(table, record.key, [&](Unit logged) { in |= logged == unit; });
+  if (in) return;
+  const Rows& rows = tables_.rows(table);
+  const std::span row(rows.if_owned(record.key), rows.row_length());
+  undo_.save(row);
+  vec().add(row.data(), delta, row.size());
 }
 
 }  // namespace hemiola

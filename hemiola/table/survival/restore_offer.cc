@@ -1,133 +1,182 @@
-// Restore: what a node offers to the new owners of rows.
+// Restore: a home seeks rows, all nodes offer what they have, and the home takes the newest.
 #include <algorithm>
+#include <tuple>
 
 #include "hemiola/kernels/vec.h"
 #include "hemiola/table/survival/restore.h"
 
 namespace hemiola {
+namespace {
 
-Writer& Restore::writer_for(TableId table, NodeId to) {
-  Writer& writer = writers_[to.value];
-  if (writer.size() == 0) writer.put(TableHead{{}, table});
-  return writer;
+bool is_newer(const OfferRecord& a, const OfferRecord& b) {
+  return std::tie(a.generation, a.moves, a.version) > std::tie(b.generation, b.moves, b.version);
 }
 
-void Restore::flush(NodeId to, Kind kind, Outbox& out) {
-  Writer& writer = writers_[to.value];
-  if (writer.size() == 0) return;
-  streams_.send(to, kind, std::exchange(writer, Writer(0)), out);
-}
+}  // namespace
 
-void Restore::flush_all(Kind kind, Outbox& out) {
-  for (uint32_t n = 0; n < writers_.size(); ++n) flush(NodeId{n}, kind, out);
-}
-
-// Offers one slice of keys, own rows and backups; rows given away go with a table's first slice.
-bool Restore::offer_some(Outbox& out) {
-  if (old_ == nullptr || table_ == tables_.size()) return false;
-  const TableId table{table_};
-  const uint32_t keys = old_->tables[table_]->partition().rows();
-  const uint32_t begin = key_;
-  const uint32_t end = keys - begin > kKeysAtOnce ? begin + kKeysAtOnce : keys;
-  if (begin == 0) offer_given(table, out);
-  offer_own(table, begin, end, out);
-  if (old_->backups && old_->gone(old_->backed())) offer_backups(table, begin, end, out);
-  key_ = end;
-  if (key_ == keys) {
-    flush_all(Kind::offer, out);
-    ++table_;
-    key_ = 0;
+uint64_t Restore::seek(TableId table, std::span<const Key> keys, Outbox& out) {
+  const Rows& rows = tables_.rows(table);
+  const size_t most = kChunkBytes / sizeof(float) / rows.row_length() + 1;
+  const size_t first = seeks_.size();
+  bool any = false;
+  for (const Key key : keys) {
+    if (key.value >= rows.partition().rows() || !rows.due(key)) continue;
+    any = true;
+    if (sought_[table.value][key.value]) continue;
+    sought_[table.value][key.value] = true;
+    if (seeks_.size() == first || seeks_.back().keys.size() == most)
+      seeks_.push_back({self(), table, {}});
+    seeks_.back().keys.push_back(key);
   }
-  return true;
+  for (size_t s = first; s < seeks_.size(); ++s) {
+    for (NodeId n{0}; n.value < parties(); ++n.value)
+      post(n, Kind::offered, table, out, seeks_[s].keys);
+  }
+  return any ? answered_ + seeks_.size() : 0;
 }
 
-void Restore::offer_own(TableId table, uint32_t begin, uint32_t end, Outbox& out) {
-  const Rows& rows = *old_->tables[table.value];
-  std::vector<UnitRecord> units;
-  for (uint32_t k = begin; k < end; ++k) {
-    const Key key{k};
-    if (old_->tracks && !rows.adapts() && !rows.was_changed(key)) continue;
-    if (!rows.owns(key) || stays(table, key)) continue;
-    const float* const row = rows.if_owned(key);
-    units.clear();
-    if (old_->logs[table.value]) {
-      old_->logs[table.value]->each(key, [&](const UnitLog::Entry& entry) {
-        if (!entry.gift) units.push_back({entry.unit.origin.value, 0, 0, entry.unit.batch});
-      });
+void Restore::answer(const Seek& seek, Outbox& out) {
+  const uint32_t length = tables_.rows(seek.table).row_length();
+  Offers all;
+  for (uint32_t i = 0; i < seek.keys.size(); ++i) {
+    Offer best = offer(seek.table, seek.keys[i]);
+    if (best.record.generation == 0) continue;
+    best.record.index = i;
+    // Updates are sent again only from the generation that has just ended.
+    if (old_ && best.record.generation == old_->number) {
+      best.record.units = static_cast<uint32_t>(offered_units_.size());
+      all.units.insert(all.units.end(), offered_units_.begin(), offered_units_.end());
     }
-    const uint32_t moves = rows.adapts() ? old_->moves[table.value][k] : 0;
-    offer(table, {key, moves, Version::own, 0}, units, row, out);
+    all.records.push_back(best.record);
+    if (best.row) all.rows.insert(all.rows.end(), best.row, best.row + length);
   }
+  post(seek.from, Kind::offer, seek.table, out, all.records, all.units, all.rows);
 }
 
-void Restore::offer_given(TableId table, Outbox& out) {
-  const uint32_t length = tables_.rows(table).row_length();
-  for (const TableGeneration::Given& given : old_->given) {
-    if (given.table != table) continue;
-    Reader reader(given.gift.message.span().subspan(given.gift.at));
-    const auto record = reader.get<GiveRecord>();
-    const std::byte* at = reader.skip_all<UnitRecord>(record.units);
-    const auto* sent = reinterpret_cast<const float*>(reader.skip(length * sizeof(float)));
-    std::vector<UnitRecord> units(record.units);
-    if (!units.empty()) std::memcpy(units.data(), at, units.size() * sizeof(UnitRecord));
-    units.insert(units.end(), given.gift.more_units.begin(), given.gift.more_units.end());
-    scratch_.assign(sent, sent + length);
-    if (!given.gift.more.empty()) vec().add(scratch_.data(), given.gift.more.data(), length);
-    offer(table, {given.key, given.gift.moves, Version::given_away, 0}, units, scratch_.data(),
-          out);
+// The newest that this node has of a row. Its units are in offered_units_.
+Restore::Offer Restore::offer(TableId table, Key key) {
+  const Rows& rows = tables_.rows(table);
+  if (rows.adapts() && rows.owns(key)) return {{number_, 0, Version::kept}};
+  Offer best;
+  offered_units_.clear();
+  for (const auto& generation : from_.salvage.generations) {
+    const Rows& then = *generation->tables[table.value];
+    const float* const row = then.adapts() || then.was_changed(key) ? then.if_owned(key) : nullptr;
+    if (row) best = {{generation->number, UINT32_MAX, Version::own}, {}, nullptr, row};
   }
+  if (old_ && best.record.generation == old_->number) {
+    old_->each_unit(table, key, [&](Unit unit) {
+      offered_units_.push_back({unit.origin.value, 0, 0, unit.batch});
+    });
+  } else if (old_ && old_->loose.given.contains({table, key})) {
+    best = offer_gift(old_->loose.given.at({table, key}), rows.row_length());
+  }
+  if (!inherits_) return best;
+  auto found = from_.salvage.backups->find(table, key);
+  const OfferRecord record{found.generation, found.moves, Version::backup};
+  if (!found.row || !is_newer(record, best.record)) return best;
+  offered_units_ = std::move(found.units);
+  return {record, {}, nullptr, found.row};
 }
 
-void Restore::offer_backups(TableId table, uint32_t begin, uint32_t end, Outbox& out) {
-  for (uint32_t k = begin; k < end; ++k) {
-    const auto found = old_->backups->find(table, Key{k});
-    if (found.row == nullptr) continue;
-    offer(table, {Key{k}, found.moves, Version::backup, 0}, found.units, found.row, out);
+Restore::Offer Restore::offer_gift(const Gift& gift, uint32_t length) {
+  Reader reader(gift.message.span().subspan(gift.at));
+  offered_units_ = gift.more_units;
+  for (uint32_t u = reader.get<GiveRecord>().units; u > 0; --u) {
+    if (const auto unit = reader.get<UnitRecord>(); unit.gift == 0) offered_units_.push_back(unit);
   }
+  const auto* sent = reinterpret_cast<const float*>(reader.skip(length * sizeof(float)));
+  scratch_.assign(sent, sent + length);
+  if (!gift.more.empty()) vec().add(scratch_.data(), gift.more.data(), length);
+  return {{old_->number, gift.moves, Version::given_away}, {}, nullptr, scratch_.data()};
 }
 
-void Restore::offer(TableId table, RowVersion head, std::span<const UnitRecord> units,
-                    const float* row, Outbox& out) {
-  head.units = static_cast<uint32_t>(units.size());
-  const NodeId to = home(table, head.key);
-  if (to == self()) {
-    return consider(table, head, reinterpret_cast<const std::byte*>(units.data()), row);
-  }
-  Writer& writer = writer_for(table, to);
-  writer.put(head);
-  for (const UnitRecord& unit : units) writer.put(unit);
-  const uint32_t length = tables_.rows(table).row_length();
-  vec().copy(reinterpret_cast<float*>(writer.skip(length * sizeof(float))), row, length);
-  if (writer.size() >= kChunkBytes) flush(to, Kind::offer, out);
-}
-
-// A backup vouches that rows of the lost node which it never got were never changed. It is wrong
-// about rows that had moved away; but those lack an offer only after a second death.
-void Restore::tell_offered(Outbox& out) {
-  OfferedHead head;
-  std::vector<uint32_t> vouched, received, homes;
-  if (old_ != nullptr) {
-    head.old_nodes = old_->place.nodes;
-    head.old_rank = old_->place.self.value;
-    head.first = old_->homes.first;
-    homes = old_->homes.nodes;
-    if (old_->backups && old_->vouches && old_->gone(old_->backed()))
-      vouched.push_back(old_->backed().value);
-    received = old_->received;
-  }
-  for (uint32_t n = 0; n < peers_.size(); ++n) {
-    Writer writer;
-    writer.put(head);
-    writer.put_all(std::span<const uint32_t>(vouched));
-    writer.put_all(std::span<const uint32_t>(received));
-    writer.put_all(std::span<const uint32_t>(homes));
-    if (NodeId{n} != self()) {
-      streams_.send(NodeId{n}, Kind::offered, std::move(writer), out);
-    } else {
-      const Bytes own = std::move(writer).take();
-      Reader reader(own);
-      on_offered(peers_[n], reader);
+void Restore::take_offers(const Seek& seek) {
+  const Rows& rows = tables_.rows(seek.table);
+  const bool stale = rows.options().sabotage == Sabotage::stale_copy_wins;
+  std::vector<Offer> bests(seek.keys.size());
+  for (NodeId n{0}; n.value < parties(); ++n.value) {
+    const Offers& offers = peers_[n.value].offers.front();
+    Offer next{{}, n, offers.units.data(), offers.rows.data()};
+    for (const OfferRecord& record : offers.records) {
+      next.record = record;
+      Offer& best = bests[record.index];
+      if (best.record.generation == 0 || is_newer(record, best.record) != stale) best = next;
+      next.units += record.units;
+      if (record.version != Version::kept) next.row += rows.row_length();
     }
+  }
+  for (size_t i = 0; i < bests.size(); ++i) install(seek.table, seek.keys[i], bests[i]);
+  for (uint32_t n = 0; n < parties(); ++n) peers_[n].offers.pop_front();
+}
+
+void Restore::install(TableId table, Key key, const Offer& best) {
+  Rows& rows = tables_.rows(table);
+  if (best.record.version == Version::kept) {
+    keeper_->found(table, key, best.from);
+    return rows.set_due(key, false);
+  }
+  const uint32_t slot = rows.adapts() ? rows.shelf().make(key) : 0;
+  const std::span row(rows.adapts() ? rows.shelf().value(slot) : rows.owned(key),
+                      rows.row_length());
+  const auto had = [&](const auto& then) {
+    return then->tables[table.value]->if_owned(key) == row.data();
+  };
+  if (!begun_ && rows.adapts()) undo_.made.emplace_back(table, key);
+  if (!begun_ && std::ranges::any_of(from_.salvage.generations, had)) undo_.save(row);
+  const bool lost = is_lost(table, key, best.record.generation);
+  if (lost || best.record.generation == 0) {
+    std::ranges::fill(row, 0.0F);
+    initialise_row(rows.options().spec, key, row);
+    if (lost) fill_lost(table, key, row);
+  } else {
+    vec().copy(row.data(), best.row, row.size());
+    recovered_.from_backups += !behind_ && best.record.version == Version::backup;
+    for (const UnitRecord& unit : std::span(best.units, added_ ? 0 : best.record.units)) {
+      units_.emplace(place_of(table, key), Unit{NodeId{unit.origin}, unit.batch});
+    }
+  }
+  if (lost || best.record.generation != 0) backups_->changed(table, key);
+  if (rows.adapts()) rows.shelf().publish_owned(key, slot);
+  rows.set_due(key, false);
+}
+
+// After that generation the row may have changed on a node of which nothing is left.
+bool Restore::is_lost(TableId table, Key key, uint32_t generation) {
+  for (const Past& past : pasts_) {
+    if (past.partitions.empty() || (generation != 0 && past.number <= generation)) continue;
+    const uint32_t home = past.partitions[table.value].owner(key).value;
+    const bool moved = tables_.rows(table).options().placement.adapts();
+    if (!moved && past.covers[home] != Cover::nobody) continue;
+    unsaid_[table].homes.insert(home);
+    return true;
+  }
+  return false;
+}
+
+void Restore::fill_lost(TableId table, Key key, std::span<float> row) {
+  if (from_.lost_rows && !source_) {
+    uint32_t newest = 0;
+    for (const Peer& peer : peers_) newest = std::max(newest, peer.survivor->source);
+    source_ = from_.lost_rows->open(newest);
+  }
+  const bool taken = source_ && !source_->empty() && from_.lost_rows->fill(table, key, row);
+  ++(taken ? unsaid_[table].taken : lost_[table.value]);
+  ++(taken ? recovered_.from_checkpoint : recovered_.initial);
+}
+
+void Restore::say_lost(Outbox& out) {
+  if (from_.lost_rows) std::exchange(from_.lost_rows, nullptr)->close();
+  for (const auto& [table, lost] : std::exchange(unsaid_, {})) {
+    std::string homes;
+    for (const uint32_t n : lost.homes) homes += (homes.empty() ? "" : ", ") + std::to_string(n);
+    const std::string text = " rows of table `" + tables_.rows(table).options().spec.name +
+                             "` were only on lost nodes (home rank " + homes + "): ";
+    const auto say = [&](uint64_t rows, const std::string& what) {
+      if (rows != 0) out.say(Level::warning, std::to_string(rows) + text + what);
+    };
+    say(lost.taken, "restored from " + source_.value_or(""));
+    say(lost_[table.value], "reset to their initial values");
   }
 }
 

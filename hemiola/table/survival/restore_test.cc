@@ -2,6 +2,7 @@
 
 #include <numeric>
 
+#include "hemiola/core/random.h"
 #include "hemiola/table/generations_for_test.h"
 
 namespace hemiola {
@@ -13,6 +14,24 @@ class RestoreTest : public GenerationsTest {
     RowsRecovered all;
     for (const auto& machine : machines_) all += machine->rows_recovered();
     return all;
+  }
+
+  // Row k is k.
+  void start_large(const char* placement, uint32_t rows) {
+    start({.nodes = 4, .copies = 2, .placement = placement, .rows = rows, .large_bytes = 200});
+    for (uint32_t k = 0; k < rows; ++k) push(0, {Key{k}}, static_cast<float>(k));
+    settle();
+  }
+  // Workers start as soon as they may. Returns the bytes that were sent before.
+  size_t pause() {
+    size_t bytes = 0;
+    for (uint32_t i = 0; std::ranges::count(ready_, 0) != 0 && i < 100'000; ++i) {
+      const Line line{i % parties(), i / parties() % parties()};
+      if (!lines_[line].empty()) bytes += lines_[line].front().body.size();
+      let(line.first, line.second);
+    }
+    start_workers();
+    return bytes;
   }
 };
 
@@ -217,6 +236,87 @@ TEST_F(RestoreTest, A_generation_that_ended_before_it_began_is_made_again_from_t
     EXPECT_EQ(value(2), 1) << steps;
     EXPECT_EQ(value(3), 1) << steps;
   }
+}
+
+TEST_F(RestoreTest, The_pause_of_a_death_a_join_or_a_leave_does_not_grow_with_the_rows) {
+  for (const char* placement : {"static", "relocate"}) {
+    for (const int what : {0, 1, 2}) {
+      std::vector<size_t> bytes;
+      for (const uint32_t rows : {100, 1000}) {
+        start_large(placement, rows);
+        if (what == 0) change({0, 2, 3});
+        if (what == 1) change({0, 1, 2, 3}, 1);
+        if (what == 2) change({0, 2, 3}, 0, nullptr, {1});
+        bytes.push_back(pause());
+        settle();
+        for (uint32_t k = 0; k < rows; ++k) ASSERT_EQ(value(k), static_cast<float>(k));
+      }
+      EXPECT_EQ(bytes[0], bytes[1]) << placement << what;
+    }
+  }
+}
+
+TEST_F(RestoreTest, A_row_that_a_worker_needs_comes_out_of_turn) {
+  start_large("static", 1000);
+  change({0, 2, 3});
+  pause();
+  const uint32_t home = sets_[0]->rows(kTable).partition().owner(Key{997}).value;
+  ASSERT_TRUE(sets_[home]->rows(kTable).due(Key{997}));
+  const FetchCall& call = fetch((home + 1) % 3, 997);
+  for (uint32_t i = 0; i < 100; ++i) let(i % 3, i / 3 % 3);
+  ASSERT_EQ(call.done, 1);
+  EXPECT_EQ(*copy((home + 1) % 3, 997), 997);
+  for (uint32_t n = 0; n < 3; ++n) EXPECT_EQ(owned(n, 993), nullptr);
+}
+
+TEST_F(RestoreTest, A_row_that_had_moved_keeps_its_owner_and_its_place) {
+  start_large("relocate", 100);
+  want(0, 6);
+  settle();
+  const float* const before = owned(0, 6);
+  ASSERT_NE(before, nullptr);
+  push(3, {Key{6}}, 10);
+  change_and_start({0, 2, 3});
+  push(2, {Key{6}}, 100);
+  settle();
+  ASSERT_EQ(owned(0, 6), before);
+  EXPECT_EQ(value(6), 116);
+}
+
+// Node 0 stays and pushes. The others die, leave and join while rows still move.
+TEST_F(RestoreTest, No_row_goes_back_unless_the_nodes_say_so) {
+  uint32_t with_loss = 0;
+  for (uint64_t seed = 1; seed <= 200; ++seed) {
+    Random random(seed);
+    const auto below = [&](size_t n) { return static_cast<uint32_t>(random.below(n)); };
+    start_large(seed % 2 ? "static" : "relocate", 60);
+    std::vector<float> sums(60);
+    std::iota(sums.begin(), sums.end(), 0.0F);
+    uint64_t lost = 0, deaths = 0, wrong = 0;
+    for (int changes = 0; changes < 4; ++changes) {
+      std::vector<uint32_t> stay{0}, leave;
+      for (uint32_t n = 1; n < machines_.size(); ++n) {
+        if (random.chance(0.15) && ++deaths) continue;
+        (random.chance(0.15) ? leave : stay).push_back(n);
+      }
+      change(stay, below(2), nullptr, leave);
+      pause();
+      lost += recovered().initial;
+      for (uint32_t i = below(400); i > 0; --i) {
+        const uint32_t node = below(parties()), key = below(60);
+        let(node, below(parties()));
+        if (i % 8 != 0 || parties() == 1 || sets_[node]->rows(kTable).due(Key{key})) continue;
+        node == 0 ? (++sums[key], push(0, {Key{key}})) : want(node, key);
+      }
+    }
+    settle();
+    for (uint32_t k = 0; k < 60; ++k) wrong += value(k) != sums[k];
+    ASSERT_LE(wrong, lost) << seed;
+    ASSERT_TRUE(lost == 0 || deaths > 0) << seed;
+    with_loss += lost != 0;
+  }
+  EXPECT_GT(with_loss, 10u);
+  EXPECT_LT(with_loss, 150u);
 }
 
 TEST_F(RestoreTest, Lost_links_do_no_harm) {

@@ -1,13 +1,16 @@
 #include "hemiola/table/survival/salvage.h"
 
-#include "hemiola/table/survival/generation.h"
+#include <algorithm>
 
 namespace hemiola {
 
-TableSalvage::TableSalvage() = default;
-TableSalvage::~TableSalvage() = default;
-TableSalvage::TableSalvage(TableSalvage&&) noexcept = default;
-TableSalvage& TableSalvage::operator=(TableSalvage&&) noexcept = default;
+void Undo::apply(std::span<const std::unique_ptr<Rows>> tables) const {
+  const float* value = values.data() + values.size();
+  for (auto row = rows.rbegin(); row != rows.rend(); ++row) {
+    std::copy_n(value -= row->size(), row->size(), row->data());
+  }
+  for (const auto& [table, key] : made) tables[table.value]->shelf().drop(key);
+}
 
 std::span<const std::unique_ptr<Rows>> tables_of(const TableSalvage& salvage) {
   if (salvage.generations.empty()) return {};

@@ -1,8 +1,8 @@
 // How tables survive a change of the membership: a generation of machines ends, another begins.
 //
 // When a node dies, leaves or joins, each node parks its workers, takes the salvage from its table
-// machine and destroys the machine. The new machines start from the salvage, and trade before
-// workers continue (table/survival/restore.h): rows go to their new owners, rows of dead nodes come
+// machine and destroys the machine. The new machines start from the salvage
+// (table/survival/restore.h): rows go to their new owners, rows of dead nodes come
 // from their backups, and updates that were in flight are added once.
 //
 // With copies = 2 a single death loses only what the dead node's own workers changed in place since
@@ -17,28 +17,21 @@
 #include <vector>
 
 #include "hemiola/core/machine.h"
-#include "hemiola/core/types.h"
+#include "hemiola/table/survival/generation.h"
 
 namespace hemiola {
 
-struct TableGeneration;  // table/survival/generation.h
-
 // What a node saved from its tables, their rows included; empty if it is new.
-class TableSalvage {
- public:
-  TableSalvage();
-  ~TableSalvage();
-  TableSalvage(TableSalvage&&) noexcept;
-  TableSalvage& operator=(TableSalvage&&) noexcept;
-
-  // Usually one. Two if the last generation ended before workers ran here: this node cannot know
-  // from which one to resume, and the nodes find out together.
+struct TableSalvage {
+  // The oldest first. Usually one; more if rows were still moving. If the last ended before workers
+  // ran here, this node cannot know whether it counts, and the nodes find out together.
   std::vector<std::unique_ptr<TableGeneration>> generations;
+  std::shared_ptr<BackupShelf> backups;
   uint32_t valid = 0;  // the last generation in which workers ran, as known here
 };
 
 // The rows among it; none if the node is new.
-std::span<const std::unique_ptr<class Rows>> tables_of(const TableSalvage& salvage);
+std::span<const std::unique_ptr<Rows>> tables_of(const TableSalvage& salvage);
 
 // A table machine from whose state the next generation starts.
 class TableSurvivor : public Machine {
