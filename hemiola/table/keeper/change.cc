@@ -10,12 +10,14 @@
 
 namespace hemiola {
 
-Keeper::Batch::Batch(Keeper& keeper, TableId table, bool whole)
+Keeper::Batch::Batch(Keeper& keeper, TableId table, bool whole, size_t rows)
     : keeper_(keeper),
       table_(table),
       book_(keeper.books_[table.value]),
       packed_(book_.rows->options().coding.lossy() && !whole),
-      form_(book_.rows->update_form(packed_)) {}
+      form_(book_.rows->update_form(packed_)),
+      expected_(1024 + std::min(kChunkBytes,
+                                rows * RowRecords::size_of(form_) * 5 / 4 / keeper.place_.nodes)) {}
 
 // Begins a record and returns the place of its row.
 std::byte* Keeper::Batch::record(Key key, NodeId to) {
@@ -26,7 +28,7 @@ std::byte* Keeper::Batch::record(Key key, NodeId to) {
   }
   Writer& writer = writers_[to.value];
   if (writer.size() == 0) {
-    writer = Writer(1024);
+    writer = Writer(expected_);
     writer.put(ChangeHead{
         {}, book_.table, keeper_.place_.self, *number_, packed_, keeper_.clock_, keeper_.author_});
   }
@@ -112,7 +114,7 @@ void Keeper::flush(WorkerId worker, Clock clock, DirtyKeys& dirty, Outbox& out) 
   author_ = worker, clock_ = clock;
   const TableId table = book_of(dirty.table, worker);
   const Copies& shelf = *books_[table.value].shelf;
-  Batch batch(*this, table, dirty.whole);
+  Batch batch(*this, table, dirty.whole, dirty.keys.size());
   for (size_t i = 0; i < dirty.keys.size(); ++i) {
     shelf.prefetch(dirty.keys, i);
     flush_row(batch, table, dirty.keys[i], out);
@@ -287,7 +289,9 @@ bool Keeper::add_fixed(const Bytes& body) {
   Book& book = books_[head.table.value];
   auto records = RowRecords::read(reader, book.rows->update_form(head.packed != 0));
   for (size_t i = 0; i < records->count(); ++i) {
-    book.prefetch_owned(records->key(std::min(i + Copies::kAhead, records->count() - 1)));
+    const Key later = records->key(std::min(i + Copies::kAhead, records->count() - 1));
+    book.prefetch_owned(later);
+    backups_.prefetch(book.table, later);
     const Key key = records->key(i);
     if (key.value >= book.flags.size() || !book.rows->owns(key)) return false;
     add_change(book, head, key, key.value, records->row(i));
@@ -447,6 +451,7 @@ bool Keeper::on_renew(NodeId from, Reader& reader, Outbox& out) {
   const Copies& shelf = *book->shelf;
   const auto keys = records->keys();
   if (!valid(*book, keys)) return false;
+  index_unseen(from);
   for (size_t i = 0; i < keys.size(); ++i) {
     shelf.prefetch(keys, i);
     const Key key = keys[i];

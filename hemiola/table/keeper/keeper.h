@@ -167,12 +167,23 @@ class Keeper {
     [[gnu::always_inline]] void prefetch_owned(Key key) const {
       if (!fixed || key.value >= flags.size()) return;
       holders.prefetch(key.value);
-      for (uint32_t c = 0; c < rows->row_length(); c += 16)
-        __builtin_prefetch(owned(key.value) + c);
+      prefetch_row(owned(key.value), rows->row_length());
     }
   };
 
+  // Finds keys in a `change` or a `taken` that a peer has not acknowledged.
+  struct Unseen {
+    ChangeHead head;
+    bool taken = false;
+    Bytes body;
+    // An open hash table of keys, each with the place of its row in the body; 0: free.
+    std::vector<std::pair<Key, uint32_t>> places;
+    size_t first(Key key) const { return uint64_t{key.value * 0x9e3779b1U} * places.size() >> 32; }
+    size_t next(size_t at) const { return at + 1 == places.size() ? 0 : at + 1; }
+  };
+
   struct Peer {
+    std::deque<Unseen> unseen;  // as of its last `give` or `renew`
     // Rows given to the peer whose `taken` has not arrived, and how many times each was given.
     std::unordered_map<uint64_t, uint32_t> windows;
     std::vector<std::vector<Key>> pending;  // by table: rows to renew
@@ -223,7 +234,8 @@ class Keeper {
   class Batch {
    public:
     // whole: sends floats; else the table's coding, and the copies keep what that drops.
-    Batch(Keeper& keeper, TableId table, bool whole);
+    // rows: how many it may get.
+    Batch(Keeper& keeper, TableId table, bool whole, size_t rows = 0);
     // REQUIRES: whole.
     void add(Key key, const float* delta, NodeId to, bool loose, Outbox& out);
     void add_delta(Key key, uint32_t slot, NodeId to, bool loose, Outbox& out);
@@ -242,6 +254,7 @@ class Keeper {
     Book& book_;
     const bool packed_;
     const RowForm& form_;
+    const size_t expected_;        // bytes for a node
     std::vector<Writer> writers_;  // by node
     std::optional<uint32_t> number_;
     size_t before_ = 0;
@@ -314,7 +327,7 @@ class Keeper {
                   NodeId from);
   const float* with_unseen(TableId table, Key key, const float* fresh, NodeId from, bool all);
   void refresh(Book& book, uint32_t slot, const float* fresh);
-  void index_message(Streams::Sent& message);
+  void index_unseen(NodeId from);
   bool on_taken(NodeId from, Reader& reader);
   void remember(const Giving& giving);
   void forget_gift(TableId table, Key key);

@@ -103,6 +103,7 @@ bool Keeper::on_give(NodeId from, Reader& reader, Outbox& out) {
       all && book->fixed ? RowRecords::read(ahead, book->rows->read_form()) : std::nullopt;
   const auto keys = records ? records->keys() : std::vector<Key>{};
   all = all && valid(*book, keys);
+  if (all && !book->strict) index_unseen(from);
   for (size_t i = 0; all && reader.left() > 0; ++i) {
     book->shelf->prefetch(keys, i);
     const auto record =
@@ -208,50 +209,52 @@ const float* Keeper::with_unseen(TableId table, Key key, const float* fresh, Nod
                                  bool all) {
   const uint32_t length = books_[table.value].rows->row_length();
   const float* const sent = fresh;
-  for (Streams::Sent& message : streams_.unacked(from)) {
-    if (message.kind != Kind::change && message.kind != Kind::taken) continue;
-    index_message(message);
-    if (message.table != table || (!all && message.origin != place_.self)) continue;
-    const auto [begin, end] = message.index.equal_range(key.value);
-    if (begin == end) continue;
-    if (message.kind == Kind::taken) {
-      fresh = sent;
-      unseen_.clear();
-      continue;
+  for (const Unseen& message : peers_[from.value].unseen) {
+    const ChangeHead& head = message.head;
+    if (head.table != table || (!all && head.origin != place_.self)) continue;
+    for (size_t at = message.first(key); message.places[at].second != 0; at = message.next(at)) {
+      if (message.places[at].first != key) continue;
+      if (message.taken) {
+        fresh = sent;
+        unseen_.clear();
+        break;
+      }
+      if (fresh == sent) scratch_.assign(sent, sent + length);
+      fresh = scratch_.data();
+      const RowForm& form = books_[table.value].rows->update_form(head.packed != 0);
+      const std::byte* const row = message.body.data() + message.places[at].second;
+      vec().add(scratch_.data(), packer_.get(form, row), length);
+      if (all) unseen_.push_back({head.origin.value, 0, 0, head.batch});
     }
-    if (fresh == sent) scratch_.assign(sent, sent + length);
-    const bool packed = Reader(message.body).get<ChangeHead>().packed != 0;
-    const RowForm* const form = &books_[table.value].rows->update_form(packed);
-    for (auto record = begin; record != end; ++record) {
-      const std::byte* at = message.body.data() + record->second;
-      vec().add(scratch_.data(), packer_.get(*form, at), length);
-      if (all) unseen_.push_back({message.origin.value, 0, 0, message.batch});
-    }
-    fresh = scratch_.data();
   }
   return fresh;
 }
 
-void Keeper::index_message(Streams::Sent& message) {
-  if (message.indexed) return;
-  message.indexed = true;
-  Reader reader(message.body);
-  if (message.kind == Kind::taken) {
-    message.table = reader.get<TableHead>().table;
-    message.origin = place_.self;
-    for (const Key key : reader.get_all<Key>()) message.index.emplace(key.value, 0);
-    return;
-  }
-  const auto head = reader.get<ChangeHead>();
-  message.table = head.table;
-  message.origin = head.origin;
-  message.batch = head.batch;
-  if (message.table.value >= books_.size()) return;
-  const RowForm& form = books_[message.table.value].rows->update_form(head.packed != 0);
-  size_t at = sizeof(ChangeHead);
-  const auto records = RowRecords::read(reader, form);
-  for (size_t i = 0; i < records->count(); ++i, at += RowRecords::size_of(form)) {
-    message.index.emplace(records->key(i).value, static_cast<uint32_t>(at + sizeof(Key)));
+// Brings Peer::unseen up to date.
+void Keeper::index_unseen(NodeId from) {
+  auto& all = peers_[from.value].unseen;
+  while (!all.empty() && streams_.has(from, all.front().head.stream.number)) all.pop_front();
+  for (const Streams::Sent& sent : streams_.unacked(from)) {
+    if (sent.kind != Kind::change && sent.kind != Kind::taken) continue;
+    if (!all.empty() && !is_later(sent.number, all.back().head.stream.number)) continue;
+    Unseen& message = all.emplace_back(Unseen{{}, sent.kind == Kind::taken, sent.body, {}});
+    Reader reader(sent.body);
+    size_t row_bytes = 0;
+    if (message.taken) {
+      const auto head = reader.get<TableHead>();
+      message.head = {head.stream, head.table, place_.self};
+      reader.get<uint32_t>();  // the number of keys
+    } else {
+      const ChangeHead& head = message.head = reader.get<ChangeHead>();
+      row_bytes = books_[head.table.value].rows->update_form(head.packed != 0).bytes();
+    }
+    message.places.resize(1 + 3 * reader.left() / (sizeof(Key) + row_bytes));
+    for (; reader.left() > 0; reader.skip(row_bytes)) {
+      const Key key = reader.get<Key>();
+      size_t at = message.first(key);
+      while (message.places[at].second != 0) at = message.next(at);
+      message.places[at] = {key, static_cast<uint32_t>(sent.body.size() - reader.left())};
+    }
   }
 }
 

@@ -25,6 +25,10 @@
 
 namespace hemiola {
 
+[[gnu::always_inline]] inline void prefetch_row(const float* row, size_t floats) {
+  for (size_t c = 0; c < std::min<size_t>(floats, 128); c += 16) __builtin_prefetch(row + c);
+}
+
 // The copies on a node. Its workers share them; under strict BSP each worker has its own. Costs 4
 // bytes per key, and 16 bytes and two rows per copy.
 class Copies {
@@ -91,9 +95,9 @@ class Copies {
     if (at + kAhead >= keys.size()) return;
     const uint32_t slot = slots_[keys[at + kAhead].value].load(std::memory_order_relaxed);
     if (slot == 0) return;
-    __builtin_prefetch(value((slot & kSlot) - 1));
+    prefetch_row(value((slot & kSlot) - 1), stride_);
     if (is_owned(slot)) return;
-    __builtin_prefetch(base((slot & kSlot) - 1));
+    prefetch_row(base((slot & kSlot) - 1), stride_);
     __builtin_prefetch(&notes_[(slot & kSlot) - 1]);
   }
 

@@ -53,6 +53,10 @@ class UnitLog {
     }
   }
 
+  [[gnu::always_inline]] void prefetch(Key key) const {
+    if (key.value < last_.size()) __builtin_prefetch(&last_[key.value]);
+  }
+
   // The row moves away; its new owner reports its units from now on.
   void move_away(Key key);
 

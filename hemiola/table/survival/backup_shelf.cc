@@ -41,13 +41,25 @@ bool BackupShelf::put(const Bytes& message) {
   Reader reader(message);
   const TableId table = reader.get<TableHead>().table;
   if (!reader.ok() || table.value >= shelves_.size()) return false;
+  const Shelf& shelf = shelves_[table.value];
+  std::vector<std::pair<RowVersion, const UnitRecord*>> records;
   while (reader.left() > 0) {
     const auto version = reader.get<RowVersion>();
-    const auto* units = reader.skip_all<UnitRecord>(version.units);
-    const auto* row = reader.skip_all<float>(shelves_[table.value].length);
-    if (!reader.ok()) return false;
-    const std::span all(reinterpret_cast<const UnitRecord*>(units), version.units);
-    if (!put(table, version, all, reinterpret_cast<const float*>(row))) return false;
+    records.emplace_back(
+        version, reinterpret_cast<const UnitRecord*>(reader.skip_all<UnitRecord>(version.units)));
+    reader.skip_all<float>(shelf.length);
+    if (!reader.ok() || version.key.value >= shelf.slots.size()) return false;
+    __builtin_prefetch(&shelf.slots[version.key.value]);
+  }
+  for (size_t i = 0; i < records.size(); ++i) {
+    const Key later = records[std::min(i + Copies::kAhead, records.size() - 1)].first.key;
+    if (const size_t slot = shelf.slots[later.value]) {
+      prefetch_row(&shelf.rows[(slot - 1) * shelf.stride], shelf.length);
+      __builtin_prefetch(&shelf.notes[slot - 1]);
+    }
+    const auto& [version, units] = records[i];
+    put(table, version, {units, version.units},
+        reinterpret_cast<const float*>(units + version.units));
   }
   return true;
 }

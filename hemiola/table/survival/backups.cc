@@ -116,7 +116,12 @@ bool Backups::put_row(Writer& writer, TableId table, Key key) {
   std::erase_if(units_, [&](const UnitRecord& unit) {
     return unit.gift != 0 || is_later(low_[unit.origin], unit.batch);
   });
-  if (writer.size() == 0) writer.put(TableHead{{}, table});
+  if (writer.size() == 0) {
+    const size_t each =
+        rows.row_length() * sizeof(float) + sizeof(RowVersion) + 4 * sizeof(UnitRecord);
+    writer = Writer(std::min(kChunkBytes, sweep_->left * each) + 2 * each);
+    writer.put(TableHead{{}, table});
+  }
   const uint32_t moves = rows.adapts() && moves_ ? moves_(table, key) : 0;
   writer.put(RowVersion{key, moves, static_cast<uint32_t>(units_.size())});
   for (const UnitRecord& unit : units_) writer.put(unit);
@@ -142,6 +147,10 @@ void Backups::send_round(Outbox& out) {
     streams_.send(kept_by(), Kind::backup, std::exchange(writer, Writer(0)), out);
   };
   for (; sweep_->left > 0 && bytes < kRoundBytes; --sweep_->left) {
+    const Queued later = queue_[std::min(Copies::kAhead, queue_.size() - 1)];
+    const Rows& rows = tables_.rows(later.table);
+    if (const float* row = rows.if_owned(later.key)) prefetch_row(row, rows.row_length());
+    prefetch(later.table, later.key);
     const Queued next = queue_.front();
     queue_.pop_front();
     queued_[next.table.value][next.key.value / 64] &= ~(uint64_t{1} << (next.key.value % 64));

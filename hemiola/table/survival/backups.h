@@ -41,6 +41,10 @@ class Backups {
     logs_[table.value]->add(key, unit);
   }
 
+  [[gnu::always_inline]] void prefetch(TableId table, Key key) const {
+    if (logs_[table.value]) logs_[table.value]->prefetch(key);
+  }
+
   // The row moves away: writes its units, which the new owner reports from now on.
   uint32_t give(TableId table, Key key, Writer& writer);
   // `giver` has given this node the row, in its move number `moves`.
