@@ -251,6 +251,7 @@ void Run::look_at_keeper() {
   const Epoch kept = world_->stored_view().epoch;
   if (kept_ == Epoch{0} && kept == Epoch{1}) watch_.begin_anew();
   kept_ = kept;
+  outcome_.most_nodes = std::max<uint32_t>(outcome_.most_nodes, world_->stored_view().nodes());
 }
 
 // The membership is changing: causes a fault at the worst moment.

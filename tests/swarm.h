@@ -25,6 +25,7 @@ struct Outcome {
   uint64_t rows_counted = 0;  // rows that were compared with the ledger of a counting job
   TableMachine::Remembered remembered;  // largest on any node of a counting job
   uint64_t views = 0;
+  uint32_t most_nodes = 0;  // of any membership
   uint64_t events = 0;
   double hours = 0;                             // simulated
   std::map<sim::Fault::Kind, uint64_t> faults;  // faults that happened

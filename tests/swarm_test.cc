@@ -79,6 +79,12 @@ std::string unlearnt(const Trial& trial, const Outcome& outcome, Yard& yard) {
   if (!trial.averages() && trial.copies == 1) return "";
   const double calm = yard.calm_loss(trial);
   if (outcome.loss <= 1.75 * calm) return "";
+  // More replicas learn less in an epoch, also where nothing goes wrong.
+  if (trial.averages() && outcome.most_nodes > trial.nodes) {
+    Trial grown = trial;
+    grown.nodes = outcome.most_nodes;
+    return unlearnt(grown, outcome, yard);
+  }
   return "the loss was " + std::to_string(outcome.loss) + ", and in a calm run " +
          std::to_string(calm);
 }
@@ -319,6 +325,40 @@ TEST(Swarm, There_are_blocks_of_data_for_several_workers) {
     const LoadedTask loaded = load_task(job_of(trial), in_order);
     EXPECT_GE(loaded.task->plan(5).blocks.size(), 5U) << model;
   }
+}
+
+TEST(Swarm, Rows_without_backups_are_learnt_as_well_as_rows_with_them) {
+  Yard yard;
+  Trial trial = small_trial(5);
+  trial.scheme = "async", trial.placement = "replicate";
+  double loss[2] = {};
+  for (trial.seed = 1; trial.seed <= 10; ++trial.seed) {
+    for (trial.copies = 1; trial.copies <= 2; ++trial.copies) {
+      const Outcome outcome = yard.run(trial);
+      ASSERT_EQ(outcome.wrong, "");
+      loss[trial.copies - 1] += outcome.loss;
+    }
+  }
+  EXPECT_LT(loss[0], 1.2 * loss[1]);
+}
+
+TEST(Swarm, A_job_that_grows_learns_like_one_that_began_with_as_many_replicas) {
+  Yard yard;
+  Trial grows = small_trial(2), large = small_trial(4);
+  grows.topology = large.topology = "complete";
+  grows.newcomers = 2;
+  for (const uint32_t n : {2U, 3U}) {
+    grows.faults.push_back(sim::restart(at(milliseconds(10)), NodeId{n}));
+  }
+  double of_grown = 0, of_large = 0, of_small = 0;
+  for (uint64_t seed = 1; seed <= 10; ++seed) {
+    grows.seed = large.seed = seed;
+    const Outcome outcome = yard.run(grows);
+    EXPECT_EQ(outcome.wrong + unlearnt(grows, outcome, yard), "");
+    of_grown += outcome.loss, of_large += yard.calm_loss(large), of_small += yard.calm_loss(grows);
+  }
+  EXPECT_LT(of_grown, 1.15 * of_large);
+  EXPECT_GT(of_large, 1.4 * of_small);  // so the small job is no measure for it
 }
 
 TEST(Swarm, A_calm_run_does_not_depend_on_what_ran_before) {

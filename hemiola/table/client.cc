@@ -270,7 +270,10 @@ void Client::tick() {
 }
 
 uint64_t Client::secure(bool wait) {
-  if (tables_.copies() < 2) return 0;
+  // Also without backups what waits_to_flush has held back must go: others get these rows next.
+  bool holds_back = false;
+  for (uint32_t t = 0; t < tables_.size(); ++t) holds_back |= waits_to_flush(TableId{t});
+  if (tables_.copies() < 2 && !holds_back) return 0;
   SecureCall& call = secure_;
   call.done.store(0, std::memory_order_relaxed);
   call.worker = port_.worker();

@@ -86,6 +86,7 @@ void TableMachine::on_call(TableCall& call, Instant now, Outbox& out) {
     case TableOp::secure: {
       auto& secure = static_cast<SecureCall&>(call);
       flush(call.worker, secure.clock, secure.dirty, out);
+      if (!backups_.on()) return out.complete(call);
       secure.point = safe_points_.add(secure.wait);
       if (!secure.wait) return out.complete(call);
       break;
