@@ -14,6 +14,7 @@
 #include "hemiola/data/files/npy.h"
 #include "hemiola/data/files/publish.h"
 #include "hemiola/data/files/safetensors.h"
+#include "hemiola/models/answers.h"
 #include "hemiola/models/dense/inputs.h"
 #include "hemiola/storage/model_labels.h"
 #include "hemiola/storage/model_store.h"
@@ -74,12 +75,25 @@ std::string_view bytes_of(std::span<const float> row) {
   return {reinterpret_cast<const char*>(row.data()), row.size_bytes()};
 }
 
+// A linear model learns labels less their mean. Other programs expect the mean in the bias.
+Matrix exported_values(const ModelReader& model, const StoredTable& table) {
+  Matrix values = model.values(table);
+  if (model.manifest().model == "linear") {
+    values.data[values.rows - 1] += static_cast<float>(fact_or(model, "mean", 0));
+  }
+  return values;
+}
+
+bool serves_only_training(const ModelReader& model, const StoredTable& table) {
+  return model.manifest().model == "lda" && table.name != "words" && table.name != "priors";
+}
+
 struct Loaded {
   Matrix values;
   RowLabels labels;
 
   Loaded(const ModelReader& model, const StoredTable& table)
-      : values(model.values(table)), labels(model, table) {}
+      : values(exported_values(model, table)), labels(model, table) {}
 };
 
 class Exporter {
@@ -120,7 +134,9 @@ class Exporter {
   std::vector<const StoredTable*> chosen() const {
     if (!options_.table.empty()) return {&model_.table(options_.table)};
     std::vector<const StoredTable*> all;
-    for (const StoredTable& t : model_.manifest().tables) all.push_back(&t);
+    for (const StoredTable& t : model_.manifest().tables) {
+      if (!serves_only_training(model_, t)) all.push_back(&t);
+    }
     if (is_word2vec()) all.resize(1);
     return all;
   }
@@ -229,7 +245,7 @@ class Exporter {
     SafetensorsWriter file(path, tensors,
                            {{"job", model_.manifest().job}, {"model", model_.manifest().model}});
     for (const StoredTable* t : tables) {
-      const Matrix values = model_.values(*t);
+      const Matrix values = exported_values(model_, *t);
       for (uint32_t r = 0; r < values.rows; ++r) file.write(std::span<const float>(values.row(r)));
     }
     file.commit();

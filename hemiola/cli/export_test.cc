@@ -67,6 +67,29 @@ TEST_F(Export, A_net_comes_with_the_scale_of_its_inputs) {
             "input,mean,deviation\nage,41.5,12\n\"a,b\",0.25,0.5\n");
 }
 
+TEST_F(Export, The_bias_of_a_linear_model_includes_the_mean_of_the_labels) {
+  Manifest about;
+  about.model = "linear";
+  about.facts["mean"] = 100;
+  save_model(folder.path("run/model"), about, {{"weights", {{2}, {0.5f}}, {"age", "bias"}}}, 1);
+  exported("csv");
+  EXPECT_EQ(folder.read("run/export/weights.csv"), "name,v0\nage,2\nbias,100.5\n");
+  exported("safetensors");
+  EXPECT_TRUE(folder.read("run/export/weights.safetensors").ends_with(bytes_of({2, 100.5f})));
+}
+
+TEST_F(Export, Tables_that_only_the_sampler_of_topics_needs_are_written_only_by_name) {
+  Manifest about;
+  about.model = "lda";
+  save_model(folder.path("run/model"), about,
+             {{"words", {{1}}, {}}, {"priors", {{2}}, {}}, {"tokens", {{3}}, {}}}, 1);
+  exported("csv");
+  EXPECT_TRUE(folder.has("run/export/words.csv") && folder.has("run/export/priors.csv"));
+  EXPECT_FALSE(folder.has("run/export/tokens.csv"));
+  exported("csv", "tokens");
+  EXPECT_TRUE(folder.has("run/export/tokens.csv"));
+}
+
 TEST_F(Export, The_formats_of_word2vec_take_the_first_table_and_have_no_blanks_in_words) {
   EXPECT_EQ(exported("word2vec"), folder.path("run/export/input.txt") +
                                       ": 3 x 2 floats, 44 B\n1 names have _ instead of blanks\n");
