@@ -122,6 +122,16 @@ def test_the_result_of_an_interrupted_run_is_that_of_the_saved_model(hemiola):
     assert f"missing {missing:.5g}" in said.partition("result:")[2]
 
 
+@pytest.mark.parametrize("nodes", [1, 2])
+def test_a_resumed_epoch_counts_the_seconds_of_both_its_parts(hemiola, nodes):
+    words = [*COUNT, *four_workers(nodes)]
+    interrupted(hemiola, words, 0.7)
+    run = newest(hemiola)
+    assert run["agenda"]["done"] and len(run["epochs"]) == 1
+    hemiola.train(*words, "--resume")
+    assert hemiola.summary()["epochs"][1]["seconds"] > 0.6
+
+
 def test_one_command_serves_for_the_start_and_for_each_retry(hemiola):
     words = [*COUNT, "--nodes=2", "train.epochs=3", "train.time=0.5 s", *PACE, "--resume=auto"]
     codes = []

@@ -39,6 +39,7 @@ void Agenda::close(uint32_t pass, const PassTotals& totals) {
 
 void Agenda::go_on_with_other_data(uint32_t passes) {
   done_.clear();
+  history_.resumed_at = {};
   if (pass() >= passes) totals_.clear();
 }
 

@@ -134,9 +134,11 @@ void Coordinator::on_ready(NodeId from, const Ready& ready, Instant now, Outbox&
   phase_ = Phase::running;
   phase_since_ = now;
   at_work_ = view_.nodes();
-  // A new leader may not know how long the job has run: at least until its last pass ended.
+  // A new leader may not know how long the job has run: at least until its last pass ended, or
+  // until the checkpoint that it resumes.
   const Duration done =
-      agenda_.totals().empty() ? Duration{} : seconds(agenda_.totals().back().ended);
+      std::max(agenda_.history().resumed_at,
+               seconds(agenda_.totals().empty() ? 0 : agenda_.totals().back().ended));
   if (!running_since_ || elapsed(now) < done) {
     running_since_ = now;
     elapsed_before_ = done;

@@ -32,7 +32,7 @@ void History::begun(const View& view, double paused, uint64_t blocks_again,
 
 void History::merge(const History& other) {
   const bool later = other.counts_.changes > counts_.changes;
-  if (later || at_work_.empty()) *this = other;
+  if (later || (empty() && (!other.empty() || other.resumed_at > resumed_at))) *this = other;
 }
 
 void History::encode(Writer& out) const {

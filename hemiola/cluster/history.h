@@ -32,7 +32,8 @@ class History {
   // The nodes of the view begin to work. The other arguments count only if nodes worked before.
   void begun(const View& view, double paused, uint64_t blocks_again, const RowsRecovered& rows);
 
-  // How long the job had run when it was resumed, by the clock of its passes.
+  // How long the job had run when it was resumed, by the clock of its passes. In a checkpoint
+  // within an epoch: when that was taken.
   Duration resumed_at;
 
   // Takes over what another node knows, if that is later.

@@ -287,6 +287,7 @@ void ClusterMachine::judge_losses(Instant now, Outbox& out) {
   } else if (!cut_since_) {
     cut_since_ = now;
     at_cut_ = agenda_;
+    at_cut_->history().resumed_at = elapsed(now);
   } else {
     wait_for_store(*missing, now, out);
     if (phase_ == Phase::over) return;

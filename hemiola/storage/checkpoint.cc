@@ -235,6 +235,7 @@ void Checkpoints::begin_writing(const Point& point, uint32_t sequence, const Con
   manifest.examples = point.examples;
   for (const PassTotals& pass : point.passes) manifest.agenda.close(manifest.agenda.pass(), pass);
   for (const BlockDone& block : point.blocks) manifest.agenda.add(manifest.agenda.pass(), block);
+  manifest.agenda.history().resumed_at = seconds(point.elapsed);
   manifest.cut = point.cut;
   manifest.epochs = point.epochs();
   writing->path = path_of(sequence);

@@ -71,7 +71,11 @@ void fields(F& f, Agenda& v) {
   std::vector<BlockDone> done;
   for (const auto& [block, values] : v.done()) done.push_back({block, values});
   f("passes", passes), f("done", done);
+  double elapsed = v.history().resumed_at.seconds();
+  f.maybe("elapsed", elapsed, !done.empty());
   if constexpr (F::kReads) {
+    if (!(elapsed >= 0 && elapsed < 1e9)) f.fail("`elapsed` is no time");
+    v.history().resumed_at = seconds(elapsed);
     for (const PassTotals& pass : passes) v.close(v.pass(), pass);
     for (const BlockDone& block : done) v.add(v.pass(), block);
   }

@@ -174,10 +174,11 @@ std::unique_ptr<Checkpoints> checkpoints_for(const Job& job, const Flags& flags,
   JobData data = data_of(loaded);
   about.data = data.examples;
   about.tables = stored_tables(data);
-  const auto& epochs = resumed ? resumed->checkpoint.manifest().epochs : about.epochs;
+  const Manifest& from = resumed ? resumed->checkpoint.manifest() : about;
+  const double elapsed = std::max(from.agenda.history().resumed_at.seconds(),
+                                  from.epochs.empty() ? 0 : from.epochs.back().elapsed);
   return std::make_unique<Checkpoints>(
-      std::move(options), std::move(about), std::move(data),
-      epochs.empty() ? 0 : epochs.back().elapsed,
+      std::move(options), std::move(about), std::move(data), elapsed,
       [&progress](Level level, const std::string& line) { progress.log(level, line); }, store);
 }
 
