@@ -126,6 +126,9 @@ void Report::publish() {
     throw;
   }
   pthread_sigmask(SIG_SETMASK, &before, nullptr);
+}
+
+void Report::print_result() {
   progress_.result(summary_, flags_.mark.empty() ? "" : flags_.out);
   if (!model_line_.empty()) progress_.text(model_line_);
   if (flags_.json) {

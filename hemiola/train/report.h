@@ -39,8 +39,9 @@ class Report : public RunListener {
   // finished() was called, so there is a result, even if the job failed afterwards.
   bool has_result() const { return has_result_; }
 
-  // Writes summary.json and prints the result. Signals wait until the file is complete.
+  // Writes summary.json. Signals wait until the file is complete.
   void publish();
+  void print_result() override;
 
  private:
   void add(const EpochRecord& record);

@@ -201,6 +201,7 @@ class Workplace {
     if (others_go_on || !report_ || !report_->has_result()) return over;
     try {
       publish();
+      report_->print_result();
     } catch (const UserError&) {
       if (over.ok) throw;  // else the job has its reason
     }

@@ -147,7 +147,10 @@ JobOver simulate(const Job& job, const Flags& flags, Progress& progress) {
   const sim::Outcome outcome = world->run();
   if (!outcome.finished) return {false, "the simulation came to a halt: " + outcome.stuck_reason};
   if (job.cluster.nodes > 1) progress.text(busy_text(*world, outcome.end - Instant{}));
-  if (outcome.over.ok || report.has_result()) report.publish();
+  if (outcome.over.ok || report.has_result()) {
+    report.publish();
+    report.print_result();
+  }
   return outcome.over;
 }
 

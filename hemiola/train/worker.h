@@ -64,6 +64,8 @@ class RunListener {
   virtual bool free_reserve() { return false; }
   // The model in the run's folder is that of this epoch. Only in runs of open length.
   virtual void kept(uint32_t) {}
+  // After NodeShare::publish, unless another node leads by then.
+  virtual void print_result() {}
   // After finished(), when the whole model is on disk. The nodes `elsewhere` have written their
   // parts to folders that this node does not see.
   virtual void saved(const std::string& folder, uint64_t bytes,

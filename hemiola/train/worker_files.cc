@@ -9,6 +9,12 @@
 #include "hemiola/train/epochs.h"
 
 namespace hemiola {
+namespace {
+
+// Shorter than any silence for which a node is dropped.
+constexpr Duration kSurelyLeads = seconds(1);
+
+}  // namespace
 
 void WorkerFiles::warn(const std::string& line) const {
   if (is_first() && share_.listener) share_.listener->warn(line);
@@ -125,13 +131,20 @@ bool WorkerFiles::insist(const std::function<std::string()>& attempt) {
 void WorkerFiles::conclude(bool saves, Concluded how) {
   if (saves && !insist([this] { return try_to_save(); })) return;
   settle();
+  // Parts of one sum may have come long ago. Two show that the others still follow this leader.
+  std::optional<Instant> followed = port_.now();
+  sum_({}), sum_({});
   const auto publish = [&]() -> std::string {
     if (!is_first()) return "";
+    const auto since = std::exchange(followed, std::nullopt);
     try {
       if (share_.publish) share_.publish();
     } catch (const UserError& error) {
       return error.what();
     }
+    // The next leader may have printed the result. Then this one never comes to a second try.
+    if (since && port_.now() - *since > kSurelyLeads) return "this node was held up";
+    if (share_.publish && share_.listener) share_.listener->print_result();
     share_.concluded = how;
     return "";
   };
