@@ -55,7 +55,7 @@ struct WorldOptions {
 
 struct Outcome {
   bool finished = false;  // the job is over on all nodes that live
-  JobOver over;           // of the first node that failed, else of one that ended as planned
+  JobOver over;           // the first failure that ended the job, else its planned end
   Instant end;
   uint64_t trace_hash = 0;
   uint64_t events = 0;       // handled by machines
@@ -164,8 +164,7 @@ class World {
     bool parting = false;
     uint32_t life = 0;        // numbers the processes that ran as this node
     uint32_t generation = 0;  // numbers its sets of workers, over all its lives
-    bool over_well = false;
-    std::string over_reason;
+    JobOver how;              // if it is over
     Member self;
     std::vector<uint32_t> workers;
     NodeCounters counters;
@@ -214,6 +213,7 @@ class World {
   bool is_stale(const Record& record);
   void ask_store(const Record& record);
   void tell_of_store(NodeId id);
+  void count_end(const JobOver& over);
   void end_job(NodeId id, const JobOver& over);
   void resume(uint32_t slot);
   bool done() const;

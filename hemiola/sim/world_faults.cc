@@ -316,9 +316,7 @@ void World::restart_node(NodeId id) {
   if (home.over) {  // its end no longer counts
     any_over_ = false;
     for (const auto& other : nodes_) {
-      if (!other->over || other.get() == &home || (any_over_ && !over_.ok)) continue;
-      any_over_ = true;
-      over_ = {other->over_well, other->over_reason};
+      if (other->over && other.get() != &home) count_end(other->how);
     }
   }
   auto [core, worker_main] = options_.reborn(id);

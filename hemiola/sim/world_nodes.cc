@@ -204,19 +204,29 @@ void World::act_on(NodeId id, Notice& notice) {
   }
 }
 
+// The end of a node without which the others go on counts only if there is no other.
+void World::count_end(const JobOver& over) {
+  const auto weight = [](const JobOver& o) {
+    return (o.alone || o.fenced || o.left ? 0 : 2) + (o.ok ? 0 : 1);
+  };
+  if (!any_over_ || weight(over) > weight(over_)) over_ = over;
+  any_over_ = true;
+}
+
 void World::end_job(NodeId id, const JobOver& over) {
   Node& home = node(id);
   if (home.over) return;
   home.over = true;
-  home.over_reason = over.reason;
-  home.over_well = over.ok;
+  home.how = over;
+  if (over.alone && options_.log) {
+    options_.log(now_, id, Level::warning, over.reason + "; it is not restarted");
+  }
   --nodes_left_;
-  if (!any_over_ || (over_.ok && !over.ok)) over_ = over;
-  any_over_ = true;
+  count_end(over);
   for (const uint32_t index : home.workers) {
     Worker& worker = *workers_[index];
     if (worker.ended()) continue;
-    worker.over_ = &home.over_reason;
+    worker.over_ = &home.how.reason;
     if (worker.ended()) {  // it had not begun
       --workers_left_;
     } else {

@@ -45,6 +45,16 @@ void inject_faults(const Job& job, const Flags& flags, sim::World& world) {
   }
 }
 
+// A job begins only when all its nodes have met. So one that dies before is started again, as the
+// launcher would do.
+void restart_unmet(sim::World& world, const Flags& flags) {
+  if (world.stored_view().epoch > Epoch{0}) return;
+  for (const auto& kill : flags.kills) {
+    const NodeId node{kill.first};
+    if (!world.alive(node)) world.inject(sim::restart(world.now(), node));
+  }
+}
+
 sim::WorldOptions world_options(const Job& job, const Flags& flags, Progress& progress) {
   sim::WorldOptions options;
   options.seed = job.seed;
@@ -138,6 +148,7 @@ JobOver simulate(const Job& job, const Flags& flags, Progress& progress) {
     return std::pair(std::move(core), [&life](WorkerPort& port) { life.run(port); });
   };
   in_world.reborn = born;
+  if (job.survives()) in_world.after_event = [&] { restart_unmet(*world, flags); };
   world.emplace(std::move(in_world));
   for (uint32_t n = 0; n < job.cluster.nodes; ++n) {
     auto [core, work] = born(NodeId{n});

@@ -33,7 +33,7 @@ Outcome simulated(std::initializer_list<std::string> overrides, Flags flags = {}
   std::ostringstream summary;
   summary << std::ifstream(flags.out + "/summary.json").rdbuf();
   run.summary = summary.str();
-  run.numbers = numbers_in_json(run.summary, "summary.json");
+  if (!run.summary.empty()) run.numbers = numbers_in_json(run.summary, "summary.json");
   std::filesystem::remove_all(flags.out);
   return run;
 }
@@ -70,6 +70,28 @@ TEST(Simulate, Stragglers_cost_less_when_reads_may_be_stale) {
   const double bsp = seconds("bsp");
   EXPECT_LT(seconds("ssp(8)"), 0.9 * bsp);
   EXPECT_LT(seconds("essp(8)"), 0.9 * bsp);
+}
+
+TEST(Simulate, The_job_ends_well_without_a_node_whose_worker_throws) {
+  for (const uint32_t node : {0U, 2U}) {
+    Flags flags;
+    flags.throwing_node = node, flags.throwing_step = 3;
+    const Outcome run = simulated({"sync.scheme=bsp"}, flags);
+    EXPECT_TRUE(run.over.ok) << run.over.reason;
+    EXPECT_EQ(run.numbers.at("survived/nodes_lost"), 1);
+    EXPECT_FALSE(simulated({"sync.scheme=bsp", "cluster.min_nodes=3"}, flags).over.ok);
+  }
+}
+
+TEST(Simulate, A_kill_before_the_start_costs_no_other_node) {
+  for (uint32_t node = 0; node < 3; ++node) {
+    for (int us = 0; us <= 2400; us += 150) {
+      Flags flags;
+      flags.kills = {{node, microseconds(us)}};
+      const JobOver over = simulated({"data.examples=2000", "cluster.min_nodes=2"}, flags).over;
+      EXPECT_TRUE(over.ok) << "node " << node << " at " << us << " us: " << over.reason;
+    }
+  }
 }
 
 TEST(Simulate, A_slow_node_that_is_not_there_is_refused) {
