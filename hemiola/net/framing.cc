@@ -144,7 +144,10 @@ std::optional<Envelope> FrameParser::next() {
   if (here >= header.length) {
     begin_ = body_at + header.length;
     if (header.length == 0) return finish(header, Bytes());
-    return finish(header, Bytes(block_, body_at, header.length));
+    // Machines read floats in place. A body that is not aligned for that moves into its header.
+    const size_t at = body_at - body_at % alignof(float);
+    if (at != body_at) std::memmove(block_.get() + at, block_.get() + body_at, header.length);
+    return finish(header, Bytes(block_, at, header.length));
   }
   if (header.length <= kDirectBytes) return std::nullopt;
   direct_.emplace(pool_.get(header.length));

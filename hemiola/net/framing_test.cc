@@ -82,6 +82,18 @@ TEST(Framing, Bodies_of_all_sizes_survive_any_cutting_of_the_stream) {
   }
 }
 
+TEST(Framing, A_body_is_aligned_for_floats_whatever_came_before) {
+  BytePool pool(1 << 20);
+  FrameParser parser(kPeer, kSelf, kMax, pool);
+  std::string all;
+  for (const Bytes& body :
+       feed(parser, frame("a") + frame("bcdef") + frame("g") + frame("hi"), kMax)) {
+    EXPECT_EQ(reinterpret_cast<uintptr_t>(body.data()) % alignof(float), 0u);
+    all += text(body);
+  }
+  EXPECT_EQ(all, "abcdefghi");
+}
+
 TEST(Framing, Every_flipped_bit_is_found) {
   const std::string good = frame("some body of a message");
   for (size_t bit = 0; bit < good.size() * 8; ++bit) {
