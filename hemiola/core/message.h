@@ -10,7 +10,7 @@ namespace hemiola {
 
 // Changes whenever a message or the frame changes its meaning: nodes of two versions refuse each
 // other by name.
-inline constexpr uint16_t kWireVersion = 11;
+inline constexpr uint16_t kWireVersion = 12;
 
 // Which machine of a node a message, timer or call is for: the upper byte of a Kind.
 enum class MachineId : uint8_t { link = 0, cluster = 1, table = 2, average = 3, files = 4 };
@@ -59,10 +59,10 @@ enum class Kind : uint16_t {
   safe_gift = 0x0224,
   survivor = 0x0228,
   offer = 0x0229,
-  offered = 0x022a,
-  all_offered = 0x022b,
+  seek = 0x022a,
+  restore_acked = 0x022b,
   add = 0x022c,
-  added = 0x022d,
+  stepped = 0x022d,
 
   // average/replicas/messages.h
   rested = 0x0301,

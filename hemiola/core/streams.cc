@@ -12,7 +12,7 @@ uint32_t Streams::send(NodeId to, Kind kind, Writer&& writer, Outbox& out) {
   Peer& peer = peers_[to.value];
   writer.patch(0, next_head(peer));
   const Bytes body = std::move(writer).take();
-  peer.unacked.push_back({peer.sent, kind, body, false, {}, {}, 0, {}});
+  peer.unacked.push_back({peer.sent, kind, body});
   peer.unacked_bytes += body.size();
   out.send(to, kind, body);
   return peer.sent;

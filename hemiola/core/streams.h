@@ -12,7 +12,6 @@
 #pragma once
 
 #include <deque>
-#include <unordered_map>
 #include <vector>
 
 #include "hemiola/core/machine.h"
@@ -26,12 +25,6 @@ class Streams {
     uint32_t number = 0;
     Kind kind{};
     Bytes body;
-    // Built when first needed: where in the body each key's row is.
-    bool indexed = false;
-    TableId table;
-    NodeId origin;
-    uint32_t batch = 0;
-    std::unordered_multimap<uint32_t, uint32_t> index;
     StreamHead beside{};  // by send_all()
   };
 

@@ -10,7 +10,7 @@ Restore::Restore(TableSet& tables, TableRestore from, Keeper* keeper, Backups* b
     : tables_(tables),
       keeper_(keeper),
       backups_(backups),
-      streams_(tables.place().parties(), 0, Kind::all_offered),
+      streams_(tables.place().parties(), 0, Kind::restore_acked),
       from_(std::move(from)),
       peers_(tables.place().parties()),
       to_add_(tables.place().nodes),
@@ -49,12 +49,12 @@ bool Restore::take(NodeId from, Kind kind, Reader reader) {
   stirred_ = true;
   Peer& peer = peers_[from.value];
   if (kind == Kind::survivor) return on_survivor(peer, reader);
-  if (kind == Kind::added) return ++peer.steps, true;
+  if (kind == Kind::stepped) return ++peer.steps, true;
   const TableId table = reader.get<TableHead>().table;
   if (table.value >= tables_.size()) return false;
   const TableSpec& spec = tables_.rows(table).options().spec;
   size_t rows = 0, units = 0;
-  if (kind == Kind::offered) {
+  if (kind == Kind::seek) {
     Seek seek{from, table, reader.get_all<Key>()};
     if (std::ranges::any_of(seek.keys, [&](Key key) { return key.value >= spec.rows; }))
       return false;
@@ -88,7 +88,7 @@ uint32_t Restore::least_steps(uint32_t nodes) const {
 void Restore::step(Outbox& out) {
   for (NodeId n{0}; n.value < to_add_.size(); ++n.value) flush(n, out);
   for (NodeId n{0}; n.value < parties(); ++n.value)
-    post(n, Kind::added, written(StreamHead{}), out);
+    post(n, Kind::stepped, written(StreamHead{}), out);
 }
 
 void Restore::go_on(Outbox& out) {

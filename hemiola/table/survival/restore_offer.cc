@@ -30,7 +30,7 @@ uint64_t Restore::seek(TableId table, std::span<const Key> keys, Outbox& out) {
   }
   for (size_t s = first; s < seeks_.size(); ++s) {
     for (NodeId n{0}; n.value < parties(); ++n.value)
-      post(n, Kind::offered, table, out, seeks_[s].keys);
+      post(n, Kind::seek, table, out, seeks_[s].keys);
   }
   return any ? answered_ + seeks_.size() : 0;
 }
