@@ -20,6 +20,11 @@ class GrownModel {
         l2_(setting("model.l2")),
         old_users_(static_cast<uint32_t>(fact(model, "users"))),
         old_items_(model.table("factors").rows - old_users_) {
+    if (clicks_ && !model.manifest().facts.contains("penalty")) {
+      throw UserError(
+          "an earlier version learnt this model in another way; train it again to add users or "
+          "items");
+    }
     const RowLabels labels(model, model.table("factors"));
     const auto add = [&](uint32_t begin, uint32_t end, std::string kind, const Dictionary& more) {
       for (uint32_t row = begin; row < end; ++row) names_.add(labels.label(row));

@@ -18,6 +18,13 @@ float product(std::span<const float> user, std::span<const float> item) {
   return vec().dot(user.data(), item.data(), user.size());
 }
 
+// Earlier versions took sampled steps, and their job files have values of another scale.
+std::string advice_on(const RankingOptions& options) {
+  if (options.l2 >= 0.1F && options.rate >= 0.5F) return "";
+  return "; model.l2 or train.rate is low for least squares: if they are from an earlier version, "
+         "leave both out";
+}
+
 // Empties the ratings as early as it can.
 RankingTask task_of(RatingsSplit& ratings, const RankingOptions& options) {
   Clicks clicks(ratings.train, options.min_rating);
@@ -112,7 +119,7 @@ class RankingModel final : public Model {
         human_count(task->clicks().items()) + " items" +
         (low == 0 ? ""
                   : "; " + human_count(low) + " ratings are below model.min_rating: no clicks") +
-        ratings.skipped.text();
+        ratings.skipped.text() + advice_on(options);
     return {loaded,
             std::move(task),
             text,

@@ -9,8 +9,7 @@
 // 2. Each sends the updates that rows may lack, and names the rows whose backups may be behind. The
 //    home seeks these rows. The owner adds what the row's units do not list, and renews the backup.
 // 3. All go through the keys in slices. Each seeks its due rows and renews missing backups. When
-// all
-//    have done a slice, they free what they had kept of it. So only open slices cost more memory.
+//    all have done a slice, they free what they had kept of it. So only open slices cost memory.
 //
 // Workers start before step 3 where that is possible (see choose()). Whoever needs a due row then
 // has it sought out of turn. A generation may end during step 3: each node still has what is left
