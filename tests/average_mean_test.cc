@@ -80,6 +80,7 @@ TEST(AverageMean, The_steps_of_the_last_worker_count_no_more_than_others) {
   Trial trial = mean_trial("allreduce", 7);
   trial.nodes = 4;
   trial.workers_per_node = trial.passes = 1;
+  trial.options.rest_counts = true;
   trial.steps_of = [](WorkerId w) { return w.value == 2 ? 10 : 2; };
   trial.change = [](WorkerId, uint32_t, std::span<float> x) { x[0] += 1; };
   EXPECT_EQ(run(trial).means[0][0], (10 + 3 * 2) / 4);

@@ -101,6 +101,7 @@ void complete_average(SyncOptions& o, const SyncContext& context) {
         "fastest node decides; write sync.scheme = \"local(64)\"");
   }
   o.average.rule = *o.scheme->average;
+  o.average.rest_counts = context.is_dense;
   if (!o.average.topology.empty()) parse_topology(o.average.topology);
   if (o.updates == Updates::chosen) o.updates = Updates::lockfree;
   o.sampling = SamplingRule{};

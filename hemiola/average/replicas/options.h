@@ -65,6 +65,10 @@ struct AverageOptions {
   bool correct_participation = false;
   double correction_most = 4;
 
+  // A worker at rest counts in an exact mean. Else the last of n workers ends the epoch with steps
+  // that count n times as much: a net loses by that, rare rows gain.
+  bool rest_counts = false;
+
   // local without a number, see schemes/merging.h.
   MergePlan merge;
   uint32_t merge_rounds = 1;  // in a pass

@@ -102,14 +102,18 @@ void MeanRounds::try_round(Instant now, Outbox& out) {
   if (due_.size() + resting < crew_.local().size()) return;
   if (due_.empty() && !reduction_->wanted()) return;
 
-  gather();
+  std::vector<WorkerId> parts = due_;
+  for (const WorkerId w : crew_.local()) {
+    if (crew_.rests(w) && (steps(w) > 0 || crew_.options().rest_counts)) parts.push_back(w);
+  }
+  std::sort(parts.begin(), parts.end());
+  gather(parts);
   began_ = now;
-  if (reduction_->begin(part_, crew_.place().workers_per_node, out)) end_round(now, out);
+  if (reduction_->begin(part_, static_cast<double>(parts.size()), out)) end_round(now, out);
 }
 
 // This node's part of the mean: the sum of its workers' values, or of their changes.
-void MeanRounds::gather() {
-  const std::vector<WorkerId>& parts = crew_.local();
+void MeanRounds::gather(std::span<const WorkerId> parts) {
   if (sum_.empty()) {
     part_ = crew_.values(crew_.local()[0]);
     return;
@@ -132,7 +136,8 @@ void MeanRounds::end_round(Instant now, Outbox& out) {
     const auto values = crew_.values(w);
     if (values.data() != part_.data()) vec().copy(values.data(), part_.data(), part_.size());
   }
-  decided("all were ready");
+  decided(reduction_->weight() == crew_.size() ? "all were ready"
+                                               : "all that had work left were ready");
   const std::vector<WorkerId> due = std::exchange(due_, {});
   for (const WorkerId w : due) crew_.go_on(w, out);
   if (trial_) trial_->round_took(now - began_, out);

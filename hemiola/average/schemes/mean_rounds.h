@@ -1,6 +1,5 @@
 // allreduce, local(H) and outer(H): after every H steps all workers take the exact mean of their
-// replicas. After a round all replicas are the same bits, also with a codec. A worker at rest
-// counts too. Else the last of n workers would end the epoch with steps that count n times as much.
+// replicas. After a round all replicas are the same bits, also with a codec.
 //
 // outer uses the mean change since the last round as the gradient for Nesterov's method (Douillard
 // et al., DiLoCo, 2023); with rate 1 and no momentum it is local(H). A codec encodes these changes.
@@ -43,7 +42,7 @@ class MeanRounds final : public Strategy {
   uint32_t next_lane() const { return lane_ == kLane ? kFirstTriedLane : lane_ + 1; }
   uint32_t& steps(WorkerId worker) { return steps_[worker.value - crew_.local()[0].value]; }
   void try_round(Instant now, Outbox& out);
-  void gather();
+  void gather(std::span<const WorkerId> parts);
   void end_round(Instant now, Outbox& out);
   void change_codec(Instant now, Outbox& out);
   void step_outside(std::span<float> change);
