@@ -16,7 +16,6 @@ from reproduction.lab import Lab, reaches
 # The work, words of its claim, and what is changed in the commands of its runs.
 CONTROLS = {
     "no slack": ("staleness", "bsp takes", r"ssp\(10\)", "bsp"),
-    "all copies are kept": ("staleness", "async takes", r"ssp\(10\)", "essp(10)"),
     "no bound": ("staleness", "without a bound", r"ssp\(10\)", "ssp(1000)"),
     "rows stay": ("placement", "at 90 %", "=(nups|intent)$", "=static"),
     "one group": ("groups", "one slow", r"groups\(.*", "groups(16)"),

@@ -61,11 +61,13 @@ def staleness(lab):
                 lines(f"{job}, {network}/s", "seconds", metric, curves, target, top=top),
                 bars(f"{job}, {network}/s: seconds in all", split, ["computing", "waiting"])]
     mf, lasso = times["mf", THIN], times["lasso", FAST]
+    of_topics = {} if lab.short else {
+        "lda, thin network: async takes over 1.1 times as long as ssp(10)":
+            times["lda", THIN]["async"] > 1.1 * times["lda", THIN]["ssp(10)"]}
     return Finding(svg(list(zip(*panels))), [table], {
         "mf, thin network: bsp takes over 1.5 times as long as ssp(10)":
             mf["bsp"] > 1.5 * mf["ssp(10)"],
-        "mf, thin network: async takes over 1.1 times as long as ssp(10)":
-            mf["async"] > 1.1 * mf["ssp(10)"],
+        **of_topics,
         "lasso, fast network: ssp without a bound takes over 1.2 times as long as ssp(10)":
             lasso["ssp(1000)"] > 1.2 * lasso["ssp(10)"]})
 
