@@ -28,6 +28,17 @@ TEST(ExampleArrays, They_become_examples_to_train_or_to_test_on) {
   EXPECT_EQ(two_from_arrays({1, 4, 0}, 3, 0).weight[1], 3);
 }
 
+TEST(ExampleArrays, A_dense_matrix_keeps_the_zeros_only_of_columns_that_have_few) {
+  const std::vector<float> label{7, 8, 9};
+  const std::vector<double> matrix{1, 0, 2, 0, 0, 3};
+  const ExampleRows rows({.label = label, .wide_value = matrix}, "X");
+  WeightedExamples copy;
+  rows.add_to(copy, 0);
+  EXPECT_TRUE(copy.train == (SparseExamples{{0, 1, 2, 4}, {0, 0, 0, 1}, {1, 2, 0, 3}, label, 2}));
+  EXPECT_EQ(rows.entries(), 4U);
+  EXPECT_THROW(ExampleRows({.label = label, .wide_value = {matrix.data(), 5}}, "X"), UserError);
+}
+
 TEST(ExampleArrays, Wrong_lengths_orders_and_weights_are_refused) {
   EXPECT_THROW(two_from_arrays({1, 4}, 1, 0), UserError);
   EXPECT_THROW(two_from_arrays({4, 4, 0}, 1, 0), UserError);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -19,6 +20,10 @@ class IdColumn {
 
   // The row of an id that is added to one of the sets next.
   uint32_t row_of(std::string_view id);
+  uint32_t row_of(int64_t id) {
+    const bool itself = id >= 0 && id < Dictionary::kNone && !named();
+    return itself ? static_cast<uint32_t>(id) : row_of(std::to_string(id));
+  }
 
   // Adds the ids of a part of the file to those of the parts before.
   void append(const IdColumn& part);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 
 #include "hemiola/core/text/settings.h"
@@ -12,6 +13,8 @@ namespace hemiola {
 // What a model learns from.
 enum class DataForm : uint8_t { ratings, examples, triples, text, images, numbers, documents };
 
+struct MemoryData;
+
 struct DataOptions {
   enum class Kind : uint8_t { synthetic, ratings, libsvm, triples, text, images, table, bow };
   enum class Generator : uint8_t { ratings, clicks, sparse, lasso, numbers };
@@ -21,6 +24,7 @@ struct DataOptions {
   std::string train, valid, test;            // files
   std::string source;                        // where they come from, for people
   ColumnNames columns;                       // of files with columns
+  std::shared_ptr<MemoryData> memory;        // if set, it stands for the file `train`
   bool skip_bad = false;
   double hold_out = 0.1;  // share of the training data that is tested on when there is no test file
   std::string packed = "runs/.packed";  // folder of packed copies; empty: none are made

@@ -6,8 +6,19 @@
 #include "hemiola/core/text/human.h"
 #include "hemiola/data/hold_out.h"
 #include "hemiola/data/keep_names.h"
+#include "hemiola/data/memory_data.h"
 
 namespace hemiola {
+namespace {
+
+RatingsSplit settled(MemoryData& memory) {
+  RatingsSplit& all = memory.ratings;
+  all.train.users = all.test.users = memory.users.settle();
+  all.train.items = all.test.items = memory.items.settle();
+  return std::move(all);
+}
+
+}  // namespace
 
 void declare(Settings& s, RatingsSource& o, const DataOptions& data) {
   if (data.kind != DataOptions::Kind::synthetic) {
@@ -45,7 +56,11 @@ SourcedRatings load_ratings(const RatingsSource& from, const DataOptions& data, 
     options.skip_bad = data.skip_bad;
     loaded.digest = read_packed(packed, packed_from(data), run, loaded.split,
                                 [&](RatingsSplit& into, const Runner& r) {
-                                  read_ratings(data.train, data.test, options, r, into);
+                                  if (data.memory) {
+                                    into = settled(*data.memory);
+                                  } else {
+                                    read_ratings(data.train, data.test, options, r, into);
+                                  }
                                   if (into.test.size() == 0) hold_out(into, data.hold_out);
                                 });
     RatingsSplit& all = loaded.split;

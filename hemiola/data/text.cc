@@ -181,6 +181,16 @@ void parse_text(std::string_view chunk, TextPart& part, Spelling spelling) {
   for_words(part.lower, add_plain, end_line);
 }
 
+void add_sentence(std::string_view words, Corpus& corpus) {
+  const auto add = [&](std::string_view word) {
+    const uint32_t id = corpus.words.add(word);
+    if (id == corpus.counts.size()) corpus.counts.push_back(0);
+    corpus.tokens.push_back(id), ++corpus.counts[id];
+  };
+  for_words(words, add, [] {});
+  Collector(corpus).end_file();
+}
+
 void read_text(std::span<const std::string> paths, const TextOptions& options, const Runner& run,
                Corpus& corpus) {
   Collector collector(corpus);

@@ -46,7 +46,10 @@ struct TextOptions {
   Spelling spelling = Spelling::as_is;
 };
 
-// Reads the files in this order as one text into the empty corpus; each file ends a sentence.
+// Adds words as they are to a corpus that read_text() has still to complete.
+void add_sentence(std::string_view words, Corpus& corpus);
+
+// Reads the files in this order as one text into the corpus; each file ends a sentence.
 // Throws UserError if a file cannot be read, or if no word is frequent enough.
 void read_text(std::span<const std::string> paths, const TextOptions& options, const Runner& run,
                Corpus& corpus);

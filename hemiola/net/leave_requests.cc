@@ -40,6 +40,7 @@ LeaveRequests::LeaveRequests(From from, int control)
 }
 
 LeaveRequests::~LeaveRequests() {
+  if (!thread_.joinable()) return;
   const uint64_t one = 1;
   [[maybe_unused]] const auto written = ::write(stop_.get(), &one, sizeof one);
   thread_.join();

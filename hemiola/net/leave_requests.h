@@ -49,6 +49,8 @@ class LeaveRequests {
   // `control` is a file where the launcher writes 'l' (leave) or 'e' (end the job). When it closes,
   // the launcher is gone and this process ends at once. -1: none.
   explicit LeaveRequests(From from, int control = -1);
+  // For a node in another program's process: that program keeps its signals, and calls asked().
+  LeaveRequests() : from_(From::launcher), control_(-1) {}
   ~LeaveRequests();
   LeaveRequests(const LeaveRequests&) = delete;
   LeaveRequests& operator=(const LeaveRequests&) = delete;
@@ -56,6 +58,7 @@ class LeaveRequests {
   // Sets the listener. Without one a user's signal ends the process, because there is nothing to
   // put in order; what a launcher asks waits for the listener.
   void tell(std::function<void(LeaveAsked)> to);
+  void asked(bool whole_job);
   // Call this when the node has seen the end of its job: the process now ends in order without
   // being asked, and the launcher is told to wait for it.
   void finish();
@@ -65,7 +68,6 @@ class LeaveRequests {
   void watch();
   void hear(bool& open);
   void signalled(int signal);
-  void asked(bool whole_job);
 
   const From from_;
   const int control_;

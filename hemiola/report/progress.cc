@@ -200,8 +200,8 @@ void Progress::log(Level level, std::string_view line) {
   clear_live();
   std::fflush(options_.out);
   // The live line may be that of another process.
-  const char* wipe = shows_live() && ::isatty(STDERR_FILENO) == 1 ? "\r\x1b[K" : "";
-  std::fprintf(stderr, "%shemiola: %.*s\n", wipe, static_cast<int>(line.size()), line.data());
+  const char* wipe = shows_live() && ::isatty(::fileno(options_.log)) == 1 ? "\r\x1b[K" : "";
+  std::fprintf(options_.log, "%shemiola: %.*s\n", wipe, static_cast<int>(line.size()), line.data());
 }
 
 bool Progress::wants_live() {

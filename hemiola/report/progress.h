@@ -41,6 +41,7 @@ struct ProgressOptions {
   bool terminal = false;  // `out` is a terminal: the live line may be redrawn
   bool colour = false;
   Level lowest = Level::warning;  // lower log lines are not shown
+  std::FILE* log = stderr;
 };
 
 // Thread safety: all calls from any thread.

@@ -139,8 +139,8 @@ void serve_files(const Ask& ask, RunData& read, std::optional<RunOffer>& offer,
   }).serve();
 }
 
-NodeCounters counters_of(const net::Node& node) {
-  return {node.stats().bytes_sent, node.stats().messages_sent, cpu_seconds()};
+NodeCounters counters_of(const net::Node& node, double cpu_before) {
+  return {node.stats().bytes_sent, node.stats().messages_sent, cpu_seconds() - cpu_before};
 }
 
 // What a node has once its data are read: its part of the job, and of the run on disk.
@@ -279,6 +279,7 @@ std::string agreement_text(const Job& job) {
 
 JobOver run_node(const Job& job, const Flags& flags, const NodePlace& place, Progress& progress,
                  net::LeaveRequests* requests) {
+  const double cpu_before = cpu_seconds();
   const bool alone = place.listen.empty();
   const auto read = std::make_shared<RunData>(job, flags, progress);
   const auto load = [read] { read->load(); };
@@ -311,7 +312,7 @@ JobOver run_node(const Job& job, const Flags& flags, const NodePlace& place, Pro
   const auto settle = [&] {
     reading.reset();
     workplace = std::make_unique<Workplace>(job, run, place, *read, files, watch, progress);
-    workplace->life.counters = [&node] { return counters_of(node); };
+    workplace->life.counters = [&] { return counters_of(node, cpu_before); };
     workplace->life.live_in(machines);
     const BlockPlan plan = read->loaded.task->plan(workplace->life.planned_workers);
     node.tell(Prepared{"", read->loaded.digest, plan.examples()});

@@ -1,11 +1,12 @@
-// Python's values as lines that the program reads. Numbers and plain words are written here, for
-// speed; python/hemiola/_ids.py spells all other ids.
+// Python's values as lines that the program reads, or as data in memory. Numbers and plain words
+// are written here, for speed; python/hemiola/_ids.py spells all other ids.
 #include <nanobind/ndarray.h>
 
 #include <algorithm>
 #include <charconv>
 #include <cmath>
 
+#include "hemiola/data/memory_data.h"
 #include "python/bindings/parts.h"
 
 namespace hemiola {
@@ -40,41 +41,46 @@ void add_id(std::string& text, nb::handle id, nb::handle spell) {
   text.append(name.c_str(), name.size());
 }
 
-void add_rating(std::string& text, nb::handle rating) {
+float rating_of(nb::handle rating) {
   const auto number = static_cast<float>(PyFloat_AsDouble(rating.ptr()));
   if (!std::isfinite(number) || (number == -1 && PyErr_Occurred())) {
     PyErr_Clear();
     throw UserError(std::string("a rating must be a number, not ") + nb::repr(rating).c_str());
   }
+  return number;
+}
+
+void add_rating(std::string& text, float number) {
   const bool whole =
       std::abs(number) < 1e6F && number == static_cast<float>(static_cast<int>(number));
   whole ? add_number(text, static_cast<int>(number)) : add_number(text, number);
 }
 
-using Numbers = nb::ndarray<const int64_t, nb::ndim<1>, nb::c_contig>;
+template <class T>
+using Numbers = nb::ndarray<const T, nb::ndim<1>, nb::c_contig>;
+using Cells = std::vector<nb::object>;  // by column: a list, or Numbers<int64_t>
 
-nb::bytes records(const std::vector<nb::object>& columns, const nb::list& spell, size_t before) {
+// Row after row it calls number(column, int64_t), or other(column, value, what spells it).
+template <class Number, class Other>
+void for_cells(const Cells& columns, const nb::list& spell, size_t before, Number number,
+               Other other) {
   const size_t rows = nb::len(columns.at(0));
   std::vector<const int64_t*> numbers;  // by column; nullptr: it is a list
   for (const nb::object& column : columns) {
     if (nb::len(column) != rows || columns.size() > spell.size())
       throw UserError("a column is missing");
-    numbers.push_back(PyList_Check(column.ptr()) ? nullptr
-                                                 : nb::cast<Numbers>(column, false).data());
+    numbers.push_back(
+        PyList_Check(column.ptr()) ? nullptr : nb::cast<Numbers<int64_t>>(column, false).data());
   }
-  std::string text;
   size_t row = 0;
   try {
     for (; row < rows; ++row) {
       for (size_t c = 0; c < columns.size(); ++c) {
         if (numbers[c]) {
-          add_number(text, numbers[c][row]);
+          number(c, numbers[c][row]);
         } else {
-          PyObject* const value = PyList_GET_ITEM(columns[c].ptr(), row);
-          PyObject* const how = PyList_GET_ITEM(spell.ptr(), c);
-          how == Py_None ? add_rating(text, value) : add_id(text, value, how);
+          other(c, PyList_GET_ITEM(columns[c].ptr(), row), PyList_GET_ITEM(spell.ptr(), c));
         }
-        text += c + 1 < columns.size() ? '\t' : '\n';
       }
     }
   } catch (const UserError& error) {
@@ -83,7 +89,45 @@ nb::bytes records(const std::vector<nb::object>& columns, const nb::list& spell,
     if (!error.matches(PyExc_ValueError)) throw;
     throw UserError("row " + std::to_string(before + row) + ": " + nb::str(error.value()).c_str());
   }
+}
+
+nb::bytes records(const Cells& columns, const nb::list& spell, size_t before) {
+  std::string text;
+  const auto end = [&](size_t c) { text += c + 1 < columns.size() ? '\t' : '\n'; };
+  for_cells(
+      columns, spell, before, [&](size_t c, int64_t n) { add_number(text, n), end(c); },
+      [&](size_t c, nb::handle value, nb::handle how) {
+        how.is_none() ? add_rating(text, rating_of(value)) : add_id(text, value, how);
+        end(c);
+      });
   return nb::bytes(text.data(), text.size());
+}
+
+void add_events(MemoryData& data, const Cells& columns, const nb::list& spell) {
+  Ratings& to = data.ratings.train;
+  const auto add = [&](size_t c, auto id) {
+    c == 0 ? to.user.push_back(data.users.row_of(id)) : to.item.push_back(data.items.row_of(id));
+  };
+  std::string name;
+  for_cells(
+      columns, spell, to.size(),
+      [&](size_t c, int64_t n) { c < 2 ? add(c, n) : to.value.push_back(static_cast<float>(n)); },
+      [&](size_t c, nb::handle value, nb::handle how) {
+        if (c == 2) return to.value.push_back(rating_of(value));
+        name.clear(), add_id(name, value, how), add(c, std::string_view(name));
+      });
+  while (to.size() < to.user.size()) to.value.push_back(INFINITY);  // clicks
+}
+
+void borrow_examples(MemoryData& data, const nb::dict& arrays) {
+  const auto find = [&]<class T>(const char* name, std::span<const T>& into) {
+    if (!arrays.contains(name)) return;
+    const auto array = nb::cast<Numbers<T>>(arrays[name], false);
+    into = {array.data(), array.size()};
+  };
+  ExampleArrays& to = data.examples;
+  find("length", to.length), find("index", to.index), find("label", to.label);
+  find("weight", to.weight), find("value", to.value), find("wide_value", to.wide_value);
 }
 
 nb::bytes sentence(const nb::list& words, const nb::callable& spell) {
@@ -95,6 +139,16 @@ nb::bytes sentence(const nb::list& words, const nb::callable& spell) {
 
 }  // namespace
 
-void bind_lines(nb::module_& m) { m.def("records", records).def("sentence", sentence); }
+void bind_lines(nb::module_& m) {
+  m.def("records", records).def("sentence", sentence);
+  nb::class_<MemoryData>(m, "Memory")
+      .def(nb::init<>())
+      .def("add_events", add_events)
+      .def("add_sentence",
+           [](MemoryData& data, const nb::bytes& line) {
+             add_sentence({line.c_str(), line.size()}, data.text);
+           })
+      .def("borrow_examples", borrow_examples, nb::keep_alive<1, 2>());
+}
 
 }  // namespace hemiola

@@ -6,5 +6,6 @@ NB_MODULE(_core, m) {
   hemiola::bind_arrow(m);
   hemiola::bind_lines(m);
   hemiola::bind_models(m);
+  hemiola::bind_train(m);
   hemiola::bind_launch(m);
 }

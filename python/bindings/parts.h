@@ -23,6 +23,7 @@ inline nb::object python_text(std::string_view text) {
 void bind_arrow(nb::module_& m);
 void bind_lines(nb::module_& m);
 void bind_models(nb::module_& m);
+void bind_train(nb::module_& m);
 void bind_launch(nb::module_& m);
 
 }  // namespace hemiola

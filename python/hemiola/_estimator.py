@@ -4,6 +4,7 @@ import contextlib
 import dataclasses
 import functools
 import json
+import locale
 import os
 import shutil
 import tempfile
@@ -18,7 +19,7 @@ from . import _program, _runs
 from ._core import Error
 from ._ids import Ids, is_number
 from ._tables import is_text_file, write_table
-from ._temp import own_folder
+from ._temp import own_folder, scratch
 
 ABOUT = "estimator.json"
 FACTS = "facts.tsv"
@@ -34,12 +35,6 @@ def own_run():
     # Unlike weakref's, it runs when a forked child ends too, and only in the process that made it.
     Finalize(run, shutil.rmtree, (run.path, True), exitpriority=0)
     return run
-
-
-@contextlib.contextmanager
-def scratch(name):
-    with tempfile.TemporaryDirectory(prefix="data_", dir=own_folder()) as folder:
-        yield Path(folder, name)
 
 
 def copy_run(run, to, model=True):
@@ -100,6 +95,12 @@ class Estimator:
             raise NotFitted(f"this {type(self).__name__} has learnt nothing yet; call fit() first")
         return self._run
 
+    def _needs_file(self):
+        """Other nodes do, and settings about files. So does a locale in which C prints 0,5."""
+        keys = set(self.settings or {}) - {"data.hold_out", "data.min_count", "cluster.workers"}
+        return (self.nodes != 1 or locale.localeconv()["decimal_point"] != "."
+                or any(key.startswith(("data.", "cluster.", "model.kind")) for key in keys))
+
     def _train(self, source, usual, about, run=None):
         """`usual`: settings unless the user names others. `about`: what only Python must know."""
         run = run or own_run()
@@ -112,11 +113,9 @@ class Estimator:
         named = usual | given
         if named.get("train.epochs") and not named.keys() & {"data.hold_out", "data.test"}:
             usual |= {"data.hold_out": 0, "train.evaluate_every": 0}
-        with scratch("packed") as packed:
-            words = [f"{key}={str(value).lower() if isinstance(value, bool) else value}"
-                     for key, value in ({"data.packed": packed} | usual | given).items()]
-            early = _program.train([os.path.expanduser(source), *words], run.path, self.nodes,
-                                   self.verbose)
+        words = [f"{key}={str(value).lower() if isinstance(value, bool) else value}"
+                 for key, value in (usual | given).items()]
+        early = _program.train(source, words, run, self.nodes, self.verbose)
         shutil.rmtree(run.path / "checkpoints", ignore_errors=True)
         params = {name: list(value.items()) if isinstance(value, dict) else value  # any keys
                   for name, value in self.get_params().items()}

@@ -7,10 +7,11 @@ from typing import Any, Self
 
 import numpy as np
 
-from ._core import Error
-from ._estimator import Estimator, scratch
+from ._core import Error, Memory
+from ._estimator import Estimator
 from ._ids import plain, tagged, untagged
 from ._tables import is_text_file, opened
+from ._temp import scratch
 
 VALUES = 1 << 16  # that are converted at once
 
@@ -52,30 +53,33 @@ def by_example(values, name, rows):
 
 
 def pieces(array):
-    rows = max(1, VALUES // (array.shape[1] if array.ndim == 2 else 1))
-    return (array[at:at + rows] for at in range(0, len(array), rows))
+    return (array[at:at + VALUES] for at in range(0, len(array), VALUES))
 
 
 def arrays_of(X):
-    """Pieces of each array of hemiola/data/example_arrays.h."""
+    """Those of hemiola/data/example_arrays.h, in the memory of X where its types allow it."""
+    arrays = {}
     if hasattr(X, "indptr"):
-        arrays = {"length": [np.diff(X.indptr)], "index": pieces(X.indices[:X.nnz])}
-        ones = all((piece == 1).all() for piece in pieces(X.data))
-        return arrays if ones else arrays | {"value": pieces(X.data[:X.nnz])}
-    # A column with few zeros keeps them, so that it counts from its mean.
-    full = sum((piece != 0).sum(0) for piece in pieces(X)) > len(X) / 2
-    return {"length": (((piece != 0) | full).sum(1) for piece in pieces(X)),
-            "index": (((piece != 0) | full).nonzero()[1] for piece in pieces(X)),
-            "value": (piece[(piece != 0) | full] for piece in pieces(X))}
+        if X.shape[1] >= 2**31:
+            raise Error(f"X has {X.shape[1]} features, but must have fewer than 2^31")
+        arrays = {name: np.require(array, np.int32, "CAE").view(np.uint32)
+                  for name, array in (("length", np.diff(X.indptr)), ("index", X.indices[:X.nnz]))}
+        X = X.data[:X.nnz]
+        if all((piece == 1).all() for piece in pieces(X)):
+            return arrays
+    if X.dtype == np.float64 and X.flags.c_contiguous and X.flags.aligned:
+        return arrays | {"wide_value": X.ravel()}
+    return arrays | {"value": np.require(X, np.float32, "CAE").ravel()}
 
 
 def write_arrays(path, arrays):
     room, header, at = 1016, {}, 0
     with open(path, "wb") as file:
         file.seek(8 + room)
-        for name, parts in arrays.items():
+        for name, array in arrays.items():
+            name = name.removeprefix("wide_")
             ours, theirs = ("<u4", "U32") if name in ("length", "index") else ("<f4", "F32")
-            size = sum(file.write(part.astype(ours).data) for part in parts)
+            size = sum(file.write(part.astype(ours).data) for part in pieces(array))
             header[name] = {"dtype": theirs, "shape": [size // 4], "data_offsets": [at, at + size]}
             at += size
         file.seek(0)
@@ -114,19 +118,23 @@ class LogisticRegression(Estimator):
         names, X = names_of(X), as_matrix(X)
         rows, features = X.shape
         classes, labels = classes_in(by_example(y, "y", rows))
-        arrays = arrays_of(X) | {"label": [labels]}
+        arrays = arrays_of(X) | {"label": labels.astype(np.float32)}
         if sample_weight is not None or self.class_weight:
-            arrays["weight"] = [self._weights(classes, labels, sample_weight)]
+            arrays["weight"] = self._weights(classes, labels, sample_weight).astype(np.float32)
         usual["train.epochs"] = int(np.clip(300_000 // rows, 10, 200))  # few examples need more
         if features < 1000 or rows < 10_000:  # threads would only fight for the same weights
             usual["cluster.workers"] = 1
-        with scratch("examples.safetensors") as path:
-            write_arrays(path, arrays)
-            (job := path.with_name("job.toml")).touch()
-            self._train(job, usual | {"data.train": path}, {
-                "classes": [[tagged(plain(c)) for c in classes], classes.dtype.str],
-                "features": features, "columns": names})
-        if features <= 256 and self._still_to_gain(X, labels, *arrays.get("weight", [])) > 0.05:
+        about = {"classes": [[tagged(plain(c)) for c in classes], classes.dtype.str],
+                 "features": features, "columns": names}
+        if self._needs_file():
+            with scratch("examples.safetensors") as path:
+                write_arrays(path, arrays)
+                (job := path.with_name("job.toml")).touch()
+                self._train(job, usual | {"data.train": path}, about)
+        else:
+            (memory := Memory()).borrow_examples(arrays)
+            self._train(memory, usual, about)
+        if features <= 256 and self._still_to_gain(X, labels, arrays.get("weight")) > 0.05:
             warnings.warn("training has ended far from the minimum: take more epochs, clip "
                           "outliers, centre the columns, or decorrelate them", stacklevel=2)
         return self

@@ -1,4 +1,4 @@
-"""Runs `hemiola train` in a process of its own, so that nothing in it can take Python along."""
+"""Trains: on data in memory in this process, on files by `hemiola train`."""
 
 import contextlib
 import importlib
@@ -9,12 +9,14 @@ import signal
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 import warnings
 from pathlib import Path
 
 from . import _core
 from ._core import Error
+from ._temp import scratch
 
 PROGRAM = str(Path(_core.__file__).parent / "bin" / "hemiola")
 EARLY = 130  # its exit status if it was asked to end, and has done so in order
@@ -44,7 +46,8 @@ class Bar:
 
     WIDTH = 20
 
-    def __init__(self):
+    def __init__(self, verbose):
+        self.shows = self.is_seen() if verbose is None else bool(verbose)
         self.out = sys.stdout if "ipykernel" in sys.modules else sys.stderr
         self.rest, self.line, self.shown_at, self.longest = "", "", 0.0, 0
 
@@ -70,52 +73,85 @@ class Bar:
             print("\r" + line.ljust(self.longest), end=end, file=self.out, flush=True)
 
 
-def follow(process, output, bar):
+def follow(wait, end):
     """Waits for the end. True if Ctrl-C has asked for it; a second one does not wait."""
-    interrupted = False
-    while True:
+    try:
+        wait()
+        return False
+    except KeyboardInterrupt:
+        end()
+    wait()
+    return True
+
+
+def in_thread(memory, words, run, bar):
+    """Returns the exit status, the warnings and errors, and whether Ctrl-C was heard."""
+    training, over, status = _core.Training(), threading.Event(), []
+
+    def work():  # it keeps the data and the run's folder, also if nobody waits for it
         try:
-            with contextlib.suppress(OSError):  # how a terminal says that it was closed
-                while text := os.read(output, 1 << 16):
-                    bar.hear(text.decode(errors="replace"))
-            process.wait()
-            return interrupted
-        except KeyboardInterrupt:
-            if interrupted:
-                raise
-            interrupted = True
-            process.send_signal(signal.SIGINT)
+            status.append(training.run(memory, words, str(run.path), bar.shows))
+        finally:
+            over.set()
+
+    def wait():
+        while not over.wait(0.1):
+            bar.hear(training.output())
+        bar.hear(training.output())
+    try:
+        threading.Thread(target=work, name="hemiola").start()
+        interrupted = follow(wait, training.end)
+    finally:
+        training.end()
+    return status[0] if status else 1, training.log(), interrupted
 
 
-def train(words, out, nodes, verbose):
-    """Trains into the folder `out`. Returns whether it has ended early."""
-    shows = Bar.is_seen() if verbose is None else verbose
-    command = [PROGRAM, "train", *words, "--out", str(out), *([] if shows else ["--quiet"])]
+def in_program(path, words, run, bar, nodes):
+    """Returns what in_thread() does."""
+    def wait():
+        with contextlib.suppress(OSError):  # how a terminal says that it was closed
+            while text := os.read(output, 1 << 16):
+                bar.hear(text.decode(errors="replace"))
+        process.wait()
     with contextlib.ExitStack() as stack:
+        packed = stack.enter_context(scratch("packed"))
+        command = [PROGRAM, "train", os.path.expanduser(path), f"data.packed={packed}", *words,
+                   "--out", str(run.path), *([] if bar.shows else ["--quiet"])]
         if nodes > 1 and "ray" in sys.modules and sys.modules["ray"].is_initialized():
             from ._ray import Broker
             command += stack.enter_context(Broker()).words
         errors = stack.enter_context(tempfile.TemporaryFile("a+", errors="replace"))
-        output, theirs = os.openpty() if shows else os.pipe()
+        output, theirs = os.openpty() if bar.shows else os.pipe()
         stack.callback(os.close, output)
         with open(theirs, "wb") as file:
             process = subprocess.Popen(tied(command), stdin=subprocess.DEVNULL, stdout=file,
                                        stderr=errors, env=environment(), start_new_session=True)
         stack.enter_context(process)
         stack.callback(process.kill)
-        bar = Bar()
-        stack.callback(bar.show, "\n")
-        interrupted = follow(process, output, bar)
+        interrupted = follow(wait, lambda: process.send_signal(signal.SIGINT))
         errors.seek(0)
-        said = re.sub(r"(?m)^hemiola: ", "", re.sub(r"\x1b\[[\d;]*[mK]", "", errors.read())).strip()
-    has_model = (out / "model" / "manifest.json").exists()
+        return process.returncode, errors.read(), interrupted
+
+
+def train(source, words, run, nodes, verbose):
+    """Trains into the run's folder. Returns whether it has ended early."""
+    bar = Bar(verbose)
+    try:
+        if isinstance(source, _core.Memory):
+            status, said, interrupted = in_thread(source, words, run, bar)
+        else:
+            status, said, interrupted = in_program(source, words, run, bar, nodes)
+    finally:
+        bar.show("\n")
+    said = re.sub(r"(?m)^hemiola: ", "", re.sub(r"\x1b\[[\d;]*[mK]", "", said)).strip()
+    has_model = (run.path / "model" / "manifest.json").exists()
     if interrupted and not has_model:
         raise KeyboardInterrupt
-    if process.returncode < 0:
-        raise Error(f"signal {-process.returncode} has ended the training; if it is 9, the memory "
+    if status < 0:
+        raise Error(f"signal {-status} has ended the training; if it is 9, the memory "
                     f"may have been full. {said}".strip())
-    if not has_model or (process.returncode not in (0, EARLY) and not interrupted):
+    if not has_model or (status not in (0, EARLY) and not interrupted):
         raise Error(said or "training has left no model")
     if said and not interrupted:
         warnings.warn(said, stacklevel=4)
-    return process.returncode != 0
+    return status != 0

@@ -1,5 +1,6 @@
 """The models `mf` and `ranking`."""
 
+import contextlib
 import dataclasses
 from collections.abc import Sequence
 from functools import cached_property
@@ -7,9 +8,11 @@ from typing import Any, Self
 
 import numpy as np
 
-from ._estimator import Estimator, copy_run, is_many, own_run, scratch
+from ._core import Memory
+from ._estimator import Estimator, copy_run, is_many, own_run
 from ._ids import Ids
-from ._tables import as_list, is_text_file, write_table
+from ._tables import as_list, chosen, is_text_file, write_table
+from ._temp import scratch
 
 
 @dataclasses.dataclass(kw_only=True, eq=False, repr=False)
@@ -33,11 +36,17 @@ class Recommender(Estimator):
             return self._train(events, {"data.kind": kind} | self._columns_of_file(columns),
                                {"columns": columns})
         ids = [Ids(), Ids()]
-        with scratch("events.tsv") as path:
-            columns = write_table(events, path, self._ROLES, ids, columns)
-            kind = "mf" if len(columns) == 3 else "ranking"
-            return self._train(path, {"data.kind": "ratings", "model.kind": kind},
-                               {"ids": [vars(i) for i in ids], "columns": columns})
+        with contextlib.ExitStack() as stack:
+            if self._needs_file():
+                source = stack.enter_context(scratch("events.tsv"))
+                names = write_table(events, source, self._ROLES, ids, columns)
+            else:
+                source, (names, parts) = Memory(), chosen(events, self._ROLES, ids, columns)
+                for part in parts:
+                    source.add_events(part, [ids[0].spell, ids[1].spell, None])
+            usual = {"data.kind": "ratings", "model.kind": "mf" if len(names) == 3 else "ranking",
+                     "model.factors": 32}
+            return self._train(source, usual, {"ids": [vars(i) for i in ids], "columns": names})
 
     def fold_in(self, events: Any) -> Self:
         """Learns new users and items from their events. All others keep their vectors.

@@ -110,8 +110,8 @@ def layout(roles, called):
     return [fixed[c] if c in fixed else next(free, None) for c in range(max([2, *fixed]) + 1)]
 
 
-def write_table(data, path, roles, ids, columns=None, usual=None, called=None):
-    """Writes the columns with these roles; those beyond `ids` may be missing. Returns their names.
+def chosen(data, roles, ids, columns=None, usual=None):
+    """Names and parts of the columns with these roles; those beyond `ids` may be missing.
 
     They are `columns`, else those of `usual` if the table has them, else all: by names such as
     user_id, or in their order.
@@ -130,18 +130,30 @@ def write_table(data, path, roles, ids, columns=None, usual=None, called=None):
     if not len(ids) <= len(places) <= len(roles):
         raise Error(f"the columns are {columns or names}; choose those of "
                     f"{', '.join(roles)}, in this order")
+
+    def seen():
+        rows = 0
+        for part in parts(places):
+            for kind, values in zip(ids, part):
+                kind.see(values)
+            rows += len(part[0])
+            yield part
+        if rows == 0:
+            raise Error("the data have no rows")
+    return [names[p] for p in places], seen()
+
+
+def write_table(data, path, roles, ids, columns=None, usual=None, called=None):
+    """Writes the chosen() columns, and returns their names."""
+    names, parts = chosen(data, roles, ids, columns, usual)
     rows, called = 0, called or {}
-    order = layout(roles[:len(places)], called)
+    order = layout(roles[:len(names)], called)
     heading = [role if called.get(role, "0").isdigit() else called[role] for role in roles]
     spell = [str if r is None else ids[r].spell if r < len(ids) else None for r in order]
     with open(path, "wb") as file:
         file.write("\t".join("x" if r is None else heading[r] for r in order).encode() + b"\n")
-        for part in parts(places):
-            for kind, values in zip(ids, part):
-                kind.see(values)
+        for part in parts:
             cells = [["x"] * len(part[0]) if r is None else part[r] for r in order]
             file.write(_core.records(cells, spell, rows))
             rows += len(part[0])
-    if rows == 0:
-        raise Error("the data have no rows")
-    return [names[p] for p in places]
+    return names

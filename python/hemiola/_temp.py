@@ -1,8 +1,10 @@
 """A folder for temporary files that goes with this process and its forks, however they end."""
 
+import contextlib
 import os
 import subprocess
 import tempfile
+from pathlib import Path
 
 _folders: dict = {}  # by the folder that they are in
 
@@ -19,3 +21,9 @@ def own_folder():
         os.close(ended)
         _folders[place] = folder
     return _folders[place]
+
+
+@contextlib.contextmanager
+def scratch(name):
+    with tempfile.TemporaryDirectory(prefix="data_", dir=own_folder()) as folder:
+        yield Path(folder, name)

@@ -8,10 +8,11 @@ import numpy as np
 
 from . import _core
 from ._core import Error
-from ._estimator import Estimator, is_many, scratch
+from ._estimator import Estimator, is_many
 from ._ids import Ids
 from ._runs import keyed_vectors
 from ._tables import as_list, is_path, is_text_file, opened
+from ._temp import scratch
 
 
 def sentences_in(data):
@@ -22,6 +23,15 @@ def sentences_in(data):
     if len(names) != 1:
         raise Error(f"the columns are {names}; choose the one with the sentences")
     return (sentence for (part,) in parts([0]) for sentence in part)
+
+
+def lines_of(data, ids):
+    for row, sentence in enumerate(sentences_in(data)):
+        if not hasattr(sentence, "__iter__"):
+            raise Error(f"sentence {row} is {sentence!r}, not a text or list of words")
+        words = sentence.split() if isinstance(sentence, str) else as_list(sentence)
+        ids.see(words)
+        yield _core.sentence(words, ids.spell)
 
 
 def ranks(values):
@@ -51,14 +61,14 @@ class Word2Vec(Estimator):
         if is_text_file(sentences):
             return self._train(sentences, usual, {})
         ids = Ids(words=True)
+        if not self._needs_file():
+            memory = _core.Memory()
+            for line in lines_of(sentences, ids):
+                memory.add_sentence(line)
+            return self._train(memory, usual, {"ids": [vars(ids)]})
         with scratch("sentences.txt") as path:
             with open(path, "wb") as file:
-                for row, sentence in enumerate(sentences_in(sentences)):
-                    if not hasattr(sentence, "__iter__"):
-                        raise Error(f"sentence {row} is {sentence!r}, not a text or list of words")
-                    words = sentence.split() if isinstance(sentence, str) else as_list(sentence)
-                    ids.see(words)
-                    file.write(_core.sentence(words, ids.spell))
+                file.writelines(lines_of(sentences, ids))
             (job := path.with_name("job.toml")).touch()
             return self._train(job, usual | {"data.train": path}, {"ids": [vars(ids)]})
 

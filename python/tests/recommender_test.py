@@ -163,20 +163,23 @@ def test_a_mistake_gets_a_sentence_and_the_model_stays(rated, wrong, said):
 def test_it_trains_alone_inside_another_launcher(monkeypatch):
     monkeypatch.setenv("RANK", "1")
     monkeypatch.setenv("WORLD_SIZE", "2")
-    assert Recommender(epochs=1).fit(CLICKS).run_.summary["nodes"] == 1
+    for events in CLICKS, in_file("c.csv", CLICKS.to_csv):
+        assert Recommender(epochs=1).fit(events).run_.summary["nodes"] == 1
 
 
 def endless(nodes):
+    """0 nodes: one, on data in memory."""
+    data = "'r.csv'" if nodes else "[(f'u{n % 99}', n % 997) for n in range(9999)]"
     RATINGS.to_csv("r.csv", index=False)
     script = (f"import hemiola, signal; signal.signal(2, signal.default_int_handler)\n"
-              f"r = hemiola.Recommender(epochs=100_000, nodes={nodes}, verbose=True)\n"
-              "print(len(r.fit('r.csv').recommend('u1')), r.run_.summary['ended_early'])")
+              f"r = hemiola.Recommender(epochs=100_000, nodes={nodes or 1}, verbose=True)\n"
+              f"print(len(r.fit({data}).recommend('u1')), r.run_.summary['ended_early'])")
     python = subprocess.Popen([sys.executable, "-c", script], stdout=-1, stderr=-1)
     assert python.stderr.read(30) == b"\r[" + b" " * 20 + b"] epoch "
     return python
 
 
-@pytest.mark.parametrize("nodes", [1, 2])
+@pytest.mark.parametrize("nodes", [0, 1, 2])
 def test_a_bar_is_shown_and_ctrl_c_keeps_what_was_learnt(nodes):
     python = endless(nodes)
     python.send_signal(signal.SIGINT)

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "hemiola/core/text/human.h"
+#include "hemiola/data/memory_data.h"
 #include "hemiola/kernels/vec.h"
 #include "hemiola/models/descent.h"
 #include "hemiola/models/list.h"
@@ -63,13 +64,19 @@ class SoftmaxModel final : public Model {
     options.team = shape.team;
     options.epochs = shape.epochs;
     const auto set = std::make_shared<WeightedExamples>();
+    const bool borrows = data.memory && data.hold_out == 0;
     const uint64_t digest =
-        read_packed(shape.packed, packed_from(data), run, *set,
-                    [&](WeightedExamples& into, const Runner& r) { read(data, r, into); });
-    auto task = std::make_unique<SoftmaxTask>(*set, options);
-    const std::string text = human_count(set->train.rows()) + " examples to train on, " +
+        borrows
+            ? 0
+            : read_packed(shape.packed, packed_from(data), run, *set,
+                          [&](WeightedExamples& into, const Runner& r) { read(data, r, into); });
+    auto task =
+        std::make_unique<SoftmaxTask>(borrows ? ExampleRows(data.memory->examples, data.train)
+                                              : ExampleRows(set->train, set->weight),
+                                      ExampleRows(set->test), options);
+    const std::string text = human_count(task->examples().rows()) + " examples to train on, " +
                              human_count(set->test.rows()) + " to test; " +
-                             human_count(set->train.features) + " features, " +
+                             human_count(task->examples().features()) + " features, " +
                              human_count(task->form().classes.size()) + " classes";
     return {.data = set,
             .task = std::move(task),
@@ -94,6 +101,8 @@ class SoftmaxModel final : public Model {
 
  private:
   void read(const DataOptions& data, const Runner& run, WeightedExamples& into) const {
+    if (data.memory)
+      return ExampleRows(data.memory->examples, data.train).add_to(into, data.hold_out);
     if (holds_arrays(data.train)) {
       read_example_arrays(data.train, data.test.empty() ? data.hold_out : 0, into);
       if (!data.test.empty()) read_example_arrays(data.test, 1, into);

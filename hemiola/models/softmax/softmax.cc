@@ -77,31 +77,29 @@ std::vector<Metric> SoftmaxQuality::metrics(std::span<const double> sums) {
   return {{"log_loss", sums[1] / sums[0]}, {"accuracy", sums[2] / sums[0]}};
 }
 
-SoftmaxTask::SoftmaxTask(const WeightedExamples& data, const SoftmaxOptions& options)
-    : data_(data),
+SoftmaxTask::SoftmaxTask(ExampleRows train, ExampleRows test, const SoftmaxOptions& options)
+    : train_(std::move(train)),
+      test_(std::move(test)),
       options_(options),
-      features_(std::max(data.train.features, data.test.features)),
-      blocks_(static_cast<uint32_t>(std::clamp<size_t>(data.train.rows() / 1024, 1, 1024))),
-      in_example_(1 + static_cast<float>(data.train.nonzeros()) /
-                          static_cast<float>(std::max<size_t>(1, data.train.rows()))) {
-  for (const SparseExamples* set : {&data.train, &data.test}) {
-    const SparseExamples::Rows all[] = {{0, set->rows()}};
-    if (set->on_disk()) set->check(all);
-  }
+      features_(std::max(train_.features(), test_.features())),
+      blocks_(static_cast<uint32_t>(std::clamp<size_t>(train_.rows() / 1024, 1, 1024))),
+      in_example_(1 + static_cast<float>(train_.entries()) /
+                          static_cast<float>(std::max<size_t>(1, train_.rows()))) {
   find_classes();
-  if (!data.weight.empty()) {
-    mean_weight_ = static_cast<float>(std::accumulate(data.weight.begin(), data.weight.end(), 0.0) /
-                                      static_cast<double>(data.weight.size()));
+  if (!train_.weights().empty()) {
+    mean_weight_ =
+        static_cast<float>(std::accumulate(train_.weights().begin(), train_.weights().end(), 0.0) /
+                           static_cast<double>(train_.weights().size()));
     if (mean_weight_ == 0) throw UserError("softmax: all examples have the weight zero");
   }
   measure_features();
   if (options_.rate == 0) options_.rate = 5 / std::sqrt(in_example_);
-  pace_ = keep_pace(options_, pace_of_rows(options.team, options.batch, true, data.train.rows()));
+  pace_ = keep_pace(options_, pace_of_rows(options.team, options.batch, true, train_.rows()));
 }
 
 void SoftmaxTask::find_classes() {
   std::vector<float>& classes = form_.classes;
-  for (const float label : data_.train.label) {
+  for (const float label : train_.labels()) {
     const auto at = std::ranges::lower_bound(classes, label);
     if (at == classes.end() || *at != label) classes.insert(at, label);
     if (classes.size() <= kMostClasses) continue;
@@ -112,15 +110,15 @@ void SoftmaxTask::find_classes() {
 }
 
 void SoftmaxTask::measure_features() {
-  const SparseExamples& set = data_.train;
+  const ExampleRows& set = train_;
   struct Sums {
     double uses = 0, values = 0, squares = 0;
   };
   std::vector<Sums> all(features_);
-  for (size_t i = 0; i < set.nonzeros(); ++i) {
-    const double x = set.value.empty() ? 1 : set.value[i];
-    Sums& of = all[set.index[i]];
-    of.uses += 1, of.values += x, of.squares += x * x;
+  for (size_t e = 0; e < set.rows(); ++e) {
+    set.for_entries(e, [&](uint32_t f, double x) {
+      all[f].uses += 1, all[f].values += x, all[f].squares += x * x;
+    });
   }
   form_.centre.resize(features_), about_.resize(features_ + size_t{1});
   about_.back().uses = static_cast<float>(set.rows());
@@ -159,7 +157,7 @@ MergePlan SoftmaxTask::merge_plan() const {
 
 std::vector<uint32_t> SoftmaxTask::examples_of(uint32_t block) const {
   std::vector<uint32_t> examples;
-  const size_t rows = data_.train.rows();
+  const size_t rows = train_.rows();
   for (size_t begin = block * kRun; begin < rows; begin += blocks_ * kRun) {
     for (size_t e = begin; e < std::min(rows, begin + kRun); ++e) {
       examples.push_back(static_cast<uint32_t>(e));
@@ -179,16 +177,13 @@ BlockPlan SoftmaxTask::plan(uint32_t) const {
 
 // Calls use(example, its entries and the bias, probabilities by class).
 template <class Use>
-void SoftmaxTask::for_chances(const SparseExamples& set, std::span<const uint32_t> examples,
+void SoftmaxTask::for_chances(const ExampleRows& set, std::span<const uint32_t> examples,
                               Access access, Parameters& params, Use use) const {
   const auto direct = params.direct(kWeights);
-  const bool may_lack = &set != &data_.train;  // a feature that has a centre
+  const bool may_lack = &set != &train_;  // a feature that has a centre
   const auto each_entry = [&](uint32_t e, auto&& take) {
-    const float* const value = set.value.empty() ? nullptr : set.value.data();
-    for (uint64_t i = set.offset[e], end = set.offset[e + 1]; i < end; ++i) {
-      const uint32_t f = set.index[i];
-      take(f, (value ? value[i] : 1) - (may_lack || centred_.empty() ? 0 : form_.centre[f]));
-    }
+    const float* const centre = may_lack || centred_.empty() ? nullptr : form_.centre.data();
+    set.for_entries(e, [&](uint32_t f, float x) { take(f, centre ? x - centre[f] : x); });
     if (may_lack) {
       for (const Key f : centred_) take(f.value, -form_.centre[f.value]);
     }
@@ -206,7 +201,7 @@ void SoftmaxTask::for_chances(const SparseExamples& set, std::span<const uint32_
   std::vector<Entry> room;
   std::vector<float> scores(form_.classes.size());
   for (const uint32_t e : examples) {
-    room.resize(std::max(room.size(), set.offset[e + 1] - set.offset[e] + centred_.size() + 1));
+    room.resize(std::max(room.size(), set.most_entries(e) + centred_.size() + 1));
     Entry* end = room.data();
     float first = 0;  // the score in the first column
     each_entry(e, [&](uint32_t f, float x) {
@@ -248,8 +243,8 @@ LossSum SoftmaxTask::train(const Work& work, Parameters& params) const {
   Latches& latches = params.latches(kWeights);
   LossSum loss{0, static_cast<double>(examples.size())};
   const auto step = [&](uint32_t e, std::span<const Entry> entries, std::span<float> chances) {
-    const size_t right = form_.class_of(data_.train.label[e]);
-    const float weight = data_.weight.empty() ? 1 : data_.weight[e] / mean_weight_;
+    const size_t right = form_.class_of(train_.labels()[e]);
+    const float weight = train_.weights().empty() ? 1 : train_.weights()[e] / mean_weight_;
     loss.sum += weight * log_loss(chances[right]);
     chances[right] -= 1;
     for (float& slope : chances) slope *= weight;
@@ -257,7 +252,7 @@ LossSum SoftmaxTask::train(const Work& work, Parameters& params) const {
   };
   for (std::span<const uint32_t> left = examples; !left.empty();) {
     const size_t batch = std::min<size_t>(left.size(), options_.batch);
-    for_chances(data_.train, left.first(batch), Access::write, params, step);
+    for_chances(train_, left.first(batch), Access::write, params, step);
     params.step(batch);
     left = left.subspan(batch);
   }
@@ -272,7 +267,7 @@ void SoftmaxTask::evaluate(uint32_t part, Parameters& params, std::span<double> 
   std::vector<uint32_t> examples(std::min(kInPart, tested().rows() - part * kInPart));
   std::iota(examples.begin(), examples.end(), part * kInPart);
   for_chances(tested(), examples, Access::read, params, [&](uint32_t e, auto, auto chances) {
-    SoftmaxQuality::add(sums, chances, form_.class_of(tested().label[e]));
+    SoftmaxQuality::add(sums, chances, form_.class_of(tested().labels()[e]));
   });
 }
 

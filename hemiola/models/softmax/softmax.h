@@ -52,8 +52,10 @@ struct SoftmaxQuality {
 
 class SoftmaxTask : public Task {
  public:
-  // `data` must outlive it. Throws UserError if the labels are no classes.
-  SoftmaxTask(const WeightedExamples& data, const SoftmaxOptions& options);
+  // The examples must outlive it. Throws UserError if the labels are no classes.
+  SoftmaxTask(ExampleRows train, ExampleRows test, const SoftmaxOptions& options);
+  SoftmaxTask(const WeightedExamples& data, const SoftmaxOptions& options)
+      : SoftmaxTask(ExampleRows(data.train, data.weight), ExampleRows(data.test), options) {}
 
   std::vector<TableSpec> tables() const override;
   std::vector<std::vector<RowKind>> row_kinds() const override {
@@ -74,6 +76,7 @@ class SoftmaxTask : public Task {
   }
 
   const SoftmaxForm& form() const { return form_; }
+  const ExampleRows& examples() const { return train_; }
 
  private:
   struct Feature {
@@ -90,14 +93,14 @@ class SoftmaxTask : public Task {
   void find_classes();
   void measure_features();
   std::vector<uint32_t> examples_of(uint32_t block) const;
-  const SparseExamples& tested() const { return data_.test.rows() > 0 ? data_.test : data_.train; }
+  const ExampleRows& tested() const { return test_.rows() > 0 ? test_ : train_; }
   template <class Use>
-  void for_chances(const SparseExamples& set, std::span<const uint32_t> examples, Access access,
+  void for_chances(const ExampleRows& set, std::span<const uint32_t> examples, Access access,
                    Parameters& params, Use use) const;
   void learn(std::span<const Entry> entries, std::span<const float> slopes, float rate,
              Latches& latches) const;
 
-  const WeightedExamples& data_;
+  const ExampleRows train_, test_;
   SoftmaxOptions options_;
   const uint32_t features_, blocks_;
   const float in_example_;  // entries, with the bias

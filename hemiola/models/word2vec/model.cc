@@ -1,6 +1,7 @@
 // model.kind = "word2vec": its settings and its data.
 #include "hemiola/core/text/human.h"
 #include "hemiola/data/keep_names.h"
+#include "hemiola/data/memory_data.h"
 #include "hemiola/data/text.h"
 #include "hemiola/data/word_eval.h"
 #include "hemiola/models/descent.h"
@@ -113,7 +114,10 @@ class Word2VecModel final : public Model {
     const TextOptions how{text_.min_count, data.hold_out, text_.spelling};
     uint64_t digest = read_packed(shape.packed, packed_from(data), run, text->corpus,
                                   [&](Corpus& corpus, const Runner& r) {
-                                    read_text(listed_files(data.train), how, r, corpus);
+                                    if (!data.memory)
+                                      return read_text(listed_files(data.train), how, r, corpus);
+                                    corpus = std::move(data.memory->text);
+                                    read_text({}, how, r, corpus);
                                   });
     text->kept = keep_names(shape.learnt.rows(0), "", text->corpus.words, digest);
     text->corpus.counts.resize(text->corpus.words.size());

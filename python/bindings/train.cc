@@ -1,0 +1,83 @@
+// A job of one node in Python's process, on data in its memory.
+#include <malloc.h>
+
+#include <cstdio>
+#include <mutex>
+
+#include "hemiola/data/memory_data.h"
+#include "hemiola/job/job_text.h"
+#include "hemiola/train/run_choice.h"
+#include "hemiola/train/run_node.h"
+#include "python/bindings/parts.h"
+
+namespace hemiola {
+namespace {
+
+// A file that keeps what is written, until another thread takes it.
+class Heard {
+ public:
+  Heard() : file(::fopencookie(this, "w", {.write = hear})) {
+    if (!file) throw std::bad_alloc();
+    std::setbuf(file, nullptr);
+  }
+  ~Heard() { std::fclose(file); }
+
+  std::string take() {
+    const std::lock_guard lock(mutex_);
+    return std::exchange(text_, {});
+  }
+
+  std::FILE* const file;
+
+ private:
+  static ssize_t hear(void* self, const char* bytes, size_t size) {
+    Heard& heard = *static_cast<Heard*>(self);
+    const std::lock_guard lock(heard.mutex_);
+    heard.text_.append(bytes, size);
+    return static_cast<ssize_t>(size);
+  }
+
+  std::mutex mutex_;
+  std::string text_;
+};
+
+struct Training {
+  net::LeaveRequests requests;
+  Heard output, log;
+
+  int run(MemoryData& data, const std::vector<std::string>& settings, const std::string& out,
+          bool shows) {
+    Progress progress({.out = output.file, .quiet = !shows, .terminal = shows, .log = log.file});
+    JobOver over{false};
+    try {
+      JobText text({"data.train=memory", "data.packed="});
+      for (const std::string& setting : settings) text.set(setting);
+      Job job = make_job(text);
+      job.data.memory = {&data, [](MemoryData*) {}};
+      Flags flags{.out = out};
+      const RunFolder folder = begin_run(job, std::nullopt, flags, progress);
+      over = run_node(job, flags, {}, progress, &requests);
+    } catch (const std::bad_alloc&) {
+      over.reason = "out of memory";
+    } catch (const std::exception& error) {
+      over.reason = error.what();
+    }
+    requests.finish();
+    ::malloc_trim(0);
+    if (!over.ok) progress.log(Level::error, over.reason);
+    return exit_status(over);
+  }
+};
+
+}  // namespace
+
+void bind_train(nb::module_& m) {
+  nb::class_<Training>(m, "Training")
+      .def(nb::init<>())
+      .def("run", &Training::run, nb::call_guard<nb::gil_scoped_release>())
+      .def("end", [](Training& t) { t.requests.asked(true); })
+      .def("output", [](Training& t) { return python_text(t.output.take()); })
+      .def("log", [](Training& t) { return python_text(t.log.take()); });
+}
+
+}  // namespace hemiola

@@ -1,0 +1,76 @@
+"""One node trains on data in memory in Python's own process."""
+
+import concurrent.futures
+import os
+import re
+import signal
+import threading
+from pathlib import Path
+
+import hemiola as hm
+import numpy as np
+import pytest
+import scipy.sparse
+from conftest import clicks, ratings, wait_until
+
+X = np.random.default_rng(0).normal(size=(500, 4)).clip([-9, -9, 0.5, 1]) - [0, 0, 0.5, 1]
+Y = X.argmax(1)
+FITS = {
+    "ratings": (hm.Recommender, ratings(5000)),
+    "clicks": (hm.Recommender, clicks()),
+    "late names": (hm.Recommender, {"u": np.r_[np.arange(9000) % 50, -1, 2**40, 3],
+                                    "i": [*range(90)] * 100 + [1, "x", "7"]}),
+    "words": (hm.Word2Vec, [["a b", "é", n % 7, n % 5] for n in range(3000)] + [[]]),
+    "dense": (hm.LogisticRegression, X, Y, 1 + Y),
+    "by columns": (hm.LogisticRegression, np.asfortranarray(X), Y),
+    "sparse": (hm.LogisticRegression, scipy.sparse.csr_array(X), Y),
+    "ones": (hm.LogisticRegression, scipy.sparse.csc_array(X > 0), Y),
+}
+
+
+def learnt(name, **settings):
+    cls, *data = FITS[name]
+    names, values = cls(epochs=20, workers=1, settings=settings).fit(*data).run_.vectors()
+    return names, values.tolist()
+
+
+@pytest.mark.parametrize("held", [0, 0.2])
+@pytest.mark.parametrize("name", FITS)
+def test_it_needs_no_program_and_learns_what_that_does(monkeypatch, name, held):
+    by_program = learnt(name, **{"data.hold_out": held, "data.packed": ""})
+    monkeypatch.setattr(hm._program, "PROGRAM", "/bin/false")
+    assert learnt(name, **{"data.hold_out": held}) == by_program
+    with pytest.raises(hm.Error):
+        learnt(name, **{"data.packed": ""})
+
+
+@pytest.mark.parametrize("kind", [np.float32, np.float64])
+@pytest.mark.parametrize("form", [np.asarray, scipy.sparse.csr_array])
+def test_examples_are_not_copied(form, kind):
+    def peak():
+        return 1024 * int(re.search(r"VmHWM:\s*(\d+)", Path("/proc/self/status").read_text())[1])
+    many = form(np.random.default_rng(0).random((10_000, 1000), kind))
+    Path("/proc/self/clear_refs").write_text("5")
+    before = peak()
+    hm.LogisticRegression(epochs=1).fit(many, np.arange(10_000) % 2)
+    assert peak() - before < 10e6  # a copy has 40 MB or more
+
+
+def test_threads_fit_side_by_side_and_leave_no_file_open():
+    alone, files = list(map(learnt, FITS)), len(os.listdir("/proc/self/fd"))
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+        assert list(pool.map(learnt, FITS)) == alone
+    assert len(os.listdir("/proc/self/fd")) <= files
+
+
+def test_an_exception_of_a_signal_handler_ends_the_training():
+    def trains():
+        return "hemiola" in [thread.name for thread in threading.enumerate()]
+    wait_until(lambda: not trains())
+    usual = signal.signal(signal.SIGUSR1, lambda *_: 1 / 0)
+    threading.Thread(target=lambda: wait_until(trains)
+                     and signal.raise_signal(signal.SIGUSR1)).start()
+    with pytest.raises(ZeroDivisionError):
+        hm.Recommender(epochs=1_000_000).fit(clicks())
+    signal.signal(signal.SIGUSR1, usual)
+    wait_until(lambda: not trains(), 20)
