@@ -16,6 +16,7 @@
 #include "hemiola/data/files/safetensors.h"
 #include "hemiola/models/answers.h"
 #include "hemiola/models/dense/inputs.h"
+#include "hemiola/models/exported.h"
 #include "hemiola/storage/model_labels.h"
 #include "hemiola/storage/model_store.h"
 
@@ -73,15 +74,6 @@ std::string word_of(std::string label) {
 
 std::string_view bytes_of(std::span<const float> row) {
   return {reinterpret_cast<const char*>(row.data()), row.size_bytes()};
-}
-
-// A linear model learns labels less their mean. Other programs expect the mean in the bias.
-Matrix exported_values(const ModelReader& model, const StoredTable& table) {
-  Matrix values = model.values(table);
-  if (model.manifest().model == "linear") {
-    values.data[values.rows - 1] += static_cast<float>(fact_or(model, "mean", 0));
-  }
-  return values;
 }
 
 bool serves_only_training(const ModelReader& model, const StoredTable& table) {

@@ -3,6 +3,7 @@
 #include <nanobind/stl/unique_ptr.h>
 
 #include "hemiola/models/answers.h"
+#include "hemiola/models/exported.h"
 #include "hemiola/models/ranking/fold_in.h"
 #include "hemiola/storage/run_folder.h"
 #include "hemiola/train/runner.h"
@@ -11,10 +12,18 @@
 namespace hemiola {
 namespace {
 
-nb::ndarray<nb::numpy, float> values(const ModelReader& model, const std::string& table) {
-  const nb::object owner = nb::cast(std::make_unique<Matrix>(model.values(model.table(table))));
+nb::ndarray<nb::numpy, float> array_of(Matrix values) {
+  const nb::object owner = nb::cast(std::make_unique<Matrix>(std::move(values)));
   const Matrix& rows = nb::cast<Matrix&>(owner);
   return {rows.data.data(), {rows.rows, rows.columns}, owner};
+}
+
+auto values(const ModelReader& model, const std::string& table) {
+  return array_of(model.values(model.table(table)));
+}
+
+auto exported(const ModelReader& model, const std::string& table) {
+  return array_of(exported_values(model, model.table(table)));
 }
 
 nb::list labels(const ModelReader& model, const std::string& table) {
@@ -69,6 +78,7 @@ void bind_models(nb::module_& m) {
       .def("folder", &ModelReader::folder)
       .def("known", &ModelReader::known)
       .def("values", values)
+      .def("exported", exported)
       .def("labels", labels)
       .def("answerer", answerer, nb::keep_alive<0, 1>())
       .def("score", score, unlocked)

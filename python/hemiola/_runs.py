@@ -91,7 +91,7 @@ class Run:
     def vectors(self, table: str | None = None) -> tuple[list[str], np.ndarray]:
         """Names and values of the rows of a table; without its name, of the first."""
         table = table or self.tables[0]
-        return self._reader.labels(table), self._reader.values(table)
+        return self._reader.labels(table), self._reader.exported(table)
 
     def to_parquet(self, path: str | os.PathLike, table: str | None = None) -> None:
         """Writes the columns `name` and `vector`."""

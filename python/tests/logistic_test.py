@@ -64,6 +64,18 @@ def test_the_command_line_has_the_same_model():
     assert hm.LogisticRegression().fit("iris.svm").score(X, 3 * IRIS.target) > 0.9
 
 
+@pytest.mark.parametrize("kind", ["linear", "softmax"])
+def test_the_table_of_a_run_predicts_as_its_model_does(kind):
+    X, y = noisy()
+    X += 3
+    labels = 100 + X[:, 0] if kind == "linear" else y
+    datasets.dump_svmlight_file(X, labels, "x.svm", zero_based=False)
+    command("train", "x.svm", f"model.kind={kind}", "train.epochs=20")
+    said = np.loadtxt(command("predict", "x", "--input", "x.svm").splitlines(), ndmin=2)[:, -1]
+    sums = np.c_[X, np.ones(len(X))] @ hm.load("x").vectors()[1][:, 0]
+    assert said == pytest.approx(sums if kind == "linear" else 1 / (1 + np.exp(-abs(sums))), 1e-4)
+
+
 @pytest.mark.parametrize("arguments, said", [
     (([[1], [np.nan]], [0, 1]), "NaN"), (([["a"], ["b"]], [0, 1]), "numbers only"),
     (([[1], [2]], [0]), "each of the 2 rows"), (([[1], [2]], [1, 1]), "one class"),
