@@ -41,13 +41,14 @@ ExampleRows::ExampleRows(const SparseExamples& set, std::span<const float> weigh
 ExampleRows::ExampleRows(const ExampleArrays& arrays, const std::string& name)
     : arrays_(arrays), own_offset_(rows() + 1), offset_(own_offset_) {
   const size_t values = arrays.value.empty() ? arrays.wide_value.size() : arrays.value.size();
-  const bool dense = arrays.length.empty() && arrays.index.empty();
+  const size_t indices = arrays.index.empty() ? arrays.wide_index.size() : arrays.index.size();
+  const bool dense = arrays.length.empty() && indices == 0;
   const bool has_lengths = rows() > 0 && (dense || arrays.length.size() == rows());
   for (size_t row = 0; has_lengths && row < rows(); ++row) {
     own_offset_[row + 1] = entries_ += dense ? values / rows() : arrays.length[row];
   }
-  if (!has_lengths || (!dense && entries_ != arrays.index.size()) ||
-      (values > 0 && values != entries_) || (!weights().empty() && weights().size() != rows())) {
+  if (!has_lengths || (!dense && entries_ != indices) || (values > 0 && values != entries_) ||
+      (!weights().empty() && weights().size() != rows())) {
     throw UserError(name +
                     " needs a `length` and a `label` for each example and an `index` for each "
                     "entry; `weight` and `value`, if they are there, likewise");

@@ -29,7 +29,8 @@ struct WeightedExamples : SparseSplit {
 struct ExampleArrays {
   std::span<const uint32_t> length, index;
   std::span<const float> label, weight, value;
-  std::span<const double> wide_value;  // instead of `value`
+  std::span<const double> wide_value;    // instead of `value`
+  std::span<const uint64_t> wide_index;  // instead of `index`; each is below 2^32
 };
 
 // Reads examples where they lie.
@@ -51,12 +52,13 @@ class ExampleRows {
   template <class Take>
   [[gnu::always_inline]] void for_entries(size_t row, Take&& take) const {
     const uint32_t* const index = arrays_.index.empty() ? nullptr : arrays_.index.data();
+    const uint64_t* const far = arrays_.wide_index.empty() ? nullptr : arrays_.wide_index.data();
     const float* const value = arrays_.value.empty() ? nullptr : arrays_.value.data();
     const double* const wide = arrays_.wide_value.empty() ? nullptr : arrays_.wide_value.data();
     for (uint64_t begin = offset_[row], end = offset_[row + 1], i = begin; i < end; ++i) {
       const float x = value ? value[i] : wide ? static_cast<float>(wide[i]) : 1;
-      const uint32_t feature = index ? index[i] : static_cast<uint32_t>(i - begin);
-      if (index || keeps_zeros_[feature] || x != 0) take(feature, x);
+      const uint32_t feature = index ? index[i] : static_cast<uint32_t>(far ? far[i] : i - begin);
+      if (index || far || keeps_zeros_[feature] || x != 0) take(feature, x);
     }
   }
 

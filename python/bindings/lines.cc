@@ -128,6 +128,7 @@ void borrow_examples(MemoryData& data, const nb::dict& arrays) {
   ExampleArrays& to = data.examples;
   find("length", to.length), find("index", to.index), find("label", to.label);
   find("weight", to.weight), find("value", to.value), find("wide_value", to.wide_value);
+  find("wide_index", to.wide_index);
 }
 
 nb::bytes sentence(const nb::list& words, const nb::callable& spell) {

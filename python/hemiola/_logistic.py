@@ -62,8 +62,9 @@ def arrays_of(X):
     if hasattr(X, "indptr"):
         if X.shape[1] >= 2**31:
             raise Error(f"X has {X.shape[1]} features, but must have fewer than 2^31")
-        arrays = {name: np.require(array, np.int32, "CAE").view(np.uint32)
-                  for name, array in (("length", np.diff(X.indptr)), ("index", X.indices[:X.nnz]))}
+        index = np.require(X.indices[:X.nnz], None, "CAE").view(f"u{X.indices.itemsize}")
+        arrays = {"length": np.diff(X.indptr).astype(np.uint32),
+                  "index" if index.itemsize == 4 else "wide_index": index}
         X = X.data[:X.nnz]
         if all((piece == 1).all() for piece in pieces(X)):
             return arrays
@@ -88,7 +89,8 @@ def write_arrays(path, arrays):
 
 def classes_in(y):
     try:
-        classes, labels = np.unique(y, return_inverse=True)
+        classes = np.unique(y)
+        labels = classes.searchsorted(y)
     except TypeError:
         raise Error("y has missing labels, or labels of several types") from None
     if classes.dtype.kind == "f" and not all(label.is_integer() for label in classes):
@@ -134,7 +136,9 @@ class LogisticRegression(Estimator):
         else:
             (memory := Memory()).borrow_examples(arrays)
             self._train(memory, usual, about)
-        if features <= 256 and self._still_to_gain(X, labels, arrays.get("weight")) > 0.05:
+        # Sparse ones have no outliers, and no differences that are too fine.
+        looks = features <= 256 and arrays.keys() & {"value", "wide_value"}
+        if looks and self._still_to_gain(X, labels, arrays.get("weight")) > 0.05:
             warnings.warn("training has ended far from the minimum: take more epochs, clip "
                           "outliers, centre the columns, or decorrelate them", stacklevel=2)
         return self

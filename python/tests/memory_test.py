@@ -13,6 +13,13 @@ import pytest
 import scipy.sparse
 from conftest import clicks, ratings, wait_until
 
+
+def with_wide_indices(dense):
+    matrix = scipy.sparse.csr_array(dense)
+    matrix.indices, matrix.indptr = matrix.indices.astype(np.int64), matrix.indptr.astype(np.int64)
+    return matrix
+
+
 X = np.random.default_rng(0).normal(size=(500, 4)).clip([-9, -9, 0.5, 1]) - [0, 0, 0.5, 1]
 Y = X.argmax(1)
 FITS = {
@@ -23,7 +30,7 @@ FITS = {
     "words": (hm.Word2Vec, [["a b", "é", n % 7, n % 5] for n in range(3000)] + [[]]),
     "dense": (hm.LogisticRegression, X, Y, 1 + Y),
     "by columns": (hm.LogisticRegression, np.asfortranarray(X), Y),
-    "sparse": (hm.LogisticRegression, scipy.sparse.csr_array(X), Y),
+    "sparse": (hm.LogisticRegression, with_wide_indices(X), Y),
     "ones": (hm.LogisticRegression, scipy.sparse.csc_array(X > 0), Y),
 }
 
@@ -45,7 +52,7 @@ def test_it_needs_no_program_and_learns_what_that_does(monkeypatch, name, held):
 
 
 @pytest.mark.parametrize("kind", [np.float32, np.float64])
-@pytest.mark.parametrize("form", [np.asarray, scipy.sparse.csr_array])
+@pytest.mark.parametrize("form", [np.asarray, scipy.sparse.csr_array, with_wide_indices])
 def test_examples_are_not_copied(form, kind):
     def peak():
         return 1024 * int(re.search(r"VmHWM:\s*(\d+)", Path("/proc/self/status").read_text())[1])
