@@ -95,6 +95,10 @@ class EveryScheme : public testing::TestWithParam<std::string> {
         {"ranking",
          {"model.kind=ranking", "data.examples=40000", "data.users=100", "data.items=60",
           "model.min_rating=4", "model.factors=4", "train.batch=32"}},
+        {"bpr",
+         {"model.kind=ranking", "model.loss=bpr", "data.examples=40000", "data.users=100",
+          "data.items=60", "model.min_rating=4", "model.factors=4", "model.negatives=2",
+          "train.batch=32"}},
     };
   }
 
@@ -172,7 +176,8 @@ TEST_P(EveryCodec, Every_model_learns_and_sends_less) {
       const std::map<std::string, std::string> larger = {
           {"mf", "model.factors=16"},   {"linear", "data.features=3000"},
           {"kge", "model.dim=64"},      {"word2vec", "model.dim=32"},
-          {"dense", "model.hidden=48"}, {"ranking", "model.factors=16"}};
+          {"dense", "model.hidden=48"}, {"ranking", "model.factors=96"},
+          {"bpr", "model.factors=16"}};
       model.settings.push_back(larger.at(model.name));
       const double floats = run(model, GetParam()).at("bytes_sent");
       for (const std::string& codec : packed.codecs) {
@@ -180,10 +185,8 @@ TEST_P(EveryCodec, Every_model_learns_and_sends_less) {
         const double first = numbers.at("epochs/0/loss"), last = numbers.at("final/loss");
         const double share = numbers.at("bytes_sent") / floats;
         EXPECT_LT(last, 0.97 * first) << model.name << " " << codec;
-        // On a fast network it may choose none. Under async ranking sends few updates: one for each
-        // row in two epochs.
-        const double most = model.name == "ranking" && GetParam() == "async" ? 1 : 0.95;
-        EXPECT_LT(share, codec == "auto" ? 1.05 : most) << model.name << " " << codec;
+        // On a fast network it may choose none.
+        EXPECT_LT(share, codec == "auto" ? 1.05 : 0.95) << model.name << " " << codec;
         std::printf("%-9s %-12s loss %.4g -> %.4g, %.2f of the bytes\n", model.name.c_str(),
                     codec.c_str(), first, last, share);
       }

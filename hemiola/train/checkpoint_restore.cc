@@ -55,6 +55,11 @@ void require_fits(const Manifest& manifest, const Job& job) {
                     "; resume with the same, or start without --resume");
   };
   if (manifest.model != job.model_name) refuse("model.kind", manifest.model, job.model_name);
+  // Before ranking had this setting, only its loss bpr had negatives.
+  if (manifest.model == "ranking" && !manifest.settings.contains("model.loss")) {
+    const std::string then = manifest.settings.contains("model.negatives") ? "bpr" : "squared";
+    if (then != job.text("model.loss")) refuse("model.loss", then, job.text("model.loss"));
+  }
   for (const auto& [key, value] : job.values) {
     const auto then = manifest.settings.find(key);
     if (may_differ(key) || then == manifest.settings.end()) continue;

@@ -8,7 +8,7 @@ from typing import Any, Self
 
 import numpy as np
 
-from ._core import Memory
+from ._core import Error, Memory
 from ._estimator import Estimator, copy_run, is_many, own_run
 from ._ids import Ids
 from ._tables import as_list, chosen, is_text_file, write_table
@@ -20,14 +20,17 @@ class Recommender(Estimator):
     """Learns from rows of user and item (clicks), or of user, item and rating.
 
     Without `epochs` it holds a tenth of the rows out, and ends when it predicts them no better.
+    `loss` is for clicks: "squared", which is the default, or the ranking loss "bpr".
     """
 
     factors: int | None = None
     regularization: float | None = None
+    loss: str | None = None
 
     _KINDS = ("mf", "ranking")
     _ROLES = ("user", "item", "rating")
-    _KEYS = Estimator._KEYS | {"factors": "model.factors", "regularization": "model.l2"}
+    _KEYS = Estimator._KEYS | {"factors": "model.factors", "regularization": "model.l2",
+                               "loss": "model.loss"}
 
     def fit(self, events: Any, *, columns: Sequence[str | int] | None = None) -> Self:
         """`events`: a table, a file, or a sparse matrix of users by items."""
@@ -44,6 +47,8 @@ class Recommender(Estimator):
                 source, (names, parts) = Memory(), chosen(events, self._ROLES, ids, columns)
                 for part in parts:
                     source.add_events(part, [ids[0].spell, ids[1].spell, None])
+            if self.loss and len(names) == 3:
+                raise Error("`loss` is for clicks; leave it out, or the column of ratings")
             usual = {"data.kind": "ratings", "model.kind": "mf" if len(names) == 3 else "ranking",
                      "model.factors": 32}
             return self._train(source, usual, {"ids": [vars(i) for i in ids], "columns": names})

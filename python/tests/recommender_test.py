@@ -2,6 +2,7 @@
 
 import datetime
 import gc
+import json
 import os
 import pickle
 import signal
@@ -9,6 +10,7 @@ import subprocess
 import sys
 import tempfile
 import uuid
+import zlib
 from pathlib import Path
 
 import duckdb
@@ -98,21 +100,53 @@ def test_ids_come_back_as_they_were(items):
         assert np.isfinite(model.predict(table)).sum() == len(rows)
 
 
-@pytest.mark.parametrize("events, later", [(RATINGS, LATER), (CLICKS, clicks(seed=1))])
-def test_who_is_folded_in_is_served_nearly_as_well_as_after_training(events, later):
+@pytest.mark.parametrize("events, later, loss", [
+    (RATINGS, LATER, None), (CLICKS, clicks(seed=1), "squared"), (CLICKS, clicks(seed=1), "bpr")])
+def test_who_is_folded_in_is_served_nearly_as_well_as_after_training(events, later, loss):
     def new(table):
         return table.who.isin(events.who[:30]) | (table.what < 20)
-    model = Recommender(factors=4, epochs=20, workers=1).fit(events[~new(events)])
+    model = Recommender(factors=4, epochs=20, workers=1, loss=loss).fit(events[~new(events)])
     before = model.predict(later[~new(later)])
     model = pickle.loads(pickle.dumps(model.fold_in(events[new(events)])))
     assert (model.predict(later[~new(later)]) == before).all()
-    whole = Recommender(factors=4, epochs=20, workers=1).fit(events)
+    whole = Recommender(factors=4, epochs=20, workers=1, loss=loss).fit(events)
     for part in (later[later.who.isin(events.who[:30])], later[later.what < 20]):
         ours, best = model.evaluate(part), whole.evaluate(part)
         name = "auc" if "auc" in best else "rmse"
         assert ours["unknown"] == 0 and ours[name] == pytest.approx(best[name], rel=0.05)
     seen = set(events.what[events.who == events.who[0]])
     assert set(dict(model.recommend(events.who[0], 999))) == set(events.what) - seen
+
+
+@pytest.mark.parametrize("loss, other, lacks", [("bpr", "squared", "model.unclicked"),
+                                                ("squared", "bpr", "model.negatives")])
+def test_runs_from_before_the_choice_of_a_loss_fold_in_and_resume(loss, other, lacks):
+    def answers():
+        model = Recommender.load("c").fold_in([(999, 1), (999, 5)])
+        return model.recommend(999), model.score(clicks(seed=1))
+    train = ["train", in_file("c.csv", CLICKS.to_csv), "data.kind=clicks", "train.epochs=4"]
+    command(*train, f"model.loss={loss}")
+    wanted = answers()
+    for path in Path("runs/c/1").rglob("manifest.json"):
+        manifest = json.loads(path.read_text())
+        del manifest["settings"]["model.loss"], manifest["settings"][lacks]
+        del manifest["checksum"]
+        text = json.dumps(manifest)[:-1]
+        path.write_text(f'{text},\n  "checksum": {zlib.crc32(text.encode())}\n}}\n')
+    assert answers() == wanted
+    with pytest.raises(AssertionError, match=f"of a run with model.loss = {loss}"):
+        command(*train, "train.epochs=6", f"model.loss={other}", "--resume")
+    assert "epoch 1/" not in command(*train, "train.epochs=6", f"model.loss={loss}", "--resume")
+
+
+def test_job_files_from_before_the_choice_of_a_loss_are_told_of_it():
+    job = '[train]\nepochs = 1\n[data]\nexamples = 9000\n[model]\nkind = "ranking"\n'
+    Path("tuned.toml").write_text(job + "l2 = 0.04")
+    assert "add model.loss=bpr" in command("train", "tuned.toml")
+    Path("drawn.toml").write_text(job + "l2 = 0.04\nnegatives = 3")
+    with pytest.raises(AssertionError, match='only for model.loss = "bpr"'):
+        command("train", "drawn.toml")
+    assert "add model.loss" not in command("train", "drawn.toml", "model.loss=bpr")
 
 
 @pytest.mark.parametrize("columns", [["who", "what", "stars"], [3, 2, 0]])
@@ -152,6 +186,10 @@ def test_a_saved_model_is_one_of_the_command_line_and_replaces_only_its_like(rat
     (lambda r: r.fold_in([("new", 1)]), "need a rating"),
     (lambda r: r.score([("u1", 1)]), "nothing can be measured"),
     (lambda r: Recommender(factors=0).fit(CLICKS), "model.factors"),
+    (lambda r: Recommender(loss="bpr").fit(RATINGS), "is for clicks"),
+    (lambda r: Recommender(loss="warp").fit(CLICKS), '"squared" or "bpr"'),
+    (lambda r: Recommender(regularization=-1).fit(CLICKS), "at least 0"),
+    (lambda r: Recommender(learning_rate=2).fit(CLICKS), "at most 1.9"),
     (lambda r: Recommender().recommend(1), "call fit"),
 ])
 def test_a_mistake_gets_a_sentence_and_the_model_stays(rated, wrong, said):

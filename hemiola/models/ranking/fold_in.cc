@@ -6,6 +6,8 @@
 #include <utility>
 
 #include "hemiola/core/check.h"
+#include "hemiola/core/random.h"
+#include "hemiola/kernels/vec.h"
 #include "hemiola/models/ranking/least_squares.h"
 #include "hemiola/models/user_items.h"
 
@@ -17,14 +19,11 @@ class GrownModel {
   GrownModel(const ModelReader& model, const RatingsSplit& events)
       : model_(model),
         clicks_(model.manifest().model == "ranking"),
+        bpr_(clicks_ && !model.manifest().facts.contains("penalty")),
         l2_(setting("model.l2")),
+        negatives_(bpr_ ? static_cast<uint32_t>(setting("model.negatives")) : 0),
         old_users_(static_cast<uint32_t>(fact(model, "users"))),
         old_items_(model.table("factors").rows - old_users_) {
-    if (clicks_ && !model.manifest().facts.contains("penalty")) {
-      throw UserError(
-          "an earlier version learnt this model in another way; train it again to add users or "
-          "items");
-    }
     const RowLabels labels(model, model.table("factors"));
     const auto add = [&](uint32_t begin, uint32_t end, std::string kind, const Dictionary& more) {
       for (uint32_t row = begin; row < end; ++row) names_.add(labels.label(row));
@@ -61,7 +60,9 @@ class GrownModel {
       for (auto [row, events] : events_) {
         std::erase_if(events, [&](const Event& e) { return !learnt_[e.other]; });
         if (learnt_[row] || events.empty()) continue;
-        clicks_ ? learn_clicks(row, events) : learn_ratings(row, events);
+        bpr_      ? learn_pairs(row, events)
+        : clicks_ ? learn_squares(row, events)
+                  : learn_ratings(row, events);
         learnt_[row] = true;
       }
     }
@@ -122,7 +123,10 @@ class GrownModel {
       learnt_[row] = std::ranges::any_of(old.row(r), [](float v) { return v != 0; });
     }
     const KnownItems known(model_.known());
-    for (uint32_t user = 0; user < old_users_; ++user) seen_[user] = known.of(user);
+    for (uint32_t user = 0; user < old_users_; ++user) {
+      seen_[user] = known.of(user);
+      if (bpr_) clickers_.insert(clickers_.end(), seen_[user].size(), user);
+    }
   }
 
   // Ridge regression, one column after the other.
@@ -146,7 +150,7 @@ class GrownModel {
     }
   }
 
-  void learn_clicks(uint32_t row, std::span<const Event> events) {
+  void learn_squares(uint32_t row, std::span<const Event> events) {
     const bool is_user = row < users_;
     std::vector<float*> others;
     if (!squares_ || fits_users_ != is_user) {
@@ -163,12 +167,57 @@ class GrownModel {
     std::ranges::copy(squares_->way_down(at(row), others, rows_.columns).change, at(row));
   }
 
+  // The steps of bpr.h, on this row only. An item is also drawn against the clicks on others,
+  // as often as in training: else it would come first for everybody.
+  void learn_pairs(uint32_t row, std::span<const Event> events) {
+    constexpr size_t kEpochs = 20;
+    const bool is_user = row < users_;
+    const size_t in_epoch =
+        events.size() + (is_user ? 0 : clickers_.size() * negatives_ / old_items_);
+    const size_t steps = kEpochs * in_epoch;
+    for (size_t step = 0; step < steps; ++step) {
+      const size_t drawn = draw(in_epoch);
+      uint32_t user = row, clicked = row;
+      if (drawn < events.size()) {
+        (is_user ? clicked : user) = events[drawn].other;
+      } else {
+        user = clickers_[draw(clickers_.size())];
+        clicked = users_ + seen_[user][draw(seen_[user].size())];
+      }
+      const uint32_t wrong =
+          wrong_item(user, drawn < events.size() ? users_ + draw(old_items_) : row);
+      if (wrong == Dictionary::kNone || (drawn >= events.size() && wrong != row)) continue;
+      const float pull = 1 / (1 + std::exp(score(user, clicked) - score(user, wrong)));
+      const float rate = 0.1F * static_cast<float>(steps - step) / static_cast<float>(steps);
+      for (uint32_t c = 0; c < rows_.columns; ++c) {
+        const float way = is_user        ? at(clicked)[c] - at(wrong)[c]
+                          : wrong == row ? -at(user)[c]
+                                         : at(user)[c];
+        at(row)[c] += rate * (pull * way - l2_ * at(row)[c]);
+      }
+    }
+  }
+
+  // Of this row and some drawn ones the best that the user has not seen, or Dictionary::kNone.
+  uint32_t wrong_item(uint32_t user, uint32_t item) {
+    uint32_t wrong = Dictionary::kNone;
+    float most = kLeftOut;
+    for (uint32_t n = 0; n < negatives_; ++n, item = users_ + draw(old_items_)) {
+      const float own = score(user, item);
+      if (own <= most || std::ranges::binary_search(seen_[user], item - users_)) continue;
+      most = own, wrong = item;
+    }
+    return wrong;
+  }
+
+  uint32_t draw(size_t below) { return static_cast<uint32_t>(random_.below(below)); }
   float* at(uint32_t row) const { return rows_.row(row).data(); }
+  float score(uint32_t a, uint32_t b) const { return vec().dot(at(a), at(b), rows_.columns); }
 
   const ModelReader& model_;
-  const bool clicks_;
+  const bool clicks_, bpr_;
   const float l2_;
-  const uint32_t old_users_, old_items_;
+  const uint32_t negatives_, old_users_, old_items_;
   uint32_t users_ = 0;
   Dictionary names_;  // of rows: old users, new users, old items, new items
   Matrix rows_;
@@ -176,7 +225,9 @@ class GrownModel {
   std::vector<std::vector<uint32_t>> seen_;        // by user: items, rising
   std::map<uint32_t, std::vector<Event>> events_;  // of new rows
   std::optional<LeastSquares> squares_;
-  bool fits_users_ = false;  // with squares_
+  bool fits_users_ = false;         // with squares_
+  std::vector<uint32_t> clickers_;  // for bpr: the user of each old click
+  Random random_{1};
 };
 
 }  // namespace

@@ -6,6 +6,12 @@
 
 namespace hemiola {
 
+struct RankingStep {
+  size_t factors = 0;  // behind them a row has AdaGrad's sum
+  float rate = 0, l2 = 0;
+  float first = 0;  // what AdaGrad adds to its sums
+};
+
 struct RankingKernels {
   static const RankingKernels plain, baseline, avx2, avx512;  // kernels/vec.h
 
@@ -15,6 +21,9 @@ struct RankingKernels {
   // sum += weights[i] * rows[i], for n rows.
   void (*add)(const float* weights, float* const* rows, size_t n, size_t factors,
               float* sum) = nullptr;
+  // A step on the rows of the user, the clicked item and the wrong one, which is added to the three
+  // of `to`: the same rows, or others. `pull`: minus the loss' slope by the difference of scores.
+  void (*step)(float* const* rows, float pull, const RankingStep& step, float* const* to) = nullptr;
 };
 
 }  // namespace hemiola

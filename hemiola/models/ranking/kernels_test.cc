@@ -7,14 +7,16 @@
 namespace hemiola {
 namespace {
 
-TEST(RankingKernels, Each_instruction_set_scores_and_adds_like_the_plain_one) {
+TEST(RankingKernels, Each_instruction_set_scores_adds_and_steps_like_the_plain_one) {
   const auto after = [](const RankingKernels& kernels, size_t factors) {
-    std::vector<float> all(12 * factors + 11);
+    std::vector<float> all(12 * (factors + 1) + 11);
     for (size_t i = 0; i < all.size(); ++i) all[i] = std::sin(static_cast<float>(i * i));
     float* rows[13];
-    for (size_t r = 0; r < 13; ++r) rows[r] = &all[r * factors];
+    for (size_t r = 0; r < 13; ++r) rows[r] = &all[r * (factors + 1)];
     kernels.score(rows[0], rows + 1, 11, factors, rows[12]);
     kernels.add(rows[12], rows + 1, 11, factors, rows[0]);
+    kernels.step(rows + 1, 0.3F, {factors, 0.2F, 0.1F, 2}, rows + 1);
+    kernels.step(rows + 1, 0.6F, {factors, 0.2F, 0.1F, 2}, rows + 4);
     return all;
   };
   for (const RankingKernels* kernels : test::all_kernels<RankingKernels>()) {

@@ -1,14 +1,17 @@
 // model.kind = "ranking": its settings, its data, and what a finished one recommends.
 #include <algorithm>
+#include <cmath>
 
 #include "hemiola/core/text/human.h"
+#include "hemiola/core/text/number_text.h"
 #include "hemiola/data/hold_out.h"
 #include "hemiola/data/ratings_source.h"
 #include "hemiola/kernels/vec.h"
 #include "hemiola/models/descent.h"
 #include "hemiola/models/list.h"
 #include "hemiola/models/local_parameters.h"
-#include "hemiola/models/ranking/ranking.h"
+#include "hemiola/models/ranking/als.h"
+#include "hemiola/models/ranking/bpr.h"
 #include "hemiola/models/user_items.h"
 
 namespace hemiola {
@@ -18,20 +21,36 @@ float product(std::span<const float> user, std::span<const float> item) {
   return vec().dot(user.data(), item.data(), user.size());
 }
 
-// Earlier versions took sampled steps, and their job files have values of another scale.
+enum class RankingLoss : uint8_t { squared, bpr };
+
+// model.l2, whose default depends on the loss. 0 is a value like others.
+struct L2Weight {
+  float value = 0;
+
+  std::string name() const { return number_text(value); }
+  static L2Weight parse(std::string_view text) {
+    L2Weight l2;
+    if (parse_all(text, l2.value) && std::isfinite(l2.value) && l2.value >= 0) return l2;
+    throw UserError("`model.l2` is " + std::string(text) + ", but must be a number of at least 0");
+  }
+};
+
+// Earlier versions had only bpr, and their job files have values of another scale.
 std::string advice_on(const RankingOptions& options) {
   if (options.l2 >= 0.1F && options.rate >= 0.5F) return "";
   return "; model.l2 or train.rate is low for least squares: if they are from an earlier version, "
-         "leave both out";
+         "add model.loss=bpr";
 }
 
 // Empties the ratings as early as it can.
-RankingTask task_of(RatingsSplit& ratings, const RankingOptions& options) {
+std::unique_ptr<RankingTask> task_of(RatingsSplit& ratings, bool bpr,
+                                     const RankingOptions& options) {
   Clicks clicks(ratings.train, options.min_rating);
   std::optional<Clicks> test;
   if (ratings.test.size() > 0) test.emplace(ratings.test, options.min_rating, clicks);
   ratings.train = Ratings{}, ratings.test = Ratings{};
-  return {std::move(clicks), std::move(test), options};
+  if (bpr) return std::make_unique<BprTask>(std::move(clicks), std::move(test), options);
+  return std::make_unique<AlsTask>(std::move(clicks), std::move(test), options);
 }
 
 // The quality of a file's clicks, measured like that of a test set in training.
@@ -55,21 +74,21 @@ std::vector<Metric> quality_of(const Ratings& clicks, const UserItems& model,
   ratings.train.users = ratings.test.users = model.users();
   ratings.train.items = ratings.test.items = model.rows().rows - model.users();
   options.factors = model.rows().columns;
-  const RankingTask task = task_of(ratings, options);
-  const auto tables = task.tables();
+  const auto task = task_of(ratings, false, options);
+  const auto tables = task->tables();
   const Parameters::Direct rows{model.rows().data.data(), model.rows().columns};
   LocalTables local(tables, std::span(&rows, 1));
-  std::vector<std::vector<double>> parts(task.evaluation_parts(),
-                                         std::vector<double>(task.metric_sums()));
+  std::vector<std::vector<double>> parts(task->evaluation_parts(),
+                                         std::vector<double>(task->metric_sums()));
   run(parts.size(), [&](size_t part) {
     LocalParameters params(local);
-    task.evaluate(static_cast<uint32_t>(part), params, parts[part]);
+    task->evaluate(static_cast<uint32_t>(part), params, parts[part]);
   });
-  std::vector<double> sums(task.metric_sums());
+  std::vector<double> sums(task->metric_sums());
   for (const auto& part : parts) {
     for (size_t i = 0; i < sums.size(); ++i) sums[i] += part[i];
   }
-  return task.metrics(sums);
+  return task->metrics(sums);
 }
 
 class RankingModel final : public Model {
@@ -80,18 +99,34 @@ class RankingModel final : public Model {
 
   void declare(Settings& s, const DataOptions& data) override {
     hemiola::declare(s, source_, data);
+    s.add("model.loss", loss_, {{"squared", RankingLoss::squared}, {"bpr", RankingLoss::bpr}},
+          "squared: clicks shall score 1, all else 0; bpr: they shall rank above drawn items");
     s.add("model.factors", options_.factors, "floats per user and per item").from(1, 4096);
     s.add("model.unclicked", options_.unclicked, "weight of a pair without a click; a click has 1")
-        .from(1e-6, 1);
+        .from(1e-6, 1)
+        .only("model.loss=squared");
+    s.add("model.negatives", options_.negatives, "drawn items; the best is set against a click")
+        .from(1, 1e6)
+        .only("model.loss=bpr");
     s.add("model.min_rating", options_.min_rating, "a rating below it is no click")
         .from(-1e30, 1e30);
-    declare_l2(s, options_.l2);
-    s.add("train.rate", options_.rate, "the part of the way to its best values that a row goes")
-        .from(1e-12, 1.9);
-    declare_batch(s, options_.batch);
+    s.add("model.l2", l2_, L2Weight::parse, "weight of the L2 penalty").or_number();
+    declare_rate(s, options_.rate).automatic();
+    declare_batch(s, options_.batch).automatic();
   }
-  void complete(DataOptions& data) override { hemiola::check(source_, data); }
+  void complete(DataOptions& data) override {
+    hemiola::check(source_, data);
+    const RankingOptions usual = bpr() ? BprTask::usual() : RankingOptions();
+    if (!l2_) l2_ = {usual.l2};
+    options_.l2 = l2_->value;
+    if (options_.rate == 0) options_.rate = usual.rate;
+    if (options_.batch == 0) options_.batch = usual.batch;
+    if (bpr() || options_.rate <= 1.9F) return;
+    throw UserError("`train.rate` must be at most 1.9, unless model.loss = \"bpr\"");
+  }
   std::vector<SearchRange> searched() const override {
+    if (bpr())
+      return {{"train.rate", 0.02, 2}, {"model.l2", 0.003, 0.3}, {"model.factors", 8, 128}};
     return {{"model.unclicked", 0.003, 0.5}, {"model.l2", 0.1, 2}, {"model.factors", 8, 128}};
   }
 
@@ -111,7 +146,7 @@ class RankingModel final : public Model {
                                           [&](float value) { return value < options.min_rating; }));
     const RowNames names = row_names(ratings);
     const bool has_test = ratings.test.size() > 0;
-    auto task = std::make_unique<RankingTask>(task_of(ratings, options));
+    auto task = task_of(ratings, bpr(), options);
     const size_t tested = has_test ? task->test().size() : 0;
     const std::string text =
         human_count(task->clicks().size()) + " clicks to train on, " + human_count(tested) +
@@ -119,7 +154,7 @@ class RankingModel final : public Model {
         human_count(task->clicks().items()) + " items" +
         (low == 0 ? ""
                   : "; " + human_count(low) + " ratings are below model.min_rating: no clicks") +
-        ratings.skipped.text() + advice_on(options);
+        ratings.skipped.text() + (bpr() ? "" : advice_on(options));
     return {loaded,
             std::move(task),
             text,
@@ -143,12 +178,16 @@ class RankingModel final : public Model {
     const Ratings clicks = answers.score(data.columns, wanted, scored);
     scored.examples = "clicks";
     scored.measured = clicks.size() - scored.unscored;
-    scored.quality = quality_of(clicks, answers, options_, wanted.run);
+    scored.quality = quality_of(clicks, answers, {.min_rating = options_.min_rating}, wanted.run);
     return scored;
   }
 
  private:
-  RankingOptions options_;
+  bool bpr() const { return loss_ == RankingLoss::bpr; }
+
+  RankingLoss loss_ = RankingLoss::squared;
+  std::optional<L2Weight> l2_;
+  RankingOptions options_{.rate = 0, .batch = 0};
   RatingsSource source_;
 };
 

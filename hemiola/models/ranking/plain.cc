@@ -1,4 +1,5 @@
 // The tests' oracle for ranking: one value after the other.
+#include <cmath>
 #include <numeric>
 
 #include "hemiola/models/ranking/kernels.h"
@@ -16,8 +17,22 @@ void plain_add(const float* weights, float* const* rows, size_t n, size_t factor
   }
 }
 
+void plain_step(float* const* rows, float pull, const RankingStep& step, float* const* to) {
+  const size_t n = step.factors;
+  float squares[3] = {};
+  for (size_t c = 0; c < n; ++c) {
+    const float way[] = {rows[1][c] - rows[2][c], rows[0][c], -rows[0][c]};
+    for (size_t r = 0; r < 3; ++r) {
+      const float down = pull * way[r] - step.l2 * rows[r][c];
+      squares[r] += down * down;
+      to[r][c] += down * step.rate / std::sqrt(step.first + rows[r][n]);
+    }
+  }
+  for (size_t r = 0; r < 3; ++r) to[r][n] += squares[r] / static_cast<float>(n);
+}
+
 }  // namespace
 
-constinit const RankingKernels RankingKernels::plain = {plain_score, plain_add};
+constinit const RankingKernels RankingKernels::plain = {plain_score, plain_add, plain_step};
 
 }  // namespace hemiola

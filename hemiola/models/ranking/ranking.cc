@@ -5,7 +5,6 @@
 #include <limits>
 
 #include "hemiola/core/check.h"
-#include "hemiola/kernels/vec.h"
 #include "hemiola/models/ranking/kernels.h"
 #include "hemiola/models/shuffled_order.h"
 #include "hemiola/models/user_items.h"
@@ -13,35 +12,15 @@
 namespace hemiola {
 namespace {
 
-constexpr TableId kFactors{0};
 constexpr uint32_t kUsersInPart = 256;
 // Users: each is compared with all items. With many items fewer are enough.
 uint32_t most_measured(uint32_t items) {
   return static_cast<uint32_t>(std::clamp(2e8 / (items + 1.0), 1000.0, 10'000.0));
 }
-constexpr size_t kConjugateSteps = 3;
 constexpr uint32_t kFirstOnes = 10;
 constexpr float kNoScore = -std::numeric_limits<float>::infinity();
 
 enum Sum : size_t { kUsers, kAuc, kHit, kNdcg, kSums };
-
-void find_rows(std::span<const Key> keys, Access access, Parameters& params,
-               std::vector<float*>& out) {
-  out.resize(keys.size());
-  if (const auto direct = params.direct(kFactors)) {
-    for (size_t i = 0; i < keys.size(); ++i) {
-      out[i] = direct->base + size_t{keys[i].value} * direct->stride;
-    }
-  } else {
-    params.rows(kFactors, keys, access, out);
-  }
-}
-
-double root_of_mean(const Clicks& clicks) {
-  double active = 0;
-  for (uint32_t user = 0; user < clicks.users(); ++user) active += !clicks.of(user).empty();
-  return std::sqrt(static_cast<double>(clicks.size()) / active);
-}
 
 // Adds to the sums how high a user's wanted items rank: below others of the same score. Both are
 // scores; those of `others` that are kNoScore are left out.
@@ -75,18 +54,14 @@ RankingTask::RankingTask(Clicks clicks, std::optional<Clicks> tested, const Rank
       users_(clicks.users()),
       items_(clicks.items()),
       clicks_(std::move(clicks)),
-      by_item_(clicks_.turned()),
-      test_(std::move(tested)) {
+      test_(std::move(tested)),
+      offered_(items_) {
   if (clicks_.size() == 0) {
     throw UserError("ranking: there are no clicks to train on; lower model.min_rating");
   }
-  Ratings old{.users = users_, .items = items_};
-  for (const auto [user, item] : options.known) {
-    if (clicks_.has(user, item) || test().has(user, item)) continue;
-    old.user.push_back(user), old.item.push_back(item), old.value.push_back(0);
+  for (uint32_t user = 0; user < users_; ++user) {
+    for (const uint32_t item : clicks_.of(user)) offered_[item] = true;
   }
-  if (old.size() > 0) earlier_ = Clicks(old, 0), earlier_by_item_ = earlier_.turned();
-  penalty_ = options.l2 * static_cast<float>(root_of_mean(clicks_) + root_of_mean(by_item_)) / 2;
   pace_ = keep_pace(options_, pace_of_rows(options_.team, options_.batch, true, clicks_.size()));
   // Enough blocks that workers share them evenly, with 16 steps in each where the data allow it.
   const size_t blocks = std::max<size_t>(64, clicks_.size() / (size_t{16} * options_.batch));
@@ -110,7 +85,7 @@ std::vector<TableSpec> RankingTask::tables() const {
 }
 
 std::map<std::string, double> RankingTask::facts() const {
-  return {{"users", users_}, {"items", items_}, {"penalty", penalty_}};
+  return {{"users", users_}, {"items", items_}};
 }
 
 void RankingTask::known(const std::function<void(std::string_view)>& write) const {
@@ -126,75 +101,19 @@ void RankingTask::known(const std::function<void(std::string_view)>& write) cons
   }
 }
 
-BlockPlan RankingTask::plan(uint32_t) const {
-  BlockPlan plan;
-  for (uint32_t b = 0; b < blocks_; ++b) {
-    plan.blocks.push_back({static_cast<uint32_t>(begin_of(b + 1) - begin_of(b))});
+void RankingTask::find_rows(std::span<const Key> keys, Access access, Parameters& params,
+                            std::vector<float*>& out) {
+  out.resize(keys.size());
+  if (const auto direct = params.direct(kFactors)) {
+    for (size_t i = 0; i < keys.size(); ++i) {
+      out[i] = direct->base + size_t{keys[i].value} * direct->stride;
+    }
+  } else {
+    params.rows(kFactors, keys, access, out);
   }
-  return plan;
 }
 
-// It has the rows that stand still in this epoch, but for those without clicks.
-LeastSquares& RankingTask::squares_for(uint32_t epoch, Parameters& params) const {
-  struct OfEpoch : LeastSquares {
-    using LeastSquares::LeastSquares;
-    uint32_t epoch = 0;
-  };
-  const auto kept = static_cast<OfEpoch*>(params.worked_out.get());
-  if (kept && kept->epoch == epoch) return *kept;
-  const auto squares = std::make_shared<OfEpoch>(options_.factors, options_.unclicked, penalty_);
-  const bool fits_users = epoch % 2 == 0;
-  const Clicks& still = fits_users ? by_item_ : clicks_;
-  const Clicks& earlier = fits_users ? earlier_by_item_ : earlier_;
-  std::vector<Key> keys;
-  std::vector<float*> rows;
-  for (uint32_t r = 0; r < still.users(); keys.clear()) {
-    for (; r < still.users() && keys.size() < 4096; ++r) {
-      if (still.of(r).empty() && earlier.of(r).empty()) continue;
-      keys.push_back(fits_users ? item_key(r) : Key{r});
-    }
-    find_rows(keys, Access::read, params, rows);
-    squares->add_others(rows);
-  }
-  squares->epoch = epoch;
-  params.worked_out = squares;
-  return *squares;
-}
-
-LossSum RankingTask::train(const Work& work, Parameters& params) const {
-  const bool fits_users = work.epoch % 2 == 0;
-  const Clicks& clicks = fits_users ? clicks_ : by_item_;
-  const Clicks& earlier = fits_users ? earlier_ : earlier_by_item_;
-  const uint32_t first_own = fits_users ? 0 : users_, first_other = users_ - first_own;
-  const size_t begin = begin_of(work.block), end = begin_of(work.block + 1);
-  LossSum loss{0, static_cast<double>(end - begin)};
-  std::vector<Key> own, others;
-  std::vector<float*> rows, clicked;
-  LeastSquares& squares = squares_for(work.epoch, params);
-  for (size_t at = begin; at < end; at += options_.batch) {
-    const size_t batch = std::min<size_t>(options_.batch, end - at);
-    own.clear(), others.clear();
-    for (uint32_t r = clicks.user_from(at), last = clicks.user_from(at + batch); r < last; ++r) {
-      if (clicks.of(r).empty()) continue;
-      own.push_back(Key{first_own + r});
-      for (const auto of_row : {clicks.of(r), earlier.of(r)}) {
-        others.resize(others.size() + of_row.size());
-        std::ranges::transform(of_row, others.end() - std::ssize(of_row),
-                               [=](uint32_t other) { return Key{first_other + other}; });
-      }
-    }
-    find_rows(others, Access::read, params, clicked);
-    find_rows(own, Access::write, params, rows);
-    for (size_t i = 0, used = 0; i < own.size(); ++i) {
-      const uint32_t r = own[i].value - first_own;
-      const size_t n = clicks.of(r).size() + earlier.of(r).size();
-      const auto way = squares.way_down(rows[i], {&clicked[used], n}, kConjugateSteps);
-      used += n, loss.sum += way.loss;
-      LatchGuard guard(params.latches(kFactors), rows[i]);
-      vec().axpy(rows[i], options_.rate, way.change.data(), options_.factors);
-    }
-    params.step(batch);
-  }
+LossSum RankingTask::finite(LossSum loss, const Work& work) {
   if (!std::isfinite(loss.sum)) {
     throw UserError("ranking: the loss is not a finite number in epoch " +
                     std::to_string(work.epoch + 1) + ": training diverged; lower train.rate");
@@ -213,7 +132,7 @@ void RankingTask::evaluate(uint32_t part, Parameters& params, std::span<double> 
   std::vector<uint32_t> unoffered;
   for (uint32_t item = 0; item < items_; ++item) {
     keys.push_back(item_key(item));
-    if (by_item_.of(item).empty()) unoffered.push_back(item);
+    if (!offered_[item]) unoffered.push_back(item);
   }
   const auto users = std::span(measured_).subspan(size_t{part} * kUsersInPart);
   for (const uint32_t user : users.first(std::min<size_t>(users.size(), kUsersInPart))) {

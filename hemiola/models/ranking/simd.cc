@@ -51,7 +51,39 @@ void add(const float* weights, float* const* rows, size_t n, size_t factors, flo
   add_columns<1, 1>(weights, rows, n, c, factors, sum);
 }
 
-constexpr RankingKernels kKernels = {score, add};
+template <size_t W>
+HEMIOLA_INLINE void step_part(float* const* rows, size_t c, float pull, float l2, const float* rate,
+                              float* const* to, Floats<W>* squares) {
+  HEMIOLA_LOAD(W, user, rows[0] + c);
+  HEMIOLA_LOAD(W, clicked, rows[1] + c);
+  HEMIOLA_LOAD(W, wrong, rows[2] + c);
+  const Floats<W> down[] = {pull * (clicked - wrong) - l2 * user, pull * user - l2 * clicked,
+                            -pull * user - l2 * wrong};
+#pragma GCC unroll 3
+  for (size_t r = 0; r < 3; ++r) {
+    HEMIOLA_LOAD(W, old, to[r] + c);
+    Floats<W> change = rate[r] * down[r];
+    asm("" : HEMIOLA_VECTOR_REGISTER(change));  // not fused: the same bits wherever it is added
+    HEMIOLA_STORE(W, to[r] + c, old + change);
+    squares[r] += down[r] * down[r];
+  }
+}
+
+void step(float* const* rows, float pull, const RankingStep& how, float* const* to) {
+  const size_t n = how.factors;
+  float rate[3], rest[3] = {};
+#pragma GCC unroll 3
+  for (size_t r = 0; r < 3; ++r) rate[r] = how.rate / __builtin_sqrtf(how.first + rows[r][n]);
+  Floats<kW> squares[3] = {};
+  size_t c = 0;
+  for (; c + kW <= n; c += kW) step_part<kW>(rows, c, pull, how.l2, rate, to, squares);
+  for (; c < n; ++c) step_part<1>(rows, c, pull, how.l2, rate, to, rest);
+#pragma GCC unroll 3
+  for (size_t r = 0; r < 3; ++r)
+    to[r][n] += (sum_of<kW>(squares[r]) + rest[r]) / static_cast<float>(n);
+}
+
+constexpr RankingKernels kKernels = {score, add, step};
 
 }  // namespace
 
