@@ -92,11 +92,11 @@ void LeaveRequests::signalled(int signal) {
   asked(from_ == From::launcher && signal != SIGTERM);
 }
 
-void LeaveRequests::asked(bool whole_job) {
+bool LeaveRequests::asked(bool whole_job) {
   const std::lock_guard lock(mutex_);
   if (!tell_ && from_ == From::launcher) {
     waiting_ = {whole_job || (waiting_ && waiting_->whole_job)};
-    return;
+    return false;
   }
   if (!tell_) {
     say("\nhemiola: interrupted\n");
@@ -106,6 +106,7 @@ void LeaveRequests::asked(bool whole_job) {
     say("\nhemiola: ending in order and keeping what is done; a second signal ends it now\n");
   }
   tell_({whole_job});
+  return true;
 }
 
 }  // namespace hemiola::net

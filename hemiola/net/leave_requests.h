@@ -58,7 +58,7 @@ class LeaveRequests {
   // Sets the listener. Without one a user's signal ends the process, because there is nothing to
   // put in order; what a launcher asks waits for the listener.
   void tell(std::function<void(LeaveAsked)> to);
-  void asked(bool whole_job);
+  bool asked(bool whole_job);  // false: it waits for the listener
   // Call this when the node has seen the end of its job: the process now ends in order without
   // being asked, and the launcher is told to wait for it.
   void finish();

@@ -75,7 +75,7 @@ void bind_train(nb::module_& m) {
   nb::class_<Training>(m, "Training")
       .def(nb::init<>())
       .def("run", &Training::run, nb::call_guard<nb::gil_scoped_release>())
-      .def("end", [](Training& t) { t.requests.asked(true); })
+      .def("end", [](Training& t) { return t.requests.asked(true); })
       .def("output", [](Training& t) { return python_text(t.output.take()); })
       .def("log", [](Training& t) { return python_text(t.log.take()); });
 }

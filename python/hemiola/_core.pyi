@@ -33,7 +33,8 @@ class Training:
     """One thread runs it, and others may call the rest meanwhile."""
     def run(self, data: Memory, settings: Sequence[str], out: str, shows: bool, /) -> int:
         """Returns what would be the program's exit status."""
-    def end(self) -> None: ...
+    def end(self) -> bool:
+        """Asks it to. False: it has not begun to learn."""
     def output(self) -> str: ...
     def log(self) -> str: ...
 

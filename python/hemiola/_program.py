@@ -79,7 +79,8 @@ def follow(wait, end):
         wait()
         return False
     except KeyboardInterrupt:
-        end()
+        if end() is False:  # nothing was learnt
+            raise
     wait()
     return True
 

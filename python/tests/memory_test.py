@@ -5,6 +5,7 @@ import os
 import re
 import signal
 import threading
+import unittest.mock
 from pathlib import Path
 
 import hemiola as hm
@@ -81,3 +82,14 @@ def test_an_exception_of_a_signal_handler_ends_the_training():
         hm.Recommender(epochs=1_000_000).fit(clicks())
     signal.signal(signal.SIGUSR1, usual)
     wait_until(lambda: not trains(), 20)
+
+
+def test_ctrl_c_before_the_first_step_keeps_the_earlier_model(monkeypatch):
+    model = hm.Recommender(epochs=2).fit(clicks())
+    before = model.run_
+    monkeypatch.setattr(threading.Thread, "start", lambda _: None)  # as if it loaded for long
+    heard = [KeyboardInterrupt, AssertionError("it still waits")]
+    monkeypatch.setattr(hm._program.Bar, "hear", unittest.mock.Mock(side_effect=heard))
+    with pytest.raises(KeyboardInterrupt):
+        model.fit(clicks())
+    assert model.run_ is before
