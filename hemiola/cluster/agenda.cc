@@ -1,6 +1,5 @@
 #include "hemiola/cluster/agenda.h"
 
-#include <algorithm>
 #include <span>
 #include <utility>
 

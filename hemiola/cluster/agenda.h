@@ -2,6 +2,7 @@
 // block of a pass once. Every node keeps an agenda, so that the next leader knows where to resume.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <vector>
@@ -34,6 +35,10 @@ class Agenda {
   bool has(uint32_t block) const { return done_.contains(block); }
   History& history() { return history_; }
   const History& history() const { return history_; }
+  // The job has run at least until its last pass ended, and until the checkpoint that it resumes.
+  Duration elapsed() const {
+    return std::max(history_.resumed_at, seconds(totals_.empty() ? 0 : totals_.back().ended));
+  }
 
   // Changes nothing unless `pass` is the current one. The first report of a block counts.
   void add(uint32_t pass, const BlockDone& done);

@@ -134,14 +134,9 @@ void Coordinator::on_ready(NodeId from, const Ready& ready, Instant now, Outbox&
   phase_ = Phase::running;
   phase_since_ = now;
   at_work_ = view_.nodes();
-  // A new leader may not know how long the job has run: at least until its last pass ended, or
-  // until the checkpoint that it resumes.
-  const Duration done =
-      std::max(agenda_.history().resumed_at,
-               seconds(agenda_.totals().empty() ? 0 : agenda_.totals().back().ended));
-  if (!running_since_ || elapsed(now) < done) {
+  if (!running_since_ || elapsed(now) < agenda_.elapsed()) {  // a new leader may not know it
     running_since_ = now;
-    elapsed_before_ = done;
+    elapsed_before_ = agenda_.elapsed();
   }
   if (agenda_.history().empty()) agenda_.history().resumed_at = elapsed(now);
   begun_with_ = options_.sabotage == ClusterSabotage::deals_again ? Agenda{} : agenda_;

@@ -1,6 +1,5 @@
 #include "hemiola/train/checkpoint_run.h"
 
-#include <algorithm>
 #include <filesystem>
 #include <utility>
 
@@ -174,9 +173,7 @@ std::unique_ptr<Checkpoints> checkpoints_for(const Job& job, const Flags& flags,
   JobData data = data_of(loaded);
   about.data = data.examples;
   about.tables = stored_tables(data);
-  const Manifest& from = resumed ? resumed->checkpoint.manifest() : about;
-  const double elapsed = std::max(from.agenda.history().resumed_at.seconds(),
-                                  from.epochs.empty() ? 0 : from.epochs.back().elapsed);
+  const double elapsed = resumed ? resumed->checkpoint.manifest().agenda.elapsed().seconds() : 0;
   return std::make_unique<Checkpoints>(
       std::move(options), std::move(about), std::move(data), elapsed,
       [&progress](Level level, const std::string& line) { progress.log(level, line); }, store);
