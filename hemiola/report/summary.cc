@@ -1,6 +1,7 @@
 #include "hemiola/report/summary.h"
 
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -39,12 +40,16 @@ const EpochRecord* Summary::result() const {
   return kept > 0 ? &epochs[kept - 1] : &epochs.back();
 }
 
-void write_summary(const std::string& folder, const Summary& summary) {
+std::function<void()> draft_summary(const std::string& folder, const Summary& summary) {
   make_folder(folder);
+  for (const std::string& name : names_in(folder)) {
+    if (name.starts_with("summary.json.part")) ::unlink((folder + "/" + name).c_str());
+  }
   const std::string text = to_json(summary);
-  Publisher file(folder + "/summary.json");
-  file.write(text.data(), text.size());
-  file.commit();
+  const auto file = std::make_shared<Publisher>(folder + "/summary.json");
+  file->write(text.data(), text.size());
+  file->sync();
+  return [file] { file->commit(); };
 }
 
 MetricsFile::MetricsFile(const std::string& folder) : path_(folder + "/metrics.jsonl") {
@@ -68,6 +73,12 @@ MetricsFile::~MetricsFile() {
 std::string MetricsFile::add(const EpochRecord& epoch) {
   left_ += to_json_line(epoch);
   return write();
+}
+
+bool MetricsFile::replaced() const {
+  struct stat own, there;
+  return ::stat(path_.c_str(), &there) == 0 &&
+         (::fstat(fd_, &own) != 0 || own.st_ino != there.st_ino);
 }
 
 // Writes whole lines in one call: a killed process leaves no half of one, nor does a full disk.

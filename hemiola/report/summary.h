@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -118,8 +119,10 @@ struct Summary {
 std::string to_json(const Summary& summary);         // many lines
 std::string to_json_line(const EpochRecord& epoch);  // one line, ended
 
-// Throws UserError if the disk fails. summary.json appears whole or not at all.
-void write_summary(const std::string& folder, const Summary& summary);
+// Writes a draft, and returns what makes it summary.json. Both throw UserError if the disk fails.
+// Deletes earlier drafts, so a leader that was taken for dead cannot publish its own.
+[[nodiscard]] std::function<void()> draft_summary(const std::string& folder,
+                                                  const Summary& summary);
 
 // Starts a new DIR/metrics.jsonl, and writes a line for each epoch at once. Throws UserError if it
 // cannot begin.
@@ -132,6 +135,8 @@ class MetricsFile {
 
   // Returns why the line cannot be written now; then it comes with a later one. Empty: it is there.
   std::string add(const EpochRecord& epoch);
+  // Another leader has started a file in its place.
+  bool replaced() const;
 
  private:
   std::string write();

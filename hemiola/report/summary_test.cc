@@ -27,7 +27,7 @@ TEST(Summary, Files_appear_in_a_folder_that_is_made) {
   const std::string folder = place.path("run");
   MetricsFile metrics(folder);
   for (const EpochRecord& e : summary_for_test().epochs) metrics.add(e);
-  write_summary(folder, summary_for_test());
+  draft_summary(folder, summary_for_test())();
   EXPECT_EQ(read(folder + "/summary.json"), to_json(summary_for_test()));
   EXPECT_EQ(read(folder + "/metrics.jsonl"), to_json_line(summary_for_test().epochs[0]) +
                                                  to_json_line(summary_for_test().epochs[1]));
@@ -57,7 +57,7 @@ TEST(Summary, A_full_disk_costs_no_line_and_leaves_no_half_of_one) {
 
 TEST(Summary, A_folder_that_cannot_be_made_is_an_error_that_names_it) {
   try {
-    write_summary("/dev/null/run", Summary{});
+    draft_summary("/dev/null/run", Summary{})();
     FAIL();
   } catch (const UserError& e) {
     EXPECT_EQ(std::string(e.what()).substr(0, 38), "cannot make the folder /dev/null/run: ");

@@ -130,7 +130,7 @@ void NodeLife::make_share(bool leads) {
   share_->saver = saver_.get();
   share_->checkpoints = checkpoints;
   share_->counters = counters;
-  share_->publish = publish;
+  share_->draft = draft;
   share_->concluded = concluded_;
   if (leads && listener && concluded_ == Concluded::not_yet) share_->listener = listener();
 }

@@ -50,7 +50,7 @@ class NodeLife {
   const FileStore* store = &disk();                   // by this
   std::function<RunListener*()> listener;
   std::function<NodeCounters()> counters;
-  std::function<void()> publish;       // as in NodeShare
+  decltype(NodeShare::draft) draft;
   uint32_t planned_workers;            // the training data are cut for this many; default: all
   const Resumed* resumed = nullptr;    // nullptr: the run does not resume
   Checkpoints* checkpoints = nullptr;  // nullptr: the job writes no checkpoints

@@ -113,14 +113,18 @@ void Report::saved(const std::string& folder, uint64_t bytes,
                     ", which are in a folder of that name on their machines; copy them together");
 }
 
-void Report::publish() {
+std::function<void()> Report::draft() {
   saving(0);
+  return draft_summary(flags_.out, summary_);
+}
+
+void Report::publish() {
   // Signals wait until the file is complete, so that no half of it is left.
   sigset_t all, before;
   sigfillset(&all);
   pthread_sigmask(SIG_BLOCK, &all, &before);
   try {
-    write_summary(flags_.out, summary_);
+    draft()();
   } catch (...) {
     pthread_sigmask(SIG_SETMASK, &before, nullptr);
     throw;

@@ -36,9 +36,12 @@ class Report : public RunListener {
   // The totals of the whole run, before publish().
   void checkpointed(const CheckpointTotals& totals) { summary_.checkpoints = totals; }
 
-  // finished() was called, so there is a result, even if the job failed afterwards.
-  bool has_result() const { return has_result_; }
+  // finished() was called, so there is a result, even if the job failed afterwards. Not if
+  // another leader has taken over.
+  bool has_result() const { return has_result_ && !metrics_.replaced(); }
 
+  // As draft_summary().
+  [[nodiscard]] std::function<void()> draft();
   // Writes summary.json. Signals wait until the file is complete.
   void publish();
   void print_result() override;

@@ -31,6 +31,9 @@ TEST(Report, Its_files_stand_when_it_is_published) {
   report.finished({}, 1);
   report.publish();
   EXPECT_TRUE(std::filesystem::exists(flags.out + "/summary.json"));
+  EXPECT_TRUE(report.has_result());
+  const Report successor(job, loaded, flags, "net", 0, progress);
+  EXPECT_FALSE(report.has_result());
   std::filesystem::remove_all(flags.out);
 }
 

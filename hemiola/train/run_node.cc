@@ -170,9 +170,9 @@ class Workplace {
       }
       if (resumed_ && resumed_->cut_anew) cluster.forget_resumed_blocks();
     };
-    life.publish = [this, &cluster] {
+    life.draft = [this, &cluster] {
       cluster.names_stalls = false;
-      publish();
+      return final_report()->draft();
     };
     life.lost_rows = [this] {
       return lost_rows(job_, flags_, data_.loaded, checkpoints_.get(), progress_);
@@ -200,7 +200,7 @@ class Workplace {
     }
     if (others_go_on || !report_ || !report_->has_result()) return over;
     try {
-      publish();
+      final_report()->publish();
       report_->print_result();
     } catch (const UserError&) {
       if (over.ok) throw;  // else the job has its reason
@@ -211,9 +211,9 @@ class Workplace {
   NodeLife life;
 
  private:
-  void publish() {
+  Report* final_report() {
     if (checkpoints_) report()->checkpointed(checkpoints_->totals());
-    report()->publish();
+    return report();
   }
 
   void enter_folder() {

@@ -3,6 +3,7 @@
 #include <deque>
 
 #include "hemiola/cluster/machine.h"
+#include "hemiola/data/temp_folder.h"
 #include "hemiola/job/job_text.h"
 #include "hemiola/sim/world.h"
 #include "hemiola/train/node_life.h"
@@ -25,11 +26,13 @@ struct CountsResults : RunListener {
   int printed = 0;
 };
 
-TEST(WorkerFiles, The_result_is_printed_once_however_long_the_leader_sleeps_over_the_summary) {
+TEST(WorkerFiles, A_leader_that_sleeps_over_the_summary_leaves_the_result_to_the_next) {
   const Job job = make_job({"data.examples=800", "data.users=30", "data.items=20", "train.epochs=1",
                             "cluster.nodes=3", "cluster.workers=1", "train.save=false"});
   const LoadedTask loaded = load_task(job, in_order);
   for (int ms = 100; ms < 5000; ms += 200) {
+    const test::TempFolder folder;
+    std::vector<NodeId> writers;
     CountsResults results;
     std::deque<NodeLife> lives;
     sim::WorldOptions options;
@@ -44,8 +47,8 @@ TEST(WorkerFiles, The_result_is_printed_once_however_long_the_leader_sleeps_over
       auto core = std::make_unique<NodeCore>(node);
       core->add(MachineId::cluster, std::make_unique<ClusterMachine>(cluster));
       life.live_in(*core);
-      world.add_node(std::move(core), [&world, &life, node, ms](WorkerPort& port) {
-        life.share()->publish = [&, sleeps = node == NodeId{0}]() mutable {
+      world.add_node(std::move(core), [&, &life = life, node](WorkerPort& port) {
+        auto nap = [&, sleeps = node == NodeId{0}]() mutable {
           if (!std::exchange(sleeps, false)) return;
           world.inject(sim::freeze(world.now(), node, milliseconds(ms)));
           try {
@@ -53,11 +56,18 @@ TEST(WorkerFiles, The_result_is_printed_once_however_long_the_leader_sleeps_over
           } catch (const JobEnded&) {  // a real write is not interrupted
           }
         };
+        life.share()->draft = [&] {
+          if (ms % 400 == 100) nap();
+          return [&, commit = draft_summary(folder.path(""), {})] {
+            nap(), commit(), writers.push_back(node);
+          };
+        };
         life.run(port);
       });
     }
     ASSERT_TRUE(world.run().finished);
     EXPECT_EQ(results.printed, 1) << ms << " ms";
+    ASSERT_TRUE(!writers.empty() && std::ranges::is_sorted(writers)) << ms << " ms";
   }
 }
 

@@ -64,7 +64,7 @@ class RunListener {
   virtual bool free_reserve() { return false; }
   // The model in the run's folder is that of this epoch. Only in runs of open length.
   virtual void kept(uint32_t) {}
-  // After NodeShare::publish, unless another node leads by then.
+  // After the summary is published, unless another node leads by then.
   virtual void print_result() {}
   // After finished(), when the whole model is on disk. The nodes `elsewhere` have written their
   // parts to folders that this node does not see.
@@ -87,8 +87,8 @@ struct NodeShare {
   ModelSaver* saver = nullptr;         // set on all nodes or on none
   Checkpoints* checkpoints = nullptr;  // also on all nodes or on none
   // Worker 0 calls it when model and checkpoint are on disk, and the others still stand by to do so
-  // in its place. May be unset, and may throw UserError.
-  std::function<void()> publish;
+  // in its place. May be unset. Returns and throws as draft_summary().
+  std::function<std::function<void()>()> draft;
   Concluded concluded = Concluded::not_yet;  // as this node knows; its first worker writes it
 
   std::vector<WorkerTotals> earlier;   // of this node's workers, under earlier memberships

@@ -14,6 +14,15 @@ namespace {
 // Shorter than any silence for which a node is dropped.
 constexpr Duration kSurelyLeads = seconds(1);
 
+std::string error_of(const std::function<void()>& attempt) {
+  try {
+    attempt();
+  } catch (const UserError& error) {
+    return error.what();
+  }
+  return "";
+}
+
 }  // namespace
 
 void WorkerFiles::warn(const std::string& line) const {
@@ -95,12 +104,8 @@ std::string WorkerFiles::try_to_save() {
     sums = sum_(speaks() ? saver.step(s, sums) : std::vector<double>(saver.length()));
   }
   if (listener) listener->saving(0);
-  try {
-    if (speaks()) saver.finish(sums);
-  } catch (const UserError& error) {
-    return error.what();
-  }
-  if (!listener || sums[0] > 0 || saver.bytes() == 0) return "";
+  const std::string error = speaks() ? error_of([&] { saver.finish(sums); }) : "";
+  if (!error.empty() || !listener || sums[0] > 0 || saver.bytes() == 0) return error;
   if (share_.settings.open) listener->kept(epoch);
   listener->saved(saver.folder(), saver.bytes(), saver.elsewhere());
   return "";
@@ -131,20 +136,21 @@ bool WorkerFiles::insist(const std::function<std::string()>& attempt) {
 void WorkerFiles::conclude(bool saves, Concluded how) {
   if (saves && !insist([this] { return try_to_save(); })) return;
   settle();
-  // Parts of one sum may have come long ago. Two show that the others still follow this leader.
-  std::optional<Instant> followed = port_.now();
-  sum_({}), sum_({});
+  bool again = false;
   const auto publish = [&]() -> std::string {
-    if (!is_first()) return "";
-    const auto since = std::exchange(followed, std::nullopt);
-    try {
-      if (share_.publish) share_.publish();
-    } catch (const UserError& error) {
-      return error.what();
-    }
+    std::function<void()> commit;
+    std::string error;
+    if (is_first() && share_.draft) error = error_of([&] { commit = share_.draft(); });
+    // Parts of one sum may have come long ago. Two show that the others still follow this leader.
+    // So the next one finds the draft, and deletes it.
+    const Instant followed = port_.now();
+    sum_({}), sum_({});
+    if (commit) error = error_of(commit);
+    const bool first_try = !std::exchange(again, true);
+    if (!is_first() || !error.empty()) return error;
     // The next leader may have printed the result. Then this one never comes to a second try.
-    if (since && port_.now() - *since > kSurelyLeads) return "this node was held up";
-    if (share_.publish && share_.listener) share_.listener->print_result();
+    if (first_try && port_.now() - followed > kSurelyLeads) return "this node was held up";
+    if (commit && share_.listener) share_.listener->print_result();
     share_.concluded = how;
     return "";
   };
