@@ -73,6 +73,8 @@ class Run {
   void look_at_keeper();
   void come_back(NodeId node);
   void measure();
+  void note_rings();
+  void judge_death();
 
   const Trial& trial_;
   const Job& job_;
@@ -94,6 +96,7 @@ class Run {
   NodeId last_;   // the last node to die
   NodeId first_;  // the first node to return
   uint64_t events_ = 0;
+  std::map<Epoch, View> rings_;  // memberships since all rows last had two copies
   Outcome outcome_;
 };
 
@@ -119,6 +122,7 @@ Run::Body Run::born(NodeId node) {
   lives_.push_back(std::make_unique<NodeLife>(job_, task_of(life), settings_, sampling_, node,
                                               std::vector<CodecSpeed>()));
   NodeLife& body = *lives_.back();
+  if (trial_.large()) body.large_bytes = 64;
   body.listener = [this] { return &watch_; };
   auto core = std::make_unique<NodeCore>(node);
   ClusterOptions cluster = cluster_options(life);
@@ -292,7 +296,33 @@ void Run::measure() {
   }
 }
 
+void Run::note_rings() {
+  const View& view = world_->stored_view();
+  const auto whole = [&](const Member& m) {
+    const Machine* table = world_->core(m.node).machine(MachineId::table);
+    return view.nodes() == 1 || static_cast<const TableMachine*>(table)->whole_backups();
+  };
+  if (rings_.size() > 1 && is_calm() && std::ranges::all_of(view.members, whole)) rings_.clear();
+  rings_.try_emplace(view.epoch, view);
+  const bool aims = outcome_.deaths_in_moves < trial_.kills_in_moves && rings_.size() > 1;
+  if (!aims || !is_calm() || !chance_.chance(0.005)) return;
+  kills_.push_back(sim::kill(world_->now(), view.party(chance_.below(view.parties())).node));
+}
+
+// A node that has left in order excuses no loss. Small tables have two copies while workers run.
+void Run::judge_death() {
+  outcome_.deaths_in_moves += rings_.size() > 1;
+  for (const auto& [epoch, ring] : rings_) {
+    const auto dead = [&, &members = ring.members](size_t rank) {
+      return watch_.lives()[members[rank % members.size()].instance - 1]->died.has_value();
+    };
+    for (size_t n = 0; n < ring.nodes(); ++n)
+      outcome_.both_died |= trial_.large() && dead(n) && dead(n + 1);
+  }
+}
+
 void Run::after_event() {
+  if (ledger_) note_rings();
   if (ledger_ && ++events_ % kMeasureEvery == 0) measure();
   if (!watch_.wrong().empty()) throw std::runtime_error(watch_.wrong());
   while (!kills_.empty() && kills_.back().at <= world_->now()) {
@@ -311,6 +341,7 @@ void Run::after_event() {
     ++outcome_.faults[kill.kind];
     watch_.life(kill.a).died = world_->now();
     world_->inject(sim::kill(world_->now(), kill.a));
+    judge_death();
     come_back(kill.a);
     break;  // the next kill is judged after its death
   }

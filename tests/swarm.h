@@ -17,12 +17,14 @@
 namespace hemiola::swarm {
 
 struct Outcome {
-  std::string wrong;          // empty: every check has passed
-  bool lost = false;          // all nodes with the job's state were gone at once, which ends a job
-  double first_loss = 0;      // of the first epoch
-  double loss = 0;            // of the last one
-  uint64_t rows_lost = 0;     // rows that were reset to their initial values
-  uint64_t rows_counted = 0;  // rows that were compared with the ledger of a counting job
+  std::string wrong;       // empty: every check has passed
+  bool lost = false;       // all nodes with the job's state were gone at once, which ends a job
+  double first_loss = 0;   // of the first epoch
+  double loss = 0;         // of the last one
+  uint64_t rows_lost = 0;  // rows that went back to earlier values
+  bool both_died = false;  // a node and the keeper of its backups, before their rows had moved
+  uint64_t deaths_in_moves = 0;         // of a counting job
+  uint64_t rows_counted = 0;            // rows that were compared with the ledger of a counting job
   TableMachine::Remembered remembered;  // largest on any node of a counting job
   uint64_t views = 0;
   uint32_t most_nodes = 0;  // of any membership

@@ -68,8 +68,9 @@ struct Sum {
 
 // Empty if no rows were lost that should have survived.
 std::string rows_missed(const Trial& trial, const Outcome& outcome) {
-  if (!trial.counts() || outcome.rows_lost == 0) return "";
-  return std::to_string(outcome.rows_lost) + " rows were lost, though never two nodes at once";
+  if (!trial.counts() || outcome.rows_lost == 0 || outcome.both_died) return "";
+  return std::to_string(outcome.rows_lost) +
+         " rows were lost, though never both of their holders died";
 }
 
 // Empty if the job has learnt about as much as without faults. Jobs that lost rows, or could have
@@ -120,6 +121,30 @@ TEST(Swarm, A_job_is_done_right_whatever_happens_to_its_nodes) {
   EXPECT_GT(sum.views, 2 * sum.seeds);  // otherwise the faults would not have the intended effect
   EXPECT_GT(sum.faults[sim::Fault::Kind::store_forgets], sum.seeds / 10);
   EXPECT_LT(sum.lost, sum.seeds / 20);
+}
+
+// A leave starts the first move. The ledger finds each loss that no node has said.
+TEST(Swarm, A_death_while_rows_move_costs_only_rows_of_which_both_holders_died) {
+  Yard yard;
+  const Seeds todo = seeds(100, 1000);
+  uint64_t in_moves = 0, with_loss = 0;
+  for (const uint64_t seed : todo) {
+    const std::string again = replay(seed);
+    Trial trial = counting_trial(2 * seed + 1);
+    trial.nodes = 5;
+    trial.aloud = todo.size() == 1;
+    Random random(seed);
+    const auto any = [&] { return NodeId{static_cast<uint32_t>(random.below(trial.nodes))}; };
+    trial.faults = {sim::leave(Instant{milliseconds(100).ns}, any())};
+    trial.kills_in_moves = 1 + seed % 3;
+    if (random.chance(0.5))
+      trial.faults.push_back(sim::kill(Instant{seconds(random.uniform(0, 1)).ns}, any()));
+    const Outcome outcome = yard.run(trial);
+    EXPECT_EQ(outcome.wrong + rows_missed(trial, outcome), "") << to_string(trial) << "\n" << again;
+    in_moves += outcome.deaths_in_moves, with_loss += outcome.rows_lost > 0;
+  }
+  Sum::line("deaths while rows move", in_moves), Sum::line("jobs that lost rows", with_loss);
+  EXPECT_GE(in_moves, todo.size() / 2);
 }
 
 TEST(Swarm, Lent_rows_are_found_again_whatever_happens_to_the_nodes) {

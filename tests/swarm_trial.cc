@@ -162,6 +162,7 @@ Trial random_trial(uint64_t seed) {
 std::string to_string(const Trial& t) {
   std::string text = t.model + " under " + t.scheme;
   if (!t.averages()) text += ", " + t.placement + ", copies " + std::to_string(t.copies);
+  if (!t.averages() && t.large()) text += ", large";
   if (!t.topology.empty()) text += ", " + t.topology;
   if (t.gap > 0) text += ", gaps of at most " + std::to_string(t.gap);
   if (t.compress != "none") text += ", " + t.compress;

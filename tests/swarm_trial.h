@@ -32,6 +32,7 @@ struct Trial {
   // Number of further faults (kills, freezes, lost links) that happen while the membership changes,
   // when most is in motion.
   uint32_t ambushes = 0;
+  uint32_t kills_in_moves = 0;  // of a counting job: while rows move behind the training
   // At this time all nodes die within a moment, and return. Later the membership store forgets the
   // membership of the dead, and the job starts again.
   std::optional<Instant> all_die;
@@ -48,6 +49,8 @@ struct Trial {
   void be_calm();
   void lend();  // has the scheme of that name
 
+  // Its tables count as large, so their rows move behind the training, in many slices.
+  bool large() const { return seed % 2 == 1; }
   bool counts() const { return model == "counts"; }
   bool averages() const;  // its scheme uses replicas, not tables
 };
@@ -55,7 +58,7 @@ struct Trial {
 // One in five trials counts.
 Trial random_trial(uint64_t seed);
 // A counting trial with two copies of each row. Nodes die one after the other, each when the job
-// has recovered from the last death.
+// trains again.
 Trial counting_trial(uint64_t seed);
 std::string to_string(const Trial& trial);
 Job job_of(const Trial& trial);

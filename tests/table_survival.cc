@@ -207,13 +207,13 @@ uint32_t Town::rank_of(uint32_t name) const {
 }
 
 bool Town::is_needed(uint32_t name) const {
-  const auto at = std::find(ring_.begin(), ring_.end(), name);
-  if (at == ring_.end()) return false;
-  const size_t place = static_cast<size_t>(at - ring_.begin());
-  const auto died = [&](size_t where) {
-    return std::find(dead_.begin(), dead_.end(), ring_[where % ring_.size()]) != dead_.end();
-  };
-  return died(place + 1) || died(place + ring_.size() - 1);
+  const auto dead = [&](uint32_t n) { return n == name || rank_of(n) == citizens_.size(); };
+  for (const auto& ring : rings_) {
+    for (size_t n = 0; n < ring.size(); ++n) {
+      if (dead(ring[n]) && dead(ring[(n + 1) % ring.size()])) return true;
+    }
+  }
+  return false;
 }
 
 Town::Ending Town::live(sim::WorldOptions options, const std::vector<Kill>& kills, Instant end) {
@@ -320,16 +320,17 @@ void Town::count_lost_rows(const std::vector<TableMachine*>& machines, sim::Worl
 void Town::settle(sim::World& world, const std::vector<TableMachine*>& machines) {
   const uint32_t each = story_.workers_per_node;
   std::vector<Citizen> left;
-  if (started_) {
-    dead_.clear();
-    ring_.clear();
-    for (const Citizen& citizen : citizens_) ring_.push_back(citizen.name);
+  if (started_ || generation_ == 1) {
+    if (whole_) rings_.clear();
+    rings_.emplace_back();
+    for (const Citizen& citizen : citizens_) rings_.back().push_back(citizen.name);
   }
   ranks_now_.assign(citizens_.size(), std::nullopt);
   for (uint32_t rank = 0; rank < machines.size(); ++rank) {
     Citizen& citizen = citizens_[rank];
     const bool lives = world.alive(NodeId{rank});
-    for (const uint64_t lost : machines[rank]->rows_lost()) lost_ += lost;
+    lost_ +=
+        machines[rank]->rows_recovered().initial + machines[rank]->rows_recovered().from_checkpoint;
     for (uint32_t w = 0; w < each; ++w) {
       for (uint32_t k = 0; k < story_.rows; ++k) {
         Count& count = this->count(citizen.name * each + w, Key{k});
@@ -341,7 +342,6 @@ void Town::settle(sim::World& world, const std::vector<TableMachine*>& machines)
       }
     }
     if (!lives) count_out(citizen.name, died_);
-    if (!lives) dead_.push_back(citizen.name);
     if (!lives) continue;
     citizen.salvage = machines[rank]->salvage();
     ranks_now_[rank] = NodeId{static_cast<uint32_t>(left.size())};

@@ -69,7 +69,7 @@ class Town {
     bool once_started = false;  // not before workers run
   };
   Ending live(sim::WorldOptions world, const std::vector<Kill>& kills, Instant end);
-  // True if this node must not die: a neighbour has died since workers last ran, and two copies do
+  // True if this node must not die: a neighbour has died since all rows had two copies, and they do
   // not survive the loss of both.
   bool is_needed(uint32_t name) const;
   void shorten(uint32_t clocks) { story_.clocks = clocks; }
@@ -92,8 +92,7 @@ class Town {
   float start(Key key, uint32_t cell) const {
     return start_[size_t{key.value} * story_.cells() + cell];
   }
-  // At the end of the last generation: all rows were on two nodes; workers ran while rows were due.
-  bool whole() const { return whole_; }
+  // At the end of the last generation: workers ran while rows were due.
   bool moving() const { return moving_; }
   bool started() const { return started_; }
   void added(uint32_t cell, Key key, Instant when) {
@@ -120,12 +119,12 @@ class Town {
   std::vector<std::optional<NodeId>> ranks_now_;  // by rank in the last generation
   std::vector<Count> counts_;
   std::vector<float> start_;
-  Instant died_;                // the last death
-  bool started_ = false;        // workers have run in this generation
-  std::vector<uint32_t> ring_;  // names in the last generation in which workers ran
-  std::vector<uint32_t> dead_;  // nodes that have died since
+  Instant died_;                                 // the last death
+  bool started_ = false;                         // workers have run in this generation
+  std::vector<std::vector<uint32_t>> rings_;     // names in each generation since whole_
   std::vector<std::unique_ptr<TableSet>> sets_;  // of the last generation, by rank
-  bool whole_ = true, moving_ = false;
+  bool whole_ = true;                            // all rows were on two nodes
+  bool moving_ = false;
   uint64_t lost_ = 0;
   uint64_t reads_ = 0;
   TableMachine::Remembered most_;

@@ -153,29 +153,27 @@ TEST_P(Survival, With_one_copy_only_the_rows_of_the_dead_go_back) {
 }
 
 // The table counts as large, so its rows move behind the training in many slices. Generations end
-// meanwhile. A node may die whenever the last death has been made good. Returns how many
+// meanwhile. A node may die at any time, unless it has the last copy of rows. Returns how many
 // generations ended with due rows.
 uint32_t live_on_the_move(uint64_t seed, const Case& c, Sabotage sabotage = Sabotage::none) {
   Random random(mix(seed, 14));
   Story story = random_story(seed, c, random);
-  story.nodes = 3 + static_cast<uint32_t>(random.below(2));
+  story.nodes = 3 + static_cast<uint32_t>(random.below(3));
   story.newcomers = 2;
   story.rows = 40 + static_cast<uint32_t>(random.below(200));
   story.table.large_bytes = random.below(800);
   story.table.sabotage = sabotage;
   Town town(story);
   uint32_t newcomer = story.nodes, cut_short = 0;
-  bool mended = true;
   for (uint32_t change = 0; change < 6; ++change) {
     const auto nodes = static_cast<uint32_t>(town.citizens().size());
     const int64_t most_us = random.chance(0.2) ? 900'000 : random.chance(0.5) ? 60'000 : 10'000;
     const Instant end = soon(random, most_us);
     std::vector<Town::Kill> kills;
-    if (mended && nodes > 1 && random.chance(0.5)) {
-      kills.push_back({town.citizens()[random.below(nodes)].name, Instant{end.ns / 10 * 9}});
-    }
+    const uint32_t victim = town.citizens()[random.below(nodes)].name;
+    if (!town.is_needed(victim) && random.chance(0.7))
+      kills.push_back({victim, Instant{end.ns / 10 * 9}});
     town.live(oracle::random_world(mix(seed, 5, change), nodes), kills, end);
-    mended = town.citizens().size() == nodes && (mended || town.whole());
     cut_short += town.moving();
     if (newcomer < story.nodes + story.newcomers && random.chance(0.4)) town.join(newcomer++);
   }

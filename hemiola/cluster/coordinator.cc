@@ -84,7 +84,7 @@ void Coordinator::lead(const View& view, Duration elapsed, Instant now, Outbox& 
   let_go_.clear();
   said_absent_ = {};
   std::erase_if(wish_to_leave_, [&](const auto& at) { return !view.rank_of(at.first); });
-  ready_.clear();
+  ready_.clear(), need_leavers_.clear();
   blocks_again_ = 0;
   rows_recovered_ = {};
   left_in_hand_ = std::max<uint64_t>(left_in_hand_, in_hand_.size());
@@ -113,8 +113,9 @@ void Coordinator::succeed(const View& view, const std::map<NodeId, std::string>&
 }
 
 void Coordinator::on_ready(NodeId from, const Ready& ready, Instant now, Outbox& out) {
-  if (phase_ != Phase::connecting) return;
+  if (phase_ == Phase::running) return void(need_leavers_.erase(from));
   if (!ready_.emplace(from, ready.data).second) return;
+  if (ready.needs_leavers) need_leavers_.insert(from);
   if (const auto own = ready_.find(options_.self); own != ready_.end()) {
     for (const auto& [node, data] : ready_) {
       const std::string other = judge_data(node, data, options_.self, own->second);
@@ -145,10 +146,15 @@ void Coordinator::on_ready(NodeId from, const Ready& ready, Instant now, Outbox&
                           std::max(blocks_again_, left_in_hand_), rows_recovered_);
   paused_since_.reset();
   left_in_hand_ = 0;
-  const Bytes start = Start{agenda_}.encode();
+  send_start(now, out);
+}
+
+void Coordinator::send_start(Instant now, Outbox& out) {
+  const Bytes start = Start{.agenda = agenda_, .needs_leavers = !need_leavers_.empty()}.encode();
   for (size_t seat = 0; seat < view_.parties(); ++seat) {
     out.send(view_.party(seat).node, Kind::start, start);
   }
+  if (!need_leavers_.empty()) return change_view(now, out);
   for (const Member& m : view_.leaving) out.say(Level::warning, name_of(m.node) + " has left");
   view_.leaving.clear();
   change_view(now, out);
@@ -317,6 +323,8 @@ void Coordinator::on_tick(Instant now, Outbox& out, const std::set<NodeId>& read
             "the time is up (train.time = \"" + limit.name() + "\"): ending in order");
     wind_up("ended early: its time was up", now, out);
   }
+  const bool moved = !view_.leaving.empty() && need_leavers_.empty();
+  if (phase_ == Phase::running && moved && !wants_view_) send_start(now, out);
   let_leave(now, out);
   if (wants_view_ && options_.keeper == ViewKeeper::store && now - asked_for_view_ >= seconds(1)) {
     wants_view_ = false;  // the membership store may have missed it

@@ -75,6 +75,7 @@ class Coordinator {
 
   void on_join(NodeId from, const Join& join, Instant now, Outbox& out);
   void on_ready(NodeId from, const Ready& ready, Instant now, Outbox& out);
+  void send_start(Instant now, Outbox& out);
   void on_finished(NodeId from, WorkerId worker, Instant now, Outbox& out);
   void on_want_block(const WantBlock& want, Instant now, Outbox& out);
   void on_reduce_part(NodeId from, ReducePart part, Instant now, Outbox& out);
@@ -122,6 +123,7 @@ class Coordinator {
   bool wants_view_ = false;                  // a view that follows view_ was asked for
   Instant asked_for_view_;
   std::map<NodeId, DataMark> ready_;
+  std::set<NodeId> need_leavers_;
   uint64_t blocks_again_ = 0;     // to be dealt again, as ready nodes tell
   RowsRecovered rows_recovered_;  // by ready nodes
   std::set<uint32_t> in_hand_;    // blocks that were dealt out, and are not done

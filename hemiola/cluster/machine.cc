@@ -426,7 +426,7 @@ void ClusterMachine::on_message(const Envelope& message, Instant now, Outbox& ou
   } else if (message.kind == Kind::start) {
     const auto begun = Start::decode(message.body);
     understood = begun.has_value();
-    if (understood && phase_ == Phase::connecting) start(begun->agenda, out);
+    if (understood && (phase_ == Phase::connecting || phase_ == Phase::running)) start(*begun, out);
   } else if (message.kind == Kind::end) {
     const auto end = End::decode(message.body);
     understood = end.has_value();

@@ -123,7 +123,7 @@ class ClusterMachine : public Machine {
   void on_view(View view, Instant now, Outbox& out);
   void adopt(View view, Instant now, Outbox& out);
   void become_ready(Outbox& out);
-  void start(const Agenda& agenda, Outbox& out);
+  void start(const Start& start, Outbox& out);
   void on_stored(const View& view, Instant now, Outbox& out);
   void begin_anew(Instant now, Outbox& out);
   void keep_again(Epoch kept, Outbox& out);
@@ -176,7 +176,7 @@ class ClusterMachine : public Machine {
   bool workers_run_ = false;                // from JobStarted to Parted
   bool connected_ = false;                  // Connected was told for this view
   uint32_t state_ready_ = 0;                // machines that told StateReady for this view
-  RowsRecovered rows_recovered_;            // by them
+  Ready ready_;                             // what they told
   std::set<uint32_t> in_hand_;        // blocks of workers here, in the last view they worked under
   std::set<NodeId> links_;            // connections that work
   std::map<NodeId, Dialling> dials_;  // connections that this node must make

@@ -189,9 +189,10 @@ std::string ClusterMachine::waits_for(const ClusterCall& call, const Heartbeat& 
 // Another machine of this node may end the job too. Then the others are told why.
 void ClusterMachine::on_notice(const Notice& notice, Instant now, Outbox& out) {
   const auto* ready = std::get_if<StateReady>(&notice);
+  if (ready && ready_sent_) return out.send(leader(), Kind::ready, Ready{}.encode());
   if (ready && phase_ == Phase::connecting) {
     ++state_ready_;
-    rows_recovered_ += ready->rows;
+    ready_.rows += ready->rows, ready_.needs_leavers |= ready->needs_leavers;
     return become_ready(out);
   }
   const auto* told = std::get_if<JobOver>(&notice);

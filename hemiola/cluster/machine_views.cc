@@ -139,7 +139,7 @@ void ClusterMachine::adopt(View view, Instant now, Outbox& out) {
   entry_since_ = now, entry_said_ = {};
   connected_ = ready_sent_ = false;
   state_ready_ = 0;
-  rows_recovered_ = {};
+  ready_ = {};
   waiting_.clear();
   fixed_.clear();
   out.tell(ViewChanged{view_});
@@ -171,21 +171,23 @@ void ClusterMachine::become_ready(Outbox& out) {
   const bool reads = reading_.contains(options_.self);
   if (ready_sent_ || reads || state_ready_ < options_.state_machines) return;
   ready_sent_ = true;
-  out.send(leader(), Kind::ready, Ready{agenda_, in_hand_.size(), rows_recovered_, data_}.encode());
+  ready_.agenda = agenda_, ready_.blocks_again = in_hand_.size(), ready_.data = data_;
+  out.send(leader(), Kind::ready, ready_.encode());
 }
 
-void ClusterMachine::start(const Agenda& agenda, Outbox& out) {
-  if (view_.leaves(options_.self)) return left(out);
-  for (const Member& m : std::exchange(view_.leaving, {})) {
-    lost_.erase(m.node);
-    dials_.erase(m.node);
-    detector_.forget(m.node);
+void ClusterMachine::start(const Start& start, Outbox& out) {
+  const bool leaves = view_.leaves(options_.self);
+  if (leaves && !start.needs_leavers) return left(out);
+  for (; !start.needs_leavers && !view_.leaving.empty(); view_.leaving.pop_back()) {
+    const NodeId node = view_.leaving.back().node;
+    lost_.erase(node), dials_.erase(node), detector_.forget(node);
   }
-  phase_ = Phase::running;
-  workers_run_ = true;
+  if (std::exchange(phase_, Phase::running) == Phase::running) return;
   in_hand_.clear();
-  begun_with_ = agenda;
-  agenda_.merge(agenda);  // others may have begun before, and have told what they did since
+  if (leaves) return void(agenda_ = {});  // it falls behind, so the job must not go on from it
+  workers_run_ = true;
+  begun_with_ = start.agenda;
+  agenda_.merge(begun_with_);  // others may have begun before, and have told what they did since
   if (coordinates()) coordinator_->work_has_begun();
   out.tell(JobStarted{});
 }

@@ -73,7 +73,8 @@ std::optional<Join> Join::decode(const Bytes& body) {
   return JoinForm::read(body);
 }
 
-using ReadyForm = Form<Ready, &Ready::agenda, &Ready::blocks_again, &Ready::rows, &Ready::data>;
+using ReadyForm = Form<Ready, &Ready::agenda, &Ready::blocks_again, &Ready::rows, &Ready::data,
+                       &Ready::needs_leavers>;
 Bytes Ready::encode() const { return ReadyForm::write(*this); }
 std::optional<Ready> Ready::decode(const Bytes& body) { return ReadyForm::read(body); }
 

@@ -48,6 +48,7 @@ struct Ready {
   uint64_t blocks_again = 0;
   RowsRecovered rows;
   DataMark data;
+  bool needs_leavers = false;  // rows still move; the message comes again when they have
 
   Bytes encode() const;
   static std::optional<Ready> decode(const Bytes& body);

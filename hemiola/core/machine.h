@@ -110,7 +110,8 @@ struct RowsRecovered {
 // A machine of shared state is ready to work under this view.
 struct StateReady {
   MachineId from{};
-  RowsRecovered rows{};  // restored by this node
+  RowsRecovered rows{};        // restored by this node
+  bool needs_leavers = false;  // rows still move; it is told again when they have
 };
 // All nodes are ready: workers may start.
 struct JobStarted {};

@@ -70,7 +70,7 @@ std::string survived_line(const History::Counts& h, bool replicas) {
     text += "; " + counted(h.rows.from_backups, "row") + " from backups";
   }
   if (h.rows.from_checkpoint > 0) {
-    text += "; " + counted(h.rows.from_checkpoint, "row") + " from a checkpoint";
+    text += "; " + counted(h.rows.from_checkpoint, "row") + " from a checkpoint or an older copy";
   }
   return text + "; " +
          (h.rows.initial > 0 ? counted(h.rows.initial, "row") + " lost" : "no row lost") + "\n";

@@ -89,13 +89,14 @@ class GenerationsTest : public testing::Test {
   }
   void start_workers() {
     for (uint32_t n = 0; n < parties(); ++n) EXPECT_EQ(ready_[n], 1) << "node " << n;
-    leavers_.clear();
-    std::erase_if(lines_, [&](const auto& line) {
-      return line.first.first >= machines_.size() || line.first.second >= machines_.size();
-    });
     for (uint32_t n = 0; n < machines_.size(); ++n) feed(n, Notice{JobStarted{}});
   }
 
+  RowsRecovered recovered() const {
+    RowsRecovered all;
+    for (const auto& machine : machines_) all += machine->rows_recovered();
+    return all;
+  }
   uint32_t parties() const { return static_cast<uint32_t>(machines_.size() + leavers_.size()); }
   TableSurvivor& party(uint32_t n) {
     if (n < machines_.size()) return *machines_[n];

@@ -17,8 +17,7 @@ class TableLeaver : public TableSurvivor {
   // For tables that nobody has trained: there is nothing to hand over.
   explicit TableLeaver(TableSet& tables);
 
-  // Tells StateReady when it has sent all that it was not asked for. It answers until workers
-  // start.
+  // Tells StateReady when it has sent all that it was not asked for. It answers until it ends.
   void on(Event& event, Instant now, Outbox& out) override;
 
   TableSalvage salvage() override {

@@ -7,9 +7,7 @@ namespace {
 
 class LeaverTest : public GenerationsTest {
  protected:
-  void expect_nothing_lost() {
-    for (const auto& machine : machines_) EXPECT_EQ(machine->rows_lost()[0], 0u);
-  }
+  void expect_nothing_lost() { EXPECT_EQ(recovered().initial + recovered().from_checkpoint, 0u); }
 };
 
 TEST_F(LeaverTest, Its_rows_go_to_the_others_with_one_copy_of_each) {
@@ -107,8 +105,8 @@ TEST_F(LeaverTest, A_link_to_it_that_breaks_and_comes_again_costs_nothing) {
   lose(0, 2);
   lose(1, 2);
   settle();
-  for (uint32_t n = 0; n < 3; ++n) EXPECT_EQ(ready_[n], 1);
-  for (uint32_t n = 0; n < 2; ++n) feed(n, Notice{JobStarted{}});
+  start_workers();
+  settle();
   for (uint32_t key = 0; key < 12; ++key) EXPECT_EQ(value(key), 2);
 }
 

@@ -19,8 +19,7 @@ TableMachine::TableMachine(TableSet& tables, bool initial)
       backups_(tables, streams_),
       keeper_(tables, streams_, backups_, initial),
       safe_points_(tables, keeper_, backups_),
-      board_(tables.place()),
-      rows_lost_(tables.size()) {
+      board_(tables.place()) {
   backups_.set_moves([this](TableId table, Key key) { return keeper_.moves_of(table, key); });
 }
 

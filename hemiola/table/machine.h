@@ -45,9 +45,9 @@ class TableMachine : public TableSurvivor {
     return vouches_ && (!restore_ || restore_->whole()) ? backups_.shelf().get() : nullptr;
   }
 
-  // By table: rows that had to return to their initial values when this generation began.
-  const std::vector<uint64_t>& rows_lost() const { return rows_lost_; }
-  const RowsRecovered& rows_recovered() const { return rows_recovered_; }
+  RowsRecovered rows_recovered() const {
+    return restore_ ? restore_->recovered() : RowsRecovered{};
+  }
 
   // What this node remembers in case another dies; little, once all is quiet.
   struct Remembered {
@@ -111,8 +111,7 @@ class TableMachine : public TableSurvivor {
   bool vouches_ = true;  // all rows that the node before this one has changed have backups here
   bool connected_ = false;
   bool loaded_ = false;  // from a checkpoint
-  std::vector<uint64_t> rows_lost_;
-  RowsRecovered rows_recovered_;
+  bool needs_leavers_ = false;
   MarkBody told_;                 // the last mark that was sent
   std::vector<Waiting> waiting_;  // ticks, barriers, pushes and fetches that are not done
   bool timer_set_ = false;

@@ -101,10 +101,12 @@ void TableMachine::restore_more(Outbox& out) {
     std::erase_if(held_, [](const auto& of_node) { return of_node.second.empty(); });
     restore_->go_on(out);
   }
-  if (ready_ || !connected_ || !backups_.idle() || (restore_ && !restore_->ready())) return;
+  if (ready_ ? !needs_leavers_ || !restore_->whole()
+             : !connected_ || !backups_.idle() || (restore_ && !restore_->ready()))
+    return;
   ready_ = true;
-  if (restore_) rows_lost_ = restore_->lost(), rows_recovered_ = restore_->recovered();
-  out.tell(StateReady{MachineId::table, rows_recovered_});
+  needs_leavers_ = restore_ && !restore_->whole() && tables_.place().leaving > 0;
+  out.tell(StateReady{MachineId::table, rows_recovered(), needs_leavers_});
 }
 
 TableSalvage TableMachine::salvage() {

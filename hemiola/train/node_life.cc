@@ -40,7 +40,9 @@ void NodeLife::make_tables(const Place& place, const View& view, const TableSalv
   const uint32_t copies = replicas_ || place.nodes == 1 ? 1 : job_.sync.copies;
   Homes homes{{}, job_.cluster.nodes, view.begun && !replicas_};
   for (const Member& m : view.members) homes.nodes.push_back(m.node.value);
-  tables_ = std::make_unique<TableSet>(table_options(job_, *loaded_.task), place, sampling_, copies,
+  auto options = table_options(job_, *loaded_.task);
+  for (TableOptions& table : options) table.large_bytes = large_bytes;
+  tables_ = std::make_unique<TableSet>(std::move(options), place, sampling_, copies,
                                        std::move(homes), tables_of(before));
 }
 

@@ -57,6 +57,7 @@ class NodeLife {
   // Finds rows that all nodes have lost; called after each change of the membership. Unset: such
   // rows get their initial values.
   std::function<std::unique_ptr<RowSource>()> lost_rows;
+  size_t large_bytes = TableOptions{}.large_bytes;
 
  private:
   void renew(NodeCore& core, const View& view);

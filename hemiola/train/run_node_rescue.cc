@@ -17,7 +17,7 @@ namespace {
 
 // A row on its way between two nodes is still among the backups of the one that gave it.
 Remains remains_of(const TableSet& tables, const BackupShelf* backups, bool backs_lost) {
-  Remains remains{{}, backs_lost && backups ? 2U : 1U};
+  Remains remains{{}, tables.any_due() ? 0U : backs_lost && backups ? 2U : 1U};
   for (TableId t{0}; t.value < tables.size(); ++t.value) {
     const Rows& rows = tables.rows(t);
     Remains::Table& table = remains.tables.emplace_back();

@@ -13,8 +13,7 @@ Restore::Restore(TableSet& tables, TableRestore from, Keeper* keeper, Backups* b
       streams_(tables.place().parties(), 0, Kind::restore_acked),
       from_(std::move(from)),
       peers_(tables.place().parties()),
-      to_add_(tables.place().nodes),
-      lost_(tables.size()) {
+      to_add_(tables.place().nodes) {
   HEMIOLA_CHECK(tables.homes().begun);
   for (auto& generation : from_.salvage.generations) {
     auto& now = generation->kept_by;

@@ -16,8 +16,7 @@
 // of the generations before it, and an offer says from which one it is.
 //
 // Until workers start, all changes can be undone. So if the generation ends before it has begun,
-// the next one starts from the same. A node that leaves owns nothing, and is gone once workers
-// start.
+// the next one starts from the same. A node that leaves owns nothing, and stays through step 3.
 //
 // These messages have streams of their own, since those of the keeper wait for them.
 #pragma once
@@ -55,7 +54,6 @@ class Restore {
   // All nodes have all their rows, and all backups.
   bool whole() const { return added_ && slices_done() == slices_.size(); }
 
-  const std::vector<uint64_t>& lost() const { return lost_; }
   const RowsRecovered& recovered() const { return recovered_; }
   // The salvage for the next generation. own: what this one leaves; nullptr on a node that leaves.
   TableSalvage give_back(std::unique_ptr<TableGeneration> own);
@@ -82,7 +80,8 @@ class Restore {
     uint32_t steps = 0;
   };
   // Who has the rows of a node of an earlier generation.
-  enum class Cover : uint8_t { nobody, leaver, backup, itself, itself_safely };
+  enum class Cover : uint8_t { nobody, backup, itself, itself_safely };
+  enum Fate : uint8_t { kOlderCopy, kSource, kInitial };  // of a row whose holders are lost
   struct Past {
     uint32_t number = 0;
     std::vector<Cover> covers;          // by rank then
@@ -111,20 +110,12 @@ class Restore {
     uint64_t seeks = 0;
     std::optional<uint64_t> sweep, gift;  // it is done when these are safe
   };
-  // Rows of a table that nobody had.
-  struct Lost {
-    std::set<uint32_t> homes;  // ranks then
-    uint64_t taken = 0;        // from the source
-  };
 
   static uint64_t place_of(TableId table, Key key) {
     return uint64_t{table.value} << 32 | key.value;
   }
   NodeId self() const { return tables_.place().self; }
-  // The nodes that take part by now.
-  uint32_t parties() const {
-    return behind_ && added_ ? tables_.place().nodes : tables_.place().parties();
-  }
+  uint32_t parties() const { return tables_.place().parties(); }
   uint32_t least_steps(uint32_t nodes) const;
   uint32_t slices_done() const { return least_steps(tables_.place().nodes) - kPassedOn; }
   template <class... T>
@@ -152,8 +143,8 @@ class Restore {
   Offer offer_gift(const Gift& gift, uint32_t length);
   void take_offers(const Seek& seek);
   void install(TableId table, Key key, const Offer& best);
-  bool is_lost(TableId table, Key key, uint32_t generation);
-  void fill_lost(TableId table, Key key, std::span<float> row);
+  bool is_lost(TableId table, Key key, uint32_t generation) const;
+  Fate fill_lost(TableId table, Key key, std::span<float> row);
   void say_lost(Outbox& out);
 
   // restore_add.cc
@@ -193,8 +184,7 @@ class Restore {
   std::vector<Slice> slices_;
   uint32_t opened_ = 0, freed_ = 0;
 
-  std::vector<uint64_t> lost_;
-  std::map<TableId, Lost> unsaid_;
+  std::map<std::pair<TableId, Fate>, uint64_t> unsaid_;
   RowsRecovered recovered_;
   std::optional<std::string> source_;  // once opened: its name
   std::vector<float> scratch_;

@@ -32,7 +32,7 @@ bool Restore::on_survivor(Peer& peer, Reader& reader) {
 }
 
 // All resume from the last generation in which workers ran. Rows move behind the training if the
-// members have all of them. But workers wait for small tables while some rows lack a second copy,
+// nodes have all of them. But workers wait for small tables while some rows lack a second copy,
 // and those of a single node index their tables directly.
 void Restore::choose() {
   uint32_t valid = 0;
@@ -66,7 +66,7 @@ void Restore::choose() {
   }
 }
 
-// A node that was not in that generation is new.
+// A node that was not in that generation is new, unless it is still leaving.
 void Restore::resume_from(uint32_t valid) {
   TableSalvage& salvage = from_.salvage;
   auto& all = salvage.generations;
@@ -77,7 +77,7 @@ void Restore::resume_from(uint32_t valid) {
   if (!all.empty() && all.back()->number == valid) {
     old_ = all.back().get();
     if (salvage.valid != valid) salvage.backups->begin(valid, old_->early_backups);
-  } else if (!all.empty()) {
+  } else if (!all.empty() && keeper_) {
     for (const auto& rows : all.back()->tables) {
       if (rows->adapts()) rows->for_each_owned([&](Key key, auto) { rows->shelf().drop(key); });
     }
@@ -91,15 +91,14 @@ uint32_t Restore::add_past(uint32_t number) {
   Past& past = pasts_.emplace_back(Past{number, {Cover::nobody}, {}});
   Homes homes;
   uint32_t before = number;
-  for (uint32_t n = 0; n < peers_.size(); ++n) {
-    for (const auto& [head, nodes, received] : peers_[n].accounts) {
+  for (const Peer& peer : peers_) {
+    for (const auto& [head, nodes, received] : peer.accounts) {
       if (head.number != number) continue;
       before = std::min(before, head.before);
       homes = {nodes, head.first};
       past.covers.resize(std::max<size_t>(past.covers.size(), head.nodes));
       const auto cover = [&](uint32_t rank, Cover by) {
-        past.covers[rank] =
-            std::max(past.covers[rank], n < tables_.place().nodes ? by : Cover::leaver);
+        past.covers[rank] = std::max(past.covers[rank], by);
       };
       cover(head.rank,
             head.kept != 0 || tables_.copies() == 1 ? Cover::itself_safely : Cover::itself);

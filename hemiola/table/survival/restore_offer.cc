@@ -125,58 +125,55 @@ void Restore::install(TableId table, Key key, const Offer& best) {
   if (!begun_ && rows.adapts()) undo_.made.emplace_back(table, key);
   if (!begun_ && std::ranges::any_of(from_.salvage.generations, had)) undo_.save(row);
   const bool lost = is_lost(table, key, best.record.generation);
-  if (lost || best.record.generation == 0) {
+  Fate fate = kOlderCopy;
+  if (best.record.generation == 0) {
     std::ranges::fill(row, 0.0F);
     initialise_row(rows.options().spec, key, row);
-    if (lost) fill_lost(table, key, row);
+    if (lost) fate = fill_lost(table, key, row);
   } else {
     vec().copy(row.data(), best.row, row.size());
-    recovered_.from_backups += !behind_ && best.record.version == Version::backup;
+    recovered_.from_backups += !behind_ && !lost && best.record.version == Version::backup;
     for (const UnitRecord& unit : std::span(best.units, added_ ? 0 : best.record.units)) {
       units_.emplace(place_of(table, key), Unit{NodeId{unit.origin}, unit.batch});
     }
   }
+  if (lost) ++unsaid_[{table, fate}];
+  if (lost) ++(fate == kInitial ? recovered_.initial : recovered_.from_checkpoint);
   if (lost || best.record.generation != 0) backups_->changed(table, key);
   if (rows.adapts()) rows.shelf().publish_owned(key, slot);
   rows.set_due(key, false);
 }
 
 // After that generation the row may have changed on a node of which nothing is left.
-bool Restore::is_lost(TableId table, Key key, uint32_t generation) {
+bool Restore::is_lost(TableId table, Key key, uint32_t generation) const {
   for (const Past& past : pasts_) {
     if (past.partitions.empty() || (generation != 0 && past.number <= generation)) continue;
     const uint32_t home = past.partitions[table.value].owner(key).value;
     const bool moved = tables_.rows(table).options().placement.adapts();
-    if (!moved && past.covers[home] != Cover::nobody) continue;
-    unsaid_[table].homes.insert(home);
-    return true;
+    if (moved || past.covers[home] == Cover::nobody) return true;
   }
   return false;
 }
 
-void Restore::fill_lost(TableId table, Key key, std::span<float> row) {
+Restore::Fate Restore::fill_lost(TableId table, Key key, std::span<float> row) {
   if (from_.lost_rows && !source_) {
     uint32_t newest = 0;
     for (const Peer& peer : peers_) newest = std::max(newest, peer.survivor->source);
     source_ = from_.lost_rows->open(newest);
   }
   const bool taken = source_ && !source_->empty() && from_.lost_rows->fill(table, key, row);
-  ++(taken ? unsaid_[table].taken : lost_[table.value]);
-  ++(taken ? recovered_.from_checkpoint : recovered_.initial);
+  return taken ? kSource : kInitial;
 }
 
 void Restore::say_lost(Outbox& out) {
   if (from_.lost_rows) std::exchange(from_.lost_rows, nullptr)->close();
-  for (const auto& [table, lost] : std::exchange(unsaid_, {})) {
-    std::string homes;
-    for (const uint32_t n : lost.homes) homes += (homes.empty() ? "" : ", ") + std::to_string(n);
-    const std::string text = " rows of table `" + tables_.rows(table).options().spec.name +
-                             "` were only on lost nodes (home rank " + homes + "): ";
-    const auto say = [&](uint64_t rows, const std::string& what) {
-      if (rows != 0) out.say(Level::warning, std::to_string(rows) + text + what);
-    };
-    say(lost.taken, "restored from " + source_.value_or(""));
-    say(lost_[table.value], "reset to their initial values");
+  for (const auto& [of, rows] : std::exchange(unsaid_, {})) {
+    const std::string fates[] = {"restored as they were before they moved",
+                                 "restored from " + source_.value_or(""),
+                                 "reset to their initial values"};
+    const std::string& name = tables_.rows(of.first).options().spec.name;
+    out.say(Level::warning, std::to_string(rows) + " rows of table `" + name +
+                                "` were only on lost nodes: " + fates[of.second]);
   }
 }
 

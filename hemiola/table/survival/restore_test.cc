@@ -10,15 +10,9 @@ namespace {
 
 class RestoreTest : public GenerationsTest {
  protected:
-  RowsRecovered recovered() const {
-    RowsRecovered all;
-    for (const auto& machine : machines_) all += machine->rows_recovered();
-    return all;
-  }
-
   // Row k is k.
-  void start_large(const char* placement, uint32_t rows) {
-    start({.nodes = 4, .copies = 2, .placement = placement, .rows = rows, .large_bytes = 200});
+  void start_large(const char* placement, uint32_t rows, uint32_t copies = 2) {
+    start({.nodes = 4, .copies = copies, .placement = placement, .rows = rows, .large_bytes = 200});
     for (uint32_t k = 0; k < rows; ++k) push(0, {Key{k}}, static_cast<float>(k));
     settle();
   }
@@ -101,7 +95,6 @@ TEST_F(RestoreTest, Rows_of_the_dead_come_from_their_backups) {
   EXPECT_EQ(value(1), 1);
   EXPECT_EQ(value(4), 3);
   EXPECT_EQ(value(7), 0);
-  for (uint32_t n = 0; n < 2; ++n) EXPECT_EQ(machines_[n]->rows_lost()[0], 0u);
   EXPECT_EQ(recovered().from_backups, 2u);
   EXPECT_EQ(recovered().initial, 0u) << "a row that nobody changed is not lost";
 }
@@ -152,15 +145,14 @@ TEST_F(RestoreTest, Rows_that_only_the_dead_had_come_from_the_source_or_go_back)
   EXPECT_EQ(value(4), 7 + 1);
   EXPECT_EQ(value(10), 7);
   EXPECT_EQ(value(1), 0 + 1);
-  EXPECT_EQ(machines_[0]->rows_lost()[0] + machines_[1]->rows_lost()[0], 2u);
   EXPECT_EQ(recovered().from_checkpoint, 2u);
   EXPECT_EQ(recovered().initial, 2u);
   const auto names = [&](const char* text) {
     return std::any_of(said_.begin(), said_.end(),
                        [&](const std::string& s) { return s.find(text) != std::string::npos; });
   };
-  EXPECT_TRUE(names("(home rank 1): reset to their initial values"));
-  EXPECT_TRUE(names("(home rank 1): restored from the book of sevens"));
+  EXPECT_TRUE(names("lost nodes: reset to their initial values"));
+  EXPECT_TRUE(names("lost nodes: restored from the book of sevens"));
 }
 
 TEST_F(RestoreTest, A_source_that_has_nothing_is_not_asked_for_rows) {
@@ -168,7 +160,7 @@ TEST_F(RestoreTest, A_source_that_has_nothing_is_not_asked_for_rows) {
   start({.nodes = 3, .rows = 12});
   change_and_start({0, 2}, 0, &nothing);
   EXPECT_EQ(nothing.asked, 0);
-  EXPECT_EQ(machines_[0]->rows_lost()[0] + machines_[1]->rows_lost()[0], 4u);
+  EXPECT_EQ(recovered().initial, 4u);
 }
 
 TEST_F(RestoreTest, A_newcomer_gets_its_rows_and_one_node_alone_has_all) {
@@ -195,7 +187,7 @@ TEST_F(RestoreTest, Rows_are_in_two_places_again_soon_after_a_death) {
   change_and_start({0, 2});
   change_and_start({0});
   EXPECT_EQ(value(1), 1);
-  EXPECT_EQ(machines_[0]->rows_lost()[0], 0u);
+  EXPECT_EQ(recovered().initial, 0u);
 }
 
 TEST_F(RestoreTest, Rows_whose_node_stays_are_not_sent_and_keep_their_place) {
@@ -240,13 +232,13 @@ TEST_F(RestoreTest, A_generation_that_ended_before_it_began_is_made_again_from_t
 
 TEST_F(RestoreTest, The_pause_of_a_death_a_join_or_a_leave_does_not_grow_with_the_rows) {
   for (const char* placement : {"static", "relocate"}) {
-    for (const int what : {0, 1, 2}) {
+    for (const int what : {0, 1, 2, 3, 4}) {
       std::vector<size_t> bytes;
       for (const uint32_t rows : {100, 1000}) {
-        start_large(placement, rows);
+        start_large(placement, rows, what < 3 ? 2 : 1);
         if (what == 0) change({0, 2, 3});
-        if (what == 1) change({0, 1, 2, 3}, 1);
-        if (what == 2) change({0, 2, 3}, 0, nullptr, {1});
+        if (what == 1 || what == 3) change({0, 1, 2, 3}, 1);
+        if (what == 2 || what == 4) change({0, 2, 3}, 0, nullptr, {1});
         bytes.push_back(pause());
         settle();
         for (uint32_t k = 0; k < rows; ++k) ASSERT_EQ(value(k), static_cast<float>(k));
@@ -283,36 +275,46 @@ TEST_F(RestoreTest, A_row_that_had_moved_keeps_its_owner_and_its_place) {
   EXPECT_EQ(value(6), 116);
 }
 
+TEST_F(RestoreTest, Rows_whose_new_node_dies_during_the_move_come_from_their_old_one) {
+  start_large("static", 100, 1);
+  change({0, 1, 2, 3}, 1);
+  pause();
+  change_and_start({0, 1, 2, 3});
+  for (uint32_t k = 0; k < 100; ++k) ASSERT_EQ(value(k), static_cast<float>(k));
+  EXPECT_GT(recovered().from_checkpoint, 0u) << "the newcomer may have changed them";
+}
+
 // Node 0 stays and pushes. The others die, leave and join while rows still move.
 TEST_F(RestoreTest, No_row_goes_back_unless_the_nodes_say_so) {
   uint32_t with_loss = 0;
   for (uint64_t seed = 1; seed <= 200; ++seed) {
     Random random(seed);
     const auto below = [&](size_t n) { return static_cast<uint32_t>(random.below(n)); };
-    start_large(seed % 2 ? "static" : "relocate", 60);
+    start_large(seed % 2 ? "static" : "relocate", 60, seed % 5 ? 2 : 1);
     std::vector<float> sums(60);
     std::iota(sums.begin(), sums.end(), 0.0F);
     uint64_t lost = 0, deaths = 0, wrong = 0;
     for (int changes = 0; changes < 4; ++changes) {
       std::vector<uint32_t> stay{0}, leave;
-      for (uint32_t n = 1; n < machines_.size(); ++n) {
+      for (uint32_t n = 1; n < parties(); ++n) {
         if (random.chance(0.15) && ++deaths) continue;
-        (random.chance(0.15) ? leave : stay).push_back(n);
+        (n >= machines_.size() || random.chance(0.15) ? leave : stay).push_back(n);
       }
       change(stay, below(2), nullptr, leave);
       pause();
-      lost += recovered().initial;
+      lost += recovered().initial + recovered().from_checkpoint;
       for (uint32_t i = below(400); i > 0; --i) {
         const uint32_t node = below(parties()), key = below(60);
         let(node, below(parties()));
-        if (i % 8 != 0 || parties() == 1 || sets_[node]->rows(kTable).due(Key{key})) continue;
+        if (i % 8 != 0 || machines_.size() == 1 || node >= machines_.size()) continue;
+        if (sets_[node]->rows(kTable).due(Key{key})) continue;
         node == 0 ? (++sums[key], push(0, {Key{key}})) : want(node, key);
       }
     }
     settle();
     for (uint32_t k = 0; k < 60; ++k) wrong += value(k) != sums[k];
     ASSERT_LE(wrong, lost) << seed;
-    ASSERT_TRUE(lost == 0 || deaths > 0) << seed;
+    ASSERT_TRUE(lost == 0 || deaths >= job_.copies) << seed;
     with_loss += lost != 0;
   }
   EXPECT_GT(with_loss, 10u);
