@@ -53,6 +53,8 @@ def simulate(args, job, situation, scheme):
     word, _, placement = scheme.partition(" ")
     if "(" in scheme:
         word, placement = scheme, ""
+    if word.startswith(("bsp", "essp", "async")):
+        placement = placement or "static"
     with tempfile.TemporaryDirectory() as out:
         Path(out, "empty.toml").touch()
         extra = list(SITUATIONS[situation][1])

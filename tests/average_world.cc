@@ -31,17 +31,6 @@ class Meddled : public Machine {
   const Trial& trial_;
 };
 
-void add_to_pieces(std::span<const uint32_t> pieces, const AverageOptions& options,
-                   std::span<const float> before, std::span<float> rows) {
-  for (const uint32_t piece : pieces) {
-    const RowPiece& p = options.pieces[piece];
-    for (uint32_t i = 0; i < p.rows; ++i) {
-      const uint32_t row = p.first + i * p.apart;
-      rows[row] = before[row] + 1;
-    }
-  }
-}
-
 void work(WorkerPort& port, Job& job, uint32_t node) {
   const Trial& trial = job.trial;
   const WorkerId worker = port.worker();
@@ -52,7 +41,6 @@ void work(WorkerPort& port, Job& job, uint32_t node) {
   StepCall step;
   RestCall rest;
   MeanCall mean;
-  BorrowCall borrow;
   const auto call = [&](auto& c) {
     c.done.store(0);
     port.call(c);
@@ -60,16 +48,7 @@ void work(WorkerPort& port, Job& job, uint32_t node) {
   uint32_t count = 0;
   for (uint32_t pass = 0; pass < trial.passes; ++pass) {
     for (uint32_t s = 0; s < steps; ++s, ++count) {
-      if (trial.borrows) {
-        borrow.pieces = trial.borrows(worker, count);
-        call(borrow);
-      }
-      const std::vector<float> before(rows.begin(), rows.end());
       port.spend(trial.time ? trial.time(worker, count) : milliseconds(1));
-      if (trial.borrows) {
-        add_to_pieces(borrow.pieces, set.options(), before, rows);
-        continue;
-      }
       if (trial.change) trial.change(worker, count, rows);
       call(step);
       job.result.delays[worker.value].add(step.delay);
@@ -120,7 +99,7 @@ Result run(const Trial& trial) {
   if (trial.after_event) options.after_event = [&] { trial.after_event(strategies); };
   sim::World world(options);
   // One row, or rows of one number, so that all numbers are contiguous.
-  const bool many = trial.borrows || trial.options.rule.merges();
+  const bool many = trial.options.rule.merges();
   TableSpec spec{
       .name = "x", .rows = many ? trial.floats : 1, .row_length = many ? 1 : trial.floats};
   if (trial.options.merge.rule == MergePlan::Rule::adagrad)

@@ -28,9 +28,6 @@ struct Trial {
 
   // Changes the worker's replica in a step of the run. Empty: nothing changes.
   std::function<void(WorkerId, uint32_t step, std::span<float>)> change;
-  // Under lend: the pieces that a worker borrows for a step, where each number is a row. It adds 1
-  // to each, and writes what it has read when the step began.
-  std::function<std::vector<uint32_t>(WorkerId, uint32_t step)> borrows;
   // The duration of a step. Empty: a millisecond.
   std::function<Duration(WorkerId, uint32_t step)> time;
   // The number of steps of each worker per pass, if they differ.

@@ -116,7 +116,9 @@ def test_four_nodes_reach_the_quality_of_one_under_every_scheme(hemiola, scheme,
     one = hemiola.summary("one")["final"]["metrics"][measure]
     four = hemiola.summary("four")
     assert four["final"]["metrics"][measure] < 1.02 * one
-    assert four["sync"] == scheme and four["nodes"] == 4 and four["bytes_sent"] > 0
+    lent = model == "mf" and scheme != "bsp strict"
+    assert four["sync"] == scheme + " placement=lend" * lent
+    assert four["nodes"] == 4 and four["bytes_sent"] > 0
     assert four["samples"] == hemiola.summary("one")["samples"]
 
 

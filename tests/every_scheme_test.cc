@@ -179,6 +179,7 @@ TEST_P(EveryCodec, Every_model_learns_and_sends_less) {
           {"dense", "model.hidden=48"}, {"ranking", "model.factors=96"},
           {"bpr", "model.factors=16"}};
       model.settings.push_back(larger.at(model.name));
+      if (!parse_scheme(GetParam()).average) model.settings.push_back("sync.placement=static");
       const double floats = run(model, GetParam()).at("bytes_sent");
       for (const std::string& codec : packed.codecs) {
         const auto numbers = run(model, GetParam(), codec);

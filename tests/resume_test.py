@@ -137,6 +137,9 @@ def test_what_is_drawn_is_the_same_after_resuming(hemiola, model, scheme):
 # names that it was learnt for.
 GROWN = {
     "bsp": (["cluster.nodes=2", "sync.scheme=bsp"], []),
+    "from pieces to rows": (["cluster.nodes=3", "sync.scheme=ssp(2)"], ["sync.placement=static"]),
+    "from rows to pieces": (["cluster.nodes=2", "sync.scheme=ssp(2)", "sync.placement=static"],
+                            ["cluster.nodes=3", "sync.placement=auto"]),
     "fewer nodes, rows move": (["cluster.nodes=3", "sync.scheme=essp(2)", "sync.placement=intent"],
                                ["cluster.nodes=2"]),
     "allreduce": (["cluster.nodes=2", "sync.scheme=allreduce"], []),
@@ -418,19 +421,20 @@ def test_another_job_is_refused_by_the_name_of_the_setting(hemiola):
         "train", hemiola.job, "--resume", "--out", "runs/other")
 
 
-@pytest.mark.parametrize("victim", [0, 1])
-def test_with_one_copy_the_rows_of_a_dead_node_come_from_the_last_checkpoint(hemiola, victim):
-    run = hemiola.start("train", hemiola.job, *LONG, "sync.scheme=bsp")
+@pytest.mark.parametrize("victim, way", [(0, "static"), (1, "static"), (1, "lend")])
+def test_with_one_copy_the_rows_of_a_dead_node_come_from_the_last_checkpoint(hemiola, victim, way):
+    run = hemiola.start("train", hemiola.job, *LONG, "sync.scheme=bsp", f"sync.placement={way}")
     try:
         wait_until(lambda: hemiola.epochs_done() >= 4)
         os.kill(nodes_of(run.pid)[victim], signal.SIGKILL)
         said = run.communicate(timeout=120)[1]
         assert run.returncode == 0, said
-        found = re.findall(r"(\d+) rows of table `factors` were only on lost nodes: "
+        found = re.findall(r"(\d+) rows of table `\w+` were only on lost nodes: "
                            r"restored from the checkpoint of epoch (\d+) ",
                            said)
         # 700 rows on three nodes, and each of the two that are left takes a part.
-        assert sum(int(rows) for rows, _ in found) in (233, 234), said
+        lost = sum(int(rows) for rows, _ in found)
+        assert lost in ((233, 234) if way == "static" else range(1, 700)), said
         assert {int(epoch) for _, epoch in found} < set(range(1, 40))
         assert "reset to their initial values" not in said
         losses = [e["loss"] for e in hemiola.summary()["epochs"]]

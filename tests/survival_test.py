@@ -12,7 +12,7 @@ from conftest import PACE, children, end, nodes_of, wait_until
 EPOCHS = 40
 SLOW = ["--nodes", "3", f"train.epochs={EPOCHS}", "data.examples=20000", "sync.copies=2",
         "train.batch=64", "train.evaluate_every=0", *PACE]
-SCHEMES = [["sync.scheme=bsp"], ["sync.scheme=essp(2)"],
+SCHEMES = [["sync.scheme=bsp"], ["sync.scheme=essp(2)", "sync.placement=static"],
            ["sync.scheme=async", "sync.placement=intent"], ["sync.scheme=allreduce"],
            ["sync.scheme=gossip"], ["sync.scheme=backup"]]
 
@@ -367,7 +367,7 @@ def test_a_death_while_lent_rows_are_measured_takes_no_other_node_with_it(hemiol
     assert hemiola.summary()["survived"]["nodes_lost"] == 1, said
 
 
-def test_lent_rows_of_a_dead_node_go_back_a_few_epochs_however_short_these_are(hemiola):
+def test_lent_rows_of_a_dead_node_keep_what_they_have_learnt(hemiola):
     kill_while_lending(hemiola, 60, "data.examples=50000", "data.users=1000", "data.items=500")
     losses = [epoch["loss"] for epoch in hemiola.summary()["epochs"]]
-    assert max(losses[59:]) < losses[40]
+    assert max(losses[59:]) < losses[50]

@@ -108,12 +108,11 @@ void Trial::be_calm() {
 
 void Trial::lend() {
   model = "mf";
-  scheme = "lend";
-  placement = "static";
+  if (averages() || scheme == "bsp strict") scheme = "async", copies = 2;
+  placement = "lend";
   topology.clear();
   compress = "none";
   gap = 0;
-  copies = 1;
 }
 
 bool Trial::averages() const {

@@ -47,7 +47,7 @@ struct Trial {
 
   // Removes all faults.
   void be_calm();
-  void lend();  // has the scheme of that name
+  void lend();  // has the placement of that name
 
   // Its tables count as large, so their rows move behind the training, in many slices.
   bool large() const { return seed % 2 == 1; }

@@ -91,7 +91,6 @@ EXCEPTIONS = {
     "hemiola/average/machine.cc": "needs a job around it: tests/average_mean_test.cc",
     "hemiola/average/schemes/merging.cc": "needs a job around it: tests/average_merge_test.cc",
     "hemiola/train/epochs.cc": "a part of the worker: worker_test.cc",
-    "hemiola/average/schemes/lending.cc": "needs a job around it: tests/average_lend_test.cc",
     "hemiola/average/schemes/mean_rounds.cc": "needs a job around it: tests/average_mean_test.cc",
     "hemiola/average/schemes/pushsum.cc": "needs a job around it: tests/average_pushsum_test.cc",
     "hemiola/average/replicas/strategy.cc": "needs a job around it: tests/average_mean_test.cc",

@@ -90,7 +90,7 @@ void AverageMachine::handle(Event& event, Instant now, Outbox& out) {
     return;
   }
   if (crew_.gate_) crew_.release_held(out);
-  if (shows_ && strategy_->has_seen()) end_show(out);
+  if (merges_ && strategy_->has_merged()) end_merge(out);
   tell_rest(out);
 }
 
@@ -120,10 +120,7 @@ void AverageMachine::on_call(AverageCall& call, Instant now, Outbox& out) {
       return;
     case AverageOp::mean:
       state.mean = static_cast<MeanCall*>(&call);
-      try_mean(now, out);
-      return;
-    case AverageOp::borrow:
-      strategy_->borrow(static_cast<BorrowCall&>(call), out);
+      try_mean(out);
       return;
     case AverageOp::keep:
       strategy_->state(*static_cast<KeepCall&>(call).fields);
@@ -210,12 +207,12 @@ void AverageMachine::end_pass(Outbox& out) {
   }
 }
 
-void AverageMachine::try_mean(Instant now, Outbox& out) {
+void AverageMachine::try_mean(Outbox& out) {
   for (const WorkerId w : crew_.local()) {
     if (!crew_.state(w).mean) return;
   }
-  shows_ = strategy_->show(crew_.state(crew_.local()[0]).mean->whole, now, out);
-  if (shows_) return;
+  merges_ = strategy_->merge_all(out);
+  if (merges_) return;
   double weight = 0;
   sum_.assign(crew_.values(), 0);
   for (const WorkerId w : crew_.local()) {
@@ -225,18 +222,13 @@ void AverageMachine::try_mean(Instant now, Outbox& out) {
   if (mean_.begin(sum_, weight, out)) end_mean(out);
 }
 
-void AverageMachine::end_show(Outbox& out) {
-  shows_ = false;
-  if (crew_.state(crew_.local()[0]).mean->whole && !crew_.options().rule.merges()) {
-    const float* model = replicas_.of(crew_.local()[0]).rows();
-    vec().copy(replicas_.mean(), model, replicas_.layout().floats());
-  }
+void AverageMachine::end_merge(Outbox& out) {
+  merges_ = false;
   for (const WorkerId w : crew_.local()) {
     MeanCall& call = *std::exchange(crew_.state(w).mean, nullptr);
     call.distance2 = call.norm2 = 0;
     call.fingerprint = 0;
     call.reasons = strategy_->reasons();
-    call.pieces = strategy_->pieces();
     out.complete(call);
   }
 }

@@ -59,9 +59,9 @@ class AverageMachine : public Machine {
   void end_pass(Outbox& out);
   void get_ready(Outbox& out);
   void end_of_mean_at_start(Outbox& out);
-  void try_mean(Instant now, Outbox& out);
+  void try_mean(Outbox& out);
   void end_mean(Outbox& out);
-  void end_show(Outbox& out);
+  void end_merge(Outbox& out);
   void say_waits(Instant now, Outbox& out);
 
   ReplicaSet& replicas_;
@@ -74,7 +74,7 @@ class AverageMachine : public Machine {
   uint32_t pass_ = 0;
   std::map<uint32_t, std::set<WorkerId>> rested_;  // by pass
   bool saying_ = false;
-  bool shows_ = false;  // Strategy::show_all() has begun
+  bool merges_ = false;  // Strategy::show_all() has begun
   bool ready_ = false;
 };
 

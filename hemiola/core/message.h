@@ -93,11 +93,6 @@ enum class Kind : uint16_t {
   speeds = 0x0347,
   may_rest = 0x0348,
   regrouped = 0x034a,
-  borrow = 0x0350,
-  pass_on = 0x0351,
-  lent = 0x0352,
-  shown = 0x0353,
-  shown_all = 0x0354,
 
   // carry/calls.h
   ask_file = 0x0401,

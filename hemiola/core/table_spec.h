@@ -34,13 +34,12 @@ struct TableSpec {
   uint32_t values() const { return value_columns == 0 ? row_length : value_columns; }
 };
 
-// Some rows of a table: `first`, `first + apart`, ...
-struct RowPiece {
-  TableId table;
-  uint32_t first = 0;
-  uint32_t apart = 1;
-  uint32_t rows = 0;
-  bool everywhere = true;  // all nodes read these rows to evaluate; else one that has them does
+// The rows of a table from `first` on, dealt to `count` pieces in turn.
+struct Pieces {
+  std::string name;  // "users"
+  uint32_t first = 0, rows = 0, count = 1;
+
+  uint32_t rows_in(uint32_t piece) const { return (rows - piece + count - 1) / count; }
 };
 
 // Floats from one row to the next: padded to cache lines where that is cheap.

@@ -95,11 +95,11 @@ std::string is_text(const Setting& s) { return s.key() + " is \"" + s.text() + "
 Team team_of(const Job& job) {
   const auto& average = job.sync.scheme->average;
   // So do those that lend rows: nobody else changes them meanwhile.
-  const bool lends = average && average->kind == AverageRule::Kind::lend;
+  const bool lends = job.sync.lends();
   const bool alone = job.sync.scheme->shared || lends;
   const bool merges = average && average->merges();
   return {.workers = alone ? 1 : job.cluster.nodes * (merges ? 1 : job.cluster.workers),
-          .averages = average.has_value() && !alone,
+          .averages = average.has_value(),
           .merges = merges,
           .outer = average && average->kind == AverageRule::Kind::outer,
           .homes = lends ? job.cluster.nodes : 1,
@@ -309,7 +309,7 @@ Job make_bare_job(const JobText& text) {
   given.put_into(settings, job);
   SyncOptions& sync = job.sync;
   if (!sync.scheme) sync.scheme = parse_scheme(job.most_nodes() == 1 ? "shared" : "ssp(3)");
-  if (sync.averages() && sync.scheme->average->shares_in_node()) {
+  if (sync.scheme->lend || (sync.averages() && sync.scheme->average->merges())) {
     throw UserError("the scheme `" + sync.scheme->name() +
                     "` must know a model and its data; for a loop of your own choose local(8)");
   }

@@ -14,6 +14,7 @@ struct Scheme {
   bool shared = false;                 // one node, whose workers update the same rows directly
   StalenessRule staleness;             // of tables
   std::optional<AverageRule> average;  // empty: the scheme uses tables
+  bool lend = false;                   // async, with the placement of that name
 
   std::string name() const;
 };

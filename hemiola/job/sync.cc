@@ -13,11 +13,6 @@ namespace {
 
 CodecRule parse_codec(std::string_view text) { return text; }
 
-// "auto" leaves the choice to scheme_for(). Under a scheme of tables rows then stay.
-Placement parse_placement_or_auto(std::string_view text) {
-  return text == "auto" ? Placement{} : parse_placement(text);
-}
-
 using Draws = SamplingRule::Kind;
 using Updates = SyncOptions::Updates;
 
@@ -31,8 +26,8 @@ void refuse_strict(const StalenessRule& staleness, const Placement& placement,
 }
 
 void complete_placement(SyncOptions& o) {
-  bool adapts = o.placement.adapts();
-  refuse_strict(o.scheme->staleness, o.placement, "");
+  bool adapts = o.placement->adapts();
+  refuse_strict(o.scheme->staleness, *o.placement, "");
   std::set<std::string> named;
   for (const auto& [table, staleness] : o.tables) named.insert(table);
   for (const auto& [table, placement] : o.placements) named.insert(table);
@@ -46,6 +41,10 @@ void complete_placement(SyncOptions& o) {
                     "\" prefers local rows, so runs under `bsp strict` would not be equal bit by "
                     "bit; use independent or pool");
   }
+}
+
+bool any_strict(const SyncOptions& o) {
+  return o.strict || std::ranges::any_of(o.tables, [](auto& table) { return table.second.strict; });
 }
 
 void complete_compression(SyncOptions& o) {
@@ -64,8 +63,7 @@ void complete_compression(SyncOptions& o) {
                     "\" is for messages between nodes, but sync.scheme = \"shared\" has only one "
                     "node; leave it out");
   }
-  if (o.strict || std::any_of(o.tables.begin(), o.tables.end(),
-                              [](const auto& table) { return table.second.strict; })) {
+  if (any_strict(o)) {
     throw UserError("sync.compress = \"" + compress +
                     "\" sends a part of each update later, so the result would depend on the "
                     "number of nodes, which `bsp strict` excludes; leave it out, or use bsp");
@@ -85,11 +83,6 @@ void complete_average(SyncOptions& o, const SyncContext& context) {
                     "\" cannot be averaged, but sync.scheme = \"" + o.scheme->name() +
                     "\" averages; choose bsp, bsp strict, ssp(S), essp(S) or async");
   }
-  if (o.scheme->average->kind == AverageRule::Kind::lend && !context.lends) {
-    throw UserError(
-        "sync.scheme = \"lend\" is for models whose blocks of data need few rows: mf, not " +
-        context.model);
-  }
   if (o.strict && o.average.codec == CodecRule::Kind::automatic) {
     throw UserError(
         "`sync.strict` excludes sync.compress = \"auto\", whose choice depends on measured times; "
@@ -105,6 +98,24 @@ void complete_average(SyncOptions& o, const SyncContext& context) {
   if (!o.average.topology.empty()) parse_topology(o.average.topology);
   if (o.updates == Updates::chosen) o.updates = Updates::lockfree;
   o.sampling = SamplingRule{};
+  o.placement = Placement{};
+}
+
+// Pieces travel as they are, and to nodes that chance picks.
+bool should_lend(const SyncOptions& o, const SyncContext& context) {
+  return context.lends && o.average.codec == CodecRule::Kind::none && !any_strict(o) &&
+         o.placements.empty();
+}
+
+void check_lending(const SyncOptions& o, const SyncContext& context) {
+  const auto lent = [](const auto& table) { return table.second.lends(); };
+  if (!o.placement->lends() && std::ranges::none_of(o.placements, lent)) return;
+  if (!context.lends) {
+    throw UserError("\"lend\" is for models whose blocks of data need few rows: mf, not " +
+                    (context.model.empty() ? "a loop of your own" : context.model));
+  }
+  if (o.average.codec == CodecRule::Kind::none) return;
+  throw UserError("under \"lend\" rows travel as they are; leave sync.compress out");
 }
 
 void complete_tables(SyncOptions& o, const SyncContext& context) {
@@ -116,8 +127,11 @@ void complete_tables(SyncOptions& o, const SyncContext& context) {
                     std::to_string(context.nodes) +
                     " nodes choose bsp, bsp strict, ssp(S), essp(S) or async");
   }
-  const bool lockfree = scheme.shared && context.can_average;
+  const bool lockfree = (scheme.shared || scheme.lend) && context.can_average;
   if (o.updates == Updates::chosen) o.updates = lockfree ? Updates::lockfree : Updates::exact;
+  const bool lends = scheme.lend || (context.nodes > 1 && should_lend(o, context));
+  if (!o.placement) o.placement = parse_placement(lends ? "lend" : "static");
+  check_lending(o, context);
   complete_placement(o);
 }
 
@@ -130,7 +144,7 @@ StalenessRule SyncOptions::staleness_of(const std::string& table) const {
 
 Placement SyncOptions::placement_of(const std::string& table) const {
   const auto own = placements.find(table);
-  return own != placements.end() ? own->second : placement;
+  return own != placements.end() ? own->second : *placement;
 }
 
 void declare(Settings& s, SyncOptions& o) {
@@ -147,8 +161,8 @@ void declare(Settings& s, SyncOptions& o) {
   s.add("sync.tables", o.tables, parse_staleness,
         "schemes of single tables: { items = \"ssp(2)\" }")
       .only(tables);
-  s.add("sync.placement", o.placement, parse_placement_or_auto,
-        "which node owns or copies a row: auto, static, relocate, replicate, replicate(N), nups, "
+  s.add("sync.placement", o.placement, parse_placement,
+        "which node owns or copies a row: lend, static, relocate, replicate, replicate(N), nups, "
         "nups(N), "
         "intent")
       .only(tables);

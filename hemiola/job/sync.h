@@ -20,18 +20,22 @@ struct SyncOptions {
 
   // Empty, `chosen` or 0 until complete() fills them in.
   std::optional<Scheme> scheme;
+  std::optional<Placement> placement;
   std::optional<SamplingRule> sampling;
   Updates updates = Updates::chosen;
   uint32_t copies = 0;  // of each row: 2 if a node may be lost
 
-  bool strict = false;  // two runs give the same result bit by bit
-  Placement placement;
+  bool strict = false;                          // two runs give the same result bit by bit
   std::map<std::string, StalenessRule> tables;  // for single tables, like `placements`
   std::map<std::string, Placement> placements;
   RowCoding coding;        // of rows in tables
   AverageOptions average;  // its codec, sync.compress, is for tables too
 
   bool averages() const { return scheme->average.has_value(); }
+  // Only a model with one table can be lent.
+  bool lends() const {
+    return (placements.empty() ? *placement : placements.begin()->second).lends();
+  }
   StalenessRule staleness_of(const std::string& table) const;
   Placement placement_of(const std::string& table) const;
 };

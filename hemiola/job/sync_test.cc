@@ -7,6 +7,23 @@
 namespace hemiola {
 namespace {
 
+TEST(Sync, Pieces_are_lent_under_each_scheme_of_tables_where_that_is_possible) {
+  const auto placement = [](const char* scheme, const char* more = "job.seed=1") {
+    return made({"cluster.nodes=4", std::string("sync.scheme=") + scheme, more})
+        .text("sync.placement");
+  };
+  for (const char* scheme : {"bsp", "ssp(3)", "essp(3)", "async"})
+    EXPECT_EQ(placement(scheme), "lend");
+  EXPECT_EQ(placement("bsp strict"), "static");
+  for (const char* more : {"sync.compress=bf16", "model.kind=linear", "sync.placement=static"}) {
+    EXPECT_EQ(placement("ssp(3)", more), "static") << more;
+  }
+  EXPECT_EQ(error_of({"cluster.nodes=4", "sync.placement=lend", "model.kind=linear"}),
+            "\"lend\" is for models whose blocks of data need few rows: mf, not linear");
+  EXPECT_EQ(error_of({"cluster.nodes=4", "sync.scheme=lend", "sync.compress=bf16"}),
+            "under \"lend\" rows travel as they are; leave sync.compress out");
+}
+
 TEST(Sync, Several_nodes_change_the_default_scheme) {
   EXPECT_EQ(made({"cluster.nodes=4"}).text("sync.scheme"), "lend");
   const Job job = made({"cluster.nodes=4", "model.kind=linear"});

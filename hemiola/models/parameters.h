@@ -33,11 +33,6 @@ class Parameters {
   virtual void rows(TableId table, std::span<const Key> keys, Access access,
                     std::span<float*> out) = 0;
 
-  // From now on this worker uses only these of Task::pieces(), by number, in rising order. Under
-  // sync.scheme = lend it blocks until nobody else uses them. `next`: those that it will use next,
-  // which set out already.
-  virtual void borrow(std::span<const uint32_t> /*pieces*/, std::span<const uint32_t> /*next*/) {}
-
   // A hint: steps first .. last - 1 will need these rows, where step 0 is the present one. Never
   // blocks. It may come early, since it is acted on just in time. Keys may repeat. With good hints
   // rows() seldom waits.

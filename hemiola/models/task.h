@@ -59,9 +59,10 @@ class Task {
   // In order of TableId.
   virtual std::vector<TableSpec> tables() const = 0;
 
-  // If each block needs only some pieces of the tables: all pieces, which have each row once.
-  // train() then borrows those of its block (Parameters::borrow).
-  virtual std::vector<RowPiece> pieces() const { return {}; }
+  // Under lend: how its only table is cut, so that a block needs one piece of each kind. The task
+  // then gets a table for each kind, whose rows are the pieces. Those of the first kind seldom
+  // move.
+  virtual std::vector<Pieces> pieces() const { return {}; }
 
   // What the rows of each table stand for; empty for tables whose rows do not depend on the data.
   virtual std::vector<std::vector<RowKind>> row_kinds() const { return {}; }
@@ -101,9 +102,8 @@ class Task {
   // Evaluation has parts, which workers share. evaluate() adds to `sums`, which has metric_sums()
   // entries and starts at zero. The sums over all parts give the metrics.
   virtual uint32_t evaluation_parts() const = 0;
-  // Of pieces(), evaluate(part) reads this one, and those that all nodes have
-  // (RowPiece::everywhere).
-  virtual uint32_t piece_for(uint32_t /*part*/) const { return 0; }
+  // Of the first kind of pieces(), evaluate(part) reads only this one.
+  virtual Key piece_for(uint32_t /*part*/) const { return {}; }
   virtual size_t metric_sums() const = 0;
   virtual void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const = 0;
   virtual std::vector<Metric> metrics(std::span<const double> sums) const = 0;

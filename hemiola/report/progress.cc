@@ -24,7 +24,8 @@ std::string share_text(uint64_t part, uint64_t whole) {
 }
 
 // Where the rows were that workers needed.
-std::string locality_line(const TableStats& rows) {
+std::string locality_line(const TableStats& rows, bool lent) {
+  if (lent) return "pieces:  lent " + human_count(rows.moved_rows) + " times\n";
   const uint64_t all = rows.local_rows + rows.remote_rows;
   if (all == 0) return "";
   const uint64_t missed = std::min(rows.missed_rows, rows.remote_rows);
@@ -161,7 +162,7 @@ std::string result_lines(const Summary& s, const std::string& folder) {
                  s.workers == s.nodes ? "" : "s");
   if (s.nodes > 1) text += ", " + human_count(s.totals.bytes_sent) + "B sent";
   text += "\n";
-  if (s.nodes > 1) text += locality_line(s.totals.tables.total());
+  if (s.nodes > 1) text += locality_line(s.totals.tables.total(), s.sync.ends_with("lend"));
   text += survived_line(s.totals.history, last && last->spread);
   text += rounds_line(s.totals.rounds) + gaps_line(s.totals.gaps);
   return folder.empty() ? text : text + "summary: " + folder + "/summary.json\n";

@@ -201,11 +201,11 @@ std::optional<Checkpoints::Contents> Checkpoints::content(const Point& point, Wo
           },
           alike);
     }
-    for (uint32_t t = 0; speaks && !point.replicas && t < point.tables.size(); ++t) {
-      contents.emplace_back(point.tables.rows(TableId{t}));
+    for (uint32_t t = 0; speaks && !point.replicas && t < point.tables.in_model(); ++t) {
+      contents.emplace_back(point.tables, TableId{t});
     }
     if (!point.moves()) return contents;
-    std::vector<double> found(2 * point.tables.size());
+    std::vector<double> found(2 * point.tables.in_model());
     for (size_t t = 0; t < contents.size(); ++t) {
       found[2 * t] = contents[t].rows();
       found[2 * t + 1] = contents[t].key_sum();
@@ -350,8 +350,8 @@ bool Checkpoints::Point::moves() const {
 
 // `found`, for each table: how many rows the nodes have, and the sum of their key_sums().
 bool Checkpoints::Point::all_there(std::span<const double> found) const {
-  for (uint32_t t = 0; t < tables.size(); ++t) {
-    const uint32_t rows = tables.rows(TableId{t}).options().spec.rows;
+  for (uint32_t t = 0; t < tables.in_model(); ++t) {
+    const uint32_t rows = tables.rows(TableId{t}).options().model().rows;
     if (found[2 * t] != rows) return false;
     if (found[2 * t + 1] != ShardContent::key_sum_of_all(rows)) return false;
   }

@@ -34,7 +34,7 @@ ModelSaver::ModelSaver(std::string folder, Manifest about, JobData data, const T
       tables_(tables),
       known_(std::move(known)),
       store_(store) {
-  HEMIOLA_CHECK(data_.tables.size() == tables.size());
+  HEMIOLA_CHECK(data_.tables.size() == tables.in_model());
   manifest_.tables = stored_tables(data_);
 }
 
@@ -72,7 +72,7 @@ std::string ModelSaver::shard_of(size_t table, uint32_t node) const {
   return shard_name(epoch_ > 0 ? name + "-" + std::to_string(epoch_) : name, node);
 }
 
-size_t ModelSaver::length() const { return place_of(tables_.size(), 0); }
+size_t ModelSaver::length() const { return place_of(tables_.in_model(), 0); }
 
 size_t ModelSaver::place_of(size_t table, uint32_t node) const {
   return 1 + (table * tables_.place().nodes + node) * kNumbersOfShard;
@@ -133,8 +133,8 @@ void ModelSaver::write_shards(std::span<double> out) {
   fs::create_directories(folder_, error);
   if (error) throw UserError("cannot make the folder " + folder_ + ": " + error.message());
   const uint32_t rank = tables_.place().self.value;
-  for (uint32_t t = 0; t < tables_.size(); ++t) {
-    const ShardContent content(tables_.rows(TableId{t}));
+  for (uint32_t t = 0; t < tables_.in_model(); ++t) {
+    const ShardContent content(tables_, TableId{t});
     const std::string path = folder_ + "/" + shard_of(t, rank);
     shards_.push_back(
         std::make_unique<SafetensorsWriter>(path, content.tensors(), content.metadata(), store_));
@@ -149,7 +149,7 @@ void ModelSaver::write_shards(std::span<double> out) {
 }
 
 void ModelSaver::take_shards(std::span<const double> sums) {
-  for (uint32_t t = 0; t < tables_.size(); ++t) {
+  for (uint32_t t = 0; t < tables_.in_model(); ++t) {
     StoredTable& table = manifest_.tables[t];
     uint64_t rows = 0;
     for (uint32_t n = 0; n < tables_.place().nodes; ++n) {

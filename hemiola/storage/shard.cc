@@ -50,15 +50,21 @@ double values_print(float* replica, const ReplicaLayout& layout) {
 
 // Remembers where rows that may move are now: they stay readable there until workers tick, even if
 // another node becomes their owner.
-ShardContent::ShardContent(const Rows& rows) {
-  const TableSpec& spec = rows.options().spec;
+ShardContent::ShardContent(const TableSet& tables, TableId table) {
+  const Rows& rows = tables.rows(table);
+  const TableSpec& spec = rows.options().model();
+  const bool by_key = !rows.adapts() && !tables.lent();
   auto keys = std::make_shared<std::vector<Key>>();
   auto places = std::make_shared<std::vector<const float*>>();
-  rows.for_each_owned([&](Key key, const float* row) {
+  const auto note = [&](Key key, std::span<const float> row) {
     keys->push_back(key);
-    if (rows.adapts()) places->push_back(row);
+    if (!by_key) places->push_back(row.data());
     key_sum_ += share_of(key);
-  });
+  };
+  for (const auto& held : tables.holding(table)) {
+    held->for_each_owned(
+        [&](Key key, const float* row) { held->options().each_in(key, row, note); });
+  }
   rows_ = static_cast<uint32_t>(keys->size());
   metadata_ = {{"table", spec.name}};
   add("keys", DType::u32, {rows_},
@@ -66,7 +72,7 @@ ShardContent::ShardContent(const Rows& rows) {
   const auto add_columns = [&](const char* name, size_t from, size_t count) {
     add(name, DType::f32, {rows_, count}, [=, &rows, n = rows_](const Sink& sink) {
       for (uint32_t i = 0; i < n; ++i) {
-        const float* row = rows.adapts() ? (*places)[i] : rows.owned((*keys)[i]);
+        const float* row = by_key ? rows.owned((*keys)[i]) : (*places)[i];
         sink(std::as_bytes(std::span(row + from, count)));
       }
     });

@@ -13,7 +13,7 @@
 #include "hemiola/data/files/safetensors.h"
 #include "hemiola/storage/background.h"
 #include "hemiola/storage/manifest.h"
-#include "hemiola/table/rows/rows.h"
+#include "hemiola/table/rows/table_set.h"
 
 namespace hemiola {
 
@@ -31,7 +31,7 @@ class ShardContent {
   //   keys     u32 [rows]
   //   values   f32 [rows, columns]
   //   state    f32 [rows, state columns], if there are any
-  explicit ShardContent(const Rows& rows);
+  ShardContent(const TableSet& tables, TableId table);
 
   // The replicas of this node's workers, and the scheme's state: `keep` passes its fields on.
   //

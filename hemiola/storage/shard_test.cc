@@ -13,7 +13,7 @@ TEST(ShardContent, The_nodes_together_have_each_row_once) {
   double sum = 0;
   for (uint32_t n = 0; n < 3; ++n) {
     const auto set = test_tables(tables, n, 3);
-    const ShardContent content(set->rows(TableId{0}));
+    const ShardContent content(*set, TableId{0});
     rows += content.rows();
     sum += content.key_sum();
     EXPECT_EQ(content.tensors().size(), 2U);  // there is no state

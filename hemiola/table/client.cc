@@ -118,7 +118,7 @@ void Client::take_dirty(std::vector<DirtyKeys>& into, bool all) {
 bool Client::waits_to_flush(TableId table) const {
   const Rows& rows = tables_.rows(table);
   const Dirty& dirty = dirty_[table.value];
-  if (!rows.adapts() || rows.options().staleness.bounded()) return false;
+  if (!rows.adapts() || rows.options().staleness.bounded() || tables_.lent()) return false;
   return dirty.uses() < kUsesPerFlush * dirty.size() && dirty.ticks() < kTicksPerFlush;
 }
 
@@ -234,6 +234,7 @@ void Client::intend(TableId table, std::span<const Key> keys, Clock first, Clock
   check_keys(table, keys);
   const Rows& rows = tables_.rows(table);
   if (rows.direct() || last <= clock_ || keys.empty()) return;
+  if (tables_.lent() && std::ranges::all_of(keys, [&](Key key) { return rows.owns(key); })) return;
   // Under static, bsp and ssp fetch rows of the present clock when they are read.
   const StalenessRule rule = rows.options().staleness;
   if (!rows.adapts() && !rule.push && (rule.bound == 0 || last == clock_ + 1)) return;

@@ -173,7 +173,8 @@ void TableMachine::clocks_moved(Outbox& out) {
     if (own.clock != told_.clock || own.generation != told_.generation) {
       told_ = own;
       const MarkMessage mark{{}, own, keeper_.journal().low()};
-      for (uint32_t n = 0; n < tables_.place().nodes; ++n) {
+      const bool heard = !tables_.ticks_unheard() || own.clock == kClockNever;
+      for (uint32_t n = 0; heard && n < tables_.place().nodes; ++n) {
         if (NodeId{n} != self) tell(streams_, NodeId{n}, Kind::mark, out, mark);
       }
     }

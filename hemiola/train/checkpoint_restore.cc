@@ -80,7 +80,7 @@ ResumePlan resume_plan(const Manifest& manifest, const Job& job) {
   }
   if (!manifest.averages) return {Resuming::model, "every replica starts from the tables' rows"};
   // All nodes have all rows at the end of an epoch.
-  if (job.sync.scheme->average->shares_in_node()) return {Resuming::model, place};
+  if (job.sync.scheme->average->merges()) return {Resuming::model, place};
   const uint32_t then = manifest.nodes * manifest.workers, now = nodes * workers;
   if (then != now) {
     return {Resuming::model, "it has the replicas of " + count(then, "worker") + ", now there " +
@@ -105,10 +105,13 @@ void restore(const CheckpointReader& checkpoint, TableSet& tables) {
   for (uint32_t t = 0; t < tables.size(); ++t) {
     const Rows& rows = tables.rows(TableId{t});
     const uint32_t length = rows.row_length();
-    if (!rows.adapts()) {
-      rows.partition().each_of(self, [&](Key key) {
-        checkpoint.row(TableId{t}, key, {rows.owned(key), length});
+    const auto fill = [&](Key key, float* row) {
+      rows.options().each_in(key, row, [&](Key k, std::span<float> one) {
+        checkpoint.row(rows.options().in_model(TableId{t}), k, one);
       });
+    };
+    if (!rows.adapts()) {
+      rows.partition().each_of(self, [&](Key key) { fill(key, rows.owned(key)); });
       continue;
     }
     // Copies that were made in advance have initial values too, so restore them as well.
@@ -116,7 +119,7 @@ void restore(const CheckpointReader& checkpoint, TableSet& tables) {
       const Copies::Found found = rows.shelf().look(Key{k});
       if (found.slot == Copies::kNone) continue;
       float* value = rows.shelf().value(found.slot);
-      checkpoint.row(TableId{t}, Key{k}, {value, length});
+      fill(Key{k}, value);
       if (!found.owned) vec().copy(rows.shelf().base(found.slot), value, length);
     }
   }

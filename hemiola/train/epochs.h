@@ -29,4 +29,9 @@ RunTotals totals_of_all(WorkerTotals spent, const NodeCounters& node, const Tabl
 LiveState live_state(const NodeShare& share, uint32_t first, uint32_t epoch, uint64_t examples,
                      double seconds, uint64_t before = 0);
 
+// The parts of the evaluation whose rows the worker's node has, or else its share. The workers of a
+// node take turns. All workers call it.
+std::vector<uint32_t> parts_of(WorkerId worker, const NodeShare& share,
+                               const Checkpoints::Sum& sum);
+
 }  // namespace hemiola

@@ -146,10 +146,9 @@ std::string sharing_text(const Job& job, const LoadedTask& loaded, bool one_mach
   const std::string pace = loaded.task->pace().empty() ? "" : loaded.task->pace() + "\n";
   if (job.cluster.nodes == 1 || job.has_named("sync.scheme")) return pace;
   const SyncOptions& sync = job.sync;
-  const bool lends = sync.averages() && sync.average.rule.kind == AverageRule::Kind::lend;
   const bool merges = sync.averages() && sync.average.rule.merges();
   std::string text = sync.scheme->name() +
-                     (lends             ? ": rows travel to the node that works on them"
+                     (sync.lends()      ? ": rows travel to the node that works on them"
                       : merges          ? ": nodes merge what they have changed now and then"
                       : sync.averages() ? ": nodes take the mean of their models now and then"
                                         : ": nodes share rows in tables") +
@@ -164,7 +163,8 @@ std::string sync_text(const Job& job) {
   const SyncOptions& sync = job.sync;
   std::string text = sync.scheme->name();
   for (const auto& [table, staleness] : sync.tables) text += " " + table + "=" + staleness.name();
-  if (sync.placement.adapts()) text += " placement=" + sync.placement.name();
+  if (sync.placement->adapts() && !sync.scheme->lend)
+    text += " placement=" + sync.placement->name();
   for (const auto& [table, placement] : sync.placements) {
     text += " " + table + ".placement=" + placement.name();
   }

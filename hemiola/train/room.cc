@@ -41,9 +41,7 @@ void check_room(const Job& job, const Task& task, uint64_t memory) {
   // The rows of the node, or of each worker, the mean, and messages. Nodes that merge also have
   // the lists of their rounds.
   const AverageRule& rule = job.sync.average.rule;
-  const uint64_t times = rule.merges()           ? 4
-                         : rule.shares_in_node() ? 3
-                                                 : 2 + uint64_t{job.cluster.workers};
+  const uint64_t times = rule.merges() ? 4 : 2 + uint64_t{job.cluster.workers};
   if (model * times <= memory) return;
   throw UserError("under sync.scheme=" + rule.name() + " each node needs " +
                   human_bytes(model * times) + " for a model of " + human_bytes(model) +

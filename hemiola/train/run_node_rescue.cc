@@ -5,8 +5,6 @@
 #include <cstdio>
 #include <thread>
 
-#include "hemiola/average/machine.h"
-#include "hemiola/average/schemes/lending.h"
 #include "hemiola/cluster/dealer.h"
 #include "hemiola/storage/rescue.h"
 #include "hemiola/table/machine.h"
@@ -17,45 +15,40 @@ namespace {
 
 // A row on its way between two nodes is still among the backups of the one that gave it.
 Remains remains_of(const TableSet& tables, const BackupShelf* backups, bool backs_lost) {
-  Remains remains{{}, tables.any_due() ? 0U : backs_lost && backups ? 2U : 1U};
+  Remains remains{std::vector<Remains::Table>(tables.in_model()), tables.any_due()        ? 0U
+                                                                  : backs_lost && backups ? 2U
+                                                                                          : 1U};
   for (TableId t{0}; t.value < tables.size(); ++t.value) {
     const Rows& rows = tables.rows(t);
-    Remains::Table& table = remains.tables.emplace_back();
+    Remains::Table& table = remains.tables[rows.options().in_model(t).value];
+    const auto add = [&](Key key, uint32_t fresh, const float* row) {
+      rows.options().each_in(key, row, [&](Key k, auto one) { table.add(k, fresh, one); });
+    };
     for (Key k{0}; k.value < rows.partition().rows(); ++k.value) {
       if (const float* own = rows.if_owned(k)) {
-        table.add(k, UINT32_MAX, {own, rows.row_length()});
+        add(k, UINT32_MAX, own);
       } else if (backups && (backs_lost || rows.adapts())) {
         const auto found = backups->find(t, k);
-        if (found.row) table.add(k, found.moves, {found.row, rows.row_length()});
+        if (found.row) add(k, found.moves, found.row);
       }
     }
   }
   return remains;
 }
 
-// A replica may be in the middle of a round, so the last mean counts. Rows that are lent have none.
-Remains remains_of(const ReplicaSet& replicas, const Lending* lending, bool backs_lost) {
+// A replica may be in the middle of a round, so the last mean counts.
+Remains remains_of(const ReplicaSet& replicas) {
   const ReplicaLayout& layout = replicas.layout();
   const float* own = replicas.of(replicas.place().first_worker()).rows();
-  Remains remains{std::vector<Remains::Table>(layout.tables().size()), !lending
-                                                                           ? replicas.place().nodes
-                                                                       : backs_lost ? 2
-                                                                                    : 1};
+  Remains remains{std::vector<Remains::Table>(layout.tables().size()), replicas.place().nodes};
   for (TableId t{0}; t.value < remains.tables.size(); ++t.value) {
     const TableSpec& spec = layout.tables()[t.value];
     Remains::Table& table = remains.tables[t.value];
     for (Key k{0}; k.value < spec.rows; ++k.value) {
       const size_t at = layout.table_at(t) + k.value * layout.stride(t);
       table.add(k, 0, {own + at, spec.row_length});
-      if (!lending)
-        std::copy_n(replicas.mean() + at, spec.values(), table.rows.end() - spec.row_length);
+      std::copy_n(replicas.mean() + at, spec.values(), table.rows.end() - spec.row_length);
     }
-  }
-  for (uint32_t p = 0; lending && p < replicas.options().pieces.size(); ++p) {
-    const RowPiece& piece = replicas.options().pieces[p];
-    auto& freshness = remains.tables[piece.table.value].freshness;
-    for (uint32_t i = 0; i < piece.rows; ++i)
-      freshness[piece.first + i * piece.apart] = lending->freshness(p);
   }
   return remains;
 }
@@ -87,8 +80,6 @@ void await_files(const std::vector<std::string>& files) {
 Background::Work rescue_work(Stranded stranded, NodeCore& core, const NodeShare& share,
                              JobData data, Progress& progress) {
   const Place& place = share.tables.place();
-  const auto* average = dynamic_cast<AverageMachine*>(core.machine(MachineId::average));
-  const auto* lending = average ? dynamic_cast<const Lending*>(&average->strategy()) : nullptr;
   const std::string folder = share.checkpoints->folder();
   const auto file_of = [&](uint32_t rank) {
     return folder + "/rescue-" + std::to_string(stranded.view.members[rank].instance) + "-" +
@@ -99,14 +90,14 @@ Background::Work rescue_work(Stranded stranded, NodeCore& core, const NodeShare&
     if (!stranded.lost[rank]) files.push_back(file_of(rank));
   }
   const std::string own = file_of(place.self.value);
-  if (average && !lending) {  // all nodes have the same mean
+  if (share.replicas) {  // all nodes have the same mean
     if (own != files[0]) return [](const auto&) {};
     files.resize(1);
   }
   const bool backs_lost = stranded.lost[(place.self.value + place.nodes - 1) % place.nodes];
   const auto* table = static_cast<TableMachine*>(core.machine(MachineId::table));
-  Remains remains = average ? remains_of(*share.replicas, lending, backs_lost)
-                            : remains_of(share.tables, table->whole_backups(), backs_lost);
+  Remains remains = share.replicas ? remains_of(*share.replicas)
+                                   : remains_of(share.tables, table->whole_backups(), backs_lost);
   return [=, &progress, remains = std::move(remains),
           manifest = manifest_at(std::move(stranded.agenda), share)](const auto&) {
     try {

@@ -16,6 +16,7 @@ class SharedTables final : public SharedState {
                std::function<void(size_t)> after_step)
       : task_(task),
         worker_(port.worker()),
+        unheard_(tables.ticks_unheard()),
         client_(tables, port),
         params_(client_, port, cost, std::move(after_step)) {}
 
@@ -39,7 +40,12 @@ class SharedTables final : public SharedState {
   }
   void hand_over() override { gather(); }
 
-  std::vector<TableStats> stats() const override { return client_.stats(); }
+  std::vector<TableStats> stats() const override {
+    std::vector<TableStats> all = client_.stats();
+    // Nobody knows the clocks of the others.
+    for (TableStats& table : std::span(all).first(unheard_ ? all.size() : 0)) table.staleness = {};
+    return all;
+  }
   Duration waited() const override {
     Duration sum;
     for (const TableStats& t : client_.stats()) sum = sum + t.wait_rows + t.wait_clock;
@@ -58,6 +64,7 @@ class SharedTables final : public SharedState {
 
   const Task& task_;
   const WorkerId worker_;
+  const bool unheard_;
   bool gathered_ = false;  // since the last pass
   Client client_;
   TableParameters params_;
@@ -78,14 +85,12 @@ class ReplicaParameters final : public LocalParameters {
                     const StepCost& cost, std::function<void(size_t)> after_step,
                     const AverageOptions& options)
       : LocalParameters(tables, task.samplers(), seed),
-        lends_(options.rule.kind == AverageRule::Kind::lend),
         few_(options.rule.merges() ? options.merge_after / 8 : 0),
         port_(port),
         pace_(port, cost, std::move(after_step)) {}
 
   void step(size_t examples) override {
     pace_.step(examples);
-    if (lends_) return;
     untold_ += examples;
     if (untold_ < few_ && port_.now() - told_ < kShortStep) return;
     step_.examples = std::exchange(untold_, 0);
@@ -94,13 +99,6 @@ class ReplicaParameters final : public LocalParameters {
     delays_.add(step_.delay);
     gaps_.held += step_.held ? 1 : 0;
     gaps_.passed_over += step_.passed_over;
-  }
-
-  void borrow(std::span<const uint32_t> pieces, std::span<const uint32_t> next) override {
-    if (!lends_) return;
-    borrow_.pieces.assign(pieces.begin(), pieces.end());
-    borrow_.next.assign(next.begin(), next.end());
-    averaged_ = averaged_ + timed(borrow_);
   }
 
   template <class C>
@@ -120,14 +118,12 @@ class ReplicaParameters final : public LocalParameters {
   // A call costs 2 us. So where nodes merge, one call tells of several short steps.
   static constexpr Duration kShortStep = microseconds(200);
 
-  const bool lends_;
   const uint64_t few_;   // examples, beside those between two merges
   uint64_t untold_ = 0;  // examples
   Instant told_;
   WorkerPort& port_;
   StepPace pace_;
   StepCall step_;
-  BorrowCall borrow_;
   Duration averaged_;
   DelayHistogram delays_;
   GapCounts gaps_;
@@ -142,35 +138,21 @@ class SharedReplicas final : public SharedState {
         port_(port),
         own_(tables_in(replicas.of(port.worker()).rows(), replicas.layout())),
         mean_(tables_in(replicas.mean(), replicas.layout())),
-        lends_(replicas.options().rule.kind == AverageRule::Kind::lend),
         training_(own_, task, seed(0), port, cost, std::move(after_step), replicas.options()),
-        evaluation_(lends_ ? own_ : mean_) {}
+        evaluation_(mean_) {}
 
   Parameters& training() override { return training_; }
   Parameters& evaluation() override { return evaluation_; }
-  bool looks_ahead() const override { return lends_ && replicas_.place().nodes > 1; }
-  // After a change of the membership each node has all rows.
-  const std::vector<bool>* pieces() const override {
-    return taking_.pieces.empty() ? nullptr : &taking_.pieces;
-  }
   void begin() override { at_rest_ = at_rest_ + training_.timed(rest_); }
   void begin_pass(uint32_t pass) override {
     if (pass > 0) training_.draw_anew(seed(pass));
   }
   void end_pass() override {
     begin();
-    taking_.whole = !lends_;
-    averaging_ = averaging_ + training_.timed(taking_);
-  }
-
-  void gather() override {
-    if (taking_.whole) return;
-    taking_.whole = true;
     averaging_ = averaging_ + training_.timed(taking_);
   }
 
   void hand_over() override {
-    gather();
     if (port_.worker() != replicas_.place().first_worker()) return;
     for (uint32_t t = 0; t < tables_.size(); ++t) {
       const Rows& rows = tables_.rows(TableId{t});
@@ -206,7 +188,6 @@ class SharedReplicas final : public SharedState {
   TableSet& tables_;
   WorkerPort& port_;
   LocalTables own_, mean_;
-  const bool lends_;
   ReplicaParameters training_;
   LocalParameters evaluation_;
   RestCall rest_;

@@ -28,9 +28,6 @@ class SharedState {
   virtual Parameters& training() = 0;
   virtual Parameters& evaluation() = 0;
 
-  // The rows of a block travel to it, so it should be known early.
-  virtual bool looks_ahead() const { return false; }
-
   // A barrier: returns when all workers of the job have called it.
   virtual void begin() = 0;
   // Negative samples depend on the number of the pass, not on how earlier passes went.
@@ -45,11 +42,7 @@ class SharedState {
   virtual uint64_t secure(bool) { return 0; }
   virtual uint64_t secured() const { return 0; }
 
-  // Evaluation parts are shared out by these: nullptr, or which of Task::pieces() this node has.
-  virtual const std::vector<bool>* pieces() const { return nullptr; }
-
-  // Every worker calls it after end_pass() and before the whole model is read: then each node has
-  // it.
+  // Every worker calls it after end_pass() and before the whole model is read.
   virtual void gather() {}
   // Puts the model into the rows of this node's tables.
   virtual void hand_over() = 0;

@@ -62,7 +62,7 @@ sim::WorldOptions world_options(const Job& job, const Flags& flags, Progress& pr
   options.network.jitter = flags.jitter;
   options.network.nic_bytes_per_second = flags.bandwidth_bytes_per_second;
   // Packing rows, the socket, and merging them: as measured by bench/second_machine.py.
-  if (job.sync.averages() && job.sync.average.rule.shares_in_node()) options.loop_ns_per_byte = 1;
+  if (job.sync.lends() || job.sync.average.rule.merges()) options.loop_ns_per_byte = 1;
   options.computer.spread = flags.spread;
   for (const auto& [node, times] : flags.slow_nodes) {
     require_node(job, node, "--slow-node");

@@ -36,6 +36,17 @@ std::vector<Edge> edges_for(const std::string& topology) {
   return parse_edges(text, path);
 }
 
+std::vector<TableOptions> in_pieces(const TableOptions& whole, const std::vector<Pieces>& all) {
+  std::vector<TableOptions> tables;
+  for (const Pieces& pieces : all) {
+    TableOptions& table = tables.emplace_back(whole);
+    table.lent = {whole.spec, pieces};
+    table.spec = {pieces.name, pieces.count, pieces.rows_in(0) * whole.spec.row_length};
+    table.pace = seconds(1);  // a backup is of the whole piece, however little has changed
+  }
+  return tables;
+}
+
 // Rounds of merges in an epoch. With fewer the nodes learn worse.
 constexpr uint64_t kLeastRounds = 8, kMostRounds = 1 << 16;
 
@@ -61,7 +72,7 @@ std::vector<TableOptions> table_options(const Job& job, const Task& task) {
   }
   require_tables("sync.tables", sync.tables, names, job.model_name);
   require_tables("sync.placements", sync.placements, names, job.model_name);
-  return tables;
+  return task.pieces().empty() ? tables : in_pieces(tables.at(0), task.pieces());
 }
 
 std::unique_ptr<ReplicaSet> replicas_for(const Job& job, const Task& task, const Place& place,
@@ -72,7 +83,6 @@ std::unique_ptr<ReplicaSet> replicas_for(const Job& job, const Task& task, const
   options.edges = edges_for(options.topology);
   options.seed = job.seed;
   options.codec_speeds = std::move(speeds);
-  if (options.rule.kind == AverageRule::Kind::lend) options.pieces = task.pieces();
   if (options.rule.merges()) {
     uint64_t examples = 0;
     for (const BlockSpec& block : task.plan(place.workers()).blocks) examples += block.examples;

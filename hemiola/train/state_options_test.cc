@@ -71,6 +71,30 @@ TEST(StateOptions, Tables_take_the_scheme_of_the_job_or_their_own) {
   }
 }
 
+TEST(StateOptions, Pieces_hold_each_row_once_with_its_initial_value) {
+  for (const char* items : {"data.items=5", "data.items=203"}) {
+    const Job job = made({"cluster.nodes=3", "data.users=101", items});
+    const LoadedTask loaded = load_task(job, in_order);
+    const TableSpec spec = loaded.task->tables().at(0);
+    std::vector<int> times(spec.rows);
+    const auto check = [&](Key key, std::span<const float> row) {
+      std::vector<float> initial(spec.row_length);
+      initialise_row(spec, key, initial);
+      EXPECT_EQ(std::vector(row.begin(), row.end()), initial);
+      ++times.at(key.value);
+    };
+    for (uint32_t node = 0; node < 3; ++node) {
+      const TableSet set(table_options(job, *loaded.task), Place{NodeId{node}, 3, 1});
+      ASSERT_TRUE(set.lent());
+      for (const auto& rows : set.holding(TableId{0})) {
+        rows->for_each_owned(
+            [&](Key key, const float* at) { rows->options().each_in(key, at, check); });
+      }
+    }
+    EXPECT_EQ(times, std::vector(spec.rows, 1));
+  }
+}
+
 TEST(StateOptions, Tables_take_the_placement_of_the_job_or_their_own) {
   const Job job = made({"sync.placement=nups(50)"});
   const LoadedTask loaded = load_task(job, in_order);

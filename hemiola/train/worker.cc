@@ -50,7 +50,7 @@ class Worker {
   void run() {
     begun_ = port_.now();
     totals_ = std::move(ask(begin_).totals);
-    first_epoch_ = static_cast<uint32_t>(totals_.size() / 2);
+    first_pass_ = static_cast<uint32_t>(totals_.size());
     refuse_other_start();
     if (is_first() && share_.listener) {
       share_.listener->done_before(records());
@@ -128,6 +128,7 @@ class Worker {
     return share_.earlier[port_.worker().value - share_.tables.place().first_worker().value];
   }
   uint32_t workers() const { return share_.tables.place().workers(); }
+  bool lends() const { return share_.tables.lent() && share_.tables.place().nodes > 1; }
   double since(Instant start) { return (port_.now() - start).seconds(); }
 
   // A call to the cluster machine; its time counts as idle.
@@ -203,7 +204,7 @@ class Worker {
   bool train() {
     const Instant start = port_.now();
     ask_for(2 * epoch_, share_.plan);
-    const size_t ahead = state_->looks_ahead() ? 2 : share_.task.looks_ahead() ? 1 : 0;
+    const size_t ahead = lends() ? 2 : share_.task.looks_ahead() ? 1 : 0;
     std::deque<uint32_t> hand;
     for (size_t got = 1;; hand.pop_front()) {
       while (got > 0 && hand.size() < 1 + ahead) {
@@ -214,7 +215,7 @@ class Worker {
       }
       if (hand.empty()) break;
       const bool runs_out = got > 0 && !asks_ && hand.size() <= 1 + ahead + got / 2;
-      if (runs_out && (state_->looks_ahead() || hurried_)) ask_for_block(hand.size(), at_once_);
+      if (runs_out && (lends() || hurried_)) ask_for_block(hand.size(), at_once_);
       train(
           {hand[0], epoch_, hand.size() > 1 ? std::optional(hand[1]) : std::nullopt, hand.back()});
       next_pauses_ = is_first() && share_.checkpoints &&
@@ -254,20 +255,8 @@ class Worker {
     done_.push_back({{part, std::move(sums)}, 0});
   }
 
-  // The parts whose rows this node has, or else its share; its workers take turns.
-  std::vector<uint32_t> parts_here() const {
-    const Place& place = share_.tables.place();
-    const std::vector<bool>* pieces = state_->pieces();
-    std::vector<uint32_t> parts;
-    uint32_t turn = port_.worker().value - place.first_worker().value;
-    for (uint32_t part = 0; part < share_.task.evaluation_parts(); ++part) {
-      if (pieces ? !pieces->at(share_.task.piece_for(part))
-                 : part % place.nodes != place.self.value)
-        continue;
-      if (turn == 0) parts.push_back(part);
-      turn = turn == 0 ? place.workers_per_node - 1 : turn - 1;
-    }
-    return parts;
+  std::vector<uint32_t> parts_here() {
+    return parts_of(port_.worker(), share_, [this](auto v) { return sum(std::move(v)); });
   }
 
   // Measures the model as it stands, if it is saved and no epoch has done so.
@@ -306,7 +295,8 @@ class Worker {
     const Instant start = port_.now();
     const Duration waited = blocked();
     const Duration idle = idle_;
-    if (share_.settings.evaluates(epoch_) && state_->pieces()) {
+    // Some parts may have been done under the last membership.
+    if (share_.settings.evaluates(epoch_) && lends() && totals_.size() > first_pass_) {
       for (const uint32_t part : parts_here()) evaluate(part);
     } else if (share_.settings.evaluates(epoch_)) {
       for (auto part = next_blocks(); !part.empty(); part = next_blocks()) {
@@ -377,8 +367,8 @@ class Worker {
   void after_step(size_t examples) {
     const uint64_t done = share_.examples_done.fetch_add(examples, std::memory_order_relaxed);
     if (!is_first() || !share_.listener || !share_.listener->wants_live()) return;
-    LiveState live = live_state(share_, first_epoch_, epoch_, done + examples, since(trained_from_),
-                                examples_before_);
+    LiveState live = live_state(share_, first_pass_ / 2, epoch_, done + examples,
+                                since(trained_from_), examples_before_);
     if (epoch_loss_.examples > 0) live.loss = epoch_loss_.sum / epoch_loss_.examples;
     live.staleness = WorkerStats{state_->stats()}.total().staleness.mean();
     share_.listener->live(live);
@@ -439,7 +429,7 @@ class Worker {
   bool next_pauses_ = false;      // a checkpoint is overdue
   uint64_t examples_before_ = 0;  // of the first epoch, when this worker began
 
-  uint32_t epoch_ = 0, first_epoch_ = 0;
+  uint32_t epoch_ = 0, first_pass_ = 0;
   bool fresh_ = false;  // the state is that of the end of the last epoch
   LossSum epoch_loss_;
   Duration idle_, evaluating_;

@@ -5,7 +5,6 @@
 
 #include "hemiola/average/replicas/messages.h"
 #include "hemiola/core/machine.h"
-#include "hemiola/core/memory/byte_pool.h"
 #include "hemiola/core/place.h"
 
 namespace hemiola {
@@ -67,8 +66,7 @@ class GroupPost {
   // `fill(std::byte*)` writes the tail.
   template <class Fill>
   void send(Kind kind, GroupHead head, size_t bytes, Fill&& fill) {
-    MutableBytes body =
-        bytes < kLarge ? MutableBytes(sizeof head + bytes) : pool_.get(sizeof head + bytes);
+    MutableBytes body(sizeof head + bytes);
     std::memcpy(body.data(), &head, sizeof head);
     fill(body.data() + sizeof head);
     out_->send(place_.node_of(head.to), kind, std::move(body).freeze());
@@ -82,10 +80,7 @@ class GroupPost {
   GroupMessage take(const Envelope& message) const { return GroupMessage::of(message, place_); }
 
  private:
-  static constexpr size_t kLarge = 32 << 10;  // bytes
-
   const Place place_;
-  BytePool pool_{size_t{16} << 20};
   Outbox* out_ = nullptr;
 };
 

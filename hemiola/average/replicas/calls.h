@@ -12,7 +12,7 @@ namespace hemiola {
 
 class StateFields;
 
-enum class AverageOp : uint8_t { step, rest, mean, keep, borrow };
+enum class AverageOp : uint8_t { step, rest, mean, keep };
 
 struct AverageCall : Call {
   explicit AverageCall(AverageOp o) : Call(MachineId::average), op(o) {}
@@ -38,28 +38,15 @@ struct RestCall : AverageCall {
 
 // All workers of the job call it while they rest. Done when the exact mean of all replicas is in
 // ReplicaSet::mean() on every node. Replicas do not change.
-//
-// Under lend, where each row is on one node, replicas get others' rows instead: those that all
-// nodes read, or with `whole` all of them, which are then in mean() too. Nodes that merge
-// do so once more, for all rows.
+// Nodes that merge do so once more instead, for all rows.
 struct MeanCall : AverageCall {
   MeanCall() : AverageCall(AverageOp::mean) {}
-  bool whole = true;         // in
   double distance2 = 0;      // out: |this worker's replica - mean|^2
   double norm2 = 0;          // out: |mean|^2
   uint64_t fingerprint = 0;  // out: hash of this worker's replica
   // Out: why rounds on this node have ended so far, as reason in words and count.
   std::map<std::string, uint64_t> reasons;
-  std::string codec_note;    // out: Strategy::codec_note
-  std::vector<bool> pieces;  // out, under lend: those that this node has
-};
-
-// Under lend: the worker ends its use of the pieces that it has, and wants others. Done when it may
-// use them. Those that it will want next set out meanwhile.
-struct BorrowCall : AverageCall {
-  BorrowCall() : AverageCall(AverageOp::borrow) {}
-  std::vector<uint32_t> pieces;  // in: rising
-  std::vector<uint32_t> next;    // in
+  std::string codec_note;  // out: Strategy::codec_note
 };
 
 // While all workers rest: gives `fields` what the strategy keeps, to be read before any goes on.

@@ -27,7 +27,6 @@ enum class AverageSabotage : uint8_t {
   bare_quotient,   // pushsum: a worker's model is its values / mass, however small its mass
   answers_twice,   // gossip: an answer that arrives twice is added twice
   gap_ignored,     // no worker is held for being too far ahead
-  lent_in_use,     // lend: a piece is passed on while a worker uses it
   model_to_all,    // groups: a group's mean overwrites the values of late members too
 };
 
@@ -73,8 +72,6 @@ struct AverageOptions {
   MergePlan merge;
   uint32_t merge_rounds = 1;  // in a pass
   uint64_t merge_after = 1;   // a node's examples between two rounds
-
-  std::vector<RowPiece> pieces;  // lend: of all tables; each row is in one
 
   AverageSabotage sabotage = AverageSabotage::none;
 };

@@ -101,13 +101,10 @@ uint64_t fingerprint_of(std::span<const float> values) {
 
 bool floats_under(const AverageRule& rule) {
   using Kind = AverageRule::Kind;
-  return rule.kind != Kind::allreduce && rule.kind != Kind::local && rule.kind != Kind::outer &&
-         rule.kind != Kind::lend;
+  return rule.kind != Kind::allreduce && rule.kind != Kind::local && rule.kind != Kind::outer;
 }
 
-bool carries_over(const AverageRule& rule) {
-  return rule.kind == AverageRule::Kind::outer || rule.kind == AverageRule::Kind::lend;
-}
+bool carries_over(const AverageRule& rule) { return rule.kind == AverageRule::Kind::outer; }
 
 ReplicaSet::ReplicaSet(std::vector<TableSpec> tables, Place place, AverageOptions options)
     : place_(place), options_(std::move(options)), layout_(tables, shared()) {

@@ -118,7 +118,7 @@ class ReplicaSet {
 
   bool here(WorkerId worker) const { return place_.node_of(worker) == place_.self; }
   // The workers of a node share one replica.
-  bool shared() const { return options_.rule.shares_in_node(); }
+  bool shared() const { return options_.rule.merges(); }
   Replica& of(WorkerId worker) const {
     return *replicas_[shared() ? 0 : worker.value - place_.first_worker().value];
   }

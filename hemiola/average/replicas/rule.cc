@@ -26,7 +26,6 @@ constexpr std::array kNames = {
     Named{Scheme::pushsum, "pushsum", "pushsum or pushsum(STEPS LATE)"},
     Named{Scheme::consensus, "consensus", "consensus"},
     Named{Scheme::backup, "backup", "backup or backup(search)"},
-    Named{Scheme::lend, "lend", "lend"},
 };
 
 std::string_view trimmed(std::string_view text) {
@@ -79,7 +78,6 @@ bool read_arguments(const std::vector<std::string_view>& arguments, AverageRule&
   switch (rule.kind) {
     case Scheme::allreduce:
     case Scheme::consensus:
-    case Scheme::lend:
       return n == 0;
     case Scheme::local:
       if (n == 0) rule.every = 0;
@@ -136,7 +134,7 @@ AverageRule parse_average(std::string_view text) {
   if (!named) {
     throw UserError("\"" + std::string(text) +
                     "\" is no scheme of averaging; there are allreduce, local(H), outer(H), "
-                    "groups(M, S), gossip, pushsum, consensus, backup and lend");
+                    "groups(M, S), gossip, pushsum, consensus and backup");
   }
   AverageRule rule;
   rule.kind = named->kind;

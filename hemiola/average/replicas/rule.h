@@ -18,7 +18,6 @@ struct AverageRule {
     pushsum,    // shares sent along a directed graph, with their mass (SGP, Assran et al. 2019)
     consensus,  // the weighted mean of all neighbours (D-PSGD, Lian et al. 2017)
     backup,     // the same among the neighbours that are ready in time (cb-DyBW, Xiong et al. 2021)
-    lend,       // no mean: the rows of a block belong to the node that works on it, and then travel
   };
 
   Kind kind = Kind::allreduce;
@@ -30,8 +29,6 @@ struct AverageRule {
 
   // local without a number: nodes merge their changes now and then (schemes/merging.h).
   bool merges() const { return kind == Kind::local && every == 0; }
-  // The workers of a node share one model, optimiser state included.
-  bool shares_in_node() const { return kind == Kind::lend || merges(); }
 
   std::string name() const;  // "allreduce", "local(8)", "groups(4, 3)", "backup(search)", ...
   friend bool operator==(const AverageRule&, const AverageRule&) = default;

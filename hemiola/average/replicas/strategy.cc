@@ -6,7 +6,6 @@
 #include "hemiola/average/groups/groups.h"
 #include "hemiola/average/schemes/fastest_only.h"
 #include "hemiola/average/schemes/gossip.h"
-#include "hemiola/average/schemes/lending.h"
 #include "hemiola/average/schemes/mean_rounds.h"
 #include "hemiola/average/schemes/merging.h"
 #include "hemiola/average/schemes/neighbour_rounds.h"
@@ -63,15 +62,12 @@ void Crew::release_held(Outbox& out) {
   }
 }
 
-void Strategy::borrow(BorrowCall&, Outbox&) { HEMIOLA_CHECK(false); }
-
 void require_gap_fits(const AverageRule& rule) {
   using Rule = AverageRule::Kind;
   if (rule.kind == Rule::gossip || rule.kind == Rule::groups || rule.kind == Rule::backup) return;
   const char* const bound =
       rule.kind == Rule::pushsum     ? "which lets no message be more than N steps late"
       : rule.kind == Rule::consensus ? "under which neighbours are never more than a step apart"
-      : rule.kind == Rule::lend      ? "under which no replicas differ"
                                      : "under which all wait for all";
   throw UserError(
       "max_gap bounds how far workers are ahead under gossip, groups and backup, not \"" +
@@ -88,10 +84,6 @@ void require_codec_fits(const AverageRule& rule, const CodecRule& codec) {
                     "\" needs a number of steps between two means: sync.scheme = \"local(64)\"");
   }
   if (mean) return;
-  if (rule.kind == Rule::lend) {
-    throw UserError("compress = \"" + codec.name() +
-                    "\" is for averages, but under \"lend\" rows travel as they are; leave it out");
-  }
   if (codec == CodecRule::Kind::automatic) {
     throw UserError("compress = \"auto\" times rounds of means of all, which \"" + rule.name() +
                     "\" has not: name a codec, or take allreduce, local(H) or outer(H)");
@@ -124,8 +116,6 @@ std::unique_ptr<Strategy> make_strategy(Crew& crew) {
       return std::make_unique<GroupRounds>(crew);
     case Rule::gossip:
       return std::make_unique<Gossip>(crew);
-    case Rule::lend:
-      return std::make_unique<Lending>(crew);
     case Rule::pushsum:
       return std::make_unique<PushSum>(crew);
     case Rule::consensus:

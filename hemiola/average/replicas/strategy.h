@@ -103,12 +103,10 @@ class Strategy {
   virtual void rested(WorkerId worker, Instant now, Outbox& out) = 0;
   // All workers of the job rest; the next pass begins.
   virtual void all_rest() {}
-  virtual void borrow(BorrowCall&, Outbox&);  // only under lend
-  // Where nodes lend or merge, the model is no mean: shows rows of this node to others, as MeanCall
-  // says. Once has_seen() says so, for one time, theirs are here too. False: the model is a mean.
-  virtual bool show(bool /*whole*/, Instant, Outbox&) { return false; }
-  virtual bool has_seen() { return false; }
-  virtual std::vector<bool> pieces() const { return {}; }  // that this node has
+  // Where nodes merge, the model is no mean: begins the round that ends a pass. False: it is a
+  // mean.
+  virtual bool merge_all(Outbox&) { return false; }
+  virtual bool has_merged() const { return false; }
   virtual void on_message(const Envelope& message, Instant now, Outbox& out) = 0;
   virtual void on_timer(uint64_t, Instant, Outbox&) {}
 

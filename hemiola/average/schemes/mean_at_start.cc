@@ -51,10 +51,6 @@ bool MeanAtStart::begin(Outbox& out) {
 }
 
 void MeanAtStart::give_to_replicas() {
-  if (replicas_.options().rule.kind ==
-      AverageRule::Kind::lend) {  // the weights of Lending::settle()
-    for (size_t i = 0; i < values(); ++i) sum_[i] /= sum_[values() + i];
-  }
   const bool takes_mean = all_alike_ || replicas_.knows_nothing();
   replicas_.set_knows_nothing(false);
   if (carries()) replicas_.set_carried(std::span(sum_).subspan(values()));

@@ -139,7 +139,7 @@ void Merging::try_round(Outbox& out) {
   begin_round(out);
 }
 
-bool Merging::show(bool, Instant, Outbox& out) {
+bool Merging::merge_all(Outbox& out) {
   round_ = kLast;
   begin_round(out);
   return true;

@@ -36,8 +36,8 @@ class Merging final : public Strategy {
 
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
   void rested(WorkerId, Instant, Outbox& out) override { try_round(out); }
-  bool show(bool whole, Instant now, Outbox& out) override;
-  bool has_seen() override { return open_ == 0; }
+  bool merge_all(Outbox& out) override;
+  bool has_merged() const override { return open_ == 0; }
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
   bool all_settled() const override { return open_ == 0 && !wanted(); }
   std::string waits_for(WorkerId worker) const override;

@@ -2,8 +2,8 @@
 //
 // A row's address selects one of 256 stripes: rows hold no latch, and the stripes stay in cache. A
 // Latches that is not needed (one writer, or a lock-free table) costs one predictable branch.
-// Rule: a thread holds at most one LatchGuard, and never blocks or calls out while it does. A guard
-// over two rows takes both latches in order.
+// Rule: a thread holds at most one LatchGuard of a table, takes them in the order of the tables,
+// and never blocks or calls out while it does. A guard over two rows takes both latches in order.
 #pragma once
 
 #include <array>

@@ -14,8 +14,10 @@ namespace hemiola {
 namespace {
 
 constexpr TableId kFactors{0};
+constexpr TableId kStaying{0}, kTravelling{1};  // under lend
 constexpr size_t kTestRatingsInPart = 8192;
 constexpr double kBlockRatings = 20'000;  // beside so many, dealing a block costs little
+constexpr double kCacheBytes = 512 << 10;
 
 void check_ids(const char* what, std::span<const uint32_t> ids, uint32_t count) {
   for (const uint32_t id : ids) {
@@ -38,16 +40,31 @@ void check(const MfOptions& o) {
 // visible, and the rows of two groups fit into a core's cache.
 uint32_t most_groups(const MfData& data, const MfOptions& o) {
   if (o.groups > 0) return o.groups;
-  constexpr double kCacheBytes = 512 << 10;
   const double row_bytes = 4.0 * (o.factors + 2);
   const double rows = static_cast<double>(data.users) + data.items;
   const double wanted = std::max(2.0 * o.workers + 1, std::ceil(rows * row_bytes / kCacheBytes));
   const double most = std::sqrt(static_cast<double>(data.train.size()) / kBlockRatings);
-  // Where rows travel, a worker has its next blocks early.
-  const double each = o.team.homes > 1 ? 3 : 2;
-  const double least = o.workers > 1 ? each * o.workers + 1 : 1;
+  const double least = o.workers > 1 ? 2.0 * o.workers + 1 : 1;
   // An odd number spreads the rows of a group over all sets of a cache.
   return static_cast<uint32_t>(std::clamp(wanted, least, std::max(least, most))) | 1U;
+}
+
+// The same under lend, for the side that stays and the one that travels. A node goes through all
+// its rows for each piece that comes, so few pieces travel: a worker has one and awaits the next.
+std::pair<uint32_t, uint32_t> pieces_for(const MfData& data, const MfOptions& o) {
+  const double blocks = static_cast<double>(data.train.size()) / kBlockRatings;
+  const auto count = [&](double rows, double least, double most) {
+    const double cached = std::ceil(rows * 4 * (o.factors + 2) / (kCacheBytes / 2));
+    // A piece is one message, of at most 16 MB.
+    const double pieces = std::max({least, std::min(cached, most), cached / 64});
+    return o.groups > 0 ? o.groups : static_cast<uint32_t>(pieces);
+  };
+  const uint32_t homes = o.team.homes;
+  const uint32_t travel =
+      count(std::min(data.users, data.items), 3 * o.workers + 1, std::sqrt(blocks));
+  const uint32_t stay =
+      count(std::max(data.users, data.items), std::max(8U, 3 * o.workers - homes), blocks / travel);
+  return {(stay + homes - 1) / homes * homes, travel};
 }
 
 // Takes the next `batch` ratings off `left`; 0: all of them.
@@ -61,10 +78,22 @@ RowPlaces places(const Parameters::Direct& rows, const MfGroup& group) {
   return {nullptr, rows.base + group.first * rows.stride, group.apart * rows.stride};
 }
 
+// With one request to each node.
+void fetch_all(TableId table, uint32_t rows, Parameters& params) {
+  std::vector<Key> keys(rows);
+  std::vector<float*> at(rows);
+  for (uint32_t k = 0; k < rows; ++k) keys[k] = Key{k};
+  params.rows(table, keys, Access::read, at);
+}
+
+uint32_t row_length(const MfOptions& o) {
+  return o.factors + (o.biases ? 1 : 0) + (o.optimizer == Optimizer::adagrad ? 1 : 0);
+}
+
 MfOptions with_defaults(MfOptions o, size_t ratings, std::string& pace) {
   if (o.rate == 0) o.rate = o.usual_rate();
   if (!(o.l2 >= 0)) o.l2 = 0.05f;
-  if (o.batch == 0 && o.workers > 1) {
+  if (o.batch == 0 && o.workers > 1 && o.team.homes == 1) {
     o.batch = static_cast<uint32_t>(std::max<size_t>(256, ratings / 100 / o.workers));
   }
   pace = keep_pace(o, pace_of_rows(o.team, o.batch, o.optimizer == Optimizer::adagrad, ratings));
@@ -83,16 +112,9 @@ bool items_stay(const MfData& data, const MfOptions& options) {
 }
 
 std::pair<uint32_t, uint32_t> groups_for(const MfData& data, const MfOptions& options) {
-  const uint32_t groups = most_groups(data, options), homes = options.team.homes;
-  uint32_t users = groups, items = groups;
-  if (homes > 1) {
-    // Each node is at home to as many users. They stay there, so small data need few groups.
-    const auto worth =
-        static_cast<uint32_t>(static_cast<double>(data.train.size()) / kBlockRatings / groups);
-    if (options.groups == 0)
-      users = std::min(groups, std::max({worth, 8U, 3 * options.workers - homes}));
-    users = (users + homes - 1) / homes * homes;
-  }
+  const uint32_t groups = most_groups(data, options);
+  auto [users, items] =
+      options.team.homes > 1 ? pieces_for(data, options) : std::pair(groups, groups);
   if (items_stay(data, options)) std::swap(users, items);
   return {std::min(users, data.users), std::min(items, data.items)};
 }
@@ -112,7 +134,7 @@ void cut_for(const MfData& data, const MfOptions& options, MfCut& cut) {
 void cut_test_for(const MfData& data, const MfOptions& options, MfCut& cut) {
   const bool other = data.test.users.data() != data.train.users.data();
   auto [users, items] = groups_for(data, options);
-  (items_stay(data, options) ? users : items) = 1;
+  if (options.team.homes == 1) items = 1;
   if (other) cut.cut(data.test, users, items, options.seed);
 }
 
@@ -130,7 +152,7 @@ MfTask::MfTask(const MfData& data, const MfOptions& options, MfCut cut, MfCut te
       kernels_(kernels_for<MfKernels>()) {
   check(options_);
   const size_t in_group = test_.size() / staying_groups();
-  parts_of_group_ = static_cast<uint32_t>(in_group / kTestRatingsInPart) + 1;
+  if (!lends()) parts_of_group_ = static_cast<uint32_t>(in_group / kTestRatingsInPart) + 1;
 }
 
 MfTask::MfTask(const MfData& data, const MfOptions& options)
@@ -152,7 +174,7 @@ std::vector<TableSpec> MfTask::tables() const {
   spec.name = "factors";
   spec.rows = users_ + items_;
   spec.value_columns = options_.factors + (options_.biases ? 1 : 0);
-  spec.row_length = spec.value_columns + (options_.optimizer == Optimizer::adagrad ? 1 : 0);
+  spec.row_length = row_length(options_);
   spec.init.kind = Initialiser::Kind::uniform;
   spec.init.a = -options_.init_scale;
   spec.init.b = options_.init_scale;
@@ -231,28 +253,57 @@ MfGroup MfTask::item_group(uint32_t group, uint32_t groups) const {
   return {users_ + group, groups, (items_ - group + groups - 1) / groups};
 }
 
-std::vector<RowPiece> MfTask::pieces() const {
-  std::vector<RowPiece> pieces;
-  const auto add = [&](const MfGroup& g, bool everywhere) {
-    pieces.push_back({kFactors, g.first, g.apart, g.rows, everywhere});
-  };
-  for (uint32_t g = 0; g < cut_.user_groups(); ++g) add(user_group(g), items_stay_);
-  for (uint32_t g = 0; g < cut_.item_groups(); ++g) add(item_group(g), !items_stay_);
-  return pieces;
+std::vector<Pieces> MfTask::pieces() const {
+  if (!lends()) return {};
+  std::vector<Pieces> both = {{"users", 0, users_, cut_.user_groups()},
+                              {"items", users_, items_, cut_.item_groups()}};
+  if (items_stay_) std::swap(both[0], both[1]);
+  return both;
+}
+
+std::array<Key, 2> MfTask::pieces_of(uint32_t block) const {
+  const Key users{cut_.user_group(block)}, items{cut_.item_group(block)};
+  return items_stay_ ? std::array{items, users} : std::array{users, items};
+}
+
+// The users and the items of a block, until the next step.
+std::pair<RowPlaces, RowPlaces> MfTask::borrow(uint32_t block, Access access,
+                                               Parameters& params) const {
+  const auto keys = pieces_of(block);
+  float* at[2];
+  for (const uint32_t t : {0, 1}) params.rows(TableId{t}, {&keys[t], 1}, access, {&at[t], 1});
+  const size_t length = row_length(options_);
+  return {{nullptr, at[items_stay_], length}, {nullptr, at[!items_stay_], length}};
+}
+
+double MfTask::train_lent(const Work& work, const MfStep& step, Parameters& params) const {
+  constexpr size_t kLatched = 1024;  // ratings, after which others get their turn
+  const auto now = pieces_of(work.block), later = pieces_of(work.last_known.value_or(work.block));
+  for (const uint32_t t : {0, 1}) params.intend(TableId{t}, std::array{now[t], later[t]}, 0, 1);
+  double sum = 0;
+  for (auto left = cut_.block(work.block); !left.empty();) {
+    const auto batch = next_batch(left, options_.batch);
+    const auto [users, items] = borrow(work.block, Access::write, params);
+    for (auto rest = batch; !rest.empty();) {
+      const auto part = next_batch(rest, kLatched);
+      const LatchGuard stays(params.latches(kStaying), (items_stay_ ? items : users).base);
+      const LatchGuard travels(params.latches(kTravelling), (items_stay_ ? users : items).base);
+      sum += kernels_.train(part.data(), part.size(), users, items, step);
+    }
+    params.step(batch.size());
+  }
+  return sum;
 }
 
 LossSum MfTask::train(const Work& work, Parameters& params) const {
-  const auto [block, epoch, next, last_known] = work;
+  const uint32_t block = work.block, epoch = work.epoch;
   HEMIOLA_CHECK(block < cut_.blocks());
-  const auto pieces = [&](uint32_t b) {
-    return std::array{cut_.user_group(b), cut_.user_groups() + cut_.item_group(b)};
-  };
-  params.borrow(pieces(block), pieces(last_known.value_or(block)));
   const MfStep step =
       step_for(options_.rate * options_.schedule.at(epoch, (block + 1.0) / cut_.blocks()));
   const auto direct = params.direct(kFactors);
-  const double sum =
-      direct ? train_direct(block, step, *direct, params) : train_fetched(block, step, params);
+  const double sum = lends()  ? train_lent(work, step, params)
+                     : direct ? train_direct(block, step, *direct, params)
+                              : train_fetched(block, step, params);
   if (!std::isfinite(sum)) {
     throw UserError("mf: the loss is not a finite number in epoch " + std::to_string(epoch + 1) +
                     ": training diverged; lower train.rate (it is " +
@@ -321,14 +372,21 @@ double MfTask::guessing() const {
 void MfTask::evaluate(uint32_t part, Parameters& params, std::span<double> sums) const {
   const MfCut& cut = test_cut_.blocks() > 0 ? test_cut_ : cut_;
   const uint32_t group = part / parts_of_group_, at = part % parts_of_group_;
-  for (uint32_t other = 0; other < cut.blocks() / staying_groups() && test_.size() > 0; ++other) {
+  const uint32_t others = cut.blocks() / staying_groups();
+  if (lends()) fetch_all(kTravelling, others, params);
+  for (uint32_t other = 0; other < others && test_.size() > 0; ++other) {
     const uint32_t u = items_stay_ ? other : group, i = items_stay_ ? group : other;
     const auto all = cut.block(u * cut.item_groups() + i);
     const size_t begin = all.size() * at / parts_of_group_;
     const auto ratings = all.subspan(begin, all.size() * (at + 1) / parts_of_group_ - begin);
-    const MfGroup items = item_group(i, cut.item_groups());
-    sums[0] +=
-        squared_units(squared_error(ratings, user_group(u, cut.user_groups()), items, params));
+    if (lends()) {
+      const auto [users, items] = borrow(u * cut.item_groups() + i, Access::read, params);
+      sums[0] += squared_units(
+          kernels_.squared_error(ratings.data(), ratings.size(), users, items, step_for(0)));
+    } else {
+      sums[0] += squared_units(squared_error(ratings, user_group(u, cut.user_groups()),
+                                             item_group(i, cut.item_groups()), params));
+    }
     sums[1] += static_cast<double>(ratings.size());
   }
 }

@@ -5,6 +5,7 @@
 // bias, and with AdaGrad the sum of the row's squared gradients (the kernels name the paper).
 #pragma once
 
+#include <array>
 #include <map>
 #include <optional>
 #include <string>
@@ -76,7 +77,7 @@ class MfTask : public Task {
   std::vector<std::vector<RowKind>> row_kinds() const override {
     return {{{"user", users_}, {"item", items_}}};
   }
-  std::vector<RowPiece> pieces() const override;  // groups of users, then groups of items
+  std::vector<Pieces> pieces() const override;
   // users, items, factors, biases (0 or 1), mean, unit.
   std::map<std::string, double> facts() const override;
   // As KnownItems reads it.
@@ -94,9 +95,7 @@ class MfTask : public Task {
 
   // Parts of each group that stays.
   uint32_t evaluation_parts() const override { return staying_groups() * parts_of_group_; }
-  uint32_t piece_for(uint32_t part) const override {
-    return (items_stay_ ? cut_.user_groups() : 0) + part / parts_of_group_;
-  }
+  Key piece_for(uint32_t part) const override { return Key{part / parts_of_group_}; }
   size_t metric_sums() const override { return 2; }
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
   std::vector<Metric> metrics(std::span<const double> sums) const override;
@@ -114,6 +113,10 @@ class MfTask : public Task {
   MfGroup item_group(uint32_t group) const { return item_group(group, cut_.item_groups()); }
   double train_direct(uint32_t block, const MfStep& step, Parameters::Direct rows,
                       Parameters& params) const;
+  bool lends() const { return options_.team.homes > 1; }
+  std::array<Key, 2> pieces_of(uint32_t block) const;  // by table
+  std::pair<RowPlaces, RowPlaces> borrow(uint32_t block, Access access, Parameters& params) const;
+  double train_lent(const Work& work, const MfStep& step, Parameters& params) const;
   double train_fetched(uint32_t block, const MfStep& step, Parameters& params) const;
   double squared_error(std::span<const MfRating> ratings, const MfGroup& users,
                        const MfGroup& items, Parameters& params) const;

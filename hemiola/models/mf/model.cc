@@ -60,7 +60,7 @@ class MfModel final : public Model {
     MfCut test;
     if (measured) {
       const uint64_t test_bytes = loaded.digest != 0 ? ratings->test.size() * sizeof(MfRating) : 0;
-      const char* by = items_stay(spans_of, options) ? "test-by-items-" : "test-";
+      const char* by = options.team.homes > 1 ? "test-in-pieces-" : "test-";
       read_packed(shape.packed, packed_from_set(by + cut_name, loaded.digest, test_bytes), run,
                   test, [&](MfCut& into, const Runner&) { cut_test_for(spans_of, options, into); });
     }

@@ -51,7 +51,10 @@ void Keeper::ask(TableId table, std::span<const Key> keys, bool want, Clock need
       held.needed = std::max(held.needed, needed);
       continue;
     }
-    const NodeId to = where(book, key);
+    // A piece visits all nodes, so only its home knows a short way to it.
+    const NodeId home = book.rows->partition().owner(key);
+    const bool by_home = book.rows->options().placement.lends() && home != place_.self;
+    const NodeId to = by_home ? home : where(book, key);
     // The machine holds an ask for a due row back, also our own.
     HEMIOLA_CHECK(to != place_.self || book.strict || book.rows->due(key));
     by_node[to.value].push_back(key);
@@ -149,7 +152,7 @@ GiveKind Keeper::decide(Book& book, TableId table, Key key, uint32_t slot, NodeI
   if (!want) return GiveKind::passing;
   const TableOptions& options = book.rows->options();
   const By by = options.placement.kind;
-  if (by == By::relocate) return GiveKind::owned;
+  if (by == By::relocate || by == By::lend) return GiveKind::owned;
   if (by != By::nups && by != By::intent) return GiveKind::kept;
   uint8_t& flags = book.flags[key.value];
   bool shared = false;

@@ -46,7 +46,8 @@ void Keeper::set_up(TableId table, bool initial) {
   book.flags = Arena<uint8_t>(keys, book.fixed);
   book.passing.resize(place_.workers_per_node);
   if (book.fixed && !rule.fetches_ahead()) return;
-  for (Peer& peer : peers_) peer.keeps |= rule.push || !book.fixed;
+  const Placement placement = rows.options().placement;
+  for (Peer& peer : peers_) peer.keeps |= book.fixed ? rule.push : !placement.lends();
   pace_ = std::min(pace_, rule.bounded() || book.fixed ? Duration{} : rows.options().pace);
   book.holders = Holders(keys, place_.nodes);
   // Between two nodes a change is renewed at most once, so letting copies go does not pay. With a
@@ -59,7 +60,6 @@ void Keeper::set_up(TableId table, bool initial) {
   if (rows.options().clings > 0) {
     rows.partition().each_of(place_.self, [&](Key key) { book.flags[key.value] = kClingUnit; });
   }
-  const Placement placement = rows.options().placement;
   if (placement.replicates() && placement.hot != Placement::kAll) {
     book.heat.emplace(placement, keys, place_.nodes, place_.workers_per_node);
   }

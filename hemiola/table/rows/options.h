@@ -1,6 +1,8 @@
 // Options of one table: its shape, how stale reads may be, and how rows are placed and sent.
 #pragma once
 
+#include <optional>
+
 #include "hemiola/codec/row_coding.h"
 #include "hemiola/core/place.h"
 #include "hemiola/core/table_spec.h"
@@ -58,6 +60,32 @@ struct TableOptions {
   size_t large_bytes = size_t{16} << 20;
 
   Sabotage sabotage = Sabotage::none;
+
+  // Each row is one of these pieces of the model's only table: its rows, one after the other. So a
+  // piece is owned, moved, bounded and backed up by the code that does so for any row.
+  struct Lent {
+    TableSpec of;
+    Pieces pieces;
+  };
+  std::optional<Lent> lent = {};
+
+  // The table of the model whose rows this one holds, and how many of them a row is.
+  const TableSpec& model() const { return lent ? lent->of : spec; }
+  TableId in_model(TableId self) const { return lent ? TableId{0} : self; }
+  uint32_t rows_in(Key key) const { return lent ? lent->pieces.rows_in(key.value) : 1; }
+
+  // Calls f(key, span) for those rows.
+  template <class Float, class F>
+  void each_in(Key key, Float* row, F&& f) const {
+    if (!lent) return f(key, std::span(row, spec.row_length));
+    const uint32_t length = lent->of.row_length;
+    for (uint32_t k = key.value; k < lent->pieces.rows; k += lent->pieces.count, row += length) {
+      f(Key{lent->pieces.first + k}, std::span(row, length));
+    }
+  }
+  void initialise(Key key, float* row) const {
+    each_in(key, row, [&](Key k, std::span<float> one) { initialise_row(model(), k, one); });
+  }
 };
 
 }  // namespace hemiola

@@ -33,7 +33,7 @@ uint32_t rank_for(uint32_t piece, const std::vector<uint32_t>& nodes, uint32_t f
 Partition::Partition(uint32_t rows, uint32_t nodes, uint32_t stride, const Homes& homes)
     : rows_(rows), nodes_(nodes) {
   const uint32_t bytes = stride * static_cast<uint32_t>(sizeof(float));
-  const uint32_t run = kPage / std::gcd(bytes, kPage);  // fills whole pages
+  const uint32_t run = bytes > kPage ? 1 : kPage / std::gcd(bytes, kPage);  // fills whole pages
   shift_ = static_cast<uint32_t>(__builtin_ctz(run));
   first_rows_ = kFirstBytes / bytes / run * run;
   std::vector<uint32_t> numbers = homes.nodes;

@@ -39,6 +39,8 @@ std::string Placement::name() const {
       return counted("nups", kCounted);
     case Kind::intent:
       return "intent";
+    case Kind::lend:
+      return "lend";
   }
   return {};
 }
@@ -48,12 +50,14 @@ Placement parse_placement(std::string_view text) {
   if (text == "static") return {};
   if (text == "relocate") return {By::relocate};
   if (text == "replicate") return {By::replicate, Placement::kAll};
+  if (text == "lend") return {By::lend};
   if (text == "nups") return {By::nups};
   if (text == "intent") return {By::intent};
   if (const auto n = count_in(text, "replicate")) return {By::replicate, *n};
   if (const auto n = count_in(text, "nups")) return {By::nups, *n};
-  throw UserError("unknown placement `" + std::string(text) +
-                  "`: use static, relocate, replicate, replicate(N), nups, nups(N) or intent");
+  throw UserError(
+      "unknown placement `" + std::string(text) +
+      "`: use lend, static, relocate, replicate, replicate(N), nups, nups(N) or intent");
 }
 
 }  // namespace hemiola

@@ -1,6 +1,6 @@
 // Placement: who owns a row and who holds copies of it, and when that changes.
 //
-// One mechanism, five settings. A row has one owner. A node that announces that it will use a row
+// One mechanism, six settings. A row has one owner. A node that announces that it will use a row
 // (intend) becomes its owner, or gets a copy that stays fresh while the intent lasts:
 //
 //   static      rows stay where their key says; copies stay fresh while they are used
@@ -8,6 +8,7 @@
 //   replicate   rows stay; every node holds copies of all, or of the N hottest
 //   nups        every node holds copies of the hottest rows; the others move (NuPS)
 //   intent      a row moves to the only node that wants it; several nodes get copies (AdaPM)
+//   lend        as relocate, but a row is a whole piece of the model (TableOptions::lent)
 //
 // Sources: Renz-Wieland et al., "Dynamic Parameter Allocation in Parameter Servers", VLDB 2020;
 // "NuPS", SIGMOD 2022; "Good Intentions: Adaptive Parameter Management via Intent Signaling",
@@ -21,7 +22,7 @@
 namespace hemiola {
 
 struct Placement {
-  enum class Kind : uint8_t { fixed, relocate, replicate, nups, intent };
+  enum class Kind : uint8_t { fixed, relocate, replicate, nups, intent, lend };
   static constexpr uint32_t kAll = UINT32_MAX;
   static constexpr uint32_t kCounted = 0;
 
@@ -30,9 +31,8 @@ struct Placement {
   uint32_t hot = kCounted;
 
   // Rows may change their owner.
-  bool moves() const {
-    return kind == Kind::relocate || kind == Kind::nups || kind == Kind::intent;
-  }
+  bool moves() const { return adapts() && kind != Kind::replicate; }
+  bool lends() const { return kind == Kind::lend; }
   // Every node holds some of the rows.
   bool replicates() const { return kind == Kind::replicate || kind == Kind::nups; }
   // Anything but static.
@@ -42,8 +42,8 @@ struct Placement {
   friend bool operator==(const Placement&, const Placement&) = default;
 };
 
-// Reads "static", "relocate", "replicate", "replicate(N)", "nups", "nups(N)", "intent"; throws
-// UserError that lists them.
+// Reads "static", "relocate", "replicate", "replicate(N)", "nups", "nups(N)", "intent", "lend";
+// throws UserError that lists them.
 Placement parse_placement(std::string_view text);
 
 }  // namespace hemiola

@@ -125,10 +125,8 @@ Rows::Rows(TableOptions options, const Place& place, const Homes& homes, const R
     memory_->rows = Arena<float>(size_t{spec.rows} * stride_, place.nodes > 1);
   }
   if (memory_->changed.size() == 0) memory_->changed = Arena<uint64_t>(spec.rows / 64 + 1);
-  if (!adapts_ && !homes.begun && !starts_as_zeros(spec)) {
-    partition_.each_of(self_, [&](Key key) {
-      initialise_row(spec, key, {owned(key), spec.row_length});
-    });
+  if (!adapts_ && !homes.begun && !starts_as_zeros(options_.model())) {
+    partition_.each_of(self_, [&](Key key) { options_.initialise(key, owned(key)); });
   }
   while (views_.size() < view_count(options_, place)) {
     views_.push_back(std::make_shared<Copies>(spec.rows, spec.row_length));
@@ -136,7 +134,7 @@ Rows::Rows(TableOptions options, const Place& place, const Homes& homes, const R
   if (!adapts_ || homes.begun) return;
   partition_.each_of(self_, [&](Key key) {
     const uint32_t slot = shelf().make(key);
-    if (!starts_as_zeros(spec)) initialise_row(spec, key, {shelf().value(slot), spec.row_length});
+    if (!starts_as_zeros(options_.model())) options_.initialise(key, shelf().value(slot));
     shelf().publish_owned(key, slot);
   });
 }

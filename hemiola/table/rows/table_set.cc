@@ -23,6 +23,7 @@ TableSet::TableSet(std::vector<TableOptions> tables, Place place, Sampling sampl
     const StalenessRule rule = options.staleness;
     const bool lax = options.sabotage == Sabotage::bound_off_by_one;
     if (rule.bounded()) gate_.bound = std::min(gate_.bound, rule.bound + (lax ? 1 : 0));
+    ticks_unheard_ &= !rule.bounded() && options.placement.lends();
     const Rows* const then = before.empty() ? nullptr : before[tables_.size()].get();
     tables_.push_back(std::make_unique<Rows>(std::move(options), place_, homes_, then));
     moves_.push_back(std::make_unique<Moves>());

@@ -32,6 +32,13 @@ class TableSet {
   bool any_due() const {
     return std::ranges::any_of(tables_, [](const auto& rows) { return rows->any_due(); });
   }
+  // The tables hold pieces of the model's only table.
+  bool lent() const { return size() > 0 && tables_[0]->options().lent; }
+  uint32_t in_model() const { return lent() ? 1 : size(); }
+  // The tables that hold this one of the model.
+  std::span<const std::unique_ptr<Rows>> holding(TableId table) const {
+    return lent() ? tables_ : std::span(tables_).subspan(table.value, 1);
+  }
   TableId find(std::string_view name) const;
 
   // What workers draw from; each Client makes its samplers from it.
@@ -41,6 +48,8 @@ class TableSet {
   const StalenessRule& gate() const { return gate_; }
   // No other thread or node needs to know when a worker ticks.
   bool ticks_alone() const { return ticks_alone_; }
+  // No other node does: there is no bound, and nobody keeps copies.
+  bool ticks_unheard() const { return ticks_unheard_; }
 
   // The clock of the slowest worker of the job. The loop thread stores it after the rows that are
   // complete through it.
@@ -93,7 +102,7 @@ class TableSet {
   uint32_t copies_;
   std::vector<std::unique_ptr<Rows>> tables_;
   StalenessRule gate_;
-  bool ticks_alone_ = true;
+  bool ticks_alone_ = true, ticks_unheard_ = true;
   Arena<std::atomic<int32_t>> rounds_;
   std::vector<std::unique_ptr<Moves>> moves_;
 };

@@ -61,7 +61,8 @@ void Restore::choose() {
   behind_ = tables_.place().nodes > 1 && least >= (large ? Cover::backup : Cover::itself_safely);
   if (behind_ && old_ && pasts_.front().covers[old_->backed().value] == Cover::backup) {
     for (TableId table{0}; table.value < tables_.size(); ++table.value) {
-      recovered_.from_backups += from_.salvage.backups->held(table);
+      recovered_.from_backups +=
+          from_.salvage.backups->held(table) * tables_.rows(table).options().rows_in(Key{0});
     }
   }
 }

@@ -125,20 +125,25 @@ void Restore::install(TableId table, Key key, const Offer& best) {
   if (!begun_ && rows.adapts()) undo_.made.emplace_back(table, key);
   if (!begun_ && std::ranges::any_of(from_.salvage.generations, had)) undo_.save(row);
   const bool lost = is_lost(table, key, best.record.generation);
+  const uint32_t count = rows.options().rows_in(key);
   Fate fate = kOlderCopy;
   if (best.record.generation == 0) {
     std::ranges::fill(row, 0.0F);
-    initialise_row(rows.options().spec, key, row);
-    if (lost) fate = fill_lost(table, key, row);
+    rows.options().initialise(key, row.data());
+    const auto fill = [&](Key k, auto one) {
+      fate = fill_lost(rows.options().in_model(table), k, one);
+    };
+    if (lost) rows.options().each_in(key, row.data(), fill);
   } else {
     vec().copy(row.data(), best.row, row.size());
-    recovered_.from_backups += !behind_ && !lost && best.record.version == Version::backup;
+    if (!behind_ && !lost && best.record.version == Version::backup)
+      recovered_.from_backups += count;
     for (const UnitRecord& unit : std::span(best.units, added_ ? 0 : best.record.units)) {
       units_.emplace(place_of(table, key), Unit{NodeId{unit.origin}, unit.batch});
     }
   }
-  if (lost) ++unsaid_[{table, fate}];
-  if (lost) ++(fate == kInitial ? recovered_.initial : recovered_.from_checkpoint);
+  if (lost) unsaid_[{table, fate}] += count;
+  if (lost) (fate == kInitial ? recovered_.initial : recovered_.from_checkpoint) += count;
   if (lost || best.record.generation != 0) backups_->changed(table, key);
   if (rows.adapts()) rows.shelf().publish_owned(key, slot);
   rows.set_due(key, false);
