@@ -118,7 +118,7 @@ Checkpoints::Next Checkpoints::agree(const Point& point, bool speaks, const Sum&
   if (speaks) own[1] = background_.idle() ? 0 : 1;
   if (speaks) own[2] = part_failed_.exchange(false) ? 1 : 0;
   const auto sums = sum(std::move(own));
-  if (leads && sums[2] > 0) hurry_ = true;
+  if (leads && sums[2] > 0) hurry_ = hopeless_ = true;
   const Next next{static_cast<uint32_t>(sums[0]), sums[3] > 0};
   if (sums[1] == 0) return next;
   if (leads) {
