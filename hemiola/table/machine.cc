@@ -173,7 +173,9 @@ void TableMachine::clocks_moved(Outbox& out) {
     if (own.clock != told_.clock || own.generation != told_.generation) {
       told_ = own;
       const MarkMessage mark{{}, own, keeper_.journal().low()};
-      const bool heard = !tables_.ticks_unheard() || own.clock == kClockNever;
+      // Owners forget the units of our batches only when they hear that we have dropped these.
+      const bool dropped = std::exchange(told_low_, mark.low) != mark.low;
+      const bool heard = dropped || !tables_.ticks_unheard() || own.clock == kClockNever;
       for (uint32_t n = 0; heard && n < tables_.place().nodes; ++n) {
         if (NodeId{n} != self) tell(streams_, NodeId{n}, Kind::mark, out, mark);
       }

@@ -113,6 +113,7 @@ class TableMachine : public TableSurvivor {
   bool loaded_ = false;  // from a checkpoint
   bool needs_leavers_ = false;
   MarkBody told_;                 // the last mark that was sent
+  uint32_t told_low_ = 0;         // and the journal's oldest batch then
   std::vector<Waiting> waiting_;  // ticks, barriers, pushes and fetches that are not done
   bool timer_set_ = false;
 };
