@@ -326,11 +326,24 @@ TEST(Swarm, A_job_is_lost_when_only_newcomers_are_left_and_a_node_stays_away) {
                     sim::kill(at(milliseconds(600)), NodeId{2 - thrower}),
                     sim::store_forgets(at(milliseconds(700)))};
     trial.back_after = milliseconds(50);
-    trial.throwing_node = thrower, trial.throwing_step = 8;
+    trial.throwing_node = thrower, trial.throwing_step = 5;  // soon after both kills
     const Outcome outcome = Yard().run(trial);
     EXPECT_EQ(outcome.wrong, "");
     EXPECT_TRUE(outcome.lost);
   }
+}
+
+TEST(Swarm, A_leaving_node_that_has_fallen_behind_does_not_depose_members_that_are_frozen) {
+  Trial trial = small_trial(3);
+  trial.model = "linear", trial.scheme = "async", trial.placement = "static", trial.copies = 2;
+  ASSERT_TRUE(trial.large());
+  trial.faults = {sim::leave(at(milliseconds(20)), NodeId{1}),
+                  sim::freeze(at(milliseconds(600)), NodeId{0}, seconds(4)),
+                  sim::freeze(at(milliseconds(600)), NodeId{2}, seconds(4))};
+  const Outcome outcome = Yard().run(trial);
+  EXPECT_EQ(outcome.wrong, "");
+  EXPECT_FALSE(outcome.lost);
+  EXPECT_EQ(outcome.rows_lost, 0u);
 }
 
 // Else the world ends before anybody comes again: one that has thrown does not count as alive.

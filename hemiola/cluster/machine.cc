@@ -265,6 +265,8 @@ void ClusterMachine::follow_lost_leader(Instant now, Outbox& out) {
     if (lost.never_made && now - lost.since < options_.connect_patience) return;
     gone[m.node] = name_of(m.node) + " was lost: " + at->second.why;
   }
+  // A leaving node that has fallen behind would depose the only ones who may still have the model.
+  if (view_.leaves(options_.self) && agenda_.history().empty()) return left(out);
   View led = view_;
   led.begun = led.begun || !agenda_.history().empty();
   coordinator_.emplace(options_);
