@@ -3,6 +3,8 @@
 // panels, and tiles of the result in registers. The other factor is read where it is.
 #pragma once
 
+#include <utility>
+
 #include "hemiola/kernels/row_places.h"
 #include "hemiola/kernels/simd_math.h"
 
@@ -20,6 +22,28 @@ HEMIOLA_INLINE void in_tiles(size_t m, const Tile& tile) {
   for (; i < m; ++i) tile.template operator()<1>(i);
 }
 
+// Values of a and b in turn, from place kFrom on.
+template <size_t kFrom, size_t... I>
+HEMIOLA_INLINE Floats<kWidth> zip(Floats<kWidth> a, Floats<kWidth> b, std::index_sequence<I...>) {
+  return __builtin_shufflevector(a, b, (kFrom + I / 2 + I % 2 * kWidth)...);
+}
+
+// Of a square of registers.
+HEMIOLA_INLINE void transpose(Floats<kWidth> (&x)[kWidth]) {
+  constexpr size_t kHalf = kWidth / 2;
+#pragma GCC unroll 4
+  for (size_t round = 1; round < kWidth; round *= 2) {
+    Floats<kWidth> y[kWidth];
+#pragma GCC unroll 8
+    for (size_t i = 0; i < kHalf; ++i) {
+      y[2 * i] = zip<0>(x[i], x[i + kHalf], std::make_index_sequence<kWidth>());
+      y[2 * i + 1] = zip<kHalf>(x[i], x[i + kHalf], std::make_index_sequence<kWidth>());
+    }
+#pragma GCC unroll 16
+    for (size_t i = 0; i < kWidth; ++i) x[i] = y[i];
+  }
+}
+
 // The columns of a product that belong to a panel. left.from<R>(i, k) reads the other factor:
 // [r] is its value (i + r, k), and next() goes on to column k + 1.
 template <class Left>
@@ -27,7 +51,8 @@ struct ProductPanel {
   Left left;
   size_t from, depth;  // which columns of it
   const float* panel;
-  size_t n;  // columns that are wanted
+  size_t apart;  // its rows
+  size_t n;      // columns that are wanted
   float scale;
   float* c;
   size_t ld;
@@ -37,8 +62,8 @@ struct ProductPanel {
   HEMIOLA_INLINE void tile(size_t i) const {
     Floats<kWidth> sums[R][V] = {};
     auto x = left.template from<R>(i, from);
-    const float* const end = panel + depth * V * kWidth;
-    for (const float* b = panel; b < end; b += V * kWidth, x.next()) {
+    const float* const end = panel + depth * apart;
+    for (const float* b = panel; b < end; b += apart, x.next()) {
       Floats<kWidth> right[V];
 #pragma GCC unroll 4
       for (size_t v = 0; v < V; ++v) right[v] = load<kWidth>(b + v * kWidth);
@@ -107,40 +132,57 @@ struct Packed {
   // Rows first .. first + depth - 1 of k: column j of them is row j of `rows`.
   static void pack_columns(const RowPlaces& rows, size_t n, size_t depth, size_t first, size_t k,
                            float* packed) {
-    const float* from[kPanel];
     for (size_t j = 0; j < n; j += kPanel) {
-      const size_t width = width_at(j, n), here = n - j < width ? n - j : width;
-      for (size_t z = 0; z < here; ++z) from[z] = rows[j + z];
-      for (size_t z = j + kPanel; rows.at && z < j + 2 * kPanel && z < n; ++z)
-        fetch<0>(rows[z], depth);
-      float* to = packed + j * k + first * width;
-      for (size_t r = 0; r < depth; ++r, to += width) {
-        for (size_t z = 0; z < here; ++z) {
-          HEMIOLA_LOAD(1, x, from[z] + r);
-          to[z] = x;
-        }
-        for (size_t z = here; z < width; ++z) to[z] = 0;
+      const size_t width = width_at(j, n);
+      for (size_t z = j; z < j + width; z += kWidth) {
+        for (size_t next = z + kWidth; rows.at && next < z + 2 * kWidth && next < n; ++next)
+          fetch<0>(rows[next], depth);
+        pack_strip(rows, z, n, depth, packed + j * k + first * width + (z - j), width);
       }
     }
   }
 
-  // c = scale * left times packed, or with `add` c += it.
+  // c = scale * left times packed, or with `add` c += it. Unless `apart` is 0 the right factor is
+  // not packed: its rows are so many floats apart, and kStep divides n.
   template <class Left>
   static HEMIOLA_INLINE void multiply(const Left& left, size_t m, size_t k, const float* packed,
-                                      size_t n, float scale, float* c, size_t ld, bool add) {
+                                      size_t n, float scale, float* c, size_t ld, bool add,
+                                      size_t apart = 0) {
     for (size_t from = 0; from < k; from += Left::kDepth) {
       const size_t depth = k - from < Left::kDepth ? k - from : Left::kDepth;
       for (size_t j = 0; j < n; j += kPanel) {
         const size_t width = width_at(j, n);
-        const ProductPanel<Left> panel{left,           from,  depth, packed + j * k + from * width,
-                                       n - j,          scale, c + j, ld,
-                                       add || from > 0};
+        const size_t step = apart > 0 ? apart : width;
+        const float* const right = packed + (apart > 0 ? j : j * k) + from * step;
+        const ProductPanel<Left> panel{left,  from,  depth, right, step,
+                                       n - j, scale, c + j, ld,    add || from > 0};
         multiply_panel<V>(panel, width, m);
       }
     }
   }
 
  private:
+  // A register full of columns, from rows z and on; those from row n on are zero.
+  static HEMIOLA_INLINE void pack_strip(const RowPlaces& rows, size_t z, size_t n, size_t depth,
+                                        float* to, size_t width) {
+    const float* from[kWidth];
+    for (size_t i = 0; i < kWidth; ++i) from[i] = z + i < n ? rows[z + i] : nullptr;
+    size_t r = 0;
+    for (; r + kWidth <= depth; r += kWidth) {
+      Floats<kWidth> square[kWidth];
+#pragma GCC unroll 16
+      for (size_t i = 0; i < kWidth; ++i) {
+        square[i] = from[i] ? load<kWidth>(from[i] + r) : Floats<kWidth>{};
+      }
+      transpose(square);
+#pragma GCC unroll 16
+      for (size_t i = 0; i < kWidth; ++i) store<kWidth>(to + (r + i) * width, square[i]);
+    }
+    for (; r < depth; ++r) {
+      for (size_t i = 0; i < kWidth; ++i) to[r * width + i] = from[i] ? load<1>(from[i] + r) : 0;
+    }
+  }
+
   template <size_t U, class Left>
   static HEMIOLA_INLINE void multiply_panel(const ProductPanel<Left>& panel, size_t width,
                                             size_t m) {

@@ -12,10 +12,28 @@ namespace hemiola {
 
 DenseScale DenseScale::of(std::span<const uint8_t> pixels, uint32_t channels) {
   HEMIOLA_CHECK(channels > 0 && pixels.size() % channels == 0);
+  // Sums for each place in a line of pixels, which the compiler adds up side by side.
+  constexpr size_t kWide = 64, kLines = 4096;  // so many squares fit into 32 bits
+  const size_t line = kWide * channels, whole = pixels.size() / line * line;
+  std::vector<uint64_t> firsts(channels), seconds(channels);
+  for (size_t begin = 0; begin < whole; begin += kLines * line) {
+    for (size_t part = 0; part < line; part += kWide) {
+      uint32_t first[kWide] = {}, second[kWide] = {};
+      for (size_t at = begin + part; at < std::min(whole, begin + kLines * line); at += line) {
+        for (size_t i = 0; i < kWide; ++i) {
+          const uint16_t x = pixels[at + i];
+          first[i] += x, second[i] += static_cast<uint16_t>(x * x);
+        }
+      }
+      for (size_t i = 0; i < kWide; ++i) {
+        firsts[(part + i) % channels] += first[i], seconds[(part + i) % channels] += second[i];
+      }
+    }
+  }
   DenseScale scale;
   for (uint32_t c = 0; c < channels; ++c) {
-    uint64_t first = 0, second = 0;
-    for (size_t i = c; i < pixels.size(); i += channels) {
+    uint64_t first = firsts[c], second = seconds[c];
+    for (size_t i = whole + c; i < pixels.size(); i += channels) {
       first += pixels[i], second += uint64_t{pixels[i]} * pixels[i];
     }
     const auto sum = static_cast<double>(first), squares = static_cast<double>(second);
@@ -64,6 +82,7 @@ void DenseBatches::put(size_t image, std::optional<uint64_t> chance, size_t i,
   const auto first = static_cast<size_t>(std::clamp(moved.right, 0, width));
   const auto last = static_cast<size_t>(std::clamp(width + moved.right, 0, width));
   const uint8_t* pixels = images_.pixels.data() + image * shape_.values();
+  for (size_t at = 0; at < shape_.values(); at += 64) __builtin_prefetch(pixels + at);
   std::vector<uint8_t> turned(moved.flip ? values : 0);
   for (int32_t y = 0; y < height; ++y) {
     float* row = to.row(i, static_cast<size_t>(y));

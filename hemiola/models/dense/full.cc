@@ -8,6 +8,9 @@
 namespace hemiola {
 namespace {
 
+// For so many examples, packing the weights costs more than it saves.
+constexpr size_t kFew = 32;
+
 std::vector<uint32_t> multiples(size_t n, size_t of) {
   std::vector<uint32_t> all(n);
   for (size_t i = 0; i < n; ++i) all[i] = static_cast<uint32_t>(i * of);
@@ -31,9 +34,14 @@ DenseFull::DenseFull(const DenseLayer& layer, const DenseKernels& kernels, size_
 
 void DenseFull::forward(const RowPlaces& weights, const DensePlanes& in, const DensePlanes& out,
                         size_t n) {
-  kernels_.pack(weights, inputs_, outputs_, packed_.data());
-  kernels_.multiply({in.begin(0), by_in_.data(), each_.data()}, n, inputs_, packed_.data(),
-                    outputs_, 1, out.begin(0), outputs_, false);
+  const DenseCells x{in.begin(0), by_in_.data(), each_.data()};
+  if (n <= kFew && !weights.at && outputs_ % kDenseWidest == 0) {
+    kernels_.multiply_unpacked(x, n, inputs_, weights.base, weights.stride, outputs_, out.begin(0),
+                               outputs_);
+  } else {
+    kernels_.pack(weights, inputs_, outputs_, packed_.data());
+    kernels_.multiply(x, n, inputs_, packed_.data(), outputs_, 1, out.begin(0), outputs_, false);
+  }
   const float* bias = weights[inputs_];
   kernels_.add_bias(out.begin(0), n, outputs_, bias, layer_.relu);
 }

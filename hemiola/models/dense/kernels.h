@@ -64,6 +64,11 @@ struct DenseKernels {
   void (*multiply)(const DenseCells& a, size_t m, size_t k, const float* packed, size_t n,
                    float scale, float* c, size_t ld, bool add);
 
+  // c = a * b, where b is not packed: its rows are `apart` floats apart. Packing pays only for
+  // many rows of a. REQUIRES: kDenseWidest divides n.
+  void (*multiply_unpacked)(const DenseCells& a, size_t m, size_t k, const float* b, size_t apart,
+                            size_t n, float* c, size_t ld);
+
   // to[i] = (bytes[i] - mean[i]) * scale[i].
   void (*normalise)(const uint8_t* bytes, const float* mean, const float* scale, size_t n,
                     float* to);

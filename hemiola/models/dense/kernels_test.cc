@@ -84,6 +84,22 @@ TEST_P(DenseKernelsTest, Products_are_what_the_plain_twin_says) {
   }
 }
 
+TEST_P(DenseKernelsTest, Products_without_packing_are_what_the_plain_twin_says) {
+  for (const Shape& s : {Shape{1, 1, 16}, {16, 300, 80}, {7, 513, 128}}) {
+    const Floats a = floats(s.m * s.k, 1), b = floats(s.k * (s.n + 3), 2);
+    std::vector<uint32_t> row, column;
+    for (uint32_t i = 0; i < s.m; ++i) row.push_back(i);
+    for (size_t i = 0; i < s.k; ++i) column.push_back(static_cast<uint32_t>(i * s.m));
+    const auto run = [&](const DenseKernels& kernels) {
+      Floats c = floats(s.m * (s.n + 5), 3);
+      kernels.multiply_unpacked({a.data(), row.data(), column.data()}, s.m, s.k, b.data(), s.n + 3,
+                                s.n, c.data(), s.n + 5);
+      return c;
+    };
+    expect_near(run(fast()), run(DenseKernels::plain), 1e-5);
+  }
+}
+
 TEST_P(DenseKernelsTest, Bytes_biases_masks_and_sums_are_what_the_plain_twin_says) {
   for (const size_t n : {1, 7, 16, 30, 100}) {
     const auto run = [&](const DenseKernels& kernels) {

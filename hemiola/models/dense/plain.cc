@@ -20,19 +20,28 @@ void pack_transposed(const RowPlaces& rows, size_t n, size_t depth, size_t first
   }
 }
 
-void multiply(const DenseCells& a, size_t m, size_t k, const float* packed, size_t n, float scale,
-              float* c, size_t ld, bool add) {
+void product(const DenseCells& a, size_t m, size_t k, const float* b, size_t apart, size_t n,
+             float scale, float* c, size_t ld, bool add) {
   for (size_t i = 0; i < m; ++i) {
     for (size_t j = 0; j < n; ++j) {
       double sum = 0;
       for (size_t r = 0; r < k; ++r) {
-        sum +=
-            static_cast<double>(a.base[a.row[i] + a.column[r]]) * packed[r * dense_rounded(n) + j];
+        sum += static_cast<double>(a.base[a.row[i] + a.column[r]]) * b[r * apart + j];
       }
       float& to = c[i * ld + j];
       to = static_cast<float>((add ? to : 0) + scale * sum);
     }
   }
+}
+
+void multiply(const DenseCells& a, size_t m, size_t k, const float* packed, size_t n, float scale,
+              float* c, size_t ld, bool add) {
+  product(a, m, k, packed, dense_rounded(n), n, scale, c, ld, add);
+}
+
+void multiply_unpacked(const DenseCells& a, size_t m, size_t k, const float* b, size_t apart,
+                       size_t n, float* c, size_t ld) {
+  product(a, m, k, b, apart, n, 1, c, ld, false);
 }
 
 void normalise(const uint8_t* bytes, const float* mean, const float* scale, size_t n, float* to) {
@@ -118,8 +127,9 @@ void update(float* values, float* state, const float* gradient, size_t n, const 
   }
 }
 
-constexpr DenseKernels kKernels = {pack, pack_transposed, multiply, normalise, add_bias,
-                                   mask, add_columns,     pool,     unpool,    update};
+constexpr DenseKernels kKernels = {pack,      pack_transposed, multiply, multiply_unpacked,
+                                   normalise, add_bias,        mask,     add_columns,
+                                   pool,      unpool,          update};
 
 }  // namespace
 

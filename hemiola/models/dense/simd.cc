@@ -37,6 +37,11 @@ void multiply(const DenseCells& a, size_t m, size_t k, const float* packed, size
   Matrix::multiply(Cells{a}, m, k, packed, n, scale, c, ld, add);
 }
 
+void multiply_unpacked(const DenseCells& a, size_t m, size_t k, const float* b, size_t apart,
+                       size_t n, float* c, size_t ld) {
+  Matrix::multiply(Cells{a}, m, k, b, n, 1, c, ld, false, apart);
+}
+
 void normalise(const uint8_t* bytes, const float* mean, const float* scale, size_t n, float* to) {
   for (size_t i = 0; i < n; ++i) to[i] = (static_cast<float>(bytes[i]) - mean[i]) * scale[i];
 }
@@ -274,6 +279,7 @@ void update(float* values, float* state, const float* gradient, size_t n, const 
 constexpr DenseKernels kKernels = {Matrix::pack_rows,
                                    Matrix::pack_columns,
                                    multiply,
+                                   multiply_unpacked,
                                    normalise,
                                    add_bias,
                                    mask,
