@@ -224,13 +224,21 @@ void SoftmaxTask::for_chances(const ExampleRows& set, std::span<const uint32_t> 
 void SoftmaxTask::learn(std::span<const Entry> entries, std::span<const float> slopes, float rate,
                         Latches& latches) const {
   const float length2 = std::inner_product(slopes.begin(), slopes.end(), slopes.begin(), 0.0F);
-  for (const auto [row, value, feature] : entries) {
-    const Feature about = about_[feature];
-    const float x = value * about.per_size;
-    LatchGuard guard(latches, row);
-    const float root = std::sqrt(row[slopes.size()] += x * x * length2);
+  const auto move = [&](const Entry& at, std::span<const float> by) __attribute__((always_inline)) {
+    const Feature about = about_[at.feature];
+    const float x = at.value * about.per_size;
+    const float root = std::sqrt(at.row[by.size()] += x * x * length2);
     const float per = 1 / (root + rate * about.penalty);
-    move_row(row, 1 - rate * about.penalty * per, -rate * x * about.per_size * per, slopes);
+    move_row(at.row, 1 - rate * about.penalty * per, -rate * x * about.per_size * per, by);
+  };
+  // Two classes have one column. Knowing that, the compiler makes a loop of half the time.
+  if (const float slope = slopes[0]; slopes.size() == 1 && !latches.needed()) {
+    for (const Entry& at : entries) move(at, {&slope, 1});
+    return;
+  }
+  for (const Entry& at : entries) {
+    LatchGuard guard(latches, at.row);
+    move(at, slopes);
   }
 }
 
