@@ -42,11 +42,14 @@ Dealer::Dealer(std::shared_ptr<const BlockPlan> plan, uint32_t workers, uint32_t
     : plan_(std::move(plan)),
       plan_hash_(hash_of(*plan_)),
       workers_per_node_(workers_per_node),
+      nodes_((workers + workers_per_node - 1) / workers_per_node),
       agenda_(std::move(agenda)),
       hands_(workers) {
   const auto& blocks = plan_->blocks;
   const bool grid = !blocks.empty() && blocks.front().row_group != BlockSpec::kNoGroup;
-  if (grid) grid_.emplace(*plan_, (workers + workers_per_node - 1) / workers_per_node);
+  if (grid) grid_.emplace(*plan_, nodes_);
+  // Changes of workers that share a column add up. With 64 on 5 columns they diverge.
+  at_work_ = grid && nodes_ > 1 ? std::max<size_t>(grid_->columns(), 4) : workers;
 }
 
 Dealer::Left& Dealer::left_of(uint32_t pass, uint64_t seed) {
@@ -62,12 +65,25 @@ Dealer::Left& Dealer::left_of(uint32_t pass, uint64_t seed) {
   std::vector<uint32_t> order =
       deal_order(static_cast<uint32_t>(plan_->blocks.size()), seed, pass, plan_->in_order);
   if (pass == agenda_.pass()) std::erase_if(order, [&](uint32_t b) { return agenda_.has(b); });
+  left.blocks = order.size();
   if (grid_) {
     left.in_grid = grid_->begin(order, mix(seed, pass));
   } else {
-    left.in_order.assign(order.begin(), order.end());
+    left.by_node.resize(plan_->in_order ? 1 : nodes_);
+    for (const uint32_t b : order) left.by_node[b % left.by_node.size()].push_back(b);
   }
   return left;
+}
+
+uint32_t Dealer::Left::take(NodeId node) {
+  auto& own = by_node[node.value % by_node.size()];
+  if (own.empty()) {
+    auto& most = *std::ranges::max_element(by_node, {}, [](auto& of) { return of.size(); });
+    own.push_back(most.back()), most.pop_back();
+  }
+  const uint32_t block = own.front();
+  own.pop_front();
+  return block;
 }
 
 std::optional<uint32_t> Dealer::next(WorkerId worker, uint32_t pass, uint64_t seed,
@@ -85,10 +101,9 @@ std::optional<uint32_t> Dealer::next(WorkerId worker, uint32_t pass, uint64_t se
     forget_old_passes();
   }
   Left& left = left_of(pass, seed);
-  if (left.blocks() == 0) return std::nullopt;
+  if (left.blocks == 0 || worker.value >= at_work_) return std::nullopt;
   if (!grid_) {
-    hand.last = left.in_order.front();
-    left.in_order.pop_front();
+    hand.last = left.take(node);
   } else {
     // What the worker has is in nobody's way but others'.
     for (const uint32_t b : hand.blocks) grid_->end_use(b);
@@ -99,6 +114,7 @@ std::optional<uint32_t> Dealer::next(WorkerId worker, uint32_t pass, uint64_t se
     grid_->use(*taken, node);
     hand.last = taken;
   }
+  --left.blocks;
   hand.blocks.push_back(*hand.last);
   return hand.last;
 }
@@ -109,9 +125,11 @@ std::vector<uint32_t> Dealer::several(WorkerId worker, uint32_t pass, uint64_t s
   while (const auto block = next(worker, pass, seed, holds++)) {
     blocks.push_back(*block);
     // In a grid the blocks of one worker keep others from their rows.
-    const size_t left = left_.at(pass).blocks();
+    const size_t left = left_.at(pass).blocks;
     const size_t spare = grid_ ? std::min(left / 2, grid_->rows()) : left;
-    if (blocks.size() >= std::min<size_t>(most, spare / hands_.size() / 2)) break;
+    const size_t least = grid_ ? 1 : most / 8;  // to wait for fewer costs less than to ask again
+    if (blocks.size() >= std::clamp<size_t>(spare / hands_.size() / 2, least, std::max(most, 1U)))
+      break;
   }
   return blocks;
 }
@@ -121,7 +139,7 @@ NumberSet Dealer::away(uint32_t pass) const {
   const auto workers = static_cast<uint32_t>(hands_.size());
   NumberSet away(workers);
   for (uint32_t w = 0; w < workers; ++w) away.add(w / workers_per_node_);
-  for (uint32_t w = 0; w < workers; ++w) {
+  for (uint32_t w = 0; w < workers && w < at_work_; ++w) {
     const Hand& hand = hands_[w];
     if (hand.pass < pass || (hand.pass == pass && !hand.over)) away.remove(w / workers_per_node_);
   }
@@ -130,7 +148,7 @@ NumberSet Dealer::away(uint32_t pass) const {
 
 bool Dealer::any_left(uint32_t pass) const {
   const auto at = left_.find(pass);
-  if (at != left_.end()) return at->second.blocks() > 0;
+  if (at != left_.end()) return at->second.blocks > 0;
   return pass != agenda_.pass() || agenda_.done().size() < plan_->blocks.size();
 }
 

@@ -1,8 +1,10 @@
 // Which worker works on which block of the training data, and when.
 //
 // Dynamic: a worker that asks gets the best of the blocks left, so slow workers do fewer. Where
-// blocks share rows, cluster/grid.h says which is best; else it is the next one. No worker idles
-// while blocks are left.
+// blocks share rows, cluster/grid.h says which is best. Else block b stays with node b mod N, which
+// so reads only its part of the data; a node that has done its own takes the last of another.
+// A plan `in_order` is dealt in its order. No worker idles while blocks are left, but in a grid
+// that has too few columns for all, or on a node that rests.
 // Fixed: block b belongs to worker b mod P, in an order that depends on the pass.
 //
 // Invariant: each pass deals each block exactly once, but none that was done before.
@@ -61,9 +63,11 @@ class Dealer {
   };
   // The blocks of a pass that are left.
   struct Left {
-    std::deque<uint32_t> in_order;
+    std::vector<std::deque<uint32_t>> by_node;
     std::optional<Grid::Left> in_grid;
-    size_t blocks() const { return in_grid ? in_grid->blocks() : in_order.size(); }
+    size_t blocks = 0;
+
+    uint32_t take(NodeId node);
   };
 
   NumberSet away(uint32_t pass) const;
@@ -72,7 +76,8 @@ class Dealer {
 
   std::shared_ptr<const BlockPlan> plan_;
   uint64_t plan_hash_;
-  uint32_t workers_per_node_;
+  uint32_t workers_per_node_, nodes_;
+  size_t at_work_ = 0;  // so many workers get blocks
   Agenda agenda_;
   std::optional<Grid> grid_;
   std::vector<Hand> hands_;        // by worker

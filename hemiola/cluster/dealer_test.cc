@@ -145,6 +145,30 @@ TEST(Dealer, Blocks_without_groups_go_in_shuffled_order_that_depends_on_seed_and
   EXPECT_NE(order(1, 0), order(2, 0));
 }
 
+TEST(Dealer, No_more_workers_get_blocks_of_a_grid_than_it_has_columns) {
+  for (uint64_t seed = 1; seed <= 20; ++seed) {
+    Dealer dealer(grid(32, 5), 32, 1 + seed % 2);
+    const auto deal = [&](WorkerId worker, uint32_t pass) {
+      const auto block = dealer.next(worker, pass, seed);
+      EXPECT_TRUE(!block || worker.value < 5);
+      return block;
+    };
+    EXPECT_EQ(play(deal, 32 * 5, 32, 6, seed), "");
+  }
+}
+
+TEST(Dealer, Blocks_stay_with_their_node_unless_that_is_slow) {
+  Dealer dealer(loose(60), 6, 2);
+  for (uint32_t turn = 0; turn < 2 * 60; ++turn) {
+    const WorkerId worker{turn % 6};
+    EXPECT_EQ(*dealer.next(worker, turn / 60, 1) % 3, worker.value / 2);
+  }
+  for (uint32_t turn = 0; turn < 60; ++turn) {
+    EXPECT_EQ(dealer.next(WorkerId{0}, 2, 1).value() % 3 == 0, turn < 20);
+  }
+  EXPECT_FALSE(dealer.any_left(2));
+}
+
 TEST(Dealer, Blocks_of_a_plan_in_order_are_dealt_and_shared_out_in_order) {
   BlockPlan plan = *loose(50);
   plan.in_order = true;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <numeric>
+#include <ranges>
 #include <tuple>
 
 #include "hemiola/core/check.h"
@@ -14,6 +15,7 @@ namespace {
 // A column that nodes have to use one after the other for this part of what is left of the pass
 // goes before all others.
 constexpr double kUrgent = 0.7;
+constexpr uint32_t kLongestRest = 8;
 
 }  // namespace
 
@@ -21,7 +23,8 @@ Grid::Grid(const BlockPlan& plan, uint32_t nodes)
     : keeps_(nodes > 1 ? kColumns : kRows),
       changes_(1 - keeps_),
       cells_(plan.blocks.size()),
-      done_(nodes) {
+      done_(nodes),
+      rests_(nodes) {
   // An empty block is one too.
   for (const BlockSpec& block : plan.blocks) examples_.push_back(block.examples + 1.0);
   for (const uint32_t side : {kRows, kColumns}) {
@@ -66,10 +69,18 @@ void Grid::Side::move(uint32_t group, uint32_t to) {
 
 Grid::Left Grid::begin(const std::vector<uint32_t>& blocks, uint64_t seed) {
   if (over_) share_rows();
+  for (uint32_t n = 0; n < rests_.size(); ++n) {
+    Rest& rest = rests_[n];
+    if (rest.left > 0) {
+      --rest.left;
+    } else if (over_) {
+      const bool has_rows = std::ranges::count(sides_[kRows].node, n) > 0;
+      rest.left = rest.last = has_rows ? 0 : std::clamp(2 * rest.last, 1U, kLongestRest);
+    }
+  }
   over_ = false;
   done_.assign(done_.size(), 0);
   Left left;
-  left.blocks_ = static_cast<uint32_t>(blocks.size());
   for (const uint32_t b : blocks) left.all_ += examples_[b];
   Random random(seed);
   for (const uint32_t side : {kRows, kColumns}) {
@@ -138,39 +149,40 @@ std::optional<Grid::Cell> Grid::choose_free(const Left& left, NodeId node, const
   return cell(*best, *fullest(left, *best, near));
 }
 
-// Rows follow the nodes' speeds, as far as whole rows can. REQUIRES: no block is in use.
+// Rows go from the node that would end last to the one that would then end first, as long as the
+// pass gets shorter. REQUIRES: no block is in use.
 void Grid::share_rows() {
   Side& rows = sides_[kRows];
-  const double done = std::accumulate(done_.begin(), done_.end(), 0.0);
-  const double all = std::accumulate(rows.examples.begin(), rows.examples.end(), 0.0);
-  if (done == 0) return;
-  std::vector<double> surplus;  // by node
-  for (const double of_node : done_) surplus.push_back(-all * of_node / done);
-  for (uint32_t r = 0; r < rows.node.size(); ++r) surplus[rows.node[r]] += rows.examples[r];
+  std::vector<double> load(done_.size());
+  for (uint32_t r = 0; r < rows.node.size(); ++r) load[rows.node[r]] += rows.examples[r];
+  const auto end = [&](uint32_t n, double more) { return (load[n] + more) / (done_[n] + 1e-9); };
+  const auto nodes = std::views::iota(0U, static_cast<uint32_t>(load.size()));
   for (;;) {
-    const auto most = std::max_element(surplus.begin(), surplus.end());
-    const auto least = std::min_element(surplus.begin(), surplus.end());
-    const double gap = *most - *least;
-    std::optional<uint32_t> best;  // the row that is nearest to half the gap
-    const auto off = [&](uint32_t row) { return std::abs(rows.examples[row] - gap / 2); };
-    rows.at[static_cast<size_t>(most - surplus.begin())].each([&](uint32_t row) {
-      if (!best || off(row) < off(*best)) best = row;
+    const uint32_t from = std::ranges::max(nodes, {}, [&](uint32_t n) { return end(n, 0); });
+    uint32_t row = UINT32_MAX;  // its smallest
+    rows.at[from].each([&](uint32_t r) {
+      if (row == UINT32_MAX || rows.examples[r] < rows.examples[row]) row = r;
     });
-    if (!best || rows.examples[*best] >= gap) return;
-    rows.move(*best, static_cast<uint32_t>(least - surplus.begin()));
-    *most -= rows.examples[*best], *least += rows.examples[*best];
+    const double examples = rows.examples[row];
+    const uint32_t to = std::ranges::min(nodes, {}, [&](uint32_t n) { return end(n, examples); });
+    if (end(to, examples) >= end(from, 0)) return;
+    rows.move(row, to);
+    load[from] -= examples, load[to] += examples;
   }
 }
 
-// Rows of nodes that have many blocks left, or no longer work. For the last few blocks it is not
-// worth to move rows.
-NumberSet Grid::rows_to_take(const Left& left, const NumberSet& away, double many) const {
+// Rows of nodes that no longer work, and of those that have many blocks left and have done less
+// than `slower_than`. For the last few blocks it is not worth to move rows.
+NumberSet Grid::rows_to_take(const Left& left, const NumberSet& away, double slower_than) const {
   const Side& rows = sides_[kRows];
+  const double few = std::accumulate(rows.examples.begin(), rows.examples.end(), 0.0) /
+                     static_cast<double>(done_.size()) / 16;
   NumberSet all(static_cast<uint32_t>(rows.node.size()));
   for (uint32_t n = 0; n < rows.at.size(); ++n) {
     double examples = 0;
     rows.at[n].each([&](uint32_t row) { examples += left.examples_[kRows][row]; });
-    if (examples > many || away.has(n)) rows.at[n].each([&](uint32_t row) { all.add(row); });
+    if (!away.has(n) && (examples <= few || done_[n] >= slower_than)) continue;
+    rows.at[n].each([&](uint32_t row) { all.add(row); });
   }
   return all;
 }
@@ -199,12 +211,14 @@ std::optional<Grid::Cell> Grid::choose(const Left& left, NodeId node, std::optio
   if (const auto cell = choose_free(left, node, sides_[changes_].at[node.value], last)) return cell;
   if (const auto cell = choose_shared(left, here)) return cell;
   if (done_.size() == 1) return std::nullopt;
-  over_ = true;
-  const double all =
-      std::accumulate(sides_[kRows].examples.begin(), sides_[kRows].examples.end(), 0.0);
-  const double few = all / static_cast<double>(done_.size()) / 16;
-  const auto cell = choose_free(left, node, rows_to_take(left, away, few), last);
-  return cell ? cell : choose_shared(left, rows_to_take(left, away, left.all_));
+  // A slow node takes nothing of a fast one, but to show its speed. A fast one also takes a row
+  // that a slower one is using.
+  const double own = done_[node.value];
+  over_ = over_ || own > 0;
+  const bool tries = own == 0 && rests_[node.value].left == 0;
+  const auto cell =
+      choose_free(left, node, rows_to_take(left, away, tries ? HUGE_VAL : 2 * own), last);
+  return cell ? cell : choose_shared(left, rows_to_take(left, away, 0.8 * own));
 }
 
 std::optional<uint32_t> Grid::take(Left& left, NodeId node, std::optional<uint32_t> last,
@@ -214,7 +228,6 @@ std::optional<uint32_t> Grid::take(Left& left, NodeId node, std::optional<uint32
   const uint32_t block =
       block_at_[(*cell)[kRows] * sides_[kColumns].node.size() + (*cell)[kColumns]];
   if (!over_) done_[node.value] += examples_[block];
-  --left.blocks_;
   left.all_ -= examples_[block];
   for (const uint32_t side : {kRows, kColumns}) {
     left.across_[side][(*cell)[side]].remove((*cell)[1 - side]);

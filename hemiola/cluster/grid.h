@@ -5,7 +5,8 @@
 // places: a group is at the node that used it last. Between nodes a worker keeps its column, the
 // smaller group, and takes it through all rows that are at its node. So rows stay where they are,
 // and a column visits each node once in a pass. A node that has no blocks left takes rows of one
-// that has many; the next pass begins with rows for each node's speed. In one process a worker
+// that has many; the next pass begins with rows for each node's speed. A node that is too slow for
+// one row rests for 1, 2, 4 and then 8 passes, and tries again between. In one process a worker
 // keeps its row, which is then warm in the caches.
 #pragma once
 
@@ -59,15 +60,11 @@ class Grid {
   // REQUIRES: each block has a row group and a column group, and no two blocks have the same ones.
   Grid(const BlockPlan& plan, uint32_t nodes);
   size_t rows() const { return sides_[kRows].node.size(); }
+  size_t columns() const { return sides_[kColumns].node.size(); }
 
   // The blocks of a pass that are not dealt yet.
   class Left {
-   public:
-    uint32_t blocks() const { return blocks_; }
-
-   private:
     friend class Grid;
-    uint32_t blocks_ = 0;
     BySide<std::vector<NumberSet>> across_;   // by group: those of the other side
     BySide<std::vector<double>> examples_;    // by group
     double all_ = 0;                          // examples
@@ -102,7 +99,7 @@ class Grid {
                              const NumberSet& away);
   std::optional<Cell> choose_free(const Left& left, NodeId node, const NumberSet& near,
                                   std::optional<uint32_t> last) const;
-  NumberSet rows_to_take(const Left& left, const NumberSet& away, double many) const;
+  NumberSet rows_to_take(const Left& left, const NumberSet& away, double slower_than) const;
   std::optional<Cell> choose_shared(const Left& left, const NumberSet& near) const;
   bool needed_where_it_is(const Left& left, uint32_t group) const;
 
@@ -114,6 +111,10 @@ class Grid {
   // In this pass: examples by node, until the first node had done all of its own.
   std::vector<double> done_;
   bool over_ = false;
+  struct Rest {
+    uint32_t left = 0, last = 0;  // passes
+  };
+  std::vector<Rest> rests_;  // by node
 };
 
 }  // namespace hemiola

@@ -42,7 +42,9 @@ Moves play(uint32_t users, uint32_t items, const std::vector<double>& speeds, in
   Moves moves;
   for (int pass = 0; pass < passes; ++pass) {
     moves = {.blocks = std::vector<size_t>(nodes)};
-    for (auto left = grid.begin(all, static_cast<uint64_t>(pass)); left.blocks() > 0;) {
+    auto left = grid.begin(all, static_cast<uint64_t>(pass));
+    busy.assign(nodes, 0);
+    for (size_t dealt = 0; dealt < all.size();) {
       const auto n =
           static_cast<uint32_t>(std::min_element(busy.begin(), busy.end()) - busy.begin());
       busy[n] += 1 / speeds[n];
@@ -57,7 +59,7 @@ Moves play(uint32_t users, uint32_t items, const std::vector<double>& speeds, in
       const BlockSpec& block = plan.blocks[own.back()];
       moves.users += std::exchange(at[block.row_group], n) != n;
       moves.items += std::exchange(at[block.column_group], n) != n;
-      ++moves.blocks[n];
+      ++moves.blocks[n], ++dealt;
       for (uint32_t other = 0; other < nodes; ++other) {
         moves.shared +=
             other != n && std::any_of(hand[other].begin(), hand[other].end(), [&](uint32_t b) {
@@ -86,7 +88,18 @@ TEST(Grid, Users_stay_and_items_visit_each_node_about_once) {
 
 TEST(Grid, A_slow_node_gets_fewer_blocks) {
   const Moves moves = play(21, 21, {1, 1, 1, 0.25}, 3);
-  EXPECT_NEAR(static_cast<double>(moves.blocks[3]), 441 * 0.25 / 3.25, 10);
+  EXPECT_EQ(moves.blocks[3], 21U);  // a second row would take longer than 7 take the others
+  EXPECT_LE(std::ranges::max(moves.blocks), 7U * 21);
+}
+
+TEST(Grid, A_node_that_is_too_slow_for_one_row_rests_ever_longer_and_tries_again) {
+  std::vector<int> worked;
+  for (int passes = 1; passes <= 20; ++passes) {
+    const size_t blocks = play(8, 13, {1, 1, 1, 0.05}, passes).blocks[3];
+    EXPECT_LE(blocks, 3U);  // of 13 in a row: the others take the rest
+    if (blocks > 0) worked.push_back(passes);
+  }
+  EXPECT_EQ(worked, (std::vector{1, 3, 6, 11, 20}));
 }
 
 TEST(Grid, Blocks_that_share_groups_come_when_no_others_are_left) {
@@ -98,7 +111,6 @@ TEST(Grid, Blocks_that_share_groups_come_when_no_others_are_left) {
   EXPECT_EQ(grid.take(left, NodeId{1}, {}, NumberSet(2)), 2U);
   EXPECT_EQ(grid.take(left, NodeId{1}, {}, NumberSet(2)), std::nullopt);  // soon done by node 0
   EXPECT_EQ(grid.take(left, NodeId{0}, {}, NumberSet(2)), 1U);
-  EXPECT_EQ(left.blocks(), 0U);
 }
 
 }  // namespace
