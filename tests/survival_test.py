@@ -61,6 +61,18 @@ def test_a_leader_that_is_killed_before_all_have_met_is_started_again_where_they
         end(run)
 
 
+@pytest.mark.parametrize("node", [0, 2])
+def test_a_node_that_is_asked_to_leave_before_all_have_met_holds_nobody_up(hemiola, node):
+    run = hemiola.start("train", hemiola.job, *SLOW[2:], "--nodes=3", "sync.scheme=async")
+    try:
+        wait_until(lambda: len(nodes_of(run.pid)) > node)
+        os.kill(nodes_of(run.pid)[node], signal.SIGTERM)
+        said = run.communicate(timeout=45)[1]
+        assert run.returncode == 0, said
+    finally:
+        end(run)
+
+
 def test_a_frozen_node_is_left_behind_and_told_so_when_it_wakes(hemiola, undisturbed):
     run = hemiola.start("train", hemiola.job, *SLOW, "sync.scheme=bsp")
     frozen = None

@@ -255,7 +255,12 @@ class Launcher {
     return said;
   }
 
+  // A job begins only with all its nodes.
+  bool waits_for_all() { return job_.survives() && !is_over() && !places_.job_has_begun(); }
+
   DeskAnswer leave(const DeskRequest& request) {
+    if (waits_for_all())
+      return {false, "the nodes have not met yet; ask again when the job runs\n"};
     std::vector<uint32_t> stay;
     for (uint32_t n = 0; n < job_.most_nodes(); ++n) {
       if (running(n) && !leaving_.contains(n)) stay.push_back(n);
@@ -286,6 +291,7 @@ class Launcher {
   }
 
   void ended(const Process& p) {
+    if (p.exited_with(kLeftStatus) && waits_for_all()) return lost_node(p);
     any_left_ = any_left_ || (p.exited_with(kLeftStatus) && !interrupted_);
     if (p.ended_by_us() || p.exited_with(kLeftStatus)) return;
     if (p.well()) return job_done(p.exited_with(kEarlyStatus));
