@@ -128,8 +128,9 @@ void complete(Settings& settings, Model& model, Job& job) {
     throw UserError("`data.train` is missing: " + is_text(kind) +
                     ", so it names the file to train on");
   }
-  const bool names_tables = std::any_of(job.named.begin(), job.named.end(), [](const auto& named) {
-    return is_of_tables(named.key) && named.text != "auto";
+  const bool names_tables = std::any_of(job.named.begin(), job.named.end(), [&](const auto& named) {
+    const bool of_lend_too = named.key == "sync.copies" && model.lends();
+    return is_of_tables(named.key) && named.text != "auto" && !of_lend_too;
   });
   complete(job.sync, {job.cluster.nodes, job.survives(), model.can_average(), model.is_dense(),
                       model.lends(), job.model_name, names_tables});

@@ -41,10 +41,13 @@ TEST(Sync, Several_nodes_change_the_default_scheme) {
 
 TEST(Sync, Settings_of_tables_ask_for_tables) {
   for (const char* setting :
-       {"sync.placement=intent", "sync.placement=static", "sync.copies=1", "sync.sampling=local",
+       {"sync.placement=intent", "sync.placement=static", "sync.sampling=local",
         "sync.tables.factors=bsp", "sync.compress=bf16"}) {
     EXPECT_EQ(made({"cluster.nodes=4", setting}).text("sync.scheme"), "essp(3)") << setting;
   }
+  EXPECT_EQ(made({"cluster.nodes=4", "sync.copies=2"}).text("sync.scheme"), "lend");
+  EXPECT_EQ(made({"cluster.nodes=4", "sync.copies=1", "model.kind=linear"}).text("sync.scheme"),
+            "essp(3)");
 }
 
 TEST(Sync, Strict_is_a_kind_of_bsp) {
