@@ -333,8 +333,16 @@ void Node::start_workers() {
     seats_.push_back(std::make_unique<Seat>(*this, WorkerId{first_worker_.value + i}));
   }
   live_workers_ = workers_;
-  for (auto& seat : seats_) {
-    seat->thread = std::thread([this, &seat = *seat] { run_worker(seat); });
+  for (uint32_t i = 0; i < workers_; ++i) {
+    try {
+      seats_[i]->thread = std::thread([this, &seat = *seats_[i]] { run_worker(seat); });
+    } catch (const std::exception& error) {
+      live_workers_ -= workers_ - i;
+      seats_.resize(i);
+      throw UserError("cannot start worker " + std::to_string(i + 1) + " of " +
+                      std::to_string(workers_) + " (" + error.what() +
+                      "); take fewer workers, or raise `ulimit -u` and `ulimit -v`");
+    }
   }
 }
 
