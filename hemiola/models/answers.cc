@@ -154,16 +154,21 @@ std::unique_ptr<Model> learnt_model(const ModelReader& model, DataOptions& data)
 
 std::vector<Answer> best_rows(std::span<const float> scores, uint32_t first, uint32_t top,
                               const RowLabels& labels, std::span<const float> shown) {
-  std::vector<uint32_t> order(scores.size());
-  std::iota(order.begin(), order.end(), 0U);
-  const size_t count = std::min<size_t>(top, order.size());
-  const auto score = [&](uint32_t i) { return std::isnan(scores[i]) ? kLeftOut : scores[i]; };
-  std::partial_sort(
-      order.begin(), order.begin() + static_cast<ptrdiff_t>(count), order.end(),
-      [&](uint32_t a, uint32_t b) { return std::pair(-score(a), a) < std::pair(-score(b), b); });
+  std::vector<std::pair<float, uint32_t>> best;  // a heap: minus the score, and the place
+  float least = kLeftOut;
+  for (uint32_t i = 0; i < scores.size() && top > 0; ++i) {
+    while (i + 4 < scores.size() && !((scores[i] > least) | (scores[i + 1] > least) |
+                                      (scores[i + 2] > least) | (scores[i + 3] > least)))
+      i += 4;
+    if (!(scores[i] > least)) continue;
+    if (best.size() == top) std::ranges::pop_heap(best), best.pop_back();
+    best.emplace_back(-scores[i], i), std::ranges::push_heap(best);
+    if (best.size() == top) least = -best.front().first;
+  }
+  std::ranges::sort_heap(best);
   std::vector<Answer> answers;
-  for (size_t i = 0; i < count && score(order[i]) != kLeftOut; ++i) {
-    answers.push_back({labels.label(first + order[i]), (shown.empty() ? scores : shown)[order[i]]});
+  for (const auto& [_, i] : best) {
+    answers.push_back({labels.label(first + i), (shown.empty() ? scores : shown)[i]});
   }
   return answers;
 }

@@ -6,12 +6,16 @@
 #include <utility>
 
 #include "hemiola/core/check.h"
+#include "hemiola/core/memory/arena.h"
 #include "hemiola/data/files/number.h"
+#include "hemiola/kernels/vec.h"
+#include "hemiola/models/ranking/kernels.h"
 
 namespace hemiola {
 namespace {
 
 constexpr size_t kPairsInPart = 1 << 16;
+constexpr size_t kMostScores = 1 << 23;  // of users who are served together
 
 // What a rating that is better by its deviation adds to the logarithm of the chance that an item is
 // taken. docs/ranking.md has what it does.
@@ -46,10 +50,8 @@ std::vector<UserItem> known_to(const std::string& model, const RatingsSplit& rat
   return pairs;
 }
 
-UserItems::UserItems(const ModelReader& model, const char* measure, Score score, double unit)
-    : measure_(measure),
-      score_(std::move(score)),
-      unit_(unit),
+UserItems::UserItems(const ModelReader& model, std::optional<Stars> stars)
+    : stars_(stars),
       labels_(model, model.table("factors")),
       rows_(model.values(model.table("factors"))),
       known_(model.known()),
@@ -62,6 +64,21 @@ UserItems::UserItems(const ModelReader& model, const char* measure, Score score,
   };
   kept_users_ = users_ - kept("kept_users");
   kept_items_ = rows_.rows - users_ - kept("kept_items");
+  for (uint32_t i = 0; i < rows_.rows - users_; ++i) {
+    if (!knows_item(i)) unknown_items_.push_back(i);
+  }
+}
+
+float UserItems::score_of(uint32_t who, uint32_t what) const {
+  const float product =
+      vec().dot(rows_.row(who).data(), rows_.row(users_ + what).data(), factors());
+  return stars_ ? rating_of(who, what, product) : product;
+}
+
+float UserItems::rating_of(uint32_t who, uint32_t what, float product) const {
+  const double both =
+      stars_->biases ? double{rows_.row(who).back()} + rows_.row(users_ + what).back() : 0;
+  return static_cast<float>(stars_->mean + stars_->unit * (both + product));
 }
 
 uint32_t UserItems::user(const std::string& name) const {
@@ -82,34 +99,75 @@ std::string UserItems::near(const std::string& kind, const std::string& name) co
   return there || is_number(name) ? "" : labels_.near(kind + name);
 }
 
-std::vector<Answer> UserItems::answer(std::span<const std::string> parts, uint32_t top) {
-  const uint32_t who = user(parts[0]);
-  if (who == Dictionary::kNone)
-    throw UserError(unknown("user", parts[0]) + near("user ", parts[0]));
-  if (parts.size() == 2) {
-    const uint32_t what = item(parts[1]);
-    if (what == Dictionary::kNone)
-      throw UserError(unknown("item", parts[1]) + near("item ", parts[1]));
-    return {{labels_.label(users_ + what), score_of(who, what)}};
-  }
-  return recommend(who, parts[0], top);
+uint32_t UserItems::known_user(const std::string& name) const {
+  const uint32_t who = user(name);
+  if (who == Dictionary::kNone) throw UserError(unknown("user", name) + near("user ", name));
+  return who;
 }
 
-std::vector<Answer> UserItems::recommend(uint32_t who, const std::string& name, uint32_t top) {
-  std::vector<float> scores(rows_.rows - users_, kLeftOut);
-  for (uint32_t i = 0; i < scores.size(); ++i) {
-    if (knows_item(i)) scores[i] = score_of(who, i);
+std::vector<Answer> UserItems::answer(std::span<const std::string> parts, uint32_t top) {
+  if (parts.size() == 1) return recommend(parts, top)[0];
+  const uint32_t who = known_user(parts[0]), what = item(parts[1]);
+  if (what == Dictionary::kNone)
+    throw UserError(unknown("item", parts[1]) + near("item ", parts[1]));
+  return {{labels_.label(users_ + what), score_of(who, what)}};
+}
+
+float UserItems::score(const std::string& user_name, const std::string& item_name) const {
+  const uint32_t who = user(user_name), what = item(item_name);
+  const bool known = who != Dictionary::kNone && what != Dictionary::kNone;
+  return known ? score_of(who, what) : std::numeric_limits<float>::quiet_NaN();
+}
+
+std::vector<std::vector<Answer>> UserItems::recommend(std::span<const std::string> names,
+                                                      uint32_t top) {
+  const size_t items = rows_.rows - users_;
+  const size_t at_once = std::min(names.size(), std::clamp<size_t>(kMostScores / items, 1, 24));
+  std::vector<float> scores(at_once * items);
+  std::vector<std::vector<Answer>> all;
+  while (all.size() < names.size()) {
+    const auto some = names.subspan(all.size(), std::min(at_once, names.size() - all.size()));
+    std::vector<float*> users;
+    for (const std::string& name : some) users.push_back(rows_.row(known_user(name)).data());
+    products(users, scores);
+    for (size_t u = 0; u < some.size(); ++u) {
+      all.push_back(best(some[u], std::span(scores).subspan(u * items, items), top));
+    }
   }
+  return all;
+}
+
+// With all items, user after user.
+void UserItems::products(std::span<float* const> users, std::span<float> out) const {
+  const size_t items = rows_.rows - users_;
+  const Arena<float> room(kRankedAtOnce * factors()), part(kRankedAtOnce * users.size());
+  float* at[kRankedAtOnce];
+  for (uint32_t first = 0; first < items; first += kRankedAtOnce) {
+    const size_t n = std::min(kRankedAtOnce, items - first);
+    for (uint32_t i = 0; i < n; ++i) at[i] = rows_.row(users_ + first + i).data();
+    kernels_for<RankingKernels>().score_all(users.data(), users.size(), at, n, factors(),
+                                            room.data(), part.data());
+    for (size_t u = 0; u < users.size(); ++u) {
+      std::copy_n(&part[u * kRankedAtOnce], n, &out[u * items + first]);
+    }
+  }
+}
+
+std::vector<Answer> UserItems::best(const std::string& name, std::span<float> scores,
+                                    uint32_t top) {
+  const uint32_t who = user(name);
+  for (uint32_t i = 0; stars_ && i < scores.size(); ++i) scores[i] = rating_of(who, i, scores[i]);
+  for (const uint32_t i : unknown_items_) scores[i] = kLeftOut;
   const std::vector<uint32_t> taken = known_.of(who);
   for (const uint32_t i : taken) {
     if (i < scores.size()) scores[i] = kLeftOut;
   }
   const uint32_t same = item(name);
   if (same != Dictionary::kNone && is_same(name)) scores[same] = kLeftOut;
-  if (unit_ <= 0 || !known_.there()) return best_rows(scores, users_, top, labels_);
+  if (!stars_ || !known_.there()) return best_rows(scores, users_, top, labels_);
   if (!takers_) takers_.emplace(known_, static_cast<uint32_t>(scores.size()));
   std::vector<float> order = takers_->log_chances(who, taken);
-  const auto liking = static_cast<float>(kLiking / unit_);
+  const auto liking = static_cast<float>(kLiking / stars_->unit);
   for (size_t i = 0; i < order.size(); ++i) order[i] += liking * scores[i];
   return best_rows(order, users_, top, labels_, scores);
 }
@@ -162,7 +220,7 @@ Ratings UserItems::score(const ColumnNames& columns, const ScoreRequest& request
       request.path, {.columns = columns, .clicks = true, .to_score = true}, request.run);
   const Gaps gaps = std::move(*file.skipped.gaps);
   const ScoreRequest wanted = with_gaps(request, gaps);
-  const ScoreLines lines({measure_}, wanted.json);
+  const ScoreLines lines({measure()}, wanted.json);
   if (file.heading) wanted.write(lines.heading());
   Ratings pairs = read(std::move(file), scored);
   const auto sums = write_scores(

@@ -2,7 +2,6 @@
 // then one for each item, and a score follows from two rows.
 #pragma once
 
-#include <functional>
 #include <optional>
 #include <span>
 #include <string>
@@ -22,16 +21,26 @@ std::vector<UserItem> known_to(const std::string& model, const RatingsSplit& rat
 
 class UserItems : public Answerer {
  public:
-  using Score = std::function<float(std::span<const float> user, std::span<const float> item)>;
+  // rating = mean + unit * (the product of two rows + their biases, which are their last values).
+  // A rating does not say whether people take an item at all, so the order of the best items
+  // depends on both.
+  struct Stars {
+    double mean = 0, unit = 1;
+    bool biases = false;
+  };
 
-  // `measure`: what a score is. `unit`: if scores are ratings, their usual deviation. A rating does
-  // not say whether people take an item at all, so the order of the best items depends on both.
-  UserItems(const ModelReader& model, const char* measure, Score score, double unit = 0);
+  // Without `stars` a score is the product.
+  explicit UserItems(const ModelReader& model, std::optional<Stars> stars = {});
 
-  const char* measure() const override { return measure_; }
+  const char* measure() const override { return stars_ ? "rating" : "score"; }
   // A user: the best items, without those that the user is known to have rated or clicked, and
   // without the user: items may be users too, such as friends. A user and an item: their score.
   std::vector<Answer> answer(std::span<const std::string> parts, uint32_t top) override;
+
+  // The best items of each user; several times faster than one by one.
+  std::vector<std::vector<Answer>> recommend(std::span<const std::string> users, uint32_t top);
+  // NaN if one of them is unknown.
+  float score(const std::string& user, const std::string& item) const;
 
   // Writes the score of each line of a file. The quality is that of the scores as guesses of the
   // ratings. `columns`: those of the training data. Returns the users and items as they are
@@ -54,22 +63,23 @@ class UserItems : public Answerer {
   uint32_t user(const std::string& name) const;
   uint32_t item(const std::string& name) const;
   std::string near(const std::string& kind, const std::string& name) const;
-  std::vector<Answer> recommend(uint32_t user, const std::string& name, uint32_t top);
+  uint32_t known_user(const std::string& name) const;  // throws UserError
+  void products(std::span<float* const> users, std::span<float> out) const;
+  std::vector<Answer> best(const std::string& name, std::span<float> scores, uint32_t top);
   bool is_same(const std::string& name);
   bool users_are_items() const;
-  float score_of(uint32_t user, uint32_t item) const {
-    return score_(rows_.row(user), rows_.row(users_ + item));
-  }
+  size_t factors() const { return rows_.columns - (stars_ && stars_->biases); }
+  float score_of(uint32_t user, uint32_t item) const;
+  float rating_of(uint32_t user, uint32_t item, float product) const;
 
-  const char* const measure_;
-  const Score score_;
-  const double unit_;
+  const std::optional<Stars> stars_;
   const RowLabels labels_;
   const Matrix rows_;
   const KnownItems known_;
   const uint32_t users_;
   uint32_t kept_users_, kept_items_;  // the first that only earlier data had
-  std::optional<Takers> takers_;      // made when they are first needed, as is the next
+  std::vector<uint32_t> unknown_items_;
+  std::optional<Takers> takers_;  // made when they are first needed, as is the next
   std::optional<bool> users_are_items_;
 };
 

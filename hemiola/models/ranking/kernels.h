@@ -6,6 +6,8 @@
 
 namespace hemiola {
 
+constexpr size_t kRankedAtOnce = 512;
+
 struct RankingStep {
   size_t factors = 0;  // behind them a row has AdaGrad's sum
   float rate = 0, l2 = 0;
@@ -18,6 +20,12 @@ struct RankingKernels {
   // out[i] = one . rows[i], for n rows.
   void (*score)(const float* one, float* const* rows, size_t n, size_t factors,
                 float* out) = nullptr;
+  // out[u * kRankedAtOnce + i] = users[u] . items[i], for m users and n <= kRankedAtOnce items;
+  // the same bits wherever they stand. `room`: for kRankedAtOnce rows.
+  void (*score_all)(float* const* users, size_t m, float* const* items, size_t n, size_t factors,
+                    float* room, float* out) = nullptr;
+  // How many of n scores are at least `least`.
+  size_t (*count)(const float* scores, size_t n, float least) = nullptr;
   // sum += weights[i] * rows[i], for n rows.
   void (*add)(const float* weights, float* const* rows, size_t n, size_t factors,
               float* sum) = nullptr;

@@ -27,5 +27,28 @@ TEST(RankingKernels, Each_instruction_set_scores_adds_and_steps_like_the_plain_o
   }
 }
 
+TEST(RankingKernels, Many_users_meet_many_items_as_in_the_plain_twin_wherever_they_stand) {
+  for (const RankingKernels* kernels : test::all_kernels<RankingKernels>()) {
+    for (const size_t factors : {1, 16, 45}) {
+      std::vector<float> all(99 * factors), room(kRankedAtOnce * factors);
+      for (size_t i = 0; i < all.size(); ++i) all[i] = std::sin(static_cast<float>(i * i));
+      std::vector<float*> rows;
+      for (size_t r = 0; r < 99; ++r) rows.push_back(&all[r * factors]);
+      const auto scores = [&](const RankingKernels& by, size_t user, size_t item) {
+        std::vector<float> out(11 * kRankedAtOnce);
+        by.score_all(&rows[user], 11 - user, &rows[item], 99 - item, factors, room.data(),
+                     out.data());
+        return out;
+      };
+      const auto ours = scores(*kernels, 0, 0), plain = scores(RankingKernels::plain, 0, 0);
+      for (size_t i = 0; i < ours.size(); ++i) ASSERT_NEAR(ours[i], plain[i], 1e-4) << factors;
+      EXPECT_EQ(scores(*kernels, 10, 98)[0], ours[10 * kRankedAtOnce + 98]);
+      EXPECT_EQ(scores(*kernels, 1, 40)[0], ours[kRankedAtOnce + 40]);
+      EXPECT_EQ(kernels->count(ours.data(), 99, ours[7]),
+                RankingKernels::plain.count(ours.data(), 99, ours[7]));
+    }
+  }
+}
+
 }  // namespace
 }  // namespace hemiola

@@ -6,7 +6,6 @@
 #include "hemiola/core/text/number_text.h"
 #include "hemiola/data/hold_out.h"
 #include "hemiola/data/ratings_source.h"
-#include "hemiola/kernels/vec.h"
 #include "hemiola/models/descent.h"
 #include "hemiola/models/list.h"
 #include "hemiola/models/local_parameters.h"
@@ -16,10 +15,6 @@
 
 namespace hemiola {
 namespace {
-
-float product(std::span<const float> user, std::span<const float> item) {
-  return vec().dot(user.data(), item.data(), user.size());
-}
 
 enum class RankingLoss : uint8_t { squared, bpr };
 
@@ -168,12 +163,12 @@ class RankingModel final : public Model {
   std::unique_ptr<Answerer> answerer(const DataOptions& data, const PredictOptions& question,
                                      const ModelReader& model) const override {
     if (!question.user && !question.item) return Model::answerer(data, question, model);
-    return std::make_unique<UserItems>(model, "score", product);
+    return std::make_unique<UserItems>(model);
   }
 
   ScoredFile score(const DataOptions& data, const ModelReader& model,
                    const ScoreRequest& wanted) const override {
-    const UserItems answers(model, "score", product);
+    const UserItems answers(model);
     ScoredFile scored;
     const Ratings clicks = answers.score(data.columns, wanted, scored);
     scored.examples = "clicks";

@@ -1,4 +1,5 @@
 // The tests' oracle for ranking: one value after the other.
+#include <algorithm>
 #include <cmath>
 #include <numeric>
 
@@ -9,6 +10,15 @@ namespace {
 
 void plain_score(const float* one, float* const* rows, size_t n, size_t factors, float* out) {
   for (size_t i = 0; i < n; ++i) out[i] = std::inner_product(one, one + factors, rows[i], 0.0F);
+}
+
+void plain_score_all(float* const* users, size_t m, float* const* items, size_t n, size_t factors,
+                     float*, float* out) {
+  for (size_t u = 0; u < m; ++u) plain_score(users[u], items, n, factors, out + u * kRankedAtOnce);
+}
+
+size_t plain_count(const float* scores, size_t n, float least) {
+  return std::count_if(scores, scores + n, [&](float score) { return score >= least; });
 }
 
 void plain_add(const float* weights, float* const* rows, size_t n, size_t factors, float* sum) {
@@ -33,6 +43,7 @@ void plain_step(float* const* rows, float pull, const RankingStep& step, float* 
 
 }  // namespace
 
-constinit const RankingKernels RankingKernels::plain = {plain_score, plain_add, plain_step};
+constinit const RankingKernels RankingKernels::plain = {plain_score, plain_score_all, plain_count,
+                                                        plain_add, plain_step};
 
 }  // namespace hemiola

@@ -5,6 +5,7 @@
 #include <limits>
 
 #include "hemiola/core/check.h"
+#include "hemiola/core/memory/arena.h"
 #include "hemiola/models/ranking/kernels.h"
 #include "hemiola/models/shuffled_order.h"
 #include "hemiola/models/user_items.h"
@@ -22,29 +23,47 @@ constexpr float kNoScore = -std::numeric_limits<float>::infinity();
 
 enum Sum : size_t { kUsers, kAuc, kHit, kNdcg, kSums };
 
-// Adds to the sums how high a user's wanted items rank: below others of the same score. Both are
-// scores; those of `others` that are kNoScore are left out.
-void add_ranks(std::vector<float>& wanted, std::span<const float> others, std::span<double> sums) {
-  std::sort(wanted.begin(), wanted.end());
-  std::vector<double> above(wanted.size() + 1);  // by place among the wanted: others just above it
-  double count = 0;
-  for (const float score : others) {
-    if (score == kNoScore) continue;
-    ++count;
-    ++above[count_up_to<float>(wanted, score)];
+// How high a user's wanted items rank: below others of the same score.
+class Ranks {
+ public:
+  explicit Ranks(std::vector<float> wanted) : wanted_(std::move(wanted)), better_(wanted_.size()) {
+    std::ranges::sort(wanted_, std::greater());
   }
-  double better = 0, wrong_pairs = 0, gain = 0, most = 0;
-  for (size_t i = 0; i < wanted.size(); ++i) {
-    better += above[wanted.size() - i];
-    wrong_pairs += better;
-    const double rank = better + static_cast<double>(i);
-    if (rank < kFirstOnes) gain += 1 / std::log2(rank + 2);
-    if (i < kFirstOnes) most += 1 / std::log2(static_cast<double>(i) + 2);
+
+  // Scores of other items; those that are kNoScore are left out.
+  void meet(std::span<const float> others, const RankingKernels& kernels) {
+    const auto count = [&](float least) {
+      return kernels.count(others.data(), others.size(), least);
+    };
+    others_ += count(std::numeric_limits<float>::lowest());
+    for (size_t i = 0; i < wanted_.size(); ++i) better_[i] += count(wanted_[i]);
   }
-  sums[kUsers] += 1;
-  sums[kAuc] += count == 0 ? 1 : 1 - wrong_pairs / (count * static_cast<double>(wanted.size()));
-  sums[kHit] += gain > 0;
-  sums[kNdcg] += gain / most;
+
+  void add_to(std::span<double> sums) const {
+    double wrong_pairs = 0, gain = 0, most = 0;
+    for (size_t i = 0; i < wanted_.size(); ++i) {
+      wrong_pairs += static_cast<double>(better_[i]);
+      const auto rank = static_cast<double>(better_[i] + i);
+      if (rank < kFirstOnes) gain += 1 / std::log2(rank + 2);
+      if (i < kFirstOnes) most += 1 / std::log2(static_cast<double>(i) + 2);
+    }
+    sums[kUsers] += 1;
+    sums[kAuc] +=
+        others_ == 0 ? 1 : 1 - wrong_pairs / static_cast<double>(others_ * wanted_.size());
+    sums[kHit] += gain > 0;
+    sums[kNdcg] += gain / most;
+  }
+
+ private:
+  std::vector<float> wanted_;   // their scores, the best first
+  std::vector<size_t> better_;  // for each: others that are at least as good
+  size_t others_ = 0;
+};
+
+// `items` rise. `scores` are those of the items from `first` on.
+void leave_out(std::span<const uint32_t> items, uint32_t first, std::span<float> scores) {
+  auto at = std::ranges::lower_bound(items, first);
+  for (; at != items.end() && *at - first < scores.size(); ++at) scores[*at - first] = kNoScore;
 }
 
 }  // namespace
@@ -140,18 +159,32 @@ void RankingTask::evaluate(uint32_t part, Parameters& params, std::span<double> 
   }
   std::vector<float*> rows;
   find_rows(keys, Access::read, params, rows);
-  std::vector<float> scores(items_), wanted;
+  const RankingKernels& kernels = kernels_for<RankingKernels>();
+  const size_t m = keys.size() - items_, factors = options_.factors;
+  const Arena<float> room(kRankedAtOnce * factors), scores(kRankedAtOnce * m);
+  std::vector<Ranks> ranks;
   for (size_t u = items_; u < keys.size(); ++u) {
-    const auto wanted_items = test().of(keys[u].value), clicked = clicks_.of(keys[u].value);
-    kernels_for<RankingKernels>().score(rows[u], rows.data(), items_, options_.factors,
-                                        scores.data());
-    wanted.clear();
-    for (const uint32_t item : wanted_items) wanted.push_back(scores[item]);
-    for (const uint32_t item : unoffered) scores[item] = kNoScore;
-    for (const uint32_t item : wanted_items) scores[item] = kNoScore;
-    for (const uint32_t item : clicked) scores[item] = kNoScore;
-    add_ranks(wanted, scores, sums);
+    std::vector<float*> items;
+    for (const uint32_t item : test().of(keys[u].value)) items.push_back(rows[item]);
+    std::vector<float> wanted(items.size());
+    for (size_t i = 0; i < items.size(); i += kRankedAtOnce) {
+      kernels.score_all(&rows[u], 1, &items[i], std::min(kRankedAtOnce, items.size() - i), factors,
+                        room.data(), &wanted[i]);
+    }
+    ranks.emplace_back(std::move(wanted));
   }
+  for (uint32_t first = 0; first < items_; first += kRankedAtOnce) {
+    const size_t n = std::min<size_t>(kRankedAtOnce, items_ - first);
+    kernels.score_all(&rows[items_], m, &rows[first], n, factors, room.data(), scores.data());
+    for (size_t u = 0; u < m; ++u) {
+      const std::span own(&scores[u * kRankedAtOnce], n);
+      leave_out(unoffered, first, own);
+      leave_out(test().of(keys[items_ + u].value), first, own);
+      leave_out(clicks_.of(keys[items_ + u].value), first, own);
+      ranks[u].meet(own, kernels);
+    }
+  }
+  for (const Ranks& of_user : ranks) of_user.add_to(sums);
 }
 
 std::vector<Metric> RankingTask::metrics(std::span<const double> sums) const {

@@ -1,5 +1,5 @@
 // The kernels of ranking.
-#include "hemiola/kernels/simd_math.h"
+#include "hemiola/kernels/simd_product.h"
 #include "hemiola/models/ranking/kernels.h"
 
 namespace hemiola {
@@ -27,6 +27,35 @@ void score(const float* one, float* const* rows, size_t n, size_t factors, float
   size_t i = 0;
   for (; i + 8 <= n; i += 8) score_some<8>(one, rows + i, factors, out + i);
   for (; i < n; ++i) score_some<1>(one, rows + i, factors, out + i);
+}
+
+struct Users {
+  static constexpr size_t kDepth = 1024;
+  static constexpr size_t rows(size_t) { return 6; }
+
+  float* const* all;
+  size_t column = 0;
+
+  template <size_t R>
+  HEMIOLA_INLINE Users from(size_t i, size_t k) const {
+    return {all + i, k};
+  }
+  HEMIOLA_INLINE float operator[](size_t r) const { return all[r][column]; }
+  HEMIOLA_INLINE void next() { ++column; }
+};
+
+void score_all(float* const* users, size_t m, float* const* items, size_t n, size_t factors,
+               float* room, float* out) {
+  constexpr size_t kAcross = kWidth == 16 ? 4 : 2;  // registers
+  using Matrix = Packed<kAcross, kWidth>;
+  Matrix::pack_columns({items}, n, factors, 0, factors, room);
+  Matrix::multiply(Users{users}, m, factors, room, n, 1, out, kRankedAtOnce, false);
+}
+
+size_t count(const float* scores, size_t n, float least) {
+  unsigned count = 0;
+  for (size_t i = 0; i < n; ++i) count += scores[i] >= least;
+  return count;
 }
 
 // From column c on, V registers of W floats at a time. Returns the first column that is left.
@@ -83,7 +112,7 @@ void step(float* const* rows, float pull, const RankingStep& how, float* const* 
     to[r][n] += (sum_of<kW>(squares[r]) + rest[r]) / static_cast<float>(n);
 }
 
-constexpr RankingKernels kKernels = {score, add, step};
+constexpr RankingKernels kKernels = {score, score_all, count, add, step};
 
 }  // namespace
 
