@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <numeric>
+#include <set>
 #include <utility>
 
 #include "hemiola/core/check.h"
@@ -37,6 +38,7 @@ class GrownModel {
     const auto items = add(old_users_, labels.rows(), "item ", events.item_names);
     take_old();
     const float least = clicks_ ? setting("model.min_rating") : kLeftOut;
+    std::set<uint32_t> again;  // old users with a new click on an old item
     for (size_t i = 0; i < events.train.size(); ++i) {
       const uint32_t user = users[events.train.user[i]], item = items[events.train.item[i]];
       const float value = events.train.value[i];
@@ -44,6 +46,9 @@ class GrownModel {
         throw UserError("this model has learnt ratings, so new events need a rating too");
       }
       if (value < least) continue;
+      const bool both_old = learnt_[user] && learnt_[item];
+      if (clicks_ && both_old && !std::ranges::count(seen_[user], item - users_))
+        again.insert(user);
       seen_[user].push_back(item - users_);
       if (!learnt_[user]) events_[user].push_back({item, value});
       if (!learnt_[item]) events_[item].push_back({user, value});
@@ -52,6 +57,7 @@ class GrownModel {
       std::ranges::sort(seen);
       seen.erase(std::unique(seen.begin(), seen.end()), seen.end());
     }
+    for (const uint32_t user : again) forget(user);
   }
 
   // Users, then items, then users who know only new items.
@@ -127,6 +133,13 @@ class GrownModel {
       seen_[user] = known.of(user);
       if (bpr_) clickers_.insert(clickers_.end(), seen_[user].size(), user);
     }
+  }
+
+  // The model has all clicks of a user, so it can learn the row anew.
+  void forget(uint32_t user) {
+    learnt_[user] = false;
+    std::ranges::fill(rows_.row(user), 0.0F);
+    for (const uint32_t item : seen_[user]) events_[user].push_back({users_ + item, 1});
   }
 
   // Ridge regression, one column after the other.

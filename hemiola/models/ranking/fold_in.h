@@ -1,5 +1,6 @@
 // Gives new users and new items their rows in a saved model of clicks or ratings, without training
-// anew: each new row minimises the model's loss while all old rows stay as they are.
+// anew: each new row minimises the model's loss while the old rows stay as they are. A user with a
+// new click on an old item is learnt anew in the same way.
 #pragma once
 
 #include <string>
