@@ -80,12 +80,6 @@ bool stands_apart(std::string_view head, const RecordForm& form) {
   return unlike;
 }
 
-bool says_when(std::string_view name) {
-  const std::string word = plain_word(name);
-  return word.ends_with("time") || word.ends_with("timestamp") || word.ends_with("date") ||
-         word == "ts";
-}
-
 // The first two records, for those who wonder whether the first one names the columns.
 struct Begin {
   std::vector<std::string> first, second;
@@ -218,6 +212,12 @@ std::string plain_word(std::string_view name) {
   }
   if (word.ends_with("id")) word.resize(word.size() - 2);
   return word;
+}
+
+bool says_when(std::string_view name) {
+  const std::string word = plain_word(name);
+  return word.ends_with("time") || word.ends_with("timestamp") || word.ends_with("date") ||
+         word == "ts";
 }
 
 size_t place_by_usual_name(const std::vector<std::string>& heading, std::string_view words) {

@@ -67,6 +67,9 @@ RecordForm find_form(std::string_view head, size_t most_wanted, size_t least_wan
 // "User-ID" as "user".
 std::string plain_word(std::string_view name);
 
+// Such as `timestamp` or `order_date`.
+bool says_when(std::string_view name);
+
 // `words`: as in ColumnRole::usual. kNone: no name is usual.
 size_t place_by_usual_name(const std::vector<std::string>& heading, std::string_view words);
 

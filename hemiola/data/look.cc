@@ -207,7 +207,7 @@ class FirstLines {
     if (values.are_numbers() && !values.always().empty()) {
       why = std::string(kAlways) + std::string(values.always());
     } else if (!(ratings_.heading > 0 && is_called_rating()) &&
-               (values.pass_scale() || place_by_usual_name({ratings_.names[2]}, kCounts) == 0)) {
+               (values.pass_scale() || names_no_ratings(ratings_.names[2]))) {
       why = "does not look like ratings";
     }
     FileLook look = found(why.empty() ? Holds::ratings : Holds::clicks, ratings_);
@@ -317,6 +317,10 @@ bool is_always_the_same(const std::vector<std::string>& files, const Columns& co
 
 }  // namespace
 
+bool names_no_ratings(const std::string& name) {
+  return says_when(name) || place_by_usual_name({name}, kCounts) == 0;
+}
+
 FileLook look_at_text(std::string_view head) {
   // What is behind the last line end is cut off.
   const size_t last = head.rfind('\n');
@@ -374,6 +378,12 @@ FileLook look_at_ratings(const std::string& path, const FileLook& seen, const Co
     Chunks file(listed_files(path)[0]);
     const std::string_view head = file.head();
     const Columns columns = find_columns(head, rating_roles(), asked, path);
+    if (asked.empty() && columns.heading > 0 && columns.count > 3 && !seen.ambiguous) {
+      throw UserError(
+          path + " has " + std::to_string(columns.count) +
+          " columns, and their names do not say which are users and items; name them by "
+          "data.columns.user and data.columns.item");
+    }
     look = FirstLines(records_of(head, columns.form), columns, columns, false)
                .found(Holds::ratings, columns);
   }

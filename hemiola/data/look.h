@@ -29,6 +29,9 @@ FileLook look_at(const std::string& path);
 // The same for the first bytes of a file.
 FileLook look_at_text(std::string_view head);
 
+// A column of this name holds times or counts.
+bool names_no_ratings(const std::string& name);
+
 // A file of which somebody says that it holds ratings or clicks, and perhaps in which columns.
 // `seen`: what its first lines tell.
 FileLook look_at_ratings(const std::string& path, const FileLook& seen, const ColumnNames& asked,

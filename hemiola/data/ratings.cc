@@ -13,7 +13,7 @@ constexpr ColumnRole kRatingRoles[] = {
     {"user",
      "user u reviewer customer member visitor reader listener player account person session"},
     {"item",
-     "item i movie book isbn product asin article track song artist game business film title"},
+     "item i movie book isbn product sku asin article track song artist game business film title"},
     {"rating", "rating score stars overall value weight *rating *score *stars", true, false}};
 
 // Reads one file, or two that share their ids.

@@ -7,6 +7,7 @@
 #include <cmath>
 
 #include "hemiola/data/memory_data.h"
+#include "hemiola/models/user_items.h"
 #include "python/bindings/parts.h"
 
 namespace hemiola {
@@ -119,6 +120,22 @@ void add_events(MemoryData& data, const Cells& columns, const nb::list& spell) {
   while (to.size() < to.user.size()) to.value.push_back(INFINITY);  // clicks
 }
 
+std::vector<float> scores_of_pairs(const Answerer& model, const Cells& columns,
+                                   const nb::list& spell, size_t before) {
+  const auto& pairs = dynamic_cast<const UserItems&>(model);
+  std::vector<float> scores;
+  std::string names[2];
+  const auto end = [&](size_t c) {
+    if (c == 0) return;
+    scores.push_back(pairs.score(names[0], names[1]));
+    names[0].clear(), names[1].clear();
+  };
+  for_cells(
+      columns, spell, before, [&](size_t c, int64_t n) { add_number(names[c], n), end(c); },
+      [&](size_t c, nb::handle value, nb::handle how) { add_id(names[c], value, how), end(c); });
+  return scores;
+}
+
 void borrow_examples(MemoryData& data, const nb::dict& arrays) {
   const auto find = [&]<class T>(const char* name, std::span<const T>& into) {
     if (!arrays.contains(name)) return;
@@ -141,7 +158,7 @@ nb::bytes sentence(const nb::list& words, const nb::callable& spell) {
 }  // namespace
 
 void bind_lines(nb::module_& m) {
-  m.def("records", records).def("sentence", sentence);
+  m.def("records", records).def("sentence", sentence).def("scores_of_pairs", scores_of_pairs);
   nb::class_<MemoryData>(m, "Memory")
       .def(nb::init<>())
       .def("add_events", add_events)

@@ -1,10 +1,15 @@
 // Saved models, and what `hemiola predict` asks them.
 #include <nanobind/ndarray.h>
+#include <nanobind/stl/optional.h>
+#include <nanobind/stl/tuple.h>
 #include <nanobind/stl/unique_ptr.h>
 
+#include "hemiola/data/look.h"
+#include "hemiola/data/triples.h"
 #include "hemiola/models/answers.h"
 #include "hemiola/models/exported.h"
 #include "hemiola/models/ranking/fold_in.h"
+#include "hemiola/models/user_items.h"
 #include "hemiola/storage/run_folder.h"
 #include "hemiola/train/runner.h"
 #include "python/bindings/parts.h"
@@ -41,23 +46,48 @@ std::unique_ptr<Answerer> answerer(const ModelReader& model, const std::string& 
   return answerer_for(o, model);
 }
 
-// Holds Python's lock: an Answerer is for one thread at a time.
-nb::list answer(Answerer& asked, const std::vector<nb::bytes>& names, uint32_t top) {
-  std::vector<std::string> parts;
-  for (const nb::bytes& name : names) parts.emplace_back(name.c_str(), name.size());
+std::vector<std::string> texts_of(const std::vector<nb::bytes>& names) {
+  std::vector<std::string> texts;
+  for (const nb::bytes& name : names) texts.emplace_back(name.c_str(), name.size());
+  return texts;
+}
+
+nb::list pairs_of(const std::vector<Answer>& answers) {
   nb::list all;
-  for (const Answer& a : asked.answer(parts, top))
-    all.append(nb::make_tuple(python_text(a.name), a.score));
+  for (const Answer& a : answers) all.append(nb::make_tuple(python_text(a.name), a.score));
+  return all;
+}
+
+// Both hold Python's lock: an Answerer is for one thread at a time.
+nb::list answer(Answerer& asked, const std::vector<nb::bytes>& names, uint32_t top) {
+  return pairs_of(asked.answer(texts_of(names), top));
+}
+
+nb::list recommend(Answerer& asked, const std::vector<nb::bytes>& users, uint32_t top) {
+  nb::list all;
+  for (const auto& best : dynamic_cast<UserItems&>(asked).recommend(texts_of(users), top))
+    all.append(pairs_of(best));
   return all;
 }
 
 auto score(const ModelReader& model, const std::string& path, uint32_t threads) {
-  std::pair<std::string, std::map<std::string, double>> said;
-  const auto write = [&](std::string_view lines) { said.first += lines; };
+  std::string text;
+  std::map<std::string, double> quality;
+  const auto write = [&](std::string_view lines) { text += lines; };
   const ScoredFile scored = score_file(model, {path, false, thread_runner(threads), write});
-  for (const Metric& metric : scored.quality) said.second[metric.name] = metric.value;
-  said.second["unknown"] = static_cast<double>(scored.unscored);
-  return said;
+  for (const Metric& metric : scored.quality) quality[metric.name] = metric.value;
+  quality["unknown"] = static_cast<double>(scored.unscored);
+  return std::tuple(std::move(text), std::move(quality), scored.note);
+}
+
+// By role, as in a file.
+auto places_by_name(const std::vector<std::string>& names, bool triples) {
+  std::vector<std::optional<size_t>> places;
+  for (const ColumnRole& role : triples ? triple_roles() : rating_roles()) {
+    const size_t place = place_by_usual_name(names, role.usual);
+    places.push_back(place == Columns::kNone ? std::nullopt : std::optional(place));
+  }
+  return places;
 }
 
 void fold_file_in(const ModelReader& model, const std::string& path, const std::string& folder,
@@ -72,7 +102,7 @@ void fold_file_in(const ModelReader& model, const std::string& path, const std::
 void bind_models(nb::module_& m) {
   const nb::call_guard<nb::gil_scoped_release> unlocked;
   nb::class_<Matrix>(m, "_Matrix");
-  nb::class_<Answerer>(m, "Answerer").def("answer", answer);
+  nb::class_<Answerer>(m, "Answerer").def("answer", answer).def("recommend", recommend);
   nb::class_<ModelReader>(m, "Model")
       .def(nb::init<std::string>())
       .def("folder", &ModelReader::folder)
@@ -83,6 +113,7 @@ void bind_models(nb::module_& m) {
       .def("answerer", answerer, nb::keep_alive<0, 1>())
       .def("score", score, unlocked)
       .def("fold_in", fold_file_in, unlocked);
+  m.def("places_by_name", places_by_name).def("names_no_ratings", names_no_ratings);
   m.def("runs_in", runs_in);
   m.def("run_meant", [](const std::string& said) { return run_meant(said, has_trained_model); });
 }

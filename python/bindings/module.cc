@@ -1,6 +1,7 @@
 #include "python/bindings/parts.h"
 
 NB_MODULE(_core, m) {
+  nanobind::set_leak_warnings(false);  // a daemon thread may hold a model when Python ends
   nanobind::exception<hemiola::UserError>(m, "Error", PyExc_ValueError);
   m.attr("version") = HEMIOLA_VERSION;
   hemiola::bind_arrow(m);

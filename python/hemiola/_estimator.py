@@ -6,9 +6,11 @@ import functools
 import json
 import locale
 import os
+import re
 import shutil
 import tempfile
 import warnings
+from multiprocessing import parent_process
 from multiprocessing.util import Finalize
 from pathlib import Path
 from typing import Any, ClassVar, Self
@@ -33,7 +35,8 @@ class NotFitted(Error, AttributeError):
 def own_run():
     run = _runs.Run(tempfile.mkdtemp(prefix="model_", dir=own_folder()))
     # Unlike weakref's, it runs when a forked child ends too, and only in the process that made it.
-    Finalize(run, shutil.rmtree, (run.path, True), exitpriority=0)
+    # The main process leaves its last ones to own_folder(), so that `atexit` may still save them.
+    Finalize(run, shutil.rmtree, (run.path, True), exitpriority=0 if parent_process() else None)
     return run
 
 
@@ -43,6 +46,12 @@ def copy_run(run, to, model=True):
     for name in KEPT:
         if (run.path / name).exists():
             shutil.copyfile(run.path / name, to / name)
+
+
+def how_many(n):
+    if n < 1:
+        raise Error(f"n is {n}, but must be 1 or more")
+    return min(n, 2**31)
 
 
 def is_many(ids):
@@ -105,6 +114,8 @@ class Estimator:
         """`usual`: settings unless the user names others. `about`: what only Python must know."""
         run = run or own_run()
         given = {key: getattr(self, name) for name, key in self._KEYS.items()}
+        if isinstance(self.random_state, np.random.RandomState):
+            given["job.seed"] = self.random_state.randint(2**31)
         given = {k: v for k, v in (given | (self.settings or {})).items() if v is not None}
         usual = usual | {"job.name": type(self).__name__}
         if self.nodes == 1:
@@ -115,7 +126,10 @@ class Estimator:
             usual |= {"data.hold_out": 0, "train.evaluate_every": 0}
         words = [f"{key}={str(value).lower() if isinstance(value, bool) else value}"
                  for key, value in (usual | given).items()]
-        early = _program.train(source, words, run, self.nodes, self.verbose)
+        try:
+            early = _program.train(source, words, run, self.nodes, self.verbose)
+        except Error as error:
+            raise Error(self._in_own_words(str(error))) from None
         shutil.rmtree(run.path / "checkpoints", ignore_errors=True)
         params = {name: list(value.items()) if isinstance(value, dict) else value  # any keys
                   for name, value in self.get_params().items()}
@@ -126,6 +140,14 @@ class Estimator:
         if early:
             warnings.warn("interrupted: the model has what was learnt until now", stacklevel=3)
         return self
+
+    def _in_own_words(self, said):
+        """The program knows a parameter by its setting."""
+        for name, key in self._KEYS.items():
+            if key not in (self.settings or {}):
+                said = re.sub(rf"\b{re.escape(key)}\b", name, said)
+        return (said.replace(" in the command line", "")
+                .replace("data.columns.user and data.columns.item", "columns=[...]"))
 
     def _take(self, run):
         for name in list(vars(self)):
@@ -148,13 +170,14 @@ class Estimator:
             return [Ids(**ids) for ids in self._about["ids"]]
         return [Ids(all(map(is_number, names)), of_file=True) for names in self._names]
 
+    def _answerer(self, given, only_new=False):
+        reader, answerers = self.run_._reader, self._answerers
+        if (given, only_new) not in answerers:
+            answerers[given, only_new] = reader.answerer(given, only_new)
+        return answerers[given, only_new]
+
     def _ask(self, given, names, n, only_new=False):
-        reader = self.run_._reader
-        if n < 1:
-            raise Error(f"n is {n}, but must be 1 or more")
-        if (given, only_new) not in self._answerers:
-            self._answerers[given, only_new] = reader.answerer(given, only_new)
-        return self._answerers[given, only_new].answer(names, min(n, 2**31))
+        return self._answerer(given, only_new).answer(names, how_many(n))
 
     def _columns_of_file(self, columns):
         """Python counts columns from 0, the program from 1."""
@@ -179,12 +202,14 @@ class Estimator:
 
     def _scored(self, data, ids):
         with self._like_training(data, ids) as path:
-            text, quality = self.run_._reader.score(path, len(os.sched_getaffinity(0)))
+            text, *quality = self.run_._reader.score(path, len(os.sched_getaffinity(0)))
         lines = text.splitlines()[text.startswith(("score", "rating")):]
-        return np.array([line.partition("\t")[0] for line in lines if line], float), quality
+        return np.array([line.partition("\t")[0] for line in lines if line], float), *quality
 
     def _quality(self, data, ids):
-        quality = self._scored(data, ids)[1]
+        _, quality, wrong = self._scored(data, ids)
+        if wrong:
+            raise Error(f"{wrong}; put the file back, or fit() a table")
         if list(quality) == ["unknown"]:
             raise Error("nothing can be measured: it needs new rows with ids that the model "
                         "knows, and the columns that it has learnt from")

@@ -24,6 +24,8 @@ def names_of(X):
 def as_matrix(X):
     if hasattr(X, "tocsr"):
         X = X.tocsr()
+        if X.nnz and X.indices[:X.nnz].view(f"u{X.indices.itemsize}").max() >= X.shape[-1]:
+            raise Error(f"X has {X.shape[-1]} columns, but indices beyond them")
         if not X.has_canonical_format:
             (X := X.copy()).sum_duplicates()
         values = X.data
@@ -113,6 +115,8 @@ class LogisticRegression(Estimator):
     def fit(self, X: Any, y: Any = None, sample_weight: Any = None) -> Self:
         """`X`: numbers, dense or sparse; or a file in LIBSVM's format, which has the labels too."""
         usual: dict = {"data.kind": "libsvm", "model.kind": "softmax", "train.epochs": 10}
+        if self.C == np.inf:
+            raise Error("C must be finite; 1e9 is as good as no penalty")
         if is_text_file(X):
             if y is not None or sample_weight is not None or self.class_weight:
                 raise Error("a file has its own labels and takes no weights; read it into X and y")
@@ -138,21 +142,22 @@ class LogisticRegression(Estimator):
             self._train(memory, usual, about)
         # Sparse ones have no outliers, and no differences that are too fine.
         looks = features <= 256 and arrays.keys() & {"value", "wide_value"}
-        if looks and self._still_to_gain(X, labels, arrays.get("weight")) > 0.05:
+        if looks and self._still_to_gain(X, labels == classes.searchsorted(self.classes_[-1]),
+                                         arrays.get("weight")) > 0.05:
             warnings.warn("training has ended far from the minimum: take more epochs, clip "
                           "outliers, centre the columns, or decorrelate them", stacklevel=2)
         return self
 
-    def _still_to_gain(self, X, labels, weights=None):
-        """In log loss, by one step of Newton's method for one class, judged on a sample."""
-        some = np.random.default_rng(0).choice(len(labels), min(len(labels), 4000), replace=False)
-        penalty = len(some) / len(labels) / self.C
+    def _still_to_gain(self, X, is_last, weights=None):
+        """In log loss, by one step of Newton's method for the last class, judged on a sample."""
+        some = np.random.default_rng(0).choice(len(is_last), min(len(is_last), 4000), replace=False)
+        penalty = len(some) / len(is_last) / float(self.run_.settings["model.c"])
         weights = np.ones(len(some)) if weights is None else weights[some]
         slope, bend = penalty * self.coef_[-1], (penalty + 1e-9) * np.eye(X.shape[1])
         for at in range(0, len(some), 400):
             rows, weight = some[at:at + 400], weights[at:at + 400]
             part = np.asarray(X[rows].toarray() if hasattr(X, "toarray") else X[rows], float)
-            wrong = self.predict_proba(part)[:, -1] - (labels[rows] == len(self.classes_) - 1)
+            wrong = self.predict_proba(part)[:, -1] - is_last[rows]
             if at == 0:  # an outlier would hide what its column can gain
                 low, high = np.sort(part, 0)[[len(part) // 50, -1 - len(part) // 50]]
                 reach = np.where(high > low, 10 * (high - low), np.inf)
@@ -200,8 +205,8 @@ class LogisticRegression(Estimator):
         return np.exp(self.predict_log_proba(X))
 
     def predict(self, X: Any) -> np.ndarray:
-        best = self.predict_log_proba(X).argmax(1)
-        return self.classes_[best]
+        scores = self.decision_function(X)
+        return self.classes_[scores.argmax(1) if scores.ndim == 2 else (scores > 0).astype(int)]
 
     def score(self, X: Any, y: Any, sample_weight: Any = None) -> float:
         """The accuracy."""
@@ -214,8 +219,13 @@ class LogisticRegression(Estimator):
         labels, *centres = run._reader.known().splitlines()
         for feature, centre in map(str.split, centres):
             rows[-1] -= np.float32(centre) * rows[int(feature)]
-        names, kind = self._about.get("classes", [[f"float:{c}" for c in labels.split()], float])
-        self.classes_ = np.array([untagged(name) for name in names], kind)
+        self.classes_ = np.array(labels.split(), float)
+        if "classes" in self._about:  # a rare one may be only in what was held out
+            names, kind = self._about["classes"]
+            self.classes_ = np.array([untagged(names[int(c)]) for c in self.classes_], kind)
+        vars(self).pop("feature_names_in_", None)
+        if self._about.get("columns"):
+            self.feature_names_in_ = np.array(self._about["columns"], object)
         self.n_features_in_ = self._about.get("features", len(rows) - 1)
         unused = self.n_features_in_ + 1 - len(rows)
         self.coef_ = (np.pad(rows[:-1], ((0, unused), (0, 0))) if unused else rows[:-1]).T

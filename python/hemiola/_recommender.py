@@ -1,15 +1,17 @@
 """The models `mf` and `ranking`."""
 
+import array
 import contextlib
 import dataclasses
+import threading
 from collections.abc import Sequence
 from functools import cached_property
 from typing import Any, Self
 
 import numpy as np
 
-from ._core import Error, Memory
-from ._estimator import Estimator, copy_run, is_many, own_run
+from ._core import Error, Memory, scores_of_pairs
+from ._estimator import Estimator, copy_run, how_many, is_many, own_run
 from ._ids import Ids
 from ._tables import as_list, chosen, is_text_file, write_table
 from ._temp import scratch
@@ -54,23 +56,27 @@ class Recommender(Estimator):
             return self._train(source, usual, {"ids": [vars(i) for i in ids], "columns": names})
 
     def fold_in(self, events: Any) -> Self:
-        """Learns new users and items from their events. All others keep their vectors.
+        """Learns new users and items from their events, and old users from all their clicks.
 
         It writes the whole model anew, so give it many events at once.
         """
-        grown = own_run()
-        copy_run(self.run_, grown.path, model=False)
-        (grown.path / "model").mkdir()
-        with self._like_training(events, self._ids) as path:
-            self.run_._reader.fold_in(path, str(grown.path / "model"), self._called)
-        self._take(grown)
+        with vars(self).setdefault("_folding", threading.Lock()):
+            grown = own_run()
+            copy_run(self.run_, grown.path, model=False)
+            (grown.path / "model").mkdir()
+            with self._like_training(events, self._ids) as path:
+                self.run_._reader.fold_in(path, str(grown.path / "model"), self._called)
+            self._take(grown)
         return self
 
     def recommend(self, users: Any, n: int = 10) -> list:
         """The best (item, score) that a user has not seen. For a list of users, a list of those."""
-        if is_many(users):
-            return [self.recommend(user, n) for user in as_list(users)]
-        return self._items(self._ask("user", [self._ids[0].spell(users)], n))
+        if not is_many(users):
+            return self.recommend([users], n)[0]
+        model, names = self._answerer("user"), [self._ids[0].spell(u) for u in as_list(users)]
+        # Ctrl-C and other threads get their turn between two parts.
+        return [self._items(best) for at in range(0, len(names), 96)
+                for best in model.recommend(names[at:at + 96], how_many(n))]
 
     def similar_items(self, item: Any, n: int = 10) -> list[tuple[Any, float]]:
         """The nearest (item, cosine)."""
@@ -78,7 +84,13 @@ class Recommender(Estimator):
 
     def predict(self, pairs: Any) -> np.ndarray:
         """The rating or score for each row of user and item; NaN if one of them is unknown."""
-        return self._scored(pairs, self._ids)[0]
+        if is_text_file(pairs):
+            return self._scored(pairs, self._ids)[0]
+        model, spell = self._answerer("user"), [ids.spell for ids in self._ids]
+        scores = array.array("d")
+        for part in chosen(pairs, self._ROLES, self._ids, None, self._about.get("columns"))[1]:
+            scores.extend(scores_of_pairs(model, part[:2], spell, len(scores)))
+        return np.asarray(scores)
 
     def evaluate(self, events: Any) -> dict[str, float]:
         """rmse, or auc, hit10 and ndcg10; and how many rows were left out for `unknown` ids."""

@@ -2,7 +2,6 @@
 
 import itertools
 import os
-import re
 from collections.abc import Iterable, Mapping
 
 import numpy as np
@@ -84,7 +83,9 @@ def of_rows(rows):
 def opened(data):
     """The names of the columns, and parts(places), which yields a part of each of these."""
     if is_path(data):
-        data = needed("pyarrow.dataset", "Parquet").dataset(data).scanner().to_reader()
+        files = needed("pyarrow.dataset", "Parquet").dataset(data)
+        own = [name for name in files.schema.names if not name.startswith("__index_level_")]
+        data = files.scanner(columns=own).to_reader()
     if hasattr(data, "tocoo"):
         return of_sparse(data if data.format == "csr" else data.tocoo(copy=False))
     if isinstance(data, Mapping) or (hasattr(data, "iloc") and data.ndim == 2):
@@ -110,26 +111,34 @@ def layout(roles, called):
     return [fixed[c] if c in fixed else next(free, None) for c in range(max([2, *fixed]) + 1)]
 
 
+def by_name(names, roles):
+    """The columns whose names say that they have these roles; None: they do not say so."""
+    words = [str(name).encode("ascii", "replace").decode() for name in names]
+    places = _core.places_by_name(words, roles[0] == "head")
+    if roles[-1] == "rating" and places[-1] is None:  # any other column may be
+        places[-1:] = [p for p, word in enumerate(words)
+                       if p not in places and not _core.names_no_ratings(word)]
+    return None if None in places or len(set(places)) < len(places) else [names[p] for p in places]
+
+
 def chosen(data, roles, ids, columns=None, usual=None):
     """Names and parts of the columns with these roles; those beyond `ids` may be missing.
 
-    They are `columns`, else those of `usual` if the table has them, else all: by names such as
-    user_id, or in their order.
+    They are `columns`, else those of `usual` if the table has them, else those with names such
+    as user_id, else all in their order.
     """
     names, parts = opened(data)
     if columns is None and usual and all(name in names for name in usual[:len(ids)]):
         columns = [name for name in usual if name in names]
-    by_role = {re.sub("_?id$", "", str(name).lower()): name for name in names}
-    if columns is None and all(role in by_role for role in roles[:len(ids)]):
-        columns = [by_role[role] for role in roles[:len(ids)]]
-        columns += [name for name in names if name not in columns]
+    if columns is None:
+        columns = by_name(names, roles)
     for name in columns or []:
         if name not in names:
             raise Error(f"there is no column {name!r}; the columns are {names}")
     places = [names.index(name) for name in columns] if columns else list(range(len(names)))
     if not len(ids) <= len(places) <= len(roles):
         raise Error(f"the columns are {columns or names}; choose those of "
-                    f"{', '.join(roles)}, in this order")
+                    f"{', '.join(roles)}, in this order, as by columns=[...]")
 
     def seen():
         rows = 0

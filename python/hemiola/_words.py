@@ -74,10 +74,12 @@ class Word2Vec(Estimator):
 
     def most_similar(self, positive: Any, negative: Any = None,
                      topn: int = 10) -> list[tuple[Any, float]]:
-        """The (word, cosine) nearest to a word, or to the sum of some minus that of others."""
+        """The (word, cosine) nearest to a word or vector, or to some words minus others."""
+        given = getattr(positive, "dtype", "") in ("f4", "f8") and positive.ndim == 1
         plus, minus = ([self._row(word) for word in (words if is_many(words) else [words])]
-                       for words in (positive, [] if negative is None else negative))
-        wanted = self._units[plus].sum(0) - self._units[minus].sum(0)
+                       for words in ([] if given else positive,
+                                     [] if negative is None else negative))
+        wanted = (positive if given else self._units[plus].sum(0)) - self._units[minus].sum(0)
         cosines = self._units @ (wanted / (np.linalg.norm(wanted) or 1))
         best = np.argsort(-cosines)[:topn + len(plus + minus)]
         return [(self.words_[r], float(cosines[r])) for r in best if r not in plus + minus][:topn]

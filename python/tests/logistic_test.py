@@ -108,3 +108,20 @@ def test_it_says_when_it_ends_far_from_the_minimum():
     for hard in X + 1.7e9, np.c_[X[:, 1] * 100, X[:, 1] * 100 + X[:, 0]], outlier:
         with pytest.warns(UserWarning, match="far from the minimum"):
             hm.LogisticRegression().fit(hard, y)
+
+
+def test_classes_that_are_only_held_out_do_not_shift_the_labels():
+    y = np.r_[np.arange(30), np.arange(3000) % 3 * 100 + 100]
+    X = np.eye(4)[y // 100] * 5 + np.random.default_rng(0).normal(0, 0.1, (len(y), 4))
+    model = hm.LogisticRegression(settings={"data.hold_out": 0.3}).fit(X, y)
+    assert len(model.classes_) == len(model.coef_) < 33 and model.score(X, y) > 0.98
+
+
+@pytest.mark.parametrize("index", [3, -1, 2**32 + 1])
+def test_indices_beyond_the_columns_are_refused(index):
+    X, y = noisy()
+    X = scipy.sparse.csr_array(X)
+    X.indices, X.indptr = X.indices.astype("i8"), X.indptr.astype("i8")
+    X.indices[2] = index
+    with pytest.raises(hm.Error, match="indices beyond"):
+        hm.LogisticRegression().fit(X, y)

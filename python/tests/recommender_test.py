@@ -1,5 +1,6 @@
 """Recommender, and with it what all estimators do."""
 
+import concurrent.futures
 import datetime
 import gc
 import json
@@ -118,6 +119,59 @@ def test_who_is_folded_in_is_served_nearly_as_well_as_after_training(events, lat
     assert set(dict(model.recommend(events.who[0], 999))) == set(events.what) - seen
 
 
+@pytest.mark.parametrize("loss", ["squared", "bpr"])
+def test_a_user_is_learnt_from_all_clicks_however_they_were_folded_in(loss):
+    own, other = (list(CLICKS.what[CLICKS.who == who].unique()) for who in CLICKS.who.unique()[:2])
+    events = [(9999, item) for item in other[:1] + own]
+    model = Recommender(epochs=10, workers=1, loss=loss).fit(CLICKS)
+    at_once = pickle.loads(pickle.dumps(model)).fold_in(events)
+    model.fold_in(events[:1]).fold_in(events[1:])
+    pairs = [(9999, item) for item in model.items_]
+    assert np.corrcoef(model.predict(pairs), at_once.predict(pairs))[0, 1] > 0.9
+
+
+def test_threads_that_fold_in_lose_nobody():
+    model = Recommender(epochs=2).fit(CLICKS)
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+        list(pool.map(lambda user: model.fold_in([(user, 1)]), range(9000, 9020)))
+    assert set(model.users_) >= set(range(9000, 9020))
+
+
+@pytest.mark.parametrize("table, kind", [
+    (lambda r: {"user": r.who, "item": r.what, "time": r.index + 880_000_000}, "ranking"),
+    (lambda r: {"movieId": r.what, "userId": r.who}, "ranking"),
+    (lambda r: {"order_id": r.index, "customer": r.who, "sku": r.what, "rating": r.stars}, "mf")])
+def test_names_of_columns_mean_the_same_in_a_frame_and_in_a_file(table, kind):
+    frame = pd.DataFrame(table(RATINGS))
+    frame[::-1].sample(frac=1, random_state=1).to_parquet("with_index.parquet")
+    for events in frame, in_file("r.csv", frame.to_csv), "with_index.parquet":
+        model = Recommender(epochs=1).fit(events)
+        assert model.run_.settings["model.kind"] == kind and set(model.users_) == set(RATINGS.who)
+
+
+def test_many_columns_without_telling_names_are_refused_also_in_a_file():
+    frame = RATINGS.assign(shop="x", day="2020-01-01").reset_index()
+    for events in frame, in_file("r.csv", frame.to_csv):
+        with pytest.raises(hm.Error, match=r"columns=\["):
+            Recommender().fit(events)
+
+
+def test_a_model_can_be_saved_when_python_ends():
+    script = ("import atexit; atexit.register(lambda: model.save('late')); import hemiola;"
+              "model = hemiola.Recommender(epochs=1).fit([(n % 9, n % 7) for n in range(30)])")
+    subprocess.run([sys.executable, "-c", script], check=True)
+    assert Recommender.load("late").users_
+
+
+def test_workers_that_cannot_start_get_a_sentence():
+    script = ("import hemiola, resource; size = int(open('/proc/self/statm').read().split()[0]);"
+              "resource.setrlimit(resource.RLIMIT_AS, (4096 * size + (2 << 30),) * 2);"
+              "hemiola.LogisticRegression(epochs=1, workers=1000).fit([[0], [1]], [0, 1])")
+    done = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True,
+                          timeout=60, check=False, env=os.environ | {"MALLOC_ARENA_MAX": "1"})
+    assert "cannot start worker" in done.stderr, done.stderr
+
+
 @pytest.mark.parametrize("loss, other, lacks", [("bpr", "squared", "model.unclicked"),
                                                 ("squared", "bpr", "model.negatives")])
 def test_runs_from_before_the_choice_of_a_loss_fold_in_and_resume(loss, other, lacks):
@@ -185,7 +239,7 @@ def test_a_saved_model_is_one_of_the_command_line_and_replaces_only_its_like(rat
     (lambda r: r.recommend("nobody"), "no user nobody"),
     (lambda r: r.fold_in([("new", 1)]), "need a rating"),
     (lambda r: r.score([("u1", 1)]), "nothing can be measured"),
-    (lambda r: Recommender(factors=0).fit(CLICKS), "model.factors"),
+    (lambda r: Recommender(factors=0).fit(CLICKS), "`factors`"),
     (lambda r: Recommender(loss="bpr").fit(RATINGS), "is for clicks"),
     (lambda r: Recommender(loss="warp").fit(CLICKS), '"squared" or "bpr"'),
     (lambda r: Recommender(regularization=-1).fit(CLICKS), "at least 0"),

@@ -26,6 +26,7 @@ def test_words_of_a_topic_are_near_and_gensim_agrees():
     assert dict(model.most_similar(*question, topn=9)) == pytest.approx(
         dict(model.to_gensim().most_similar(*question, topn=9)), abs=1e-5)
     assert model.score([("A1", "A2", 9), ("A1", "b2", 1), ("A1", "?", 5)]) == pytest.approx(1)
+    assert model.most_similar(model["A1"])[0] == ("A1", pytest.approx(1))
     with pytest.raises(hm.Error, match="does not have 'z'"):
         model.most_similar("z")
 
@@ -56,3 +57,13 @@ def test_a_graph_is_completed_and_remembers_its_facts():
     assert best == tail and model.predict([hidden[3]]) == pytest.approx([score], rel=1e-4)
     assert all((h, relation, tail) in facts for h, _ in model.predict_heads(relation, tail))
     assert int(model.most_similar("p 7")[0][0][2:]) % 6 == 1
+
+
+def test_a_graph_is_not_measured_without_the_file_of_its_facts():
+    facts = [(f"p{a}", "knows", f"p{a % 7}") for a in range(60)]
+    pd.DataFrame(facts).to_csv("facts.tsv", sep="\t", header=False, index=False)
+    model = hm.KnowledgeGraph(dim=4, epochs=1).fit("facts.tsv")
+    Path("facts.tsv").unlink()
+    assert len(model.predict(facts)) == 60
+    with pytest.raises(hm.Error, match="facts.tsv is not there"):
+        model.evaluate(facts)
