@@ -69,7 +69,7 @@ Dealer::Left& Dealer::left_of(uint32_t pass, uint64_t seed) {
   if (grid_) {
     left.in_grid = grid_->begin(order, mix(seed, pass));
   } else {
-    left.by_node.resize(plan_->in_order ? 1 : nodes_);
+    left.by_node.resize(plan_->stays && !plan_->in_order ? nodes_ : 1);
     for (const uint32_t b : order) left.by_node[b % left.by_node.size()].push_back(b);
   }
   return left;
@@ -127,9 +127,12 @@ std::vector<uint32_t> Dealer::several(WorkerId worker, uint32_t pass, uint64_t s
     // In a grid the blocks of one worker keep others from their rows.
     const size_t left = left_.at(pass).blocks;
     const size_t spare = grid_ ? std::min(left / 2, grid_->rows()) : left;
-    const size_t least = grid_ ? 1 : most / 8;  // to wait for fewer costs less than to ask again
-    if (blocks.size() >= std::clamp<size_t>(spare / hands_.size() / 2, least, std::max(most, 1U)))
-      break;
+    // To wait for a few short blocks costs less than to ask again, if they are this worker's
+    // anyway.
+    const auto& by_node = left_.at(pass).by_node;
+    const bool own = by_node.size() == hands_.size() && !by_node[worker.value].empty();
+    const size_t fair = std::max<size_t>(spare / hands_.size() / 2, own ? most / 8 : 0);
+    if (blocks.size() >= std::min<size_t>(most, fair)) break;
   }
   return blocks;
 }

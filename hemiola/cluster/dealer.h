@@ -1,10 +1,9 @@
 // Which worker works on which block of the training data, and when.
 //
 // Dynamic: a worker that asks gets the best of the blocks left, so slow workers do fewer. Where
-// blocks share rows, cluster/grid.h says which is best. Else block b stays with node b mod N, which
-// so reads only its part of the data; a node that has done its own takes the last of another.
-// A plan `in_order` is dealt in its order. No worker idles while blocks are left, but in a grid
-// that has too few columns for all, or on a node that rests.
+// blocks share rows, cluster/grid.h says which is best. Where blocks stay, block b is node b mod
+// N's; a node that has done its own takes the last of another. Else it is the next one. Only in a
+// grid may a worker idle while blocks are left.
 // Fixed: block b belongs to worker b mod P, in an order that depends on the pass.
 //
 // Invariant: each pass deals each block exactly once, but none that was done before.

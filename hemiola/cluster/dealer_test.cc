@@ -158,7 +158,9 @@ TEST(Dealer, No_more_workers_get_blocks_of_a_grid_than_it_has_columns) {
 }
 
 TEST(Dealer, Blocks_stay_with_their_node_unless_that_is_slow) {
-  Dealer dealer(loose(60), 6, 2);
+  BlockPlan plan = *loose(60);
+  plan.stays = true;
+  Dealer dealer(std::make_shared<const BlockPlan>(plan), 6, 2);
   for (uint32_t turn = 0; turn < 2 * 60; ++turn) {
     const WorkerId worker{turn % 6};
     EXPECT_EQ(*dealer.next(worker, turn / 60, 1) % 3, worker.value / 2);

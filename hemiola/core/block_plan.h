@@ -25,6 +25,9 @@ struct BlockPlan {
   // block. False: each pass draws an order.
   bool in_order = false;
 
+  // True: unless `in_order`, a block goes to the same node in each pass, if that node keeps up.
+  bool stays = false;
+
   uint64_t examples() const {
     uint64_t sum = 0;
     for (const BlockSpec& block : blocks) sum += block.examples;

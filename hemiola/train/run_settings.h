@@ -17,6 +17,8 @@ inline RunSettings run_settings(const Job& job, const Flags& flags, const Loaded
   settings.evaluate_every = job.train.evaluate_every;
   settings.seed = job.seed;
   settings.fixed_blocks = job.sync.strict;
+  // Replicas that keep AdaGrad's sums to themselves learn worse from the same blocks each time.
+  settings.blocks_stay = !job.sync.averages() || job.sync.average.rule.merges();
   settings.patience = job.cluster.patience;
   settings.cost.stall_chance = flags.stall_chance;
   settings.cost.stall = flags.stall;

@@ -441,7 +441,9 @@ class Worker {
 
 NodeShare::NodeShare(const Task& t, TableSet& set, const RunSettings& s, uint32_t planned_workers)
     : task(t), tables(set), settings(s), earlier(set.place().workers_per_node) {
-  plan = std::make_shared<const BlockPlan>(task.plan(planned_workers));
+  BlockPlan blocks = task.plan(planned_workers);
+  blocks.stays = settings.blocks_stay;
+  plan = std::make_shared<const BlockPlan>(std::move(blocks));
   for (const BlockSpec& block : plan->blocks) examples_per_epoch += block.examples;
   BlockPlan parts;
   parts.blocks.assign(task.evaluation_parts(), BlockSpec{.examples = 1});

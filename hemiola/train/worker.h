@@ -27,6 +27,7 @@ struct RunSettings {
   uint32_t evaluate_every = 1;  // 0: only after the last epoch
   uint64_t seed = 1;
   bool fixed_blocks = false;  // each worker always gets the same blocks
+  bool blocks_stay = false;   // BlockPlan::stays
   StepCost cost;
   uint32_t throwing_node = 0;  // only this node's workers heed cost.throws_at
   Duration patience;           // for room on a full disk, at the end
