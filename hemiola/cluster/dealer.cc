@@ -127,8 +127,7 @@ std::vector<uint32_t> Dealer::several(WorkerId worker, uint32_t pass, uint64_t s
     // In a grid the blocks of one worker keep others from their rows.
     const size_t left = left_.at(pass).blocks;
     const size_t spare = grid_ ? std::min(left / 2, grid_->rows()) : left;
-    // To wait for a few short blocks costs less than to ask again, if they are this worker's
-    // anyway.
+    // To wait for a few short blocks costs less than to ask again, if they are its own.
     const auto& by_node = left_.at(pass).by_node;
     const bool own = by_node.size() == hands_.size() && !by_node[worker.value].empty();
     const size_t fair = std::max<size_t>(spare / hands_.size() / 2, own ? most / 8 : 0);

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cmath>
 #include <numeric>
-#include <ranges>
 #include <tuple>
 
 #include "hemiola/core/check.h"
@@ -156,7 +155,8 @@ void Grid::share_rows() {
   std::vector<double> load(done_.size());
   for (uint32_t r = 0; r < rows.node.size(); ++r) load[rows.node[r]] += rows.examples[r];
   const auto end = [&](uint32_t n, double more) { return (load[n] + more) / (done_[n] + 1e-9); };
-  const auto nodes = std::views::iota(0U, static_cast<uint32_t>(load.size()));
+  std::vector<uint32_t> nodes(load.size());
+  std::iota(nodes.begin(), nodes.end(), 0U);
   for (;;) {
     const uint32_t from = std::ranges::max(nodes, {}, [&](uint32_t n) { return end(n, 0); });
     uint32_t row = UINT32_MAX;  // its smallest

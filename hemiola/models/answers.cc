@@ -156,13 +156,11 @@ std::vector<Answer> best_rows(std::span<const float> scores, uint32_t first, uin
                               const RowLabels& labels, std::span<const float> shown) {
   std::vector<std::pair<float, uint32_t>> best;  // a heap: minus the score, and the place
   float least = kLeftOut;
-  for (uint32_t i = 0; i < scores.size() && top > 0; ++i) {
-    while (i + 4 < scores.size() && !((scores[i] > least) | (scores[i + 1] > least) |
-                                      (scores[i + 2] > least) | (scores[i + 3] > least)))
-      i += 4;
-    if (!(scores[i] > least)) continue;
+  for (auto at = scores.begin(); top > 0; ++at) {
+    at = std::find_if(at, scores.end(), [least](float score) { return score > least; });
+    if (at == scores.end()) break;
     if (best.size() == top) std::ranges::pop_heap(best), best.pop_back();
-    best.emplace_back(-scores[i], i), std::ranges::push_heap(best);
+    best.emplace_back(-*at, at - scores.begin()), std::ranges::push_heap(best);
     if (best.size() == top) least = -best.front().first;
   }
   std::ranges::sort_heap(best);
