@@ -46,7 +46,7 @@ Grid::Grid(const BlockPlan& plan, uint32_t nodes)
     for (size_t b = 0; b < cells_.size(); ++b) s.examples[cells_[b][side]] += examples_[b];
     s.free = s.all = NumberSet(count);
     for (uint32_t g = 0; g < count; ++g) {
-      s.node.push_back(g % nodes);
+      s.node.push_back((side == kRows && g < plan.homes.size() ? plan.homes[g] : g) % nodes);
       s.at[s.node[g]].add(g);
       s.free.add(g), s.all.add(g);
     }

@@ -102,6 +102,19 @@ TEST(Grid, A_node_that_is_too_slow_for_one_row_rests_ever_longer_and_tries_again
   EXPECT_EQ(worked, (std::vector{1, 3, 6, 11, 20}));
 }
 
+TEST(Grid, A_node_begins_with_the_rows_that_it_has) {
+  BlockPlan plan = users_and_items(4, 7);
+  plan.homes = {1, 1, 0, 0};
+  std::vector<uint32_t> all(plan.blocks.size());
+  std::iota(all.begin(), all.end(), 0U);
+  Grid grid(plan, 2);
+  auto left = grid.begin(all, 1);
+  for (uint32_t turn = 0; turn < all.size(); ++turn) {
+    const auto block = grid.take(left, NodeId{turn % 2}, {}, NumberSet(2));
+    EXPECT_EQ(plan.homes[plan.blocks[block.value()].row_group], turn % 2);
+  }
+}
+
 TEST(Grid, Blocks_that_share_groups_come_when_no_others_are_left) {
   const BlockPlan plan = users_and_items(2, 2);
   Grid grid(plan, 2);

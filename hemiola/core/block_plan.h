@@ -28,6 +28,9 @@ struct BlockPlan {
   // True: unless `in_order`, a block goes to the same node in each pass, if that node keeps up.
   bool stays = false;
 
+  // By row group, if they are pieces: the rank of the node that has it. Empty: they go in turn.
+  std::vector<uint32_t> homes;
+
   uint64_t examples() const {
     uint64_t sum = 0;
     for (const BlockSpec& block : blocks) sum += block.examples;

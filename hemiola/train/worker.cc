@@ -443,6 +443,12 @@ NodeShare::NodeShare(const Task& t, TableSet& set, const RunSettings& s, uint32_
     : task(t), tables(set), settings(s), earlier(set.place().workers_per_node) {
   BlockPlan blocks = task.plan(planned_workers);
   blocks.stays = settings.blocks_stay;
+  // After a death the dealer must not send the pieces of the living around.
+  if (set.lent() && set.homes().begun) {
+    const Partition& pieces = set.rows(TableId{0}).partition();
+    for (Key k{0}; k.value < pieces.rows(); ++k.value)
+      blocks.homes.push_back(pieces.owner(k).value);
+  }
   plan = std::make_shared<const BlockPlan>(std::move(blocks));
   for (const BlockSpec& block : plan->blocks) examples_per_epoch += block.examples;
   BlockPlan parts;
