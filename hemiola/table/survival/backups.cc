@@ -32,6 +32,7 @@ void Backups::changed(TableId table, Key key) {
   tables_.rows(table).set_changed(key);
   uint64_t& word = queued_[table.value][key.value / 64];
   const uint64_t bit = uint64_t{1} << (key.value % 64);
+  changed_since_ = true;
   if ((word & bit) != 0) return;
   word |= bit;
   queue_.push_back({table, key});
@@ -97,7 +98,7 @@ void Backups::keeps_from(NodeId origin, uint32_t low) {
 }
 
 void Backups::round(Instant now, bool hurry, Outbox& out) {
-  if (!on_ || (queue_.empty() && gone_.empty())) return;
+  if (!on_ || (queue_.empty() && gone_.empty() && !changed_since_)) return;
   if (rounds_.size() >= kRoundsOpen) return;
   if (now < next_round_ && !hurry) {
     if (!timer_set_) out.wake_at(MachineId::table, next_round_, kTimer);
@@ -135,6 +136,7 @@ void Backups::send_round(Outbox& out) {
   if (!sweep_) {
     sweep_ = Sweep{queue_.size(), {}};
     ++sweeps_begun_;
+    changed_since_ = false;
     for (const auto& log : logs_) sweep_->ends.push_back(log ? log->end() : 0);
   }
   Writer writer(0);

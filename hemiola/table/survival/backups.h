@@ -131,6 +131,8 @@ class Backups {
   std::vector<std::vector<GoneRecord>> gone_records_;  // by table, to be sent
   std::vector<TableId> gone_;                          // tables that have some
   std::optional<Sweep> sweep_;
+  // A row changed after the last sweep began. That may send it, but only the next reports it safe.
+  bool changed_since_ = false;
   uint64_t sweeps_begun_ = 0;
   uint64_t sweeps_ = 0;
   std::deque<Round> rounds_;        // in flight

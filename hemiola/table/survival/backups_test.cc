@@ -42,6 +42,29 @@ TEST_F(BackupsTest, While_two_rounds_are_on_their_way_changes_gather) {
   EXPECT_EQ(value(1), 20);
 }
 
+TEST(Backups, An_update_of_a_row_that_waits_in_a_long_sweep_is_reported_safe_without_another) {
+  TableOptions options;
+  options.spec = {"large", 8, 1 << 20};  // a round for each row
+  TableSet tables({options}, {NodeId{0}, 2, 1}, {}, 2);
+  Streams streams(2);
+  Backups backups(tables, streams);
+  Outbox out;
+  Key last;
+  tables.rows(TableId{0}).for_each_owned([&](Key key, auto) {
+    backups.changed(TableId{0}, last = key);
+  });
+  backups.round({}, true, out);
+  backups.added(TableId{0}, last, {NodeId{0}, 7});
+  backups.changed(TableId{0}, last);
+  while (!streams.unacked(NodeId{1}).empty()) {
+    const StreamHead all{0, streams.unacked(NodeId{1}).back().number};
+    streams.accept({NodeId{1}, NodeId{0}, {}, Kind::acked, std::move(Writer().put(all)).take()});
+    backups.collect(out);
+    backups.round({}, true, out);
+  }
+  EXPECT_EQ(backups.take_own_safe().size(), 1u);
+}
+
 TEST_F(BackupsTest, Rounds_keep_their_pace) {
   start({.nodes = 2, .copies = 2, .pace = milliseconds(50)});
   push(0, {Key{1}});
