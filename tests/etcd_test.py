@@ -95,9 +95,10 @@ def test_training_goes_on_while_members_of_etcd_die_and_nodes_too(hemiola, etcd)
 
 
 def test_an_etcd_that_is_not_there_is_told_before_the_run(hemiola):
-    assert "should hold the membership (`cluster.etcd`), does not answer" in hemiola.refused(
-        "train", hemiola.job, "--nodes", "2", "cluster.etcd=http://127.0.0.1:9",
-        "cluster.join_timeout_s=1", status=75)
+    said = hemiola.refused("train", hemiola.job, "--nodes", "2", "cluster.etcd=http://127.0.0.1:9",
+                           "cluster.join_timeout_s=1", status=75)
+    assert "should hold the membership (`cluster.etcd`), does not answer" in said
+    assert " ms" not in said, "nodes would give different reasons"
 
 
 def stranded(hemiola, etcd, victim, *words):

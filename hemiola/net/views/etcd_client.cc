@@ -85,7 +85,9 @@ class EtcdClient::Http {
     HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_POSTFIELDS, question.c_str());
     const CURLcode code = HEMIOLA_CURL(easy_perform)(curl_);
     if (code != CURLE_OK) {
-      why = error_[0] != '\0' ? error_ : HEMIOLA_CURL(easy_strerror)(code);
+      // Those details say after how many milliseconds, so each node would have its own reason.
+      const bool plain = code == CURLE_COULDNT_CONNECT || code == CURLE_OPERATION_TIMEDOUT;
+      why = plain || error_[0] == '\0' ? HEMIOLA_CURL(easy_strerror)(code) : error_;
       return std::nullopt;
     }
     long status = 0;
