@@ -12,6 +12,8 @@ A real node is a process on a core of its own, as far as there are cores; nodes 
 Simulated nodes have 10 Gbit/s and 50 us. Seconds are those of training, without reading and
 measuring. "Same quality" is the best that both runs reach; between epochs it is interpolated.
 Cores of a machine may slow each other, so the prediction starts from a run beside another run.
+The host of a virtual machine takes cores away, most of all from nodes that wait for each other.
+The kernel counts that time. The table names it, and a prediction may be too low by as much.
 
 The bench fails if 2 simulated nodes and 2 real ones differ by more than the factor --most, or if
 another scheme is a fifth faster on 2 nodes than the one that the program takes.
@@ -90,6 +92,13 @@ class Jobs:
                 "train.epochs=8", *more]
 
 
+def stolen():
+    """Seconds for which the host has taken the first two cores away."""
+    with open("/proc/stat", encoding="ascii") as file:
+        lines = {words[0]: words for words in map(str.split, file)}
+    return sum(int(lines[f"cpu{core}"][8]) for core in CORES[:2]) / os.sysconf("SC_CLK_TCK")
+
+
 class Run:
     """One run of the program. `cost`: it is simulated, and an example takes so many seconds."""
 
@@ -101,6 +110,7 @@ class Run:
                 command[1] = "sim"
                 command += ["--nodes", str(nodes), "--cost-per-example", f"{1e9 * cost:.2f}ns"]
             before, begun = resource.getrusage(resource.RUSAGE_CHILDREN), time.time()
+            self.stolen = -stolen()
             processes = self.start(command, out, 1 if cost else nodes,
                                    cores if workers == 1 and not cost else [])
             try:
@@ -112,6 +122,7 @@ class Run:
                 for process in processes:
                     process.wait()
             self.whole = time.time() - begun
+            self.stolen += stolen()
             after = resource.getrusage(resource.RUSAGE_CHILDREN)
             self.cpu = after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
             with open(f"{out}/run/summary.json", encoding="utf-8") as file:
@@ -197,7 +208,7 @@ def show(name, nodes, runs, one, real=True, predicted=None):
         f"{median(runs, 'seconds'):.2f}", f"{predicted:.2f}" if predicted else "",
         f"{median(one, 'seconds') / median(runs, 'seconds'):.2f} x",
         f"{there:.2f} s, {alone / there:.2f} x",
-        *(f"{median(runs, what):.1f}" if real else "" for what in ("whole", "cpu")),
+        *(f"{median(runs, what):.1f}" if real else "" for what in ("whole", "cpu", "stolen")),
         f"{median(runs, 'megabytes'):.0f}", f"{runs[0].metric} {abs(median(runs, 'best')):.4f}")
 
 
@@ -218,11 +229,12 @@ def compare(name, settings, arguments):
         predicted = None
         if nodes == 2:
             beside = statistics.median(crowded)
-            row(f"`{name}`", "1, beside another run", f"{beside:.2f}", *[""] * 7)
+            row(f"`{name}`", "1, beside another run", f"{beside:.2f}", *[""] * 8)
             cost = cost_on(nodes, program, settings, one) * beside / median(one, "seconds")
             predicted = Run(program, settings + LOOPBACK, nodes, cost=cost).seconds
             off = predicted / median(runs, "seconds")
-            if max(off, 1 / off) > arguments.most:
+            undisturbed = statistics.median(run.seconds - run.stolen for run in runs)
+            if max(off, undisturbed / predicted) > arguments.most:
                 yield f"{name}: 2 simulated nodes take {off:.2f} times as long as real ones"
         show(name, nodes, runs, one, predicted=predicted)
     many = {"usual": (64, 16, 4), "long": (16,)}.get(size, ())
@@ -296,7 +308,7 @@ def main():
         if arguments.size == "cpu":
             return compare_cpu(jobs, arguments)
         heading("model", "nodes", "seconds", "predicted", "faster", "same quality",
-                "whole program, s", "CPU s", "MB sent", "best quality")
+                "whole program, s", "CPU s", "stolen s", "MB sent", "best quality")
         wrong = [line for name in arguments.only.split(",")
                  for line in compare(name, getattr(jobs, name)(arguments.size), arguments)]
     return "\n".join(wrong) or None

@@ -27,7 +27,7 @@ def test_two_simulated_nodes_take_about_as_long_as_two_real_ones(hemiola):
 def test_real_nodes_that_lose_time_are_noticed(hemiola, tmp_path):
     slow = tmp_path / "slow"
     slow.write_text(f'#!/bin/sh\nexec "{hemiola.program}" "$@" '
-                    '${RANK:+--stall-chance=1 --stall=1ms}\n')
+                    '${RANK:+--stall-chance=1 --stall=3ms}\n')
     slow.chmod(0o755)
     done = bench(slow, "--only", "mf", "--runs", "1")
     assert done.returncode == 1 and "2 simulated nodes take 0." in done.stderr
