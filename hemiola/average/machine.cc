@@ -172,28 +172,37 @@ void AverageMachine::on_message(const Envelope& message, Instant now, Outbox& ou
 void AverageMachine::on_rested(const Envelope& message) {
   Reader reader(message.body);
   const auto head = reader.get<RestedHead>();
-  const bool fits = reader.finished() && head.worker.value < crew_.size() &&
-                    crew_.node_of(head.worker) == message.from && head.pass >= pass_;
-  if (!fits) throw std::runtime_error("an invalid worker at rest");
+  const bool all = head.worker == kNoWorker && message.from == NodeId{0};
+  const bool one = head.worker.value < crew_.size() && crew_.node_of(head.worker) == message.from;
+  if (!reader.finished() || !(all || one) || head.pass < pass_)
+    throw std::runtime_error("an invalid worker at rest");
   rested_[head.pass].insert(head.worker);
 }
 
 // Tells the other nodes that a worker rests, once nothing that it began is in flight. So when every
 // node has heard this of every worker, nothing at all is in flight.
+// Merging begins nothing without all nodes, so there only node 0 hears of it, and tells the others.
 void AverageMachine::tell_rest(Outbox& out) {
+  const NodeId self = crew_.place().self;
+  const bool star = crew_.options().rule.merges();
+  const auto tell = [&](WorkerId worker, uint32_t nodes) {
+    const Bytes body = std::move(Writer().put(RestedHead{pass_, worker})).take();
+    for (uint32_t n = 0; n < nodes; ++n) {
+      if (NodeId{n} != self) out.send(NodeId{n}, Kind::rested, body);
+    }
+  };
   for (const WorkerId w : crew_.local()) {
     Crew::State& state = crew_.state(w);
     if (!state.rest || state.told || !strategy_->settled(w)) continue;
     state.told = true;
     rested_[pass_].insert(w);
-    const Bytes body = std::move(Writer().put(RestedHead{pass_, w})).take();
-    for (uint32_t n = 0; n < crew_.place().nodes; ++n) {
-      if (NodeId{n} != crew_.place().self) out.send(NodeId{n}, Kind::rested, body);
-    }
+    tell(w, star ? 1 : crew_.place().nodes);
   }
   const auto at = rested_.find(pass_);
-  const bool all = at != rested_.end() && at->second.size() == crew_.size();
-  if (all && strategy_->all_settled()) end_pass(out);
+  if (at == rested_.end() || !strategy_->all_settled()) return;
+  if (at->second.size() < crew_.size() && !at->second.contains(kNoWorker)) return;
+  if (star && self == NodeId{0}) tell(kNoWorker, crew_.place().nodes);
+  end_pass(out);
 }
 
 void AverageMachine::end_pass(Outbox& out) {

@@ -82,17 +82,15 @@ LocalTables tables_in(float* replica, const ReplicaLayout& layout) {
 class ReplicaParameters final : public LocalParameters {
  public:
   ReplicaParameters(LocalTables& tables, const Task& task, uint64_t seed, WorkerPort& port,
-                    const StepCost& cost, std::function<void(size_t)> after_step,
-                    const AverageOptions& options)
+                    const StepCost& cost, std::function<void(size_t)> after_step)
       : LocalParameters(tables, task.samplers(), seed),
-        few_(options.rule.merges() ? options.merge_after / 8 : 0),
         port_(port),
         pace_(port, cost, std::move(after_step)) {}
 
   void step(size_t examples) override {
     pace_.step(examples);
     untold_ += examples;
-    if (untold_ < few_ && port_.now() - told_ < kShortStep) return;
+    if (untold_ < step_.may_skip && port_.now() - told_ < kShortStep) return;
     step_.examples = std::exchange(untold_, 0);
     averaged_ = averaged_ + timed(step_);
     told_ = port_.now();
@@ -118,7 +116,6 @@ class ReplicaParameters final : public LocalParameters {
   // A call costs 2 us. So where nodes merge, one call tells of several short steps.
   static constexpr Duration kShortStep = microseconds(200);
 
-  const uint64_t few_;   // examples, beside those between two merges
   uint64_t untold_ = 0;  // examples
   Instant told_;
   WorkerPort& port_;
@@ -138,7 +135,7 @@ class SharedReplicas final : public SharedState {
         port_(port),
         own_(tables_in(replicas.of(port.worker()).rows(), replicas.layout())),
         mean_(tables_in(replicas.mean(), replicas.layout())),
-        training_(own_, task, seed(0), port, cost, std::move(after_step), replicas.options()),
+        training_(own_, task, seed(0), port, cost, std::move(after_step)),
         evaluation_(mean_) {}
 
   Parameters& training() override { return training_; }

@@ -246,6 +246,9 @@ class Worker {
     hurried_ = busy < kShortBlock && share_.tables.place().nodes > 1;
     const int64_t fit = hurried_ && loss.examples > 0 ? kAtOnce.ns / (took.ns + 1) : 1;
     at_once_ = static_cast<uint32_t>(std::clamp<int64_t>(fit, 1, 32));
+    // Nodes that merge take their share of a short pass whole. The dealer gives an eighth.
+    const bool short_pass = share_.plan->blocks.size() <= at_once_ / 2 * workers();
+    if (short_pass && share_.replicas && share_.replicas->shared()) at_once_ *= 8;
     if (loss.examples > 0) block_costs_.push_back(static_cast<double>(busy.ns) / loss.examples);
   }
 

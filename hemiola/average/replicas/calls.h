@@ -28,6 +28,7 @@ struct StepCall : AverageCall {
   uint32_t delay = 0;
   bool held = false;
   uint32_t passed_over = 0;
+  uint64_t may_skip = 0;  // out: examples for which short steps need not call
 };
 
 // The worker has no work left in this pass over the data; nobody waits for it. Done when all

@@ -54,7 +54,7 @@ Bytes with_floats(const Head& head, std::span<const float> floats) {
   });
 }
 
-// rested: the worker has no work left in pass `pass`, and nothing in flight.
+// rested: the worker has no work left in pass `pass`, and nothing in flight. kNoWorker: all.
 struct RestedHead {
   uint32_t pass = 0;
   WorkerId worker;

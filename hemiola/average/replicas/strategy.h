@@ -53,6 +53,8 @@ class Crew {
   // In the step that has just ended.
   uint64_t examples(WorkerId worker) const { return state(worker).step->examples; }
 
+  void may_skip(WorkerId worker, uint64_t examples) { state(worker).step->may_skip = examples; }
+
   // Others have changed the worker's values; the step that it computes now has missed that.
   void others_changed(WorkerId worker) { ++state(worker).changes; }
 

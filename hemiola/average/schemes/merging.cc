@@ -31,6 +31,8 @@ Merging::Merging(Crew& crew) : Strategy(crew), rule_(crew.options().merge) {
     lists_.push_back(list_of(static_cast<float>(times) / std::numbers::sqrt2_v<float>));
   }
   lists_.push_back(list_of(0));
+  last_ = lists_.back();
+  if (crew.values() * crew.place().nodes <= kPiece) last_.pieces = 1;
   plan_round();
 }
 
@@ -65,6 +67,8 @@ void Merging::plan_round() {
       settles ? std::clamp(2 * std::sqrt(passes_ + in_pass_) + usual, 0.125, most) : 1;
   share_ = static_cast<uint64_t>(longer * static_cast<double>(o.merge_after));
   in_pass_ += longer * usual;
+  // A round just before the one that ends the pass would be in vain.
+  if (std::abs(1 - in_pass_) < longer * usual / 4) share_ *= 2;
   const uint32_t number = round_ / kLists + 1;
   auto level = std::min<uint32_t>(std::countr_zero(number), lists_.size() - 1);
   // Rows wait for the end of the pass if that comes soon enough for them.
@@ -77,7 +81,7 @@ void Merging::plan_round() {
 }
 
 const Merging::List& Merging::list(uint32_t round) const {
-  return round == kLast || round % kLists >= lists_.size() ? lists_.back() : lists_[round % kLists];
+  return round == kLast ? last_ : lists_[std::min<size_t>(round % kLists, lists_.size() - 1)];
 }
 
 std::vector<Merging::Slice> Merging::slices(const PieceHead& head) const {
@@ -124,9 +128,14 @@ void Merging::each_value(const Slice& slice, F&& f) {
 
 void Merging::stepped(WorkerId worker, Instant, Outbox& out) {
   done_ += crew_.examples(worker);
-  if (done_ < share_ && due_.empty() && !wanted()) return crew_.go_on_alone(worker, out);
+  if (done_ < share_ && due_.empty() && !wanted()) return go_on(worker, out);
   due_.push_back(worker);
   try_round(out);
+}
+
+void Merging::go_on(WorkerId worker, Outbox& out) {
+  crew_.may_skip(worker, (share_ - done_) / crew_.local().size() / 2);
+  crew_.go_on_alone(worker, out);
 }
 
 // Nobody may change the rows while they are merged.
@@ -151,6 +160,7 @@ void Merging::begin_round(Outbox& out) {
   // A node that is alone gets each answer at once, and sends nothing upon it.
   const uint32_t ahead = place.nodes == 1 ? pieces : std::min(pieces, kAhead * place.nodes);
   for_bias_.resize(pieces);
+  if (pieces == 1) return send_part(0, out);
   // Each node begins with the one after it, so that not all send to node 0 first.
   for (uint32_t i = 0; i < ahead; ++i) {
     send_part(i / place.nodes * place.nodes + (place.self.value + 1 + i) % place.nodes, out);
@@ -159,7 +169,7 @@ void Merging::begin_round(Outbox& out) {
 
 template <class F>
 Bytes Merging::message_of(const PieceHead& head, F&& floats_of_slice) {
-  MutableBytes body = pool_.get(bytes_of(head));
+  MutableBytes body(bytes_of(head));
   for (const Slice& slice : slices(head)) {
     kernels_for<CodecKernels>().to_bf16(floats_of_slice(slice), slice.floats(),
                                         reinterpret_cast<unsigned char*>(body.data() + slice.at));
@@ -253,7 +263,7 @@ void Merging::take_total(const PieceHead& head, const Bytes& body, Outbox& out) 
   if (round_ == kLast) ++passes_, in_pass_ = 0;
   done_ = 0;
   plan_round();
-  for (const WorkerId w : std::exchange(due_, {})) crew_.go_on_alone(w, out);
+  for (const WorkerId w : std::exchange(due_, {})) go_on(w, out);
 }
 
 std::string Merging::waits_for(WorkerId) const {

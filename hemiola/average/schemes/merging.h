@@ -25,7 +25,6 @@
 #include "hemiola/average/replicas/messages.h"
 #include "hemiola/average/replicas/strategy.h"
 #include "hemiola/average/schemes/merge_rule.h"
-#include "hemiola/core/memory/byte_pool.h"
 
 namespace hemiola {
 
@@ -74,6 +73,7 @@ class Merging final : public Strategy {
 
   bool wanted() const { return parts_.contains({round_, crew_.place().self.value}); }
   void plan_round();
+  void go_on(WorkerId worker, Outbox& out);
   void try_round(Outbox& out);
   void begin_round(Outbox& out);
   template <class F>
@@ -84,7 +84,8 @@ class Merging final : public Strategy {
   void take_total(const PieceHead& head, const Bytes& body, Outbox& out);
 
   MergeRule rule_;
-  std::vector<List> lists_;  // of each round, each second, each fourth, ..., the last
+  std::vector<List> lists_;  // of each round, each second, each fourth, ..., all rows
+  List last_;                // all nodes know when it begins, so one of them merges a small model
   uint32_t round_ = kLast;   // the one that is under way, or the next
   uint32_t open_ = 0;        // its pieces that are not merged yet
   uint64_t done_ = 0;        // examples of this node since the last round
@@ -96,7 +97,6 @@ class Merging final : public Strategy {
   std::map<std::pair<uint32_t, uint32_t>, std::map<NodeId, Bytes>> parts_;
   std::vector<double> for_bias_;  // by piece, so that all nodes add them in the same order
   std::vector<float> scratch_, changes_;
-  BytePool pool_{size_t{16} << 20};
 };
 
 }  // namespace hemiola
