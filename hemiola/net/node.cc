@@ -373,7 +373,10 @@ void Node::post(Seat& seat, Call& call) {
   } while (!posted_.compare_exchange_weak(head, &call));
   // If this fails, the holder of the baton will find the call before it leaves.
   if (!baton_.try_lock()) return;
-  if (!driver_) poller_.open_gate(false);
+  now_ = poller_.now();
+  take_calls();
+  // An answer must not wake the loop's thread.
+  if (!driver_ && links_.backlog() > 0) poller_.open_gate(false);
   work();
   // On a busy core the peer may have run meanwhile, and answered.
   if (!driver_) {
