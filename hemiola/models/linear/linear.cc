@@ -218,13 +218,19 @@ LossSum LinearTask::train(const Work& work, Parameters& params) const {
   return {sum, static_cast<double>(examples.size())};
 }
 
+// Trains on the first `count` examples, and prefetches for the others too.
 template <class Numbers>
-double LinearTask::train_batch(std::span<const uint32_t> batch, const LinearPass::Rows& rows,
-                               Numbers numbers, Latches& latches, LinearPass& pass) const {
+double LinearTask::train_batch(std::span<const uint32_t> batch, size_t count,
+                               const LinearPass::Rows& rows, Numbers numbers, Latches& latches,
+                               LinearPass& pass) const {
   const size_t ahead = pass.ahead();
   double sum = 0, product = 1;
-  for (size_t i = 0; i < batch.size(); ++i) {
-    // First the numbers of the rows, then the rows.
+  for (size_t i = 0; i < count; ++i) {
+    // First where the example is, then the numbers of its rows, then the rows.
+    if (i % 8 == 0 && i + 6 * ahead + 8 < batch.size()) {
+      __builtin_prefetch(&data_.train.offset[batch[i + 6 * ahead + 8]]);
+      __builtin_prefetch(&data_.train.label[batch[i + 6 * ahead + 8]]);
+    }
     if (i + 3 * ahead < batch.size()) __builtin_prefetch(numbers(i + 3 * ahead));
     if (i + ahead < batch.size()) pass.prefetch(batch[i + ahead], numbers(i + ahead), rows);
     const ExampleLoss loss =
@@ -252,9 +258,9 @@ double LinearTask::train_batches(std::span<const uint32_t> left, const LinearSte
     const LinearPass::Rows rows{{nullptr, all->base, all->stride},
                                 all->base + data_.features * all->stride};
     while (!left.empty()) {
-      const auto batch = next_batch();
-      const auto numbers = [&](size_t i) { return data.index.data() + data.offset[batch[i]]; };
-      sum += train_batch(batch, rows, numbers, latches, pass);
+      const auto rest = left, batch = next_batch();
+      const auto numbers = [&](size_t i) { return data.index.data() + data.offset[rest[i]]; };
+      sum += train_batch(rest, batch.size(), rows, numbers, latches, pass);
       params.step(batch.size());
     }
     return sum;
@@ -270,7 +276,7 @@ double LinearTask::train_batches(std::span<const uint32_t> left, const LinearSte
       params.intend(kLinearWeights, fetch.keys(), 1, 2);
     }
     const auto numbers = [&](size_t i) { return fetch.places(i); };
-    sum += train_batch(batch, {{fetch.at()}, fetch.bias()}, numbers, latches, pass);
+    sum += train_batch(batch, batch.size(), {{fetch.at()}, fetch.bias()}, numbers, latches, pass);
     params.step(batch.size());
     batch = later;
   }

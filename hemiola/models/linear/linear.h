@@ -106,8 +106,8 @@ class LinearTask : public Task {
   double train_batches(std::span<const uint32_t> examples, const LinearStep& step,
                        Parameters& params) const;
   template <class Numbers>
-  double train_batch(std::span<const uint32_t> batch, const LinearPass::Rows& rows, Numbers numbers,
-                     Latches& latches, LinearPass& pass) const;
+  double train_batch(std::span<const uint32_t> batch, size_t count, const LinearPass::Rows& rows,
+                     Numbers numbers, Latches& latches, LinearPass& pass) const;
   template <class Use>
   void for_scores(const SparseSpans& data, size_t begin, size_t end, Parameters& params,
                   Use use) const;
