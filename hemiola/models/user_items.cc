@@ -70,6 +70,8 @@ UserItems::UserItems(const ModelReader& model, std::optional<Stars> stars)
 }
 
 float UserItems::score_of(uint32_t who, uint32_t what) const {
+  if (who == Dictionary::kNone || what == Dictionary::kNone)
+    return std::numeric_limits<float>::quiet_NaN();
   const float product =
       vec().dot(rows_.row(who).data(), rows_.row(users_ + what).data(), factors());
   return stars_ ? rating_of(who, what, product) : product;
@@ -114,9 +116,7 @@ std::vector<Answer> UserItems::answer(std::span<const std::string> parts, uint32
 }
 
 float UserItems::score(const std::string& user_name, const std::string& item_name) const {
-  const uint32_t who = user(user_name), what = item(item_name);
-  const bool known = who != Dictionary::kNone && what != Dictionary::kNone;
-  return known ? score_of(who, what) : std::numeric_limits<float>::quiet_NaN();
+  return score_of(user(user_name), item(item_name));
 }
 
 std::vector<std::vector<Answer>> UserItems::recommend(std::span<const std::string> names,
@@ -223,20 +223,18 @@ Ratings UserItems::score(const ColumnNames& columns, const ScoreRequest& request
   const ScoreLines lines({measure()}, wanted.json);
   if (file.heading) wanted.write(lines.heading());
   Ratings pairs = read(std::move(file), scored);
-  const auto sums = write_scores(
-      pairs.size(), kPairsInPart, 2, wanted,
-      [&](size_t i, size_t end, std::string& text, std::span<double> measured) {
-        for (; i < end; ++i) {
-          const uint32_t who = pairs.user[i], what = pairs.item[i];
-          const bool known = who != Dictionary::kNone && what != Dictionary::kNone;
-          const float score = known ? score_of(who, what) : std::numeric_limits<float>::quiet_NaN();
-          lines.add(text, {score});
-          if (!known || !std::isfinite(pairs.value[i])) continue;
-          const double error = static_cast<double>(score) - pairs.value[i];
-          measured[0] += error * error;
-          measured[1] += 1;
-        }
-      });
+  const auto sums =
+      write_scores(pairs.size(), kPairsInPart, 2, wanted,
+                   [&](size_t i, size_t end, std::string& text, std::span<double> measured) {
+                     for (; i < end; ++i) {
+                       const float score = score_of(pairs.user[i], pairs.item[i]);
+                       lines.add(text, {score});
+                       if (std::isnan(score) || !std::isfinite(pairs.value[i])) continue;
+                       const double error = static_cast<double>(score) - pairs.value[i];
+                       measured[0] += error * error;
+                       measured[1] += 1;
+                     }
+                   });
   scored.examples = "ratings";
   scored.measured = static_cast<uint64_t>(sums[1]);
   if (sums[1] > 0) scored.quality = {{"rmse", std::sqrt(sums[0] / sums[1])}};
