@@ -21,6 +21,7 @@ constexpr uint32_t kLongestRest = 8;
 Grid::Grid(const BlockPlan& plan, uint32_t nodes)
     : keeps_(nodes > 1 ? kColumns : kRows),
       changes_(1 - keeps_),
+      least_to_move_(plan.least_to_move),
       cells_(plan.blocks.size()),
       done_(nodes),
       rests_(nodes) {
@@ -165,7 +166,7 @@ void Grid::share_rows() {
     });
     const double examples = rows.examples[row];
     const uint32_t to = std::ranges::min(nodes, {}, [&](uint32_t n) { return end(n, examples); });
-    if (end(to, examples) >= end(from, 0)) return;
+    if (examples < least_to_move_ || end(to, examples) >= end(from, 0)) return;
     rows.move(row, to);
     load[from] -= examples, load[to] += examples;
   }
@@ -182,7 +183,9 @@ NumberSet Grid::rows_to_take(const Left& left, const NumberSet& away, double slo
     double examples = 0;
     rows.at[n].each([&](uint32_t row) { examples += left.examples_[kRows][row]; });
     if (!away.has(n) && (examples <= few || done_[n] >= slower_than)) continue;
-    rows.at[n].each([&](uint32_t row) { all.add(row); });
+    rows.at[n].each([&](uint32_t row) {
+      if (away.has(n) || left.examples_[kRows][row] >= least_to_move_) all.add(row);
+    });
   }
   return all;
 }

@@ -104,6 +104,7 @@ class Grid {
   bool needed_where_it_is(const Left& left, uint32_t group) const;
 
   const uint32_t keeps_, changes_;  // the sides whose groups a worker keeps, and changes
+  const uint32_t least_to_move_;
   std::vector<Cell> cells_;         // by block
   std::vector<double> examples_;    // by block
   std::vector<uint32_t> block_at_;  // by row and column

@@ -29,8 +29,10 @@ struct Moves {
 
 // Nodes with one worker each take turns, by their speed, for some passes. Each is given its blocks
 // one block early. Counts what happens in the last pass.
-Moves play(uint32_t users, uint32_t items, const std::vector<double>& speeds, int passes) {
-  const BlockPlan plan = users_and_items(users, items);
+Moves play(uint32_t users, uint32_t items, const std::vector<double>& speeds, int passes,
+           uint32_t least_to_move = 0) {
+  BlockPlan plan = users_and_items(users, items);
+  plan.least_to_move = least_to_move;
   const auto nodes = static_cast<uint32_t>(speeds.size());
   Grid grid(plan, nodes);
   std::vector<uint32_t> all(plan.blocks.size());
@@ -73,6 +75,11 @@ Moves play(uint32_t users, uint32_t items, const std::vector<double>& speeds, in
     }
   }
   return moves;
+}
+
+TEST(Grid, A_row_does_not_move_for_fewer_examples_than_that_costs) {
+  EXPECT_GT(play(12, 7, {1, 0.5}, 1).users, 0U);
+  for (const int passes : {1, 2}) EXPECT_EQ(play(12, 7, {1, 0.5}, passes, 15).users, 0U);
 }
 
 TEST(Grid, Users_stay_and_items_visit_each_node_about_once) {

@@ -30,6 +30,8 @@ struct BlockPlan {
 
   // By row group, if they are pieces: the rank of the node that has it. Empty: they go in turn.
   std::vector<uint32_t> homes;
+  // It is not worth to move such a piece for fewer examples.
+  uint32_t least_to_move = 0;
 
   uint64_t examples() const {
     uint64_t sum = 0;

@@ -52,8 +52,12 @@ void add_and_scale(float* to, float* also, const float* x, const float* y, float
   for (size_t i = 0; i < n; ++i) to[i] = also[i] = (x[i] + y[i]) * by;
 }
 
-constexpr VecKernels kKernels = {copy, add,        subtract, axpy,
-                                 dot,  take_delta, refresh,  add_and_scale};
+bool equal(const float* x, const float* y, size_t n) {
+  return n == 0 || std::memcmp(x, y, n * sizeof(float)) == 0;
+}
+
+constexpr VecKernels kKernels = {copy,       add,     subtract,      axpy, dot,
+                                 take_delta, refresh, add_and_scale, equal};
 
 }  // namespace
 

@@ -29,6 +29,8 @@ struct VecKernels {
   // to = also = (x + y) * by, rounded alike on every machine. `also` may be x or y itself.
   void (*add_and_scale)(float* to, float* also, const float* x, const float* y, float by,
                         size_t n) = nullptr;
+  // Bit by bit.
+  bool (*equal)(const float* x, const float* y, size_t n);
 };
 
 }  // namespace hemiola

@@ -97,7 +97,9 @@ TEST_P(VecTest, A_single_changed_float_is_noticed_wherever_it_stands) {
   for_all_lengths([](size_t n, const VecKernels& fast) {
     Floats value = random_floats(n, 7), base = value, delta(n);
     for (size_t i = 0; i < n; ++i) {
+      EXPECT_TRUE(fast.equal(value.data(), base.data(), n));
       value[i] += 1e-3f;
+      EXPECT_FALSE(fast.equal(value.data(), base.data(), n)) << "at " << i;
       EXPECT_TRUE(fast.take_delta(value.data(), base.data(), delta.data(), n)) << "at " << i;
     }
     EXPECT_FALSE(fast.take_delta(value.data(), base.data(), delta.data(), n));

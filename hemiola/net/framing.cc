@@ -150,7 +150,7 @@ std::optional<Envelope> FrameParser::next() {
     return finish(header, Bytes(block_, at, header.length));
   }
   if (header.length <= kDirectBytes) return std::nullopt;
-  direct_.emplace(pool_.get(header.length));
+  direct_.emplace(header.length);
   std::memcpy(direct_->data(), block_.get() + body_at, here);
   direct_filled_ = here;
   direct_header_ = header;

@@ -16,7 +16,6 @@
 #include <span>
 #include <string>
 
-#include "hemiola/core/memory/byte_pool.h"
 #include "hemiola/core/message.h"
 
 namespace hemiola::net {
@@ -46,8 +45,8 @@ class FrameParser {
   static constexpr size_t kDirectBytes = 16 << 10;
 
   // `pool` gives the memory of large bodies, and must outlive the parser.
-  FrameParser(NodeId peer, NodeId self, size_t max_frame_bytes, BytePool& pool)
-      : peer_(peer), self_(self), max_frame_bytes_(max_frame_bytes), pool_(pool) {}
+  FrameParser(NodeId peer, NodeId self, size_t max_frame_bytes)
+      : peer_(peer), self_(self), max_frame_bytes_(max_frame_bytes) {}
 
   // Where to put the next bytes of the stream, in order; the second part may be empty. Call it only
   // after next() has returned nothing. REQUIRES: error().empty().
@@ -68,7 +67,6 @@ class FrameParser {
   NodeId peer_;
   NodeId self_;
   size_t max_frame_bytes_;
-  BytePool& pool_;
   std::string error_;
 
   // block_[begin_, end_) has arrived and waits to be parsed. Bytes before begin_ belong to slices,

@@ -44,8 +44,7 @@ std::string text(const Bytes& bytes) {
 }
 
 TEST(Framing, A_message_comes_out_as_it_went_in) {
-  BytePool pool(1 << 20);
-  FrameParser parser(kPeer, kSelf, kMax, pool);
+  FrameParser parser(kPeer, kSelf, kMax);
   const std::string stream = frame("hello", Kind::change);
   const auto space = parser.space();
   std::memcpy(space[0].data(), stream.data(), stream.size());
@@ -73,8 +72,7 @@ TEST(Framing, Bodies_of_all_sizes_survive_any_cutting_of_the_stream) {
       sent.push_back(std::string(sizes[random.below(7)], static_cast<char>('a' + i % 26)));
       stream += frame(sent.back());
     }
-    BytePool pool(1 << 20);
-    FrameParser parser(kPeer, kSelf, kMax, pool);
+    FrameParser parser(kPeer, kSelf, kMax);
     const auto bodies = feed(parser, stream, step);  // all kept alive: no slice may be overwritten
     ASSERT_EQ(parser.error(), "");
     ASSERT_EQ(bodies.size(), sent.size());
@@ -83,8 +81,7 @@ TEST(Framing, Bodies_of_all_sizes_survive_any_cutting_of_the_stream) {
 }
 
 TEST(Framing, A_body_is_aligned_for_floats_whatever_came_before) {
-  BytePool pool(1 << 20);
-  FrameParser parser(kPeer, kSelf, kMax, pool);
+  FrameParser parser(kPeer, kSelf, kMax);
   std::string all;
   for (const Bytes& body :
        feed(parser, frame("a") + frame("bcdef") + frame("g") + frame("hi"), kMax)) {
@@ -99,8 +96,7 @@ TEST(Framing, Every_flipped_bit_is_found) {
   for (size_t bit = 0; bit < good.size() * 8; ++bit) {
     std::string bad = good;
     bad[bit / 8] = static_cast<char>(bad[bit / 8] ^ (1 << bit % 8));
-    BytePool pool(1 << 20);
-    FrameParser parser(kPeer, kSelf, kMax, pool);
+    FrameParser parser(kPeer, kSelf, kMax);
     EXPECT_TRUE(feed(parser, bad, 1 << 20).empty()) << bit;
     EXPECT_NE(parser.error(), "") << bit;
   }
@@ -108,8 +104,7 @@ TEST(Framing, Every_flipped_bit_is_found) {
 
 TEST(Framing, Each_kind_of_wrong_frame_has_its_sentence) {
   const auto error = [](const std::string& stream, size_t max = kMax) {
-    BytePool pool(1 << 20);
-    FrameParser parser(kPeer, kSelf, max, pool);
+    FrameParser parser(kPeer, kSelf, max);
     feed(parser, stream, 1 << 20);
     return parser.error();
   };
@@ -132,8 +127,7 @@ TEST(Framing, Random_bytes_never_do_more_than_an_error) {
     if (!stream.empty() && random.chance(0.5)) {
       stream[random.below(stream.size())] = static_cast<char>(random());
     }
-    BytePool pool(1 << 20);
-    FrameParser parser(kPeer, kSelf, 1000, pool);
+    FrameParser parser(kPeer, kSelf, 1000);
     for (const Bytes& body : feed(parser, stream, 1 + random.below(100))) {
       ASSERT_LE(body.size(), 1000u);
     }

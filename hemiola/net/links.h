@@ -93,7 +93,6 @@ class Links {
   struct Connection;
   struct Peer;
   static constexpr uint64_t kListener = 0;
-  static constexpr size_t kKeepBytes = 16 << 20;  // of large received messages, for reuse
   static constexpr Instant kNever{INT64_MAX};
 
   Connection& open(Fd fd, bool tcp, Handshake handshake, std::string where, Instant now);
@@ -122,8 +121,7 @@ class Links {
   Poller& poller_;
   LinkSink& sink_;
   std::optional<TlsContext> tls_;  // OpenSSL needs 3 MB to start, so only where links can be
-  BytePool pool_{kKeepBytes};
-  std::vector<Peer> peers_;                                      // by NodeId
+  std::vector<Peer> peers_;        // by NodeId
   std::map<uint64_t, std::unique_ptr<Connection>> connections_;  // by token
   uint64_t next_token_ = kListener + 1;
   size_t strangers_ = 0;

@@ -46,8 +46,12 @@ void TableMachine::on(Event& event, Instant now, Outbox& out) {
     on_notice(*notice, now, out);
   }
   restore_more(out);
+  // While slices move, new backups of all pieces would stand beside all old ones.
+  const bool slices_move = restore_ && !restore_->whole();
+  safe_points_.settle();
+  if (!slices_move) backups_.catch_up(now, safe_points_.waited_for());
   if (safe_points_.advance() || restores) release_waiting(out);
-  backups_.round(now, !ready_ || safe_points_.waited_for(), out);
+  backups_.round(now, !ready_ || safe_points_.waited_for() || (slices_move && tables_.lent()), out);
 }
 
 void TableMachine::on_call(TableCall& call, Instant now, Outbox& out) {

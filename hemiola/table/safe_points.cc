@@ -8,20 +8,28 @@ uint64_t SafePoints::add(bool waited_for) {
   return last_;
 }
 
-bool SafePoints::is_safe(Point& point) {
-  if (!point.in) {
-    if (!keeper_.settled(point.batch) || keeper_.holds_back(point.batch)) return false;
-    point.in = true;
-    point.sweep = backups_.sweep_of_now();
-    point.gift = keeper_.last_gift();
+void SafePoints::settle() {
+  for (; settled_ < last_; ++settled_) {
+    Point& point = points_[settled_ - safe_];
+    if (!keeper_.settled(point.batch) || keeper_.holds_back(point.batch)) return;
+    point.catch_up = backups_.catch_up_of_now();
   }
+}
+
+bool SafePoints::is_safe(const Point& point) const {
   return backups_.sweeps() >= point.sweep && keeper_.gifts_safe(point.gift) &&
          (point.fixed == 0 || keeper_.journal().done_through(point.fixed));
 }
 
 bool SafePoints::advance() {
+  for (; queued_ < settled_; ++queued_) {
+    Point& point = points_[queued_ - safe_];
+    if (!backups_.has_caught_up(point.catch_up)) break;
+    point.sweep = backups_.sweep_of_now();
+    point.gift = keeper_.last_gift();
+  }
   const uint64_t before = safe_;
-  while (!points_.empty() && is_safe(points_.front())) {
+  while (safe_ < queued_ && is_safe(points_.front())) {
     safe_ = points_.front().number;
     points_.pop_front();
   }
@@ -33,7 +41,8 @@ bool SafePoints::advance() {
 std::string SafePoints::why() const {
   if (points_.empty()) return "they are by now";
   const Point& point = points_.front();
-  if (!point.in) return "some updates are not in their rows yet";
+  if (settled_ == safe_) return "some updates are not in their rows yet";
+  if (queued_ == safe_) return "the nodes still hand pieces over";
   if (backups_.sweeps() < point.sweep) {
     return "node " + std::to_string(backups_.kept_by().value) + " has not stored its backups yet";
   }

@@ -21,6 +21,8 @@ class SafePoints {
   // Sets a point after all changes that workers have handed over. waited_for: a worker waits for
   // it, so backups hurry.
   uint64_t add(bool waited_for);
+  // After each event: this, then advance().
+  void settle();
   // Publishes the latest safe point, if there is a new one.
   bool advance();
 
@@ -36,19 +38,20 @@ class SafePoints {
     uint32_t batch = 0;  // Keeper::batches()
     uint32_t fixed = 0;  // Keeper::last_fixed()
     // Set, with the next two, once all changes are in rows or with their owners.
-    bool in = false;
+    uint64_t catch_up = 0;
     uint64_t sweep = 0;
     uint64_t gift = 0;
   };
 
-  bool is_safe(Point& point);
+  bool is_safe(const Point& point) const;
 
   TableSet& tables_;
   const Keeper& keeper_;
   const Backups& backups_;
   std::deque<Point> points_;  // not safe yet
   uint64_t last_ = 0;
-  uint64_t safe_ = 0;
+  // Through this point updates are in their rows; those are queued for their backups; are there.
+  uint64_t settled_ = 0, queued_ = 0, safe_ = 0;
   uint64_t waited_for_ = 0;
 };
 

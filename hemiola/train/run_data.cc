@@ -45,12 +45,6 @@ void RunData::load() {
   loaded = load_task(job_, thread_runner(job_.cluster.workers), {.say = say, .far = copies_.get()},
                      learnt_before(job_, flags));
   ::malloc_trim(0);  // what reading has freed would stay beside the tables
-  // Else malloc returns the memory of large messages at once, and the next ones fault each page in
-  // again: a tenth of the time of mf on two nodes.
-  if (job_.cluster.nodes > 1) {
-    ::mallopt(M_MMAP_THRESHOLD, 8 << 20);
-    ::mallopt(M_TRIM_THRESHOLD, 32 << 20);
-  }
   if (own_) own_->ready();
   seconds = std::chrono::duration<double>(std::chrono::steady_clock::now() - begun).count();
 }

@@ -64,8 +64,7 @@ Reduction::Reduction(const Place& place, uint32_t lane, size_t floats, const Cod
           1, kAheadBytes / (codec ? codec->bytes_for(kPiece) : kPiece * sizeof(float)))),
       codec_(is_short_ ? nullptr : codec),
       seed_(mix(seed, lane, place.self.value)),
-      blocks_(place.nodes),
-      pool_(kKeepBytes) {
+      blocks_(place.nodes) {
   const auto add = [&](uint32_t owner, size_t from, size_t count) {
     Piece& piece = pieces_.emplace_back(Piece{owner, from, count, {}, {}});
     if (codec_ && codec_->biased()) piece.left_out.emplace(*codec_);
@@ -114,7 +113,7 @@ bool Reduction::begin(std::span<float> values, double weight, Outbox& out) {
 // piece only, not on when it is made.
 Bytes Reduction::packed(const PieceHead& head, std::span<const float> floats) {
   const size_t room = codec_ ? codec_->bytes_for(floats.size()) : floats.size_bytes();
-  MutableBytes body = body_for(sizeof head + (floats.empty() ? 0 : room));
+  MutableBytes body(sizeof head + (floats.empty() ? 0 : room));
   std::memcpy(body.data(), &head, sizeof head);
   if (floats.empty()) return std::move(body).freeze();
   const std::span<std::byte> behind = body.span().subspan(sizeof head);
@@ -128,10 +127,6 @@ Bytes Reduction::packed(const PieceHead& head, std::span<const float> floats) {
     std::memcpy(behind.data(), floats.data(), room);
   }
   return std::move(body).freeze(sizeof head + used);
-}
-
-MutableBytes Reduction::body_for(size_t bytes) {
-  return bytes < kPoolFrom ? MutableBytes(bytes) : pool_.get(bytes);
 }
 
 void Reduction::send_parts(Outbox& out) {
@@ -239,7 +234,7 @@ Bytes Reduction::mean(const PieceHead& head, const Gathered& gathered, double ow
     if ((is_own ? own_weight : weight_of(gathered.parts[node])) == 0) continue;
     parts.push_back(is_own ? own : floats_behind_head(gathered.parts[node]));
   }
-  MutableBytes body = body_for(sizeof head + piece.count * sizeof(float));
+  MutableBytes body(sizeof head + piece.count * sizeof(float));
   std::memcpy(body.data(), &head, sizeof head);
   auto* mean = reinterpret_cast<float*>(body.data() + sizeof head);
   write_mean(parts, static_cast<float>(1 / head.weight), mean, own, piece.count);

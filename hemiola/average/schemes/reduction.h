@@ -22,7 +22,6 @@
 #include "hemiola/average/replicas/messages.h"
 #include "hemiola/codec/error_feedback.h"
 #include "hemiola/core/machine.h"
-#include "hemiola/core/memory/byte_pool.h"
 #include "hemiola/core/place.h"
 
 namespace hemiola {
@@ -66,9 +65,6 @@ class Reduction {
   std::optional<NodeId> waits_for() const;   // the first whose part or mean is missing
 
  private:
-  static constexpr size_t kPoolFrom = 4 << 10;   // bytes; smaller bodies are not reused
-  static constexpr size_t kKeepBytes = 8 << 20;  // of bodies to be reused
-
   struct Piece {
     uint32_t owner = 0;
     size_t from = 0, count = 0;
@@ -88,7 +84,6 @@ class Reduction {
   };
 
   bool adds_up(const Piece& piece) const { return is_short_ || piece.owner == place_.self.value; }
-  MutableBytes body_for(size_t bytes);
   Bytes packed(const PieceHead& head, std::span<const float> floats);
   bool fits(const Piece& piece, const Bytes& body, double weight) const;
   void send_parts(Outbox& out);
@@ -107,8 +102,7 @@ class Reduction {
   const Codec* const codec_;
   const uint64_t seed_;
   std::vector<Piece> pieces_;
-  std::vector<Block> blocks_;  // by owner
-  BytePool pool_;
+  std::vector<Block> blocks_;         // by owner
   std::vector<float> sum_;            // of a piece, before it is encoded
   std::map<uint32_t, Round> rounds_;  // begun by any node
   uint32_t round_ = 0;

@@ -24,6 +24,7 @@ class ArenaBytes {
   }
 
   void* data() const { return data_; }
+  size_t size() const { return bytes_; }
 
   // These bytes are no longer needed: whole pages of them become zeros and cost nothing.
   void release(size_t from, size_t bytes) const;

@@ -60,5 +60,17 @@ TEST(MutableBytes, Only_the_used_part_is_frozen) {
   EXPECT_EQ(text_of(std::move(block).freeze(3)), "123");
 }
 
+TEST(Bytes, A_large_block_is_used_again_once_no_message_refers_to_it) {
+  Bytes message = MutableBytes(200'000).freeze();
+  const std::byte* at = message.data();
+  Bytes part = message.slice(100, 5);
+  message = {};
+  const Bytes other = MutableBytes(200'000).freeze();
+  EXPECT_NE(other.data(), at);
+  part = {};
+  EXPECT_NE(MutableBytes(40'000).data(), at) << "a small message would hold a large block";
+  EXPECT_EQ(MutableBytes(190'000).data(), at);
+}
+
 }  // namespace
 }  // namespace hemiola

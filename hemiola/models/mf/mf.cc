@@ -53,13 +53,16 @@ uint32_t most_groups(const MfData& data, const MfOptions& o) {
 // its rows for each piece that comes, so few pieces travel: a worker has one and awaits the next.
 std::pair<uint32_t, uint32_t> pieces_for(const MfData& data, const MfOptions& o) {
   const double blocks = static_cast<double>(data.train.size()) / kBlockRatings;
+  const uint32_t homes = o.team.homes;
+  const double row_bytes = 4.0 * (o.factors + 2);
+  // A piece is one message. A node holds a dozen of them, which should be little beside its rows.
+  const double largest =
+      std::clamp((0.0 + data.users + data.items) * row_bytes / homes / 128, 2e6, 16e6);
   const auto count = [&](double rows, double least, double most) {
-    const double cached = std::ceil(rows * 4 * (o.factors + 2) / (kCacheBytes / 2));
-    // A piece is one message, of at most 16 MB.
-    const double pieces = std::max({least, std::min(cached, most), cached / 64});
+    const double cached = std::ceil(rows * row_bytes / (kCacheBytes / 2));
+    const double pieces = std::max({least, std::min(cached, most), rows * row_bytes / largest});
     return o.groups > 0 ? o.groups : static_cast<uint32_t>(pieces);
   };
-  const uint32_t homes = o.team.homes;
   const uint32_t travel =
       count(std::min(data.users, data.items), 3 * o.workers + 1, std::sqrt(blocks));
   const uint32_t stay =
@@ -227,6 +230,7 @@ BlockPlan MfTask::plan(uint32_t) const {
                            cut_.user_groups() + cut_.item_group(b)});
     if (items_stay_) std::swap(plan.blocks.back().row_group, plan.blocks.back().column_group);
   }
+  if (lends()) plan.least_to_move = pieces()[0].rows_in(0) / 4;
   plan.in_order = options_.schedule.rises();
   return plan;
 }

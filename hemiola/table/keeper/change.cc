@@ -55,12 +55,13 @@ void Keeper::Batch::add(Key key, const float* delta, NodeId to, bool loose, Outb
 
 // Adds the copy's unsent changes, if any.
 void Keeper::Batch::add_delta(Key key, uint32_t slot, NodeId to, bool loose, Outbox& out) {
+  if (book_.shelf->is_as_it_travelled(slot)) return;
   if (take_change(slot, record(key, to))) return done(key, to, loose, out);
   writers_[to.value].rewind(before_);
 }
 
 bool Keeper::Batch::take_change(uint32_t slot, std::byte* to) {
-  const Copies& shelf = *book_.shelf;
+  Copies& shelf = *book_.shelf;
   const uint32_t length = book_.rows->row_length();
   keeper_.change_.resize(length);
   float* const delta = packed_ ? keeper_.change_.data() : reinterpret_cast<float*>(to);
@@ -147,7 +148,7 @@ void Keeper::push(PushCall& call, Outbox& out) {
 // Adds delta_ to the row.
 void Keeper::push_row(Batch& batch, TableId table, Key key, Outbox& out) {
   Book& book = books_[table.value];
-  const Copies& shelf = *book.shelf;
+  Copies& shelf = *book.shelf;
   const uint32_t length = book.rows->row_length();
   const Copies::Found found = book.strict ? shelf.look(key) : book.look(key);
   const uint32_t slot = found.slot != Copies::kNone ? found.slot : shelf.find_unlinked(key);
@@ -356,7 +357,7 @@ void Keeper::settle(uint32_t number, uint32_t rows, Outbox& out) {
 
 // `by` has the change already.
 void Keeper::changed(Book& book, Key key, uint32_t slot, NodeId by) {
-  backups_.changed(book.table, key);
+  backups_.changed(book.table, key, by == place_.self);
   if (book.changes.size() == 0) return pass_on(book, key, slot, by);
   if (!gathers(book, key, slot)) pass_on(book, key, slot, Copies::kNobody);
 }

@@ -4,7 +4,6 @@
 #include <cmath>
 
 #include "hemiola/core/check.h"
-#include "hemiola/kernels/vec.h"
 
 namespace hemiola {
 namespace {
@@ -86,7 +85,7 @@ void Keeper::hold_all(TableId table, Book& book, bool initial) {
     }
     const uint32_t slot = shelf.make(key);
     initialise_row(spec, key, {shelf.value(slot), spec.row_length});
-    vec().copy(shelf.base(slot), shelf.value(slot), spec.row_length);
+    shelf.set_base(slot, shelf.value(slot));
     shelf.publish(key, slot, Clock{0}, book.rows->partition().owner(key));
     intents_.stand(table, key, true);
   }
@@ -300,7 +299,7 @@ bool Keeper::take(const Envelope& envelope, Outbox& out) {
     case Kind::ask:
       return on_ask(reader, out);
     case Kind::give:
-      return on_give(from, reader, out);
+      return on_give(from, envelope.body, out);
     case Kind::taken:
       return on_taken(from, reader);
     case Kind::change:

@@ -226,8 +226,12 @@ class Keeper {
     TableId table;
     NodeId to;
     Writer writer{0};
-    std::vector<Key> gone;        // given away in this message
-    std::vector<size_t> gone_at;  // their offsets in it
+    std::vector<Key> gone;                           // given away in this message
+    std::vector<std::pair<size_t, size_t>> gone_at;  // the offsets of their records and values
+  };
+  struct Arrived {
+    const float* values;
+    const Bytes* in;  // the message in which they lie; nullptr: they were unpacked
   };
 
   // Collects updates of one table's rows, for all nodes.
@@ -316,16 +320,17 @@ class Keeper {
   void tell_homes(const Book& book, const Giving& giving, Outbox& out);
   void give_away(TableId table, std::span<const std::pair<NodeId, Key>> rows, Outbox& out);
   bool on_located(Reader& reader);
-  bool on_give(NodeId from, Reader& reader, Outbox& out);
+  bool on_give(NodeId from, const Bytes& body, Outbox& out);
   bool may_be(const Book& book, const GiveRecord& record) const;
   bool better_is_here(Book& book, Key key, uint32_t moves);
-  void take_in(Book& book, const GiveHead& head, const GiveRecord& record, const float* row,
-               NodeId from, Outbox& out);
-  void install(Book& book, const GiveHead& head, const GiveRecord& record, const float* row,
+  void take_in(Book& book, const GiveHead& head, const GiveRecord& record, Arrived row, NodeId from,
+               Outbox& out);
+  void install(Book& book, const GiveHead& head, const GiveRecord& record, Arrived row,
                NodeId from);
   void take_units(const GiveHead& head, const GiveRecord& record, std::vector<UnitRecord> units,
                   NodeId from);
   const float* with_unseen(TableId table, Key key, const float* fresh, NodeId from, bool all);
+  static bool overwrite(Book& book, uint32_t slot, bool is_new, const float* fresh);
   void refresh(Book& book, uint32_t slot, const float* fresh);
   void index_unseen(NodeId from);
   bool on_taken(NodeId from, Reader& reader);

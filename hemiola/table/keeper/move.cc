@@ -7,11 +7,10 @@
 
 namespace hemiola {
 
-// Writes the row into the message. If it is given away, ours becomes a copy with that base.
+// Writes the row into the message. If it is given away, ours becomes a copy when that is sent.
 void Keeper::put_row(Giving& giving, Key key, uint32_t slot, GiveKind kind, Outbox& out) {
   Book& book = books_[giving.table.value];
   Copies& shelf = *book.shelf;
-  const uint32_t length = book.rows->row_length();
   Writer& writer = giving.writer;
   if (writer.size() == 0) {
     writer.put(GiveHead{{}, giving.table, complete_});
@@ -35,12 +34,11 @@ void Keeper::put_row(Giving& giving, Key key, uint32_t slot, GiveKind kind, Outb
     LatchGuard guard(book.rows->latches(), shelf.value(slot));
     packer_.put(form, shelf.value(slot), row);
     book.holders.clear(slot);
-    vec().copy(shelf.base(slot), reinterpret_cast<const float*>(row), length);
     book.where[key.value] = static_cast<uint16_t>(giving.to.value + 1);
     book.flags[key.value] &= static_cast<uint8_t>(~kClings);
     ++peers_[giving.to.value].windows[window(giving.table, key)];
     giving.gone.push_back(key);
-    giving.gone_at.push_back(at);
+    giving.gone_at.push_back({at, writer.size() - form.bytes()});
   }
   if (writer.size() >= kChunkBytes) send_rows(giving, out);
 }
@@ -91,7 +89,8 @@ bool Keeper::on_located(Reader& reader) {
   return true;
 }
 
-bool Keeper::on_give(NodeId from, Reader& reader, Outbox& out) {
+bool Keeper::on_give(NodeId from, const Bytes& body, Outbox& out) {
+  Reader reader(body);
   const auto head = reader.get<GiveHead>();
   Book* book = this->book(head.table);
   RowPacker packer;
@@ -113,7 +112,8 @@ bool Keeper::on_give(NodeId from, Reader& reader, Outbox& out) {
     const std::byte* const encoded = reader.skip(form.bytes());
     all = encoded && may_be(*book, record);
     if (!all) break;
-    const float* const row = packer.get(form, encoded);
+    const float* const values = packer.get(form, encoded);
+    const Arrived row{values, static_cast<const void*>(values) == encoded ? &body : nullptr};
     if (record.kind == GiveKind::owned) taken.push_back(record.key);
     unseen_.clear();
     take_in(*book, head, record, row, from, out);
@@ -150,7 +150,7 @@ bool Keeper::better_is_here(Book& book, Key key, uint32_t moves) {
   return true;
 }
 
-void Keeper::take_in(Book& book, const GiveHead& head, const GiveRecord& record, const float* row,
+void Keeper::take_in(Book& book, const GiveHead& head, const GiveRecord& record, Arrived row,
                      NodeId from, Outbox& out) {
   const Key key = record.key;
   if (timed_ == key && timed_table_ == head.table) {
@@ -172,23 +172,38 @@ void Keeper::take_in(Book& book, const GiveHead& head, const GiveRecord& record,
   }
 }
 
-void Keeper::install(Book& book, const GiveHead& head, const GiveRecord& record, const float* row,
+void Keeper::install(Book& book, const GiveHead& head, const GiveRecord& record, Arrived row,
                      NodeId from) {
   Copies& shelf = *book.shelf;
   const Key key = record.key;
+  const bool is_new = shelf.find_unlinked(key) == Copies::kNone;
   uint32_t slot = shelf.find(key);
   if (slot == Copies::kNone) slot = shelf.make(key);
+  const bool owned = record.kind == GiveKind::owned;
   const bool stale =
       book.strict || book.rows->options().sabotage == Sabotage::moved_without_own_updates;
-  const float* fresh =
-      stale ? row : with_unseen(head.table, key, row, from, record.kind == GiveKind::owned);
-  refresh(book, slot, fresh);
+  const float* fresh = stale ? row.values : with_unseen(head.table, key, row.values, from, owned);
+  if (!overwrite(book, slot, is_new, fresh)) {
+    refresh(book, slot, fresh);
+  } else if (!owned) {
+    fresh == row.values&& row.in ? shelf.set_base(slot, fresh, *row.in)
+                                 : shelf.set_base(slot, fresh);
+  }
   if (!book.fixed) show_early(book, key, slot);  // before workers can find the row
-  if (record.kind == GiveKind::owned) {
+  if (owned) {
     shelf.publish_owned(key, slot);
   } else {
     shelf.publish(key, slot, head.complete, record.kind == GiveKind::kept ? from : Copies::kNobody);
   }
+}
+
+// False: the copy may have something to send.
+bool Keeper::overwrite(Book& book, uint32_t slot, bool is_new, const float* fresh) {
+  float* const value = book.shelf->value(slot);
+  LatchGuard guard(book.rows->latches(), value);
+  if (!is_new && !book.shelf->is_as_it_travelled(slot)) return false;
+  vec().copy(value, fresh, book.rows->row_length());
+  return true;
 }
 
 // The copy gets a new base, and keeps what is still to be sent.

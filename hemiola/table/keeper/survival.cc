@@ -8,14 +8,18 @@
 namespace hemiola {
 
 // Remembers the rows that the last message gave away, until they are safe with their new owner.
+// They are the bases of our copies.
 void Keeper::remember(const Giving& giving) {
   const Bytes& message = streams_.unacked(giving.to).back().body;
   const Book& book = books_[giving.table.value];
   for (size_t i = 0; i < giving.gone.size(); ++i) {
     const Key key = giving.gone[i];
+    const auto [record, values] = giving.gone_at[i];
+    book.shelf->set_base(book.shelf->find(key),
+                         reinterpret_cast<const float*>(message.data() + values), message);
     forget_gift(giving.table, key);
     gifts_[window(giving.table, key)] = {
-        giving.to, book.moves[key.value], ++last_gift_, message, giving.gone_at[i], {}, {}};
+        giving.to, book.moves[key.value], ++last_gift_, message, record, {}, {}};
     gift_numbers_.insert(last_gift_);
   }
 }
@@ -92,7 +96,7 @@ void Keeper::salvage(TableGeneration::Loose& into) {
     // The salvage must not depend on the order of a hash table.
     for (const auto& [key, early] : std::map(book.early.begin(), book.early.end()))
       unsent(key, early.delta);
-    const Copies& shelf = *book.shelf;
+    Copies& shelf = *book.shelf;
     delta_.resize(book.rows->row_length());
     // In the order of memory, since there may be millions.
     for (uint32_t slot = 0; slot < shelf.slots(); ++slot) {

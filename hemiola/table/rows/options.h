@@ -56,7 +56,7 @@ struct TableOptions {
   Duration pace = milliseconds(10);
 
   // After a death or a leave workers do not wait for the rows of a larger table to move. They move
-  // in slices of a sixteenth of this for each node.
+  // in slices of a sixteenth of this for each node. A row of a thousandth of this is long.
   size_t large_bytes = size_t{16} << 20;
 
   Sabotage sabotage = Sabotage::none;

@@ -1,15 +1,17 @@
 #include "hemiola/table/rows/rows.h"
 
 #include "hemiola/core/check.h"
+#include "hemiola/kernels/vec.h"
 
 namespace hemiola {
 
-Copies::Copies(uint32_t keys, uint32_t row_length)
-    : stride_(row_stride(row_length)),
+Copies::Copies(uint32_t keys, uint32_t row_length, bool long_rows)
+    : length_(row_length),
+      long_rows_(long_rows),
       slots_(keys),
       lasting_((size_t{keys} + 63) / 64),
-      rows_(size_t{keys} * stride_),
-      bases_(size_t{keys} * stride_),
+      rows_(keys, row_stride(row_length)),
+      bases_(keys * rows_.stride(), long_rows_),
       notes_(keys),
       unlinking_of_(keys) {}
 
@@ -19,17 +21,35 @@ uint32_t Copies::make(Key key) {
     unlinking_of_[slot] = 0;
     return slot;
   }
-  uint32_t slot = slots_made_;
-  if (free_.empty()) {
-    HEMIOLA_CHECK(++slots_made_ < kMostRows);
-  } else {
-    slot = free_.back();
-    free_.pop_back();
-    std::fill_n(value(slot), stride_, 0.0f);
-    std::fill_n(base(slot), stride_, 0.0f);
-  }
+  const uint32_t slot = rows_.take();
+  HEMIOLA_CHECK(slot + 1 < kMostRows);
   notes_[slot].key = key;
   return slot;
+}
+
+void Copies::set_base(uint32_t slot, const float* row, const Bytes& message) {
+  forget_base(slot);
+  const bool fills_it = !message.empty() && 4 * length_ * sizeof(float) > message.size();
+  if (!fills_it || !long_rows_) return vec().copy(own_base(slot), row, length_);
+  const auto at = static_cast<size_t>(reinterpret_cast<const std::byte*>(row) - message.data());
+  in_messages_[slot] = message.slice(at, length_ * sizeof(float));
+}
+
+bool Copies::is_as_it_travelled(uint32_t slot) const {
+  if (in_messages_.empty()) return false;
+  const auto base = in_messages_.find(slot);
+  return base != in_messages_.end() &&
+         vec().equal(value(slot), reinterpret_cast<const float*>(base->second.data()), length_);
+}
+
+void Copies::copy_base(uint32_t slot) {
+  const auto base = in_messages_.extract(slot);
+  if (base) std::memcpy(own_base(slot), base.mapped().data(), base.mapped().size());
+}
+
+void Copies::forget_base(uint32_t slot) {
+  if (!long_rows_ || in_messages_.erase(slot) != 0) return;
+  bases_.release(slot * rows_.stride(), rows_.stride());
 }
 
 void Copies::publish(Key key, uint32_t slot, Clock tag, NodeId source) {
@@ -43,6 +63,7 @@ void Copies::publish(Key key, uint32_t slot, Clock tag, NodeId source) {
 }
 
 void Copies::publish_owned(Key key, uint32_t slot) {
+  forget_base(slot);
   notes_[slot].source.store(0, std::memory_order_relaxed);
   slots_[key.value].store((slot + 1) | kOwned, std::memory_order_release);
   set_lasting(key, true);
@@ -63,7 +84,8 @@ void Copies::release(Key key, uint32_t unlinking) {
 
 void Copies::drop(Key key) {
   set_lasting(key, false);
-  free_.push_back(find_unlinked(key));
+  forget_base(find_unlinked(key));
+  rows_.give_back(find_unlinked(key));
   slots_[key.value].store(0, std::memory_order_relaxed);
 }
 
@@ -129,7 +151,8 @@ Rows::Rows(TableOptions options, const Place& place, const Homes& homes, const R
     partition_.each_of(self_, [&](Key key) { options_.initialise(key, owned(key)); });
   }
   while (views_.size() < view_count(options_, place)) {
-    views_.push_back(std::make_shared<Copies>(spec.rows, spec.row_length));
+    const bool long_rows = 1024 * sizeof(float) * spec.row_length >= options_.large_bytes;
+    views_.push_back(std::make_shared<Copies>(spec.rows, spec.row_length, long_rows));
   }
   if (!adapts_ || homes.begun) return;
   partition_.each_of(self_, [&](Key key) {

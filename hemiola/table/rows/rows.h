@@ -16,10 +16,13 @@
 #include <atomic>
 #include <memory>
 #include <span>
+#include <unordered_map>
 #include <vector>
 
 #include "hemiola/core/memory/arena.h"
+#include "hemiola/core/memory/bytes.h"
 #include "hemiola/core/memory/latches.h"
+#include "hemiola/core/memory/row_pool.h"
 #include "hemiola/table/rows/options.h"
 #include "hemiola/table/rows/partition.h"
 
@@ -41,7 +44,8 @@ class Copies {
   static constexpr uint32_t kNone = UINT32_MAX;
   static constexpr uint32_t kMostRows = (uint32_t{1} << 29) - 1;
 
-  Copies(uint32_t keys, uint32_t row_length);
+  // long_rows: see set_base().
+  Copies(uint32_t keys, uint32_t row_length, bool long_rows = false);
 
   // Any thread. The slot of the key's row, or kNone.
   uint32_t find(Key key) const { return look(key).slot; }
@@ -70,13 +74,13 @@ class Copies {
     uint32_t entry(Key key) const { return slots[key.value].load(std::memory_order_acquire); }
     float* row(uint32_t entry) const { return rows + ((entry & kSlot) - 1) * stride; }
   };
-  View view() const { return {slots_.data(), rows_.data(), stride_}; }
+  View view() const { return {slots_.data(), rows_.row(0), rows_.stride()}; }
   // The row is owned or kept. One bit per key, so that many look-ups stay in the nearest cache.
   bool lasts(Key key) const {
     const uint64_t word = lasting_[key.value / 64].load(std::memory_order_acquire);
     return (word >> (key.value % 64) & 1) != 0;
   }
-  float* value(uint32_t slot) const { return rows_.data() + size_t{slot} * stride_; }
+  float* value(uint32_t slot) const { return rows_.row(slot); }
   // The copy holds every update of clocks below its tag.
   Clock tag(uint32_t slot) const { return Clock{notes_[slot].tag.load(std::memory_order_acquire)}; }
   // The owner that keeps the copy fresh: the copy is as complete as that owner's last round.
@@ -95,20 +99,27 @@ class Copies {
     if (at + kAhead >= keys.size()) return;
     const uint32_t slot = slots_[keys[at + kAhead].value].load(std::memory_order_relaxed);
     if (slot == 0) return;
-    prefetch_row(value((slot & kSlot) - 1), stride_);
+    prefetch_row(value((slot & kSlot) - 1), length_);
     if (is_owned(slot)) return;
-    prefetch_row(base((slot & kSlot) - 1), stride_);
+    prefetch_row(own_base((slot & kSlot) - 1), length_);
     __builtin_prefetch(&notes_[(slot & kSlot) - 1]);
   }
 
   // Loop thread only.
-  float* base(uint32_t slot) const { return bases_.data() + size_t{slot} * stride_; }
+  float* base(uint32_t slot) {
+    if (!in_messages_.empty()) copy_base(slot);
+    return own_base(slot);
+  }
+  // `row` lies in `message`, unless that is empty. A long one stays there until base() is called.
+  void set_base(uint32_t slot, const float* row, const Bytes& message = {});
+  // The base is still in its message, and the value equals it.
+  bool is_as_it_travelled(uint32_t slot) const;
   // As find(), but also finds a copy that is unlinked and not yet released.
   uint32_t find_unlinked(Key key) const {
     return (slots_[key.value].load(std::memory_order_relaxed) & kSlot) - 1;
   }
-  // Makes a slot for a key without one, filled with zeros, or relinks its unlinked slot. Workers
-  // find it after publish().
+  // Makes a slot for a key without one, with any values, or relinks its unlinked slot. Workers find
+  // it after publish().
   uint32_t make(Key key);
   void publish(Key key, uint32_t slot, Clock tag, NodeId source = kNobody);
   // This node owns the row from now on; its base no longer counts.
@@ -119,7 +130,7 @@ class Copies {
   // Frees the slot at once. REQUIRES: no worker runs.
   void drop(Key key);
   // The slots that were ever used, and the last key of each.
-  uint32_t slots() const { return slots_made_; }
+  uint32_t slots() const { return rows_.made(); }
   Key key(uint32_t slot) const { return notes_[slot].key; }
   bool is_unlinked(Key key, uint32_t unlinking) const {
     const uint32_t entry = slots_[key.value].load(std::memory_order_relaxed);
@@ -127,6 +138,9 @@ class Copies {
   }
 
  private:
+  float* own_base(uint32_t slot) const { return bases_.data() + slot * rows_.stride(); }
+  void copy_base(uint32_t slot);
+  void forget_base(uint32_t slot);
   // Only the loop thread writes.
   void set_lasting(Key key, bool lasts) {
     auto& word = lasting_[key.value / 64];
@@ -135,7 +149,8 @@ class Copies {
     word.store(lasts ? was | bit : was & ~bit, std::memory_order_release);
   }
 
-  uint32_t stride_;
+  uint32_t length_;
+  bool long_rows_;
   struct Note {
     std::atomic<int32_t> tag;
     std::atomic<uint32_t> source;  // node + 1
@@ -144,13 +159,12 @@ class Copies {
 
   Arena<std::atomic<uint32_t>> slots_;    // per key: slot + 1 and the flags above; 0: none
   Arena<std::atomic<uint64_t>> lasting_;  // a bit per key: owned or kept
-  Arena<float> rows_;                     // per slot: the value
+  RowPool rows_;                          // per slot: the value
   Arena<float> bases_;                    // per slot, used by copies only
   Arena<Note> notes_;                     // per slot
   Arena<uint32_t> unlinking_of_;          // per slot: the number of its last unlinking
   uint32_t unlinkings_ = 0;
-  std::vector<uint32_t> free_;
-  uint32_t slots_made_ = 0;
+  std::unordered_map<uint32_t, Bytes> in_messages_;  // by slot: bases of long rows
 };
 
 class Rows {

@@ -80,14 +80,28 @@ TEST(Copies, A_copy_is_found_once_it_is_published_and_not_after_it_is_unlinked) 
   EXPECT_EQ(copies.value(slot)[1], 2);
 }
 
-TEST(Copies, A_released_slot_serves_another_key_and_starts_with_zeros) {
+TEST(Copies, A_released_slot_serves_another_key) {
   Copies copies(8, 4);
   const uint32_t slot = copies.make(Key{3});
   copies.publish(Key{3}, slot, Clock{5});
-  copies.value(slot)[0] = 9;
   copies.release(Key{3}, copies.unlink(Key{3}));
   EXPECT_EQ(copies.make(Key{6}), slot);
-  EXPECT_EQ(copies.value(slot)[0], 0);
+}
+
+TEST(Copies, The_base_of_a_long_row_stays_in_its_message_until_it_is_needed) {
+  const std::vector<float> row(5000, 7);
+  const Bytes message = Bytes::copy_of(std::as_bytes(std::span(row)));
+  Copies copies(8, 5000, true);
+  const uint32_t slot = copies.make(Key{3});
+  std::ranges::copy(row, copies.value(slot));
+  copies.set_base(slot, reinterpret_cast<const float*>(message.data()), message);
+  EXPECT_TRUE(copies.is_as_it_travelled(slot));
+  copies.value(slot)[4999] = 8;
+  EXPECT_FALSE(copies.is_as_it_travelled(slot));
+  EXPECT_TRUE(std::ranges::equal(std::span(copies.base(slot), 5000), row));
+  copies.base(slot)[0] = 1;
+  EXPECT_EQ(copies.base(slot)[0], 1);
+  EXPECT_EQ(reinterpret_cast<const float*>(message.data())[0], 7);
 }
 
 TEST(Copies, A_copy_that_was_asked_for_again_is_not_freed_by_an_earlier_unlinking) {

@@ -8,12 +8,8 @@ BackupShelf::BackupShelf(const TableSet& tables) {
   for (uint32_t t = 0; t < tables.size(); ++t) {
     const Rows& rows = tables.rows(TableId{t});
     const uint32_t keys = rows.partition().rows();
-    Shelf& shelf = shelves_.emplace_back();
-    shelf.length = rows.row_length();
-    shelf.stride = rows.stride();
-    shelf.slots = Arena<uint32_t>(keys, true);
-    shelf.rows = Arena<float>(keys * shelf.stride);
-    shelf.notes = Arena<Note>(keys);
+    shelves_.push_back({rows.row_length(), Arena<uint32_t>(keys, true),
+                        RowPool(keys, rows.stride()), Arena<Note>(keys)});
   }
 }
 
@@ -24,16 +20,11 @@ bool BackupShelf::put(TableId table, const RowVersion& head, std::span<const Uni
   uint32_t& slot = shelf.slots[head.key.value];
   if (slot == 0) {
     ++shelf.held;
-    if (shelf.free.empty()) {
-      slot = ++shelf.made;
-    } else {
-      slot = shelf.free.back();
-      shelf.free.pop_back();
-    }
+    slot = shelf.rows.take() + 1;
   }
   shelf.notes[slot - 1] = {generation_, head.moves, first_ + units_.size(), units.size()};
   for (const UnitRecord& unit : units) units_.push_back(unit);
-  vec().copy(shelf.rows.data() + size_t{slot - 1} * shelf.stride, row, shelf.length);
+  vec().copy(shelf.rows.row(slot - 1), row, shelf.length);
   return true;
 }
 
@@ -53,8 +44,8 @@ bool BackupShelf::put(const Bytes& message) {
   }
   for (size_t i = 0; i < records.size(); ++i) {
     const Key later = records[std::min(i + Copies::kAhead, records.size() - 1)].first.key;
-    if (const size_t slot = shelf.slots[later.value]) {
-      prefetch_row(&shelf.rows[(slot - 1) * shelf.stride], shelf.length);
+    if (const uint32_t slot = shelf.slots[later.value]) {
+      prefetch_row(shelf.rows.row(slot - 1), shelf.length);
       __builtin_prefetch(&shelf.notes[slot - 1]);
     }
     const auto& [version, units] = records[i];
@@ -82,7 +73,7 @@ BackupShelf::Found BackupShelf::find(TableId table, Key key) const {
   const uint32_t slot = shelf.slots[key.value];
   if (slot == 0) return {};
   const Note& note = shelf.notes[slot - 1];
-  Found found{note.generation, note.moves, {}, shelf.rows.data() + size_t{slot - 1} * shelf.stride};
+  Found found{note.generation, note.moves, {}, shelf.rows.row(slot - 1)};
   for (uint64_t at = std::max<uint64_t>(note.first, first_); at < note.first + note.units; ++at) {
     found.units.push_back(units_[at - first_]);
   }
@@ -97,7 +88,7 @@ bool BackupShelf::gone(TableId table, const GoneRecord& record) {
   if (slot == 0) return true;
   const Note& note = shelf.notes[slot - 1];
   if (note.generation == generation_ && note.moves >= record.moves) return true;
-  shelf.free.push_back(std::exchange(slot, 0));
+  shelf.rows.give_back(std::exchange(slot, 0) - 1);
   --shelf.held;
   return true;
 }

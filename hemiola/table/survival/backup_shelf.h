@@ -6,7 +6,7 @@
 #include <span>
 #include <vector>
 
-#include "hemiola/core/memory/arena.h"
+#include "hemiola/core/memory/row_pool.h"
 #include "hemiola/table/rows/survival_messages.h"
 #include "hemiola/table/rows/table_set.h"
 
@@ -44,12 +44,9 @@ class BackupShelf {
   };
   struct Shelf {
     uint32_t length = 0;
-    size_t stride = 0;
     Arena<uint32_t> slots;  // by key: slot + 1; 0: none
-    Arena<float> rows;      // by slot
-    Arena<Note> notes;
-    std::vector<uint32_t> free;
-    uint32_t made = 0;
+    RowPool rows;
+    Arena<Note> notes;  // by slot
     uint32_t held = 0;
   };
   std::vector<Shelf> shelves_;

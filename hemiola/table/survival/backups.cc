@@ -27,15 +27,36 @@ Backups::Backups(TableSet& tables, Streams& streams)
   if (on_ && !tables.homes().begun) shelf_ = std::make_shared<BackupShelf>(tables);
 }
 
-void Backups::changed(TableId table, Key key) {
+void Backups::changed(TableId table, Key key, bool may_wait) {
   if (!on_) return;
   tables_.rows(table).set_changed(key);
+  if (may_wait && tables_.rows(table).options().placement.lends())
+    return void(waiting_.emplace(table, key));
   uint64_t& word = queued_[table.value][key.value / 64];
   const uint64_t bit = uint64_t{1} << (key.value % 64);
   changed_since_ = true;
   if ((word & bit) != 0) return;
   word |= bit;
   queue_.push_back({table, key});
+}
+
+void Backups::catch_up(Instant now, bool hurry) {
+  if (waiting_.empty() || (now < next_catch_up_ && !hurry)) return;
+  size_t bytes = kCatchUpBytes;
+  for (const auto& [table, key] : std::exchange(waiting_, {})) {
+    bytes += tables_.rows(table).row_length() * sizeof(float);
+    changed(table, key);
+  }
+  ++catch_ups_;
+  next_catch_up_ = now + Duration{pace_.ns * static_cast<int64_t>(bytes / kCatchUpBytes)};
+  next_round_ = now;
+}
+
+void Backups::catch_up(TableId table, Key begin, Key end) {
+  auto at = waiting_.lower_bound({table, begin});
+  for (; at != waiting_.end() && *at < std::pair(table, end); at = waiting_.erase(at)) {
+    changed(table, at->second);
+  }
 }
 
 void Backups::units(TableId table, Key key, std::vector<UnitRecord>& into) const {
@@ -52,6 +73,8 @@ RowList Backups::unsafe() const {
   for (const Round& round : rounds_) {
     for (const Queued& q : round.rows) rows.emplace_back(q.table, q.key);
   }
+  std::erase_if(rows,
+                [&](auto row) { return tables_.rows(row.first).options().placement.lends(); });
   return rows;
 }
 
@@ -72,6 +95,7 @@ uint32_t Backups::give(TableId table, Key key, Writer& writer) {
 void Backups::take(TableId table, Key key, std::span<const UnitRecord> units, NodeId giver,
                    uint32_t moves) {
   changed(table, key);
+  taken_bytes_ += tables_.rows(table).row_length() * sizeof(float);
   if (!logs_[table.value]) return;
   UnitLog& log = *logs_[table.value];
   for (size_t i = units.size(); i > 0; --i) {
@@ -100,7 +124,7 @@ void Backups::keeps_from(NodeId origin, uint32_t low) {
 void Backups::round(Instant now, bool hurry, Outbox& out) {
   if (!on_ || (queue_.empty() && gone_.empty() && !changed_since_)) return;
   if (rounds_.size() >= kRoundsOpen) return;
-  if (now < next_round_ && !hurry) {
+  if (now < next_round_ && !hurry && !sweep_ && taken_bytes_ < kTakenBytes) {
     if (!timer_set_) out.wake_at(MachineId::table, next_round_, kTimer);
     timer_set_ = true;
     return;
@@ -137,6 +161,7 @@ void Backups::send_round(Outbox& out) {
     sweep_ = Sweep{queue_.size(), {}};
     ++sweeps_begun_;
     changed_since_ = false;
+    taken_bytes_ = 0;
     for (const auto& log : logs_) sweep_->ends.push_back(log ? log->end() : 0);
   }
   Writer writer(0);

@@ -1,12 +1,15 @@
 // Backups: each node sends its changed rows to the next, and holds those of the one before it.
 //
 // Rows go in rounds. When a round has arrived, its rows are safe, and the nodes that sent updates
-// of them may drop those. Rounds are at least `pace` apart and at most kRoundsOpen are in flight. A
+// of them may drop those. At most kRoundsOpen rounds are in flight. A
 // row that changes meanwhile goes once, as it is then, so a slow backup makes rounds larger, not
 // queues longer.
 //
-// A sweep sends all rows that were queued when it began; it may take several rounds. Once it has
-// arrived, every update logged before it began is safe.
+// A sweep sends all rows that were queued when it began; it may take several rounds. Sweeps are
+// `pace` apart. Once it has arrived, every update logged before it began is safe.
+//
+// A lent piece is long, and changes all the time. So one that only this node has changed waits: for
+// one `pace` for each kCatchUpBytes that went the last time, or until a worker waits for it.
 //
 // Tables that adapt log units even without backups, since a row is given away with its units.
 #pragma once
@@ -15,6 +18,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "hemiola/core/machine.h"
@@ -34,11 +38,12 @@ class Backups {
   // Tells how often a row has moved; set once.
   void set_moves(std::function<uint32_t(TableId, Key)> moves) { moves_ = std::move(moves); }
 
-  // As owner: a row changed; this update was added to it.
-  void changed(TableId table, Key key);
+  // As owner: a row changed; this update was added to it. may_wait: no other node waits for that.
+  void changed(TableId table, Key key, bool may_wait = false);
   void added(TableId table, Key key, Unit unit) {
     if (!logs_[table.value]) return;
     logs_[table.value]->add(key, unit);
+    if (tables_.rows(table).options().placement.lends()) changed(table, key);
   }
 
   [[gnu::always_inline]] void prefetch(TableId table, Key key) const {
@@ -54,6 +59,13 @@ class Backups {
   void forget_backup(TableId table, GoneRecord gone);
   // The units in an owned row.
   void units(TableId table, Key key, std::vector<UnitRecord>& into) const;
+
+  // Queues the lent pieces that wait, if it is time; or those of a slice (restore.h).
+  void catch_up(Instant now, bool hurry);
+  void catch_up(TableId table, Key begin, Key end);
+  // All that has changed so far is queued after so many catch-ups.
+  uint64_t catch_up_of_now() const { return catch_ups_ + (waiting_.empty() ? 0 : 1); }
+  bool has_caught_up(uint64_t number) const { return waiting_.empty() || catch_ups_ >= number; }
 
   // An origin has dropped its batches below `low`.
   void keeps_from(NodeId origin, uint32_t low);
@@ -87,7 +99,8 @@ class Backups {
   std::vector<Bytes> take_early() { return std::exchange(early_, {}); }
   void set_shelf(std::shared_ptr<BackupShelf> shelf) { shelf_ = std::move(shelf); }
   const std::shared_ptr<BackupShelf>& shelf() const { return shelf_; }
-  // Rows whose last change may not have reached the backup.
+  // Rows whose last change may not have reached the backup. Lent pieces are left out: the old
+  // backup has all that counted as done, and the next generation renews them in slices.
   RowList unsafe() const;
   std::vector<std::unique_ptr<UnitLog>> take_logs() { return std::move(logs_); }
 
@@ -95,6 +108,8 @@ class Backups {
   static constexpr uint32_t kRoundsOpen = 2;
   static constexpr size_t kChunkBytes = size_t{1} << 20;
   static constexpr size_t kRoundBytes = size_t{4} << 20;
+  static constexpr size_t kCatchUpBytes = size_t{16} << 20;
+  static constexpr size_t kTakenBytes = size_t{8} << 20;  // their givers keep them until a sweep
 
   struct Queued {
     TableId table;
@@ -128,6 +143,10 @@ class Backups {
   std::vector<uint32_t> low_;                   // by origin
   std::vector<Arena<uint64_t>> queued_;         // by table: a bit per key
   std::deque<Queued> queue_;
+  std::set<std::pair<TableId, Key>> waiting_;  // lent pieces
+  uint64_t catch_ups_ = 0;
+  Instant next_catch_up_;
+  size_t taken_bytes_ = 0;  // of rows that have come since the last sweep began
   std::vector<std::vector<GoneRecord>> gone_records_;  // by table, to be sent
   std::vector<TableId> gone_;                          // tables that have some
   std::optional<Sweep> sweep_;

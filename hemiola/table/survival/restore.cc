@@ -105,6 +105,7 @@ void Restore::go_on(Outbox& out) {
       take_offers(seeks_.front());
       seeks_.pop_front();
     }
+    post_seeks(out);
     if (!added_) take_adds(out);
     if (added_ && keeper_ && (begun_ || !behind_) && freed_ < slices_.size()) move_slices(out);
   } while (stirred_);
@@ -117,7 +118,10 @@ void Restore::move_slices(Outbox& out) {
   const uint32_t& steps = peers_[self().value].steps;
   for (uint32_t s = steps - kPassedOn; s < opened_ && has(slices_[s].seeks); ++s) {
     Slice& slice = slices_[s];
-    if (!slice.sweep) slice.sweep = backups_->sweep_of_now();
+    if (!slice.sweep) {
+      backups_->catch_up(slice.table, Key{slice.begin}, Key{slice.end});
+      slice.sweep = backups_->sweep_of_now();
+    }
     if (backups_->sweeps() < *slice.sweep) continue;
     // A row may have been given away before its backup went.
     if (!slice.gift) slice.gift = keeper_->last_gift();
@@ -136,7 +140,7 @@ void Restore::open(Slice& slice, Outbox& out) {
     if (rows.due(key)) {
       due.push_back(key);
     } else if (renews && rows.was_changed(key) && rows.owns(key)) {
-      backups_->changed(slice.table, key);
+      backups_->changed(slice.table, key, true);
     }
   }
   slice.seeks = seek(slice.table, due, out);

@@ -61,6 +61,7 @@ class Restore {
  private:
   static constexpr size_t kChunkBytes = size_t{1} << 20;
   static constexpr uint32_t kSlicesOpen = 4;
+  static constexpr size_t kSeeksOpen = 8;
   // A node's first steps: it has sent its updates, and passed on those for rows that are away.
   static constexpr uint32_t kSent = 1, kPassedOn = 2;
 
@@ -138,6 +139,7 @@ class Restore {
   void plan(TableId table);
 
   // restore_offer.cc
+  void post_seeks(Outbox& out);
   void answer(const Seek& seek, Outbox& out);
   Offer offer(TableId table, Key key);
   Offer offer_gift(const Gift& gift, uint32_t length);
@@ -176,7 +178,7 @@ class Restore {
 
   std::deque<Seek> asked_;  // of this node
   std::deque<Seek> seeks_;  // by this node
-  uint64_t answered_ = 0;
+  uint64_t answered_ = 0, posted_ = 0;
   std::vector<std::vector<bool>> sought_;  // by table and key
   std::deque<Adds> adds_;
   std::vector<Adds> to_add_;                       // by node

@@ -28,11 +28,17 @@ uint64_t Restore::seek(TableId table, std::span<const Key> keys, Outbox& out) {
       seeks_.push_back({self(), table, {}});
     seeks_.back().keys.push_back(key);
   }
-  for (size_t s = first; s < seeks_.size(); ++s) {
-    for (NodeId n{0}; n.value < parties(); ++n.value)
-      post(n, Kind::seek, table, out, seeks_[s].keys);
-  }
+  post_seeks(out);
   return any ? answered_ + seeks_.size() : 0;
+}
+
+// A few at a time, since the offers wait in memory.
+void Restore::post_seeks(Outbox& out) {
+  for (; posted_ < answered_ + std::min(seeks_.size(), kSeeksOpen); ++posted_) {
+    const Seek& seek = seeks_[posted_ - answered_];
+    for (NodeId n{0}; n.value < parties(); ++n.value)
+      post(n, Kind::seek, seek.table, out, seek.keys);
+  }
 }
 
 void Restore::answer(const Seek& seek, Outbox& out) {
@@ -144,7 +150,7 @@ void Restore::install(TableId table, Key key, const Offer& best) {
   }
   if (lost) unsaid_[{table, fate}] += count;
   if (lost) (fate == kInitial ? recovered_.initial : recovered_.from_checkpoint) += count;
-  if (lost || best.record.generation != 0) backups_->changed(table, key);
+  if (lost || best.record.generation != 0) backups_->changed(table, key, true);
   if (rows.adapts()) rows.shelf().publish_owned(key, slot);
   rows.set_due(key, false);
 }

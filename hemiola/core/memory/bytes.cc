@@ -1,0 +1,63 @@
+#include "hemiola/core/memory/bytes.h"
+
+#include <bit>
+#include <deque>
+#include <mutex>
+
+#include "hemiola/core/memory/arena.h"
+
+namespace hemiola {
+namespace {
+
+constexpr size_t kKeptFrom = 32 << 10, kKeptBytes = 16 << 20;
+
+// Large blocks that no message uses. A fresh one costs a page fault for each 4 KB, which takes
+// several times as long as filling it; and malloc would keep hundreds of MB after a burst.
+// Nobody waits for the lock, which a forked child may never get.
+class IdleBlocks {
+ public:
+  ArenaBytes take(size_t size) {
+    if (const std::unique_lock lock(mutex_, std::try_to_lock); lock) {
+      for (size_t i = blocks_.size(); i-- > 0;) {
+        if (blocks_[i].size() < size || blocks_[i].size() > 2 * size) continue;
+        ArenaBytes block = std::move(blocks_[i]);
+        blocks_.erase(blocks_.begin() + static_cast<ptrdiff_t>(i));
+        bytes_ -= block.size();
+        return block;
+      }
+    }
+    const size_t step = std::bit_floor(size) / 8;
+    return ArenaBytes((size + step - 1) / step * step);
+  }
+
+  void keep(ArenaBytes block) {
+    const std::unique_lock lock(mutex_, std::try_to_lock);
+    if (!lock) return;
+    for (; bytes_ > kKeptBytes; blocks_.pop_front()) bytes_ -= blocks_.front().size();
+    bytes_ += block.size();
+    blocks_.push_back(std::move(block));
+  }
+
+ private:
+  std::mutex mutex_;
+  std::deque<ArenaBytes> blocks_;  // the last is the warmest
+  size_t bytes_ = 0;
+};
+
+std::shared_ptr<std::byte[]> block_of(size_t size) {
+  if (size < kKeptFrom) return std::make_shared_for_overwrite<std::byte[]>(size);
+  static auto& idle = *new IdleBlocks;  // threads may outlive main()
+  struct Used {
+    explicit Used(size_t bytes) : block(idle.take(bytes)) {}
+    ~Used() { idle.keep(std::move(block)); }
+    ArenaBytes block;
+  };
+  const auto used = std::make_shared<Used>(size);
+  return {used, static_cast<std::byte*>(used->block.data())};
+}
+
+}  // namespace
+
+MutableBytes::MutableBytes(size_t size) : block_(block_of(size)), size_(size) {}
+
+}  // namespace hemiola
