@@ -15,6 +15,8 @@ namespace {
 // goes before all others.
 constexpr double kUrgent = 0.7;
 constexpr uint32_t kLongestRest = 8;
+// A row that moves for good is worth its examples of so many passes.
+constexpr double kForGood = 16;
 
 }  // namespace
 
@@ -166,15 +168,16 @@ void Grid::share_rows() {
     });
     const double examples = rows.examples[row];
     const uint32_t to = std::ranges::min(nodes, {}, [&](uint32_t n) { return end(n, examples); });
-    if (examples < least_to_move_ || end(to, examples) >= end(from, 0)) return;
+    if (kForGood * examples < least_to_move_ || end(to, examples) >= end(from, 0)) return;
     rows.move(row, to);
     load[from] -= examples, load[to] += examples;
   }
 }
 
 // Rows of nodes that no longer work, and of those that have many blocks left and have done less
-// than `slower_than`. For the last few blocks it is not worth to move rows.
-NumberSet Grid::rows_to_take(const Left& left, const NumberSet& away, double slower_than) const {
+// than `slower_than`. For the last few blocks it is not worth to move rows. own: the taker's work.
+NumberSet Grid::rows_to_take(const Left& left, const NumberSet& away, double own,
+                             double slower_than) const {
   const Side& rows = sides_[kRows];
   const double few = std::accumulate(rows.examples.begin(), rows.examples.end(), 0.0) /
                      static_cast<double>(done_.size()) / 16;
@@ -183,8 +186,9 @@ NumberSet Grid::rows_to_take(const Left& left, const NumberSet& away, double slo
     double examples = 0;
     rows.at[n].each([&](uint32_t row) { examples += left.examples_[kRows][row]; });
     if (!away.has(n) && (examples <= few || done_[n] >= slower_than)) continue;
+    const double slower = own == 0 ? kForGood : std::max(1.0, own / (done_[n] + 1e-9));
     rows.at[n].each([&](uint32_t row) {
-      if (away.has(n) || left.examples_[kRows][row] >= least_to_move_) all.add(row);
+      if (away.has(n) || slower * left.examples_[kRows][row] >= least_to_move_) all.add(row);
     });
   }
   return all;
@@ -220,8 +224,8 @@ std::optional<Grid::Cell> Grid::choose(const Left& left, NodeId node, std::optio
   over_ = over_ || own > 0;
   const bool tries = own == 0 && rests_[node.value].left == 0;
   const auto cell =
-      choose_free(left, node, rows_to_take(left, away, tries ? HUGE_VAL : 2 * own), last);
-  return cell ? cell : choose_shared(left, rows_to_take(left, away, 0.8 * own));
+      choose_free(left, node, rows_to_take(left, away, own, tries ? HUGE_VAL : 2 * own), last);
+  return cell ? cell : choose_shared(left, rows_to_take(left, away, own, 0.8 * own));
 }
 
 std::optional<uint32_t> Grid::take(Left& left, NodeId node, std::optional<uint32_t> last,

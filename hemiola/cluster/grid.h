@@ -99,7 +99,8 @@ class Grid {
                              const NumberSet& away);
   std::optional<Cell> choose_free(const Left& left, NodeId node, const NumberSet& near,
                                   std::optional<uint32_t> last) const;
-  NumberSet rows_to_take(const Left& left, const NumberSet& away, double slower_than) const;
+  NumberSet rows_to_take(const Left& left, const NumberSet& away, double own,
+                         double slower_than) const;
   std::optional<Cell> choose_shared(const Left& left, const NumberSet& near) const;
   bool needed_where_it_is(const Left& left, uint32_t group) const;
 

@@ -79,7 +79,7 @@ Moves play(uint32_t users, uint32_t items, const std::vector<double>& speeds, in
 
 TEST(Grid, A_row_does_not_move_for_fewer_examples_than_that_costs) {
   EXPECT_GT(play(12, 7, {1, 0.5}, 1).users, 0U);
-  for (const int passes : {1, 2}) EXPECT_EQ(play(12, 7, {1, 0.5}, passes, 15).users, 0U);
+  for (const int passes : {1, 2}) EXPECT_EQ(play(12, 7, {1, 0.5}, passes, 300).users, 0U);
 }
 
 TEST(Grid, Users_stay_and_items_visit_each_node_about_once) {

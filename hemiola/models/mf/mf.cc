@@ -230,7 +230,7 @@ BlockPlan MfTask::plan(uint32_t) const {
                            cut_.user_groups() + cut_.item_group(b)});
     if (items_stay_) std::swap(plan.blocks.back().row_group, plan.blocks.back().column_group);
   }
-  if (lends()) plan.least_to_move = pieces()[0].rows_in(0) / 4;
+  if (lends()) plan.least_to_move = 4 * pieces()[0].rows_in(0);
   plan.in_order = options_.schedule.rises();
   return plan;
 }
