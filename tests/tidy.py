@@ -110,6 +110,7 @@ CATCHES = {
 
 # Variables with static life, and why.
 STATICS = {
+    "hemiola/core/memory/bytes.cc": "like malloc, it serves whoever makes a message",
     "hemiola/guest/run.cc": "counts the jobs of a process whose main is not ours",
     "hemiola/net/socket.cc": "what a handler of fork() sees has no owner",
     "hemiola/models/list.cc": "the models of a program are as fixed as its code",

@@ -1,8 +1,8 @@
 #include "hemiola/core/memory/bytes.h"
 
+#include <atomic>
 #include <bit>
 #include <deque>
-#include <mutex>
 
 #include "hemiola/core/memory/arena.h"
 
@@ -17,7 +17,7 @@ constexpr size_t kKeptFrom = 32 << 10, kKeptBytes = 16 << 20;
 class IdleBlocks {
  public:
   ArenaBytes take(size_t size) {
-    if (const std::unique_lock lock(mutex_, std::try_to_lock); lock) {
+    if (const auto lock = try_lock()) {
       for (size_t i = blocks_.size(); i-- > 0;) {
         if (blocks_[i].size() < size || blocks_[i].size() > 2 * size) continue;
         ArenaBytes block = std::move(blocks_[i]);
@@ -31,7 +31,7 @@ class IdleBlocks {
   }
 
   void keep(ArenaBytes block) {
-    const std::unique_lock lock(mutex_, std::try_to_lock);
+    const auto lock = try_lock();
     if (!lock) return;
     for (; bytes_ > kKeptBytes; blocks_.pop_front()) bytes_ -= blocks_.front().size();
     bytes_ += block.size();
@@ -39,14 +39,21 @@ class IdleBlocks {
   }
 
  private:
-  std::mutex mutex_;
+  struct Unlock {
+    void operator()(std::atomic_flag* busy) const { busy->clear(std::memory_order_release); }
+  };
+  std::unique_ptr<std::atomic_flag, Unlock> try_lock() {
+    return {busy_.test_and_set(std::memory_order_acquire) ? nullptr : &busy_, {}};
+  }
+
+  std::atomic_flag busy_;
   std::deque<ArenaBytes> blocks_;  // the last is the warmest
   size_t bytes_ = 0;
 };
 
 std::shared_ptr<std::byte[]> block_of(size_t size) {
   if (size < kKeptFrom) return std::make_shared_for_overwrite<std::byte[]>(size);
-  static auto& idle = *new IdleBlocks;  // threads may outlive main()
+  static IdleBlocks& idle = *std::make_unique<IdleBlocks>().release();  // threads outlive main()
   struct Used {
     explicit Used(size_t bytes) : block(idle.take(bytes)) {}
     ~Used() { idle.keep(std::move(block)); }
