@@ -383,3 +383,28 @@ def test_lent_rows_of_a_dead_node_keep_what_they_have_learnt(hemiola):
     kill_while_lending(hemiola, 60, "data.examples=50000", "data.users=1000", "data.items=500")
     losses = [epoch["loss"] for epoch in hemiola.summary()["epochs"]]
     assert max(losses[59:]) < losses[50]
+
+
+def simulate(hemiola, *words):
+    done = hemiola.run("sim", hemiola.job, "--nodes", "3", "--cost-per-example", "1us", *words)
+    assert done.returncode == 0, done.stderr
+    return done
+
+
+def test_rows_that_are_lost_after_the_last_epoch_show_in_the_result(hemiola):
+    far = ["--latency", "5ms", "train.epochs=2"]
+    simulate(hemiola, *far, "--out", "whole")
+    whole = hemiola.summary("whole")
+    for ms in range(int(1000 * whole["seconds"]), 10_000, 10):
+        done = simulate(hemiola, *far, f"--kill=1:{ms}ms", f"--kill=2:{ms}ms", "--out", str(ms))
+        summary = hemiola.summary(str(ms))
+        if summary["epochs"][-1]["metrics"] == whole["epochs"][-1]["metrics"]:
+            break
+    assert summary["survived"]["rows_lost"] > 0
+    assert "are from backups, and may lack what lost nodes added" in done.stderr
+    assert summary["final"]["metrics"]["rmse"] > whole["final"]["metrics"]["rmse"]
+
+
+def test_a_death_under_local_is_not_said_to_cost_nothing(hemiola):
+    done = simulate(hemiola, "sync.scheme=local", "--kill=1:30ms")
+    assert "updates that the lost nodes had not averaged are lost" in done.stdout

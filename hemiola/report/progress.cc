@@ -163,7 +163,7 @@ std::string result_lines(const Summary& s, const std::string& folder) {
   if (s.nodes > 1) text += ", " + human_count(s.totals.bytes_sent) + "B sent";
   text += "\n";
   if (s.nodes > 1) text += locality_line(s.totals.tables.total(), s.sync.ends_with("lend"));
-  text += survived_line(s.totals.history, last && last->spread);
+  text += survived_line(s.totals.history, (last && last->spread) || s.sync == "local");
   text += rounds_line(s.totals.rounds) + gaps_line(s.totals.gaps);
   return folder.empty() ? text : text + "summary: " + folder + "/summary.json\n";
 }

@@ -93,7 +93,10 @@ class Worker {
     if (early || (!fresh_ && !share_.first_pass)) files_.checkpoint_to_end();
     const uint32_t best = share_.settings.open ? standing_of(records()).best : 0;
     const bool saves = !files_.has_model_of(best);
-    report_totals(early ? std::optional(beyond(saves && share_.saver)) : std::nullopt);
+    // Rows may have been lost since the last measure.
+    const RowsRecovered& rows = begin_.history.rows;
+    const bool stale = !fresh_ && rows.initial + rows.from_checkpoint > 0;
+    report_totals(early, early || stale ? beyond(saves && share_.saver) : Beyond{});
     if (!saves && is_first() && share_.listener) share_.listener->kept(best);
     files_.conclude(saves, early ? Concluded::early : Concluded::whole);
   }
@@ -248,7 +251,10 @@ class Worker {
     at_once_ = static_cast<uint32_t>(std::clamp<int64_t>(fit, 1, 32));
     // Nodes that merge take their share of a short pass whole. The dealer gives an eighth.
     const bool short_pass = share_.plan->blocks.size() <= at_once_ / 2 * workers();
-    if (short_pass && share_.replicas && share_.replicas->shared()) at_once_ *= 8;
+    if (short_pass && share_.replicas && share_.replicas->shared()) {
+      at_once_ *= 8;
+      hurried_ = false;  // it would take the blocks of nodes that have not asked yet
+    }
     if (loss.examples > 0) block_costs_.push_back(static_cast<double>(busy.ns) / loss.examples);
   }
 
@@ -382,7 +388,7 @@ class Worker {
     return share_.replicas ? state_->waited() - state_->averaged() : Duration{};
   }
 
-  void report_totals(const std::optional<Beyond>& early) {
+  void report_totals(bool early, const Beyond& beyond) {
     const double seconds = trained_until();
     WorkerTotals spent_here = spent();
     for (uint32_t t = 0; speaks() && t < spent_here.tables.tables.size(); ++t) {
@@ -393,8 +399,8 @@ class Worker {
     RunTotals totals = totals_of_all(std::move(spent_here), node, share_.tables, port_.worker(),
                                      [this](auto v) { return sum(std::move(v)); });
     if (!is_first() || !share_.listener) return;
-    totals.ended_early = early.has_value();
-    totals.beyond = early.value_or(Beyond{});
+    totals.ended_early = early;
+    totals.beyond = beyond;
     for (const EpochRecord& record : records()) totals.samples += record.samples;
     totals.view_changes = begin_.view_changes;
     totals.history = begin_.history;
@@ -441,23 +447,6 @@ class Worker {
 };
 
 }  // namespace
-
-NodeShare::NodeShare(const Task& t, TableSet& set, const RunSettings& s, uint32_t planned_workers)
-    : task(t), tables(set), settings(s), earlier(set.place().workers_per_node) {
-  BlockPlan blocks = task.plan(planned_workers);
-  blocks.stays = settings.blocks_stay;
-  // After a death the dealer must not send the pieces of the living around.
-  if (set.lent() && set.homes().begun) {
-    const Partition& pieces = set.rows(TableId{0}).partition();
-    for (Key k{0}; k.value < pieces.rows(); ++k.value)
-      blocks.homes.push_back(pieces.owner(k).value);
-  }
-  plan = std::make_shared<const BlockPlan>(std::move(blocks));
-  for (const BlockSpec& block : plan->blocks) examples_per_epoch += block.examples;
-  BlockPlan parts;
-  parts.blocks.assign(task.evaluation_parts(), BlockSpec{.examples = 1});
-  evaluation_plan = std::make_shared<const BlockPlan>(std::move(parts));
-}
 
 std::optional<WorkerId> first_unlike(std::span<const double> prints) {
   const auto at =

@@ -148,6 +148,10 @@ void Restore::install(TableId table, Key key, const Offer& best) {
       units_.emplace(place_of(table, key), Unit{NodeId{unit.origin}, unit.batch});
     }
   }
+  // Nobody knows whether the row went on to a node of which nothing is left.
+  const bool unsure = rows.options().placement.adapts() && best.record.version != Version::own &&
+                      is_lost(table, key, 0);
+  if (unsure && !lost) unsaid_[{table, kMaybeOlder}] += count;
   if (lost) unsaid_[{table, fate}] += count;
   if (lost) (fate == kInitial ? recovered_.initial : recovered_.from_checkpoint) += count;
   if (lost || best.record.generation != 0) backups_->changed(table, key, true);
@@ -179,12 +183,14 @@ Restore::Fate Restore::fill_lost(TableId table, Key key, std::span<float> row) {
 void Restore::say_lost(Outbox& out) {
   if (from_.lost_rows) std::exchange(from_.lost_rows, nullptr)->close();
   for (const auto& [of, rows] : std::exchange(unsaid_, {})) {
-    const std::string fates[] = {"restored as they were before they moved",
-                                 "restored from " + source_.value_or(""),
-                                 "reset to their initial values"};
+    const std::string lost = "were only on lost nodes: ";
+    const std::string fates[] = {lost + "restored as they were before they moved",
+                                 lost + "restored from " + source_.value_or(""),
+                                 lost + "reset to their initial values",
+                                 "are from backups, and may lack what lost nodes added since"};
     const std::string& name = tables_.rows(of.first).options().spec.name;
-    out.say(Level::warning, std::to_string(rows) + " rows of table `" + name +
-                                "` were only on lost nodes: " + fates[of.second]);
+    out.say(Level::warning,
+            std::to_string(rows) + " rows of table `" + name + "` " + fates[of.second]);
   }
 }
 
