@@ -51,6 +51,10 @@ void TableMachine::on(Event& event, Instant now, Outbox& out) {
   safe_points_.settle();
   if (!slices_move) backups_.catch_up(now, safe_points_.waited_for());
   if (safe_points_.advance() || restores) release_waiting(out);
+  // The keeper may complete a fetch in any event, and then its worker destroys it.
+  std::erase_if(waiting_, [this](const Waiting& w) {
+    return w.call->op == TableOp::fetch && may_go_on(*w.call);
+  });
   backups_.round(now, !ready_ || safe_points_.waited_for() || (slices_move && tables_.lent()), out);
 }
 
