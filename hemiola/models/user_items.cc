@@ -21,6 +21,10 @@ constexpr size_t kMostScores = 1 << 23;  // of users who are served together
 // taken. docs/ranking.md has what it does.
 constexpr double kLiking = 0.5;
 
+bool are_known(uint32_t user, uint32_t item) {
+  return user != Dictionary::kNone && item != Dictionary::kNone;
+}
+
 std::string unknown(const char* what, const std::string& name) {
   return std::string("no ") + what + " " + name + " in the training data";
 }
@@ -70,8 +74,7 @@ UserItems::UserItems(const ModelReader& model, std::optional<Stars> stars)
 }
 
 float UserItems::score_of(uint32_t who, uint32_t what) const {
-  if (who == Dictionary::kNone || what == Dictionary::kNone)
-    return std::numeric_limits<float>::quiet_NaN();
+  if (!are_known(who, what)) return std::numeric_limits<float>::quiet_NaN();
   const float product =
       vec().dot(rows_.row(who).data(), rows_.row(users_ + what).data(), factors());
   return stars_ ? rating_of(who, what, product) : product;
@@ -227,9 +230,10 @@ Ratings UserItems::score(const ColumnNames& columns, const ScoreRequest& request
       write_scores(pairs.size(), kPairsInPart, 2, wanted,
                    [&](size_t i, size_t end, std::string& text, std::span<double> measured) {
                      for (; i < end; ++i) {
-                       const float score = score_of(pairs.user[i], pairs.item[i]);
+                       const uint32_t who = pairs.user[i], what = pairs.item[i];
+                       const float score = score_of(who, what);
                        lines.add(text, {score});
-                       if (std::isnan(score) || !std::isfinite(pairs.value[i])) continue;
+                       if (!are_known(who, what) || !std::isfinite(pairs.value[i])) continue;
                        const double error = static_cast<double>(score) - pairs.value[i];
                        measured[0] += error * error;
                        measured[1] += 1;
