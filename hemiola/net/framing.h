@@ -44,7 +44,6 @@ class FrameParser {
   static constexpr size_t kBlockBytes = 64 << 10;
   static constexpr size_t kDirectBytes = 16 << 10;
 
-  // `pool` gives the memory of large bodies, and must outlive the parser.
   FrameParser(NodeId peer, NodeId self, size_t max_frame_bytes)
       : peer_(peer), self_(self), max_frame_bytes_(max_frame_bytes) {}
 

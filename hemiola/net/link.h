@@ -16,7 +16,7 @@ namespace hemiola::net {
 
 class Link {
  public:
-  // `tls`: null for a plain connection. The socket and the pool must outlive the link.
+  // `tls`: null for a plain connection. The socket must outlive the link.
   Link(int fd, NodeId self, NodeId peer, size_t max_frame_bytes, std::unique_ptr<TlsSession> tls);
 
   // True if messages can be sent: any encryption is set up.

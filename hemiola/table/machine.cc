@@ -228,7 +228,7 @@ void TableMachine::wait(TableCall& call, Instant now, Outbox& out) {
   out.wake_at(MachineId::table, now + kLongWait, 0);
 }
 
-// The keeper completes fetches, which only leave this list; other calls complete here.
+// The keeper completes fetches; other calls complete here.
 void TableMachine::release_waiting(Outbox& out) {
   for (Waiting& w : waiting_) {
     if (w.call->op != TableOp::barrier) continue;
@@ -240,11 +240,9 @@ void TableMachine::release_waiting(Outbox& out) {
     if (!comes && board_.worker_clock(w.call->worker) != kClockNever) barrier.clock = own.start;
   }
   std::erase_if(waiting_, [&](const Waiting& w) {
-    if (!may_go_on(*w.call)) return false;
-    if (w.call->op != TableOp::fetch) {
-      w.call->waited_for = board_.slowest_node();
-      out.complete(*w.call);
-    }
+    if (w.call->op == TableOp::fetch || !may_go_on(*w.call)) return false;
+    w.call->waited_for = board_.slowest_node();
+    out.complete(*w.call);
     return true;
   });
 }

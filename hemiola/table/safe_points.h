@@ -35,11 +35,10 @@ class SafePoints {
  private:
   struct Point {
     uint64_t number = 0;
-    uint32_t batch = 0;  // Keeper::batches()
-    uint32_t fixed = 0;  // Keeper::last_fixed()
-    // Set, with the next two, once all changes are in rows or with their owners.
-    uint64_t catch_up = 0;
-    uint64_t sweep = 0;
+    uint32_t batch = 0;     // Keeper::batches()
+    uint32_t fixed = 0;     // Keeper::last_fixed()
+    uint64_t catch_up = 0;  // set once all changes are in rows or with their owners
+    uint64_t sweep = 0;     // set, with the next, once they are queued for their backups
     uint64_t gift = 0;
   };
 

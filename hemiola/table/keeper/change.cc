@@ -100,7 +100,7 @@ void Keeper::flush_row(Batch& batch, TableId table, Key key, Outbox& out) {
   Book& book = books_[table.value];
   const Copies& shelf = *book.shelf;
   const Copies::Found found = book.strict ? shelf.look(key) : book.look(key);
-  if (found.owned) return changed(book, key, found.slot, place_.self);
+  if (found.owned) return changed(book, key, found.slot, place_.self, true);
   const uint32_t slot = found.slot != Copies::kNone ? found.slot : shelf.find_unlinked(key);
   if (slot == Copies::kNone) return;
   if (!book.fixed && comes(book, key)) return send_later(table, key, {});
@@ -154,7 +154,7 @@ void Keeper::push_row(Batch& batch, TableId table, Key key, Outbox& out) {
   const uint32_t slot = found.slot != Copies::kNone ? found.slot : shelf.find_unlinked(key);
   if (found.owned) {
     add_to_row(book, book.owned(slot), delta_.data());
-    changed(book, key, slot, place_.self);
+    changed(book, key, slot, place_.self, true);
   } else if (!book.fixed && comes(book, key)) {
     if (slot != Copies::kNone) add_to_row(book, book.shelf->value(slot), delta_.data());
     send_later(table, key, slot != Copies::kNone ? std::span<const float>{} : delta_);
@@ -280,7 +280,7 @@ void Keeper::add_change(Book& book, const ChangeHead& head, Key key, uint32_t sl
   add_to_row(book, book.owned(slot), delta);
   const bool was_sent = !book.strict || head.origin != place_.self;
   if (was_sent) backups_.added(book.table, key, {head.origin, head.batch});
-  changed(book, key, slot, head.origin);
+  changed(book, key, slot, head.origin, false);
 }
 
 // Adds a readable `change` of rows that do not move. False: it names a row of another node.
@@ -355,9 +355,9 @@ void Keeper::settle(uint32_t number, uint32_t rows, Outbox& out) {
   for (const uint32_t early : done.instead) settle(early, 1, out);
 }
 
-// `by` has the change already.
-void Keeper::changed(Book& book, Key key, uint32_t slot, NodeId by) {
-  backups_.changed(book.table, key, by == place_.self);
+// `by` has the change already. in_place: it came in no batch, so no origin waits for its backup.
+void Keeper::changed(Book& book, Key key, uint32_t slot, NodeId by, bool in_place) {
+  backups_.changed(book.table, key, in_place);
   if (book.changes.size() == 0) return pass_on(book, key, slot, by);
   if (!gathers(book, key, slot)) pass_on(book, key, slot, Copies::kNobody);
 }

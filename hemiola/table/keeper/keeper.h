@@ -229,10 +229,6 @@ class Keeper {
     std::vector<Key> gone;                           // given away in this message
     std::vector<std::pair<size_t, size_t>> gone_at;  // the offsets of their records and values
   };
-  struct Arrived {
-    const float* values;
-    const Bytes* in;  // the message in which they lie; nullptr: they were unpacked
-  };
 
   // Collects updates of one table's rows, for all nodes.
   class Batch {
@@ -323,10 +319,10 @@ class Keeper {
   bool on_give(NodeId from, const Bytes& body, Outbox& out);
   bool may_be(const Book& book, const GiveRecord& record) const;
   bool better_is_here(Book& book, Key key, uint32_t moves);
-  void take_in(Book& book, const GiveHead& head, const GiveRecord& record, Arrived row, NodeId from,
-               Outbox& out);
-  void install(Book& book, const GiveHead& head, const GiveRecord& record, Arrived row,
-               NodeId from);
+  void take_in(Book& book, const GiveHead& head, const GiveRecord& record, const float* row,
+               const Bytes& message, NodeId from, Outbox& out);
+  void install(Book& book, const GiveHead& head, const GiveRecord& record, const float* row,
+               const Bytes& message, NodeId from);
   void take_units(const GiveHead& head, const GiveRecord& record, std::vector<UnitRecord> units,
                   NodeId from);
   const float* with_unseen(TableId table, Key key, const float* fresh, NodeId from, bool all);
@@ -358,7 +354,7 @@ class Keeper {
   bool on_settled(Reader& reader, Outbox& out);
   bool settle_as_told(uint32_t batch, uint32_t rows, Outbox& out);
   void settle(uint32_t batch, uint32_t rows, Outbox& out);
-  void changed(Book& book, Key key, uint32_t slot, NodeId by);
+  void changed(Book& book, Key key, uint32_t slot, NodeId by, bool in_place);
   void pass_on(Book& book, Key key, uint32_t slot, NodeId by);
   bool gathers(Book& book, Key key, uint32_t slot);
   void pass_on_gathered();

@@ -112,11 +112,10 @@ bool Keeper::on_give(NodeId from, const Bytes& body, Outbox& out) {
     const std::byte* const encoded = reader.skip(form.bytes());
     all = encoded && may_be(*book, record);
     if (!all) break;
-    const float* const values = packer.get(form, encoded);
-    const Arrived row{values, static_cast<const void*>(values) == encoded ? &body : nullptr};
+    const float* const row = packer.get(form, encoded);
     if (record.kind == GiveKind::owned) taken.push_back(record.key);
     unseen_.clear();
-    take_in(*book, head, record, row, from, out);
+    take_in(*book, head, record, row, body, from, out);
     if (record.kind != GiveKind::owned) continue;
     std::vector<UnitRecord> units(record.units);
     if (!units.empty()) std::memcpy(units.data(), at, units.size() * sizeof(UnitRecord));
@@ -150,8 +149,8 @@ bool Keeper::better_is_here(Book& book, Key key, uint32_t moves) {
   return true;
 }
 
-void Keeper::take_in(Book& book, const GiveHead& head, const GiveRecord& record, Arrived row,
-                     NodeId from, Outbox& out) {
+void Keeper::take_in(Book& book, const GiveHead& head, const GiveRecord& record, const float* row,
+                     const Bytes& message, NodeId from, Outbox& out) {
   const Key key = record.key;
   if (timed_ == key && timed_table_ == head.table) {
     intents_.took(now_ - timed_since_);
@@ -160,7 +159,7 @@ void Keeper::take_in(Book& book, const GiveHead& head, const GiveRecord& record,
   const bool passing = record.kind == GiveKind::passing;
   book.flags[key.value] &= static_cast<uint8_t>(passing ? ~kAsked : ~kAskedWant);
   if (!passing || !better_is_here(book, key, record.moves)) {
-    install(book, head, record, row, from);
+    install(book, head, record, row, message, from);
     learn(book, key, record.kind == GiveKind::owned ? place_.self : from, record.moves);
   }
   // If we are already asking again, our updates are still held back.
@@ -172,8 +171,8 @@ void Keeper::take_in(Book& book, const GiveHead& head, const GiveRecord& record,
   }
 }
 
-void Keeper::install(Book& book, const GiveHead& head, const GiveRecord& record, Arrived row,
-                     NodeId from) {
+void Keeper::install(Book& book, const GiveHead& head, const GiveRecord& record, const float* row,
+                     const Bytes& message, NodeId from) {
   Copies& shelf = *book.shelf;
   const Key key = record.key;
   const bool is_new = shelf.find_unlinked(key) == Copies::kNone;
@@ -182,12 +181,11 @@ void Keeper::install(Book& book, const GiveHead& head, const GiveRecord& record,
   const bool owned = record.kind == GiveKind::owned;
   const bool stale =
       book.strict || book.rows->options().sabotage == Sabotage::moved_without_own_updates;
-  const float* fresh = stale ? row.values : with_unseen(head.table, key, row.values, from, owned);
+  const float* fresh = stale ? row : with_unseen(head.table, key, row, from, owned);
   if (!overwrite(book, slot, is_new, fresh)) {
     refresh(book, slot, fresh);
   } else if (!owned) {
-    fresh == row.values&& row.in ? shelf.set_base(slot, fresh, *row.in)
-                                 : shelf.set_base(slot, fresh);
+    shelf.set_base(slot, fresh, message);
   }
   if (!book.fixed) show_early(book, key, slot);  // before workers can find the row
   if (owned) {

@@ -28,11 +28,16 @@ uint32_t Copies::make(Key key) {
 }
 
 void Copies::set_base(uint32_t slot, const float* row, const Bytes& message) {
-  forget_base(slot);
-  const bool fills_it = !message.empty() && 4 * length_ * sizeof(float) > message.size();
-  if (!fills_it || !long_rows_) return vec().copy(own_base(slot), row, length_);
-  const auto at = static_cast<size_t>(reinterpret_cast<const std::byte*>(row) - message.data());
-  in_messages_[slot] = message.slice(at, length_ * sizeof(float));
+  const size_t bytes = length_ * sizeof(float);
+  const size_t at = reinterpret_cast<uintptr_t>(row) - reinterpret_cast<uintptr_t>(message.data());
+  // A row must not keep a much larger message alive.
+  if (long_rows_ && at < message.size() && 4 * bytes > message.size()) {
+    forget_base(slot);
+    in_messages_[slot] = message.slice(at, bytes);
+    return;
+  }
+  vec().copy(own_base(slot), row, length_);
+  if (long_rows_) in_messages_.erase(slot);
 }
 
 bool Copies::is_as_it_travelled(uint32_t slot) const {

@@ -110,7 +110,7 @@ class Copies {
     if (!in_messages_.empty()) copy_base(slot);
     return own_base(slot);
   }
-  // `row` lies in `message`, unless that is empty. A long one stays there until base() is called.
+  // A long row that lies in `message` stays there until base() is called.
   void set_base(uint32_t slot, const float* row, const Bytes& message = {});
   // The base is still in its message, and the value equals it.
   bool is_as_it_travelled(uint32_t slot) const;

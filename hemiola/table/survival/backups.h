@@ -43,7 +43,6 @@ class Backups {
   void added(TableId table, Key key, Unit unit) {
     if (!logs_[table.value]) return;
     logs_[table.value]->add(key, unit);
-    if (tables_.rows(table).options().placement.lends()) changed(table, key);
   }
 
   [[gnu::always_inline]] void prefetch(TableId table, Key key) const {

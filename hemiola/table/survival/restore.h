@@ -82,12 +82,8 @@ class Restore {
   };
   // Who has the rows of a node of an earlier generation.
   enum class Cover : uint8_t { nobody, backup, itself, itself_safely };
-  enum Fate : uint8_t {
-    kOlderCopy,
-    kSource,
-    kInitial,
-    kMaybeOlder
-  };  // of a row whose holders are lost
+  // Of a row whose holders are lost.
+  enum Fate : uint8_t { kOlderCopy, kSource, kInitial, kMaybeOlder };
   struct Past {
     uint32_t number = 0;
     std::vector<Cover> covers;          // by rank then
