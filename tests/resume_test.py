@@ -343,7 +343,8 @@ def test_what_a_run_began_with_survives_a_death_right_behind_the_start(hemiola, 
         end(run)
 
 
-def flip(path, at):
+def flip(path, at=-1):
+    """A shard may be small, since rows go to the faster node."""
     data = bytearray(path.read_bytes())
     data[at] ^= 1
     path.write_bytes(data)
@@ -357,7 +358,7 @@ def test_inspect_says_what_is_there_and_which_file_is_bad(hemiola):
                  "runs/job/1/model\n  job: mf, written 20", "700 x 5"]:
         assert part in done.stdout, done.stdout
     assert done.stdout.count("whole: all checksums are right") >= 2
-    flip(hemiola.folder / "runs/job/1/model/factors.1.safetensors", 3000)
+    flip(hemiola.folder / "runs/job/1/model/factors.1.safetensors")
     for run in ["job", "job/1", "runs/job", "runs/job/latest", "runs/job/1/model/"]:
         done = hemiola.run("inspect", run)
         assert done.returncode == 1
