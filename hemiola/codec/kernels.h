@@ -15,6 +15,14 @@ struct DecodeInto {
   float weight = 1;
 };
 
+// Some rows of a table, and the same rows of its base. Row k is at keys[k] * stride, or without
+// keys at k * stride. In a message they have no gaps.
+struct BasedRows {
+  float *values, *base;
+  const uint32_t* keys;
+  size_t rows, width, stride;
+};
+
 // Messages need no alignment. `bits` is 2, 4 or 8; a bucket is a multiple of kCodecBlock values.
 //
 // Packing: 8 words of 32 bits hold a block of 8 * 32 / bits values; value i is in word i % 8, at
@@ -42,6 +50,10 @@ struct CodecKernels {
   // bfloat16, to the nearest, ties to even; NaN stays NaN.
   void (*to_bf16)(const float* x, size_t n, unsigned char* halves) = nullptr;
   void (*from_bf16)(const unsigned char* halves, size_t n, const DecodeInto& into) = nullptr;
+  // Of values - base.
+  void (*changes_to_bf16)(const BasedRows& rows, unsigned char* halves) = nullptr;
+  // The base gets the changes, and the values become the base.
+  void (*changes_from_bf16)(const unsigned char* halves, const BasedRows& rows) = nullptr;
 
   // Sixteen sums side by side, then one.
   float (*dot)(const float* x, const float* y, size_t n) = nullptr;

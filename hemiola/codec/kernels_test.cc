@@ -137,6 +137,25 @@ TEST_P(CodecKernelsTest, Halves_are_those_of_the_plain_twin) {
   }
 }
 
+TEST_P(CodecKernelsTest, Changes_of_rows_are_those_of_the_plain_twin) {
+  const uint32_t some[] = {0, 3, 4, 8};
+  for (const size_t width : {1, 2, 3, 16, 70}) {
+    for (const size_t stride : {width, width + 5}) {
+      for (const uint32_t* keys : {&some[0], static_cast<const uint32_t*>(nullptr)}) {
+        const auto after = [&](const CodecKernels& k) {
+          auto all = test::normal_vector(18 * stride, 1);
+          const BasedRows rows{all.data(), &all[9 * stride], keys, 4, width, stride};
+          std::vector<unsigned char> halves(8 * width + 3, 9);
+          k.changes_to_bf16(rows, halves.data());
+          k.changes_from_bf16(halves.data(), rows);
+          return std::pair(all, halves);
+        };
+        EXPECT_EQ(after(fast()), after(CodecKernels::plain)) << width << " of " << stride;
+      }
+    }
+  }
+}
+
 TEST_P(CodecKernelsTest, Sums_and_combinations_are_bit_for_bit_those_of_the_plain_twin) {
   for (const size_t n : kLengths) {
     const auto x = test::normal_vector(n, 1), y = test::normal_vector(n, 2);

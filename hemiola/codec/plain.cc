@@ -152,6 +152,24 @@ void from_bf16(const unsigned char* halves, size_t n, const DecodeInto& into) {
   }
 }
 
+size_t place_of(const BasedRows& r, size_t i) {
+  return (r.keys ? r.keys[i / r.width] : i / r.width) * r.stride + i % r.width;
+}
+
+void changes_to_bf16(const BasedRows& r, unsigned char* halves) {
+  for (size_t i = 0; i < r.rows * r.width; ++i) {
+    const float change = r.values[place_of(r, i)] - r.base[place_of(r, i)];
+    to_bf16(&change, 1, halves + 2 * i);
+  }
+}
+
+void changes_from_bf16(const unsigned char* halves, const BasedRows& r) {
+  for (size_t i = 0; i < r.rows * r.width; ++i) {
+    from_bf16(halves + 2 * i, 1, {r.base + place_of(r, i), true});
+    r.values[place_of(r, i)] = r.base[place_of(r, i)];
+  }
+}
+
 float dot(const float* x, const float* y, size_t n) {
   float sums[16] = {};
   for (size_t i = 0; i < n; ++i) sums[i % 16] += x[i] * y[i];
@@ -173,8 +191,9 @@ void combine(const float* factors, size_t rank, const float* rows, size_t stride
   }
 }
 
-constexpr CodecKernels kKernels = {quantise,  dequantise, signs, from_signs, to_bf16,
-                                   from_bf16, dot,        axpy,  combine};
+constexpr CodecKernels kKernels = {quantise, dequantise, signs,           from_signs,
+                                   to_bf16,  from_bf16,  changes_to_bf16, changes_from_bf16,
+                                   dot,      axpy,       combine};
 
 }  // namespace
 

@@ -322,23 +322,54 @@ void from_signs(const unsigned char* steps, const unsigned char* codes, size_t n
   });
 }
 
+HEMIOLA_INLINE void put_half(float x, unsigned char* at) {
+  const int bits = __builtin_bit_cast(int, x);
+  const int nan = x != x ? 0x400000 : 0;
+  const int up = nan ? 0 : 0x7fff + (bits >> 16 & 1);
+  const auto half = static_cast<unsigned short>(((bits | nan) + up) >> 16);
+  __builtin_memcpy(at, &half, sizeof half);
+}
+
+HEMIOLA_INLINE float half_at(const unsigned char* at) {
+  unsigned short half;
+  __builtin_memcpy(&half, at, sizeof half);
+  return __builtin_bit_cast(float, static_cast<unsigned>(half) << 16);
+}
+
 void to_bf16(const float* x, size_t n, unsigned char* halves) {
-  for (size_t i = 0; i < n; ++i) {
-    const int bits = __builtin_bit_cast(int, x[i]);
-    const int nan = x[i] != x[i] ? 0x400000 : 0;
-    const int up = nan ? 0 : 0x7fff + (bits >> 16 & 1);
-    const auto half = static_cast<unsigned short>(((bits | nan) + up) >> 16);
-    __builtin_memcpy(halves + 2 * i, &half, sizeof half);
-  }
+  for (size_t i = 0; i < n; ++i) put_half(x[i], halves + 2 * i);
 }
 
 void from_bf16(const unsigned char* halves, size_t n, const DecodeInto& into) {
   put_into(into, [=](const auto& put) {
-    for (size_t i = 0; i < n; ++i) {
-      unsigned short half;
-      __builtin_memcpy(&half, halves + 2 * i, sizeof half);
-      put.one(into.out + i, __builtin_bit_cast(float, static_cast<unsigned>(half) << 16));
-    }
+    for (size_t i = 0; i < n; ++i) put.one(into.out + i, half_at(halves + 2 * i));
+  });
+}
+
+// f(value, base, place in the message).
+template <class Each>
+HEMIOLA_INLINE void each_value(const BasedRows r, const Each& f) {
+  const auto run = [&](size_t from, size_t at, size_t n) {
+    float* __restrict values = r.values + from;
+    float* __restrict base = r.base + from;
+#pragma GCC ivdep
+    for (size_t i = 0; i < n; ++i) f(values[i], base[i], at + i);
+  };
+  if (!r.keys && r.stride == r.width) return run(0, 0, r.rows * r.width);
+  for (size_t k = 0; k < r.rows; ++k) {
+    const size_t from = (r.keys ? r.keys[k] : k) * r.stride;
+    r.width == 2 ? run(from, 2 * k, 2) : run(from, k * r.width, r.width);
+  }
+}
+
+void changes_to_bf16(const BasedRows& rows, unsigned char* halves) {
+  each_value(rows,
+             [=](float value, float base, size_t at) { put_half(value - base, halves + 2 * at); });
+}
+
+void changes_from_bf16(const unsigned char* halves, const BasedRows& rows) {
+  each_value(rows, [=](float& value, float& base, size_t at) {
+    value = base += half_at(halves + 2 * at);
   });
 }
 
@@ -369,8 +400,9 @@ void combine(const float* factors, size_t rank, const float* rows, size_t stride
   });
 }
 
-constexpr CodecKernels kKernels = {quantise,  dequantise, signs, from_signs, to_bf16,
-                                   from_bf16, dot,        axpy,  combine};
+constexpr CodecKernels kKernels = {quantise, dequantise, signs,           from_signs,
+                                   to_bf16,  from_bf16,  changes_to_bf16, changes_from_bf16,
+                                   dot,      axpy,       combine};
 
 }  // namespace
 

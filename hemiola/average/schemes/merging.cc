@@ -7,7 +7,6 @@
 #include <numeric>
 #include <utility>
 
-#include "hemiola/codec/kernels.h"
 #include "hemiola/kernels/vec.h"
 
 namespace hemiola {
@@ -18,11 +17,13 @@ constexpr uint32_t kAhead = 2;                         // pieces on their way to
 constexpr size_t kHalf = 2;                            // bytes of a bf16
 constexpr double kLeastWeight = 1e-6;  // if no node has done anything, all count alike
 
-void decode(const Bytes& body, size_t at, size_t floats, std::vector<float>& into) {
-  into.resize(floats);
-  const auto* halves = reinterpret_cast<const unsigned char*>(body.data() + at);
-  kernels_for<CodecKernels>().from_bf16(halves, floats, {into.data()});
+const CodecKernels& halves() { return kernels_for<CodecKernels>(); }
+
+const unsigned char* bytes_at(const Bytes& body, size_t at) {
+  return reinterpret_cast<const unsigned char*>(body.data() + at);
 }
+
+double examples_of(const Bytes& part) { return Reader(part).get<PieceHead>().weight; }
 
 }  // namespace
 
@@ -107,23 +108,11 @@ size_t Merging::bytes_of(const PieceHead& head) const {
   return all.empty() ? sizeof head : all.back().at + all.back().floats() * kHalf;
 }
 
-template <class F>
-void Merging::each_value(const Slice& slice, F&& f) {
-  const size_t table = crew_.layout().table_at(slice.table);
+BasedRows Merging::rows_of(const Slice& slice) const {
   const size_t stride = crew_.layout().stride(slice.table);
-  scratch_.resize(slice.floats());
-  float *const own = crew_.replica(crew_.local()[0]).rows() + table, *const mean =
-                                                                         crew_.mean() + table;
-  const auto run = [&](size_t key, float* __restrict to, size_t floats) {
-    float* __restrict a = own + key * stride, * __restrict b = mean + key * stride;
-    for (size_t i = 0; i < floats; ++i) f(a[i], b[i], to[i]);
-  };
-  if (!slice.keys && stride == slice.width) return run(slice.first, &scratch_[0], slice.floats());
-  for (size_t k = 0; k < slice.rows; ++k) {
-    const size_t key = slice.key(k);
-    slice.width == 2 ? run(key, &scratch_[2 * k], 2)
-                     : run(key, &scratch_[k * slice.width], slice.width);
-  }
+  const size_t at = crew_.layout().table_at(slice.table) + (slice.keys ? 0 : slice.first * stride);
+  float* const own = crew_.replica(crew_.local()[0]).rows();
+  return {own + at, crew_.mean() + at, slice.keys, slice.rows, slice.width, stride};
 }
 
 void Merging::stepped(WorkerId worker, Instant, Outbox& out) {
@@ -168,11 +157,10 @@ void Merging::begin_round(Outbox& out) {
 }
 
 template <class F>
-Bytes Merging::message_of(const PieceHead& head, F&& floats_of_slice) {
+Bytes Merging::message_of(const PieceHead& head, F&& write_slice) {
   MutableBytes body(bytes_of(head));
   for (const Slice& slice : slices(head)) {
-    kernels_for<CodecKernels>().to_bf16(floats_of_slice(slice), slice.floats(),
-                                        reinterpret_cast<unsigned char*>(body.data() + slice.at));
+    write_slice(slice, reinterpret_cast<unsigned char*>(body.data() + slice.at));
   }
   std::memcpy(body.data(), &head, sizeof head);
   return std::move(body).freeze();
@@ -181,9 +169,8 @@ Bytes Merging::message_of(const PieceHead& head, F&& floats_of_slice) {
 void Merging::send_part(uint32_t piece, Outbox& out) {
   const PieceHead head{
       .round = round_, .piece = piece, .weight = static_cast<double>(done_) + kLeastWeight};
-  Bytes body = message_of(head, [&](const Slice& slice) {
-    each_value(slice, [](float own, float mean, float& change) { change = own - mean; });
-    return scratch_.data();
+  Bytes body = message_of(head, [&](const Slice& slice, unsigned char* to) {
+    halves().changes_to_bf16(rows_of(slice), to);
   });
   const NodeId to{piece % crew_.place().nodes};
   if (to == crew_.place().self) return take_part(to, head, std::move(body), out);
@@ -205,14 +192,43 @@ void Merging::on_message(const Envelope& message, Instant, Outbox& out) {
   try_round(out);
 }
 
-// What these changes of a linear model add to the mean of its scores; 0 for other models.
-float Merging::mean_score(const Slice& slice, const float* changes) const {
-  const std::vector<float>& example = crew_.options().merge.mean_example;
-  float score = 0;
-  for (size_t k = 0; k < slice.rows && !example.empty(); ++k) {
-    score += example[slice.key(k)] * changes[k * slice.width];
+// Adds to `for_bias` how much less than the nodes' mean the merged change adds to the mean score.
+const float* Merging::merge(const Slice& slice, const std::map<NodeId, Bytes>& parts,
+                            double& for_bias) {
+  const BasedRows rows = rows_of(slice);
+  const size_t floats = slice.floats();
+  std::span<const float> before(rows.base, floats);
+  if (slice.keys || rows.stride != rows.width) {
+    before_.resize(floats);
+    for (size_t k = 0; k < slice.rows; ++k) {
+      const float* row = rows.base + (slice.keys ? slice.keys[k] : k) * rows.stride;
+      slice.width == 2 ? std::copy_n(row, 2, &before_[2 * k])
+                       : std::copy_n(row, slice.width, &before_[k * slice.width]);
+    }
+    before = before_;
   }
-  return score;
+  const std::vector<float>& example = crew_.options().merge.mean_example;
+  example_.assign(example.empty() ? 0 : floats, 0);
+  for (size_t k = 0; k < slice.rows && !example.empty(); ++k) {
+    example_[k * slice.width] = example[slice.key(k)];
+  }
+  const auto score = [&](const float* changes) {
+    return vec().dot(example_.data(), changes, example_.size());
+  };
+
+  double examples = 0;
+  for (const auto& [node, part] : parts) examples += examples_of(part);
+  rule_.begin(crew_.layout().tables()[slice.table.value], before);
+  changes_.resize(floats);
+  for (const auto& [node, part] : parts) {
+    halves().from_bf16(bytes_at(part, slice.at), floats, {changes_.data()});
+    const double share = examples_of(part) / examples;
+    rule_.add(changes_, static_cast<float>(share));
+    for_bias += share * score(changes_.data());
+  }
+  const float* merged = rule_.end().data();
+  for_bias -= score(merged);
+  return merged;
 }
 
 void Merging::take_part(NodeId from, const PieceHead& head, Bytes body, Outbox& out) {
@@ -220,22 +236,9 @@ void Merging::take_part(NodeId from, const PieceHead& head, Bytes body, Outbox& 
   auto& parts = parts_[{head.round, head.piece}];
   parts[from] = std::move(body);
   if (parts.size() < place.nodes) return;
-  const auto examples_of = [](const Bytes& part) { return Reader(part).get<PieceHead>().weight; };
-  double examples = 0;
-  for (const auto& [node, part] : parts) examples += examples_of(part);
   PieceHead answer{.round = head.round, .piece = head.piece};  // its weight is for the bias
-  const Bytes total = message_of(answer, [&](const Slice& slice) {
-    each_value(slice, [](float&, float mean, float& before) { before = mean; });
-    rule_.begin(crew_.layout().tables()[slice.table.value], scratch_);
-    for (const auto& [node, part] : parts) {
-      decode(part, slice.at, slice.floats(), changes_);
-      const double share = examples_of(part) / examples;
-      rule_.add(changes_, static_cast<float>(share));
-      answer.weight += share * mean_score(slice, changes_.data());
-    }
-    const float* merged = rule_.end().data();
-    answer.weight -= mean_score(slice, merged);
-    return merged;
+  const Bytes total = message_of(answer, [&](const Slice& slice, unsigned char* to) {
+    halves().to_bf16(merge(slice, parts, answer.weight), slice.floats(), to);
   });
   parts_.erase({head.round, head.piece});
   for (uint32_t i = 1; i < place.nodes; ++i) {
@@ -246,8 +249,7 @@ void Merging::take_part(NodeId from, const PieceHead& head, Bytes body, Outbox& 
 
 void Merging::take_total(const PieceHead& head, const Bytes& body, Outbox& out) {
   for (const Slice& slice : slices(head)) {
-    decode(body, slice.at, slice.floats(), scratch_);
-    each_value(slice, [](float& own, float& mean, float change) { own = mean += change; });
+    halves().changes_from_bf16(bytes_at(body, slice.at), rows_of(slice));
   }
   for_bias_[head.piece] = head.weight;
   if (--open_ > 0) {
@@ -257,8 +259,8 @@ void Merging::take_total(const PieceHead& head, const Bytes& body, Outbox& out) 
   }
   if (const size_t rows = crew_.options().merge.mean_example.size(); rows > 0) {
     const auto more = static_cast<float>(std::accumulate(for_bias_.begin(), for_bias_.end(), 0.0));
-    const Slice bias{.first = rows - 1, .rows = 1, .width = 1};
-    each_value(bias, [&](float& own, float& mean, float&) { own += more, mean += more; });
+    const BasedRows bias = rows_of({.first = rows - 1});
+    *bias.values = *bias.base += more;
   }
   if (round_ == kLast) ++passes_, in_pass_ = 0;
   done_ = 0;

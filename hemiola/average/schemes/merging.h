@@ -25,6 +25,7 @@
 #include "hemiola/average/replicas/messages.h"
 #include "hemiola/average/replicas/strategy.h"
 #include "hemiola/average/schemes/merge_rule.h"
+#include "hemiola/codec/kernels.h"
 
 namespace hemiola {
 
@@ -68,8 +69,7 @@ class Merging final : public Strategy {
   const List& list(uint32_t round) const;
   std::vector<Slice> slices(const PieceHead& head) const;
   size_t bytes_of(const PieceHead& head) const;
-  template <class F>
-  void each_value(const Slice& slice, F&& f);  // f(in the replica, in the mean, in scratch_)
+  BasedRows rows_of(const Slice& slice) const;  // in the replica and in the mean
 
   bool wanted() const { return parts_.contains({round_, crew_.place().self.value}); }
   void plan_round();
@@ -77,9 +77,9 @@ class Merging final : public Strategy {
   void try_round(Outbox& out);
   void begin_round(Outbox& out);
   template <class F>
-  Bytes message_of(const PieceHead& head, F&& floats_of_slice);
+  Bytes message_of(const PieceHead& head, F&& write_slice);
   void send_part(uint32_t piece, Outbox& out);
-  float mean_score(const Slice& slice, const float* changes) const;
+  const float* merge(const Slice& slice, const std::map<NodeId, Bytes>& parts, double& for_bias);
   void take_part(NodeId from, const PieceHead& head, Bytes body, Outbox& out);
   void take_total(const PieceHead& head, const Bytes& body, Outbox& out);
 
@@ -96,7 +96,7 @@ class Merging final : public Strategy {
   // By round and piece, then by node.
   std::map<std::pair<uint32_t, uint32_t>, std::map<NodeId, Bytes>> parts_;
   std::vector<double> for_bias_;  // by piece, so that all nodes add them in the same order
-  std::vector<float> scratch_, changes_;
+  std::vector<float> before_, changes_, example_;  // of a slice
 };
 
 }  // namespace hemiola
