@@ -8,6 +8,9 @@
 
 namespace hemiola {
 
+// Such a row is worth pages of its own, and a message of its own.
+inline bool is_long(size_t floats) { return floats * sizeof(float) >= 16 << 10; }
+
 class RowPool {
  public:
   RowPool(size_t most, size_t stride) : stride_(stride), rows_(most * stride) {}
@@ -28,12 +31,12 @@ class RowPool {
   void give_back(uint32_t slot) {
     free_.push_back(slot);
     const size_t warm = kWarmBytes / sizeof(float) / stride_ + 1;
-    if (stride_ * sizeof(float) < kLongBytes || free_.size() <= warm) return;
+    if (!is_long(stride_) || free_.size() <= warm) return;
     rows_.release(free_[free_.size() - 1 - warm] * stride_, stride_);
   }
 
  private:
-  static constexpr size_t kLongBytes = 16 << 10, kWarmBytes = 4 << 20;
+  static constexpr size_t kWarmBytes = 4 << 20;
 
   size_t stride_;
   Arena<float> rows_;

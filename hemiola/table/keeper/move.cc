@@ -12,7 +12,10 @@ void Keeper::put_row(Giving& giving, Key key, uint32_t slot, GiveKind kind, Outb
   Book& book = books_[giving.table.value];
   Copies& shelf = *book.shelf;
   Writer& writer = giving.writer;
+  const RowForm& form = form_of(book, kind);
+  const bool alone = is_long(book.rows->row_length());
   if (writer.size() == 0) {
+    if (alone) writer = Writer(form.bytes() + 1024);
     writer.put(GiveHead{{}, giving.table, complete_});
     if (book.fixed) writer.put(kind);
   }
@@ -24,7 +27,6 @@ void Keeper::put_row(Giving& giving, Key key, uint32_t slot, GiveKind kind, Outb
     record.units = backups_.give(giving.table, key, writer);
     writer.patch(at, record);
   }
-  const RowForm& form = form_of(book, kind);
   std::byte* const row = writer.skip(form.bytes());
   if (kind != GiveKind::owned) packer_.put(form, book.owned(slot), row);
   if (kind == GiveKind::kept) {
@@ -40,7 +42,7 @@ void Keeper::put_row(Giving& giving, Key key, uint32_t slot, GiveKind kind, Outb
     giving.gone.push_back(key);
     giving.gone_at.push_back({at, writer.size() - form.bytes()});
   }
-  if (writer.size() >= kChunkBytes) send_rows(giving, out);
+  if (alone || writer.size() >= kChunkBytes) send_rows(giving, out);
 }
 
 void Keeper::send_rows(Giving& giving, Outbox& out) {

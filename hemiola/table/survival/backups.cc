@@ -144,7 +144,9 @@ bool Backups::put_row(Writer& writer, TableId table, Key key) {
   if (writer.size() == 0) {
     const size_t each =
         rows.row_length() * sizeof(float) + sizeof(RowVersion) + 4 * sizeof(UnitRecord);
-    writer = Writer(std::min(kChunkBytes, sweep_->left * each) + 2 * each);
+    writer =
+        Writer(is_long(rows.row_length()) ? each + 1024
+                                          : std::min(kChunkBytes, sweep_->left * each) + 2 * each);
     writer.put(TableHead{{}, table});
   }
   const uint32_t moves = rows.adapts() && moves_ ? moves_(table, key) : 0;
@@ -181,9 +183,10 @@ void Backups::send_round(Outbox& out) {
     const Queued next = queue_.front();
     queue_.pop_front();
     queued_[next.table.value][next.key.value / 64] &= ~(uint64_t{1} << (next.key.value % 64));
-    if (next.table != table || writer.size() >= kChunkBytes) flush();
+    if (next.table != table) flush();
     table = next.table;
     put_row(writer, table, next.key);
+    if (writer.size() >= kChunkBytes || is_long(tables_.rows(table).row_length())) flush();
     sent.push_back(next);
   }
   flush();
