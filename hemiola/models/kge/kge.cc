@@ -189,14 +189,20 @@ BlockPlan KgeTask::plan(uint32_t) const {
   return plan;
 }
 
+std::unique_ptr<KgeTrainer> KgeTask::idle_trainer() const {
+  if (const std::lock_guard lock(mutex_); !idle_.empty()) {
+    auto trainer = std::move(idle_.back());
+    idle_.pop_back();
+    return trainer;
+  }
+  if (options_.sharing == KgeSharing::own)
+    return std::make_unique<KgeOwn>(*shape_, options_, kernels_);
+  return std::make_unique<KgeShared>(*shape_, options_, kernels_);
+}
+
 LossSum KgeTask::train(const Work& work, Parameters& params) const {
   HEMIOLA_CHECK(work.block < cut().blocks());
-  std::unique_ptr<KgeTrainer> trainer;
-  if (options_.sharing == KgeSharing::own) {
-    trainer = std::make_unique<KgeOwn>(*shape_, options_, kernels_);
-  } else {
-    trainer = std::make_unique<KgeShared>(*shape_, options_, kernels_);
-  }
+  auto trainer = idle_trainer();
   KgeCourse course(cut(), data_.train, *shape_, options_, work, params);
   const float rate =
       options_.rate * options_.schedule.at(work.epoch, (work.block + 1.0) / cut().blocks());
@@ -216,6 +222,8 @@ LossSum KgeTask::train(const Work& work, Parameters& params) const {
         "kge: the loss is not a finite number in epoch " + std::to_string(work.epoch + 1) +
         ": training diverged; lower train.rate (it is " + std::to_string(options_.rate) + ")");
   }
+  const std::lock_guard lock(mutex_);
+  idle_.push_back(std::move(trainer));
   return loss;
 }
 

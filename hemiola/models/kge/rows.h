@@ -38,13 +38,13 @@ class KgeRows {
   struct Place {
     uint32_t key = 0;
     uint32_t slot = 0;
-    uint32_t round = 0;
+    uint64_t round = 0;
   };
 
   void grow();
 
   TableId table_;
-  uint32_t round_ = 1;
+  uint64_t round_ = 1;
   std::vector<Place> places_ = std::vector<Place>(1024);
   std::vector<Key> keys_;
   std::vector<uint32_t> uses_;

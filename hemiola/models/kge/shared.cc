@@ -9,8 +9,9 @@
 namespace hemiola {
 namespace {
 
-constexpr size_t kTriplesInChunk = 48;
-constexpr size_t kQuestionsInChunk = 2 * kTriplesInChunk;
+// Each chunk goes over all negatives, so the last is rather long than followed by a short one.
+constexpr size_t kTriplesInChunk = 48, kInLastChunk = 80;
+constexpr size_t kQuestionsInChunk = 2 * kInLastChunk;
 constexpr size_t kAhead = 4;  // rows are prefetched this many ahead
 
 void at_least(Arena<float>& arena, size_t floats) {
@@ -27,8 +28,10 @@ double KgeShared::train(const KgeBatch& batch, Parameters& params) {
   spread(relations_);
   pack_negatives();
   double sum = 0;
-  for (size_t first = 0; first < batch.triples.size(); first += kTriplesInChunk) {
-    sum += train_chunk(batch, first, std::min(kTriplesInChunk, batch.triples.size() - first));
+  for (size_t first = 0, left = batch.triples.size(); left > 0;) {
+    const size_t count = left <= kInLastChunk ? left : kTriplesInChunk;
+    sum += train_chunk(batch, first, count);
+    first += count, left -= count;
   }
   finish_negatives();
   update_entities(batch.rate, params.latches(kKgeEntities));
@@ -66,7 +69,8 @@ void KgeShared::make_room() {
   at_least(rows_, negatives_ * ld_);
   at_least(d_entities_, entities_.size() * ld_);
   at_least(d_relations_, relations_.size() * ld_relation_);
-  std::fill_n(d_entities_.data(), entities_.size() * ld_, 0.0f);
+  const size_t set = straight() ? negatives_ : 0;  // by the first chunk
+  std::fill_n(d_entities_.data() + set * ld_, (entities_.size() - set) * ld_, 0.0f);
   std::fill_n(d_relations_.data(), relations_.size() * ld_relation_, 0.0f);
   for (auto* by_question :
        {&positive_scores_, &positive_weights_, &start_scores_, &start_weights_}) {
@@ -115,7 +119,7 @@ double KgeShared::train_chunk(const KgeBatch& batch, size_t first, size_t count)
   for_questions(batch, first, count, [&](const Question& q) { ask(q); });
   score(2 * count);
   for_questions(batch, first, count, [&](const Question& q) { sum += weigh(q); });
-  pull_on_negatives(2 * count);
+  straight() ? pull_straight(2 * count, first == 0) : pull_by_distances(2 * count);
   for_questions(batch, first, count, [&](const Question& q) { go_back(q); });
   return sum;
 }
@@ -167,8 +171,7 @@ double KgeShared::weigh(const Question& question) {
   return sum;
 }
 
-void KgeShared::pull_on_negatives(size_t questions) {
-  if (straight()) return pull_straight(questions);
+void KgeShared::pull_by_distances(size_t questions) {
   std::fill_n(dq_.data(), questions * ld_, 0.0f);
   kernels_.distance_gradients(shape_.match, q_.data(), ld_, questions, shape_.values, rows_.data(),
                               ld_, negatives_, scores_.data(), ld_scores_, dq_.data(),
@@ -177,7 +180,7 @@ void KgeShared::pull_on_negatives(size_t questions) {
 
 // Let v be the gradient of the loss by the score of negative e, for l2 divided by the distance.
 // Then the gradient of q is the sum of v e, for l2 of v (e - q). That of e is alike.
-void KgeShared::pull_straight(size_t questions) {
+void KgeShared::pull_straight(size_t questions, bool first) {
   const size_t n = shape_.values;
   float* w = scores_.data();
   std::vector<float> sums(questions);
@@ -191,7 +194,7 @@ void KgeShared::pull_straight(size_t questions) {
                     false);
   kernels_.pack_rows({nullptr, q_.data(), ld_}, questions, n, packed_q_.data());
   kernels_.multiply(w, 1, ld_scores_, negatives_, questions, packed_q_.data(), n,
-                    d_entities_.data(), ld_, true);
+                    d_entities_.data(), ld_, !first);
   if (shape_.match == KgeMatch::l2) {
     for (size_t i = 0; i < questions; ++i) {
       vec().axpy(dq_.data() + i * ld_, -sums[i], q_.data() + i * ld_, n);

@@ -37,8 +37,8 @@ class KgeShared : public KgeTrainer {
   void ask(const Question& question);
   void score(size_t questions);
   double weigh(const Question& question);
-  void pull_on_negatives(size_t questions);
-  void pull_straight(size_t questions);
+  void pull_by_distances(size_t questions);
+  void pull_straight(size_t questions, bool first);
   void go_back(const Question& question);
   void finish_negatives();
   void update_entities(float rate, Latches& latches);
