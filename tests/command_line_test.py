@@ -296,12 +296,12 @@ def test_a_second_interrupt_ends_a_run_now(hemiola, nodes):
         wait_until(lambda: (hemiola.run_in() / "metrics.jsonl").exists())
         time.sleep(1)
         run.send_signal(signal.SIGINT)
+        assert any("a second signal ends it now" in line for line in run.stderr)
         with pytest.raises(subprocess.TimeoutExpired):
-            run.wait(timeout=1)
+            run.wait(timeout=1.5)
         run.send_signal(signal.SIGINT)
         assert run.wait(timeout=2) == 130
-        said = run.stderr.read()
-        assert "a second signal ends it now" in said and "hemiola: interrupted" in said, said
+        assert "hemiola: interrupted" in run.stderr.read()
         assert not (hemiola.run_in() / "summary.json").exists()
     finally:
         end(run)

@@ -3,6 +3,7 @@
 import json
 import os
 import pathlib
+import secrets
 import signal
 import socket
 import subprocess
@@ -105,7 +106,7 @@ def hemiola(request, tmp_path):
 
 
 def children(pid):
-    """Processes that this process has started."""
+    """Processes that this process has started, the oldest first. Their numbers may wrap."""
     found = []
     for stat in pathlib.Path("/proc").glob("[0-9]*/stat"):
         try:
@@ -114,7 +115,8 @@ def children(pid):
             continue
         if int(fields[1]) == pid and fields[0] != "Z":
             found.append(int(stat.parent.name))
-    return sorted(found)
+    most = int(pathlib.Path("/proc/sys/kernel/pid_max").read_text())
+    return sorted(found, key=lambda child: (child - pid) % most)
 
 
 def nodes_of(pid):
@@ -148,12 +150,13 @@ def wait_until(condition, seconds=60, of=()):
 
 
 def free_port():
-    """The next one is free too: it is where the nodes of torchrun meet."""
+    """The next one is free too: it is where the nodes of torchrun meet. Both lie below those that
+    the system hands out."""
     while True:
+        port = 12000 + 2 * secrets.randbelow(8000)
         with socket.socket() as one, socket.socket() as other:
-            one.bind(("127.0.0.1", 0))
-            port = one.getsockname()[1]
             try:
+                one.bind(("127.0.0.1", port))
                 other.bind(("127.0.0.1", port + 1))
             except OSError:
                 continue

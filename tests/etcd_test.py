@@ -3,13 +3,12 @@
 import os
 import shutil
 import signal
-import socket
 import subprocess
 import time
 
 import pytest
 
-from conftest import PACE, end, nodes_of, wait_until
+from conftest import PACE, end, free_port, nodes_of, wait_until
 from survival_test import kill_all_at_once
 
 JOB = ["--nodes", "3", "data.kind=synthetic", "data.generator=numbers", "data.examples=40000",
@@ -22,12 +21,10 @@ AWAY = 20  # seconds that all members are gone
 class Etcd:
     def __init__(self, folder):
         self.folder = folder
-        held = [socket.socket() for _ in range(6)]
-        for s in held:
-            s.bind(("127.0.0.1", 0))
-        urls = [f"http://127.0.0.1:{s.getsockname()[1]}" for s in held]
-        for s in held:
-            s.close()
+        ports = set()
+        while len(ports) < 6:
+            ports.add(free_port())
+        urls = [f"http://127.0.0.1:{port}" for port in ports]
         self.urls, self.peers = urls[:3], urls[3:]
         self.members = [self.start(m) for m in range(3)]
 

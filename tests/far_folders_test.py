@@ -113,13 +113,14 @@ def test_each_kind_of_data_reaches_nodes_without_them(apart, kind, model):
     assert apart.received(0) and apart.received(2)
 
 
-SLOW = ["train.epochs=1", "--stall-chance=1", "--stall=20ms", "train.save=false"]
+SLOW = ["train.epochs=1", "--stall-chance=1", "train.save=false"]
 
 
 @pytest.mark.parametrize("owners", [[1, 2], [2]])
 def test_when_a_node_with_the_data_dies_another_serves_or_the_run_ends(apart, owners):
     apart.give_data(*owners, users=30_000)  # several parts
-    nodes = apart.start(*SLOW)
+    # The others must not have all parts yet, where the test is about that.
+    nodes = apart.start(*SLOW, f"--stall={20 if len(owners) == 2 else 1000}ms")
     wait_until(lambda: any("ratings" in file.name for file in apart.received(0)), of=nodes)
     end(nodes[owners[0]])
     others = [node for rank, node in enumerate(nodes) if rank != owners[0]]

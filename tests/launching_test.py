@@ -131,7 +131,8 @@ def test_slurm_runs_a_job_on_the_nodes_that_it_gives(hemiola, slurm):
 def test_a_run_of_slurm_s_goes_on_without_a_task_and_ends_in_order_when_told_to(hemiola, slurm):
     job = submit(slurm, hemiola, hemiola.job, *LONG)
     wait_until(lambda: hemiola.epochs_done() >= 2)
-    ours = [pid for pid in descendants(slurm.daemons[1].pid, "hemiola") if rank_of(pid) == 2]
+    ours = [pid for pid in descendants(slurm.daemons[1].pid, "hemiola")
+            if rank_of(pid) == 2 and os.path.samefile(f"/proc/{pid}/cwd", hemiola.folder)]
     assert len(ours) == 1
     os.kill(ours[0], signal.SIGKILL)
     before = hemiola.epochs_done()
@@ -374,7 +375,7 @@ def test_pods_of_the_manifest_die_come_again_and_change_in_number(hemiola):
     parts = manifest()
     container, = parts["Job", "hemiola"]["spec"]["template"]["spec"]["containers"]
     job = parts["ConfigMap", "hemiola-job"]["data"]["job.toml"]
-    hemiola.write("job.toml", job.replace("1_000_000", "40_000").replace("20", "40"))
+    hemiola.write("job.toml", job.replace("1_000_000", "40_000").replace("20", "80"))
     secret = pathlib.Path(hemiola.write("secret", "0123456789abcdef0123456789abcdef"))
     secret.chmod(0o400)
     etcd = Etcd(hemiola.folder)
@@ -393,11 +394,11 @@ def test_pods_of_the_manifest_die_come_again_and_change_in_number(hemiola):
         wait_until(lambda: hemiola.epochs_done() >= 10)
         for index in (4, 5):
             pods.start(index)
-        wait_until(lambda: hemiola.epochs_done() >= 20)
+        wait_until(lambda: hemiola.epochs_done() >= 35)
         assert [pods.delete(index) for index in (5, 4, 3)] == [130] * 3, pods.said
         assert set(pods.join().values()) == {0}, pods.said
         summary = hemiola.summary()
-        assert [e["epoch"] for e in summary["epochs"]] == list(range(1, 41))
+        assert [e["epoch"] for e in summary["epochs"]] == list(range(1, 81))
         # A death, three that joined, three that left; some at once.
         assert summary["view_changes"] >= 4
         once = summary["epochs"][0]["samples"]
@@ -414,7 +415,7 @@ def test_a_leader_that_slept_through_the_end_of_the_job_does_not_go_on_alone(hem
     needs("etcd", package="etcd-server")
     etcd = Etcd(hemiola.folder)
     port = free_port()
-    words = [*SMALL, "train.epochs=12", f"cluster.etcd={etcd.urls[0]}"]
+    words = [*SMALL, "train.epochs=12", "train.batch=64", f"cluster.etcd={etcd.urls[0]}"]
     nodes = [as_torchrun(hemiola, rank, 2, port, *words, *PACE) for rank in range(2)]
     try:
         wait_until(lambda: hemiola.epochs_done() >= 2, of=nodes)
@@ -436,7 +437,7 @@ def test_a_node_joins_by_hand_where_etcd_keeps_the_view(hemiola):
     needs("etcd", package="etcd-server")
     etcd = Etcd(hemiola.folder)
     port = free_port()
-    words = [*LONG, "cluster.max_nodes=3", f"cluster.etcd={etcd.urls[0]}"]
+    words = [*LONG, *PACE, "cluster.max_nodes=3", f"cluster.etcd={etcd.urls[0]}"]
     nodes = [as_torchrun(hemiola, rank, 2, port, *words) for rank in range(2)]
     try:
         wait_until(lambda: hemiola.epochs_done() >= 2)
@@ -460,7 +461,7 @@ def test_a_job_whose_every_process_has_died_begins_anew_where_etcd_keeps_the_vie
     needs("etcd", package="etcd-server")
     etcd = Etcd(hemiola.folder)
     port = free_port()
-    words = [*SMALL, f"cluster.etcd={etcd.urls[0]}"]
+    words = [*SMALL, "train.batch=64", f"cluster.etcd={etcd.urls[0]}"]
     nodes = [as_torchrun(hemiola, rank, 2, port, *words, *PACE) for rank in range(2)]
     try:
         wait_until(lambda: hemiola.epochs_done() >= 1, of=nodes)

@@ -6,12 +6,11 @@ import random
 import re
 import shutil
 import signal
-import socket
 import subprocess
 import time
 
 import pytest
-from conftest import ROOT, Hemiola
+from conftest import ROOT, Hemiola, free_port
 
 PAGE = (ROOT / "docs/library.md").read_text()
 SNIPPETS = re.findall(r"(?s)```cpp\n(.*?)```", PAGE)
@@ -133,8 +132,7 @@ def test_our_launcher_replaces_any_node(built, node, job):
     ("RANK", "WORLD_SIZE"), ("SLURM_PROCID", "SLURM_NTASKS"), ("JOB_COMPLETION_INDEX", "UNUSED"),
     ("OMPI_COMM_WORLD_RANK", "OMPI_COMM_WORLD_SIZE")])
 def test_it_takes_its_place_under_other_launchers(built, rank, size):
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        at = f"cluster.rendezvous=tcp:127.0.0.1:{free.getsockname()[1]}"
+    at = f"cluster.rendezvous=tcp:127.0.0.1:{free_port()}"
     nodes = [subprocess.Popen([built / "two_jobs", "9", "9", at, "cluster.nodes=3"], text=True,
                               env={rank: str(n), size: "3"}, stdout=subprocess.PIPE)
              for n in range(3)]
@@ -143,8 +141,7 @@ def test_it_takes_its_place_under_other_launchers(built, rank, size):
 
 
 def test_a_node_waits_while_another_job_has_the_address(built):
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        at = f"cluster.rendezvous=tcp:127.0.0.1:{free.getsockname()[1]}"
+    at = f"cluster.rendezvous=tcp:127.0.0.1:{free_port()}"
 
     def start(rank, name):
         return subprocess.Popen([built / "two_jobs", "9", "9", at, f"job.name={name}"],

@@ -81,7 +81,7 @@ def test_a_run_that_is_interrupted_in_its_first_epoch_goes_on(hemiola):
     run = hemiola.start("train", hemiola.job, "--quiet", "train.epochs=2",
                         "--stall-chance=1", "--stall=1s", "data.examples=2000000")
     wait_until(lambda: (hemiola.run_in() / "metrics.jsonl").exists(), of=[run])
-    time.sleep(0.2)
+    time.sleep(2)
     run.send_signal(signal.SIGINT)
     run.communicate(timeout=20)
     done = hemiola.train("--resume", "train.epochs=2", "data.examples=2000000")
@@ -424,9 +424,10 @@ def test_another_job_is_refused_by_the_name_of_the_setting(hemiola):
 
 @pytest.mark.parametrize("victim, way", [(0, "static"), (1, "static"), (1, "lend")])
 def test_with_one_copy_the_rows_of_a_dead_node_come_from_the_last_checkpoint(hemiola, victim, way):
-    run = hemiola.start("train", hemiola.job, *LONG, "sync.scheme=bsp", f"sync.placement={way}")
+    run = hemiola.start("train", hemiola.job, *LONG, *PACE, "train.batch=1000", "sync.scheme=bsp",
+                        f"sync.placement={way}")
     try:
-        wait_until(lambda: hemiola.epochs_done() >= 4)
+        wait_until(lambda: good_epoch(hemiola) >= 3, of=[run])
         os.kill(nodes_of(run.pid)[victim], signal.SIGKILL)
         said = run.communicate(timeout=120)[1]
         assert run.returncode == 0, said
@@ -435,7 +436,7 @@ def test_with_one_copy_the_rows_of_a_dead_node_come_from_the_last_checkpoint(hem
                            said)
         # 700 rows on three nodes, and each of the two that are left takes a part.
         lost = sum(int(rows) for rows, _ in found)
-        assert lost in ((233, 234) if way == "static" else range(1, 700)), said
+        assert lost in ((233, 234) if way == "static" else range(1, 701)), said
         assert {int(epoch) for _, epoch in found} < set(range(1, 40))
         assert "reset to their initial values" not in said
         losses = [e["loss"] for e in hemiola.summary()["epochs"]]

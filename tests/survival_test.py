@@ -8,6 +8,7 @@ import time
 import pytest
 
 from conftest import PACE, children, end, nodes_of, wait_until
+from resume_test import good_epoch
 
 EPOCHS = 40
 SLOW = ["--nodes", "3", f"train.epochs={EPOCHS}", "data.examples=20000", "sync.copies=2",
@@ -260,7 +261,7 @@ def test_where_all_nodes_die_at_once_the_job_goes_on_from_its_last_checkpoint(he
     run = hemiola.start("train", hemiola.job, *SLOW, "sync.scheme=essp(2)",
                         "checkpoint.every=2 epochs")
     try:
-        wait_until(lambda: hemiola.epochs_done() >= 8)
+        wait_until(lambda: hemiola.epochs_done() >= 8 and good_epoch(hemiola) >= 4)
         kill_all_at_once(run)
         said, _ = finish(hemiola, run, undisturbed)
         assert "all nodes that were at work have died" in said, said
