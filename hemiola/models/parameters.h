@@ -58,7 +58,7 @@ class Parameters {
   };
   std::optional<Promised> promised;
 
-  // What a task has worked out from the rows, kept here between two blocks to save time. It may be
+  // What a task keeps here between two blocks to save time; so Parameters serve one task. It may be
   // gone before any block.
   std::shared_ptr<void> worked_out;
 

@@ -189,20 +189,16 @@ BlockPlan KgeTask::plan(uint32_t) const {
   return plan;
 }
 
-std::unique_ptr<KgeTrainer> KgeTask::idle_trainer() const {
-  if (const std::lock_guard lock(mutex_); !idle_.empty()) {
-    auto trainer = std::move(idle_.back());
-    idle_.pop_back();
-    return trainer;
-  }
-  if (options_.sharing == KgeSharing::own)
-    return std::make_unique<KgeOwn>(*shape_, options_, kernels_);
-  return std::make_unique<KgeShared>(*shape_, options_, kernels_);
-}
-
 LossSum KgeTask::train(const Work& work, Parameters& params) const {
   HEMIOLA_CHECK(work.block < cut().blocks());
-  auto trainer = idle_trainer();
+  // Fresh memory for 2,000 negatives costs as much as a step.
+  auto trainer = std::static_pointer_cast<KgeTrainer>(params.worked_out);
+  if (!trainer && options_.sharing == KgeSharing::own) {
+    trainer = std::make_shared<KgeOwn>(*shape_, options_, kernels_);
+  } else if (!trainer) {
+    trainer = std::make_shared<KgeShared>(*shape_, options_, kernels_);
+  }
+  params.worked_out = trainer;
   KgeCourse course(cut(), data_.train, *shape_, options_, work, params);
   const float rate =
       options_.rate * options_.schedule.at(work.epoch, (work.block + 1.0) / cut().blocks());
@@ -222,8 +218,6 @@ LossSum KgeTask::train(const Work& work, Parameters& params) const {
         "kge: the loss is not a finite number in epoch " + std::to_string(work.epoch + 1) +
         ": training diverged; lower train.rate (it is " + std::to_string(options_.rate) + ")");
   }
-  const std::lock_guard lock(mutex_);
-  idle_.push_back(std::move(trainer));
   return loss;
 }
 

@@ -13,7 +13,6 @@
 
 #include <cstdint>
 #include <memory>
-#include <mutex>
 #include <span>
 
 #include "hemiola/models/optimizer.h"
@@ -24,7 +23,6 @@
 namespace hemiola {
 
 class KgeFilter;
-class KgeTrainer;
 struct KgeCut;
 struct KgeKernels;
 struct KgeShape;
@@ -120,7 +118,6 @@ class KgeTask : public Task {
 
  private:
   KgeCut cut() const;
-  std::unique_ptr<KgeTrainer> idle_trainer() const;
   uint32_t parts_of(const TripleSpans& spans) const;
 
   KgeData data_;
@@ -128,9 +125,6 @@ class KgeTask : public Task {
   std::unique_ptr<const KgeShape> shape_;
   std::unique_ptr<const KgeFilter> filter_;
   const KgeKernels& kernels_;
-  // Kept between blocks: fresh memory for 2,000 negatives costs as much as a step.
-  mutable std::mutex mutex_;
-  mutable std::vector<std::unique_ptr<KgeTrainer>> idle_;
 };
 
 }  // namespace hemiola
