@@ -256,22 +256,24 @@ def compare(name, settings, arguments):
 
 def compare_cpu(jobs, arguments):
     """`epochs`: only training counts, as the difference to a run of one epoch."""
-    def case(name, settings, workers, scheme=None, epochs=None):
-        def cpu(words, *place):
+    def case(name, settings, workers, apart=(), epochs=None):
+        def measure(words, *place):
             if not epochs:
-                return Run(jobs.program, words, *place).cpu
+                return Run(jobs.program, words, *place)
             words = [*words, "train.evaluate_every=0"]
-            long, short = (Run(jobs.program, [*words, f"train.epochs={e}"], *place).cpu
+            long, short = (Run(jobs.program, [*words, f"train.epochs={e}"], *place)
                            for e in (epochs + 1, 1))
-            return long - short
+            long.cpu -= short.cpu
+            return long
         if name.split("`")[1] not in arguments.only.split(","):
             return
-        apart = settings + ([f"sync.scheme={scheme}"] if scheme else [])
-        pairs = [(cpu(settings, 1, workers), cpu(apart, 4)) for _ in range(arguments.runs)]
-        one, four = (statistics.median(side) for side in zip(*pairs))
-        row(name, f"1 x {workers}", f"{one:.2f}", f"{four:.2f}", f"{four / one:.2f}")
+        sides = list(zip(*((measure(settings, 1, workers), measure([*settings, *apart], 4))
+                           for _ in range(arguments.runs))))
+        one, four = (median(side, "cpu") for side in sides)
+        row(name, f"1 x {workers}", f"{one:.2f}", f"{four:.2f}", f"{four / one:.2f}",
+            sides[0][0].metric + ",".join(f" {abs(median(side, 'best')):.4f}" for side in sides))
 
-    heading("job", "against", "its CPU s", "CPU s of 4 x 1", "times")
+    heading("job", "against", "its CPU s", "CPU s of 4 x 1", "times", "quality of both")
     case("`mf`, ml-1m", [f"data.train={jobs.unpacked('ml-1m/ratings.tsv.zst')}",
                          "data.kind=ratings", "data.fold_column=4", "data.test_fold=5",
                          f"data.packed={jobs.folder}/packed", "model.factors=32",
@@ -282,10 +284,12 @@ def compare_cpu(jobs, arguments):
     case("`linear`, 1 M x 1 M", ["model.kind=linear"], 1, epochs=30)
     case("`linear`, a9a", ["model.kind=linear", f"data.train={jobs.unpacked('a9a/a9a.zst')}",
                            f"data.test={jobs.unpacked('a9a/a9a.t.zst')}"], 1, epochs=40)
+    net = [*jobs.dense("usual"), "train.epochs=3"]
     for scheme in ("local", "local(8)", "allreduce"):
-        case(f"`dense`, `{scheme}`", [*jobs.dense("usual"), "train.epochs=3"], 4, scheme)
-    case("`dense`, `allreduce`, steps of 64 on both sides",
-         [*jobs.dense("usual"), "train.epochs=3", "train.scaling=none"], 4, "allreduce")
+        case(f"`dense`, `{scheme}`", net, 4, [f"sync.scheme={scheme}"])
+    for scheme in ("local(8)", "allreduce"):
+        case(f"`dense`, `{scheme}`, steps of 64", net, 4,
+             [f"sync.scheme={scheme}", "train.scaling=none", "train.rate=0.4"])
 
 
 def main():
