@@ -437,8 +437,8 @@ def test_a_node_joins_by_hand_where_etcd_keeps_the_view(hemiola):
     needs("etcd", package="etcd-server")
     etcd = Etcd(hemiola.folder)
     port = free_port()
-    words = [*LONG, *PACE, "cluster.max_nodes=3", f"cluster.etcd={etcd.urls[0]}"]
-    nodes = [as_torchrun(hemiola, rank, 2, port, *words) for rank in range(2)]
+    words = [*LONG, "cluster.max_nodes=3", f"cluster.etcd={etcd.urls[0]}"]
+    nodes = [as_torchrun(hemiola, rank, 2, port, *words, *PACE) for rank in range(2)]
     try:
         wait_until(lambda: hemiola.epochs_done() >= 2)
         nodes.append(hemiola.start("join", hemiola.job, *words, "--node=2", "cluster.nodes=2",
