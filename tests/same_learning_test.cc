@@ -2,10 +2,12 @@
 // settings on one node, and under each scheme on 4 and 16 simulated ones: docs/steps.md.
 #include <gtest/gtest.h>
 
+#include <cmath>
 #include <map>
 #include <string>
 #include <vector>
 
+#include "hemiola/core/random.h"
 #include "hemiola/data/temp_folder.h"
 #include "hemiola/job/job_text.h"
 #include "hemiola/report/json_text.h"
@@ -130,7 +132,6 @@ class SameLearning : public testing::TestWithParam<std::string> {
     return sum / runs;
   }
 
- private:
   test::TempFolder folder_;
 };
 
@@ -153,6 +154,31 @@ TEST_P(SameLearning, More_nodes_do_not_change_what_is_learnt) {
   }
 }
 
+class SameRegression : public SameLearning {};
+
+// Ten columns say the same, as a city and its zip code do, and the noise is small.
+TEST_P(SameRegression, Merges_do_not_swing_whatever_the_unit_of_the_labels) {
+  for (const double unit : {1e-3, 1e5}) {
+    Random random(1);
+    std::string lines;
+    for (int i = 0; i < 40000; ++i) {
+      const uint64_t k = random.below(2000);
+      lines += std::to_string(unit * (std::sin(k) + 0.3 * random.uniform()));
+      for (uint64_t j = 1; j <= 10; ++j) lines += " " + std::to_string(10 * k + j) + ":1";
+      lines += "\n";
+    }
+    const std::string file = folder_.write("copies" + std::to_string(unit), lines);
+    const Learner learner{"linear",
+                          "rmse",
+                          false,
+                          {"data.kind=libsvm", "data.train=" + file, "data.hold_out=0.1",
+                           "model.loss=squared", "train.epochs=8"}};
+    const double one = quality(learner, 1);
+    for (const uint32_t nodes : {4, 16}) EXPECT_LT(quality(learner, nodes), 1.03 * one) << nodes;
+  }
+}
+
+INSTANTIATE_TEST_SUITE_P(Merges, SameRegression, testing::Values("local"));
 INSTANTIATE_TEST_SUITE_P(Schemes, SameLearning,
                          testing::Values("bsp", "ssp(3)", "essp(3)", "async", "allreduce", "local",
                                          "local(8)", "gossip", "pushsum"),

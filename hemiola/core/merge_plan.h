@@ -24,6 +24,8 @@ struct MergePlan {
 
   // A linear model, whose last row is the bias: by row, its feature's mean over the examples.
   std::vector<float> mean_example;
+  // A linear model whose gradients do not tell its curvature: by row, that of a whole epoch.
+  std::vector<float> curvature;
 };
 
 }  // namespace hemiola

@@ -20,9 +20,11 @@ constexpr float kTiny = 1e-30F;
 
 }  // namespace
 
-void MergeRule::begin(const TableSpec& table, std::span<const float> before) {
+void MergeRule::begin(const TableSpec& table, std::span<const float> before,
+                      std::span<const float> curvature) {
   width_ = table.row_length, values_ = table.values(), rows_ = before.size() / width_;
-  before_ = before;
+  before_ = before, curvature_ = curvature;
+  shares_.resize(curvature.size()), all_shares_.assign(curvature.size(), 0);
   sum_.assign(before.size(), 0);
   apart_.assign(rows_, 0);
   by_sums_ = plan_.rule == MergePlan::Rule::adagrad && values_ > 1 && width_ == 2 * values_;
@@ -31,7 +33,7 @@ void MergeRule::begin(const TableSpec& table, std::span<const float> before) {
 }
 
 // A linear model has a million rows of one value, so these have loops of their own.
-void MergeRule::find_steps(const float* changes) {
+void MergeRule::find_steps(const float* changes, const std::vector<float>& shares) {
   const size_t looked = std::min(width_ - values_, kLooked);
   const float rate =
       kWanted * plan_.rate * static_cast<float>(values_) / static_cast<float>(looked);
@@ -40,6 +42,13 @@ void MergeRule::find_steps(const float* changes) {
     const float more = std::abs(changes[at]);
     return rate * more / std::sqrt(first + before_[at] + more);
   };
+  if (!curvature_.empty()) {
+    for (size_t k = 0; k < rows_; ++k) {
+      steps_[k] = rate * shares[k] * curvature_[k] /
+                  std::sqrt(first + before_[2 * k + 1] + std::abs(changes[2 * k + 1]));
+    }
+    return;
+  }
   if (width_ == 2) {
     for (size_t k = 0; k < rows_; ++k) steps_[k] = of(2 * k + 1);
     return;
@@ -67,7 +76,10 @@ void MergeRule::add(std::span<const float> changes, float share) {
   const bool mean = plan_.rule == MergePlan::Rule::mean;
   if (!by_sums_) kernels.axpy(sum_.data(), mean ? share : 1, changes.data(), changes.size());
   if (plan_.rule == MergePlan::Rule::adagrad) {
-    find_steps(changes.data());
+    for (size_t k = 0; k < shares_.size(); ++k) {
+      all_shares_[k] += shares_[k] = changes[2 * k] != 0 ? share : 0;
+    }
+    find_steps(changes.data(), shares_);
     for (size_t k = 0; k < rows_; ++k) apart_[k] += steps_[k] / (1 + steps_[k]);
     for (size_t k = 0; k < rows_ && by_sums_; ++k) {
       all_steps_[k] += steps_[k];
@@ -87,7 +99,7 @@ std::span<const float> MergeRule::end() {
   if (plan_.rule == MergePlan::Rule::mean) return sum_;
   std::vector<float>& times = apart_;
   if (plan_.rule == MergePlan::Rule::adagrad) {
-    find_steps(sum_.data());
+    find_steps(sum_.data(), all_shares_);
     const std::vector<float>& all = by_sums_ ? all_steps_ : steps_;
     for (size_t k = 0; k < rows_; ++k) {
       times[k] = (all[k] + kTiny) / ((1 + steps_[k]) * (apart_[k] + kTiny));

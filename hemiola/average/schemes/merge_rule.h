@@ -8,7 +8,8 @@
 //            sum of changes is scaled to what one process would have closed with all these steps.
 //            AdaGrad's sums add up. In vectors with a sum for each value, a node's change counts by
 //            the root of its S + dS, since AdaGrad's first step is as long for a tiny gradient as
-//            for a large one.
+//            for a large one. Under a squared loss dS is small where the fit is good, however large
+//            the curvature; so there the caller names that, and it takes the place of the first dS.
 // short_sum  For vectors of words, which have no such sums. Changes add up while their sum is short
 //            beside a vector. A longer sum is cut, but not below the longest change of one node.
 #pragma once
@@ -27,19 +28,22 @@ class MergeRule {
   explicit MergeRule(const MergePlan& plan) : plan_(plan) {}
 
   // `before`: the rows without the changes; it lives until end(), and only adagrad reads it.
-  void begin(const TableSpec& table, std::span<const float> before);
+  // `curvature`: by row, of all nodes' examples; only for rows of one value and its sum.
+  void begin(const TableSpec& table, std::span<const float> before,
+             std::span<const float> curvature = {});
   // One node's changes. share: its part of all nodes' examples.
   void add(std::span<const float> changes, float share);
   std::span<const float> end();
 
  private:
-  void find_steps(const float* changes);
+  void find_steps(const float* changes, const std::vector<float>& shares);
   template <class F>
   void each_with_root(size_t row, const float* changes, F&& f);
 
   const MergePlan& plan_;
   size_t rows_ = 0, width_ = 0, values_ = 0;
-  std::span<const float> before_;
+  std::span<const float> before_, curvature_;
+  std::vector<float> shares_, all_shares_;  // then, by row: of the node, or nodes, that changed it
   std::vector<float> sum_;
   std::vector<float> apart_;      // by row, over the nodes: sum of c / (1 + c), or largest square
   std::vector<float> steps_;      // by row: c

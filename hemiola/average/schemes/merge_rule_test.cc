@@ -36,6 +36,17 @@ TEST(MergeRule, Of_a_row_that_has_settled_everywhere_the_mean_counts) {
   EXPECT_EQ(row[1], 2e8F) << "one process would have seen all gradients";
 }
 
+TEST(MergeRule, A_curvature_that_is_named_counts_however_small_the_gradients_are) {
+  const TwoFloats before = {0, 1}, change = {1, 1e-4F}, none = {0, 0}, curvature = {1e6F};
+  for (const TwoFloats* second : {&change, &none}) {
+    MergeRule rule(kByAdaGrad);
+    rule.begin({"rows", 1, 2, 1, {}}, before, curvature);
+    rule.add(change, 0.5F);
+    rule.add(*second, 0.5F);
+    EXPECT_NEAR(rule.end()[0], 1, 0.01);
+  }
+}
+
 TEST(MergeRule, What_only_one_node_has_changed_counts_whole) {
   EXPECT_NEAR(merged(kByAdaGrad, {1, 1e8F}, {0, 0})[0], 1, 1e-5);
   EXPECT_EQ(merged(kShortSum, {0, 0}, {30, 40}), (TwoFloats{30, 40}));

@@ -41,7 +41,7 @@ Merging::Merging(Crew& crew) : Strategy(crew), rule_(crew.options().merge) {
 Merging::List Merging::list_of(float times) const {
   const auto& wishes = crew_.options().merge.times;
   const auto tables = crew_.layout().tables();
-  List list;
+  List list{.times = times};
   size_t floats = 0;
   for (size_t t = 0; t < tables.size(); ++t) {
     auto& keys = list.keys.emplace_back();
@@ -68,6 +68,11 @@ void Merging::plan_round() {
       settles ? std::clamp(2 * std::sqrt(passes_ + in_pass_) + usual, 0.125, most) : 1;
   share_ = static_cast<uint64_t>(longer * static_cast<double>(o.merge_after));
   in_pass_ += longer * usual;
+  for (size_t l = 0; l < lists_.size(); ++l) {
+    const bool merged = round_ == kLast || l <= round_ % kLists;
+    lists_[l].since =
+        std::min(1.0F, (merged ? 0 : lists_[l].since) + static_cast<float>(longer * usual));
+  }
   // A round just before the one that ends the pass would be in vain.
   if (std::abs(1 - in_pass_) < longer * usual / 4) share_ *= 2;
   const uint32_t number = round_ / kLists + 1;
@@ -192,6 +197,18 @@ void Merging::on_message(const Envelope& message, Instant, Outbox& out) {
   try_round(out);
 }
 
+// Of the examples since each row's last round.
+std::span<const float> Merging::curvature_of(const Slice& slice) {
+  const MergePlan& plan = crew_.options().merge;
+  curvature_.resize(plan.curvature.empty() ? 0 : slice.rows);
+  for (size_t k = 0; k < curvature_.size(); ++k) {
+    auto first = lists_.begin();
+    while (plan.times[0][slice.key(k)] < first->times) ++first;
+    curvature_[k] = first->since * plan.curvature[slice.key(k)];
+  }
+  return curvature_;
+}
+
 // Adds to `for_bias` how much less than the nodes' mean the merged change adds to the mean score.
 const float* Merging::merge(const Slice& slice, const std::map<NodeId, Bytes>& parts,
                             double& for_bias) {
@@ -218,7 +235,7 @@ const float* Merging::merge(const Slice& slice, const std::map<NodeId, Bytes>& p
 
   double examples = 0;
   for (const auto& [node, part] : parts) examples += examples_of(part);
-  rule_.begin(crew_.layout().tables()[slice.table.value], before);
+  rule_.begin(crew_.layout().tables()[slice.table.value], before, curvature_of(slice));
   changes_.resize(floats);
   for (const auto& [node, part] : parts) {
     halves().from_bf16(bytes_at(part, slice.at), floats, {changes_.data()});

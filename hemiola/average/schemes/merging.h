@@ -53,6 +53,8 @@ class Merging final : public Strategy {
   struct List {
     std::vector<std::optional<std::vector<uint32_t>>> keys;  // by table; nullopt: all
     uint32_t pieces = 0;
+    float times = 0;  // that its rows wish at least
+    float since = 0;  // 0 .. 1: the part of a pass from their last round to the next round
   };
   // Rows of one table that are in a piece, few enough for the cache.
   struct Slice {
@@ -79,6 +81,7 @@ class Merging final : public Strategy {
   template <class F>
   Bytes message_of(const PieceHead& head, F&& write_slice);
   void send_part(uint32_t piece, Outbox& out);
+  std::span<const float> curvature_of(const Slice& slice);
   const float* merge(const Slice& slice, const std::map<NodeId, Bytes>& parts, double& for_bias);
   void take_part(NodeId from, const PieceHead& head, Bytes body, Outbox& out);
   void take_total(const PieceHead& head, const Bytes& body, Outbox& out);
@@ -96,7 +99,7 @@ class Merging final : public Strategy {
   // By round and piece, then by node.
   std::map<std::pair<uint32_t, uint32_t>, std::map<NodeId, Bytes>> parts_;
   std::vector<double> for_bias_;  // by piece, so that all nodes add them in the same order
-  std::vector<float> before_, changes_, example_;  // of a slice
+  std::vector<float> before_, changes_, example_, curvature_;  // of a slice
 };
 
 }  // namespace hemiola

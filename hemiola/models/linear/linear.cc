@@ -138,16 +138,24 @@ MergePlan LinearTask::merge_plan() const {
   sample.resize(std::min(sample.size(), kSample));
   const auto examples = static_cast<float>(data.rows());
   const float in_example = static_cast<float>(data.index.size()) / examples;
-  // Rare features may go together too.
-  const float alike = std::max(in_example / 6, 2 * features_alike(data, sample, data_.features));
+  float alike = std::max(in_example / 6, 2 * features_alike(data, sample, data_.features));
   std::vector<float> uses(uses_.begin(), uses_.end());
   std::vector<float> mean = mean_example(data, sample, data_.features);
   uses.resize(data_.features + 1, examples), mean.push_back(1);  // the bias
+  std::vector<float> curvature;
+  if (options_.loss == LinearLoss::squared) {
+    curvature = mean_squares(data, sample, data_.features + 1);
+    curvature.back() = 1;
+    for (size_t k = 0; k < uses.size(); ++k) curvature[k] *= uses[k];
+    // These gradients have no bound, so many nodes swing unless they keep nearer to their mean.
+    alike *= std::clamp(std::sqrt(static_cast<float>(options_.team.workers) / 4), 1.0F, 2.5F);
+  }
   return {.rule = MergePlan::Rule::adagrad,
-          .rate = options_.rate * alike,
+          .rate = options_.rate * data_.unit * alike,
           .examples = 32768,
           .times = {merges_for(std::move(uses), kUses)},
-          .mean_example = std::move(mean)};
+          .mean_example = std::move(mean),
+          .curvature = std::move(curvature)};
 }
 
 double LinearTask::guessing() const {

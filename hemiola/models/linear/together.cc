@@ -16,37 +16,26 @@ void each_feature(const SparseSpans& data, uint32_t example, F&& f) {
   }
 }
 
-// By feature: its number among the frequent ones, from 1. Rare ones, which go together by chance,
-// have 0.
-std::vector<uint32_t> frequent_ones(const SparseSpans& data, std::span<const uint32_t> examples,
-                                    uint32_t features, uint32_t& count) {
-  constexpr uint32_t kFrequent = 16;
+// Rarer features are correlated by chance.
+constexpr uint32_t kFrequent = 16;
+
+std::vector<uint32_t> uses_in(const SparseSpans& data, std::span<const uint32_t> examples,
+                              uint32_t features) {
   std::vector<uint32_t> uses(features);
   for (const uint32_t e : examples) each_feature(data, e, [&](uint32_t k, float) { ++uses[k]; });
-  for (uint32_t& n : uses) n = n >= kFrequent ? ++count : 0;
   return uses;
 }
 
-}  // namespace
-
-std::vector<float> mean_example(const SparseSpans& data, std::span<const uint32_t> examples,
-                                uint32_t features) {
-  std::vector<float> mean(features);
-  for (const uint32_t e : examples)
-    each_feature(data, e, [&](uint32_t k, float x) { mean[k] += x; });
-  for (float& sum : mean) sum /= static_cast<float>(examples.size());
-  return mean;
-}
-
-// By power iteration. Each feature is scaled by the root of its squares, as AdaGrad does.
-float features_alike(const SparseSpans& data, std::span<const uint32_t> examples,
-                     uint32_t features) {
+// The largest eigenvalue of their correlations, by power iteration. Each feature is scaled by the
+// root of its squares, as AdaGrad does. `number`: the uses of each.
+float frequent_alike(const SparseSpans& data, std::span<const uint32_t> examples,
+                     std::vector<uint32_t> number) {
   constexpr int kIterations = 6;
   struct Feature {
     double sum = 0, squares = 0, weight = 0, next = 0;
   };
   uint32_t count = 0;
-  const std::vector<uint32_t> number = frequent_ones(data, examples, features, count);
+  for (uint32_t& n : number) n = n >= kFrequent ? ++count : 0;
   std::vector<Feature> all(count + 1);
   const auto each = [&](uint32_t example, auto&& f) {
     each_feature(data, example, [&](uint32_t k, double x) { f(all[number[k]], x); });
@@ -73,6 +62,61 @@ float features_alike(const SparseSpans& data, std::span<const uint32_t> examples
       each(e, [&](Feature& f, double x) { f.next += score * x; });
     }
   }
+}
+
+// How many rare features two examples have in common, if they have one. 0 if hardly any do.
+float rare_alike(const SparseSpans& data, std::span<const uint32_t> examples,
+                 const std::vector<uint32_t>& uses) {
+  constexpr uint32_t kNone = UINT32_MAX;
+  std::vector<uint32_t> last(uses.size(), kNone), earlier;  // by feature: the example that had it
+  double pairs = 0, common = 0;
+  for (const uint32_t e : examples) {
+    earlier.clear();
+    each_feature(data, e, [&](uint32_t k, float) {
+      if (uses[k] < kFrequent && last[k] != kNone) earlier.push_back(last[k]);
+      last[k] = e;
+    });
+    std::sort(earlier.begin(), earlier.end());
+    for (auto at = earlier.begin(); at != earlier.end();) {
+      const auto end = std::upper_bound(at, earlier.end(), *at);
+      const auto shared = static_cast<double>(end - at);
+      pairs += shared, common += shared * shared;
+      at = end;
+    }
+  }
+  return pairs < 100 ? 0 : static_cast<float>(common / pairs);
+}
+
+}  // namespace
+
+std::vector<float> mean_example(const SparseSpans& data, std::span<const uint32_t> examples,
+                                uint32_t features) {
+  std::vector<float> mean(features);
+  for (const uint32_t e : examples)
+    each_feature(data, e, [&](uint32_t k, float x) { mean[k] += x; });
+  for (float& sum : mean) sum /= static_cast<float>(examples.size());
+  return mean;
+}
+
+std::vector<float> mean_squares(const SparseSpans& data, std::span<const uint32_t> examples,
+                                uint32_t features) {
+  const std::vector<uint32_t> uses = uses_in(data, examples, features);
+  std::vector<float> squares(features);
+  double all = 1, count = 1;
+  for (const uint32_t e : examples) {
+    each_feature(data, e, [&](uint32_t k, float x) { squares[k] += x * x, all += x * x, ++count; });
+  }
+  for (uint32_t k = 0; k < features; ++k) {
+    squares[k] =
+        uses[k] > 0 ? squares[k] / static_cast<float>(uses[k]) : static_cast<float>(all / count);
+  }
+  return squares;
+}
+
+float features_alike(const SparseSpans& data, std::span<const uint32_t> examples,
+                     uint32_t features) {
+  const std::vector<uint32_t> uses = uses_in(data, examples, features);
+  return std::max({1.0F, frequent_alike(data, examples, uses), rare_alike(data, examples, uses)});
 }
 
 }  // namespace hemiola

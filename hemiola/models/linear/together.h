@@ -13,8 +13,11 @@ namespace hemiola {
 std::vector<float> mean_example(const SparseSpans& data, std::span<const uint32_t> examples,
                                 uint32_t features);
 
-// About how many frequent features say the same: the largest eigenvalue of their correlations. 1 if
-// they are independent, 30 for 30 copies of one, 0 if none is frequent.
+// By feature, the mean of its squares where it occurs. One that does not gets the mean of all.
+std::vector<float> mean_squares(const SparseSpans& data, std::span<const uint32_t> examples,
+                                uint32_t features);
+
+// About how many features say the same: 1 if they are independent, 30 for 30 copies of one.
 float features_alike(const SparseSpans& data, std::span<const uint32_t> examples,
                      uint32_t features);
 
