@@ -280,15 +280,13 @@ def test_a_node_that_stalls_is_named_with_who_waits_and_how_much(hemiola):
     try:
         wait_until(lambda: hemiola.epochs_done() >= 10, of=[run])
         slow = nodes_of(run.pid)[2]
-        line = r"node 2 stalls: nodes 0 and 1 waited \d+ % of the last \d+ s for it"
-        for _ in range(10):
-            if re.search(line, log.read_text()):
-                break
+        for _ in range(3):
             os.kill(slow, signal.SIGSTOP)
             time.sleep(0.8)
             os.kill(slow, signal.SIGCONT)
             time.sleep(0.2)
-        assert re.search(line, log.read_text()), log.read_text()
+        assert re.search(r"node 2 stalls: nodes 0 and 1 waited \d+ % of the last \d+ s for it",
+                         log.read_text()), log.read_text()
     finally:
         end(run)
 

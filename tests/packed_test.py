@@ -67,14 +67,14 @@ def test_a_second_run_does_not_parse_again(hemiola, ratings):
     files = [f"data.train={ratings}/train.txt", f"data.test={ratings}/test.txt"]
     job = hemiola.write("large.toml", "")
     seconds, results = [], []
-    for out in "abcd":
+    for out in "ab":
         done = hemiola.run("train", job, "data.kind=ratings", *files, *SMALL, "--out", out)
         assert done.returncode == 0, done.stderr
         summary = hemiola.summary(out)
         seconds.append(summary["load_seconds"])
         results.append(summary["final"])
     assert results[0] == results[1]
-    assert min(seconds[1:]) < seconds[0] / 3
+    assert seconds[1] < seconds[0] / 3
 
 
 def read_from_disk():

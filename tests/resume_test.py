@@ -436,7 +436,7 @@ def test_with_one_copy_the_rows_of_a_dead_node_come_from_the_last_checkpoint(hem
                            said)
         # 700 rows on three nodes, and each of the two that are left takes a part.
         lost = sum(int(rows) for rows, _ in found)
-        assert lost in ((233, 234) if way == "static" else range(1, 701)), said
+        assert lost in ((233, 234) if way == "static" else range(1, 700)), said
         assert {int(epoch) for _, epoch in found} < set(range(1, 40))
         assert "reset to their initial values" not in said
         losses = [e["loss"] for e in hemiola.summary()["epochs"]]
