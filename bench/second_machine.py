@@ -247,9 +247,9 @@ def compare(name, settings, arguments):
         if scheme == real[2][0].scheme:
             continue
         try:
-            for _ in range(3):  # side by side, since the machine's speed changes
-                Run(program, [*settings, f"sync.scheme={scheme}"], 2,
-                    patience=Run(program, settings, 2).whole / 1.2)
+            # Against a run just before it, since the machine's speed changes.
+            Run(program, [*settings, f"sync.scheme={scheme}"], 2,
+                patience=Run(program, settings, 2).whole / 1.2)
             yield f"{name}: {scheme} is faster than {real[2][0].scheme}, which job/sync.cc takes"
         except subprocess.TimeoutExpired:
             pass
