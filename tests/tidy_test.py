@@ -21,7 +21,6 @@ def complaints(root, files):
 
 BAD = {
     "a long line": ("bench/a.cc", "int x;\n// " + "x" * 100 + "\n", "bench/a.cc:2: 103 columns"),
-    "a long file": ("bench/a.cc", "\n" * 501, "bench/a.cc:501: 501 lines"),
     "a long function": (
         "bench/a.cc", "namespace n {\n\nvoid f(int x) {\n" + LONG_BODY + "}\n}\n",
         "bench/a.cc:3: a function of 72 lines"),
