@@ -61,16 +61,27 @@ def deafen(n, *others):
     subprocess.run(["ip", "netns", "exec", SPACES[n], "nft", rules], check=True)
 
 
-@pytest.fixture(name="etcd_at_1")
-def etcd_beside_node_1(hemiola, network):
+def run_etcd(hemiola, space, address):
     if not shutil.which("etcd"):
         pytest.skip("etcd is not here: apt-get install etcd-server")
-    url = f"http://{ADDRESS.format(2)}:2379"
-    etcd = subprocess.Popen(["ip", "netns", "exec", SPACES[1], "etcd", "--listen-client-urls", url,
+    url = f"http://{address}:2379"
+    etcd = subprocess.Popen(["ip", "netns", "exec", space, "etcd", "--listen-client-urls", url,
                              "--advertise-client-urls", url, "--data-dir", hemiola.folder / "etcd",
                              "--log-level", "error"])
     yield url
     end(etcd)
+
+
+@pytest.fixture(name="etcd_at_1")
+def etcd_beside_node_1(hemiola, network):
+    yield from run_etcd(hemiola, SPACES[1], ADDRESS.format(2))
+
+
+@pytest.fixture(name="etcd_for_all")
+def etcd_on_the_switch(hemiola, network):
+    ip("-n", SWITCH, "address", "add", ADDRESS.format(100) + "/24", "dev", "bridge")
+    ip("-n", SWITCH, "link", "set", "lo", "up")
+    yield from run_etcd(hemiola, SWITCH, ADDRESS.format(100))
 
 
 class Cluster:
@@ -169,5 +180,18 @@ def test_of_two_who_cannot_talk_to_each_other_one_goes_though_both_have_etcd(hem
         assert status == 75 and "was dropped from the job" in said, said
         said, status = cluster.ended(0, seconds=120)
         assert status == 0 and "going on with 2 nodes" in said, said
+    finally:
+        cluster.stop()
+
+
+def test_a_deaf_leader_that_reaches_etcd_evicts_nobody_and_is_removed_itself(hemiola, etcd_for_all):
+    cluster = Cluster(hemiola, f"cluster.etcd={etcd_for_all}", "train.epochs=20")
+    try:
+        cluster.await_epochs(5)
+        deafen(0, 1, 2)
+        assert [cluster.ended(n, seconds=120)[1] for n in range(3)] == [75, 0, 0]
+        summary = hemiola.summary("out1")
+        assert summary["survived"]["nodes_lost"] == 1 and summary["survived"]["rows_lost"] == 0
+        assert summary["final"]["metrics"]["missing"] == 0
     finally:
         cluster.stop()

@@ -71,6 +71,7 @@ class Run {
   void ambush();
   void wipe_out();
   void look_at_keeper();
+  void require_quorum(const View& before, const View& after);
   void come_back(NodeId node);
   void measure();
   void note_rings();
@@ -92,7 +93,7 @@ class Run {
   uint32_t ambushes_left_ = 0;
   enum class Wipe : uint8_t { none, to_come, last_dies, all_dead };
   Wipe wipe_ = Wipe::none;
-  Epoch kept_;    // number of the stored membership
+  View kept_;     // the stored membership
   NodeId last_;   // the last node to die
   NodeId first_;  // the first node to return
   uint64_t events_ = 0;
@@ -110,6 +111,7 @@ ClusterOptions Run::cluster_options(const Life& life) const {
   o.rendezvous = "sim:0";
   o.instance = life.instance;
   o.goes_on = true;
+  o.allow_row_reset = true;  // the oracles decide whether a loss could have been avoided
   o.on_silence = OnSilence::remove;
   o.keeper = ViewKeeper::store;
   o.join_timeout = kJoinTimeout;
@@ -250,10 +252,32 @@ void Run::wipe_out() {
   }
 }
 
+// A new membership keeps at least half of the members that are running and have trained. Forged
+// resets look like crashes, so with them a minority may continue; partition_test.cc checks that it
+// does not where a majority can.
+void Run::require_quorum(const View& before, const View& after) {
+  if (trial_.partition && trial_.partition->symptom == sim::Partition::Symptom::reset) return;
+  size_t kept = 0, dropped = 0;
+  for (const Member& m : before.members) {
+    const Life& life = *watch_.lives()[m.instance - 1];
+    const bool throws = trial_.throwing_step > 0 && m.node.value == trial_.throwing_node;
+    if (after.has(m.node, m.instance)) {
+      ++kept;
+    } else if (life.started && !life.died && !life.over && !throws) {
+      ++dropped;
+    }
+  }
+  if (kept >= dropped) return;
+  watch_.say_wrong("view " + std::to_string(after.epoch.value) + " keeps " + std::to_string(kept) +
+                   " members and drops " + std::to_string(dropped) + " that are running");
+}
+
 // A first membership after others: all who could have stored the forgotten one again are gone.
 void Run::look_at_keeper() {
-  const Epoch kept = world_->stored_view().epoch;
-  if (kept_ == Epoch{0} && kept == Epoch{1}) watch_.begin_anew();
+  const View& kept = world_->stored_view();
+  if (kept.epoch == kept_.epoch) return;
+  if (kept_.epoch == Epoch{0} && kept.epoch == Epoch{1}) watch_.begin_anew();
+  if (kept.epoch.value == kept_.epoch.value + 1) require_quorum(kept_, kept);
   kept_ = kept;
   outcome_.most_nodes = std::max<uint32_t>(outcome_.most_nodes, world_->stored_view().nodes());
 }
@@ -363,6 +387,10 @@ std::vector<sim::Fault> Run::draw_up() {
       faults.push_back(fault);
     }
   }
+  if (const auto& partition = trial_.partition) {
+    last_fault_ = std::max(last_fault_, partition->at + partition->span);
+    for (const sim::Fault& fault : partition->faults()) faults.push_back(fault);
+  }
   std::stable_sort(kills_.begin(), kills_.end(),
                    [](const auto& x, const auto& y) { return x.at > y.at; });
   ambushes_left_ = trial_.ambushes;
@@ -398,6 +426,7 @@ Outcome Run::run() {
   };
   watch_.on_over = [this](Life& life) {
     outcome_.fenced += life.fenced;
+    if (life.fenced) outcome_.fenced_nodes.insert(life.node);
     outcome_.left += life.left;
     if (life.fenced || life.left) come_back(life.node);
   };
@@ -425,6 +454,7 @@ Outcome Run::run() {
   }
   if (!watch_.wrong().empty()) outcome_.wrong = watch_.wrong();
   outcome_.hours = static_cast<double>(world_->now().ns) * 1e-9 / 3600;
+  outcome_.partitions = trial_.partition && trial_.partition->at < world_->now();
   outcome_.first_loss = watch_.first_loss();
   outcome_.loss = watch_.loss();
   outcome_.views = watch_.views();

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 
 #include "hemiola/job/job.h"
@@ -32,7 +33,9 @@ struct Outcome {
   double hours = 0;                             // simulated
   std::map<sim::Fault::Kind, uint64_t> faults;  // faults that happened
   uint64_t fenced = 0;                          // living nodes that were removed
-  uint64_t left = 0;                            // nodes that left on request
+  std::set<NodeId> fenced_nodes;
+  uint64_t partitions = 0;  // that began before the job ended
+  uint64_t left = 0;        // nodes that left on request
 };
 
 // Shares data between trials, so that they are generated once.

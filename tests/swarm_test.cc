@@ -36,6 +36,7 @@ class Clock {
 
 struct Sum {
   uint64_t seeds = 0, lost = 0, fenced = 0, views = 0, events = 0, rows_lost = 0, counted = 0;
+  uint64_t partitions = 0;
   double hours = 0;
   std::map<sim::Fault::Kind, uint64_t> faults;
   Clock clock;
@@ -48,6 +49,7 @@ struct Sum {
     events += o.events;
     rows_lost += o.rows_lost;
     counted += o.rows_counted;
+    partitions += o.partitions;
     hours += o.hours;
     for (const auto& [kind, count] : o.faults) faults[kind] += count;
   }
@@ -59,6 +61,7 @@ struct Sum {
     std::printf("  %-22s %12.1f\n", "seconds", clock.seconds());
     line("seeds", seeds), line("events", events), line("views", views);
     for (const auto& [kind, count] : faults) line(sim::plural_of(kind), count);
+    line("partitions", partitions);
     line("nodes taken out", fenced), line("rows lost", rows_lost);
     line("rows counted out", counted);
     line("jobs without a node left", lost);

@@ -69,6 +69,14 @@ void draw_throws(Trial& trial) {
   trial.throwing_step = 1 + random.below(40);
 }
 
+void draw_partition(Trial& trial) {
+  Random random(mix(trial.seed, 0x7061727469));
+  if (!random.chance(0.4)) return;
+  const Instant at{seconds(random.uniform(0, 10)).ns};
+  const Duration span = seconds(random.uniform(1, 15));
+  trial.partition = sim::random_partition(random, trial.nodes + trial.newcomers, at, span);
+}
+
 void draw_lending(Trial& trial) {
   if (trial.model == "mf" && Random(mix(trial.seed, 0x6c656e64)).chance(0.2)) trial.lend();
 }
@@ -101,6 +109,7 @@ void draw_faults(Trial& trial, Random& random) {
 
 void Trial::be_calm() {
   faults.clear();
+  partition.reset();
   ambushes = 0;
   all_die.reset();
   throwing_step = 0;
@@ -141,6 +150,16 @@ Trial counting_trial(uint64_t seed) {
   return trial;
 }
 
+Trial partition_trial(uint64_t seed) {
+  Random random(mix(seed, 0x73706c6974));
+  Trial trial = counting_trial(seed);
+  trial.be_calm();
+  trial.nodes = static_cast<uint32_t>(3 + random.below(4));
+  const Instant at{seconds(random.uniform(0.01, 0.5)).ns};
+  trial.partition = sim::random_partition(random, trial.nodes, at, seconds(random.uniform(1, 20)));
+  return trial;
+}
+
 Trial random_trial(uint64_t seed) {
   if (seed % 5 == 0) return counting_trial(seed);
   Random random(mix(seed, 0x747269616c));
@@ -155,6 +174,7 @@ Trial random_trial(uint64_t seed) {
   draw_the_worst(trial);
   draw_throws(trial);
   draw_lending(trial);
+  draw_partition(trial);
   return trial;
 }
 
@@ -168,6 +188,10 @@ std::string to_string(const Trial& t) {
   text += ", " + std::to_string(t.nodes) + "+" + std::to_string(t.newcomers) + " nodes x " +
           std::to_string(t.workers);
   for (const auto& fault : t.faults) text += "\n  " + sim::to_string(fault);
+  if (t.partition) {
+    text += "\n  " + sim::to_string(*t.partition) + ":";
+    for (const auto& fault : t.partition->faults()) text += "\n    " + sim::to_string(fault);
+  }
   if (t.throwing_step > 0) {
     text += "\n  workers of node " + std::to_string(t.throwing_node) + " throw at step " +
             std::to_string(t.throwing_step);

@@ -10,6 +10,7 @@
 #include "hemiola/cluster/options.h"
 #include "hemiola/job/job.h"
 #include "hemiola/sim/faults.h"
+#include "hemiola/sim/partition.h"
 #include "hemiola/table/rows/options.h"
 
 namespace hemiola::swarm {
@@ -29,6 +30,7 @@ struct Trial {
   uint32_t epochs = 3;
   // A node is only killed while another one has the job's state.
   std::vector<sim::Fault> faults;
+  std::optional<sim::Partition> partition;  // happens in addition to `faults`
   // Number of further faults (kills, freezes, lost links) that happen while the membership changes,
   // when most is in motion.
   uint32_t ambushes = 0;
@@ -60,6 +62,8 @@ Trial random_trial(uint64_t seed);
 // A counting trial with two copies of each row. Nodes die one after the other, each when the job
 // trains again.
 Trial counting_trial(uint64_t seed);
+// A counting trial with two copies of each row, whose only fault is a partition of the network.
+Trial partition_trial(uint64_t seed);
 std::string to_string(const Trial& trial);
 Job job_of(const Trial& trial);
 

@@ -53,7 +53,7 @@ void Coordinator::on_message(const Envelope& message, Instant now, Outbox& out) 
   }
   if (phase_ != Phase::connecting && phase_ != Phase::running) return;
   // Earlier messages may have been lost with its link; the next view begins with what is known.
-  if (gone_.contains(from)) return;
+  if (gone_.contains(from) || interrupted_.contains(from)) return;
   if (message.kind == Kind::ready) {
     const auto ready = Ready::decode(body);
     if (ready) return on_ready(from, *ready, now, out);
@@ -81,6 +81,9 @@ void Coordinator::lead(const View& view, Duration elapsed, Instant now, Outbox& 
   running_since_.reset();
   if (view.epoch > Epoch{1}) running_since_ = now;
   note_change(out);
+  for (const NodeId node : std::exchange(excluded_, {})) gone_.erase(node);
+  interrupted_.clear();
+  held_ = false;
   let_go_.clear();
   said_absent_ = {};
   std::erase_if(wish_to_leave_, [&](const auto& at) { return !view.rank_of(at.first); });
@@ -102,18 +105,19 @@ void Coordinator::lead(const View& view, Duration elapsed, Instant now, Outbox& 
   change_view(now, out);
 }
 
-void Coordinator::succeed(const View& view, const std::map<NodeId, std::string>& gone,
-                          Duration elapsed, Instant now, Outbox& out) {
+void Coordinator::succeed(const View& view, Duration elapsed, Instant now) {
   view_ = view;
   elapsed_before_ = elapsed;
   running_since_ = now;
   phase_ = Phase::connecting;
   phase_since_ = now;
-  for (const auto& [node, why] : gone) remove(node, why, now, out);
 }
 
 void Coordinator::on_ready(NodeId from, const Ready& ready, Instant now, Outbox& out) {
-  if (phase_ == Phase::running) return void(need_leavers_.erase(from));
+  if (phase_ == Phase::running) {
+    if (!ready.needs_leavers) need_leavers_.erase(from);
+    return;
+  }
   if (!ready_.emplace(from, ready.data).second) return;
   if (ready.needs_leavers) need_leavers_.insert(from);
   if (const auto own = ready_.find(options_.self); own != ready_.end()) {
@@ -134,7 +138,6 @@ void Coordinator::on_ready(NodeId from, const Ready& ready, Instant now, Outbox&
   }
   phase_ = Phase::running;
   phase_since_ = now;
-  at_work_ = view_.nodes();
   if (!running_since_ || elapsed(now) < agenda_.elapsed()) {  // a new leader may not know it
     running_since_ = now;
     elapsed_before_ = agenda_.elapsed();
@@ -160,17 +163,9 @@ void Coordinator::send_start(Instant now, Outbox& out) {
   change_view(now, out);
 }
 
-// Without this silent node too few are left to tell who is cut off from whom. If the leader keeps
-// the view, the others have ended. So it should end too, and not train on what a few nodes have.
-bool Coordinator::cuts_off(NodeId node) const {
-  if (options_.keeper != ViewKeeper::leader || !view_.has(node)) return false;
-  const size_t left = view_.nodes() - gone_.size() - 1;
-  return 2 * left < at_work_;
-}
-
 void Coordinator::on_finished(NodeId from, WorkerId worker, Instant now, Outbox& out) {
   if (worker == kNoWorker) return acknowledged(from, out);
-  if (phase_ != Phase::running || gone_.contains(from)) return;
+  if (phase_ != Phase::running || gone_.contains(from) || interrupted_.contains(from)) return;
   if (!owns(from, worker)) {
     on_failed(nonsense(from, "the end of another node's worker"), options_.self, now, out);
     return;
@@ -258,18 +253,10 @@ void Coordinator::on_failed(const Failed& failed, NodeId from, Instant now, Outb
     out.say(Level::warning, name_of(from) + " wanted to join and failed: " + failed.text);
     return;
   }
-  const Verdict verdict = judge_failure(failed, from, options_.self, view_);
+  const Verdict verdict = judge_failure(failed, from, options_.self);
   if (phase_ == Phase::gathering && failed.of_worker()) {
     if (!doom_) doom_ = {from, verdict.reason, now};
     return end_if_doomed(now, out);
-  }
-  // A node that misses a lost one is not to blame.
-  if (verdict.gone && !failed.of_worker() && known_to_be_gone(NodeId{failed.subject})) return;
-  if (verdict.gone && failed.what == Failed::What::silent && cuts_off(*verdict.gone)) {
-    return end(How::for_now,
-               kCutOff + verdict.reason + ", and without it less " + "than half of the " +
-                   std::to_string(at_work_) + " working nodes are left",
-               now, out);
   }
   const How how = may_pass(failed) ? How::for_now : How::failed;
   if (verdict.gone && phase_ != Phase::gathering)
@@ -287,6 +274,7 @@ void Coordinator::on_lost(NodeId node, const std::string& why, Instant now, Outb
     acknowledged(node, out);
   } else if (view_.has(node)) {
     unlinked_.insert(node);
+    if (options_.goes_on) return void(interrupted_.insert(node));  // a roll call follows
     on_failed({Failed::What::lost, node.value, why}, options_.self, now, out);
   }
 }
@@ -294,16 +282,15 @@ void Coordinator::on_lost(NodeId node, const std::string& why, Instant now, Outb
 void Coordinator::on_tick(Instant now, Outbox& out, const std::set<NodeId>& reading) {
   const Duration passed = now - phase_since_;
   const auto late = phase_ == Phase::connecting ? unready() : std::vector<NodeId>();
-  if (std::any_of(late.begin(), late.end(), [&](NodeId n) { return reading.contains(n); })) {
-    read_until_ = now;
-  }
+  const bool reads = std::ranges::any_of(late, [&](NodeId n) { return reading.contains(n); });
+  if (reads || held_ || wants_view_) excused_until_ = now;
   if (phase_ == Phase::gathering && doom_) {
     end_if_doomed(now, out);
   } else if (phase_ == Phase::gathering && !wants_view_) {
     if (passed < options_.join_timeout) return say_absent(now, out);
     end(How::for_now, judge_absence(absent(), options_).reason, now, out);
   } else if (phase_ == Phase::connecting &&
-             now - std::max(phase_since_, read_until_) >= options_.join_timeout) {
+             now - std::max(phase_since_, excused_until_) >= options_.join_timeout) {
     const std::string reason = judge_unready(late, options_).reason;
     if (!options_.goes_on) return end(How::for_now, reason, now, out);
     // Nobody can tell from here which of them is in the others' way: the newest is to join again.
@@ -330,6 +317,10 @@ void Coordinator::on_tick(Instant now, Outbox& out, const std::set<NodeId>& read
     wants_view_ = false;  // the membership store may have missed it
     change_view(now, out);
   }
+}
+
+void Coordinator::give_up(const std::string& reason, Instant now, Outbox& out) {
+  end(How::for_now, reason, now, out);
 }
 
 void Coordinator::end(How how, const std::string& reason, Instant now, Outbox& out) {

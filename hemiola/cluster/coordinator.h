@@ -38,14 +38,23 @@ class Coordinator {
   void begin(Instant now) { phase_since_ = now; }
   // The view is in force, and this node is its first member. elapsed: how long the job has run.
   void lead(const View& view, Duration elapsed, Instant now, Outbox& out);
-  // All members before this node are lost: it asks for a view without them.
-  void succeed(const View& view, const std::map<NodeId, std::string>& gone, Duration elapsed,
-               Instant now, Outbox& out);
+  // All members before this node are lost, so it takes their place. exclude() follows.
+  void succeed(const View& view, Duration elapsed, Instant now);
+  // Links have failed, and the roll call has not found a side that may continue. Until exclude() is
+  // called, no view is proposed: a minority must not grow by new nodes or shrink by timeouts.
+  void hold_membership() { held_ = true; }
+  // The result of a roll call: the nodes to leave out of the next view, and why. It replaces
+  // earlier results that have not been stored yet.
+  void exclude(const std::map<NodeId, std::string>& nodes, Instant now, Outbox& out);
+  // Ends the job because machines or links have failed.
+  void give_up(const std::string& reason, Instant now, Outbox& out);
+  bool is_ending() const { return phase_ == Phase::ending || phase_ == Phase::over; }
   // A leader that was taken for lost has started the work.
   void work_has_begun() { view_.begun = true; }
 
   // A message for the coordinator; messages.h says which are.
   void on_message(const Envelope& message, Instant now, Outbox& out);
+  void on_up(NodeId node) { unlinked_.erase(node); }
   void on_lost(NodeId node, const std::string& why, Instant now, Outbox& out);
   void on_failed(const Failed& failed, NodeId from, Instant now, Outbox& out);
   // Called about once per heartbeat period. `reading`: nodes that still read their data.
@@ -97,7 +106,6 @@ class Coordinator {
   void send_all(Kind kind, const Bytes& body, Outbox& out) const;
 
   bool owns(NodeId node, WorkerId worker) const;
-  bool cuts_off(NodeId node) const;
   std::vector<NodeId> absent() const;
   std::vector<NodeId> unready() const;
 
@@ -105,7 +113,7 @@ class Coordinator {
   Phase phase_ = Phase::gathering;
   Instant phase_since_;
   Duration said_absent_;  // since phase_since_
-  Instant read_until_;    // until then some member read its data
+  Instant excused_until_;  // until then some member read its data, or the view was about to change
 
   std::map<NodeId, Join> joined_;  // have asked to join, and are in no view yet
   // A node has failed while others are still to come; they shall hear why.
@@ -117,6 +125,11 @@ class Coordinator {
   std::optional<Doom> doom_;
   View view_;
   std::map<NodeId, std::string> gone_;  // members that the next view leaves out, and why
+  std::set<NodeId> excluded_;           // those of them that a roll call has named
+  // Members whose messages may have been lost or ignored under this view. Their later messages are
+  // ignored too, and a new view follows even if it has the same members.
+  std::set<NodeId> interrupted_;
+  bool held_ = false;  // see hold_membership()
   std::set<NodeId> unlinked_;           // members whose link broke: no use to tell them the end
   std::map<NodeId, Instant> wish_to_leave_;  // members that were asked to leave, and when
   std::set<NodeId> let_go_;                  // members that leave with the next view
@@ -129,7 +142,6 @@ class Coordinator {
   std::set<uint32_t> in_hand_;    // blocks that were dealt out, and are not done
   uint64_t left_in_hand_ = 0;     // of these, when the last view ended
   std::optional<Instant> paused_since_;
-  uint32_t at_work_ = 0;     // nodes of the last view under which workers ran
   Duration elapsed_before_;  // how long the job had run at running_since_
   std::optional<Instant> running_since_;
 

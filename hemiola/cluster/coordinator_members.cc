@@ -102,14 +102,15 @@ void Coordinator::note_change(Outbox& out) {
 }
 
 void Coordinator::change_view(Instant now, Outbox& out) {
-  if (wants_view_ || phase_ == Phase::ending || phase_ == Phase::over) return;
+  if (wants_view_ || held_ || is_ending()) return;
   View next = next_view();
   const auto same = [](const std::vector<Member>& a, const std::vector<Member>& b) {
     return std::equal(a.begin(), a.end(), b.begin(), b.end(), [](const Member& x, const Member& y) {
       return x.node == y.node && x.instance == y.instance;
     });
   };
-  if (same(next.members, view_.members) && same(next.leaving, view_.leaving)) return;
+  const bool restarts = std::ranges::any_of(interrupted_, [&](NodeId n) { return view_.has(n); });
+  if (!restarts && same(next.members, view_.members) && same(next.leaving, view_.leaving)) return;
   wants_view_ = true;
   asked_for_view_ = now;
   if (options_.sabotage == ClusterSabotage::leaves_at_once) next.leaving.clear();
@@ -125,6 +126,19 @@ void Coordinator::change_view(Instant now, Outbox& out) {
     const NodeId node = view_.party(seat).node;
     if (!next.has(node)) out.send(node, Kind::view, body);
   }
+}
+
+void Coordinator::exclude(const std::map<NodeId, std::string>& nodes, Instant now, Outbox& out) {
+  std::erase_if(excluded_, [&](NodeId node) { return !nodes.contains(node) && gone_.erase(node); });
+  held_ = true;  // so that all of them go in one change
+  for (const auto& [node, reason] : nodes) {
+    if (gone_.contains(node) || is_ending()) continue;
+    excluded_.insert(node);
+    interrupted_.insert(node);
+    remove(node, reason, now, out);
+  }
+  held_ = false;
+  change_view(now, out);
 }
 
 // Continues without the node if the job may; otherwise ends the job.

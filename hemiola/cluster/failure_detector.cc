@@ -8,6 +8,7 @@ namespace hemiola {
 namespace {
 
 constexpr int64_t kTimesUsual = 4;
+constexpr int64_t kOverdueBeats = 3;
 constexpr Duration kLeastLimit = seconds(2);
 constexpr int64_t kFadePercent = 2;  // of the longest silence, with each heartbeat
 
@@ -40,6 +41,11 @@ std::optional<std::string> FailureDetector::heard(NodeId peer, Instant now) {
   at->second = {now, {}, std::max(now - before.heard, faded)};
   if (before.told == Duration{}) return std::nullopt;
   return name_of(peer) + " answers again after " + text_of(now - before.heard);
+}
+
+bool FailureDetector::is_overdue(NodeId peer, Instant now) const {
+  const auto at = peers_.find(peer);
+  return at != peers_.end() && (now - at->second.heard).ns >= kOverdueBeats * options_.heartbeat.ns;
 }
 
 FailureDetector::Findings FailureDetector::judge(Instant now) {

@@ -44,6 +44,10 @@ class FailureDetector {
   // A heartbeat came. Returns a line for the log if it ends a silence that was logged.
   std::optional<std::string> heard(NodeId peer, Instant now);
 
+  // True if several heartbeats in a row have not come. That alone is no failure, but it shows which
+  // other links are affected when one fails.
+  bool is_overdue(NodeId peer, Instant now) const;
+
   struct Finding {
     NodeId peer;
     SilenceVerdict verdict;

@@ -13,8 +13,6 @@ constexpr Duration kFirstPause = milliseconds(20);  // between two tries to conn
 constexpr Duration kLongestPause = milliseconds(500);
 constexpr size_t kMostEarly = 10'000;
 constexpr Duration kForgetWait = seconds(3);
-// Without the store and a member: by then all nodes have noticed both.
-constexpr Duration kUntilStranded = seconds(3);
 
 bool is_for_coordinator(Kind kind) {
   return kind == Kind::join || kind == Kind::ready || kind == Kind::failed ||
@@ -25,7 +23,7 @@ bool is_for_coordinator(Kind kind) {
 }  // namespace
 
 ClusterMachine::ClusterMachine(ClusterOptions options)
-    : options_(std::move(options)), detector_(options_) {
+    : options_(std::move(options)), detector_(options_), members_(options_, detector_) {
   validate(options_);
   agenda_ = before_ = options_.agenda;
   if (options_.reads) reading_.insert(options_.self);
@@ -103,7 +101,8 @@ void ClusterMachine::tick(Instant now, Outbox& out) {
   }
   beat(now, out);
   judge_silences(now, out);
-  if (phase_ != Phase::over) judge_losses(now, out);
+  review_links(now, out);
+  wait_while_blocked(now, out);
   if (phase_ == Phase::over) return;
   for (auto& [peer, d] : dials_) {
     const Duration waited = now - d.since;
@@ -125,13 +124,23 @@ void ClusterMachine::tick(Instant now, Outbox& out) {
   out.wake_at(MachineId::cluster, now + options_.heartbeat, static_cast<uint64_t>(Tag::tick));
 }
 
-void ClusterMachine::beat(Instant, Outbox& out) {
+Heartbeat ClusterMachine::next_heartbeat(Instant now) {
   Heartbeat heartbeat;
   if (coordinates()) heartbeat = told_;
+  heartbeat.links.clear();
+  heartbeat.roll_call = false;
+  heartbeat.answers = 0;
   heartbeat.number = ++beats_;
   heartbeat.instance = options_.instance;
   heartbeat.reads = reading_.contains(options_.self);
   heartbeat.waited = waited_[options_.self];
+  if (tracks_members()) heartbeat.links = members_.report(view_, now);
+  return heartbeat;
+}
+
+void ClusterMachine::beat(Instant now, Outbox& out) {
+  Heartbeat heartbeat = next_heartbeat(now);
+  heartbeat.roll_call = roll_call_.has_value();
   const Bytes body = heartbeat.encode();
   for (NodeId peer : links_) out.send(peer, Kind::heartbeat, body);
 }
@@ -150,6 +159,8 @@ void ClusterMachine::judge_silences(Instant now, Outbox& out) {
       if (gathers && now - entry_since_ >= options_.join_timeout) {
         return over({false, verdict.reason + ", and the job has not begun", false, true}, out);
       }
+    } else if (options_.goes_on) {
+      member_lost(peer, MemberLinks::Cause::silent, verdict.reason, now, out);
     } else {
       report({Failed::What::silent, peer.value, verdict.reason}, now, out);
     }
@@ -163,7 +174,7 @@ void ClusterMachine::dial(NodeId peer, const std::string& address, Instant now, 
 
 void ClusterMachine::dial_failed(Dialling& d, const PeerLost& lost, Instant now, Outbox& out) {
   const Duration tried = now - d.since;
-  // The leader removes a member that cannot be reached (judge_losses).
+  // The leader removes a member that cannot be reached (review_links).
   const bool no_end = options_.goes_on && phase_ != Phase::joining;
   if (no_end || (!lost.final && tried < options_.join_timeout)) {
     d.busy = false;
@@ -194,9 +205,11 @@ void ClusterMachine::redial(Instant now, Outbox& out) {
 
 void ClusterMachine::on_up(NodeId peer, Instant now, Outbox& out) {
   links_.insert(peer);
-  lost_.erase(peer);
+  members_.connected(peer);
   dials_.erase(peer);
   detector_.watch(peer, now);
+  if (coordinates()) coordinator_->on_up(peer);
+  if (members_.loss_of(peer)) out.send(peer, Kind::heartbeat, next_heartbeat(now).encode());
   if (phase_ == Phase::joining && peer == leader()) join(out);
   tell_failure(now, out);
   if (phase_ == Phase::connecting) become_ready(out);
@@ -209,138 +222,17 @@ void ClusterMachine::on_lost(const PeerLost& lost, Instant now, Outbox& out) {
   detector_.forget(lost.peer);
   const auto d = dials_.find(lost.peer);
   if (d != dials_.end() && d->second.busy) return dial_failed(d->second, lost, now, out);
-  if (coordinates()) return coordinator_->on_lost(lost.peer, lost.why, now, out);
-  const bool member = phase_ != Phase::joining && view_.has(lost.peer);
+  if (coordinates()) coordinator_->on_lost(lost.peer, lost.why, now, out);
+  if (tracks_members()) {
+    const auto cause = lost.closed ? MemberLinks::Cause::closed : MemberLinks::Cause::broken;
+    if (view_.has(lost.peer)) member_lost(lost.peer, cause, lost.why, now, out);
+    return review_links(now, out);
+  }
+  if (coordinates()) return;
   if (phase_ == Phase::joining) {
     if (lost.peer == leader()) dial(leader(), leader_address_, now, out);
-  } else if (options_.goes_on) {
-    if (member) member_lost(lost.peer, lost.why, now, out);
   } else if (phase_ != Phase::idle) {
     report({Failed::What::lost, lost.peer.value, lost.why}, now, out);
-  }
-}
-
-// A link between two nodes that do not lead is made again. The leader hears of it only if that
-// takes long; it notices by itself when a process has ended.
-void ClusterMachine::member_lost(NodeId peer, const std::string& why, Instant now, Outbox& out) {
-  auto [loss, first] = lost_.try_emplace(peer, Loss{now, why});
-  if (!first && loss->second.never_made) loss->second = {now, why};
-  const auto seat = view_.seat_of(peer);
-  if (peer < options_.self && peer != leader() && !links_.contains(peer)) {
-    dial(peer, view_.party(*seat).address, now, out);
-  }
-  follow_lost_leader(now, out);
-}
-
-// Another process answers in the place of a member, so the member is gone.
-void ClusterMachine::replaced(NodeId peer, Instant now, Outbox& out) {
-  if (!options_.goes_on || phase_ == Phase::joining) return;
-  const std::string why = "another process has taken its place";
-  if (!coordinates()) return member_lost(peer, why, now, out);
-  coordinator_->on_failed({Failed::What::lost, peer.value, why}, options_.self, now, out);
-}
-
-// False only for another process in a member's place. A node that is no member may be any process.
-bool ClusterMachine::is_member(NodeId node, uint64_t instance) const {
-  return !view_.has(node) || view_.has(node, instance);
-}
-
-// If all members before this node are lost, it is this node's turn to lead.
-void ClusterMachine::follow_lost_leader(Instant now, Outbox& out) {
-  if (coordinates() || phase_ == Phase::joining || !lost_.contains(leader())) return;
-  const Loss& loss = lost_.at(leader());
-  if (loss.never_made && now - loss.since < options_.connect_patience) return;
-  if (options_.keeper == ViewKeeper::leader) {
-    const std::string why =
-        loss.why + "; it kept the membership (set cluster.etcd to survive this)";
-    return report({Failed::What::lost, leader().value, why}, now, out);
-  }
-  std::map<NodeId, std::string> gone;
-  for (size_t seat = 0; seat < view_.parties(); ++seat) {
-    const Member& m = view_.party(seat);
-    if (m.node == options_.self) break;
-    const auto at = lost_.find(m.node);
-    if (at == lost_.end()) return;
-    const Loss& lost = at->second;
-    if (lost.never_made && now - lost.since < options_.connect_patience) return;
-    gone[m.node] = name_of(m.node) + " was lost: " + at->second.why;
-  }
-  // A leaving node that has fallen behind would depose the only ones who may still have the model.
-  if (view_.leaves(options_.self) && agenda_.history().empty()) return left(out);
-  View led = view_;
-  led.begun = led.begun || !agenda_.history().empty();
-  coordinator_.emplace(options_);
-  coordinator_->succeed(led, gone, elapsed(now), now, out);
-}
-
-void ClusterMachine::judge_losses(Instant now, Outbox& out) {
-  if (!options_.goes_on) return;
-  const auto missing = coordinates()    ? coordinator_->first_gone()
-                       : !lost_.empty() ? std::optional(lost_.begin()->first)
-                                        : std::nullopt;
-  if (foreign_ && missing) {
-    return over(
-        {false, name_of(*missing) + " is lost, and the membership store belongs to another run",
-         true},
-        out);
-  }
-  if (!store_lost_ || !missing) {
-    cut_since_.reset();
-  } else if (!cut_since_) {
-    cut_since_ = now;
-    at_cut_ = agenda_;
-    at_cut_->history().resumed_at = elapsed(now);
-  } else {
-    wait_for_store(*missing, now, out);
-    if (phase_ == Phase::over) return;
-  }
-  follow_lost_leader(now, out);
-  std::vector<std::pair<NodeId, std::string>> judged;
-  for (auto& [peer, loss] : lost_) {
-    const Duration patience = loss.never_made ? options_.connect_patience : options_.link_patience;
-    if (loss.reported || now - loss.since < patience) continue;
-    loss.reported = true;
-    judged.emplace_back(peer, loss.why);
-  }
-  for (const auto& [peer, why] : judged) {
-    if (coordinates()) {
-      coordinator_->on_lost(peer, why, now, out);
-    } else if (peer != leader()) {
-      out.send(leader(), Kind::failed, Failed{Failed::What::lost, peer.value, why}.encode());
-    }
-  }
-}
-
-// A new leader may still wait for a link that broke before it led. If another node misses that peer
-// too, the peer must go, and not the node that says so.
-void ClusterMachine::confirm_loss(const Envelope& report, Instant now, Outbox& out) {
-  const auto failed = Failed::decode(report.body);
-  if (!options_.goes_on || !failed || !may_pass(*failed) || !view_.has(report.from)) return;
-  const auto loss = lost_.find(NodeId{failed->subject});
-  if (loss == lost_.end() || std::exchange(loss->second.reported, true)) return;
-  coordinator_->on_lost(loss->first, loss->second.why, now, out);
-}
-
-// Nobody may go on without the store: the missing nodes may be at work behind a cut.
-void ClusterMachine::wait_for_store(NodeId missing, Instant now, Outbox& out) {
-  const Duration waited = now - *cut_since_;
-  if (waited < kUntilStranded) return;
-  const std::string why = name_of(missing) +
-                          " is lost and the membership store has not answered for " +
-                          text_of(now - *store_lost_);
-  if (auto agenda = std::exchange(at_cut_, std::nullopt)) {
-    out.say(coordinates() ? Level::warning : Level::info,
-            why + ": the job pauses, and waits up to " + text_of(options_.patience) +
-                " for the store (cluster.patience_s)");
-    if (phase_ != Phase::running) return;
-    stranded_ = {view_, {}, std::move(*agenda)};
-    for (const Member& m : view_.members) {
-      const bool linked = links_.contains(m.node) && !lost_.contains(m.node);
-      const bool gone = coordinates() && coordinator_->known_to_be_gone(m.node);
-      stranded_->lost.push_back(m.node != options_.self && (gone || !linked));
-    }
-  } else if (waited >= options_.patience || (leave_asked_ && leave_asked_->whole_job)) {
-    over({false, kCutOff + why, false, true}, out);
   }
 }
 
@@ -373,10 +265,16 @@ bool ClusterMachine::is_bound_to_view(Kind kind) {
   }
 }
 
-void ClusterMachine::on_heartbeat(NodeId from, Heartbeat heartbeat, Instant now, Outbox& out) {
+void ClusterMachine::on_heartbeat(NodeId from, Epoch epoch, Heartbeat heartbeat, Instant now,
+                                  Outbox& out) {
   if (auto line = detector_.heard(from, now)) out.say(Level::warning, *line);
-  if (!is_member(from, heartbeat.instance)) return replaced(from, now, out);
-  if (links_.contains(from)) lost_.erase(from);
+  if (tracks_members() && view_.has(from)) take_link_report(from, epoch, heartbeat, now, out);
+  if (heartbeat.roll_call) {
+    Heartbeat answer = next_heartbeat(now);
+    answer.answers = heartbeat.number;
+    out.send(from, Kind::heartbeat, answer.encode());
+  }
+  if (view_.has(from) && !view_.has(from, heartbeat.instance)) return;
   waited_[from] = heartbeat.waited;
   if (heartbeat.reads) {
     reading_.insert(from);
@@ -400,7 +298,6 @@ void ClusterMachine::on_message(const Envelope& message, Instant now, Outbox& ou
   if (is_for_coordinator(message.kind)) {
     const bool asks = message.kind == Kind::join || message.kind == Kind::ask_leave;
     if (coordinates()) {
-      if (message.kind == Kind::failed) confirm_loss(message, now, out);
       coordinator_->on_message(message, now, out);
     } else if (asks && options_.sabotage != ClusterSabotage::deaf_until_it_leads) {
       asks_.insert_or_assign({message.from, message.kind}, message);
@@ -411,7 +308,7 @@ void ClusterMachine::on_message(const Envelope& message, Instant now, Outbox& ou
   if (message.kind == Kind::heartbeat) {
     auto heartbeat = Heartbeat::decode(message.body);
     understood = heartbeat.has_value();
-    if (understood) on_heartbeat(message.from, std::move(*heartbeat), now, out);
+    if (understood) on_heartbeat(message.from, message.epoch, std::move(*heartbeat), now, out);
   } else if (message.kind == Kind::blocks_done) {
     const auto done = BlocksDone::decode(message.body);
     understood = done.has_value();

@@ -12,7 +12,8 @@
 //
 // If the job survives lost nodes (ClusterOptions::goes_on), a later view leaves out lost nodes and
 // takes in new ones: the machine tells Parting, and after Parted it begins again with ViewChanged.
-// Otherwise a broken connection ends the job once there is a view; before that, it is made again.
+// A roll call decides which nodes count as lost (roll_call.h). In a job that does not survive lost
+// nodes, a broken connection ends the job once there is a view; before that, it is made again.
 //
 // The leader decides why a job ends. Other nodes report to it what they see and wait a moment for
 // its word. A node ends by itself only if the leader is lost and no member can take over. With a
@@ -30,13 +31,16 @@
 #include "hemiola/cluster/calls.h"
 #include "hemiola/cluster/coordinator.h"
 #include "hemiola/cluster/failure_detector.h"
+#include "hemiola/cluster/member_links.h"
 #include "hemiola/cluster/messages.h"
 #include "hemiola/cluster/options.h"
+#include "hemiola/cluster/roll_call.h"
 #include "hemiola/core/machine.h"
 
 namespace hemiola {
 
-// Members are lost while the membership store is away, so the job stands still.
+// Members are lost and cannot be removed, because the membership store is away or fewer than half of
+// the members can be reached. So the job stands still.
 struct Stranded {
   View view;               // under which the workers run
   std::vector<bool> lost;  // by rank
@@ -83,13 +87,6 @@ class ClusterMachine : public Machine {
     size_t at = 0;
     std::vector<uint32_t> blocks;
   };
-  // A member without a link to this node: since when, and why.
-  struct Loss {
-    Instant since;
-    std::string why;
-    bool never_made = false;  // no link was ever made
-    bool reported = false;
-  };
   // What this node reported to the leader. It ends with this reason if no answer comes in time.
   struct Report {
     Failed failed;
@@ -98,7 +95,7 @@ class ClusterMachine : public Machine {
 
   void on_timer(uint64_t tag, Instant now, Outbox& out);
   void on_message(const Envelope& message, Instant now, Outbox& out);
-  void on_heartbeat(NodeId from, Heartbeat heartbeat, Instant now, Outbox& out);
+  void on_heartbeat(NodeId from, Epoch epoch, Heartbeat heartbeat, Instant now, Outbox& out);
   void hear_asks(Instant now, Outbox& out);
   void on_call(ClusterCall& call, Instant now, Outbox& out);
   void on_up(NodeId peer, Instant now, Outbox& out);
@@ -110,6 +107,7 @@ class ClusterMachine : public Machine {
   void begin(Instant now, Outbox& out);
   void come_in(NodeId leader, const std::string& address, Instant now, Outbox& out);
   void tick(Instant now, Outbox& out);
+  Heartbeat next_heartbeat(Instant now);
   void beat(Instant now, Outbox& out);
   void judge_silences(Instant now, Outbox& out);
   void say_waits(Instant now, Outbox& out);
@@ -128,13 +126,18 @@ class ClusterMachine : public Machine {
   void begin_anew(Instant now, Outbox& out);
   void keep_again(Epoch kept, Outbox& out);
   bool is_of_this_job(const View& view) const;
-  void member_lost(NodeId peer, const std::string& why, Instant now, Outbox& out);
-  void replaced(NodeId peer, Instant now, Outbox& out);
-  bool is_member(NodeId node, uint64_t instance) const;
-  void follow_lost_leader(Instant now, Outbox& out);
-  void confirm_loss(const Envelope& report, Instant now, Outbox& out);
-  void judge_losses(Instant now, Outbox& out);
-  void wait_for_store(NodeId missing, Instant now, Outbox& out);
+
+  bool tracks_members() const;
+  void member_lost(NodeId peer, MemberLinks::Cause cause, const std::string& why, Instant now,
+                   Outbox& out);
+  void take_link_report(NodeId from, Epoch epoch, Heartbeat& heartbeat, Instant now, Outbox& out);
+  void review_links(Instant now, Outbox& out);
+  bool is_most_senior(const std::set<NodeId>& without) const;
+  void end_roll_call(Instant now, Outbox& out);
+  void act_on_roll_call(const Survivors& survivors, const LinkReport& own, Instant now, Outbox& out);
+  std::string why_removed(NodeId node, const LinkReport& own) const;
+  std::string why_blocked(Instant now) const;
+  void wait_while_blocked(Instant now, Outbox& out);
 
   void tell_done(uint32_t pass, std::vector<BlockDone>& done, Outbox& out);
   void on_next_block(NextBlock& call, Instant now, Outbox& out);
@@ -158,6 +161,10 @@ class ClusterMachine : public Machine {
   const ClusterOptions options_;
   std::optional<Coordinator> coordinator_;  // on the leader, or on a node that wants to take over
   FailureDetector detector_;
+  MemberLinks members_;                // only in a job that survives lost nodes
+  std::set<NodeId> failed_links_;      // as this node's heartbeats last reported them
+  std::optional<RollCall> roll_call_;  // while links have failed and this node has to act on that
+  std::string no_quorum_;              // why its last result lacked a quorum; empty: it did not
   Phase phase_ = Phase::idle;
 
   View view_;
@@ -166,13 +173,12 @@ class ClusterMachine : public Machine {
   std::string leader_address_;                        // and its address
   std::vector<Envelope> early_;                       // of later views
   std::map<std::pair<NodeId, Kind>, Envelope> asks_;  // kept until this node leads
-  std::map<NodeId, Loss> lost_;                       // members without a link
   bool heard_of_view_ = false;              // while joining: the membership store had a view,
   std::optional<Instant> forgotten_since_;  // and has had none since then
   std::optional<Instant> store_lost_;       // since when the membership store does not answer
   bool foreign_ = false;                    // the membership store has a view of another run
   Epoch told_again_;                        // of the view that this node last stored again
-  std::optional<Instant> cut_since_;        // since when members are missing as well
+  std::optional<Instant> cut_since_;        // since when lost members cannot be removed
   bool workers_run_ = false;                // from JobStarted to Parted
   bool connected_ = false;                  // Connected was told for this view
   uint32_t state_ready_ = 0;                // machines that told StateReady for this view

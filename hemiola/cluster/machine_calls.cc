@@ -209,13 +209,12 @@ void ClusterMachine::report(Failed failed, Instant now, Outbox& out) {
   }
   if (coordinates()) return coordinator_->on_failed(failed, options_.self, now, out);
   const bool about_coordinator = !failed.of_worker() && failed.subject == leader().value;
-  if (options_.goes_on && !coordinates() && failed.what == Failed::What::silent) {
-    return member_lost(NodeId{failed.subject}, failed.text, now, out);
-  }
   const bool own_cause = report_ && report_->failed.of_worker();
   if (about_coordinator || !links_.contains(leader())) {
-    // If the leader was only stopped, it finds this when it wakes.
-    if (links_.contains(leader())) out.send(leader(), Kind::failed, failed.encode());
+    // If the leader was only stopped, it finds this when it wakes. In a job that survives lost
+    // nodes, the last heartbeat has told it.
+    const bool tells = links_.contains(leader()) && !(options_.goes_on && may_pass(failed));
+    if (tells) out.send(leader(), Kind::failed, failed.encode());
     return over(end_after(own_cause ? report_->failed : failed, others_go_on()), out);
   }
   if (report_) return;

@@ -120,15 +120,10 @@ void ClusterMachine::adopt(View view, Instant now, Outbox& out) {
     detector_.forget(node);
     out.hangups.push_back(node);
   }
-  std::map<NodeId, Loss> unlinked;
-  for (size_t i = 0; i < view.parties(); ++i) {
-    const Member& m = view.party(i);
-    if (m.node == options_.self || links_.contains(m.node)) continue;
-    const auto before = lost_.find(m.node);
-    const bool known = before != lost_.end() && is_member(m.node, m.instance);
-    unlinked[m.node] = {now, known ? before->second.why : "no connection was made", !known};
-  }
-  lost_ = std::move(unlinked);
+  if (options_.goes_on) members_.change_view(view_, view, links_, now);
+  failed_links_.clear();
+  roll_call_.reset();
+  no_quorum_.clear();
   view_ = std::move(view);
   // What others began before the first leader died is begun anew.
   if (!view_.begun) {
@@ -157,6 +152,7 @@ void ClusterMachine::adopt(View view, Instant now, Outbox& out) {
   for (Envelope& message : std::exchange(early_, {})) on_message(message, now, out);
   if (leave_asked_) ask_leave(out);
   become_ready(out);
+  review_links(now, out);
 }
 
 void ClusterMachine::become_ready(Outbox& out) {
@@ -180,7 +176,7 @@ void ClusterMachine::start(const Start& start, Outbox& out) {
   if (leaves && !start.needs_leavers) return left(out);
   for (; !start.needs_leavers && !view_.leaving.empty(); view_.leaving.pop_back()) {
     const NodeId node = view_.leaving.back().node;
-    lost_.erase(node), dials_.erase(node), detector_.forget(node);
+    members_.forget(node), dials_.erase(node), detector_.forget(node);
   }
   if (std::exchange(phase_, Phase::running) == Phase::running) return;
   in_hand_.clear();
@@ -206,7 +202,6 @@ void ClusterMachine::on_stored(const View& view, Instant now, Outbox& out) {
     foreign_ = !ours && view.epoch < view_.epoch;
     if (ours && view.epoch < view_.epoch) keep_again(view.epoch, out);
     on_view(view, now, out);
-    if (phase_ != Phase::over) follow_lost_leader(now, out);
     return;
   }
   if (view.epoch == Epoch{0} || view.over()) {
@@ -239,7 +234,7 @@ void ClusterMachine::keep_again(Epoch kept, Outbox& out) {
   View again = next_ ? *next_ : view_;
   const NodeId first = again.members[0].node;
   const bool leads = first == options_.self;
-  if (!leads && !coordinates() && !lost_.contains(first)) return;
+  if (!leads && !coordinates() && !members_.loss_of(first)) return;
   out.say(leads ? Level::warning : Level::debug,
           "the membership store has lost the view: storing it again");
   told_again_ =

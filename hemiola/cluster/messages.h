@@ -55,6 +55,25 @@ struct Ready {
 };
 using Start = Ready;
 
+// How well one node hears another, from best to worst.
+enum class Reception : uint16_t {
+  good,
+  connecting,  // the two have only just met in a membership, and have no connection yet
+  overdue,     // some heartbeats are missing
+  failed       // the connection broke, could not be made, or has been silent for too long
+};
+
+// What a node knows about its link to another member.
+struct LinkState {
+  NodeId peer;
+  Reception inbound = Reception::good;   // how this node hears the peer
+  Reception outbound = Reception::good;  // how the peer last said that it hears this node
+
+  Reception worst() const { return inbound > outbound ? inbound : outbound; }
+};
+// A node's links that are not good in both directions; usually none.
+using LinkReport = std::vector<LinkState>;
+
 // On every link. The leader's also tell how long the job has run, and whom workers wait for.
 struct Heartbeat {
   uint64_t number = 0;
@@ -66,6 +85,9 @@ struct Heartbeat {
   bool winds_up = false;  // the job is to end: nobody gets another block
   bool reads = false;     // the sender still reads its data
   Duration waited;        // by a worker of the sender for others, in all
+  LinkReport links;
+  bool roll_call = false;  // asks the receiver for a heartbeat at once (roll_call.h)
+  uint64_t answers = 0;    // the number of the heartbeat that asked for this one; 0: none did
 
   Bytes encode() const;
   static std::optional<Heartbeat> decode(const Bytes& body);

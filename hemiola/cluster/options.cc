@@ -66,7 +66,8 @@ void declare(Settings& s, ClusterOptions& o) {
       .from(0.1, 1e6)
       .unit("s");
   s.add("cluster.patience_s", o.patience,
-        "how long a job that cannot go on waits for the membership store, or for room on a disk")
+        "how long a job that cannot go on waits for the membership store, for half of its nodes, "
+        "or for room on a disk")
       .from(0, 1e6)
       .unit("s");
   s.add("cluster.on_silence", o.on_silence, {{"wait", OnSilence::wait}, {"end", OnSilence::end}},

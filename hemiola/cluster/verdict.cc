@@ -4,11 +4,10 @@
 
 namespace hemiola {
 
-Verdict judge_failure(const Failed& failed, NodeId from, NodeId judge, const View& view) {
+Verdict judge_failure(const Failed& failed, NodeId from, NodeId judge) {
   const NodeId node{failed.subject};
   const std::string subject = name_of(node);
   const std::string witness = from == judge ? "" : " (seen by " + name_of(from) + ")";
-  const NodeId later = from != judge && view.rank_of(from) > view.rank_of(node) ? from : node;
   switch (failed.what) {
     case Failed::What::worker:
     case Failed::What::alone: {
@@ -19,11 +18,11 @@ Verdict judge_failure(const Failed& failed, NodeId from, NodeId judge, const Vie
               alone ? std::optional(from) : std::nullopt};
     }
     case Failed::What::lost:
-      return {subject + " was lost: " + failed.text + witness, later};
+      return {subject + " was lost: " + failed.text + witness};
     case Failed::What::silent:
-      return {failed.text + witness, later};
+      return {failed.text + witness};
     case Failed::What::unreachable:
-      return {name_of(from) + " cannot reach " + subject + " " + failed.text, later};
+      return {name_of(from) + " cannot reach " + subject + " " + failed.text};
     case Failed::What::nonsense:
       return {subject + " sent " + failed.text + witness};
   }

@@ -19,15 +19,15 @@ inline constexpr const char* kNobodyKnows = "all nodes that had the trained mode
 inline constexpr const char* kCutOff = "this side is cut off: ";
 
 // Without `gone` the failure ends the job. Otherwise the job may continue without that node, if it
-// survives lost nodes (options.h).
+// survives lost nodes (options.h). In such a job failed links are not judged here, but by a roll
+// call (roll_call.h).
 struct Verdict {
   std::string reason;
   std::optional<NodeId> gone = std::nullopt;
 };
 
-// `from` reports `failed`; `judge` is the node that decides, and needs no witness. If two nodes
-// have no connection, the one that joined later goes.
-Verdict judge_failure(const Failed& failed, NodeId from, NodeId judge, const View& view = {});
+// `from` reports `failed`; `judge` is the node that decides, and needs no witness.
+Verdict judge_failure(const Failed& failed, NodeId from, NodeId judge);
 
 // Machines or links have failed, not the job: it may succeed when it is started again.
 bool may_pass(const Failed& failed);

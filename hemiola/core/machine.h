@@ -57,6 +57,9 @@ struct PeerLost {
   NodeId peer;
   std::string why;
   bool final = false;  // the peer refused this node: do not dial again
+  // The other end closed or reset the connection, as its kernel does when the process ends. A
+  // connection that timed out says nothing about the process.
+  bool closed = false;
 };
 
 // All workers of this node have ended, as Parting asked.

@@ -12,13 +12,7 @@ namespace hemiola::net {
 namespace {
 
 constexpr size_t kParts = 64;
-
-std::string closed_text() { return "it closed the connection"; }
-
-std::string lost_text(int error) {
-  if (error == ECONNRESET || error == EPIPE) return "the connection was reset";
-  return "the connection failed: " + system_text(error);
-}
+constexpr const char* kClosed = "it closed the connection";
 
 }  // namespace
 
@@ -50,7 +44,7 @@ void Link::flush_plain() {
       blocked_ = true;
       return;
     } else if (errno != EINTR) {
-      return fail(lost_text(errno));
+      return fail_with_error(errno);
     }
   }
 }
@@ -66,7 +60,7 @@ bool Link::flush_records() {
       blocked_ = true;
       return false;
     } else if (errno != EINTR) {
-      fail(lost_text(errno));
+      fail_with_error(errno);
       return false;
     }
   }
@@ -85,7 +79,7 @@ void Link::flush_tls() {
     size_t taken = 0;
     const auto* data = static_cast<const std::byte*>(first.iov_base);
     if (tls_->write({data, first.iov_len}, taken) == TlsSession::Status::broken) {
-      return fail(tls_->error().empty() ? closed_text() : tls_->error());
+      return fail_in_tls();
     }
     queue_.sent(taken);
     if (tls_->outgoing().size() >= SendQueue::kChunkBytes && !flush_records()) return;
@@ -121,11 +115,11 @@ bool Link::receive_plain(bool to_the_end, const std::function<void(Envelope&&)>&
       total += static_cast<size_t>(got);
       if (total >= kTurnBytes) return true;
     } else if (got == 0) {
-      fail(closed_text());
+      fail_by_peer(kClosed);
     } else if (errno == EAGAIN) {
       return false;
     } else if (errno != EINTR) {
-      fail(lost_text(errno));
+      fail_with_error(errno);
     }
   }
   return false;
@@ -136,8 +130,8 @@ bool Link::receive_tls(const std::function<void(Envelope&&)>& sink) {
     const auto room = tls_->incoming_space();
     const ssize_t got = room.empty() ? 0 : ::recv(fd_, room.data(), room.size(), 0);
     const bool dry = got < 0 && errno == EAGAIN;
-    if (got == 0 && !room.empty()) return fail(closed_text()), false;
-    if (got < 0 && !dry && errno != EINTR) return fail(lost_text(errno)), false;
+    if (got == 0 && !room.empty()) return fail_by_peer(kClosed), false;
+    if (got < 0 && !dry && errno != EINTR) return fail_with_error(errno), false;
     if (got > 0) tls_->received(static_cast<size_t>(got));
     if (!tls_->ready()) {
       flush();
@@ -152,7 +146,7 @@ bool Link::receive_tls(const std::function<void(Envelope&&)>& sink) {
       status = tls_->read(space[0], given);
       if (given > 0) parse(given, sink);
       if (status == TlsSession::Status::broken) {
-        fail(tls_->error().empty() ? closed_text() : tls_->error());
+        fail_in_tls();
       }
       if (!broken_.empty()) return false;
       total += given;
@@ -162,6 +156,18 @@ bool Link::receive_tls(const std::function<void(Envelope&&)>& sink) {
   }
   return false;
 }
+
+void Link::fail_by_peer(std::string why) {
+  if (broken_.empty()) closed_by_peer_ = true;
+  fail(std::move(why));
+}
+
+void Link::fail_with_error(int error) {
+  if (error == ECONNRESET || error == EPIPE) return fail_by_peer("the connection was reset");
+  fail("the connection failed: " + system_text(error));
+}
+
+void Link::fail_in_tls() { tls_->error().empty() ? fail_by_peer(kClosed) : fail(tls_->error()); }
 
 void Link::end_sending() { ::shutdown(fd_, SHUT_WR); }
 

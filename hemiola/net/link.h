@@ -36,6 +36,8 @@ class Link {
 
   // Why the link cannot be used any more; empty while it works.
   const std::string& broken() const { return broken_; }
+  // The link is broken because the other end closed or reset the connection.
+  bool closed_by_peer() const { return closed_by_peer_; }
   void fail(std::string why) {
     if (broken_.empty()) broken_ = std::move(why);
   }
@@ -52,6 +54,9 @@ class Link {
   void flush_plain();
   void flush_tls();
   bool flush_records();
+  void fail_by_peer(std::string why);
+  void fail_with_error(int error);
+  void fail_in_tls();
 
   int fd_;
   NodeId self_;
@@ -59,6 +64,7 @@ class Link {
   SendQueue queue_;
   std::unique_ptr<TlsSession> tls_;
   bool blocked_ = false;
+  bool closed_by_peer_ = false;
   std::string broken_;
 };
 

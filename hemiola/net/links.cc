@@ -182,7 +182,8 @@ void Links::end_dial(NodeId to, const std::string& why, bool final) {
   Peer& peer = peers_[to.value];
   if (!peer.dialling) return;
   peer.dialling = false;
-  lost(to, final ? why : node_text(to) + " at " + peer.address + " cannot be used: " + why, final);
+  lost(
+      {to, final ? why : node_text(to) + " at " + peer.address + " cannot be used: " + why, final});
 }
 
 void Links::connected(Connection& connection) {
@@ -258,7 +259,7 @@ void Links::commit(Connection& connection, Instant now) {
 void Links::up(Connection& connection, Instant) {
   const NodeId node = connection.handshake.peer();
   Peer& peer = peers_[node.value];
-  if (peer.grace) lost(node, peer.grace_why);
+  if (peer.grace) lost({.peer = node, .why = peer.grace_why, .closed = true});
   peer.up = true;
   peer.dialling = false;
   backlog_ -= peer.waiting_bytes;
@@ -423,7 +424,11 @@ void Links::bury(Connection& connection, Instant now) {
   if (connection.link && peer.up && !peer.connection) {
     peer.up = false;
     peer.lost_before = true;
-    if (connection.goodbye.empty()) return lost(node, node_text(node) + ": " + connection.why);
+    if (connection.goodbye.empty()) {
+      return lost({.peer = node,
+                   .why = node_text(node) + ": " + connection.why,
+                   .closed = connection.link->closed_by_peer()});
+    }
     // The peer's job is over. Ours should hear so within kGrace; if not, the peer counts as lost.
     peer.grace = now + kGrace;
     peer.grace_why = node_text(node) + " left: " + connection.goodbye;
@@ -441,13 +446,13 @@ void Links::stranger_failed(const Connection& connection) {
   sink_.say(level, "refused a connection from " + connection.where + ": " + connection.why);
 }
 
-void Links::lost(NodeId node, std::string why, bool final) {
-  Peer& peer = peers_[node.value];
+void Links::lost(PeerLost loss) {
+  Peer& peer = peers_[loss.peer.value];
   peer.grace.reset();
   backlog_ -= peer.waiting_bytes;
   peer.waiting_bytes = 0;
   peer.waiting.clear();
-  sink_.peer_lost(node, std::move(why), final);
+  sink_.peer_lost(std::move(loss));
 }
 
 void Links::tick(Instant now) {
@@ -466,7 +471,8 @@ void Links::tick(Instant now) {
   for (uint32_t i = 0; i < peers_.size(); ++i) {
     Peer& peer = peers_[i];
     const NodeId node{i};
-    if (peer.grace && *peer.grace <= now) lost(node, peer.grace_why);
+    if (peer.grace && *peer.grace <= now)
+      lost({.peer = node, .why = peer.grace_why, .closed = true});
     if (peer.grace) want_tick(*peer.grace);
     if (!peer.dialling || peer.connection) continue;
     if (peer.deadline <= now) {

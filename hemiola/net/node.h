@@ -107,7 +107,7 @@ class Node final : private LinkSink {
   // LinkSink
   void message(Envelope&& envelope) override;
   void peer_up(NodeId peer, bool again) override;
-  void peer_lost(NodeId peer, std::string why, bool final) override;
+  void peer_lost(PeerLost loss) override;
   void say(Level level, std::string text) override;
 
   // With the baton:

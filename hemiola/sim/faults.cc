@@ -84,6 +84,7 @@ std::string to_string(const Fault& fault) {
   } else {
     add(" for %.6f s", fault.span.seconds());
   }
+  if (fault.reset) add(" with resets");
   if (fault.kind == Fault::Kind::clog) add(" by %.6f s", fault.extra.seconds());
   if (fault.kind == Fault::Kind::slow) add(" by a factor of %g", fault.factor);
   return text;

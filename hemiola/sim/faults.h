@@ -31,8 +31,9 @@ struct Fault {
   NodeId a;    // the node, or the sending end of a link
   NodeId b;    // the other end
   Duration span{};
-  Duration extra{};   // clog: added to the latency
-  double factor = 1;  // slow: work takes this many times as long
+  Duration extra{};    // clog: added to the latency
+  double factor = 1;   // slow: work takes this many times as long
+  bool reset = false;  // drop_link: to each end it looks as if the other had closed the connection
 };
 
 // Breaks the connection and loses the messages in flight, in both directions. Both ends get

@@ -137,6 +137,7 @@ class World {
     What what{};
     bool admitted = false;  // message: has passed the receiver's card
     bool again = false;     // peer_up
+    bool closed = false;    // peer_lost: as in PeerLost
     Kind kind{};
     NodeId node;  // the node that gets the event
     NodeId peer;
@@ -225,9 +226,9 @@ class World {
   void dial(NodeId from, NodeId to, Instant at);
   void connect(const Record& record);
   void peer_up(uint32_t slot);
-  void lose(NodeId at_end, NodeId peer, const char* why, Instant at);
+  void lose(NodeId at_end, NodeId peer, const char* why, Instant at, bool closed = false);
   void apply(const Fault& fault);
-  void drop_connection(NodeId a, NodeId b, Instant down_until);
+  void drop_connection(NodeId a, NodeId b, Instant down_until, bool reset);
   void half_open(NodeId a, NodeId b, Instant end);
   void end_half(const Record& record);
   void lose_what_is_underway(Link& link);

@@ -153,12 +153,16 @@ void World::peer_up(uint32_t slot) {
 }
 
 // PeerLost for an end that notices the loss itself, not through the link.
-void World::lose(NodeId at_end, NodeId peer, const char* why, Instant at) {
-  push(at + network_->up_to(options_.network.notice),
-       {.what = What::peer_lost, .admitted = true, .node = at_end, .peer = peer, .why = why});
+void World::lose(NodeId at_end, NodeId peer, const char* why, Instant at, bool closed) {
+  push(at + network_->up_to(options_.network.notice), {.what = What::peer_lost,
+                                                       .admitted = true,
+                                                       .closed = closed,
+                                                       .node = at_end,
+                                                       .peer = peer,
+                                                       .why = why});
 }
 
-void World::drop_connection(NodeId a, NodeId b, Instant down_until) {
+void World::drop_connection(NodeId a, NodeId b, Instant down_until, bool reset) {
   if (a == b || gone(a) || gone(b)) return;
   Link& there = network_->link(a, b);
   Link& back = network_->link(b, a);
@@ -166,8 +170,8 @@ void World::drop_connection(NodeId a, NodeId b, Instant down_until) {
   there.down_until = back.down_until = down_until;
   const bool wanted = there.open || back.open || there.connecting || back.connecting;
   const bool for_ever = down_until == kForever;
-  if (there.open || (there.dialled && for_ever)) lose(a, b, "connection lost", now_);
-  if (back.open || (back.dialled && for_ever)) lose(b, a, "connection lost", now_);
+  if (there.open || (there.dialled && for_ever)) lose(a, b, "connection lost", now_, reset);
+  if (back.open || (back.dialled && for_ever)) lose(b, a, "connection lost", now_, reset);
   lose_what_is_underway(there);
   lose_what_is_underway(back);
   if (!wanted || for_ever) return;
@@ -217,7 +221,7 @@ void World::apply(const Fault& fault) {
   const Instant end = until(now_, fault.span);
   switch (fault.kind) {
     case Fault::Kind::drop_link:
-      return drop_connection(fault.a, fault.b, end);
+      return drop_connection(fault.a, fault.b, end, fault.reset);
     case Fault::Kind::cut_one_way:
       return cut(fault.a, fault.b, end);
     case Fault::Kind::half_open:
@@ -364,6 +368,7 @@ void World::close(NodeId id, NodeId peer, Duration later, const char* why) {
   const Instant at = now_ + later + network_->delay(out, now_);
   out.last_arrival = std::max(at.ns, out.last_arrival + 1);
   push(Instant{out.last_arrival}, {.what = What::peer_lost,
+                                   .closed = true,
                                    .node = peer,
                                    .peer = id,
                                    .number = out.generation,

@@ -86,7 +86,7 @@ Event World::event_of(Record& record) {
     case What::leave_asked:
       return LeaveAsked{};
     default:
-      return PeerLost{record.peer, record.why};
+      return PeerLost{.peer = record.peer, .why = record.why, .closed = record.closed};
   }
 }
 

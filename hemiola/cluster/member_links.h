@@ -1,0 +1,75 @@
+// What one node knows about its links to the other members.
+//
+// A link can fail in one direction only, and the end that still hears cannot notice that by itself.
+// So every heartbeat carries the sender's LinkReport, and this class combines the node's own
+// observations with what each peer last said. It only keeps records; roll_call.h acts on them.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+
+#include "hemiola/cluster/failure_detector.h"
+#include "hemiola/cluster/messages.h"
+#include "hemiola/cluster/options.h"
+
+namespace hemiola {
+
+// How the report rates the link to `peer`. Links that it does not list are good.
+LinkState state_in(const LinkReport& report, NodeId peer);
+
+class MemberLinks {
+ public:
+  // Why this node does not hear a member, from the weakest evidence of its end to the strongest.
+  enum class Cause : uint8_t {
+    never_connected,
+    silent,
+    broken,   // the connection timed out or failed at this end
+    closed,   // by the other end: its process has ended, unless a firewall forged that
+    replaced  // another process answers in its place, so it has certainly ended
+  };
+  struct Loss {
+    Cause cause{};
+    std::string why;  // for people
+    Instant since;
+  };
+
+  // Both arguments must outlive this.
+  MemberLinks(const ClusterOptions& options, const FailureDetector& detector)
+      : options_(options), detector_(detector) {}
+
+  // Keeps what is known of members that are still without a connection, and forgets all else.
+  // `connected`: the peers to which this node has a connection.
+  void change_view(const View& from, const View& to, const std::set<NodeId>& connected,
+                   Instant now);
+  void forget(NodeId member);
+
+  // Records the loss, unless stronger evidence is known already.
+  void lose(NodeId member, Cause cause, const std::string& why, Instant now);
+  // A connection was made. If it replaces a lost one, only a heartbeat shows who is behind it.
+  void connected(NodeId member);
+  // The member is heard under the same membership as ours. True if it counted as lost until now.
+  bool restore(NodeId member) { return losses_.erase(member) > 0; }
+  void take_report(NodeId member, LinkReport report);
+
+  // nullptr: this node hears the member.
+  const Loss* loss_of(NodeId member) const;
+  std::optional<NodeId> first_lost() const;
+  // True if neither this node nor any peer has anything to report, apart from overdue heartbeats.
+  bool all_good() const { return losses_.empty() && reports_.empty(); }
+  // This node's own report.
+  LinkReport report(const View& view, Instant now) const;
+  // The latest reports of the peers; empty ones are left out.
+  const std::map<NodeId, LinkReport>& peer_reports() const { return reports_; }
+
+ private:
+  Reception inbound(NodeId member, Instant now) const;
+
+  const ClusterOptions& options_;
+  const FailureDetector& detector_;
+  std::map<NodeId, Loss> losses_;
+  std::map<NodeId, LinkReport> reports_;
+};
+
+}  // namespace hemiola

@@ -1,0 +1,53 @@
+#include "hemiola/cluster/member_links.h"
+
+#include <gtest/gtest.h>
+
+namespace hemiola {
+namespace {
+
+// Node 0 of three, with a connection to node 1 only.
+class MemberLinksTest : public testing::Test {
+ protected:
+  using Cause = MemberLinks::Cause;
+
+  MemberLinksTest() {
+    for (uint32_t n = 0; n < 3; ++n) view_.members.push_back({NodeId{n}, "", 1, WorkerId{n}, n});
+    links_.change_view({}, view_, {NodeId{1}}, Instant{});
+    detector_.watch(NodeId{1}, Instant{});
+  }
+  LinkState link(uint32_t peer, Duration after = {}) const {
+    return state_in(links_.report(view_, Instant{} + after), NodeId{peer});
+  }
+
+  ClusterOptions options_;
+  FailureDetector detector_{options_};
+  MemberLinks links_{options_, detector_};
+  View view_{Epoch{1}, {}};
+};
+
+TEST_F(MemberLinksTest, Links_get_worse_with_time) {
+  EXPECT_EQ(link(1).inbound, Reception::good);
+  EXPECT_EQ(link(1, seconds(1)).inbound, Reception::overdue);
+  EXPECT_EQ(link(2, seconds(9)).inbound, Reception::connecting);
+  EXPECT_EQ(link(2, seconds(10)).inbound, Reception::failed);
+}
+
+TEST_F(MemberLinksTest, A_peer_that_does_not_hear_this_node_says_so_and_no_echo_keeps_it_alive) {
+  links_.take_report(NodeId{1}, {{NodeId{0}, Reception::failed}});
+  EXPECT_EQ(link(1).outbound, Reception::failed);
+  links_.take_report(NodeId{1}, {{NodeId{0}, Reception::good, Reception::failed}});
+  EXPECT_EQ(link(1).worst(), Reception::good);
+}
+
+TEST_F(MemberLinksTest, A_new_connection_does_not_end_a_loss_and_a_new_view_keeps_its_cause) {
+  links_.lose(NodeId{1}, Cause::closed, "closed", {});
+  links_.lose(NodeId{1}, Cause::silent, "silent", {});
+  links_.connected(NodeId{1});
+  links_.change_view(view_, view_, {}, {});
+  EXPECT_EQ(links_.loss_of(NodeId{1})->cause, Cause::closed);
+  EXPECT_TRUE(links_.restore(NodeId{1}));
+  EXPECT_EQ(link(1).inbound, Reception::good);
+}
+
+}  // namespace
+}  // namespace hemiola

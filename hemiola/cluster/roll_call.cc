@@ -1,0 +1,105 @@
+#include "hemiola/cluster/roll_call.h"
+
+#include <algorithm>
+
+namespace hemiola {
+namespace {
+
+using Cause = MemberLinks::Cause;
+
+// Long enough for a majority to notice the silence of this side and to store its own proposal.
+constexpr Duration kMinorityWait = seconds(3);
+
+bool was_lost_by(const MemberLinks& links, NodeId member, Cause cause) {
+  const MemberLinks::Loss* loss = links.loss_of(member);
+  return loss && loss->cause == cause;
+}
+
+}  // namespace
+
+void RollCall::begin_round(uint64_t heartbeat, bool recovered, Instant now) {
+  first_heartbeat_ = heartbeat;
+  answered_.clear();
+  if (!recovered) return;
+  recovering_ = true;
+  changed_ = now;
+}
+
+void RollCall::take_answer(NodeId from, uint64_t heartbeat) {
+  if (heartbeat >= first_heartbeat_) answered_.insert(from);
+}
+
+std::optional<Survivors> RollCall::decide(const LinkReport& own, bool has_state, Instant now) {
+  const auto known = gather(own, has_state);
+  if (!known) return std::nullopt;
+  note_failed_links(*known, now);
+  Survivors survivors = choose_survivors(view_, *known);
+  if (options_.sabotage == ClusterSabotage::ignores_quorum) survivors.voters = 0;
+  if (now - changed_ < time_to_wait(survivors, own)) return std::nullopt;
+  return survivors;
+}
+
+// Nothing while some member has neither answered nor failed.
+std::optional<Connectivity> RollCall::gather(const LinkReport& own, bool has_state) const {
+  const bool leader_stores_view = options_.keeper == ViewKeeper::leader;
+  Connectivity known{.self = options_.self, .self_must_stay = leader_stores_view};
+  known.reports[options_.self] = own;
+  for (size_t i = 0; i < view_.parties(); ++i) {
+    const NodeId peer = view_.party(i).node;
+    if (peer == options_.self) continue;
+    const LinkState link = state_in(own, peer);
+    if (link.worst() != Reception::failed) {
+      if (!answered_.contains(peer)) return std::nullopt;
+      const auto said = links_.peer_reports().find(peer);
+      known.reports[peer] = said == links_.peer_reports().end() ? LinkReport{} : said->second;
+      continue;
+    }
+    // Without a membership store, a node that loses the leader ends. Then the leader was cut off.
+    const bool gave_up = leader_stores_view && link.outbound == Reception::failed;
+    // A node that crashes before it has connected closes no connection. It has not trained with
+    // this node, so it holds nothing that this node lacks.
+    const bool never_came = has_state && was_lost_by(links_, peer, Cause::never_connected);
+    if (was_lost_by(links_, peer, Cause::replaced) || never_came ||
+        (was_lost_by(links_, peer, Cause::closed) && !gave_up)) {
+      known.ended.insert(peer);
+    }
+  }
+  return known;
+}
+
+void RollCall::note_failed_links(const Connectivity& known, Instant now) {
+  for (const auto& [node, report] : known.reports) {
+    for (const LinkState& link : report) {
+      if (link.worst() != Reception::failed) continue;
+      if (seen_.insert(std::minmax(node, link.peer)).second) changed_ = now;
+    }
+  }
+}
+
+Duration RollCall::time_to_wait(const Survivors& survivors, const LinkReport& own) const {
+  const size_t not_replaced = std::ranges::count_if(view_.members, [&](const Member& m) {
+    return !was_lost_by(links_, m.node, Cause::replaced);
+  });
+  const bool others_could_propose =
+      options_.keeper == ViewKeeper::store && options_.sabotage != ClusterSabotage::ignores_quorum;
+  if (others_could_propose && survivors.has_quorum() && 2 * survivors.members < not_replaced) {
+    return kMinorityWait;
+  }
+  const bool seen_here = std::ranges::all_of(survivors.removed, [&](NodeId node) {
+    return state_in(own, node).inbound == Reception::failed;
+  });
+  const bool clear = survivors.all_unreachable && seen_here && !recovering_;
+  return clear ? Duration{} : options_.link_patience;
+}
+
+bool is_in_minority(const View& view, const MemberLinks& links, const LinkReport& own) {
+  size_t reachable = 0, running = 0;
+  for (const Member& m : view.members) {
+    const MemberLinks::Loss* loss = links.loss_of(m.node);
+    if (state_in(own, m.node).worst() != Reception::failed) ++reachable;
+    if (!loss || (loss->cause != Cause::never_connected && loss->cause < Cause::closed)) ++running;
+  }
+  return 2 * reachable < running;
+}
+
+}  // namespace hemiola

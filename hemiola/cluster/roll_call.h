@@ -1,0 +1,59 @@
+// Decides when nodes are removed from the membership after links have failed.
+//
+// A node that misses its peers cannot tell whether they have failed or it is cut off itself. So the
+// most senior node that it can still reach (usually the leader) first holds a roll call: its
+// heartbeats ask for an immediate answer, and each answer shows that the link works in both
+// directions and carries the peer's LinkReport. When every member has answered or counts as failed,
+// choose_survivors() picks the next membership. After a crash this takes one round trip.
+//
+// Three rules keep a wrong or premature picture from evicting healthy nodes:
+//  - Whenever the caller's own failed links change, earlier answers no longer count.
+//  - Unless the caller has itself lost every node to be removed and no other node reaches them, it
+//    waits until the picture has not changed for ClusterOptions::link_patience.
+//  - A side that has a quorum only because the other members closed their connections waits longer,
+//    so that a majority behind a firewall that forges resets can propose first.
+#pragma once
+
+#include <optional>
+#include <set>
+#include <utility>
+
+#include "hemiola/cluster/member_links.h"
+#include "hemiola/cluster/survivors.h"
+
+namespace hemiola {
+
+// One episode of failed links under one membership. The arguments must outlive it.
+class RollCall {
+ public:
+  RollCall(const ClusterOptions& options, const View& view, const MemberLinks& links)
+      : options_(options), view_(view), links_(links) {}
+
+  // Starts a round. Only answers to the heartbeat with this number, or to later ones, count.
+  // `recovered`: a link that had failed works again, so others may follow in a moment.
+  void begin_round(uint64_t heartbeat, bool recovered, Instant now);
+  void take_answer(NodeId from, uint64_t heartbeat);
+
+  // Nothing: it is too early to decide. The result may lack a quorum.
+  // `own`: the caller's present report. `has_state`: it has trained, or nobody has yet.
+  std::optional<Survivors> decide(const LinkReport& own, bool has_state, Instant now);
+
+ private:
+  std::optional<Connectivity> gather(const LinkReport& own, bool has_state) const;
+  void note_failed_links(const Connectivity& known, Instant now);
+  Duration time_to_wait(const Survivors& survivors, const LinkReport& own) const;
+
+  const ClusterOptions& options_;
+  const View& view_;
+  const MemberLinks& links_;
+  uint64_t first_heartbeat_ = 0;
+  std::set<NodeId> answered_;
+  std::set<std::pair<NodeId, NodeId>> seen_;  // links that have failed during this episode
+  Instant changed_;  // when a link last failed for the first time, or recovered
+  bool recovering_ = false;
+};
+
+// True if the node's own links leave it with fewer than half of the members that may be running.
+bool is_in_minority(const View& view, const MemberLinks& links, const LinkReport& own);
+
+}  // namespace hemiola

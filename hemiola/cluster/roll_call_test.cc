@@ -1,0 +1,92 @@
+#include "hemiola/cluster/roll_call.h"
+
+#include <gtest/gtest.h>
+
+namespace hemiola {
+namespace {
+
+// Node 0 of four holds the roll call.
+class RollCallTest : public testing::Test {
+ protected:
+  using Cause = MemberLinks::Cause;
+
+  RollCallTest() {
+    options_.keeper = ViewKeeper::store;
+    for (uint32_t n = 0; n < 4; ++n) view_.members.push_back({NodeId{n}, "", 1, WorkerId{n}, n});
+  }
+  void lose(uint32_t node, Cause cause) {
+    links_.lose(NodeId{node}, cause, "", now_);
+    roll_call_.begin_round(++heartbeat_, false, now_);
+  }
+  void answer(uint32_t node, std::initializer_list<uint32_t> misses) {
+    LinkReport report;
+    for (const uint32_t n : misses) report.push_back({NodeId{n}, Reception::failed});
+    links_.take_report(NodeId{node}, report);
+    roll_call_.take_answer(NodeId{node}, heartbeat_);
+  }
+  std::string result(Duration after = {}) {
+    now_ = now_ + after;
+    const auto survivors = roll_call_.decide(links_.report(view_, now_), true, now_);
+    if (!survivors) return "undecided";
+    if (!survivors->has_quorum()) return "no quorum";
+    std::string text = "without";
+    for (const NodeId node : survivors->removed) text += " " + std::to_string(node.value);
+    return text;
+  }
+
+  ClusterOptions options_;
+  FailureDetector detector_{options_};
+  MemberLinks links_{options_, detector_};
+  View view_{Epoch{1}, {}};
+  RollCall roll_call_{options_, view_, links_};
+  Instant now_;
+  uint64_t heartbeat_ = 0;
+};
+
+TEST_F(RollCallTest, A_crashed_node_is_removed_as_soon_as_all_others_confirm_it) {
+  lose(3, Cause::closed);
+  answer(1, {3});
+  EXPECT_EQ(result(), "undecided");
+  answer(2, {3});
+  EXPECT_EQ(result(), "without 3");
+}
+
+TEST_F(RollCallTest, A_node_that_others_still_reach_is_removed_only_after_a_while) {
+  lose(3, Cause::closed);
+  answer(1, {}), answer(2, {});
+  EXPECT_EQ(result(), "undecided");
+  EXPECT_EQ(result(options_.link_patience), "without 3");
+}
+
+TEST_F(RollCallTest, Answers_from_before_the_latest_loss_do_not_count) {
+  lose(3, Cause::silent);
+  answer(1, {2, 3});
+  lose(2, Cause::silent);
+  roll_call_.take_answer(NodeId{1}, heartbeat_ - 1);
+  EXPECT_EQ(result(seconds(9)), "undecided");
+  answer(1, {2, 3});
+  EXPECT_EQ(result(), "without 2 3");
+}
+
+TEST_F(RollCallTest, A_node_that_hears_nobody_removes_nobody) {
+  for (const uint32_t node : {1, 2, 3}) lose(node, Cause::silent);
+  EXPECT_EQ(result(), "no quorum");
+  EXPECT_TRUE(is_in_minority(view_, links_, links_.report(view_, now_)));
+}
+
+TEST_F(RollCallTest, The_last_of_a_crashed_majority_goes_on_after_others_had_time_to_propose) {
+  for (const uint32_t node : {1, 2, 3}) lose(node, Cause::closed);
+  EXPECT_FALSE(is_in_minority(view_, links_, links_.report(view_, now_)));
+  EXPECT_EQ(result(), "undecided");
+  EXPECT_EQ(result(seconds(2)), "undecided");
+  EXPECT_EQ(result(seconds(1)), "without 1 2 3");
+}
+
+TEST_F(RollCallTest, Without_a_store_nodes_that_ended_for_missing_the_leader_are_its_majority) {
+  options_.keeper = ViewKeeper::leader;
+  for (const uint32_t node : {1, 2, 3}) answer(node, {0}), lose(node, Cause::closed);
+  EXPECT_EQ(result(), "no quorum");
+}
+
+}  // namespace
+}  // namespace hemiola

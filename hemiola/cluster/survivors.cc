@@ -1,0 +1,122 @@
+#include "hemiola/cluster/survivors.h"
+
+#include <algorithm>
+#include <optional>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "hemiola/cluster/member_links.h"
+
+namespace hemiola {
+namespace {
+
+// The search is exponential in the number of nodes to remove. Its first candidate is the greedy
+// choice, so stopping early still gives a valid one.
+constexpr int kMostCandidates = 1024;
+
+using NodeSet = std::set<NodeId>;
+
+// Searches the sets of nodes that contain one end of each failed link.
+class CoverSearch {
+ public:
+  CoverSearch(const View& view, const Connectivity& known) : view_(view), known_(known) {
+    for (size_t i = 0; i < view.parties(); ++i) {
+      const NodeId node = view.party(i).node;
+      const auto reaches = [&](const auto& report) {
+        return state_in(report.second, node).worst() == Reception::good;
+      };
+      if (std::ranges::none_of(known.reports, reaches)) unreachable_.insert(node);
+    }
+    for (const auto& [node, report] : known.reports) {
+      for (const LinkState& link : report) {
+        if (!view.has(link.peer) || unreachable_.contains(link.peer)) continue;
+        const std::pair<NodeId, NodeId> ends = std::minmax(node, link.peer);
+        if (link.worst() >= Reception::overdue) doubtful_.insert(ends);
+        if (link.worst() == Reception::failed) failed_.insert(ends);
+      }
+    }
+  }
+
+  Survivors best() {
+    search(unreachable_);
+    return survivors_without(best_);
+  }
+
+ private:
+  using Links = std::set<std::pair<NodeId, NodeId>>;
+  using Cost = std::tuple<bool, bool, size_t, size_t, bool, size_t>;
+
+  // Either the node with the most failed links goes, or all the nodes that it has lost go.
+  void search(const NodeSet& removed) {
+    if (candidates_ >= kMostCandidates) return;
+    std::map<NodeId, NodeSet> lost;
+    for (const auto& [a, b] : failed_) {
+      if (removed.contains(a) || removed.contains(b)) continue;
+      lost[a].insert(b);
+      lost[b].insert(a);
+    }
+    if (lost.empty()) return consider(removed);
+    const auto& [worst, its_peers] =
+        *std::ranges::max_element(lost, {}, [](const auto& at) { return at.second.size(); });
+    for (NodeSet next : {NodeSet{worst}, its_peers}) {
+      if (known_.self_must_stay && next.contains(known_.self)) continue;
+      next.insert(removed.begin(), removed.end());
+      search(next);
+    }
+  }
+
+  void consider(const NodeSet& removed) {
+    ++candidates_;
+    const Cost cost = cost_of(removed);
+    if (best_cost_ && *best_cost_ <= cost) return;
+    best_cost_ = cost;
+    best_ = removed;
+  }
+
+  Cost cost_of(const NodeSet& removed) const {
+    bool neighbours = false;
+    size_t seniority = 0;
+    for (size_t rank = 0; rank < view_.nodes(); ++rank) {
+      if (!removed.contains(view_.members[rank].node)) continue;
+      neighbours |= removed.contains(view_.members[(rank + 1) % view_.nodes()].node);
+      seniority += view_.nodes() - rank;
+    }
+    // Links that are about to fail as well tell which end of a failed link is at fault.
+    const size_t doubtful_left = std::ranges::count_if(doubtful_, [&](const auto& link) {
+      return !removed.contains(link.first) && !removed.contains(link.second);
+    });
+    return {!survivors_without(removed).has_quorum(),
+            neighbours,
+            removed.size(),
+            doubtful_left,
+            removed.contains(known_.self),
+            seniority};
+  }
+
+  Survivors survivors_without(const NodeSet& removed) const {
+    Survivors survivors{removed, failed_.empty()};
+    for (const Member& m : view_.members) {
+      if (!removed.contains(m.node)) ++survivors.members;
+      if (!unreachable_.contains(m.node) || !known_.ended.contains(m.node)) ++survivors.voters;
+    }
+    return survivors;
+  }
+
+  const View& view_;
+  const Connectivity& known_;
+  NodeSet unreachable_;
+  Links failed_;    // between nodes that are not unreachable
+  Links doubtful_;  // the same, with the overdue ones
+  int candidates_ = 0;
+  NodeSet best_;
+  std::optional<Cost> best_cost_;
+};
+
+}  // namespace
+
+Survivors choose_survivors(const View& view, const Connectivity& known) {
+  return CoverSearch(view, known).best();
+}
+
+}  // namespace hemiola

@@ -1,0 +1,88 @@
+#include "hemiola/cluster/survivors.h"
+
+#include <gtest/gtest.h>
+
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace hemiola {
+namespace {
+
+using Pairs = std::vector<std::pair<uint32_t, uint32_t>>;
+
+View view_of(uint32_t nodes) {
+  View view{Epoch{1}, {}};
+  for (uint32_t n = 0; n < nodes; ++n) view.members.push_back({NodeId{n}, "", 1, WorkerId{n}, n});
+  return view;
+}
+
+// What node 0 learns from a roll call when these links have failed.
+Connectivity seen_by_node_0(uint32_t nodes, const Pairs& failed) {
+  Connectivity known{.self = NodeId{0}};
+  for (uint32_t n = 0; n < nodes; ++n) known.reports[NodeId{n}];
+  for (const auto& [a, b] : failed) {
+    known.reports[NodeId{a}].push_back({NodeId{b}, Reception::failed});
+    known.reports[NodeId{b}].push_back({NodeId{a}, Reception::failed});
+  }
+  for (const LinkState& link : LinkReport(known.reports[NodeId{0}])) known.reports.erase(link.peer);
+  return known;
+}
+
+std::string removed(uint32_t nodes, const Connectivity& known) {
+  const Survivors survivors = choose_survivors(view_of(nodes), known);
+  std::string text = survivors.has_quorum() ? "" : "no quorum ";
+  for (const NodeId node : survivors.removed) text += std::to_string(node.value);
+  return text;
+}
+std::string removed(uint32_t nodes, const Pairs& failed) {
+  return removed(nodes, seen_by_node_0(nodes, failed));
+}
+
+TEST(Survivors, Of_one_failed_link_the_junior_end_goes) {
+  EXPECT_EQ(removed(3, {{1, 2}}), "2");
+  EXPECT_EQ(removed(3, {{0, 1}}), "1");
+}
+
+TEST(Survivors, A_node_with_several_failed_links_goes_alone_even_if_it_decides) {
+  EXPECT_EQ(removed(4, {{1, 2}, {1, 3}}), "1");
+  EXPECT_EQ(removed(4, {{0, 2}, {0, 3}}), "0");
+  Connectivity known = seen_by_node_0(4, {{0, 2}, {0, 3}});
+  known.self_must_stay = true;
+  EXPECT_EQ(removed(4, known), "23");
+}
+
+TEST(Survivors, A_node_and_the_holder_of_its_backups_are_not_both_removed_if_others_can_be) {
+  EXPECT_EQ(removed(5, {{1, 3}, {2, 4}}), "14");
+}
+
+TEST(Survivors, Overdue_links_show_which_end_of_a_failed_link_is_at_fault) {
+  Connectivity known = seen_by_node_0(4, {{1, 3}});
+  known.reports[NodeId{1}].push_back({NodeId{2}, Reception::overdue});
+  EXPECT_EQ(removed(4, known), "1");
+}
+
+TEST(Survivors, A_node_that_reaches_nobody_has_no_quorum_unless_the_others_have_ended) {
+  Connectivity known = seen_by_node_0(4, {{0, 1}, {0, 2}, {0, 3}});
+  EXPECT_EQ(removed(4, known), "no quorum 123");
+  known.ended = {NodeId{1}};
+  EXPECT_EQ(removed(4, known), "no quorum 123");
+  known.ended = {NodeId{1}, NodeId{2}};
+  EXPECT_EQ(removed(4, known), "123");
+}
+
+TEST(Survivors, A_closed_connection_is_no_proof_of_an_end_while_others_reach_the_node) {
+  Connectivity known = seen_by_node_0(4, {{0, 2}, {0, 3}});
+  known.ended = {NodeId{2}, NodeId{3}};
+  EXPECT_EQ(removed(4, known), "0");
+}
+
+TEST(Survivors, The_search_ends_soon_however_many_links_have_failed) {
+  Pairs failed;
+  for (uint32_t n = 1; n < 200; n += 4) failed.emplace_back(n, n + 1);
+  const Survivors survivors = choose_survivors(view_of(256), seen_by_node_0(256, failed));
+  EXPECT_EQ(survivors.removed.size(), failed.size());
+}
+
+}  // namespace
+}  // namespace hemiola

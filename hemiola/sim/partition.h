@@ -1,0 +1,48 @@
+// Network partitions for the simulator: several links that fail at the same moment and heal
+// together, while every node keeps running.
+#pragma once
+
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "hemiola/core/random.h"
+#include "hemiola/sim/faults.h"
+
+namespace hemiola::sim {
+
+struct Partition {
+  enum class Shape : uint8_t {
+    deaf,    // `node` hears nobody, but is heard
+    mute,    // `node` hears everybody, but is not heard
+    split,   // two or three groups, with no link between groups
+    partial  // single links, each in one direction or in both
+  };
+  // What the two ends of an affected link notice.
+  enum class Symptom : uint8_t {
+    silence,  // nothing: messages are held back
+    timeout,  // the connection breaks, in both directions
+    reset     // the same, but it looks as if the other process had ended
+  };
+
+  Shape shape{};
+  Symptom symptom{};
+  Instant at;
+  Duration span;
+  NodeId node;                               // the deaf or mute one
+  std::set<std::pair<NodeId, NodeId>> cuts;  // from, to
+
+  bool separates(NodeId a, NodeId b) const {
+    return cuts.contains({a, b}) || cuts.contains({b, a});
+  }
+  std::vector<Fault> faults() const;
+};
+
+// Draws the shape, the symptom and the links. REQUIRES: nodes >= 2.
+Partition random_partition(Random& random, uint32_t nodes, Instant at, Duration span);
+
+// "node 2 is deaf", "a split", "a partial partition"
+std::string to_string(const Partition& partition);
+
+}  // namespace hemiola::sim
