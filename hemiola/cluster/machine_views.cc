@@ -193,9 +193,9 @@ void ClusterMachine::on_stored(const View& view, Instant now, Outbox& out) {
     out.say(Level::info, "the membership store answers again");
   }
   if (view.over() && (phase_ != Phase::joining || heard_of_view_)) {
-    JobOver how{true, "the job has ended while " + name_of(options_.self) + " was away"};
-    how.left = true;
-    return over(std::move(how), out);
+    const std::string what = view.finished ? "the job has ended" : "the job was stopped early";
+    return over({.ok = true, .reason = what + " while " + name_of(options_.self) + " was away",
+                 .early = !view.finished, .left = true}, out);
   }
   if (phase_ != Phase::joining) {
     const bool ours = is_of_this_job(view);

@@ -7,6 +7,8 @@
 #include <string>
 
 #include "hemiola/cluster/machine.h"
+#include "hemiola/cluster/verdict.h"
+#include "hemiola/core/exit_status.h"
 
 namespace hemiola {
 namespace {
@@ -31,11 +33,12 @@ class InTheView : public testing::Test {
     options.instance = 10 + self;
     options.goes_on = true;
     options.on_silence = OnSilence::remove;
-    options.keeper = ViewKeeper::store;
+    options.keeper = keeper_;
     options.run = "runs/x/8";
     options.reads = reads_;
     machine_ = std::make_unique<ClusterMachine>(options);
     on(TimerFired{MachineId::cluster, 0});
+    epoch_ = {};
     on(ViewStored{three(epoch, first_instance)});
   }
   static View without_node_0() {
@@ -65,14 +68,21 @@ class InTheView : public testing::Test {
   void link(std::initializer_list<uint32_t> peers) {
     for (const uint32_t n : peers) on(PeerUp{NodeId{n}});
   }
-  void on(Event event) { machine_->on(event, now_, out_); }
+  void on(Event event) {
+    if (const auto* stored = std::get_if<ViewStored>(&event)) {
+      epoch_ = std::max(epoch_, stored->view.epoch);
+    }
+    machine_->on(event, now_, out_);
+  }
   void say(uint32_t from, Kind kind, Bytes body) {
     on(MessageArrived{{NodeId{from}, NodeId{0}, Epoch{1}, kind, std::move(body)}});
   }
   void beat(uint32_t from, uint64_t instance) {
     Heartbeat heartbeat;
     heartbeat.instance = instance;
-    say(from, Kind::heartbeat, heartbeat.encode());
+    heartbeat.answers = UINT64_MAX;  // every roll call
+    for (const uint32_t n : missed_) heartbeat.links.push_back({NodeId{n}, Reception::failed});
+    on(MessageArrived{{NodeId{from}, NodeId{0}, epoch_, Kind::heartbeat, heartbeat.encode()}});
   }
   // All the while, this node hears the peers in `heard`.
   void wait(Duration d, std::initializer_list<uint32_t> heard) {
@@ -95,6 +105,9 @@ class InTheView : public testing::Test {
 
   std::unique_ptr<ClusterMachine> machine_;
   bool reads_ = false;  // its data, when it begins
+  ViewKeeper keeper_ = ViewKeeper::store;
+  Epoch epoch_;                   // of the peers
+  std::vector<uint32_t> missed_;  // by the peers, as their heartbeats say
   Instant now_;
   Outbox out_;
 };
@@ -112,10 +125,8 @@ TEST_F(InTheView, Who_cannot_connect_to_another_tells_the_leader_so_and_waits) {
   wait(seconds(9), {0});
   const auto told = [&] {
     return std::any_of(out_.sends.begin(), out_.sends.end(), [](const Outbox::Send& s) {
-      if (s.kind != Kind::failed) return false;
-      const auto failed = Failed::decode(s.body);
-      return s.to == NodeId{0} && failed && failed->what == Failed::What::lost &&
-             failed->subject == 1;
+      return s.kind == Kind::heartbeat && s.to == NodeId{0} &&
+             state_in(Heartbeat::decode(s.body)->links, NodeId{1}).inbound == Reception::failed;
     });
   };
   EXPECT_FALSE(told());
@@ -129,6 +140,7 @@ TEST_F(InTheView, A_leader_goes_on_without_those_to_whom_there_never_was_a_conne
   on(PeerUp{NodeId{1}});
   wait(seconds(9), {1});
   EXPECT_EQ(wanted(), "");
+  missed_ = {2};
   wait(seconds(2), {1});
   EXPECT_EQ(wanted(), "0.10 1.11");
   EXPECT_EQ(out_.proposals.back().view.run, "runs/x/7");  // as the first leader told
@@ -151,7 +163,8 @@ TEST_F(InTheView, A_new_leader_keeps_who_reports_a_node_that_it_misses_too) {
   next.members.push_back({NodeId{3}, "tcp:a:1", 1, WorkerId{2}, 13});
   on(ViewStored{next});
   link({3});
-  say(3, Kind::failed, Failed{Failed::What::lost, 2, "closed"}.encode());
+  missed_ = {2};
+  beat(3, 13);
   EXPECT_EQ(wanted(), "1.11 3.13");
 }
 
@@ -161,6 +174,8 @@ TEST_F(InTheView, Who_wants_to_come_in_where_a_member_was_is_not_forgotten_with_
   on(PeerUp{NodeId{2}});
   ask_in(2, 20);
   beat(2, 20);  // so the member is gone
+  missed_ = {2};
+  beat(1, 11);
   EXPECT_EQ(wanted(), "0.10 1.11");
   View next = out_.proposals.back().view;
   on(ViewStored{next});
@@ -193,9 +208,38 @@ TEST_F(InTheView, Who_asks_to_lead_learns_that_the_leader_has_begun_after_all) {
   EXPECT_EQ(wanted(), "1.11 2.12");
   EXPECT_FALSE(out_.proposals.back().view.begun);
   say(0, Kind::start, Start{}.encode());
-  wait(seconds(2), {0, 2});
+  wait(seconds(2), {2});
   EXPECT_EQ(wanted(), "1.11 2.12");
   EXPECT_TRUE(out_.proposals.back().view.begun);  // else what was done since would be lost
+}
+
+TEST_F(InTheView, Who_asks_to_lead_stops_asking_when_the_leader_is_heard_again) {
+  be(1);
+  link({0, 2});
+  wait(seconds(4), {2});  // the leader is frozen, and the store away
+  out_.proposals.clear();
+  wait(seconds(5), {0, 2});
+  EXPECT_TRUE(out_.proposals.empty());
+}
+
+TEST_F(InTheView, A_leader_that_hears_nobody_proposes_nothing_and_ends_when_its_patience_does) {
+  be(0);
+  link({1, 2});
+  wait(ClusterOptions().patience, {});
+  EXPECT_EQ(end_of(out_), nullptr);
+  wait(seconds(5), {});
+  EXPECT_TRUE(out_.proposals.empty());
+  ASSERT_NE(end_of(out_), nullptr);
+  EXPECT_EQ(exit_status(*end_of(out_)), kAgainStatus);
+}
+
+TEST_F(InTheView, A_leader_that_keeps_the_view_ends_when_it_hears_of_less_than_half) {
+  keeper_ = ViewKeeper::leader;
+  be(0);
+  link({1, 2});
+  wait(seconds(3), {});
+  ASSERT_EQ(out_.sends.back().kind, Kind::end);
+  EXPECT_TRUE(End::decode(out_.sends.back().body)->reason.starts_with(kCutOff));
 }
 
 TEST_F(InTheView, The_time_in_which_a_node_was_frozen_is_not_time_without_the_keeper) {
@@ -330,14 +374,15 @@ TEST_F(InTheView, Where_the_job_has_begun_anew_who_is_of_the_one_before_is_out) 
 
 TEST_F(InTheView, Who_slept_through_the_end_of_the_job_ends_and_tells_the_keeper_nothing) {
   for (const uint32_t self : {0u, 2u, 3u}) {  // the last one waits to join
-    out_ = {};
-    be(self, Epoch{4});
-    on(ViewStored{View{Epoch{5}, {}}});
-    ASSERT_NE(end_of(out_), nullptr) << self;
-    EXPECT_TRUE(end_of(out_)->ok && end_of(out_)->left);
-    EXPECT_TRUE(out_.proposals.empty());
-    EXPECT_EQ(end_of(out_)->reason,
-              "the job has ended while node " + std::to_string(self) + " was away");
+    for (const bool finished : {true, false}) {
+      out_ = {};
+      be(self, Epoch{4});
+      on(ViewStored{View{.epoch = Epoch{5}, .finished = finished}});
+      ASSERT_NE(end_of(out_), nullptr) << self;
+      EXPECT_TRUE(end_of(out_)->left);
+      EXPECT_EQ(exit_status(*end_of(out_)), finished ? kDoneStatus : kEarlyStatus);
+      EXPECT_TRUE(out_.proposals.empty());
+    }
   }
 }
 

@@ -31,7 +31,7 @@ Bytes encode_view(const View& view) {
   out.put(view.epoch);
   encode(out, view.members);
   encode(out, view.leaving);
-  out.put(view.begun).put_text(view.run);
+  out.put(view.begun).put_text(view.run).put(view.finished);
   return std::move(out).take();
 }
 
@@ -56,6 +56,7 @@ std::optional<View> decode_view(const Bytes& body) {
   }
   view.begun = in.get<bool>();
   view.run = in.get_text();
+  view.finished = in.get<bool>();
   if (!in.finished()) return std::nullopt;
   return view;
 }

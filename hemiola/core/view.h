@@ -30,6 +30,7 @@ struct View {
   std::vector<Member> leaving;
   bool begun = false;  // workers have already run under an earlier view
   std::string run;     // what the first leader told about the run, for example its folder
+  bool finished = false;  // only if over(): the job was done, and not stopped early
 
   size_t nodes() const { return members.size(); }
   uint32_t workers() const {
@@ -67,7 +68,7 @@ struct View {
     }
     return false;
   }
-  // The membership store holds such a view when the job has ended well.
+  // The membership store holds such a view when the job has shut down gracefully.
   bool over() const { return epoch > Epoch{0} && parties() == 0; }
 };
 

@@ -52,6 +52,8 @@ class RealNode {
   // Copies are silent when a person stops them (Ctrl-Z, a debugger), and none can replace the
   // caller.
   bool waits_for_silent = false;
+  // If this node withdraws from the job, the caller of run() waits until the others have finished.
+  bool awaits_the_others = false;
 
   // From any thread, at any time. The first reason counts.
   void stop(const std::exception_ptr& why) {
@@ -119,8 +121,8 @@ class RealNode {
     if (store) store->start([&node](Event event) { node.tell(std::move(event)); });
     guests_.leave = [&node] { node.tell(LeaveAsked{}); };
     const JobOver over = node.run();
-    ended_well_ = over.ok;
-    if (store && over.ok && !over.left) store->job_over(place_.self);
+    ended_well_ = job_finished(over) || (over.ok && awaits_the_others && guests_.has_withdrawn());
+    if (store && over.ok && !over.left) store->job_over(place_.self, job_finished(over));
     store.reset();  // it uses `node`
     if (over.fenced) throw Dropped(over.reason);
     throw Error(over.reason);
@@ -146,6 +148,7 @@ int be_a_copy(const Job& job, const Options& options, const Script& script, cons
   try {
     RealNode node(job, options, flushing, place.in_job(0));
     node.waits_for_silent = true;
+    node.awaits_the_others = true;  // the process that has made this copy does
     node.run();
     place.mark(GangPlace::State::on_its_own);
     return 0;
@@ -204,6 +207,7 @@ Result run_in_gang(const Job& job, const Options& options, const Script& script,
     if (!node.guests().has_served()) node.stop(std::make_exception_ptr(Dropped("the job is over")));
   };
   if (job.survives()) node.store = net::views_in_folder(views, over);
+  node.awaits_the_others = true;
   place.mark(GangPlace::State::joining);
   node.guests().begins = [&] { place.mark(GangPlace::State::in_job); };
   try {

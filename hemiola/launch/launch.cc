@@ -293,6 +293,11 @@ class Launcher {
   void ended(const Process& p) {
     if (p.exited_with(kLeftStatus) && waits_for_all()) return lost_node(p);
     any_left_ = any_left_ || (p.exited_with(kLeftStatus) && !interrupted_);
+    // The nodes that took over its rows may have failed in the same moment.
+    if (p.exited_with(kLeftStatus) && job_.survives() && !is_over() && no_member_runs()) {
+      all_dead_ = true;
+      return end_all();
+    }
     if (p.ended_by_us() || p.exited_with(kLeftStatus)) return;
     if (p.well()) return job_done(p.exited_with(kEarlyStatus));
     if (done_ && (had_bad_luck(p) || came_later_.contains(&p))) {

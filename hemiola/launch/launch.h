@@ -11,7 +11,7 @@
 namespace hemiola {
 
 struct LaunchResult {
-  // As exit_status() in train/run_node.h. The reasons of a failure were printed.
+  // As exit_status() in core/exit_status.h. The reasons of a failure were printed.
   int status = 0;
 };
 

@@ -49,18 +49,15 @@ int obey(int control_fd) {
   const net::Fd control(control_fd);
   ::fcntl(control_fd, F_SETFD, FD_CLOEXEC);
   std::string reason;
-  int status = 1;
+  int status = kFailedStatus;
   try {
     const NodeOrder order = decode_order(read_order(control_fd));
     net::LeaveRequests requests(net::LeaveRequests::From::launcher, control_fd);
     Progress progress(progress_options(order.flags));
     const JobOver over = run_node(order.job, order.flags, order.place, progress, &requests);
-    if (over.left) return kLeftStatus;
-    status = exit_status(over);
+    status = exit_status_for_launcher(over);
     if (over.ok) return status;
     reason = over.reason;
-    if (over.fenced) status = kFencedStatus;
-    if (over.alone) status = kAloneStatus;
   } catch (const std::bad_alloc&) {
     reason = "out of memory";
   } catch (const std::exception& e) {

@@ -7,15 +7,11 @@
 #include <chrono>
 #include <string>
 
+#include "hemiola/core/exit_status.h"
 #include "hemiola/launch/node_order.h"
 #include "hemiola/net/socket.h"
 
 namespace hemiola {
-
-// Exit statuses of a node, beside those of exit_status():
-inline constexpr int kFencedStatus = 3;  // the others removed it while it was away
-inline constexpr int kLeftStatus = 4;    // it left in order; the job goes on
-inline constexpr int kAloneStatus = 5;   // one of its workers failed; the others go on
 
 struct Whereabouts {
   std::string program;

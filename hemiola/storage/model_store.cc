@@ -90,7 +90,6 @@ std::vector<double> ModelSaver::step(uint32_t number, std::span<const double> su
     if (number == 0) {
       for (StoredTable& table : manifest_.tables) table.shards.clear();
       drafts_.clear();
-      elsewhere_.clear();
       failure_.clear();
       write_shards(out);
       if (leads() && bytes_ == 0) write_texts();
@@ -117,15 +116,17 @@ std::vector<double> ModelSaver::step(uint32_t number, std::span<const double> su
 void ModelSaver::finish(std::span<const double> sums) {
   if (!failure_.empty()) throw UserError("the model was not saved: " + failure_);
   if (sums[0] > 0 || !leads()) return;
+  for (uint32_t n = 1; n < tables_.place().nodes; ++n) {
+    if (is_there(folder_ + "/" + shard_of(0, n))) continue;
+    drafts_.clear();
+    throw UserError("the model was not saved: the part of the node of rank " + std::to_string(n) +
+                    " did not arrive in " + folder_ + "; give all nodes the same --out");
+  }
   for (const auto& file : drafts_) file->commit();
   drafts_.clear();
   std::error_code ignored;
   for (const std::string& file : std::exchange(old_, {})) fs::remove(file, ignored);
   bytes_ = manifest_.bytes();
-  for (uint32_t n = 1; n < tables_.place().nodes; ++n) {
-    const std::string shard = folder_ + "/" + shard_of(0, n);
-    if (!is_there(shard)) elsewhere_.push_back(n);
-  }
 }
 
 void ModelSaver::write_shards(std::span<double> out) {

@@ -60,8 +60,6 @@ class ModelSaver {
   const std::string& folder() const { return folder_; }
   // Size of all files except the manifest; 0 until it is written, or if another node failed.
   uint64_t bytes() const { return bytes_; }
-  // After finish(), on node 0: nodes that wrote into a folder of their own, which it cannot see.
-  const std::vector<uint32_t>& elsewhere() const { return elsewhere_; }
 
  private:
   bool leads() const { return tables_.place().self.value == 0; }
@@ -87,7 +85,6 @@ class ModelSaver {
   std::string failure_;
   std::optional<std::string> fenced_;  // the manifest in the folder at that time
   uint64_t bytes_ = 0;
-  std::vector<uint32_t> elsewhere_;
 };
 
 // A matrix of its own.

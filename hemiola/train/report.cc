@@ -101,16 +101,8 @@ void Report::saving(uint64_t bytes) {
   if (bytes > 0) saving_.emplace(progress_, Activity::Is::saving, bytes);
 }
 
-void Report::saved(const std::string& folder, uint64_t bytes,
-                   const std::vector<uint32_t>& elsewhere) {
+void Report::saved(const std::string& folder, uint64_t bytes) {
   model_line_ = "model:   " + folder + "  " + human_bytes(bytes) + "\n";
-  if (elsewhere == elsewhere_) return;
-  elsewhere_ = elsewhere;
-  std::string ranks;
-  for (const uint32_t n : elsewhere) ranks += (ranks.empty() ? "" : ", ") + std::to_string(n);
-  progress_.log(Level::warning,
-                "the model in " + folder + " lacks the parts of the nodes of rank " + ranks +
-                    ", which are in a folder of that name on their machines; copy them together");
 }
 
 std::function<void()> Report::draft() {

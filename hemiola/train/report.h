@@ -30,8 +30,7 @@ class Report : public RunListener {
   void warn(const std::string& line) override { progress_.log(Level::warning, line); }
   bool free_reserve() override;
   void kept(uint32_t epoch) override { summary_.kept = epoch; }
-  void saved(const std::string& folder, uint64_t bytes,
-             const std::vector<uint32_t>& elsewhere) override;
+  void saved(const std::string& folder, uint64_t bytes) override;
 
   // The totals of the whole run, before publish().
   void checkpointed(const CheckpointTotals& totals) { summary_.checkpoints = totals; }
@@ -61,7 +60,6 @@ class Report : public RunListener {
   std::string model_line_;
   std::optional<Activity> saving_;
   int reserve_ = -1;  // a file without a name, so it goes with this process
-  std::vector<uint32_t> elsewhere_;
 };
 
 // How the workers share what they learn, where the user left that open, and what steps they take.

@@ -191,13 +191,10 @@ class Workplace {
         rescue_work(std::move(stranded), core, *life.share(), data_of(data_.loaded), progress_));
   }
 
-  // Once the results are on disk, no death makes a failure of the run.
   JobOver finish(JobOver over) {
     if (checkpoints_) checkpoints_->finish(over.ok);
     const bool others_go_on = over.left || over.fenced || over.alone;
-    if (life.concluded() != Concluded::not_yet) {
-      return {true, over.reason, false, life.concluded() == Concluded::early, others_go_on};
-    }
+    if (life.concluded() != Concluded::not_yet) return over;
     if (others_go_on || !report_ || !report_->has_result()) return over;
     try {
       final_report()->publish();
@@ -262,9 +259,15 @@ class Workplace {
 
 }  // namespace
 
-int exit_status(const JobOver& over) {
-  if (over.ok) return over.early ? kEarlyStatus : 0;
-  return over.early || over.fenced || says_full(over.reason) ? kAgainStatus : 1;
+JobOver outcome_of(JobOver over, Concluded concluded) {
+  if (concluded == Concluded::not_yet) {
+    if (!over.ok && says_full(over.reason)) over.early = true;  // another try may find room
+    return over;
+  }
+  return {.ok = true,
+          .reason = std::move(over.reason),
+          .early = concluded == Concluded::early,
+          .left = over.left || over.fenced || over.alone};
 }
 
 std::string agreement_text(const Job& job) {
@@ -341,7 +344,8 @@ JobOver run_node(const Job& job, const Flags& flags, const NodePlace& place, Pro
   if (requests) requests->finish();
   read->hush();
   loading.reset();
-  if (store && over.ok && !over.left) store->job_over(place.self);
+  over = outcome_of(std::move(over), workplace ? workplace->life.concluded() : Concluded::not_yet);
+  if (store && over.ok && !over.left) store->job_over(place.self, job_finished(over));
   store.reset();  // it uses `node`
   return workplace ? workplace->finish(over) : over;
 }

@@ -5,11 +5,13 @@
 #include <string>
 
 #include "hemiola/core/check.h"
+#include "hemiola/core/exit_status.h"
 #include "hemiola/core/machine.h"
 #include "hemiola/job/flags.h"
 #include "hemiola/job/job.h"
 #include "hemiola/net/leave_requests.h"
 #include "hemiola/report/progress.h"
+#include "hemiola/train/worker.h"
 
 namespace hemiola {
 
@@ -30,11 +32,10 @@ struct NodePlace {
 JobOver run_node(const Job& job, const Flags& flags, const NodePlace& place, Progress& progress,
                  net::LeaveRequests* requests = nullptr);
 
-// Exit statuses of the program, beside 0 (done) and 1 (failed, and another try cannot help).
-inline constexpr int kAgainStatus =
-    75;  // machines, links or a disk failed: try again (EX_TEMPFAIL)
-inline constexpr int kEarlyStatus = 130;  // unfinished, because somebody asked it to end
-int exit_status(const JobOver& over);
+// Combines what the cluster machine has reported with what this node knows of the run's results.
+// Once these are on disk, no later failure makes the run fail, and they decide whether it finished.
+JobOver outcome_of(JobOver over, Concluded concluded);
+
 // An error before the node has joined that ends it with kAgainStatus.
 class TryAgain : public UserError {
   using UserError::UserError;

@@ -33,7 +33,7 @@ class Watch final : public RunListener {
   }
   void done_before(const std::vector<EpochRecord>&) override {}
   void finished(const RunTotals&, double) override {}
-  void saved(const std::string&, uint64_t, const std::vector<uint32_t>&) override {}
+  void saved(const std::string&, uint64_t) override {}
 
   std::function<void()> stop;
   std::vector<EpochRecord> epochs;

@@ -162,7 +162,7 @@ JobOver simulate(const Job& job, const Flags& flags, Progress& progress) {
     report.publish();
     report.print_result();
   }
-  return outcome.over;
+  return outcome_of(outcome.over, Concluded::not_yet);
 }
 
 }  // namespace hemiola

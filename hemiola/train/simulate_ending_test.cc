@@ -20,7 +20,7 @@ struct CountsResults : RunListener {
   void epoch(const EpochRecord&) override {}
   void done_before(const std::vector<EpochRecord>&) override {}
   void finished(const RunTotals&, double) override {}
-  void saved(const std::string&, uint64_t, const std::vector<uint32_t>&) override {}
+  void saved(const std::string&, uint64_t) override {}
   void print_result() override { ++printed; }
 
   int printed = 0;

@@ -67,10 +67,8 @@ class RunListener {
   virtual void kept(uint32_t) {}
   // After the summary is published, unless another node leads by then.
   virtual void print_result() {}
-  // After finished(), when the whole model is on disk. The nodes `elsewhere` have written their
-  // parts to folders that this node does not see.
-  virtual void saved(const std::string& folder, uint64_t bytes,
-                     const std::vector<uint32_t>& elsewhere) = 0;
+  // After finished(), when the whole model is on disk.
+  virtual void saved(const std::string& folder, uint64_t bytes) = 0;
 };
 
 // How a run has ended whose results are on disk.

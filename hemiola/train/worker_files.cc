@@ -107,7 +107,7 @@ std::string WorkerFiles::try_to_save() {
   const std::string error = speaks() ? error_of([&] { saver.finish(sums); }) : "";
   if (!error.empty() || !listener || sums[0] > 0 || saver.bytes() == 0) return error;
   if (share_.settings.open) listener->kept(epoch);
-  listener->saved(saver.folder(), saver.bytes(), saver.elsewhere());
+  listener->saved(saver.folder(), saver.bytes());
   return "";
 }
 

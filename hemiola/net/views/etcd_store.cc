@@ -72,9 +72,10 @@ class EtcdStore final : public ViewStore {
     watch_.wake();
   }
 
-  void job_over(NodeId self) override {
+  void job_over(NodeId self, bool finished) override {
     std::unique_lock lock(mutex_);
     over_for_ = self;
+    finished_ = finished;
     watch_.wake();
     closed_.wait_for(lock, kPatience, [this] { return ended_.load(); });
   }
@@ -163,7 +164,7 @@ class EtcdStore final : public ViewStore {
     const bool leads = view && !view->members.empty() && view->members[0].node == *over_for_;
     if (!leads) return;
     const auto lease = client_.lease(kOverLease);
-    const View over{Epoch{view->epoch.value + 1}, {}};
+    const View over{.epoch = Epoch{view->epoch.value + 1}, .finished = finished_};
     if (lease) client_.swap(key_, entry->revision, text_of(over), *lease);
   }
 
@@ -182,6 +183,7 @@ class EtcdStore final : public ViewStore {
   std::condition_variable closed_;            // when the job is over
   std::optional<Outbox::Proposal> proposal_;  // only the latest counts
   std::optional<NodeId> over_for_;
+  bool finished_ = false;  // set with over_for_
 
   // Only the thread uses these.
   EtcdClient client_;

@@ -146,12 +146,12 @@ TEST(EtcdStoreTest, When_the_job_is_over_its_leader_says_so_and_who_slept_hears_
   leader.store->propose({Epoch{0}, view_of(1, 3)});
   ASSERT_TRUE(other.await_epoch(1));
   ASSERT_TRUE(sleeper.await_epoch(1));
-  other.store->job_over(NodeId{4});
+  other.store->job_over(NodeId{4}, false);
   Listening late(etcd);
   EXPECT_TRUE(late.await_epoch(1)) << "another than the leader took it away";
-  leader.store->job_over(NodeId{3});
+  leader.store->job_over(NodeId{3}, true);
   const auto hears_the_end = [](const Listening& l) {
-    return !l.views.empty() && l.views.back().over();
+    return !l.views.empty() && l.views.back().over() && l.views.back().finished;
   };
   EXPECT_TRUE(sleeper.await(hears_the_end));
   Listening next(etcd);

@@ -25,8 +25,9 @@ class ViewStore {
   // From any thread; does not block. A proposal is lost if the store cannot be reached.
   virtual void propose(Outbox::Proposal proposal) = 0;
   // Every node calls this when it leaves because the job is over. The leader leaves last, and then
-  // the store's view says that the job is over (View::over). Blocks for a moment at most.
-  virtual void job_over(NodeId) {}
+  // the store's view says that the job is over (View::over), and whether it was `finished`. Blocks
+  // for a moment at most.
+  virtual void job_over(NodeId /*self*/, bool /*finished*/) {}
 };
 
 // The launcher's service, which listens at the Unix socket `path`.

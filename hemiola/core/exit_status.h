@@ -1,0 +1,44 @@
+// The one place that decides what the end of a job means to whoever started it.
+//
+// Schedulers, scripts and the Python package all act on the exit code, so 0 must mean exactly one
+// thing: the job has done all its work, and its model is finite and completely saved. The protocols
+// establish that before they report a JobOver with `ok` and without `early`:
+//  - workers check the model and publish it before they call Finish (train/worker_files.h);
+//  - the coordinator fails the job if rows had to be reset, unless the user allowed that;
+//  - a node that slept through the end reads the outcome from the membership store (View).
+// Every way of running a job passes its JobOver to the functions below. docs/endings.md is the
+// description for users.
+#pragma once
+
+#include "hemiola/core/machine.h"
+
+namespace hemiola {
+
+inline constexpr int kDoneStatus = 0;
+inline constexpr int kFailedStatus = 1;   // another try cannot help
+inline constexpr int kAgainStatus = 75;   // machines, links or a disk failed (EX_TEMPFAIL)
+inline constexpr int kEarlyStatus = 130;  // unfinished, because somebody asked it to stop
+
+// Only for a node's report to our own launcher, which decides whether to replace the node.
+inline constexpr int kFencedStatus = 3;  // the others removed it and continue
+inline constexpr int kLeftStatus = 4;    // it left gracefully; the job continues
+inline constexpr int kAloneStatus = 5;   // one of its workers failed; the others continue
+
+inline bool job_finished(const JobOver& over) { return over.ok && !over.early; }
+
+// The exit code of a process that a user or an external launcher has started.
+inline int exit_status(const JobOver& over) {
+  if (over.ok) return job_finished(over) ? kDoneStatus : kEarlyStatus;
+  return over.early || over.fenced ? kAgainStatus : kFailedStatus;
+}
+
+// The exit code of a node that our launcher has started. The launcher itself exits with 0 only if a
+// node did.
+inline int exit_status_for_launcher(const JobOver& over) {
+  if (over.left) return kLeftStatus;
+  if (!over.ok && over.alone) return kAloneStatus;
+  if (!over.ok && over.fenced) return kFencedStatus;
+  return exit_status(over);
+}
+
+}  // namespace hemiola
