@@ -131,7 +131,12 @@ class Coordinator {
   std::set<NodeId> interrupted_;
   bool held_ = false;  // see hold_membership()
   std::set<NodeId> unlinked_;           // members whose link broke: no use to tell them the end
-  std::map<NodeId, Instant> wish_to_leave_;  // members that were asked to leave, and when
+  struct WishToLeave {
+    Instant since;
+    bool may_wait = false;   // as in LeaveAsked
+    bool postponed = false;  // and the log has said so
+  };
+  std::map<NodeId, WishToLeave> wish_to_leave_;  // members that were asked to leave
   std::set<NodeId> let_go_;                  // members that leave with the next view
   bool wants_view_ = false;                  // a view that follows view_ was asked for
   Instant asked_for_view_;

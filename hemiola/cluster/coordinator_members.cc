@@ -174,31 +174,44 @@ void Coordinator::on_ask_leave(NodeId from, const AskLeave& ask, Instant now, Ou
     if (alone && left > std::max(options_.min_nodes, 1u)) {
       return remove(from, name_of(from) + " leaves before the training begins", now, out);
     }
-    winds_up_ = "interrupted before the training began";
-    return end(How::well, winds_up_, now, out);
+    if (!ask.may_wait) {
+      winds_up_ = "interrupted before the training began";
+      return end(How::well, winds_up_, now, out);
+    }
   }
   if (ask.whole_job) return wind_up("ended early, as it was asked to", now, out);
   if (!view_.rank_of(from)) return;
-  if (wish_to_leave_.try_emplace(from, now).second && options_.goes_on) {
-    out.say(Level::info, name_of(from) + " wants to leave");
-  }
+  const auto [wish, first] = wish_to_leave_.try_emplace(from, WishToLeave{now});
+  wish->second.may_wait = ask.may_wait && options_.goes_on;
+  if (first && options_.goes_on) out.say(Level::info, name_of(from) + " wants to leave");
 }
 
 // Nodes that were asked to leave do so together, if enough nodes stay.
 void Coordinator::let_leave(Instant now, Outbox& out) {
-  if (wish_to_leave_.empty() || phase_ != Phase::running || wants_view_ || !winds_up_.empty())
+  if (wish_to_leave_.empty() || phase_ != Phase::running || wants_view_ || held_ || !winds_up_.empty())
     return;
   Instant first = now;
-  for (const auto& [node, since] : wish_to_leave_) first = std::min(first, since);
+  for (const auto& [node, wish] : wish_to_leave_) first = std::min(first, wish.since);
   if (now - first < kGather) return;
   size_t left = 0;
   std::vector<NodeId> leaving;
   for (const Member& m : view_.members) {
     if (gone_.contains(m.node)) continue;
-    if (wish_to_leave_.contains(m.node)) {
+    const auto wish = wish_to_leave_.find(m.node);
+    if (wish != wish_to_leave_.end() && !wish->second.may_wait) {
       leaving.push_back(m.node);
     } else {
       ++left;
+    }
+  }
+  for (auto& [node, wish] : wish_to_leave_) {
+    if (!wish.may_wait) continue;
+    if (left > std::max(options_.min_nodes, 1u)) {
+      leaving.push_back(node);
+      --left;
+    } else if (!std::exchange(wish.postponed, true)) {
+      out.say(Level::warning,
+              name_of(node) + " stays until another node joins, because too few would be left");
     }
   }
   if (leaving.empty()) return;

@@ -238,7 +238,8 @@ JobOver ClusterMachine::end_after(const Failed& cause, bool others_go_on) const 
 
 // The leader decides. When the view changes, the node asks again.
 void ClusterMachine::on_leave_asked(const LeaveAsked& asked, Outbox& out) {
-  if (leave_asked_ && (leave_asked_->whole_job || !asked.whole_job)) return;
+  const auto urgency = [](const LeaveAsked& a) { return a.whole_job ? 2 : a.may_wait ? 0 : 1; };
+  if (leave_asked_ && urgency(*leave_asked_) >= urgency(asked)) return;
   leave_asked_ = asked;
   if (view_.members.empty() && !(coordinates() && asked.whole_job)) return left(out);
   // Before the work begins the others need nothing of this node, and the next member can lead.
@@ -248,7 +249,7 @@ void ClusterMachine::on_leave_asked(const LeaveAsked& asked, Outbox& out) {
 }
 
 void ClusterMachine::ask_leave(Outbox& out) {
-  out.send(leader(), Kind::ask_leave, AskLeave{leave_asked_->whole_job}.encode());
+  out.send(leader(), Kind::ask_leave, AskLeave{leave_asked_->whole_job, leave_asked_->may_wait}.encode());
 }
 
 // The others have all that this node had.

@@ -103,7 +103,7 @@ std::optional<BlocksDone> BlocksDone::decode(const Bytes& body) {
   return BlocksDoneForm::read(body);
 }
 
-using AskLeaveForm = Form<AskLeave, &AskLeave::whole_job>;
+using AskLeaveForm = Form<AskLeave, &AskLeave::whole_job, &AskLeave::may_wait>;
 Bytes AskLeave::encode() const { return AskLeaveForm::write(*this); }
 std::optional<AskLeave> AskLeave::decode(const Bytes& body) { return AskLeaveForm::read(body); }
 

@@ -144,6 +144,7 @@ struct BlocksDone {
 // node → leader: I am asked to leave, or to end the job.
 struct AskLeave {
   bool whole_job = false;
+  bool may_wait = false;  // as in LeaveAsked
 
   Bytes encode() const;
   static std::optional<AskLeave> decode(const Bytes& body);

@@ -74,6 +74,9 @@ struct Prepared {
 // The user or the system asks this node to leave in order, or the whole job to end in order.
 struct LeaveAsked {
   bool whole_job = false;
+  // The machine stays available, so the node may stay for as long as the job needs it. Otherwise a
+  // job that cannot continue without the node writes a checkpoint and stops.
+  bool may_wait = false;
 };
 // What the membership store holds now; epoch 0: no membership yet.
 struct ViewStored {

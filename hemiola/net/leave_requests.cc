@@ -78,8 +78,8 @@ void LeaveRequests::hear(bool& open) {
   const ssize_t n = ::read(control_, &wish, 1);
   if (n < 0 && (errno == EINTR || errno == EAGAIN)) return;
   if (n <= 0) ::_exit(1);
-  open = wish == 'l' || wish == 'e';
-  if (open) asked(wish == 'e');
+  open = wish == 'l' || wish == 'p' || wish == 'e';
+  if (open) asked(wish == 'e', wish == 'l');
 }
 
 void LeaveRequests::signalled(int signal) {
@@ -92,10 +92,10 @@ void LeaveRequests::signalled(int signal) {
   asked(from_ == From::launcher && signal != SIGTERM);
 }
 
-bool LeaveRequests::asked(bool whole_job) {
+bool LeaveRequests::asked(bool whole_job, bool may_wait) {
   const std::lock_guard lock(mutex_);
   if (!tell_ && from_ == From::launcher) {
-    waiting_ = {whole_job || (waiting_ && waiting_->whole_job)};
+    waiting_ = {whole_job || (waiting_ && waiting_->whole_job), may_wait && (!waiting_ || waiting_->may_wait)};
     return false;
   }
   if (!tell_) {
@@ -105,7 +105,7 @@ bool LeaveRequests::asked(bool whole_job) {
   if (from_ == From::user) {
     say("\nhemiola: ending in order and keeping what is done; a second signal ends it now\n");
   }
-  tell_({whole_job});
+  tell_({whole_job, may_wait});
   return true;
 }
 

@@ -46,8 +46,9 @@ class LeaveRequests {
   };
 
   // REQUIRES: the process has no other thread yet; later ones inherit the blocked signals.
-  // `control` is a file where the launcher writes 'l' (leave) or 'e' (end the job). When it closes,
-  // the launcher is gone and this process ends at once. -1: none.
+  // `control` is a file where the launcher writes 'l' (leave when the job can spare this node),
+  // 'p' (leave, because the machine is being preempted) or 'e' (end the job). When it closes, the
+  // launcher is gone and this process ends at once. -1: none.
   explicit LeaveRequests(From from, int control = -1);
   // For a node in another program's process: that program keeps its signals, and calls asked().
   LeaveRequests() : from_(From::launcher), control_(-1) {}
@@ -58,7 +59,7 @@ class LeaveRequests {
   // Sets the listener. Without one a user's signal ends the process, because there is nothing to
   // put in order; what a launcher asks waits for the listener.
   void tell(std::function<void(LeaveAsked)> to);
-  bool asked(bool whole_job);  // false: it waits for the listener
+  bool asked(bool whole_job, bool may_wait = false);  // false: it waits for the listener
   // Call this when the node has seen the end of its job: the process now ends in order without
   // being asked, and the launcher is told to wait for it.
   void finish();

@@ -150,7 +150,7 @@ class Node:
             self.warned = True
             self.write("err", f"hemiola: Ray takes the machine of node {self.order.node} away; the "
                               "node leaves and starts again elsewhere\n".encode())
-            self.tell(b"l")
+            self.tell(b"p")
 
 
 class Broker:
