@@ -65,7 +65,8 @@ def test_the_saved_model_meets_the_conditions_of_the_optimum(hemiola, place):
 @pytest.mark.parametrize("words", [
     *([f"sync.scheme={scheme}"] for scheme in ("bsp", "bsp strict", "ssp(3)", "essp(3)", "async")),
     *([f"sync.placement={way}"] for way in ("relocate", "replicate", "nups", "intent")),
-    ["--kill=0:15ms"], ["--kill=2:15ms", "sync.copies=1"]], ids=" ".join)
+    ["--kill=0:15ms"], ["--kill=2:15ms", "sync.copies=1", "cluster.allow_row_reset=true"]],
+    ids=" ".join)
 def test_four_nodes_find_the_solution_of_one(hemiola, words):
     write_job(hemiola)
     one, four = simulate(hemiola, "--nodes=1"), simulate(hemiola, "--nodes=4", *words)

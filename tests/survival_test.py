@@ -393,7 +393,7 @@ def simulate(hemiola, *words):
 
 
 def test_rows_that_are_lost_after_the_last_epoch_show_in_the_result(hemiola):
-    far = ["--latency", "5ms", "train.epochs=2"]
+    far = ["--latency", "5ms", "train.epochs=2", "cluster.allow_row_reset=true"]
     simulate(hemiola, *far, "--out", "whole")
     whole = hemiola.summary("whole")
     for ms in range(int(1000 * whole["seconds"]), 10_000, 10):

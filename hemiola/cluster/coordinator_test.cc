@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "hemiola/cluster/harness_test.h"
+#include "hemiola/core/exit_status.h"
 
 namespace hemiola {
 namespace {
@@ -162,16 +163,13 @@ class GoingOn : public CoordinatorTest {
   void send(uint32_t node, Kind kind, Bytes body) {
     coordinator_.on_message({NodeId{node}, NodeId{0}, Epoch{1}, kind, std::move(body)}, now_, out_);
   }
-  void misses(uint32_t witness, uint32_t node) {
-    send(witness, Kind::failed, Failed{Failed::What::lost, node, "gone"}.encode());
+  void lose(uint32_t node) {
+    coordinator_.on_lost(NodeId{node}, "gone", now_, out_);
+    coordinator_.exclude({{NodeId{node}, "gone"}}, now_, out_);
   }
-  void lose(uint32_t node) { coordinator_.on_lost(NodeId{node}, "gone", now_, out_); }
   void wait(Duration d) {
     now_ = now_ + d;
     coordinator_.on_tick(now_, out_);
-  }
-  void silent(uint32_t node) {
-    coordinator_.on_failed({Failed::What::silent, node, "it is silent"}, NodeId{0}, now_, out_);
   }
   // Puts the latest proposal in force. Returns its nodes and instances: "0.10 1.11 2.12".
   std::string accept() {
@@ -203,20 +201,63 @@ class GoingOn : public CoordinatorTest {
   }
 };
 
-TEST_F(GoingOn, Of_two_who_have_lost_each_other_the_later_goes) {
-  start();
-  misses(2, 1);
-  EXPECT_EQ(accept(), "0.10 1.11");
-}
-
-TEST_F(GoingOn, Who_misses_one_that_is_known_to_be_gone_stays) {
+TEST_F(GoingOn, A_node_whose_link_came_back_stays_but_all_start_again_under_a_new_view) {
   start();
   lose(1);  // the membership store does not answer yet
-  misses(2, 1);
+  coordinator_.exclude({}, now_, out_);
   wait(seconds(2));
-  EXPECT_EQ(accept(), "0.10 2.12");
-  misses(2, 1);  // it had sent that before it knew the view
+  EXPECT_EQ(accept(), "0.10 1.11 2.12");
   EXPECT_EQ(accept(), "");
+}
+
+TEST_F(GoingOn, A_leader_without_a_quorum_neither_admits_nor_drops_anybody) {
+  options_.most_nodes = 4;
+  accept();
+  coordinator_.hold_membership();
+  for (int i = 0; i < 100; ++i) wait(seconds(1));
+  all_ready({0, 1, 2});
+  come(3, 13);
+  EXPECT_TRUE(out_.proposals.empty());
+  coordinator_.exclude({}, now_, out_);
+  EXPECT_EQ(accept(), "0.10 1.11 2.12 3.13");
+}
+
+TEST_F(GoingOn, Rows_that_were_reset_end_the_job_unless_that_is_allowed) {
+  for (const bool allowed : {true, false}) {
+    options_.allow_row_reset = allowed;
+    if (!allowed) lose(2);
+    accept();
+    send(0, Kind::ready, Ready{.rows = {.initial = 5}}.encode());
+    all_ready({1, 2});
+    EXPECT_EQ(ended(), !allowed);
+  }
+  const auto end = End::decode(out_.sends.back().body);
+  EXPECT_EQ(exit_status({.ok = end->ok, .early = end->early}), kAgainStatus);
+}
+
+TEST_F(GoingOn, A_node_that_may_wait_leaves_only_when_enough_others_stay) {
+  options_.min_nodes = 2;
+  start();
+  send(1, Kind::ask_leave, AskLeave{.may_wait = true}.encode());
+  lose(2);
+  EXPECT_EQ(accept(), "0.10 1.11");
+  all_ready({0, 1});
+  wait(seconds(5));
+  EXPECT_TRUE(out_.proposals.empty());
+  EXPECT_FALSE(coordinator_.waits(now_).winds_up);
+  come(2, 20);
+  EXPECT_EQ(accept(), "0.10 1.11 2.20");
+  all_ready({0, 1, 2});
+  wait(seconds(1));
+  EXPECT_EQ(accept(), "0.10 2.20");
+}
+
+TEST_F(GoingOn, A_node_that_is_being_preempted_ends_the_job_if_too_few_would_stay) {
+  options_.min_nodes = 3;
+  start();
+  send(1, Kind::ask_leave, AskLeave{}.encode());
+  wait(seconds(1));
+  EXPECT_TRUE(coordinator_.waits(now_).winds_up);
 }
 
 TEST_F(GoingOn, A_pass_is_not_closed_with_one_whose_words_may_be_lost) {
@@ -261,27 +302,6 @@ TEST_F(GoingOn, When_nobody_gets_ready_the_newest_is_sent_away_and_not_the_job) 
   wait(options_.join_timeout);
   EXPECT_FALSE(ended());
   EXPECT_EQ(accept(), "");
-}
-
-TEST_F(GoingOn, A_leader_that_keeps_the_view_ends_when_it_hears_of_less_than_half) {
-  options_.keeper = ViewKeeper::leader;
-  start();
-  silent(1);
-  EXPECT_EQ(accept(), "0.10 2.12");
-  silent(2);
-  EXPECT_TRUE(ended());
-}
-
-TEST_F(GoingOn, Nodes_that_are_lost_one_by_one_while_the_others_work_leave_the_last_to_go_on) {
-  options_.keeper = ViewKeeper::leader;
-  start();
-  silent(1);
-  EXPECT_EQ(accept(), "0.10 2.12");
-  all_ready({0, 2});
-  out_.clear();
-  silent(2);
-  EXPECT_FALSE(ended());
-  EXPECT_EQ(accept(), "0.10");
 }
 
 }  // namespace

@@ -32,7 +32,9 @@ void History::begun(const View& view, double paused, uint64_t blocks_again,
 
 void History::merge(const History& other) {
   const bool later = other.counts_.changes > counts_.changes;
-  if (later || (empty() && (!other.empty() || other.resumed_at > resumed_at))) *this = other;
+  const bool resumed_later =
+      other.resumed_at > resumed_at || other.counts_.rows.lost() > counts_.rows.lost();
+  if (later || (empty() && (!other.empty() || resumed_later))) *this = other;
 }
 
 void History::encode(Writer& out) const {

@@ -32,6 +32,9 @@ class History {
   // The nodes of the view begin to work. The other arguments count only if nodes worked before.
   void begun(const View& view, double paused, uint64_t blocks_again, const RowsRecovered& rows);
 
+  // What had become of rows before the job was resumed.
+  void resume_with(const RowsRecovered& rows) { counts_.rows = rows; }
+
   // How long the job had run when it was resumed, by the clock of its passes. In a checkpoint
   // within an epoch: when that was taken.
   Duration resumed_at;

@@ -81,6 +81,9 @@ void declare(Settings& s, ClusterOptions& o) {
   s.add("cluster.min_nodes", o.min_nodes, "the job ends with fewer nodes")
       .from(1, 4096)
       .only(survives);
+  s.add("cluster.allow_row_reset", o.allow_row_reset,
+        "go on even if rows were lost with all their copies and got their initial values again")
+      .only(survives);
   s.add("cluster.max_nodes", o.most_nodes,
         "most nodes at a time, including those that join later; 0: cluster.nodes")
       .from(0, 4096)

@@ -60,6 +60,7 @@ struct ClusterOptions {
   // The job survives lost nodes, and others may join.
   bool goes_on = false;
   uint32_t min_nodes = 1;
+  bool allow_row_reset = false;  // the job also continues if rows got their initial values again
   ViewKeeper keeper = ViewKeeper::leader;
   // How long a job that cannot go on waits: for the membership store, for half of its members, or
   // for room on a disk.

@@ -103,13 +103,18 @@ struct Connected {};
 // How many rows of lost nodes this node has restored as their new owner, by where they came from.
 struct RowsRecovered {
   uint64_t from_backups = 0;
-  uint64_t from_checkpoint = 0;
+  uint64_t from_checkpoint = 0;  // or from an older copy; either way without their latest updates
   uint64_t initial = 0;  // no copy was left: they have their initial values again
+  uint64_t maybe_stale = 0;  // from backups, but they may have moved on to a node that is lost
+
+  // Rows that lack, or may lack, updates of work that counted as done.
+  uint64_t lost() const { return from_checkpoint + initial + maybe_stale; }
 
   RowsRecovered& operator+=(const RowsRecovered& other) {
     from_backups += other.from_backups;
     from_checkpoint += other.from_checkpoint;
     initial += other.initial;
+    maybe_stale += other.maybe_stale;
     return *this;
   }
 };

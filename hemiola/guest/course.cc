@@ -31,9 +31,6 @@ double number_of(const std::string& name) {
 
 void Course::begin_shift(Shift& shift) {
   shift.port.call(job_so_far_);
-  if (const uint64_t lost = job_so_far_.history.rows.initial; lost > 0) {
-    throw UserError(std::to_string(lost) + " rows were lost with all nodes that had them");
-  }
   if (!came_in_) came_in_ = static_cast<uint32_t>(job_so_far_.totals.size());
   memory_.replays = step_ < job_so_far_.totals.size();
   if (memory_.replays) done_.clear();

@@ -61,7 +61,8 @@ Json::Object survived_json(const History::Counts& h) {
           {"blocks_again", h.blocks_again},
           {"rows_from_backups", h.rows.from_backups},
           {"rows_from_checkpoint", h.rows.from_checkpoint},
-          {"rows_lost", h.rows.initial}};
+          {"rows_reset", h.rows.initial},
+          {"rows_lost", h.rows.lost()}};
 }
 
 // Of the model that was kept: its loss, and the last metrics that were measured.
@@ -127,7 +128,9 @@ std::string to_json(const Summary& s) {
                        {"messages", s.totals.messages},
                        {"staleness", staleness_json(all.staleness)},
                        {"view_changes", s.view_changes}};
-  if (s.totals.history.changes > 0) json.emplace_back("survived", survived_json(s.totals.history));
+  if (s.totals.history.changes > 0 || s.totals.history.rows.lost() > 0) {
+    json.emplace_back("survived", survived_json(s.totals.history));
+  }
   json.emplace_back("rounds", Json::Object(s.totals.rounds.begin(), s.totals.rounds.end()));
   if (!s.totals.compress.empty()) json.emplace_back("compress", s.totals.compress);
   json.emplace_back("delays", delays_json(s.totals.delays));

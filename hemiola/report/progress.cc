@@ -53,9 +53,23 @@ std::string counted(uint64_t count, const char* what) {
   return human_count(count) + " " + what + (count == 1 ? "" : "s");
 }
 
+std::string lost_rows_text(const RowsRecovered& rows) {
+  if (rows.lost() == 0) return "no row lost";
+  std::string kinds;
+  const auto add = [&](uint64_t count, const char* what) {
+    if (count > 0) kinds += (kinds.empty() ? "" : ", ") + human_count(count) + " " + what;
+  };
+  add(rows.from_checkpoint, "rolled back to a checkpoint or an older copy");
+  add(rows.maybe_stale, "from backups that may be outdated");
+  add(rows.initial, "reset to initial values");
+  return counted(rows.lost(), "row") + " lost updates (" + kinds + ")";
+}
+
 // How many nodes were lost, left and joined, and what that has cost.
 std::string survived_line(const History::Counts& h, bool replicas) {
-  if (h.changes == 0) return "";
+  if (h.changes == 0 && h.rows.lost() == 0) return "";
+  if (h.changes == 0)
+    return "nodes:   before the run was resumed, " + lost_rows_text(h.rows) + "\n";
   std::string text = "nodes:  ";
   const auto add = [&](uint64_t count, const char* what) {
     if (count > 0) text += " " + human_count(count) + " " + what + ",";
@@ -70,11 +84,7 @@ std::string survived_line(const History::Counts& h, bool replicas) {
   if (h.rows.from_backups > 0) {
     text += "; " + counted(h.rows.from_backups, "row") + " from backups";
   }
-  if (h.rows.from_checkpoint > 0) {
-    text += "; " + counted(h.rows.from_checkpoint, "row") + " from a checkpoint or an older copy";
-  }
-  return text + "; " +
-         (h.rows.initial > 0 ? counted(h.rows.initial, "row") + " lost" : "no row lost") + "\n";
+  return text + "; " + lost_rows_text(h.rows) + "\n";
 }
 
 // How many steps waited or were skipped because of sync.max_gap.

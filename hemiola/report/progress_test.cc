@@ -115,8 +115,8 @@ TEST(Progress, The_result_of_a_run_that_lost_nodes_says_what_that_has_cost) {
       << result_lines(s, "x");
   h.rows = {12'300, 40, 1};
   EXPECT_NE(result_lines(s, "x").find(
-                "; 12.3 k rows from backups; 40 rows from a checkpoint or an older copy; 1 "
-                "row lost\n"),
+                "; 12.3 k rows from backups; 41 rows lost updates (40 rolled back to a checkpoint "
+                "or an older copy, 1 reset to initial values)\n"),
             std::string::npos)
       << result_lines(s, "x");
   s.epochs.back().spread = 0;

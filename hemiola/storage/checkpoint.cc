@@ -236,6 +236,7 @@ void Checkpoints::begin_writing(const Point& point, uint32_t sequence, const Con
   for (const PassTotals& pass : point.passes) manifest.agenda.close(manifest.agenda.pass(), pass);
   for (const BlockDone& block : point.blocks) manifest.agenda.add(manifest.agenda.pass(), block);
   manifest.agenda.history().resumed_at = seconds(point.elapsed);
+  manifest.agenda.history().resume_with(point.recovered);
   manifest.cut = point.cut;
   manifest.epochs = point.epochs();
   writing->path = path_of(sequence);

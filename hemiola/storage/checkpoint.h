@@ -59,6 +59,7 @@ class Checkpoints {
     std::function<std::vector<EpochRecord>()> epochs;
     std::vector<BlockDone> blocks;   // of the next pass that are done,
     uint64_t cut = 0;                // as in Manifest
+    RowsRecovered recovered{};       // so far; a resumed run still reports the rows that were lost
     const Contents* held = nullptr;  // is written in place of the present state
 
     uint32_t epoch() const { return static_cast<uint32_t>(passes.size() / 2); }

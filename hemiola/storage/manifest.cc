@@ -66,6 +66,11 @@ void fields(F& f, BlockDone& v) {
 }
 
 template <class F>
+void fields(F& f, RowsRecovered& v) {
+  f("from_checkpoint", v.from_checkpoint), f("initial", v.initial), f("maybe_stale", v.maybe_stale);
+}
+
+template <class F>
 void fields(F& f, Agenda& v) {
   std::vector<PassTotals> passes = v.totals();
   std::vector<BlockDone> done;
@@ -73,7 +78,10 @@ void fields(F& f, Agenda& v) {
   f("passes", passes), f("done", done);
   double elapsed = v.history().resumed_at.seconds();
   f.maybe("elapsed", elapsed, !done.empty());
+  RowsRecovered lost_rows = v.history().counts().rows;
+  f.maybe("lost_rows", lost_rows, lost_rows.lost() > 0);
   if constexpr (F::kReads) {
+    v.history().resume_with(lost_rows);
     if (!(elapsed >= 0 && elapsed < 1e9)) f.fail("`elapsed` is no time");
     v.history().resumed_at = seconds(elapsed);
     for (const PassTotals& pass : passes) v.close(v.pass(), pass);

@@ -34,7 +34,7 @@ class Worker {
         state_(make_state([this](size_t n) { after_step(n); })),
         files_(
             port, share, *state_, [this](auto v) { return sum(std::move(v)); }, totals_,
-            reduce_.winds_up) {
+            begin_.history.rows, reduce_.winds_up) {
     next_.fixed = share.settings.fixed_blocks;
   }
 
@@ -94,8 +94,7 @@ class Worker {
     const uint32_t best = share_.settings.open ? standing_of(records()).best : 0;
     const bool saves = !files_.has_model_of(best);
     // Rows may have been lost since the last measure.
-    const RowsRecovered& rows = begin_.history.rows;
-    const bool stale = !fresh_ && rows.initial + rows.from_checkpoint > 0;
+    const bool stale = !fresh_ && begin_.history.rows.lost() > 0;
     report_totals(early, early || stale ? beyond(saves && share_.saver) : Beyond{});
     if (!saves && is_first() && share_.listener) share_.listener->kept(best);
     files_.conclude(saves, early ? Concluded::early : Concluded::whole);

@@ -37,7 +37,8 @@ Checkpoints::Point WorkerFiles::point(bool last) {
           .replicas = share_.replicas,
           .examples = share_.examples_per_epoch,
           .gather = [this] { state_.gather(); },
-          .epochs = [this] { return records_of(share_, passes_); }};
+          .epochs = [this] { return records_of(share_, passes_); },
+          .recovered = recovered_};
 }
 
 void WorkerFiles::hold() {

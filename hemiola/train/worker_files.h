@@ -15,14 +15,15 @@ namespace hemiola {
 
 class WorkerFiles {
  public:
-  // `passes`, `winds_up`: the worker keeps them up to date. All must outlive this.
+  // `passes`, `recovered`, `winds_up`: the worker keeps them up to date. All must outlive this.
   WorkerFiles(WorkerPort& port, NodeShare& share, SharedState& state, Checkpoints::Sum sum,
-              const std::vector<PassTotals>& passes, const bool& winds_up)
+              const std::vector<PassTotals>& passes, const RowsRecovered& recovered, const bool& winds_up)
       : port_(port),
         share_(share),
         state_(state),
         sum_(std::move(sum)),
         passes_(passes),
+        recovered_(recovered),
         winds_up_(winds_up) {}
 
   // Runs that are to be equal bit by bit can resume only between epochs. Keeps the present state in
@@ -61,6 +62,7 @@ class WorkerFiles {
   SharedState& state_;
   const Checkpoints::Sum sum_;
   const std::vector<PassTotals>& passes_;
+  const RowsRecovered& recovered_;
   const bool& winds_up_;
   std::optional<Checkpoints::Contents> held_;
   size_t held_at_ = 0;  // passes

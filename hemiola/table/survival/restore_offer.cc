@@ -151,7 +151,10 @@ void Restore::install(TableId table, Key key, const Offer& best) {
   // Nobody knows whether the row went on to a node of which nothing is left.
   const bool unsure = rows.options().placement.adapts() && best.record.version != Version::own &&
                       is_lost(table, key, 0);
-  if (unsure && !lost) unsaid_[{table, kMaybeOlder}] += count;
+  if (unsure && !lost) {
+    unsaid_[{table, kMaybeOlder}] += count;
+    recovered_.maybe_stale += count;
+  }
   if (lost) unsaid_[{table, fate}] += count;
   if (lost) (fate == kInitial ? recovered_.initial : recovered_.from_checkpoint) += count;
   if (lost || best.record.generation != 0) backups_->changed(table, key, true);
