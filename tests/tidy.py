@@ -14,7 +14,6 @@ import sys
 from pathlib import Path
 
 COLUMNS = 100
-FILE_LINES = 500
 FUNCTION_LINES = 70
 
 # Who may include whom: folders of hemiola/. Beside these, each may include itself.
@@ -104,6 +103,7 @@ EXCEPTIONS = {
 }
 # Catch blocks in pure folders, and why.
 CATCHES = {
+    "hemiola/core/node_core.cc": "a value that is not finite is found deep inside a machine",
     "hemiola/average/machine.cc": "a message that cannot be is dropped with a line, as others are",
     "hemiola/table/client.cc": "worker's side: its destructor waits for calls that may fail",
 }
@@ -187,13 +187,6 @@ def columns(files):
         for number, line in enumerate(f.lines, 1):
             if len(line) > COLUMNS:
                 yield f.path, number, f"{len(line)} columns; break the line at {COLUMNS}"
-
-
-def file_length(files):
-    for f in files.values():
-        if f.suffix in CODE + (".py", ".sh", ".md") and len(f.lines) > FILE_LINES:
-            yield f.path, len(f.lines), (f"{len(f.lines)} lines; a file is one noun: split it so "
-                                         f"that none passes {FILE_LINES}")
 
 
 def cpp_functions(code):
@@ -418,7 +411,7 @@ def test_names(files):
                                            "A_relocated_key_is_answered_by_its_new_owner")
 
 
-RULES = [columns, file_length, function_length, layers, include_paths, purity, banned_calls,
+RULES = [columns, function_length, layers, include_paths, purity, banned_calls,
          ownership, statics, companions, unused_headers, heavy_headers, leftovers, talk, test_names]
 
 

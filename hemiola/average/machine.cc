@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "hemiola/core/check.h"
+#include "hemiola/core/finite.h"
 #include "hemiola/kernels/vec.h"
 
 namespace hemiola {
@@ -108,6 +109,7 @@ void AverageMachine::on_call(AverageCall& call, Instant now, Outbox& out) {
         replicas_.of(worker).take_in(
             strategy_->times(worker) *
             crew_.options().delay.times(state.changes, strategy_->usual_delay()));
+        require_finite(crew_.values(worker));
       }
       strategy_->stepped(worker, now, out);
       return;
@@ -115,7 +117,10 @@ void AverageMachine::on_call(AverageCall& call, Instant now, Outbox& out) {
       state.rest = static_cast<RestCall*>(&call);
       state.told = false;
       if (crew_.gate_) crew_.gate_->rested(worker, out);
-      if (!replicas_.shared()) replicas_.of(worker).take_in();
+      if (!replicas_.shared()) {
+        replicas_.of(worker).take_in();
+        require_finite(crew_.values(worker));
+      }
       strategy_->rested(worker, now, out);
       return;
     case AverageOp::mean:

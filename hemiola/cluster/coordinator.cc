@@ -138,12 +138,13 @@ void Coordinator::on_ready(NodeId from, const Ready& ready, Instant now, Outbox&
   }
   // Before any worker starts, so that no checkpoint and no model ever has such rows.
   if (rows_recovered_.initial > 0 && !options_.allow_row_reset) {
-    return end(How::for_now,
-               std::to_string(rows_recovered_.initial) +
-                   " rows were lost with all nodes that had them, and no checkpoint has them; start "
-                   "the job again, or set cluster.allow_row_reset=true to go on from their initial "
-                   "values in such a case",
-               now, out);
+    return end(
+        How::for_now,
+        std::to_string(rows_recovered_.initial) +
+            " rows were lost with all nodes that had them, and no checkpoint has them; start "
+            "the job again, or set cluster.allow_row_reset=true to go on from their initial "
+            "values in such a case",
+        now, out);
   }
   phase_ = Phase::running;
   phase_since_ = now;

@@ -112,7 +112,7 @@ class Coordinator {
   const ClusterOptions& options_;
   Phase phase_ = Phase::gathering;
   Instant phase_since_;
-  Duration said_absent_;  // since phase_since_
+  Duration said_absent_;   // since phase_since_
   Instant excused_until_;  // until then some member read its data, or the view was about to change
 
   std::map<NodeId, Join> joined_;  // have asked to join, and are in no view yet
@@ -129,16 +129,16 @@ class Coordinator {
   // Members whose messages may have been lost or ignored under this view. Their later messages are
   // ignored too, and a new view follows even if it has the same members.
   std::set<NodeId> interrupted_;
-  bool held_ = false;  // see hold_membership()
-  std::set<NodeId> unlinked_;           // members whose link broke: no use to tell them the end
+  bool held_ = false;          // see hold_membership()
+  std::set<NodeId> unlinked_;  // members whose link broke: no use to tell them the end
   struct WishToLeave {
     Instant since;
     bool may_wait = false;   // as in LeaveAsked
     bool postponed = false;  // and the log has said so
   };
   std::map<NodeId, WishToLeave> wish_to_leave_;  // members that were asked to leave
-  std::set<NodeId> let_go_;                  // members that leave with the next view
-  bool wants_view_ = false;                  // a view that follows view_ was asked for
+  std::set<NodeId> let_go_;                      // members that leave with the next view
+  bool wants_view_ = false;                      // a view that follows view_ was asked for
   Instant asked_for_view_;
   std::map<NodeId, DataMark> ready_;
   std::set<NodeId> need_leavers_;

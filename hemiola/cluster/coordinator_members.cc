@@ -188,7 +188,8 @@ void Coordinator::on_ask_leave(NodeId from, const AskLeave& ask, Instant now, Ou
 
 // Nodes that were asked to leave do so together, if enough nodes stay.
 void Coordinator::let_leave(Instant now, Outbox& out) {
-  if (wish_to_leave_.empty() || phase_ != Phase::running || wants_view_ || held_ || !winds_up_.empty())
+  if (wish_to_leave_.empty() || phase_ != Phase::running || wants_view_ || held_ ||
+      !winds_up_.empty())
     return;
   Instant first = now;
   for (const auto& [node, wish] : wish_to_leave_) first = std::min(first, wish.since);

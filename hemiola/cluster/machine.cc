@@ -56,6 +56,8 @@ void ClusterMachine::on(Event& event, Instant now, Outbox& out) {
     on_leave_asked(*asked, out);
   } else if (auto* prepared = std::get_if<Prepared>(&event)) {
     on_prepared(*prepared, now, out);
+  } else if (auto* failed = std::get_if<StateFailed>(&event)) {
+    report({Failed::What::worker, kNoWorker.value, failed->why}, now, out);
   } else if (phase_ == Phase::parting) {
     workers_run_ = false;
     adopt(*std::exchange(next_, std::nullopt), now, out);

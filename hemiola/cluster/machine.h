@@ -39,8 +39,8 @@
 
 namespace hemiola {
 
-// Members are lost and cannot be removed, because the membership store is away or fewer than half of
-// the members can be reached. So the job stands still.
+// Members are lost and cannot be removed, because the membership store is away or fewer than half
+// of the members can be reached. So the job stands still.
 struct Stranded {
   View view;               // under which the workers run
   std::vector<bool> lost;  // by rank
@@ -134,7 +134,8 @@ class ClusterMachine : public Machine {
   void review_links(Instant now, Outbox& out);
   bool is_most_senior(const std::set<NodeId>& without) const;
   void end_roll_call(Instant now, Outbox& out);
-  void act_on_roll_call(const Survivors& survivors, const LinkReport& own, Instant now, Outbox& out);
+  void act_on_roll_call(const Survivors& survivors, const LinkReport& own, Instant now,
+                        Outbox& out);
   std::string why_removed(NodeId node, const LinkReport& own) const;
   std::string why_blocked(Instant now) const;
   void wait_while_blocked(Instant now, Outbox& out);

@@ -249,7 +249,8 @@ void ClusterMachine::on_leave_asked(const LeaveAsked& asked, Outbox& out) {
 }
 
 void ClusterMachine::ask_leave(Outbox& out) {
-  out.send(leader(), Kind::ask_leave, AskLeave{leave_asked_->whole_job, leave_asked_->may_wait}.encode());
+  out.send(leader(), Kind::ask_leave,
+           AskLeave{leave_asked_->whole_job, leave_asked_->may_wait}.encode());
 }
 
 // The others have all that this node had.

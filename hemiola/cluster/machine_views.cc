@@ -194,8 +194,11 @@ void ClusterMachine::on_stored(const View& view, Instant now, Outbox& out) {
   }
   if (view.over() && (phase_ != Phase::joining || heard_of_view_)) {
     const std::string what = view.finished ? "the job has ended" : "the job was stopped early";
-    return over({.ok = true, .reason = what + " while " + name_of(options_.self) + " was away",
-                 .early = !view.finished, .left = true}, out);
+    return over({.ok = true,
+                 .reason = what + " while " + name_of(options_.self) + " was away",
+                 .early = !view.finished,
+                 .left = true},
+                out);
   }
   if (phase_ != Phase::joining) {
     const bool ours = is_of_this_job(view);

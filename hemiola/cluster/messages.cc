@@ -81,7 +81,8 @@ std::optional<Ready> Ready::decode(const Bytes& body) { return ReadyForm::read(b
 using HeartbeatForm =
     Form<Heartbeat, &Heartbeat::number, &Heartbeat::elapsed, &Heartbeat::blocks_wait_for,
          &Heartbeat::reduce_waits_for, &Heartbeat::finish_waits_for, &Heartbeat::instance,
-         &Heartbeat::winds_up, &Heartbeat::reads, &Heartbeat::waited, &Heartbeat::links, &Heartbeat::roll_call, &Heartbeat::answers>;
+         &Heartbeat::winds_up, &Heartbeat::reads, &Heartbeat::waited, &Heartbeat::links,
+         &Heartbeat::roll_call, &Heartbeat::answers>;
 Bytes Heartbeat::encode() const { return HeartbeatForm::write(*this); }
 std::optional<Heartbeat> Heartbeat::decode(const Bytes& body) { return HeartbeatForm::read(body); }
 

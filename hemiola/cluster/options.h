@@ -20,9 +20,9 @@ enum class ViewKeeper : uint8_t { leader, store };
 // Deliberate defects, so that tests can show that they notice them.
 enum class ClusterSabotage : uint8_t {
   none,
-  deals_again,         // after a change of the view the leader deals finished blocks again
-  deputy_forgets,      // the next in line does not keep what it is told
-  leaves_at_once,      // a leaving node hands nothing over
+  deals_again,          // after a change of the view the leader deals finished blocks again
+  deputy_forgets,       // the next in line does not keep what it is told
+  leaves_at_once,       // a leaving node hands nothing over
   deaf_until_it_leads,  // a new leader forgets what was asked before it knew that it leads
   ignores_quorum        // any side of a partition removes the others, however small it is
 };
@@ -66,7 +66,7 @@ struct ClusterOptions {
   // for room on a disk.
   Duration patience = seconds(600);
   TimeLimit time_limit;  // the job ends in order so long after it began or resumed to work
-  Duration link_patience = seconds(1);      // for a failed link to work again, if both its ends live
+  Duration link_patience = seconds(1);  // for a failed link to work again, if both its ends live
   Duration connect_patience = seconds(10);  // to make the first link to a member
   uint32_t state_machines = 0;              // of this node that tell StateReady
   bool reads = false;                       // its data, at first: Prepared will come

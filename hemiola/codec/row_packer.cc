@@ -1,16 +1,19 @@
 #include "hemiola/codec/row_packer.h"
 
+#include "hemiola/core/finite.h"
 #include "hemiola/kernels/vec.h"
 
 namespace hemiola {
 
 void RowPacker::put(const RowForm& form, const float* row, std::byte* to) {
   if (!form.lossy()) {
-    vec().copy(reinterpret_cast<float*>(to), row, form.row_length());
-    return;
+    const std::span copy(reinterpret_cast<float*>(to), form.row_length());
+    vec().copy(copy.data(), row, copy.size());
+    return require_finite(copy);
   }
   floats_.resize(form.row_length());
   vec().copy(floats_.data(), row, form.row_length());
+  require_finite(floats_);
   form.encode(floats_.data(), to);
 }
 

@@ -9,7 +9,7 @@ namespace hemiola {
 
 class RowPacker {
  public:
-  // `to` has room for form.bytes().
+  // `to` has room for form.bytes(). Throws NonFiniteValue.
   void put(const RowForm& form, const float* row, std::byte* to);
 
   // Writes `delta`, a copy's unsent change, which the caller has added to `base`. Takes out of

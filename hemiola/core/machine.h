@@ -87,6 +87,11 @@ struct StoreLost {
   std::string why;
 };
 
+// A machine of shared state has found a value that it must not share (core/finite.h).
+struct StateFailed {
+  std::string why;
+};
+
 // What one machine of a node tells the others of the same node. Each generation has this order:
 // ViewChanged, Connected, StateReady of each machine of shared state, JobStarted. When the
 // membership changes, Parting follows, and then the same again under the new view.
@@ -104,8 +109,8 @@ struct Connected {};
 struct RowsRecovered {
   uint64_t from_backups = 0;
   uint64_t from_checkpoint = 0;  // or from an older copy; either way without their latest updates
-  uint64_t initial = 0;  // no copy was left: they have their initial values again
-  uint64_t maybe_stale = 0;  // from backups, but they may have moved on to a node that is lost
+  uint64_t initial = 0;          // no copy was left: they have their initial values again
+  uint64_t maybe_stale = 0;      // from backups, but they may have moved on to a node that is lost
 
   // Rows that lack, or may lack, updates of work that counted as done.
   uint64_t lost() const { return from_checkpoint + initial + maybe_stale; }
@@ -138,7 +143,7 @@ struct JobOver {
 using Notice = std::variant<ViewChanged, JobStarted, JobOver, Parting, Connected, StateReady>;
 
 using Event = std::variant<MessageArrived, TimerFired, CallPosted, PeerUp, PeerLost, Notice, Parted,
-                           ViewStored, StoreLost, LeaveAsked, Prepared>;
+                           ViewStored, StoreLost, LeaveAsked, Prepared, StateFailed>;
 
 enum class Level : uint8_t { debug, info, warning, error };
 

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "hemiola/core/check.h"
+#include "hemiola/core/finite.h"
 
 namespace hemiola {
 namespace {
@@ -55,7 +56,7 @@ void NodeCore::notice(const Notice& notice, Instant now, Outbox& out) {
     }
     parting_ = false;
     held_.clear();
-    if (prepared_ && renew_ && view_.has(self_)) renew_(view_);
+    if (prepared_ && !state_failed_ && renew_ && view_.has(self_)) renew_(view_);
   }
   Event told{notice};
   everyone(told, now, out);
@@ -121,12 +122,25 @@ void NodeCore::give(MachineId target, Event& event, Instant now, Outbox& out) {
     return;
   }
   if (!is_shared_state(target)) return machines_[slot]->on(event, now, out);
-  if (parting_) return;
+  if (parting_ || state_failed_) return;
+  const size_t sends_before = out.sends.size();
+  try {
+    give_to_shared_state(*machines_[slot], event, now, out);
+  } catch (const NonFiniteValue& error) {
+    state_failed_ = true;
+    out.sends.resize(sends_before);
+    Event failed{StateFailed{error.what()}};
+    give(MachineId::cluster, failed, now, out);
+  }
+}
+
+// Translates between NodeIds and seats.
+void NodeCore::give_to_shared_state(Machine& machine, Event& event, Instant now, Outbox& out) {
   const bool of_peer = std::holds_alternative<MessageArrived>(event) ||
                        std::holds_alternative<PeerUp>(event) ||
                        std::holds_alternative<PeerLost>(event);
   if (view_.members.empty() || !(of_peer || renumbers_)) {
-    return machines_[slot]->on(event, now, out);
+    return machine.on(event, now, out);
   }
   const auto to_seat = [this](NodeId& node) {
     const auto seat = view_.seat_of(node);
@@ -143,7 +157,7 @@ void NodeCore::give(MachineId target, Event& event, Instant now, Outbox& out) {
   }
   if (!known) return;
   const size_t before = out.sends.size();
-  machines_[slot]->on(event, now, out);
+  machine.on(event, now, out);
   for (size_t i = before; i < out.sends.size(); ++i) {
     HEMIOLA_CHECK(out.sends[i].to.value < view_.parties());
     out.sends[i].to = view_.party(out.sends[i].to.value).node;

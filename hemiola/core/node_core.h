@@ -55,6 +55,7 @@ class NodeCore {
   void arrived(MessageArrived& arrived, Instant now, Outbox& out);
   void everyone(Event& event, Instant now, Outbox& out);
   void give(MachineId target, Event& event, Instant now, Outbox& out);
+  void give_to_shared_state(Machine& machine, Event& event, Instant now, Outbox& out);
   void prepared(Instant now, Outbox& out);
   bool awaited(MachineId id) const;
 
@@ -63,6 +64,7 @@ class NodeCore {
   bool renumbers_ = false;  // some party's seat is not its NodeId
   bool parting_ = false;
   bool prepared_ = true;
+  bool state_failed_ = false;  // the machines of shared state get no more events, and no successors
   std::vector<std::pair<MachineId, Event>> held_;  // for machines that are not made yet
   std::function<void(const View&)> renew_;
   std::vector<Envelope> early_;  // messages of later epochs

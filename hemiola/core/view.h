@@ -28,8 +28,8 @@ struct View {
   Epoch epoch;
   std::vector<Member> members;
   std::vector<Member> leaving;
-  bool begun = false;  // workers have already run under an earlier view
-  std::string run;     // what the first leader told about the run, for example its folder
+  bool begun = false;     // workers have already run under an earlier view
+  std::string run;        // what the first leader told about the run, for example its folder
   bool finished = false;  // only if over(): the job was done, and not stopped early
 
   size_t nodes() const { return members.size(); }

@@ -68,6 +68,7 @@ const PassTotals& Course::meet(Shift& shift, const std::string& name, std::vecto
                     "blocks(), sum(), barrier() and once() in the same order");
   };
   auto& over = job_so_far_.totals;
+  memory_.require_finite_unshared();
   memory_.take_changes(shift);
   if (!memory_.replays) {
     shift.state.begin();
@@ -251,9 +252,15 @@ void Course::end_epoch(int done, int count) {
 void Course::finish() {
   seat_.with([&](Shift&) { memory_.forget_replicas(); });
   const std::string name = "the end of the work";
-  refuse_open_loop(name);
+  step(name);
   seat_.with([&](Shift& shift) {
-    if (!result_) meet(shift, name, {});
+    if (!result_) {
+      shift.state.gather();
+      if (shift.port.worker() == shift.tables.place().first_worker()) {
+        shift.state.require_finite_model();
+      }
+      meet(shift, "the check of the model", {});
+    }
     result_ = so_far_;
     Finish finish;
     shift.port.call(finish);

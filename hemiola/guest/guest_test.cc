@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <cmath>
 #include <cstdlib>
 #include <numeric>
 
@@ -175,6 +176,61 @@ TEST(Guest, A_loop_that_only_reads_sees_the_mean_throughout) {
     table.push({0}, {w.id() == 0 ? 8.0f : 0.0f});
     for (const Examples block : w.blocks(40, 1)) EXPECT_EQ(table.pull({0})[0][0], 2) << block[0];
   });
+}
+
+// Node 2 computes a NaN in the middle of the work.
+TEST(Guest, A_value_that_is_not_finite_reaches_no_other_node_and_the_error_names_its_node) {
+  const std::vector<std::vector<std::string>> ways = {{"bsp"},
+                                                      {"bsp strict"},
+                                                      {"essp(2)"},
+                                                      {"async", "sync.compress=quantise(4)"},
+                                                      {"async", "sync.placement=relocate"},
+                                                      {"ssp(2)", "sync.placement=replicate"},
+                                                      {"ssp(2)", "sync.placement=intent"},
+                                                      {"ssp(2)", "sync.copies=1"},
+                                                      {"allreduce"},
+                                                      {"allreduce", "sync.compress=topk(0.2)"},
+                                                      {"local(4)"},
+                                                      {"outer(2)"},
+                                                      {"gossip"},
+                                                      {"pushsum"},
+                                                      {"consensus"},
+                                                      {"backup"},
+                                                      {"groups(2, 2)"}};
+  for (const auto& way : ways) {
+    for (int64_t bad_row = 0; bad_row < 8; ++bad_row) {  // rows of every node
+      SCOPED_TRACE(way.front() + " " + way.back() + ", row " + std::to_string(bad_row));
+      const Options options{.nodes = 4, .scheme = way[0], .settings = {way.begin() + 1, way.end()}};
+      expect_error("node 2: training diverged", [&] {
+        simulate(options, [&](Worker& w) {
+          const Table table = w.table("t", {.rows = 8, .length = 3});
+          for (int step = 0; step < 40; ++step) {
+            table.intend({step % 8}, 0);
+            table.push({step % 8}, {1, 1, w.id() == 2 && step == 8 + bad_row ? NAN : 1.0f});
+            w.tick();
+            const auto seen = table.values();
+            const bool finite = std::ranges::all_of(seen, [](float v) { return std::isfinite(v); });
+            EXPECT_TRUE(finite || w.id() == 2);
+          }
+        });
+      });
+    }
+  }
+}
+
+TEST(Guest, A_job_on_one_node_fails_too_if_its_model_is_not_finite) {
+  for (const int workers : {1, 2}) {
+    expect_error("training diverged", [&] {
+      simulate({.workers = workers}, [](Worker& w) {
+        std::vector<float> replica(300);
+        w.replica("r", replica);
+        for ([[maybe_unused]] const Examples block : w.blocks(9, 1)) replica[299] = NAN;
+      });
+    });
+    expect_error("training diverged", [&] {
+      simulate({.workers = workers}, [](Worker& w) { w.table("t", {4}).push({3}, {INFINITY}); });
+    });
+  }
 }
 
 TEST(Guest, A_mistake_gets_a_sentence_and_nobody_hangs) {

@@ -5,6 +5,7 @@
 #include <cstring>
 
 #include "hemiola/core/check.h"
+#include "hemiola/core/finite.h"
 #include "hemiola/core/random.h"
 #include "hemiola/kernels/vec.h"
 
@@ -82,7 +83,10 @@ TableId Memory::declare(const std::string& name, const TableShape& shape) {
 void Memory::declare(const std::string& name, std::span<float> values) {
   if (values.empty())
     throw UserError("replica `" + name + "` has no values; give it its size first");
-  if (is_alone()) return void(declare(name, TableShape{.rows = 1}));  // nothing is to be shared
+  if (is_alone()) {
+    declare(name, TableShape{.rows = 1});
+    return unshared_.push_back(values);
+  }
   const size_t length = std::min(values.size(), kReplicaRow);
   const size_t count = (values.size() + length - 1) / length;
   std::vector<float> padded(count * length);
@@ -318,6 +322,10 @@ void Memory::take_changes(Shift& shift) {
     }
     r.taken = true;
   }
+}
+
+void Memory::require_finite_unshared() const {
+  for (const std::span<const float> values : unshared_) require_finite(values);
 }
 
 void Memory::show_replicas(Shift& shift) {

@@ -47,10 +47,12 @@ class Memory {
   // adds nothing.
   void push_edits(Shift& shift);
   void take_changes(Shift& shift);
+  // Throws NonFiniteValue. Replicas that are shared are checked when they leave the node.
+  void require_finite_unshared() const;
   // Writes the engine's values into the replicas that were taken.
   void show_replicas(Shift& shift);
   // The work has returned: their memory is gone.
-  void forget_replicas() { replicas_.clear(); }
+  void forget_replicas() { replicas_.clear(), unshared_.clear(); }
   // The rows will change: keeps what the replicas were last given.
   void end_shift();
   // Changes a row that this node owns, by nothing.
@@ -108,6 +110,7 @@ class Memory {
   Seat& seat_;
   std::vector<Declared> tables_;
   std::vector<Replica> replicas_;
+  std::vector<std::span<const float>> unshared_;  // the replicas of a worker that is alone
   std::string declared_;
   std::vector<Key> keys_;
   std::vector<float> delta_;

@@ -1,5 +1,6 @@
 #include "hemiola/kernels/vec.h"
 
+#include <cmath>
 #include <cstring>
 
 namespace hemiola {
@@ -56,8 +57,15 @@ bool equal(const float* x, const float* y, size_t n) {
   return n == 0 || std::memcmp(x, y, n * sizeof(float)) == 0;
 }
 
-constexpr VecKernels kKernels = {copy,       add,     subtract,      axpy, dot,
-                                 take_delta, refresh, add_and_scale, equal};
+bool all_finite(const float* x, size_t n) {
+  for (size_t i = 0; i < n; ++i) {
+    if (!std::isfinite(x[i])) return false;
+  }
+  return true;
+}
+
+constexpr VecKernels kKernels = {copy,       add,     subtract,      axpy,  dot,
+                                 take_delta, refresh, add_and_scale, equal, all_finite};
 
 }  // namespace
 

@@ -31,6 +31,8 @@ struct VecKernels {
                         size_t n) = nullptr;
   // Bit by bit.
   bool (*equal)(const float* x, const float* y, size_t n);
+  // No value is NaN or infinite.
+  bool (*all_finite)(const float* x, size_t n);
 };
 
 }  // namespace hemiola

@@ -171,8 +171,16 @@ bool equal(const float* x, const float* y, size_t n) {
   return any == 0;
 }
 
-constexpr VecKernels kKernels = {copy,       add,     subtract,      axpy, dot,
-                                 take_delta, refresh, add_and_scale, equal};
+// Adding 1 to an exponent overflows into the sign bit only if all its bits are set.
+bool all_finite(const float* x, size_t n) {
+  unsigned signs = 0;
+  for (size_t i = 0; i < n; ++i)
+    signs |= (__builtin_bit_cast(unsigned, x[i]) & 0x7f800000u) + 0x00800000u;
+  return signs >> 31 == 0;
+}
+
+constexpr VecKernels kKernels = {copy,       add,     subtract,      axpy,  dot,
+                                 take_delta, refresh, add_and_scale, equal, all_finite};
 
 }  // namespace
 

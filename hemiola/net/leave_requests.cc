@@ -95,7 +95,8 @@ void LeaveRequests::signalled(int signal) {
 bool LeaveRequests::asked(bool whole_job, bool may_wait) {
   const std::lock_guard lock(mutex_);
   if (!tell_ && from_ == From::launcher) {
-    waiting_ = {whole_job || (waiting_ && waiting_->whole_job), may_wait && (!waiting_ || waiting_->may_wait)};
+    waiting_ = {whole_job || (waiting_ && waiting_->whole_job),
+                may_wait && (!waiting_ || waiting_->may_wait)};
     return false;
   }
   if (!tell_) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "hemiola/average/replicas/calls.h"
+#include "hemiola/core/finite.h"
 #include "hemiola/models/local_parameters.h"
 #include "hemiola/train/table_parameters.h"
 
@@ -39,6 +40,16 @@ class SharedTables final : public SharedState {
     if (!std::exchange(gathered_, true)) do_chores(Chore::When::save);
   }
   void hand_over() override { gather(); }
+  void require_finite_model() override {
+    const TableSet& tables = client_.tables();
+    for (TableId table{0}; table.value < tables.in_model(); ++table.value) {
+      for (const auto& rows : tables.holding(table)) {
+        rows->for_each_owned([&](Key, const float* row) {
+          require_finite({row, rows->row_length()});
+        });
+      }
+    }
+  }
 
   std::vector<TableStats> stats() const override {
     std::vector<TableStats> all = client_.stats();
@@ -147,6 +158,10 @@ class SharedReplicas final : public SharedState {
   void end_pass() override {
     begin();
     averaging_ = averaging_ + training_.timed(taking_);
+  }
+
+  void require_finite_model() override {
+    require_finite({replicas_.mean(), replicas_.layout().floats()});
   }
 
   void hand_over() override {

@@ -44,6 +44,8 @@ class SharedState {
 
   // Every worker calls it after end_pass() and before the whole model is read.
   virtual void gather() {}
+  // Throws NonFiniteValue unless this node's part of the model is finite. REQUIRES: gather().
+  virtual void require_finite_model() = 0;
   // Puts the model into the rows of this node's tables.
   virtual void hand_over() = 0;
 

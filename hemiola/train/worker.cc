@@ -88,6 +88,7 @@ class Worker {
   }
 
   void conclude() {
+    files_.gather_finite_model();
     const bool early = totals_.size() / 2 < share_.settings.epochs && !has_learnt();
     // A death may have cost the checkpoint of the last epoch.
     if (early || (!fresh_ && !share_.first_pass)) files_.checkpoint_to_end();

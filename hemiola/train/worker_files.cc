@@ -36,9 +36,14 @@ Checkpoints::Point WorkerFiles::point(bool last) {
           .tables = share_.tables,
           .replicas = share_.replicas,
           .examples = share_.examples_per_epoch,
-          .gather = [this] { state_.gather(); },
+          .gather = [this] { gather_finite_model(); },
           .epochs = [this] { return records_of(share_, passes_); },
           .recovered = recovered_};
+}
+
+void WorkerFiles::gather_finite_model() {
+  state_.gather();
+  if (speaks()) state_.require_finite_model();
 }
 
 void WorkerFiles::hold() {

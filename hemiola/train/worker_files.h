@@ -17,7 +17,8 @@ class WorkerFiles {
  public:
   // `passes`, `recovered`, `winds_up`: the worker keeps them up to date. All must outlive this.
   WorkerFiles(WorkerPort& port, NodeShare& share, SharedState& state, Checkpoints::Sum sum,
-              const std::vector<PassTotals>& passes, const RowsRecovered& recovered, const bool& winds_up)
+              const std::vector<PassTotals>& passes, const RowsRecovered& recovered,
+              const bool& winds_up)
       : port_(port),
         share_(share),
         state_(state),
@@ -35,8 +36,15 @@ class WorkerFiles {
   // Returns when the last one of a run that ends early is on disk, or has failed.
   void checkpoint_to_end();
 
+  // Brings the model to rest on the nodes. Throws NonFiniteValue on a node whose part is not
+  // finite, before anything is written or reported.
+  void gather_finite_model();
+
   // The model of the best epoch so far. A full disk is no reason to end the run.
-  void save_best() { try_to_save(); }
+  void save_best() {
+    gather_finite_model();
+    try_to_save();
+  }
   // The model of this epoch is in the run's folder. It is not if a node died before it was saved,
   // or if the run was resumed in another folder.
   bool has_model_of(uint32_t epoch);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include "hemiola/core/finite.h"
 #include "hemiola/kernels/vec.h"
 
 namespace hemiola {
@@ -47,6 +48,7 @@ bool MeanAtStart::begin(Outbox& out) {
       weight += 1;
     });
   }
+  require_finite(sum_);
   return reduction_.begin(sum_, weight, out);
 }
 

@@ -4,6 +4,7 @@
 #include <stdexcept>
 #include <utility>
 
+#include "hemiola/core/finite.h"
 #include "hemiola/kernels/vec.h"
 
 namespace hemiola {
@@ -42,6 +43,7 @@ void MeanRounds::stepped(WorkerId worker, Instant now, Outbox& out) {
     return;
   }
   crew_.replica(worker).take_in();
+  require_finite(crew_.values(worker));
   due_.push_back(worker);
   try_round(now, out);
 }

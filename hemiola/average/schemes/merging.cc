@@ -7,6 +7,7 @@
 #include <numeric>
 #include <utility>
 
+#include "hemiola/core/finite.h"
 #include "hemiola/kernels/vec.h"
 
 namespace hemiola {
@@ -177,6 +178,7 @@ void Merging::send_part(uint32_t piece, Outbox& out) {
   Bytes body = message_of(head, [&](const Slice& slice, unsigned char* to) {
     halves().changes_to_bf16(rows_of(slice), to);
   });
+  require_finite_bf16(body.span().subspan(sizeof head));
   const NodeId to{piece % crew_.place().nodes};
   if (to == crew_.place().self) return take_part(to, head, std::move(body), out);
   out.send(to, Kind::part, std::move(body));

@@ -5,6 +5,7 @@
 #include <tuple>
 
 #include "hemiola/core/check.h"
+#include "hemiola/core/finite.h"
 #include "hemiola/kernels/vec.h"
 #include "hemiola/table/keeper/keeper.h"
 
@@ -49,6 +50,7 @@ void Keeper::Batch::done(Key key, NodeId to, bool loose, Outbox& out) {
 
 void Keeper::Batch::add(Key key, const float* delta, NodeId to, bool loose, Outbox& out) {
   HEMIOLA_CHECK(!packed_);
+  require_finite({delta, form_.row_length()});
   form_.encode(delta, record(key, to));
   done(key, to, loose, out);
 }
@@ -67,6 +69,7 @@ bool Keeper::Batch::take_change(uint32_t slot, std::byte* to) {
   float* const delta = packed_ ? keeper_.change_.data() : reinterpret_cast<float*>(to);
   const LatchGuard guard(book_.rows->latches(), shelf.value(slot));  // an update travels whole
   if (!vec().take_delta(shelf.value(slot), shelf.base(slot), delta, length)) return false;
+  require_finite({delta, length});
   if (!packed_) return true;
   const bool forgets = book_.rows->options().sabotage == Sabotage::rest_forgotten;
   if (forgets) keeper_.scratch_.resize(length);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "hemiola/core/check.h"
+#include "hemiola/core/finite.h"
 #include "hemiola/kernels/vec.h"
 
 namespace hemiola {
@@ -155,6 +156,7 @@ bool Backups::put_row(Writer& writer, TableId table, Key key) {
   auto* to = reinterpret_cast<float*>(writer.skip(rows.row_length() * sizeof(float)));
   LatchGuard guard(rows.latches(), row);
   vec().copy(to, row, rows.row_length());
+  require_finite({to, rows.row_length()});
   return true;
 }
 

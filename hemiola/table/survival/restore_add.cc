@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "hemiola/core/check.h"
+#include "hemiola/core/finite.h"
 #include "hemiola/kernels/vec.h"
 #include "hemiola/table/survival/restore.h"
 
@@ -58,6 +59,7 @@ void Restore::send_add(TableId table, const AddRecord& record, const float* delt
 
 void Restore::flush(NodeId to, Outbox& out) {
   const Adds adds = std::exchange(to_add_[to.value], {});
+  require_finite(adds.deltas);
   if (!adds.records.empty()) post(to, Kind::add, adds.table, out, adds.records, adds.deltas);
 }
 

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include "hemiola/core/finite.h"
 #include "hemiola/kernels/vec.h"
 #include "hemiola/table/survival/restore.h"
 
@@ -56,6 +57,7 @@ void Restore::answer(const Seek& seek, Outbox& out) {
     all.records.push_back(best.record);
     if (best.row) all.rows.insert(all.rows.end(), best.row, best.row + length);
   }
+  require_finite(all.rows);
   post(seek.from, Kind::offer, seek.table, out, all.records, all.units, all.rows);
 }
 

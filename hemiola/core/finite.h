@@ -1,0 +1,27 @@
+// Keeps NaN and infinity from spreading.
+//
+// One such value in an update turns every row that it is added to into NaN, and within a few steps
+// the whole model on all nodes. Afterwards nobody can tell where it came from. So each node checks
+// its own values at the moment when they leave it, in a message or in a file. The node that finds
+// one is then the node that computed it, and the other nodes' models stay intact.
+//
+// If a state machine throws NonFiniteValue, NodeCore discards its messages and ends the job.
+#pragma once
+
+#include <cstddef>
+#include <span>
+
+#include "hemiola/core/check.h"
+
+namespace hemiola {
+
+class NonFiniteValue : public UserError {
+ public:
+  NonFiniteValue();
+};
+
+// These throw NonFiniteValue.
+void require_finite(std::span<const float> values);
+void require_finite_bf16(std::span<const std::byte> values);
+
+}  // namespace hemiola
