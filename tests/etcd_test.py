@@ -1,10 +1,14 @@
 """Runs whose view an etcd keeps, of three members that are killed."""
 
+import base64
+import json
 import os
 import shutil
 import signal
+import struct
 import subprocess
 import time
+import urllib.request
 
 import pytest
 
@@ -46,6 +50,16 @@ class Etcd:
     def stop(self):
         for m in range(3):
             self.kill(m)
+
+    def call(self, verb, **fields):
+        """A request to the key-value API, as anybody may send it."""
+        body = json.dumps({name: base64.b64encode(raw).decode() for name, raw in fields.items()})
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        return json.load(opener.open(f"{self.urls[0]}/v3/kv/{verb}", body.encode(), 20))
+
+    def entries(self):
+        found = self.call("range", key=b"hemiola/", range_end=b"hemiola0").get("kvs", [])
+        return {base64.b64decode(e["key"]): base64.b64decode(e.get("value", "")) for e in found}
 
 
 @pytest.fixture(name="etcd")
@@ -157,3 +171,97 @@ def test_when_all_nodes_die_the_job_begins_again_from_the_newest_checkpoint(hemi
         assert hemiola.summary()["final"]["metrics"] == {"missing": 0, "repeated": 0}
     finally:
         end(run)
+
+
+def test_a_stranger_who_writes_the_membership_does_not_end_the_job(hemiola, etcd):
+    run = hemiola.start("train", hemiola.job, *JOB, "cluster.etcd=" + ",".join(etcd.urls),
+                        "train.epochs=12", "--quiet")
+    try:
+        wait_until(lambda: hemiola.epochs_done() >= 1, of=[run])
+        (key, first_view), = etcd.entries().items()
+        job_is_over = struct.pack("<IIIBI", 1000, 0, 0, 0, 0)
+        for forged in (job_is_over, first_view):
+            etcd.call("put", key=key, value=forged)
+            wait_until(lambda value=forged: etcd.entries()[key] != value, of=[run])
+        said = run.communicate(timeout=120)[1]
+        assert run.returncode == 0 and "without the job's secret" in said, said
+        assert hemiola.summary()["samples"] == 40_000 * 12
+        assert hemiola.summary()["final"]["metrics"]["missing"] == 0, said
+        assert (hemiola.run_in() / "model/manifest.json").exists()
+    finally:
+        end(run)
+
+
+def test_a_single_node_without_a_shared_secret_draws_its_own(hemiola, etcd):
+    for _ in range(2):
+        hemiola.train("cluster.max_nodes=2", "cluster.etcd=" + ",".join(etcd.urls),
+                      env={"RANK": "0", "WORLD_SIZE": "1"})
+    assert len(etcd.entries()) == 2, "anybody could compute the key of such a run"
+
+
+def make_certificate(folder, name, authority=None):
+    """Writes NAME.pem and NAME.key. Without an authority the certificate is one itself."""
+    signed = ["-CA", f"{authority}.pem", "-CAkey", f"{authority}.key",
+              "-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=CA:FALSE"]
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
+                    "ec_paramgen_curve:P-256", "-nodes", "-subj", f"/CN={name}", "-keyout",
+                    f"{name}.key", "-out", f"{name}.pem", *(signed if authority else [])],
+                   cwd=folder, check=True, capture_output=True)
+
+
+CA = "cluster.etcd_ca=ca.pem"
+CLIENT = ["cluster.etcd_cert=client.pem", "cluster.etcd_key=client.key"]
+
+
+@pytest.fixture(name="tls_etcd")
+def etcd_that_demands_client_certificates(hemiola):
+    """The setting that names it. The certificates are in the test's folder."""
+    if not shutil.which("etcd") or not shutil.which("openssl"):
+        pytest.skip("etcd or openssl is not here: apt-get install etcd-server openssl")
+    for name, authority in [("ca", None), ("server", "ca"), ("client", "ca"), ("other-ca", None),
+                            ("stranger", "other-ca")]:
+        make_certificate(hemiola.folder, name, authority)
+    port = free_port()
+    url = f"https://127.0.0.1:{port}"
+    member = subprocess.Popen(
+        ["etcd", "--data-dir=etcd", f"--listen-client-urls={url}", f"--advertise-client-urls={url}",
+         f"--listen-peer-urls=http://127.0.0.1:{port + 1}", "--client-cert-auth",
+         "--trusted-ca-file=ca.pem", "--cert-file=server.pem", "--key-file=server.key"],
+        cwd=hemiola.folder, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    yield f"cluster.etcd={url}"
+    end(member)
+
+
+def test_over_tls_the_job_survives_its_leader_and_then_the_failure_of_all_nodes(hemiola, tls_etcd):
+    run = hemiola.start("train", hemiola.job, *JOB, tls_etcd, CA, *CLIENT, "train.epochs=12",
+                        "checkpoint.every=2 epochs", "--quiet")
+    try:
+        wait_until(lambda: hemiola.epochs_done() >= 1, of=[run])
+        os.kill(nodes_of(run.pid)[0], signal.SIGKILL)
+        before = hemiola.epochs_done()
+        wait_until(lambda: hemiola.epochs_done() >= before + 3, of=[run])
+        wait_until(lambda: any(hemiola.run_in().glob("checkpoints/*/manifest.json")), of=[run])
+        kill_all_at_once(run)  # only a launcher that can read etcd notices this
+        said = run.communicate(timeout=60)[1]
+        assert run.returncode == 0, said
+        assert hemiola.summary()["resumed"]["epoch"] >= 2
+        assert hemiola.summary()["final"]["metrics"]["missing"] == 0, said
+    finally:
+        end(run)
+
+
+def test_wrong_certificates_are_refused_with_the_setting_to_correct(hemiola, tls_etcd):
+    for words, setting in [
+            (CLIENT, "cluster.etcd_ca"),
+            (["cluster.etcd_ca=other-ca.pem", *CLIENT], "cluster.etcd_ca"),
+            (["cluster.etcd_ca=missing.pem", *CLIENT], "cluster.etcd_ca"),
+            (["cluster.etcd_ca=ca.key", *CLIENT], "cluster.etcd_ca"),
+            ([CA], "cluster.etcd_cert"),
+            ([CA, "cluster.etcd_cert=stranger.pem", "cluster.etcd_key=stranger.key"],
+             "cluster.etcd_cert"),
+            ([CA, CLIENT[0]], "cluster.etcd_key"),
+            ([CA, CLIENT[0], "cluster.etcd_key=stranger.key"], "cluster.etcd_key"),
+            ([CA, tls_etcd.replace("https", "http")], "cluster.etcd"),
+            ([CA, "cluster.etcd="], "cluster.etcd")]:
+        said = hemiola.refused("train", hemiola.job, "--nodes=2", tls_etcd, *words)
+        assert f"`{setting}`" in said, words

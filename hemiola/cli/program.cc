@@ -198,7 +198,7 @@ int change_nodes(const Job& job, const Command& command) {
   for (const std::string& run : runs_in(out.empty() ? "runs/" + job.name : out)) {
     if (!answer) answer = ask_desk(run, request);
   }
-  if (!answer && command.verb == Verb::join && !job.meeting.etcd.empty()) {
+  if (!answer && command.verb == Verb::join && !job.meeting.etcd.endpoints.empty()) {
     return join_by_hand(job, command);
   }
   if (!answer) {

@@ -43,6 +43,17 @@ void declare(Settings& s, net::TlsSettings& o) {
   s.add("cluster.ca", o.ca, "certificate authority of the peers (PEM)").path();
 }
 
+void declare(Settings& s, net::EtcdAccess& o) {
+  s.add("cluster.etcd", o.endpoints,
+        "etcd members that keep the membership, http://HOST:2379 or https://HOST:2379, separated "
+        "by commas; else the launcher")
+      .only("cluster.on_loss=go_on");
+  s.add("cluster.etcd_ca", o.ca, "certificate authority of etcd (PEM); else those of the system")
+      .path();
+  s.add("cluster.etcd_cert", o.cert, "client certificate for etcd (PEM); with etcd_key").path();
+  s.add("cluster.etcd_key", o.key, "the client certificate's key (PEM)").path();
+}
+
 void declare(Settings& s, MeetingOptions& o) {
   s.add("cluster.transport", o.tcp, {{"unix", false}, {"tcp", true}},
         "sockets between nodes of one machine");
@@ -52,10 +63,7 @@ void declare(Settings& s, MeetingOptions& o) {
         "file with the secret that all nodes share; needed on several machines")
       .path();
   declare(s, o.tls);
-  s.add("cluster.etcd", o.etcd,
-        "etcd members that keep the membership, http://HOST:2379, separated by commas; else the "
-        "launcher")
-      .only("cluster.on_loss=go_on");
+  declare(s, o.etcd);
 }
 
 // Relative paths in a job file begin at the folder of that file.
@@ -113,6 +121,13 @@ void refuse_inexact(const Job& job) {
       "model.kind = \"" + job.model_name + "\" needs exact counts, but " +
       (rounds ? "sync.compress rounds them" : "sync.updates = \"lockfree\" loses some") +
       "; leave it out");
+}
+
+void refuse_tls_without_etcd(const net::EtcdAccess& etcd) {
+  if (!etcd.endpoints.empty() || (etcd.ca + etcd.cert + etcd.key).empty()) return;
+  throw UserError(
+      "`cluster.etcd_ca`, `cluster.etcd_cert` and `cluster.etcd_key` have no effect without "
+      "`cluster.etcd`; set it to https://HOST:2379, or leave them out");
 }
 
 void complete(Settings& settings, Model& model, Job& job) {
@@ -283,6 +298,7 @@ Job make_job(const JobText& text) {
   }
   complete(settings, *model, job);
   given.refuse_rest(settings, job);
+  refuse_tls_without_etcd(job.meeting.etcd);
   for (const Setting& s : settings.all()) {
     for (auto& [key, value] : s.values()) job.values.emplace_back(key, value);
   }
@@ -317,6 +333,7 @@ Job make_bare_job(const JobText& text) {
   if (!sync.averages() && !given.has("sync.updates")) sync.updates = SyncOptions::Updates::exact;
   complete(sync, {job.cluster.nodes, job.survives()});
   given.refuse_rest(settings, job);
+  refuse_tls_without_etcd(job.meeting.etcd);
   for (const Setting& s : settings.all()) {
     for (auto& [key, value] : s.values()) job.values.emplace_back(key, value);
   }

@@ -16,6 +16,7 @@
 #include "hemiola/job/sync.h"
 #include "hemiola/models/model.h"
 #include "hemiola/net/tls.h"
+#include "hemiola/net/views/etcd_access.h"
 #include "hemiola/storage/checkpoint_options.h"
 
 namespace hemiola {
@@ -34,7 +35,7 @@ struct MeetingOptions {
   bool tcp = false;        // also between nodes on one machine, instead of Unix sockets
   std::string rendezvous;  // tcp:HOST:PORT, where node 0 of a launched job listens
   std::string secret_file;
-  std::string etcd;  // its URLs; empty: the launcher stores the membership
+  net::EtcdAccess etcd;  // no endpoints: the launcher stores the membership
   net::TlsSettings tls;
 };
 
@@ -69,7 +70,7 @@ struct Job {
   // The job continues when it loses nodes.
   bool survives() const { return cluster.goes_on && most_nodes() > 1; }
   // etcd stores the membership, not the launcher.
-  bool in_etcd() const { return survives() && !meeting.etcd.empty(); }
+  bool in_etcd() const { return survives() && !meeting.etcd.endpoints.empty(); }
 };
 
 // Throws UserError for an unknown key, an impossible value, or settings that contradict each other.

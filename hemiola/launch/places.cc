@@ -19,6 +19,7 @@
 #include "hemiola/net/socket.h"
 #include "hemiola/net/views/etcd_store.h"
 #include "hemiola/net/views/view_store.h"
+#include "hemiola/train/run_options.h"
 
 namespace hemiola {
 namespace {
@@ -88,6 +89,7 @@ LaunchPlaces::LaunchPlaces(const Job& job, const Flags& flags, const LaunchOptio
     : program_(options.program), ssh_(options.ssh), hosts_(options.hosts), common_{job, flags, {}} {
   NodePlace& place = common_.place;
   place.secret = random_secret();
+  if (job.in_etcd()) net::check_etcd_access(job.meeting.etcd);  // the launcher reads etcd too
   if (hosts_.empty()) {
     place.rendezvous = by_tcp() ? free_loopback_address() : "unix:" + folder() + "/node0";
     if (job.survives() && !job.in_etcd()) place.views = folder() + "/views";
@@ -141,9 +143,7 @@ std::optional<View> LaunchPlaces::kept_view() const {
   if (!views().empty()) return net::view_kept_at(views()).value_or(View{});
   const Job& job = common_.job;
   if (!job.in_etcd()) return std::nullopt;
-  const NodePlace& place = common_.place;
-  return net::view_kept_in(
-      {job.meeting.etcd, net::etcd_key(job.name, place.secret, place.rendezvous)});
+  return net::view_kept_in(etcd_place(job, common_.place));
 }
 
 std::string LaunchPlaces::unix_address(uint32_t node) {

@@ -15,6 +15,7 @@
 #include "hemiola/carry/sending_store.h"
 #include "hemiola/cluster/machine.h"
 #include "hemiola/core/random.h"
+#include "hemiola/net/handshake.h"
 #include "hemiola/net/node.h"
 #include "hemiola/net/views/etcd_store.h"
 #include "hemiola/net/views/view_store.h"
@@ -96,19 +97,26 @@ ClusterOptions cluster_options(const Job& job, const Flags& flags, const NodePla
   return options;
 }
 
+net::EtcdPlace etcd_place(const Job& job, const NodePlace& place) {
+  std::string secret = place.secret;
+  if (secret.empty()) {
+    // A node that does not listen has no peers to share a secret with, so it draws its own.
+    const net::Nonce drawn = net::random_nonce();
+    secret.assign(drawn.begin(), drawn.end());
+  }
+  return {job.meeting.etcd, {job.name, secret, place.rendezvous}, instance_of(place)};
+}
+
 // Where the membership is stored outside of the nodes; nullptr: the leader stores it.
 std::unique_ptr<net::ViewStore> keeper_of_views(const Job& job, const NodePlace& place) {
   if (!place.views.empty()) return net::view_service_at(place.views);
   if (!job.in_etcd()) return nullptr;
-  const net::EtcdPlace etcd{job.meeting.etcd,
-                            net::etcd_key(job.name, place.secret, place.rendezvous),
-                            instance_of(place)};
-  // The nodes of a running job continue without etcd, so a node that joins later may wait for it.
+  const net::EtcdPlace etcd = etcd_place(job, place);
   auto store = net::views_in_etcd(etcd);
-  try {
-    if (!place.comes_later) net::etcd_must_answer(etcd, job.cluster.join_timeout.seconds());
-  } catch (const UserError& error) {
-    throw TryAgain(error.what());
+  // The nodes of a running job continue without etcd, so a node that joins later may wait for it.
+  if (place.comes_later) return store;
+  if (const auto error = net::wait_for_etcd(etcd, job.cluster.join_timeout.seconds())) {
+    throw TryAgain(*error);
   }
   return store;
 }
@@ -274,7 +282,8 @@ std::string agreement_text(const Job& job) {
   std::string text;
   for (const auto& [key, value] : job.values) {
     const bool own = key == "cluster.secret_file" || key == "cluster.rendezvous" ||
-                     key == "cluster.cert" || key == "cluster.key" || key == "cluster.ca";
+                     key == "cluster.cert" || key == "cluster.key" || key == "cluster.ca" ||
+                     key.starts_with("cluster.etcd_");
     if (!own) text += key + " = " + value + "\n";
   }
   return text;

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "hemiola/net/node.h"
+#include "hemiola/net/views/etcd_store.h"
 #include "hemiola/net/views/view_store.h"
 #include "hemiola/train/run_node.h"
 
@@ -13,6 +14,8 @@ namespace hemiola {
 net::NodeOptions node_options(const Job& job, const NodePlace& place, Progress& progress);
 ClusterOptions cluster_options(const Job& job, const Flags& flags, const NodePlace& place,
                                const std::string& address);
+// REQUIRES: job.in_etcd().
+net::EtcdPlace etcd_place(const Job& job, const NodePlace& place);
 std::unique_ptr<net::ViewStore> keeper_of_views(const Job& job, const NodePlace& place);
 std::string reached_at(const NodePlace& place, const net::Listener& listener);
 

@@ -2,7 +2,8 @@
 
 #include <openssl/evp.h>
 
-#include <sstream>
+#include <algorithm>
+#include <string_view>
 
 #include "hemiola/core/check.h"
 #include "hemiola/net/views/curl.h"
@@ -51,18 +52,41 @@ int64_t number(const Json& object, const char* name) {
   return object.find(name) ? std::stoll(text(object, name)) : 0;
 }
 
+struct Failure {
+  std::string why;
+  bool of_certificate = false;  // another try cannot succeed
+};
+
+Failure failure_of(CURLcode code, const std::string& details) {
+  if (code == CURLE_PEER_FAILED_VERIFICATION) {
+    return {"its certificate is not trusted (" + details +
+                "); it must be for this host name, and signed by the authority in "
+                "`cluster.etcd_ca`",
+            true};
+  }
+  // libcurl has no code for the TLS alerts with which a server rejects a client.
+  for (const std::string_view alert : {"alert bad certificate", "alert certificate",
+                                       "alert unknown ca", "alert unsupported certificate"}) {
+    if (details.find(alert) == std::string::npos) continue;
+    return {
+        "it demands a client certificate that it trusts; name one with `cluster.etcd_cert` and "
+        "`cluster.etcd_key`",
+        true};
+  }
+  // Those details say after how many milliseconds, so each node would have its own reason.
+  const bool plain = code == CURLE_COULDNT_CONNECT || code == CURLE_OPERATION_TIMEDOUT;
+  return {plain || details.empty() ? HEMIOLA_CURL(easy_strerror)(code) : details};
+}
+
 }  // namespace
 
 // One connection, renewed when it breaks.
 class EtcdClient::Http {
  public:
-  explicit Http(const std::atomic<bool>* ended) : ended_(ended) {
+  Http(const EtcdAccess& access, const std::atomic<bool>* ended) : ended_(ended) {
     curl_ = HEMIOLA_CURL(easy_init)();
     HEMIOLA_CHECK(curl_ != nullptr);
-    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_NOSIGNAL, 1L);
-    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_NOPROXY, "*");
-    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_PROTOCOLS_STR, "http,https");
-    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_CONNECTTIMEOUT_MS, kEtcdConnectMs);
+    set_connection_options(curl_, access);
     HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_TIMEOUT_MS, kAnswerMs);
     HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_ERRORBUFFER, error_);
     HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_WRITEFUNCTION, take);
@@ -75,9 +99,9 @@ class EtcdClient::Http {
   Http(const Http&) = delete;
   Http& operator=(const Http&) = delete;
 
-  // The answer's body; or nothing, and the reason in `why`.
+  // The answer's body; or nothing, and the reason in `failure`.
   std::optional<std::string> post(const std::string& url, const std::string& question,
-                                  std::string& why) {
+                                  Failure& failure) {
     body_.clear();
     error_[0] = '\0';
     HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_URL, url.c_str());
@@ -85,15 +109,13 @@ class EtcdClient::Http {
     HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_POSTFIELDS, question.c_str());
     const CURLcode code = HEMIOLA_CURL(easy_perform)(curl_);
     if (code != CURLE_OK) {
-      // Those details say after how many milliseconds, so each node would have its own reason.
-      const bool plain = code == CURLE_COULDNT_CONNECT || code == CURLE_OPERATION_TIMEDOUT;
-      why = plain || error_[0] == '\0' ? HEMIOLA_CURL(easy_strerror)(code) : error_;
+      failure = failure_of(code, error_);
       return std::nullopt;
     }
     long status = 0;
     HEMIOLA_CURL(easy_getinfo)(curl_, CURLINFO_RESPONSE_CODE, &status);
     if (status == 200) return body_;
-    why = "HTTP status " + std::to_string(status) + ": " + body_.substr(0, 200);
+    failure.why = "HTTP status " + std::to_string(status) + ": " + body_.substr(0, 200);
     return std::nullopt;
   }
 
@@ -114,8 +136,8 @@ class EtcdClient::Http {
   char error_[CURL_ERROR_SIZE] = {};
 };
 
-EtcdClient::EtcdClient(const std::string& endpoints, const std::atomic<bool>* ended)
-    : endpoints_(etcd_endpoints(endpoints)), http_(std::make_unique<Http>(ended)) {}
+EtcdClient::EtcdClient(const EtcdAccess& access, const std::atomic<bool>* ended)
+    : endpoints_(etcd_endpoints(access.endpoints)), http_(std::make_unique<Http>(access, ended)) {}
 
 EtcdClient::~EtcdClient() = default;
 
@@ -125,20 +147,23 @@ auto EtcdClient::ask(const char* path, const Json& question, Read&& read)
     -> std::optional<decltype(read(question))> {
   const std::string text = to_text(question);
   std::string reasons;
+  size_t certificate_failures = 0;
   for (size_t i = 0; i < endpoints_.size(); ++i) {
     const std::string& endpoint = endpoints_[at_];
-    std::string reason;
-    if (const auto answer = http_->post(endpoint + path, text, reason)) {
+    Failure failure;
+    if (const auto answer = http_->post(endpoint + path, text, failure)) {
       try {
         return read(parse_json(*answer, "its answer"));
       } catch (const std::exception& e) {
-        reason = std::string("its answer is not etcd's: ") + e.what();
+        failure.why = std::string("its answer is not etcd's: ") + e.what();
       }
     }
-    reasons += (reasons.empty() ? "" : "; ") + endpoint + ": " + reason;
+    reasons += (reasons.empty() ? "" : "; ") + endpoint + ": " + failure.why;
+    if (failure.of_certificate) ++certificate_failures;
     at_ = (at_ + 1) % endpoints_.size();
   }
   why_ = reasons;
+  certificate_rejected_ = certificate_failures == endpoints_.size();
   return std::nullopt;
 }
 
@@ -149,7 +174,7 @@ std::optional<EtcdEntry> EtcdClient::get(const std::string& key) {
     if (!found || !found->array() || found->array()->empty()) return EtcdEntry{};
     const Json& kv = found->array()->front();
     return EtcdEntry{kv.find("value") ? plain(text(kv, "value")) : "", number(kv, "mod_revision"),
-                     number(kv, "lease")};
+                     number(kv, "lease"), number(kv, "create_revision"), number(kv, "version")};
   });
 }
 
@@ -183,23 +208,6 @@ bool EtcdClient::renew(int64_t lease) {
 
 std::string watch_request(const std::string& key) {
   return to_text(Json::Object{{"create_request", Json::Object{{"key", base64(key)}}}});
-}
-
-std::vector<std::string> etcd_endpoints(const std::string& list) {
-  std::vector<std::string> endpoints;
-  std::istringstream parts(list);
-  for (std::string part; std::getline(parts, part, ',');) {
-    part.erase(0, part.find_first_not_of(' '));
-    part.erase(part.find_last_not_of("/ ") + 1);
-    const size_t scheme = part.starts_with("http://") ? 7 : part.starts_with("https://") ? 8 : 0;
-    if (scheme == 0 || part.size() == scheme || part.find('/', scheme) != std::string::npos) {
-      throw UserError("`cluster.etcd` is \"" + list +
-                      "\" and should be like http://HOST:2379, or several of these with commas");
-    }
-    endpoints.push_back(part);
-  }
-  if (endpoints.empty()) throw UserError("`cluster.etcd` names no address");
-  return endpoints;
 }
 
 }  // namespace hemiola::net

@@ -13,24 +13,25 @@
 #include <vector>
 
 #include "hemiola/core/text/json.h"
+#include "hemiola/net/views/etcd_access.h"
 
 namespace hemiola::net {
-
-constexpr long kEtcdConnectMs = 1000;
 
 // The value of a key. A missing key has revision 0.
 struct EtcdEntry {
   std::string value;
   int64_t revision = 0;  // of its last change
   int64_t lease = 0;
+  int64_t create_revision = 0;
+  int64_t version = 0;  // the number of writes since the key was created
 };
 
 // Calls block until a member answers. When all have failed, a call returns nothing and why() gives
 // the reasons. For one thread; others may set *ended, which ends a call early.
 class EtcdClient {
  public:
-  // `endpoints`: "http://a:2379,https://b:2379". Throws UserError if it is no such list.
-  EtcdClient(const std::string& endpoints, const std::atomic<bool>* ended);
+  // Throws UserError if the endpoints are no list of addresses.
+  EtcdClient(const EtcdAccess& access, const std::atomic<bool>* ended);
   ~EtcdClient();
 
   // What the majority of the members holds.
@@ -44,6 +45,8 @@ class EtcdClient {
   bool renew(int64_t lease);
 
   const std::string& why() const { return why_; }
+  // After a call has failed: with every member, one side rejected the certificate of the other.
+  bool certificate_rejected() const { return certificate_rejected_; }
 
  private:
   class Http;
@@ -55,12 +58,10 @@ class EtcdClient {
   size_t at_ = 0;  // the member to ask first: it answered last
   std::unique_ptr<Http> http_;
   std::string why_;
+  bool certificate_rejected_ = false;
 };
 
 // The request to /v3/watch that reports changes of a key (net/views/etcd_watch.h).
 std::string watch_request(const std::string& key);
-
-// Splits "http://a:2379/, http://b:2379", and drops slashes at the end. Throws UserError.
-std::vector<std::string> etcd_endpoints(const std::string& list);
 
 }  // namespace hemiola::net

@@ -4,7 +4,6 @@
 
 #include <thread>
 
-#include "hemiola/core/check.h"
 #include "hemiola/net/etcd_for_test.h"
 
 namespace hemiola::net {
@@ -22,19 +21,11 @@ auto insist(F&& call) {
   return call();
 }
 
-TEST(EtcdClientTest, Endpoints_are_read_and_what_is_none_is_refused_with_an_example) {
-  EXPECT_EQ(etcd_endpoints("http://a:2379/, https://b:1"),
-            (std::vector<std::string>{"http://a:2379", "https://b:1"}));
-  for (const char* wrong : {"", "a:2379", "http://", "http://a/v3", "ftp://a"}) {
-    EXPECT_THROW(etcd_endpoints(wrong), UserError) << wrong;
-  }
-}
-
 TEST(EtcdClientTest, A_value_of_any_bytes_is_written_only_over_the_revision_that_was_read) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
   const std::atomic<bool> ended{false};
-  EtcdClient client(etcd.endpoints(), &ended);
+  EtcdClient client({etcd.endpoints()}, &ended);
   const auto none = insist([&] { return client.get("k"); });
   ASSERT_TRUE(none) << client.why();
   EXPECT_EQ(none->revision, 0);
@@ -55,7 +46,7 @@ TEST(EtcdClientTest, What_hangs_on_a_lease_stays_while_it_is_renewed_and_goes_th
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
   const std::atomic<bool> ended{false};
-  EtcdClient client(etcd.endpoints(), &ended);
+  EtcdClient client({etcd.endpoints()}, &ended);
   const auto lease = insist([&] { return client.lease(seconds(2)); });
   ASSERT_TRUE(lease) << client.why();
   EXPECT_EQ(client.swap("k", 0, "v", *lease), true);
@@ -76,7 +67,7 @@ TEST(EtcdClientTest, Of_three_members_two_suffice_and_one_does_not) {
   SKIP_WITHOUT_ETCD();
   EtcdForTest etcd(3);
   const std::atomic<bool> ended{false};
-  EtcdClient client(etcd.endpoints(), &ended);
+  EtcdClient client({etcd.endpoints()}, &ended);
   ASSERT_TRUE(insist([&] { return client.swap("k", 0, "v", 0); })) << client.why();
   etcd.kill(0);
   const auto still = insist([&] { return client.get("k"); });
@@ -93,7 +84,7 @@ TEST(EtcdClientTest, What_is_no_etcd_is_said_so) {
   const std::atomic<bool> ended{false};
   const Listener nobody = Listener::open("tcp:127.0.0.1:0");
   std::string address = "http://" + nobody.address().substr(4);
-  EtcdClient client(address, &ended);
+  EtcdClient client({address}, &ended);
   EXPECT_FALSE(client.get("k"));  // it accepts the connection, but never answers
   EXPECT_NE(client.why().find(address), std::string::npos) << client.why();
 }

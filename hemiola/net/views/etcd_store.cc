@@ -1,8 +1,5 @@
 #include "hemiola/net/views/etcd_store.h"
 
-#include <openssl/evp.h>
-
-#include <array>
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
@@ -26,6 +23,8 @@ constexpr auto kLook = std::chrono::milliseconds(200);
 constexpr auto kLookRarely = std::chrono::milliseconds(1000);
 // A cluster that has lost its leader may need this long to elect another.
 constexpr auto kPatience = std::chrono::seconds(2);
+// How long a process that may have missed a view leaves the repair of the key to the others.
+constexpr auto kRepairHeadStart = std::chrono::seconds(2);
 constexpr auto kLease = std::chrono::seconds(kViewLeaseSeconds);
 constexpr auto kRenew = std::chrono::seconds(10);
 // A node that was suspended for less than this still learns that the job is over.
@@ -36,19 +35,19 @@ std::string text_of(const View& view) {
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
 
-// A missing key stands for the empty view with epoch 0.
-std::optional<View> view_in(const EtcdEntry& entry) {
-  if (entry.revision == 0) return View{};
-  return decode_view(Bytes::copy_of(entry.value));
+// The view in an entry, or nothing if the key is missing or its value is not authentic.
+std::optional<View> view_in(const EtcdEntry& entry, const EtcdSigner& signer) {
+  const auto content = signer.verify(entry);
+  return content ? decode_view(Bytes::copy_of(*content)) : std::nullopt;
 }
 
 class EtcdStore final : public ViewStore {
  public:
   explicit EtcdStore(const EtcdPlace& place)
-      : key_(place.key),
+      : signer_(place.signer),
         instance_(place.instance),
-        client_(place.endpoints, &ended_),
-        watch_(place.endpoints, place.key) {}
+        client_(place.access, &ended_),
+        watch_(place.access, place.signer.key()) {}
 
   ~EtcdStore() override {
     {
@@ -101,26 +100,62 @@ class EtcdStore final : public ViewStore {
 
   // Reads the view, replaces it if a proposal may follow it, and reports the result.
   void look(const std::optional<Outbox::Proposal>& proposal) {
-    auto entry = client_.get(key_);
+    if (proposal) told_.reset();  // report the result in any case
+    auto entry = read();
     if (!entry) return unanswered(client_.why());
-    auto view = view_in(*entry);
-    if (!view) return unanswered("the value of " + key_ + " is no membership view");
-    if (proposal && may_follow(*proposal, *view)) {
-      told_.reset();  // report the result in any case
+    if (proposal && !leaves_repair_to_others() && may_follow(*proposal, stored_.value_or(View{}))) {
       if (!write(*entry, proposal->view)) return unanswered(client_.why());
-      entry = client_.get(key_);
+      entry = read();
       if (!entry) return unanswered(client_.why());
-      view = view_in(*entry);
-      if (!view) return unanswered("the value of " + key_ + " is no membership view");
     }
+    if (leaves_repair_to_others()) {
+      told_.reset();
+    } else {
+      if (stored_ && has_us(*stored_)) renew(entry->lease);
+      const bool news = lost_ || told_ != entry->revision;
+      lost_ = false;
+      told_ = entry->revision;
+      if (news) tell_(ViewStored{stored_.value_or(View{})});
+    }
+    report_loss(*entry);
+  }
+
+  // Reads the key, and updates what this process knows about it. Nothing: no member answered.
+  std::optional<EtcdEntry> read() {
+    const auto asked = steady_clock::now();  // the process may be suspended during the call
+    const auto entry = client_.get(signer_.key());
+    if (!entry) return std::nullopt;
     answered_ = steady_clock::now();
-    if (has_us(*view)) renew(entry->lease);
-    const bool vanished = told_ && *told_ != 0 && entry->revision == 0;
-    const bool news = lost_ || told_ != entry->revision || proposal;
-    lost_ = false;
-    told_ = entry->revision;
-    if (news) tell_(ViewStored{*view});
-    if (vanished) tell_(StoreLost{"etcd has lost the view"});
+    stored_ = view_in(*entry, signer_);
+    if (stored_) {
+      newest_ = *stored_;
+    } else if (newest_.epoch > Epoch{0} && may_have_missed_a_view(*entry)) {
+      repair_from_ = answered_ + kRepairHeadStart;
+    }
+    last_read_ = *entry;
+    last_asked_ = asked;
+    return entry;
+  }
+
+  // True if another write may lie between the last read and this entry.
+  bool may_have_missed_a_view(const EtcdEntry& entry) const {
+    // A deleted key has no version to count writes by, so only a gap between two reads tells.
+    if (entry.revision == 0) return answered_ >= last_asked_ + kPatience;
+    return entry.create_revision != last_read_.create_revision ||
+           entry.version > last_read_.version + 1;
+  }
+
+  bool leaves_repair_to_others() const { return !stored_ && steady_clock::now() < repair_from_; }
+
+  // Says why there is no view, but only once until there is one again.
+  void report_loss(const EtcdEntry& entry) {
+    if (stored_) loss_reported_ = false;
+    const bool forged = !stored_ && !entry.value.empty();
+    const bool vanished = !stored_ && newest_.epoch > Epoch{0};
+    if (!(forged || vanished) || std::exchange(loss_reported_, true)) return;
+    tell_(StoreLost{forged ? "somebody without the job's secret has written " + signer_.key() +
+                                 " in etcd; that value is ignored"
+                           : "etcd has lost the view"});
   }
 
   // Another run may have the same epoch, so the views must have a process in common. A first view
@@ -140,14 +175,28 @@ class EtcdStore final : public ViewStore {
 
   // False: no member answered. True also if another node was quicker.
   bool write(const EtcdEntry& entry, const View& view) {
-    int64_t lease = view_in(entry)->over() ? 0 : entry.lease;
+    int64_t lease = stored_ && !stored_->over() ? entry.lease : 0;
     if (lease == 0) {
       const auto made = client_.lease(kLease);
       if (!made) return false;
       lease = *made;
       renewed_ = steady_clock::now();
     }
-    return client_.swap(key_, entry.revision, text_of(view), lease).has_value();
+    return replace(entry, view, lease);
+  }
+
+  // Signs the view and writes it, unless the key has changed since `entry`. Returns as write().
+  bool replace(EtcdEntry entry, const View& view, int64_t lease) {
+    const std::string& key = signer_.key();
+    if (entry.revision == 0) {
+      // A signature covers the revision that created the key, so an empty value comes first.
+      if (!client_.swap(key, 0, "", lease).has_value()) return false;
+      const auto created = client_.get(key);
+      if (!created) return false;
+      if (created->version != 1) return true;
+      entry = *created;
+    }
+    return client_.swap(key, entry.revision, signer_.sign(text_of(view), entry), lease).has_value();
   }
 
   void renew(int64_t lease) {
@@ -159,13 +208,13 @@ class EtcdStore final : public ViewStore {
 
   // Does not delete the key: a node that was suspended would write its old view again.
   void close() {
-    const auto entry = client_.get(key_);
-    const auto view = entry ? view_in(*entry) : std::nullopt;
+    const auto entry = read();
+    const auto view = entry ? std::optional(newest_) : std::nullopt;
     const bool leads = view && !view->members.empty() && view->members[0].node == *over_for_;
     if (!leads) return;
     const auto lease = client_.lease(kOverLease);
     const View over{.epoch = Epoch{view->epoch.value + 1}, .finished = finished_};
-    if (lease) client_.swap(key_, entry->revision, text_of(over), *lease);
+    if (lease) replace(*entry, over, *lease);
   }
 
   void unanswered(const std::string& why) {
@@ -174,7 +223,7 @@ class EtcdStore final : public ViewStore {
     tell_(StoreLost{why});
   }
 
-  const std::string key_;
+  const EtcdSigner signer_;
   const uint64_t instance_;
   std::atomic<bool> ended_{false};
   std::function<void(Event)> tell_;
@@ -190,48 +239,43 @@ class EtcdStore final : public ViewStore {
   EtcdWatch watch_;
   std::optional<int64_t> told_;  // the revision that was reported last
   bool lost_ = false;            // StoreLost was reported
+  bool loss_reported_ = false;
+  EtcdEntry last_read_;
+  std::optional<View> stored_;            // the authentic view in last_read_
+  View newest_;                           // the last authentic view that was read
+  steady_clock::time_point last_asked_;   // for last_read_
+  steady_clock::time_point repair_from_;  // a missing view is not reported or replaced before this
   steady_clock::time_point answered_;
   steady_clock::time_point renewed_;
 };
 
 }  // namespace
 
-std::string etcd_key(const std::string& job, const std::string& secret,
-                     const std::string& rendezvous) {
-  const std::string all = "views of a run\n" + rendezvous + "\n" + secret;
-  std::array<unsigned char, EVP_MAX_MD_SIZE> digest{};
-  unsigned int size = 0;
-  HEMIOLA_CHECK(EVP_Digest(all.data(), all.size(), digest.data(), &size, EVP_sha256(), nullptr));
-  constexpr char kHex[] = "0123456789abcdef";
-  std::string run;
-  for (size_t i = 0; i < 8; ++i) {
-    run += kHex[digest[i] >> 4];
-    run += kHex[digest[i] & 15];
-  }
-  return "hemiola/" + job + "/" + run + "/view";
-}
-
 std::unique_ptr<ViewStore> views_in_etcd(const EtcdPlace& place) {
+  check_etcd_access(place.access);
   return std::make_unique<EtcdStore>(place);
 }
 
 std::optional<View> view_kept_in(const EtcdPlace& place) {
   const std::atomic<bool> ended{false};
-  const auto entry = EtcdClient(place.endpoints, &ended).get(place.key);
-  return entry ? view_in(*entry) : std::nullopt;
+  const auto entry = EtcdClient(place.access, &ended).get(place.signer.key());
+  if (!entry) return std::nullopt;
+  return view_in(*entry, place.signer).value_or(View{});
 }
 
-void etcd_must_answer(const EtcdPlace& place, double within_s) {
+std::optional<std::string> wait_for_etcd(const EtcdPlace& place, double within_s) {
   const std::atomic<bool> ended{false};
-  EtcdClient client(place.endpoints, &ended);
+  EtcdClient client(place.access, &ended);
   const auto until = steady_clock::now() + std::chrono::duration<double>(within_s);
-  while (!client.get(place.key)) {
+  while (!client.get(place.signer.key())) {
+    if (client.certificate_rejected()) throw UserError("cannot connect to etcd at " + client.why());
     if (steady_clock::now() >= until) {
-      throw UserError("etcd, which should hold the membership (`cluster.etcd`), does not answer: " +
-                      client.why());
+      return "etcd, which should hold the membership (`cluster.etcd`), does not answer: " +
+             client.why();
     }
     std::this_thread::sleep_for(kLook);
   }
+  return std::nullopt;
 }
 
 }  // namespace hemiola::net

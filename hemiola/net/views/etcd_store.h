@@ -4,37 +4,43 @@
 // revision. It has a lease that the members renew: when all of them have died, the view soon
 // disappears, and the job can start anew. After an orderly end the key says so for a day; a new
 // first view may replace it.
+//
+// Values are signed with the job's secret (etcd_signer.h). One that is not authentic counts as a
+// missing key, because whoever can write the key can also delete it. In both cases the store
+// reports that it holds no view, and the leader stores its view again (ClusterMachine::keep_again).
+// That repair is a proposal like any other, so of several repairs and proposals only one succeeds.
+// A process that may have missed a view reports the loss later than the others, so that a node that
+// was removed meanwhile does not repair the key with its outdated view while the members are there.
 #pragma once
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 
+#include "hemiola/net/views/etcd_access.h"
+#include "hemiola/net/views/etcd_signer.h"
 #include "hemiola/net/views/view_store.h"
 
 namespace hemiola::net {
 
 struct EtcdPlace {
-  std::string endpoints;  // members of one etcd cluster
-  std::string key;
+  EtcdAccess access;
+  EtcdSigner signer;      // also names the key
   uint64_t instance = 0;  // this process's, as in views
 };
 
 // A view disappears so long after its last process has died. Shorter than a new node waits to join.
 inline constexpr int kViewLeaseSeconds = 40;
 
-// hemiola/JOB/RUN/view. RUN is a hash of what all nodes of a run know, so it differs between runs
-// of a job; it does not reveal the secret.
-std::string etcd_key(const std::string& job, const std::string& secret,
-                     const std::string& rendezvous);
-
-// Throws UserError if the endpoints are no such addresses.
+// Throws UserError as check_etcd_access() does.
 std::unique_ptr<ViewStore> views_in_etcd(const EtcdPlace& place);
 
-// Asks once. Nothing: no member answers; epoch 0: there is no view.
+// Asks once. Nothing: no member answers; epoch 0: there is no authentic view.
 std::optional<View> view_kept_in(const EtcdPlace& place);
 
-// Waits for an answer; throws UserError if no member gives one within `within_s`.
-void etcd_must_answer(const EtcdPlace& place, double within_s);
+// Waits for an answer. Returns an error message if no member gives one within `within_s`. Throws
+// UserError if waiting cannot help, because a certificate is rejected.
+[[nodiscard]] std::optional<std::string> wait_for_etcd(const EtcdPlace& place, double within_s);
 
 }  // namespace hemiola::net

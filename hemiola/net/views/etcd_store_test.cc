@@ -3,20 +3,44 @@
 #include <gtest/gtest.h>
 
 #include <condition_variable>
+#include <future>
 #include <map>
 #include <mutex>
 #include <set>
+#include <thread>
 #include <vector>
 
-#include "hemiola/core/check.h"
 #include "hemiola/net/etcd_for_test.h"
 
 namespace hemiola::net {
 namespace {
 
+EtcdSigner test_signer() { return {"job", "secret", "tcp:a:1"}; }
+EtcdPlace place_in(const EtcdForTest& etcd) { return {{etcd.endpoints()}, test_signer()}; }
+
+// Can read and write the job's key, but does not know the secret.
+class Stranger {
+ public:
+  explicit Stranger(const EtcdForTest& etcd) : client_({etcd.endpoints()}, &ended_) {}
+
+  EtcdEntry get() { return client_.get(key_).value(); }
+  void put(const std::string& value, int64_t lease = 0) {
+    EXPECT_EQ(client_.swap(key_, get().revision, value, lease), true);
+  }
+  // Lets the key expire.
+  void remove() {
+    put("", client_.lease(std::chrono::seconds(1)).value());
+    while (get().revision != 0) std::this_thread::sleep_for(std::chrono::milliseconds(50));
+  }
+
+ private:
+  const std::string key_ = test_signer().key();
+  const std::atomic<bool> ended_{false};
+  EtcdClient client_;
+};
+
 struct Listening {
-  explicit Listening(const EtcdForTest& etcd, const std::string& key = "hemiola/j/1/view")
-      : store(views_in_etcd({etcd.endpoints(), key})) {
+  explicit Listening(const EtcdForTest& etcd) : store(views_in_etcd(place_in(etcd))) {
     store->start([this](Event event) {
       const std::lock_guard lock(mutex);
       if (const auto* stored = std::get_if<ViewStored>(&event)) views.push_back(stored->view);
@@ -42,6 +66,12 @@ struct Listening {
     return await([=](const Listening& l) {
       return !l.views.empty() && l.views.back().epoch == Epoch{epoch};
     });
+  }
+  // Proposes the view once the store answers, and waits until it is stored.
+  bool stores(Epoch after, const View& view) {
+    if (!await([](const Listening& l) { return !l.views.empty(); })) return false;
+    store->propose({after, view});
+    return await_epoch(view.epoch.value);
   }
   size_t heard() {
     const std::lock_guard lock(mutex);
@@ -166,17 +196,113 @@ TEST(EtcdStoreTest, When_the_job_is_over_its_leader_says_so_and_who_slept_hears_
   EXPECT_EQ(next.last().members[0].node, NodeId{9});
 }
 
-TEST(EtcdStoreTest, Runs_have_keys_of_their_own_which_do_not_tell_the_secret) {
-  const std::string key = etcd_key("job", "secret-of-the-job", "tcp:a:1");
-  EXPECT_EQ(key, etcd_key("job", "secret-of-the-job", "tcp:a:1"));
-  EXPECT_NE(key, etcd_key("job", "secret-of-the-job", "tcp:a:2"));
-  EXPECT_NE(key, etcd_key("job", "another", "tcp:a:1"));
-  EXPECT_TRUE(key.starts_with("hemiola/job/"));
-  EXPECT_EQ(key.find("secret"), std::string::npos);
+TEST(EtcdStoreTest, A_forged_value_is_reported_once_as_no_view_and_can_be_repaired) {
+  SKIP_WITHOUT_ETCD();
+  const EtcdForTest etcd;
+  Listening a(etcd);
+  ASSERT_TRUE(a.stores(Epoch{0}, view_of(1, 1)));
+  const int lost_before = a.losses();
+  const Bytes over = encode_view(View{Epoch{1000}, {}});
+  for (int i = 0; i < 2; ++i) {
+    const size_t heard = a.heard();
+    Stranger(etcd).put({reinterpret_cast<const char*>(over.data()), over.size()});
+    ASSERT_TRUE(a.await([=](const Listening& l) { return l.views.size() > heard; }));
+    EXPECT_EQ(a.last().epoch, Epoch{0});
+  }
+  EXPECT_EQ(view_kept_in(place_in(etcd))->epoch, Epoch{0});
+  ASSERT_TRUE(a.stores(Epoch{0}, view_of(3000, 1)));
+  EXPECT_EQ(a.losses(), lost_before + 1);
+  EXPECT_NE(Stranger(etcd).get().lease, 0) << "the repaired view would never expire";
+}
+
+TEST(EtcdStoreTest, The_end_of_an_earlier_run_cannot_be_replayed) {
+  SKIP_WITHOUT_ETCD();
+  const EtcdForTest etcd;
+  Stranger stranger(etcd);
+  Listening earlier(etcd);
+  ASSERT_TRUE(earlier.stores(Epoch{0}, view_of(1, 1)));
+  earlier.store->job_over(NodeId{1});
+  Listening next(etcd);
+  ASSERT_TRUE(next.await_epoch(2));
+  ASSERT_TRUE(next.last().over());
+  const EtcdEntry over = stranger.get();
+  ASSERT_TRUE(next.stores(Epoch{0}, view_of(1, 2)));
+  stranger.put(over.value);
+  EXPECT_TRUE(next.await_epoch(0));
+
+  stranger.remove();
+  while (stranger.get().version < over.version) stranger.put(over.value);
+  EXPECT_EQ(view_kept_in(place_in(etcd))->epoch, Epoch{0}) << "the same version of a new key";
+}
+
+TEST(EtcdStoreTest, Of_several_repairs_and_a_proposal_exactly_one_repair_wins) {
+  SKIP_WITHOUT_ETCD();
+  const EtcdForTest etcd;
+  Listening a(etcd), b(etcd), c(etcd);
+  ASSERT_TRUE(a.stores(Epoch{0}, view_of(1, 1)));
+  for (Listening* one : {&b, &c}) ASSERT_TRUE(one->await_epoch(1));
+  Stranger(etcd).put("garbage");
+  for (Listening* one : {&a, &b, &c}) ASSERT_TRUE(one->await_epoch(0));
+  const int64_t version = Stranger(etcd).get().version;
+  c.store->propose({Epoch{1}, view_of(2, 1)});
+  a.store->propose({Epoch{0}, view_of(1000, 1)});
+  b.store->propose({Epoch{0}, view_of(2000, 2)});
+  for (Listening* one : {&a, &b, &c}) {
+    ASSERT_TRUE(one->await([](const Listening& l) { return l.views.back().epoch > Epoch{0}; }));
+    EXPECT_GE(one->last().epoch, Epoch{1000});
+    EXPECT_EQ(one->last().epoch, a.last().epoch);
+  }
+  EXPECT_EQ(Stranger(etcd).get().version, version + 1);
+}
+
+TEST(EtcdStoreTest, A_node_that_has_missed_a_view_leaves_the_repair_to_the_others) {
+  SKIP_WITHOUT_ETCD();
+  const EtcdForTest etcd;
+  Listening member(etcd);
+  View both = view_of(1, 1);
+  both.members.push_back({NodeId{2}, "unix:/y", 1, WorkerId{1}, 5});
+  ASSERT_TRUE(member.stores(Epoch{0}, both));
+
+  // The deposed node's store is suspended in its report of view 1, until `wake` is set.
+  std::promise<void> suspended, wake, loss;
+  std::vector<Epoch> epochs;
+  auto deposed = views_in_etcd(place_in(etcd));
+  deposed->start([&](Event event) {
+    if (const auto* stored = std::get_if<ViewStored>(&event)) {
+      epochs.push_back(stored->view.epoch);
+      if (epochs.size() > 1) return;
+      suspended.set_value();
+      wake.get_future().wait();
+    } else if (std::get<StoreLost>(event).why.find("secret") != std::string::npos) {
+      loss.set_value();
+    }
+  });
+  suspended.get_future().wait();
+  EXPECT_TRUE(member.stores(Epoch{1}, view_of(2, 2)));
+  Stranger(etcd).put("garbage");
+  EXPECT_TRUE(member.await_epoch(0));
+  both.epoch = Epoch{3000};
+  deposed->propose({Epoch{0}, both});
+  wake.set_value();
+  EXPECT_EQ(loss.get_future().wait_for(std::chrono::seconds(20)), std::future_status::ready);
+  deposed.reset();
+  EXPECT_EQ(epochs, std::vector{Epoch{1}});
+  EXPECT_TRUE(member.stores(Epoch{0}, view_of(1000, 2)));
+}
+
+TEST(EtcdStoreTest, The_leader_records_the_end_of_the_job_over_a_forged_value) {
+  SKIP_WITHOUT_ETCD();
+  const EtcdForTest etcd;
+  Listening leader(etcd), sleeper(etcd);
+  ASSERT_TRUE(leader.stores(Epoch{0}, view_of(1, 1)));
+  Stranger(etcd).put("garbage");
+  leader.store->job_over(NodeId{1});
+  ASSERT_TRUE(sleeper.await_epoch(2));
+  EXPECT_TRUE(sleeper.last().over());
 }
 
 TEST(EtcdStoreTest, Without_any_answer_a_node_does_not_begin) {
-  EXPECT_THROW(etcd_must_answer({"http://127.0.0.1:1", "k"}, 0.3), UserError);
+  EXPECT_TRUE(wait_for_etcd({{"http://127.0.0.1:1"}, test_signer()}, 0.3));
 }
 
 }  // namespace

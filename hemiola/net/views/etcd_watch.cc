@@ -22,12 +22,10 @@ constexpr long kIdleSeconds = 5, kProbeSeconds = 2;
 // The connection, and whether anything has arrived since the last question.
 class EtcdWatch::Stream {
  public:
-  Stream() : multi_(HEMIOLA_CURL(multi_init)()), curl_(HEMIOLA_CURL(easy_init)()) {
+  explicit Stream(const EtcdAccess& access)
+      : multi_(HEMIOLA_CURL(multi_init)()), curl_(HEMIOLA_CURL(easy_init)()) {
     HEMIOLA_CHECK(multi_ != nullptr && curl_ != nullptr);
-    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_NOSIGNAL, 1L);
-    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_NOPROXY, "*");
-    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_PROTOCOLS_STR, "http,https");
-    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_CONNECTTIMEOUT_MS, kEtcdConnectMs);
+    set_connection_options(curl_, access);
     HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_TCP_KEEPALIVE, 1L);
     HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_TCP_KEEPIDLE, kIdleSeconds);
     HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_TCP_KEEPINTVL, kProbeSeconds);
@@ -83,10 +81,10 @@ class EtcdWatch::Stream {
   bool heard_ = false;
 };
 
-EtcdWatch::EtcdWatch(const std::string& endpoints, const std::string& key)
-    : endpoints_(etcd_endpoints(endpoints)),
+EtcdWatch::EtcdWatch(const EtcdAccess& access, const std::string& key)
+    : endpoints_(etcd_endpoints(access.endpoints)),
       question_(watch_request(key)),
-      stream_(std::make_unique<Stream>()) {}
+      stream_(std::make_unique<Stream>(access)) {}
 
 EtcdWatch::~EtcdWatch() = default;
 

@@ -12,13 +12,14 @@
 #include <string>
 #include <vector>
 
+#include "hemiola/net/views/etcd_access.h"
+
 namespace hemiola::net {
 
 // For one thread, except wake().
 class EtcdWatch {
  public:
-  // `endpoints`, `key`: as for EtcdClient.
-  EtcdWatch(const std::string& endpoints, const std::string& key);
+  EtcdWatch(const EtcdAccess& access, const std::string& key);
   ~EtcdWatch();
 
   // Returns when the key may have changed, after `most`, or if wake() was called since last time.

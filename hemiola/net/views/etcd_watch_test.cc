@@ -29,7 +29,7 @@ class WatchTest : public testing::Test {
  protected:
   // Tries until the cluster has a majority.
   void write(EtcdForTest& etcd, const std::string& key) {
-    EtcdClient client(etcd.endpoints(), &ended_);
+    EtcdClient client({etcd.endpoints()}, &ended_);
     for (int tries = 0; tries < 100; ++tries) {
       const auto entry = client.get(key);
       if (entry && client.swap(key, entry->revision, "v", 0)) return;
@@ -56,7 +56,7 @@ bool wakes(EtcdWatch& watch, const std::function<void()>& change) {
 TEST_F(WatchTest, Who_waits_for_a_key_wakes_when_it_changes_and_for_no_other) {
   SKIP_WITHOUT_ETCD();
   EtcdForTest etcd;
-  EtcdWatch watch(etcd.endpoints(), "k");
+  EtcdWatch watch({etcd.endpoints()}, "k");
   ASSERT_TRUE(begins_to_hold(watch));
   for (int i = 0; i < 3; ++i) {
     EXPECT_TRUE(wakes(watch, [&] { write(etcd, "k"); }));
@@ -71,7 +71,7 @@ TEST_F(WatchTest, Who_waits_for_a_key_wakes_when_it_changes_and_for_no_other) {
 TEST_F(WatchTest, When_the_member_that_tells_is_killed_another_one_does) {
   SKIP_WITHOUT_ETCD();
   EtcdForTest etcd(3);
-  EtcdWatch watch(etcd.endpoints(), "k");
+  EtcdWatch watch({etcd.endpoints()}, "k");
   ASSERT_TRUE(begins_to_hold(watch));
   write(etcd, "k");
   etcd.kill(0);
@@ -81,7 +81,7 @@ TEST_F(WatchTest, When_the_member_that_tells_is_killed_another_one_does) {
 }
 
 TEST_F(WatchTest, Without_any_member_it_waits_as_long_as_it_is_told_and_can_be_woken) {
-  EtcdWatch watch("http://127.0.0.1:1,http://127.0.0.1:2", "k");
+  EtcdWatch watch({"http://127.0.0.1:1,http://127.0.0.1:2"}, "k");
   const auto begin = steady_clock::now();
   watch.wait(milliseconds(500));
   EXPECT_GE(steady_clock::now() - begin, milliseconds(500));
