@@ -285,6 +285,22 @@ def test_a_run_over_ssh_takes_a_lost_node_in_again_and_ends_in_order(hemiola, pa
         end(run)
 
 
+def test_over_ssh_without_etcd_a_killed_node_0_ends_the_run_and_is_not_restarted(hemiola):
+    ssh = pathlib.Path(hemiola.write("ssh", STAND_IN))
+    ssh.chmod(0o755)
+    notes = hemiola.folder / "notes"
+    run = hemiola.start("train", hemiola.job, *LONG, "--hosts=localhost", "--nodes=3", "--quiet",
+                        "--ssh", str(ssh), env={"NOTES": str(notes)})
+    try:
+        wait_until(lambda: hemiola.epochs_done() >= 1, of=[run])
+        os.kill(nodes_of(run.pid)[0], signal.SIGKILL)
+        said = run.communicate(timeout=120)[1]
+        assert run.returncode == 75 and "cluster.etcd" in said, said
+        assert len(notes.read_text().split()) == 3, said
+    finally:
+        end(run)
+
+
 def test_a_host_that_ssh_cannot_reach_is_named(hemiola):
     false = shutil.which("false")
     said = hemiola.run("train", hemiola.job, "--hosts=localhost", "--nodes=2", "--ssh",

@@ -311,7 +311,7 @@ class Launcher {
       all_dead_ = true;
       return end_all();
     }
-    const bool may_go_on = job_.survives() && !deadline_ && any_running();
+    const bool may_go_on = job_.survives() && !deadline_ && any_running() && !stores_membership(p);
     if (may_go_on && lost) return lost_node(p);
     // A node that fails to join, or is refused, does not end the job. If the job itself has failed,
     // the others end too.
@@ -324,6 +324,13 @@ class Launcher {
     if (!first_failed_) first_failed_ = &p;
     if (deadline_) return;
     deadline_ = steady_clock::now() + (p.killed() ? steady_clock::duration{} : kLastWords);
+  }
+
+  // Without a membership store the job ends with the first process of node 0, so a new one would
+  // find nothing to join.
+  bool stores_membership(const Process& p) const {
+    const bool has_store = !places_.views().empty() || job_.in_etcd();
+    return job_.survives() && !has_store && p.node() == 0 && !came_later_.contains(&p);
   }
 
   // True if no process that is still running is in the last view: the others joined too late to
@@ -402,7 +409,9 @@ class Launcher {
       return !p.ended_by_us() && !replaced_.contains(&p);
     };
     for (const auto& p : processes_) {
-      if (counts(*p) && p->killed()) reasons.push_back(p->why());
+      if (!counts(*p) || !p->killed()) continue;
+      const char* remedy = "; it kept the membership (set cluster.etcd to survive this)";
+      reasons.push_back(p->why() + (stores_membership(*p) ? remedy : ""));
     }
     if (reasons.empty()) {
       reasons.push_back(first_failed_->why());

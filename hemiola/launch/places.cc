@@ -120,7 +120,7 @@ NodeOrder LaunchPlaces::order_for(uint32_t node, bool later) {
   draw(&place.instance, sizeof place.instance);
   place.instance |= 1;  // 0 stands for none
   if (!hosts_.empty()) {
-    const bool first = node == 0 && !later;
+    const bool first = node == 0 && (!later || !job_has_begun());
     const uint16_t port = first ? net::Address::parse(place.rendezvous).port : uint16_t{0};
     place.listen = (hosts_are_here_ ? "tcp:127.0.0.1:" : "tcp:0.0.0.0:") + std::to_string(port);
     place.host = host(node);
