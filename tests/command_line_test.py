@@ -398,6 +398,34 @@ def test_a_simulated_node_is_killed_and_comes_again(hemiola):
     assert hemiola.run(*sim, *(f"--kill={node}:1s" for node in range(3))).returncode == 1
 
 
+SIM = ["sim", "--nodes=3", "--workers=1", "--cost-per-example=50us"]
+
+
+@pytest.mark.parametrize("words, flag", [
+    ([*SIM, "--kill=1:0ms"], "--kill"),
+    ([*SIM, "--kill=1:1000s"], "--kill"),
+    ([*SIM, "--kill=1:1s", "--restart=1:1000s"], "--restart"),
+    ([*SIM, "--throw=1:1000000"], "--throw"),
+    (["train", "--throw=0:1000000"], "--throw"),
+    ([*SIM, "--kill=1:1s", "--restart=1:2s", "--throw=2:3"], None)])
+def test_a_fault_that_the_run_does_not_meet_gets_a_warning(hemiola, words, flag):
+    done = hemiola.run(words[0], hemiola.job, *words[1:], "--quiet")
+    assert done.returncode == 0, done.stderr
+    warned = re.findall(r"^hemiola: (--\w+)", done.stderr, re.M)
+    assert warned == ([flag] if flag else []), done.stderr
+
+
+@pytest.mark.parametrize("words, flag", [
+    ([*SIM, "--kill=1:1s", "--kill=1:2s"], "--kill"),
+    ([*SIM, "--kill=1:1s", "--restart=1:2s", "--restart=1:3s"], "--restart"),
+    ([*SIM, "--slow-node=1:2x", "--slow-node=1:3x"], "--slow-node"),
+    ([*SIM, "--stall=5ms"], "--stall"),
+    ([*SIM, "--throw=3:1"], "--throw"),
+    (["train", "--nodes=2", "--throw=2:1"], "--throw")])
+def test_a_fault_that_cannot_happen_is_refused(hemiola, words, flag):
+    assert hemiola.refused(words[0], hemiola.job, *words[1:]).startswith(flag + " ")
+
+
 def test_a_job_reads_no_memory_that_was_freed(hemiola):
     spoilt = {"MALLOC_PERTURB_": "165", "GLIBC_TUNABLES": "glibc.malloc.tcache_count=0"}
     done = hemiola.run("train", "job.toml", env=spoilt)

@@ -237,6 +237,9 @@ void finish(Command& command, const Raw& raw) {
   Flags& flags = command.flags;
   flags.named_out = !flags.out.empty();
   if (!raw.stall.empty()) flags.stall = parse_duration(raw.stall, "--stall");
+  if (!raw.stall.empty() && flags.stall_chance == 0) {
+    throw UserError("--stall has no effect unless steps stall; add for example --stall-chance 0.1");
+  }
   if (!raw.throws.empty()) {
     std::tie(flags.throwing_node, flags.throwing_step) = parse_throw(raw.throws, "--throw");
   }

@@ -63,6 +63,12 @@ int ended(const JobOver& over) {
   return exit_status(over);
 }
 
+void check_throwing_node(const Flags& flags, uint32_t nodes) {
+  if (flags.throwing_step == 0 || flags.throwing_node < nodes) return;
+  throw UserError("--throw names node " + std::to_string(flags.throwing_node) +
+                  ", but the nodes are 0 to " + std::to_string(nodes - 1));
+}
+
 // What `inspect` can describe.
 bool has_state(const std::string& run) { return has_model(run) || has_checkpoint(run); }
 
@@ -149,6 +155,7 @@ int train(JobText text, Flags flags, const Command& command, const FileJob* file
   const auto launched = find_place(environment(), hints);
   if (launched) text.set("cluster.nodes=" + std::to_string(launched->size));
   const Job job = make_job(text);
+  check_throwing_node(flags, job.most_nodes());
   check_meeting(job, launched || !command.launching.hosts.empty());
   const auto folder = begin(launched, job, command.resume, flags);
   if (launched && launched->rank > 0) file = nullptr;
@@ -212,6 +219,7 @@ int change_nodes(const Job& job, const Command& command) {
 }
 
 int sim(const Job& job, Flags flags, const Command& command) {
+  check_throwing_node(flags, job.cluster.nodes);
   end_on_signals();
   const RunFolder folder = flags.out.empty() ? RunFolder::next("runs/" + job.name + "/sim")
                                              : RunFolder::begin(flags.out);

@@ -278,6 +278,13 @@ JobOver outcome_of(JobOver over, Concluded concluded) {
           .left = over.left || over.fenced || over.alone};
 }
 
+void warn_of_unreached_throw(const Flags& flags, Progress& progress) {
+  if (flags.throwing_step == 0) return;
+  progress.log(Level::warning, "--throw had no effect, because no worker of node " +
+                                   std::to_string(flags.throwing_node) + " reached step " +
+                                   std::to_string(flags.throwing_step));
+}
+
 std::string agreement_text(const Job& job) {
   std::string text;
   for (const auto& [key, value] : job.values) {
@@ -351,6 +358,8 @@ JobOver run_node(const Job& job, const Flags& flags, const NodePlace& place, Pro
   if (!alone) node.beside([&] { serve_files(ask, *read, offer, *files); });
   JobOver over = node.run();
   if (requests) requests->finish();
+  const bool was_to_throw = place.self.value == flags.throwing_node && !place.comes_later;
+  if (was_to_throw && over.ok && !over.left) warn_of_unreached_throw(flags, progress);
   read->hush();
   loading.reset();
   over = outcome_of(std::move(over), workplace ? workplace->life.concluded() : Concluded::not_yet);

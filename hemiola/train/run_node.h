@@ -41,6 +41,9 @@ class TryAgain : public UserError {
   using UserError::UserError;
 };
 
+// For a run that the node of --throw, if any, has finished without an exception.
+void warn_of_unreached_throw(const Flags& flags, Progress& progress);
+
 // The settings that must be equal on all nodes, as lines "key = value".
 std::string agreement_text(const Job& job);
 

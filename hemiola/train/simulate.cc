@@ -5,6 +5,7 @@
 #include <cstdio>
 #include <memory>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "hemiola/cluster/machine.h"
@@ -28,31 +29,70 @@ void require_node(const Job& job, uint32_t node, const std::string& flag) {
                   std::to_string(job.cluster.nodes - 1));
 }
 
+// A --kill or --restart of the command line.
+struct NodeFault {
+  Duration time;
+  uint32_t node;
+  bool kills;
+
+  std::string flag() const { return kills ? "--kill" : "--restart"; }
+};
+
+// In order of time. At equal times a restart comes first, so it needs an earlier kill.
+std::vector<NodeFault> node_faults(const Flags& flags) {
+  std::vector<NodeFault> faults;
+  for (const auto& [node, time] : flags.restarts) faults.push_back({time, node, false});
+  for (const auto& [node, time] : flags.kills) faults.push_back({time, node, true});
+  std::ranges::stable_sort(faults, {}, [](const NodeFault& fault) { return fault.time.ns; });
+  return faults;
+}
+
 void inject_faults(const Job& job, const Flags& flags, sim::World& world) {
-  for (const auto& [node, after] : flags.kills) {
-    require_node(job, node, "--kill");
-    world.inject(sim::kill(Instant{} + after, NodeId{node}));
-  }
-  for (const auto& restart : flags.restarts) {
-    const auto before = [&](const auto& kill) {
-      return kill.first == restart.first && kill.second < restart.second;
-    };
-    if (std::ranges::none_of(flags.kills, before)) {
-      throw UserError("--restart names node " + std::to_string(restart.first) +
-                      ", which is alive then; add --kill with an earlier time");
+  std::vector<bool> alive(job.cluster.nodes, true);
+  for (const NodeFault& fault : node_faults(flags)) {
+    require_node(job, fault.node, fault.flag());
+    if (alive[fault.node] != fault.kills) {
+      throw UserError(fault.flag() + " names node " + std::to_string(fault.node) +
+                      (fault.kills ? ", which is dead then; add --restart with an earlier time"
+                                   : ", which is alive then; add --kill with an earlier time"));
     }
-    world.inject(sim::restart(Instant{} + restart.second, NodeId{restart.first}));
+    alive[fault.node] = !fault.kills;
+    const Instant at = Instant{} + fault.time;
+    const NodeId node{fault.node};
+    world.inject(fault.kills ? sim::kill(at, node) : sim::restart(at, node));
   }
 }
 
 // A job begins only when all its nodes have met. So one that dies before is started again, as the
-// launcher would do.
-void restart_unmet(sim::World& world, const Flags& flags) {
+// launcher would do. Adds such nodes to `restarted`.
+void restart_unmet(sim::World& world, const Flags& flags, std::set<uint32_t>& restarted) {
   if (world.stored_view().epoch > Epoch{0}) return;
   for (const auto& kill : flags.kills) {
     const NodeId node{kill.first};
-    if (!world.alive(node)) world.inject(sim::restart(world.now(), node));
+    if (world.alive(node)) continue;
+    world.inject(sim::restart(world.now(), node));
+    restarted.insert(node.value);
   }
+}
+
+// Whoever asks for a fault takes the result for that of a run with this fault.
+void warn_of_faults_without_effect(const Job& job, const Flags& flags, const sim::World& world,
+                                   const sim::Outcome& outcome, const std::set<uint32_t>& restarted,
+                                   Progress& progress) {
+  for (const uint32_t node : restarted) {
+    progress.log(Level::warning,
+                 "--kill hit node " + std::to_string(node) +
+                     " before all nodes had met, so it was started again at once, as the launcher "
+                     "would do; choose a later time to lose it during training");
+  }
+  for (const NodeFault& fault : node_faults(flags)) {
+    if (Instant{} + fault.time <= outcome.end) continue;
+    progress.log(Level::warning, fault.flag() + " of node " + std::to_string(fault.node) +
+                                     " had no effect, because the job ended before, after " +
+                                     std::to_string(outcome.end.ns / 1000) + "us");
+  }
+  const bool stayed = !job.survives() || world.stored_view().has(NodeId{flags.throwing_node});
+  if (outcome.over.ok && stayed) warn_of_unreached_throw(flags, progress);
 }
 
 sim::WorldOptions world_options(const Job& job, const Flags& flags, Progress& progress) {
@@ -64,8 +104,12 @@ sim::WorldOptions world_options(const Job& job, const Flags& flags, Progress& pr
   // Packing rows, the socket, and merging them: as measured by bench/second_machine.py.
   if (job.sync.lends() || job.sync.average.rule.merges()) options.loop_ns_per_byte = 1;
   options.computer.spread = flags.spread;
+  std::set<uint32_t> slowed;
   for (const auto& [node, times] : flags.slow_nodes) {
     require_node(job, node, "--slow-node");
+    if (!slowed.insert(node).second) {
+      throw UserError("--slow-node names node " + std::to_string(node) + " twice; name it once");
+    }
     auto& speeds = options.computer.speeds;
     speeds.resize(std::max<size_t>(speeds.size(), node + 1), 1.0);
     speeds[node] = 1 / times;
@@ -148,7 +192,8 @@ JobOver simulate(const Job& job, const Flags& flags, Progress& progress) {
     return std::pair(std::move(core), [&life](WorkerPort& port) { life.run(port); });
   };
   in_world.reborn = born;
-  if (job.survives()) in_world.after_event = [&] { restart_unmet(*world, flags); };
+  std::set<uint32_t> restarted;
+  if (job.survives()) in_world.after_event = [&] { restart_unmet(*world, flags, restarted); };
   world.emplace(std::move(in_world));
   for (uint32_t n = 0; n < job.cluster.nodes; ++n) {
     auto [core, work] = born(NodeId{n});
@@ -157,6 +202,7 @@ JobOver simulate(const Job& job, const Flags& flags, Progress& progress) {
   inject_faults(job, flags, *world);
   const sim::Outcome outcome = world->run();
   if (!outcome.finished) return {false, "the simulation came to a halt: " + outcome.stuck_reason};
+  warn_of_faults_without_effect(job, flags, *world, outcome, restarted, progress);
   if (job.cluster.nodes > 1) progress.text(busy_text(*world, outcome.end - Instant{}));
   if (outcome.over.ok || report.has_result()) {
     report.publish();
