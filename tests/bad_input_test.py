@@ -2,6 +2,7 @@
 
 import gzip
 import os
+import resource
 import socket
 
 import pytest
@@ -341,3 +342,33 @@ def test_real_data_reach_their_known_quality(hemiola):
                        f"data.train={data}/a9a/a9a.zst", f"data.test={data}/a9a/a9a.t.zst")
     assert done.returncode == 0, done.stderr
     assert hemiola.summary("runs/a9a")["final"]["metrics"]["accuracy"] >= 0.848
+
+
+def train_with_limit(hemiola, kind, limit, nodes):
+    """The exit code and the error output of a short run."""
+    run = hemiola.start("train", hemiola.job, "data.examples=2000", "train.epochs=1", "--quiet",
+                        f"--nodes={nodes}", "--workers=1",
+                        preexec_fn=lambda: resource.setrlimit(kind, (limit, limit)))
+    try:
+        said = run.communicate(timeout=50)[1]
+        return run.returncode, said
+    finally:
+        end(run)
+
+
+@pytest.mark.parametrize("nodes", [1, 3])
+def test_with_too_few_file_descriptors_a_run_names_the_limit(hemiola, nodes):
+    ends = [train_with_limit(hemiola, resource.RLIMIT_NOFILE, limit, nodes)
+            for limit in range(8, 34, 2)]
+    assert (ends[0][0], ends[-1][0]) == (1, 0), ends
+    for status, said in ends:
+        assert status == 0 or (status == 1 and "ulimit -n" in said.splitlines()[-1]), said
+
+
+@pytest.mark.parametrize("nodes", [1, 2])
+def test_with_too_little_address_space_a_run_names_the_limit(hemiola, nodes):
+    if train_with_limit(hemiola, resource.RLIMIT_AS, 4 << 30, nodes)[0] != 0:
+        pytest.skip("this build, for example with a sanitizer, cannot run under `ulimit -v`")
+    for megabytes in range(30, 80, 5):
+        status, said = train_with_limit(hemiola, resource.RLIMIT_AS, megabytes << 20, nodes)
+        assert status == 0 or (status in (1, 75) and "ulimit -v" in said), (megabytes, said)

@@ -190,7 +190,13 @@ class ReceivedCopies::Mapping final : public DataFields {
 };
 
 ReceivedCopies::ReceivedCopies(ReceivedOptions options) : options_(std::move(options)) {
-  for (size_t i = 0; i < kBringers; ++i) threads_.emplace_back([this] { late_.serve(); });
+  try {
+    for (size_t i = 0; i < kBringers; ++i) threads_.emplace_back([this] { late_.serve(); });
+  } catch (...) {  // destroying a running thread would abort the process
+    late_.stop();
+    for (std::thread& thread : threads_) thread.join();
+    throw;
+  }
 }
 
 ReceivedCopies::~ReceivedCopies() {

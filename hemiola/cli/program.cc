@@ -21,6 +21,7 @@
 #include "hemiola/cli/data_sets.h"
 #include "hemiola/cli/inspect.h"
 #include "hemiola/core/check.h"
+#include "hemiola/core/text/failure_text.h"
 #include "hemiola/data/files/file_store.h"
 #include "hemiola/job/catalogue.h"
 #include "hemiola/job/file_job.h"
@@ -52,6 +53,20 @@ void end_at_once(int) {
   constexpr char kText[] = "\nhemiola: interrupted\n";
   [[maybe_unused]] const auto written = ::write(STDERR_FILENO, kText, sizeof kText - 1);
   ::_exit(kInterrupted);
+}
+
+// Any thread may run out of memory, also one that has no caller to report to.
+[[noreturn]] void end_on_uncaught_exception() {
+  try {
+    if (const std::exception_ptr error = std::current_exception()) std::rethrow_exception(error);
+  } catch (const std::bad_alloc&) {
+    std::fprintf(stderr, "hemiola: %s\n", kOutOfMemory);
+    ::_exit(1);
+  } catch (const std::exception& error) {
+    std::fprintf(stderr, "hemiola: %s\n", exception_text(error).c_str());
+  } catch (...) {
+  }
+  std::abort();
 }
 
 void say_settings(Progress& progress, const Job& job, const Flags& flags) {
@@ -351,6 +366,7 @@ int run(Command command) {
 }  // namespace
 
 int main(int argc, char** argv, const std::vector<ModelKind>& models) {
+  std::set_terminate(end_on_uncaught_exception);
   try {
     for (const ModelKind& model : models) add_model(model);
     auto parsed = parse_command_line(argc, argv);
@@ -364,10 +380,8 @@ int main(int argc, char** argv, const std::vector<ModelKind>& models) {
     std::cout.flush();
     if (std::cout.fail()) throw UserError("cannot write all of the output");
     return status;
-  } catch (const std::bad_alloc&) {
-    std::fputs("hemiola: out of memory\n", stderr);
   } catch (const std::exception& e) {
-    std::fprintf(stderr, "hemiola: %s\n", e.what());
+    std::fprintf(stderr, "hemiola: %s\n", exception_text(e).c_str());
     if (dynamic_cast<const TryAgain*>(&e)) return kAgainStatus;
   }
   return 1;

@@ -17,12 +17,12 @@
 #include <memory>
 #include <optional>
 #include <set>
-#include <system_error>
 #include <utility>
 #include <vector>
 
 #include "hemiola/cluster/verdict.h"
 #include "hemiola/core/check.h"
+#include "hemiola/core/text/failure_text.h"
 #include "hemiola/launch/desk.h"
 #include "hemiola/launch/places.h"
 #include "hemiola/launch/process.h"
@@ -115,14 +115,14 @@ class Launcher {
     sigprocmask(SIG_BLOCK, &set, nullptr);
     signals_ = Fd(::signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK));
     if (!signals_) {
-      throw UserError("cannot wait for signals: " + std::generic_category().message(errno));
+      throw UserError("cannot wait for signals: " + errno_text(errno));
     }
   }
 
   // The membership store is a process of its own, so it can be restarted when it dies.
   void start_service() {
     service_ = ::fork();
-    if (service_ < 0) throw UserError("cannot start the membership store");
+    if (service_ < 0) throw UserError("cannot start the membership store; raise `ulimit -u`");
     if (service_ != 0) return;
     ::prctl(PR_SET_PDEATHSIG, SIGKILL);
     ::signal(SIGINT, SIG_IGN);

@@ -8,6 +8,7 @@
 #include <memory>
 
 #include "hemiola/core/check.h"
+#include "hemiola/core/text/failure_text.h"
 #include "hemiola/launch/launch.h"
 #include "hemiola/launch/node_order.h"
 #include "hemiola/launch/process.h"
@@ -58,10 +59,8 @@ int obey(int control_fd) {
     status = exit_status_for_launcher(over);
     if (over.ok) return status;
     reason = over.reason;
-  } catch (const std::bad_alloc&) {
-    reason = "out of memory";
   } catch (const std::exception& e) {
-    reason = e.what();
+    reason = exception_text(e);
     if (dynamic_cast<const TryAgain*>(&e)) status = kAgainStatus;
   }
   say_why(control_fd, reason);

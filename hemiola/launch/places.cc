@@ -13,6 +13,7 @@
 #include <system_error>
 
 #include "hemiola/core/check.h"
+#include "hemiola/core/text/failure_text.h"
 #include "hemiola/data/files/file_store.h"
 #include "hemiola/launch/secret.h"
 #include "hemiola/net/address.h"
@@ -31,7 +32,7 @@ constexpr uint32_t kPorts = 10000;
 template <class T>
 void draw(T* into, size_t size) {
   if (::getrandom(into, size, 0) == static_cast<ssize_t>(size)) return;
-  throw UserError("cannot draw a random number: " + std::generic_category().message(errno));
+  throw UserError("cannot draw a random number: " + errno_text(errno));
 }
 
 uint32_t random_port() {
@@ -72,7 +73,7 @@ PrivateFolder::PrivateFolder(const std::string& in) {
   std::string draft = in + "/." + kPrivate + "XXXXXX";
   if (!::mkdtemp(draft.data())) {
     throw UserError("cannot make a folder in " + in +
-                    " for the sockets of the nodes: " + std::generic_category().message(errno));
+                    " for the sockets of the nodes: " + errno_text(errno));
   }
   alive_ = net::Fd(::open((draft + kAlive).c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
   if (alive_) ::flock(alive_.get(), LOCK_EX | LOCK_NB);

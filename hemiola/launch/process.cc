@@ -11,10 +11,10 @@
 #include <cerrno>
 #include <cstring>
 #include <sstream>
-#include <system_error>
 #include <vector>
 
 #include "hemiola/core/check.h"
+#include "hemiola/core/text/failure_text.h"
 
 namespace hemiola {
 namespace {
@@ -23,7 +23,7 @@ namespace {
 constexpr int kSshFailed = 255;
 
 [[noreturn]] void failed(const char* what) {
-  throw UserError(std::string("cannot ") + what + ": " + std::generic_category().message(errno));
+  throw UserError(std::string("cannot ") + what + ": " + errno_text(errno));
 }
 
 bool write_all(int fd, const void* data, size_t size) {
@@ -72,13 +72,18 @@ NodeProcess::NodeProcess(const NodeOrder& order, const Whereabouts& where)
   const net::Fd theirs(ends[1]);
   const pid_t parent = ::getpid();
   pid_ = ::fork();
+  if (pid_ < 0 && errno == EAGAIN) {
+    throw UserError("cannot start a node: there are too many processes; raise `ulimit -u`");
+  }
   if (pid_ < 0) failed("start a node");
   if (pid_ == 0) become(theirs.get(), parent, where);
   running_ = true;
   started_ = ended_ = Clock::now();
   process_ = net::Fd(static_cast<int>(::syscall(SYS_pidfd_open, pid_, 0)));
   if (!process_) {
+    const int error = errno;
     end();
+    errno = error;
     failed("watch a node");
   }
   const Bytes bytes = encode(order);

@@ -10,10 +10,10 @@
 #include <array>
 #include <cerrno>
 #include <string_view>
-#include <system_error>
 #include <utility>
 
 #include "hemiola/core/check.h"
+#include "hemiola/core/text/failure_text.h"
 
 namespace hemiola::net {
 namespace {
@@ -34,7 +34,7 @@ LeaveRequests::LeaveRequests(From from, int control)
   ::pthread_sigmask(SIG_BLOCK, &set, nullptr);
   signals_ = Fd(::signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK));
   if (!signals_ || !stop_) {
-    throw UserError("cannot wait for signals: " + std::generic_category().message(errno));
+    throw UserError("cannot wait for signals: " + errno_text(errno));
   }
   thread_ = std::thread([this] { watch(); });
 }

@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "hemiola/core/check.h"
+#include "hemiola/core/text/failure_text.h"
 
 namespace hemiola::net {
 namespace {
@@ -214,7 +215,7 @@ void Node::handle(Event event) {
     core_->on(std::move(event), now_, out_);
     carry_out();
   } catch (const std::exception& error) {
-    job_over({false, "node " + std::to_string(options_.self.value) + ": " + error.what()});
+    job_over({false, "node " + std::to_string(options_.self.value) + ": " + exception_text(error)});
   }
   out_.clear();
 }
@@ -352,7 +353,7 @@ void Node::run_worker(Seat& seat) {
   } catch (const JobEnded&) {
     // The job is over or the view changes: no failure.
   } catch (const std::exception& error) {
-    stop(who + error.what());
+    stop(who + exception_text(error));
   } catch (...) {
     stop(who + "an unknown exception");
   }

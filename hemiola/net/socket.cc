@@ -13,9 +13,9 @@
 #include <atomic>
 #include <cerrno>
 #include <cstring>
-#include <system_error>
 
 #include "hemiola/core/check.h"
+#include "hemiola/core/text/failure_text.h"
 #include "hemiola/net/forks.h"
 
 namespace hemiola::net {
@@ -74,7 +74,7 @@ void Fd::reset() {
   fd_ = -1;
 }
 
-std::string system_text(int error) { return std::generic_category().message(error); }
+std::string system_text(int error) { return errno_text(error); }
 
 namespace {
 
@@ -102,7 +102,7 @@ std::string own_host_towards(const std::string& host) {
   SocketAddress own;
   if (!fd || ::connect(fd.get(), to.get(), to.size) != 0 ||
       ::getsockname(fd.get(), own.get(), &own.size) != 0) {
-    throw UserError("there is no route to " + host + ": " + std::generic_category().message(errno));
+    throw UserError("there is no route to " + host + ": " + errno_text(errno));
   }
   return host_of(own.storage);
 }

@@ -10,6 +10,7 @@
 #include <system_error>
 
 #include "hemiola/core/check.h"
+#include "hemiola/core/text/failure_text.h"
 #include "hemiola/data/files/publish.h"
 #include "hemiola/report/json_text.h"
 
@@ -61,7 +62,7 @@ MetricsFile::MetricsFile(const std::string& folder) : path_(folder + "/metrics.j
   const std::string name = taken ? path_ + ".part" + std::to_string(::getpid()) + "-0" : path_;
   fd_ = ::open(name.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0666);
   if (fd_ < 0 || (taken && ::rename(name.c_str(), path_.c_str()) != 0)) {
-    throw UserError("cannot write " + path_ + ": " + std::generic_category().message(errno));
+    throw UserError("cannot write " + path_ + ": " + errno_text(errno));
   }
 }
 
@@ -92,7 +93,7 @@ std::string MetricsFile::write() {
   } while (done < left_.size() && (now > 0 || (now < 0 && errno == EINTR)));
   std::string why;
   if (done < left_.size()) {
-    why = "cannot write " + path_ + ": " + std::generic_category().message(errno);
+    why = "cannot write " + path_ + ": " + errno_text(errno);
     if (::ftruncate(fd_, before) == 0) done = 0;
   }
   left_.erase(0, done);

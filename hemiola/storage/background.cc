@@ -30,8 +30,9 @@ Background::Buffer Background::buffer() {
 void Background::post(Work work, Buffer buffer) {
   {
     const std::lock_guard lock(mutex_);
-    posted_.push_back({std::move(work), std::move(buffer)});
+    // The thread comes first: if it cannot start, no work may remain that wait() would wait for.
     if (!thread_.joinable()) thread_ = std::thread([this] { run(); });
+    posted_.push_back({std::move(work), std::move(buffer)});
   }
   changed_.notify_all();
 }

@@ -9,6 +9,8 @@
 #include <new>
 #include <utility>
 
+#include "hemiola/core/text/failure_text.h"
+
 namespace hemiola {
 namespace {
 
@@ -17,10 +19,8 @@ std::string error_of(const std::function<void()>& work) {
   try {
     work();
     return "";
-  } catch (const std::bad_alloc&) {
-    return "out of memory";
   } catch (const std::exception& error) {
-    return error.what();
+    return exception_text(error);
   }
 }
 

@@ -1,5 +1,6 @@
 #include "hemiola/train/run_node.h"
 
+#include <sys/eventfd.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -10,6 +11,7 @@
 #include <optional>
 #include <sstream>
 #include <string_view>
+#include <vector>
 
 #include "hemiola/carry/machine.h"
 #include "hemiola/carry/sending_store.h"
@@ -58,9 +60,27 @@ bool resumes(const Flags& flags, bool joins_later) {
   return flags.resume && !(joins_later && !is_there(flags.resume.path));
 }
 
+// Without this check the shortage would show much later, as a peer that never arrives or as a model
+// that cannot be saved.
+void require_file_descriptors(const Job& job) {
+  // For the event loop, the membership store, and the files of data and results.
+  constexpr size_t kBesideLinks = 16;
+  const size_t needed = kBesideLinks + job.cluster.nodes - 1;
+  std::vector<net::Fd> opened;
+  while (opened.size() < needed) {
+    net::Fd next(::eventfd(0, EFD_CLOEXEC));
+    if (!next) break;
+    opened.push_back(std::move(next));
+  }
+  if (opened.size() == needed) return;
+  throw UserError("a node of this job must open about " + std::to_string(needed) +
+                  " sockets and files, which exceeds the limit; raise `ulimit -n`");
+}
+
 }  // namespace
 
 net::NodeOptions node_options(const Job& job, const NodePlace& place, Progress& progress) {
+  require_file_descriptors(job);
   net::NodeOptions options;
   options.self = place.self;
   options.nodes = job.most_nodes();

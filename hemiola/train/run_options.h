@@ -11,6 +11,7 @@
 
 namespace hemiola {
 
+// Throws UserError if this process cannot open the sockets and files that such a node needs.
 net::NodeOptions node_options(const Job& job, const NodePlace& place, Progress& progress);
 ClusterOptions cluster_options(const Job& job, const Flags& flags, const NodePlace& place,
                                const std::string& address);

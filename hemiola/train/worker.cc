@@ -12,6 +12,7 @@
 #include "hemiola/cluster/calls.h"
 #include "hemiola/core/check.h"
 #include "hemiola/core/random.h"
+#include "hemiola/core/text/failure_text.h"
 #include "hemiola/report/standing.h"
 #include "hemiola/train/epochs.h"
 #include "hemiola/train/worker_files.h"
@@ -468,13 +469,11 @@ void run_worker(WorkerPort& port, NodeShare& share) {
     return;
   } catch (const JobEnded&) {
     return;
-  } catch (const std::bad_alloc&) {
-    fail.text = "out of memory";
   } catch (const UserError& e) {  // every worker would throw the same
     fail.text = e.what();
     fail.alone = false;
   } catch (const std::exception& e) {
-    fail.text = e.what();
+    fail.text = exception_text(e);
   }
   try {
     port.call(fail);

@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <mutex>
 
+#include "hemiola/core/text/failure_text.h"
 #include "hemiola/data/memory_data.h"
 #include "hemiola/job/job_text.h"
 #include "hemiola/train/run_choice.h"
@@ -57,10 +58,8 @@ struct Training {
       Flags flags{.out = out};
       const RunFolder folder = begin_run(job, std::nullopt, flags, progress);
       over = run_node(job, flags, {}, progress, &requests);
-    } catch (const std::bad_alloc&) {
-      over.reason = "out of memory";
     } catch (const std::exception& error) {
-      over.reason = error.what();
+      over.reason = exception_text(error);
     }
     requests.finish();
     ::malloc_trim(0);

@@ -13,6 +13,8 @@
 #include <system_error>
 #include <utility>
 
+#include "hemiola/core/text/failure_text.h"
+
 namespace hemiola {
 namespace {
 
@@ -107,6 +109,6 @@ std::string text_in(const std::string& path) {
   return {std::istreambuf_iterator<char>(file), {}};
 }
 
-std::string error_text(int error) { return std::generic_category().message(error); }
+std::string error_text(int error) { return errno_text(error); }
 
 }  // namespace hemiola

@@ -10,10 +10,10 @@
 #include <bit>
 #include <cerrno>
 #include <cstring>
-#include <system_error>
 #include <utility>
 
 #include "hemiola/core/check.h"
+#include "hemiola/core/text/failure_text.h"
 #include "hemiola/core/text/json.h"
 
 namespace hemiola {
@@ -203,14 +203,14 @@ void SafetensorsFile::map() {
     if (fd >= 0) ::close(fd);
     throw UserError("cannot read " + path_ + ": " + why);
   };
-  if (fd < 0) refuse(std::generic_category().message(errno));
+  if (fd < 0) refuse(errno_text(errno));
   struct stat info {};
-  if (::fstat(fd, &info) != 0) refuse(std::generic_category().message(errno));
+  if (::fstat(fd, &info) != 0) refuse(errno_text(errno));
   if (!S_ISREG(info.st_mode)) refuse("it is no regular file");
   size_ = static_cast<uint64_t>(info.st_size);
   if (size_ < 8) refuse("it has only " + std::to_string(size_) + " bytes");
   void* map = ::mmap(nullptr, size_, PROT_READ, MAP_PRIVATE, fd, 0);
-  if (map == MAP_FAILED) refuse(std::generic_category().message(errno));
+  if (map == MAP_FAILED) refuse(errno_text(errno));
   ::close(fd);
   map_ = static_cast<const std::byte*>(map);
 }

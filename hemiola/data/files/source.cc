@@ -16,12 +16,14 @@
 #include <system_error>
 #include <vector>
 
+#include "hemiola/core/text/failure_text.h"
+
 namespace hemiola {
 namespace {
 
 constexpr size_t kPackedBytes = 256 << 10;
 
-std::string why(int error) { return std::generic_category().message(error); }
+std::string why(int error) { return errno_text(error); }
 
 class PlainFile : public Source {
  public:

@@ -1,0 +1,21 @@
+// Texts for errors of the system. Its own words for an exhausted resource, such as "Resource
+// temporarily unavailable" for a thread that cannot start, say neither what ran out nor what to do.
+// These functions add both, and leave all other errors as they are.
+#pragma once
+
+#include <exception>
+#include <string>
+
+namespace hemiola {
+
+// The text for std::bad_alloc, which can be printed without allocating memory.
+inline constexpr const char* kOutOfMemory =
+    "out of memory; free some, raise `ulimit -v` if it is set, or train a smaller model";
+
+// For a value of errno.
+std::string errno_text(int error);
+
+// For an exception that ends a node or the program.
+std::string exception_text(const std::exception& error);
+
+}  // namespace hemiola
