@@ -27,7 +27,8 @@ SPREAD = ["sync.scheme=async", "sync.updates=lockfree", "sync.sampling=local", "
 def graph(data, name):
     return ["data.kind=triples", *(f"data.{part}={data}/{name}/{part}.txt.zst"
                                    for part in ("train", "valid", "test")),
-            "model.kind=kge", "train.evaluate_on=none"]
+            "model.kind=kge", "model.dim=128", "model.negatives=1000", "model.n3=0",
+            "model.dropout=0", "train.rate=0.1", "train.evaluate_on=none"]
 
 
 def jobs(data):

@@ -41,6 +41,7 @@ JOBS = {
         "settings": ["data.kind=triples", "data.train={data}/triples.txt",
                      "data.valid={data}/few.txt", "data.test={data}/few.txt", "model.kind=kge",
                      "model.dim=100", "model.negatives=100", "model.sharing=own",
+                     "model.n3=0", "model.dropout=0",
                      "train.batch=64", "train.rate=0.003", "train.evaluate_on=none"],
         "none": [("replicate", 64)],
         "says": "ComplEx, 100 complex numbers, 100 + 100 own negatives, AdaGrad",

@@ -69,7 +69,8 @@ class Jobs:
                 ["model.negatives=200", "train.epochs=3"])
         return ["data.kind=triples", f"data.train={self.unpacked('fb15k-237/train.txt.zst')}",
                 f"data.test={self.unpacked('fb15k-237/valid.txt.zst', 'head -n 2000')}",
-                "model.kind=kge", "model.dim=128", "model.n3=0.1", "train.rate=0.2", *more]
+                "model.kind=kge", "model.dim=128", "model.n3=0.1", "model.dropout=0",
+                "train.rate=0.2", *more]
 
     def linear(self, size):
         data = (["data.generator=clicks", "data.examples=25000000", "data.test_share=0.01"]

@@ -84,7 +84,7 @@ class EveryScheme : public testing::TestWithParam<std::string> {
         {"kge",
          {"model.kind=kge", "data.kind=triples", "data.train=" + folder_.write("kg", triples(1)),
           "data.test=" + folder_.write("kt", triples(2)), "model.dim=8", "model.negatives=10",
-          "train.batch=16"}},
+          "model.n3=0", "model.dropout=0", "train.rate=0.1", "train.batch=16"}},
         {"word2vec",
          {"model.kind=word2vec", "data.kind=text", "data.train=" + folder_.write("w", words()),
           "data.min_count=1", "model.dim=8", "model.subsample=0", "train.batch=64",

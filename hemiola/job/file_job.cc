@@ -41,10 +41,7 @@ const std::vector<Course>& courses() {
   static const std::vector<Course> all = {
       {"ratings", Holds::ratings, "mf", {{"model.factors", 32}}},
       {"ratings", Holds::clicks, "ranking", {}},
-      {"triples",
-       Holds::triples,
-       "kge",
-       {{"model.dim", 128}, {"train.rate", 0.2}, {"train.evaluate_every", 5}}},
+      {"triples", Holds::triples, "kge", {{"train.evaluate_every", 5}}},
       {"table", Holds::table, "dense", kNet},
       {"libsvm", Holds::libsvm, "dense", kNet},
       {"libsvm", Holds::libsvm, "lasso", {}},
@@ -196,21 +193,6 @@ double one_digit(double value) {
   return std::strtod(text, nullptr);
 }
 
-// The penalty for a graph. Where little is known of each entity, more of it helps.
-double penalty_for(const std::string& path, const Columns& columns) {
-  Chunks file(path);
-  uint64_t lines = 0;
-  RecordReader reader(behind_heading(file.head(kTableHead), columns, lines), columns.form);
-  Dictionary entities;
-  double triples = 0;
-  for (; next_record(reader); ++triples) {
-    for (const size_t place : {columns.places[0], columns.places[2]}) {
-      if (place < reader.columns().size()) entities.add(reader.columns()[place]);
-    }
-  }
-  return one_digit(0.2 * std::sqrt(entities.size() / std::max(1.0, triples)));
-}
-
 ColumnNames columns_asked(const JobText& overrides, std::span<const ColumnRole> roles) {
   ColumnNames asked;
   for (const ColumnRole& role : roles) {
@@ -298,9 +280,6 @@ FileJob job_for_file(std::string path, std::vector<std::string> overrides) {
     // A text has many words, and each of them says something.
     const bool text = table && std::any_of(table->columns.begin(), table->columns.end(), is_text);
     if (table) add("model.l2", one_digit((text ? 0.3 : classes ? 10 : 2) / lines));
-  }
-  if (course.model == "kge" && look.columns.places.size() > 2) {
-    add("model.n3", penalty_for(listed_files(path)[0], look.columns));
   }
   for (const Preset& given : course.settings) add(given.key, given.value);
   if (course.holds == look.holds) {

@@ -79,13 +79,14 @@ TEST_F(FileJobTest, Overrides_count_and_say_how_to_read) {
 }
 
 TEST_F(FileJobTest, A_run_that_goes_on_keeps_what_was_guessed_but_not_what_is_named) {
-  const std::string run =
-      folder_.write("job.toml", "[model]\nkind = \"kge\"\nn3 = 0.07\ndim = 9\n");
-  FileJob job = job_for("a\tr\tb\nb\tr\tc\n", {"model.dim=16"});
-  EXPECT_NE(make_job(job.text).text("model.n3"), "0.07");
+  const std::string run = folder_.write("job.toml", "[model]\nkind = \"mf\"\nfactors = 9\n");
+  FileJob job = job_for(ratings_);
+  EXPECT_NE(make_job(job.text).text("model.factors"), "9");
   keep_guesses(run, job.text);
-  EXPECT_EQ(make_job(job.text).text("model.n3"), "0.07");
-  EXPECT_EQ(make_job(job.text).text("model.dim"), "16");
+  EXPECT_EQ(make_job(job.text).text("model.factors"), "9");
+  FileJob named = job_for(ratings_, {"model.factors=16"});
+  keep_guesses(run, named.text);
+  EXPECT_EQ(make_job(named.text).text("model.factors"), "16");
 }
 
 TEST_F(FileJobTest, Clicks_and_ratings_can_be_asked_for) {

@@ -60,7 +60,7 @@ TEST(Job, What_the_model_or_the_scheme_cannot_honour_is_refused) {
       "`sync.outer_rate` in the command line is only for sync.scheme = \"outer\", but that is "
       "\"gossip\"; leave it out");
   // Default values are accepted, also where they have no effect.
-  EXPECT_EQ(error_of({"model.kind=dense", "model.n3=0", "train.rate=auto"}), "");
+  EXPECT_EQ(error_of({"model.kind=dense", "model.margin=9", "train.rate=auto"}), "");
 }
 
 TEST(Job, What_the_command_line_chooses_outdates_settings_of_the_job_file) {
@@ -80,7 +80,7 @@ TEST(Job, Vectors_have_the_defaults_of_their_model) {
   EXPECT_EQ(kge.text("model.loss"), "softmax");
   EXPECT_EQ(kge.text("model.sharing"), "shared");
   EXPECT_EQ(kge.text("train.evaluate_on"), "valid");
-  EXPECT_EQ(kge.text("model.negatives"), "1000");
+  EXPECT_EQ(kge.text("model.negatives"), "auto");
   const Job words = made({"model.kind=word2vec", "data.kind=text", "data.train=x"});
   EXPECT_EQ(words.text("model.negatives"), "5");
   EXPECT_EQ(words.text("model.sharing"), "own");

@@ -29,6 +29,7 @@ struct Learnt {
   std::vector<Dictionary> names;
   std::map<std::string, double> facts;  // Task::facts of the run that it resumes
   std::string model;                    // the folder of that run's model, which may not be there
+  std::map<std::string, std::string> settings = {};  // of that run, with the values that it chose
 
   const Dictionary& rows(size_t table) const {
     static const Dictionary none;
@@ -57,6 +58,9 @@ struct LoadedTask {
   std::function<void(uint64_t examples)> was_read;  // called after each block; may be empty
   std::map<std::string, double> facts = {};         // more than Task::facts() has
   bool solves = false;  // its metrics have to_gain, which ends a run (report/standing.h)
+  // By key, the values that load() has chosen for settings that were left on "auto". They are saved
+  // with checkpoints and the model as if the user had set them.
+  std::map<std::string, std::string> chosen_settings = {};
 
   bool holds_out() const { return measured_on != kOnTraining; }
   RowNames row_names(TableId table) const {
@@ -82,6 +86,9 @@ class Model {
   virtual void declare(Settings& s, const DataOptions& data) = 0;
   // Chooses what the user left open. Throws UserError for settings that contradict each other.
   virtual void complete(DataOptions&) {}
+  // Whether load() chooses this setting from the data when it is "auto". A resumed run must then
+  // keep the value in Learnt::settings, because the data may have grown.
+  virtual bool chooses_from_data(std::string_view /*key*/) const { return false; }
   // Passes over the data, where nobody says how many. 0: until it predicts held-out data no better.
   virtual uint32_t usual_epochs() const { return 0; }
   // Epochs between two evaluations, where nobody says how many.

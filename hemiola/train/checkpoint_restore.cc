@@ -64,8 +64,24 @@ void require_fits(const Manifest& manifest, const Job& job) {
     const auto then = manifest.settings.find(key);
     if (may_differ(key) || then == manifest.settings.end()) continue;
     if (same_value(job, key, then->second, value)) continue;
+    if (value == "auto" && job.model->chooses_from_data(key)) continue;
     refuse(key, then->second.empty() ? "\"\"" : then->second, value.empty() ? "\"\"" : value);
   }
+}
+
+void require_same_choices(const Manifest& manifest, const Job& job,
+                          const std::map<std::string, std::string>& chosen) {
+  std::string needed;
+  for (const auto& [key, value] : chosen) {
+    const auto then = manifest.settings.find(key);
+    if (then == manifest.settings.end() || then->second == "auto") continue;
+    if (same_value(job, key, then->second, value)) continue;
+    needed += " " + key + "=" + then->second;
+  }
+  if (needed.empty()) return;
+  throw UserError(
+      "the checkpoint has other settings than those chosen for these data; resume with" + needed +
+      ", or start without --resume");
 }
 
 ResumePlan resume_plan(const Manifest& manifest, const Job& job) {

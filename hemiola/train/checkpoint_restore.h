@@ -1,6 +1,7 @@
 // Resuming from a checkpoint: whether a job may, and how its state is restored.
 #pragma once
 
+#include <map>
 #include <string>
 #include <vector>
 
@@ -16,6 +17,11 @@ namespace hemiola {
 // another model, or other settings of [train] than this one. The numbers of nodes, workers and
 // epochs may differ, and so may [sync].
 void require_fits(const Manifest& manifest, const Job& job);
+
+// The same check for LoadedTask::chosen_settings. They can differ only under etcd, where a node
+// loads its data before it knows which checkpoint is resumed.
+void require_same_choices(const Manifest& manifest, const Job& job,
+                          const std::map<std::string, std::string>& chosen);
 
 // How much of the checkpoint is restored.
 enum class Resuming : uint8_t {

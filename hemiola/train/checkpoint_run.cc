@@ -40,6 +40,7 @@ Manifest manifest_for(const Job& job, const LoadedTask& loaded) {
   for (const auto& [key, value] : job.values) {
     if (!key.starts_with("cluster.")) about.settings[key] = value;
   }
+  for (const auto& [key, value] : loaded.chosen_settings) about.settings[key] = value;
   about.facts = loaded.task->facts();
   about.facts.insert(loaded.facts.begin(), loaded.facts.end());
   return about;
@@ -94,6 +95,7 @@ std::unique_ptr<const Resumed> resumed_from(const Job& job, const Flags& flags,
                                             const LoadedTask& loaded) {
   if (!flags.resume) return nullptr;
   GoodCheckpoint good{flags.resume.path, read_manifest(flags.resume.path)};
+  require_same_choices(good.manifest, job, loaded.chosen_settings);
   ResumePlan plan = resume_plan(good.manifest, job);
   const bool other_data = good.manifest.data != loaded.digest;
   const RunSettings settings = run_settings(job, flags, loaded);
@@ -140,6 +142,7 @@ Learnt learnt_before(const Job& job, const Flags& flags) {
   const Manifest manifest = read_manifest(path);
   // Checkpoints are in a folder of their own in the run's.
   Learnt learnt{{}, manifest.facts, folder_of(folder_of(flags.resume.path)) + "/model"};
+  learnt.settings = manifest.settings;
   for (const StoredTable& table : manifest.tables) {
     const Dictionary names = read_names(path, table);
     Dictionary& things = learnt.names.emplace_back();

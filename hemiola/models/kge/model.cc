@@ -6,6 +6,7 @@
 #include "hemiola/data/triples.h"
 #include "hemiola/models/descent.h"
 #include "hemiola/models/kge/answers.h"
+#include "hemiola/models/kge/defaults.h"
 #include "hemiola/models/kge/kge.h"
 #include "hemiola/models/kge/scores.h"
 #include "hemiola/models/list.h"
@@ -24,6 +25,12 @@ std::string description(const TripleData& data) {
   const uint32_t unseen = data.entities.size() - data.trained_entities;
   if (unseen > 0) text += "; " + human_count(unseen) + " entities are not in the training set";
   return text + data.skipped.text();
+}
+
+std::string choice_text(const KgeDefaults::Values& chosen) {
+  std::string text;
+  for (const auto& [key, value] : chosen) text += " " + key + "=" + value;
+  return text.empty() ? text : "\nchosen for this graph:" + text;
 }
 
 class KgeModel final : public Model {
@@ -45,15 +52,17 @@ class KgeModel final : public Model {
            {"rotate", KgeScorer::rotate},
            {"rescal", KgeScorer::rescal}},
           "score of a triple");
-    s.add("model.dim", o.dim, "length of a vector; complex and rotate: in complex numbers")
-        .from(1, 65'536);
+    s.add(
+         "model.dim", o.dim,
+         "length of a vector; complex and rotate: in complex numbers; auto: more for many entities")
+        .from(1, 65'536)
+        .automatic();
     s.add("model.norm", o.norm, "norm of the distance")
         .from(1, 2)
         .only("model.scorer=transe|rotate");
     s.add("model.reciprocal", o.reciprocal,
           "learn a second vector per relation, for questions about the head");
-    s.add("model.negatives", o.negatives, "negative samples per question; 0: all entities")
-        .from(0, 1e6);
+    defaults_.declare(s);
     s.add("model.sharing", o.sharing, {{"shared", KgeSharing::shared}, {"own", KgeSharing::own}},
           "negative samples are shared by a batch, or drawn for each triple");
     s.add("model.margin", o.margin, "distance at which a triple is as likely as not")
@@ -63,9 +72,6 @@ class KgeModel final : public Model {
           "how much more hard negatives weigh; 0: all weigh the same")
         .from(0, 1e6)
         .only("model.loss=self_adversarial");
-    s.add("model.n3", o.n3, "weight of the N3 penalty (cubes of a triple's three vectors)")
-        .from(0, 1e300);
-    s.add("model.dropout", o.dropout, "dropout on questions").from(0, 0.99);
     s.add("model.init_scale", o.init_scale, "standard deviation of the initial values")
         .from(0, 1e6)
         .automatic();
@@ -83,6 +89,8 @@ class KgeModel final : public Model {
           "which held-out file is evaluated")
         .only("data.kind=triples");
   }
+
+  bool chooses_from_data(std::string_view key) const override { return KgeDefaults::covers(key); }
 
   std::vector<SearchRange> searched() const override {
     const bool has_margin = options_.loss == KgeLoss::self_adversarial;
@@ -123,6 +131,16 @@ class KgeModel final : public Model {
                                   });
     keep_names(shape.learnt.rows(0), "", triples->entities, digest);
     keep_names(shape.learnt.rows(1), "", triples->relations, digest);
+    // Holding a part out does not change the choice, so a final fit on all data makes the same one.
+    const GraphSize size{triples->train.size() + (data.test.empty() ? triples->test.size() : 0),
+                         triples->trained_entities};
+    auto chosen = defaults_.choose(size, shape.learnt.settings, options);
+    std::string said = description(*triples) + choice_text(chosen);
+    if (wants(Measured::test) && !data.test.empty() && data.valid.empty()) {
+      said +=
+          "\nif there is a validation set, name it with data.valid: ranks count its facts as wrong "
+          "answers otherwise";
+    }
     options.evaluate_test = wants(Measured::test);
     // Where the run ends by itself, the test data shall not decide when.
     options.evaluate_valid =
@@ -131,15 +149,18 @@ class KgeModel final : public Model {
                               (options.evaluate_valid ? triples->valid.size() : 0);
     const KgeData facts{spans(triples->train), spans(triples->valid), spans(triples->test),
                         triples->entities.size(), triples->relations.size()};
-    return {triples,
-            std::make_unique<KgeTask>(facts, options),
-            description(*triples),
-            {names_of(triples->entities), names_of(triples->relations)},
-            measured_text(measured, "triples"),
-            digest,
-            memory_limit(
-                shape.packed, [set = triples.get()](DataFields& f) { set->train.fields(f); },
-                triples->train.size())};
+    LoadedTask loaded{
+        triples,
+        std::make_unique<KgeTask>(facts, options),
+        std::move(said),
+        {names_of(triples->entities), names_of(triples->relations)},
+        measured_text(measured, "triples"),
+        digest,
+        memory_limit(
+            shape.packed, [set = triples.get()](DataFields& f) { set->train.fields(f); },
+            triples->train.size())};
+    loaded.chosen_settings = std::move(chosen);
+    return loaded;
   }
 
   std::unique_ptr<Answerer> answerer(const DataOptions& data, const PredictOptions& question,
@@ -159,7 +180,8 @@ class KgeModel final : public Model {
 
   bool wants(Measured set) const { return measured_ == set || measured_ == Measured::both; }
 
-  KgeOptions options_;
+  KgeOptions options_{.dim = 0};  // 0 stands for "auto"
+  KgeDefaults defaults_;
   Measured measured_ = Measured::chosen;
   bool left_open_ = false;  // what is measured
 };

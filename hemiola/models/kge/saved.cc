@@ -10,7 +10,8 @@ namespace {
 KgeShape shape_of(const KgeOptions& options, const ModelReader& model) {
   const StoredTable &entities = model.table("entities"), &relations = model.table("relations");
   for (const char* key : {"model.scorer", "model.dim", "model.norm", "model.reciprocal"}) {
-    if (model.manifest().settings.count(key) > 0) continue;
+    const auto found = model.manifest().settings.find(key);
+    if (found != model.manifest().settings.end() && found->second != "auto") continue;
     manifest_contradicts(model, "`" + std::string(key) + "` is missing");
   }
   const uint32_t in_data = options.reciprocal ? relations.rows / 2 : relations.rows;
