@@ -296,7 +296,8 @@ def test_a_file_is_scored_line_by_line_as_well_as_the_run_says(hemiola, kind):
     assert len(scores) == len(heading) + held
     assert all(len(line.split("\t")) == columns for line in scores)
     assert all(float(word) is not None for line in scores[len(heading):] for word in line.split())
-    (said,) = done.stderr.splitlines()
+    said, *hints = done.stderr.splitlines()
+    assert len(hints) == (kind == "kge")  # the model knows of no validation set
     what, _, quality = said.partition(":  ")
     assert what.startswith(f"{held} ") and what.endswith(" of test.txt")
     words = quality.split()

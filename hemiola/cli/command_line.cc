@@ -176,7 +176,9 @@ void add_predict(CLI::App& app, PredictOptions& options) {
                  "standard input")
       ->type_name("FILE");
   app.add_flag("--new", options.only_new, "leave out known facts");
-  app.add_option("--facts", options.facts, "file of known triples; else the training data")
+  app.add_option("--facts", options.facts,
+                 "file of known triples; with --new: instead of the training data; with --input: "
+                 "further facts that ranks leave out, such as the validation set")
       ->type_name("FILE");
   app.add_option("--table", options.table, "rows of this table; else of the first")
       ->type_name("NAME");

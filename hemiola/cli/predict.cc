@@ -63,6 +63,13 @@ std::vector<Part> parts_of(const PredictOptions& o) {
   return parts;
 }
 
+// True facts that the filter does not know count as wrong answers in a graph's ranks.
+bool lacks_validation_facts(const ModelReader& model) {
+  const auto& settings = model.manifest().settings;
+  const auto valid = settings.find("data.valid");
+  return model.manifest().model == "kge" && (valid == settings.end() || valid->second.empty());
+}
+
 class Dialogue {
  public:
   Dialogue(const PredictOptions& options, std::istream& in, std::ostream& out, std::ostream& wrong)
@@ -103,16 +110,24 @@ class Dialogue {
              << "; the first: " << scored.why << "\n";
     }
     if (!scored.note.empty()) wrong_ << scored.note << "\n";
+    if (!scored.quality.empty() && options_.facts.empty() && lacks_validation_facts(model)) {
+      wrong_
+          << "the ranks leave out only the facts of this input and those that the model was "
+             "given; if there is a validation set, name it with --facts, or the MRR is too low\n";
+    }
     return 0;
   }
 
   ScoredFile scores_of(const ModelReader& model, const std::string& path) {
     const uint32_t threads = std::max(1U, std::thread::hardware_concurrency());
+    std::vector<std::string> known_facts;
+    if (!options_.facts.empty()) known_facts.push_back(options_.facts);
     try {
       return score_file(model, {.path = path,
                                 .json = options_.json,
                                 .run = thread_runner(threads),
-                                .write = [&](std::string_view lines) { out_ << lines; }});
+                                .write = [&](std::string_view lines) { out_ << lines; },
+                                .known_facts = known_facts});
     } catch (const UserError& error) {
       std::string text = error.what();
       // Each line is to have a score, so none can be skipped.

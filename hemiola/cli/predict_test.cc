@@ -275,10 +275,10 @@ TEST_F(PredictLinks, Facts_that_are_known_are_left_out_when_asked_for) {
             "file with --facts");
   without.only_new = false;
   without.facts = "x";
-  EXPECT_EQ(refused(without), "--facts needs --new too");
+  EXPECT_EQ(refused(without), "--facts needs --new or --input too");
   PredictOptions near{.near = "e4"};
   near.only_new = true;
-  EXPECT_EQ(refused(near), "--new and --facts go with --head, --relation and --tail only");
+  EXPECT_EQ(refused(near), "--new goes with --head, --relation and --tail only");
 }
 
 TEST_F(PredictLinks, A_name_that_is_not_there_is_told) {

@@ -206,11 +206,13 @@ void check(const PredictOptions& o) {
   if (!o.table.empty() && !o.near && !o.analogy) {
     throw UserError("--table goes with --near and --analogy only");
   }
-  if ((o.only_new || !o.facts.empty()) && !about_links) {
-    throw UserError("--new and --facts go with --head, --relation and --tail only");
+  if (o.only_new && !about_links) {
+    throw UserError("--new goes with --head, --relation and --tail only");
   }
   if (o.item && !o.user) throw UserError("--item needs --user too");
-  if (!o.facts.empty() && !o.only_new) throw UserError("--facts needs --new too");
+  if (!o.facts.empty() && !o.only_new && o.input.empty()) {
+    throw UserError("--facts needs --new or --input too");
+  }
 }
 
 std::unique_ptr<Answerer> answerer_for(const PredictOptions& o, const ModelReader& model) {
@@ -221,6 +223,10 @@ std::unique_ptr<Answerer> answerer_for(const PredictOptions& o, const ModelReade
 ScoredFile score_file(const ModelReader& model, const ScoreRequest& wanted) {
   DataOptions data;
   const auto learnt = learnt_model(model, data);
+  if (!wanted.known_facts.empty() && learnt->form() != DataForm::triples) {
+    throw UserError("--facts needs a model of kind kge, but " + model.folder() +
+                    " holds one of kind " + model.manifest().model);
+  }
   return learnt->score(data, model, wanted);
 }
 

@@ -20,6 +20,8 @@ struct ScoreRequest {
   Runner run = in_order;
   // Takes whole lines: one for each example, in order.
   std::function<void(std::string_view)> write;
+  // For knowledge graphs: files of further true triples, which filtered ranks leave out.
+  std::vector<std::string> known_facts = {};
 };
 
 struct ScoredFile {

@@ -70,11 +70,13 @@ nb::list recommend(Answerer& asked, const std::vector<nb::bytes>& users, uint32_
   return all;
 }
 
-auto score(const ModelReader& model, const std::string& path, uint32_t threads) {
+auto score(const ModelReader& model, const std::string& path, uint32_t threads,
+           const std::vector<std::string>& known_facts) {
   std::string text;
   std::map<std::string, double> quality;
   const auto write = [&](std::string_view lines) { text += lines; };
-  const ScoredFile scored = score_file(model, {path, false, thread_runner(threads), write});
+  const ScoredFile scored =
+      score_file(model, {path, false, thread_runner(threads), write, known_facts});
   for (const Metric& metric : scored.quality) quality[metric.name] = metric.value;
   quality["unknown"] = static_cast<double>(scored.unscored);
   return std::tuple(std::move(text), std::move(quality), scored.note);
@@ -111,7 +113,8 @@ void bind_models(nb::module_& m) {
       .def("exported", exported)
       .def("labels", labels)
       .def("answerer", answerer, nb::keep_alive<0, 1>())
-      .def("score", score, unlocked)
+      .def("score", score, nb::arg("path"), nb::arg("threads"),
+           nb::arg("known_facts") = std::vector<std::string>(), unlocked)
       .def("fold_in", fold_file_in, unlocked);
   m.def("places_by_name", places_by_name).def("names_no_ratings", names_no_ratings);
   m.def("runs_in", runs_in);

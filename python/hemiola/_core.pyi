@@ -51,7 +51,8 @@ class Model:
     def labels(self, table: str, /) -> list[str]: ...
     def answerer(self, given: str, only_new: bool, /) -> Answerer:
         """`given`: user, head, tail or near, as in `hemiola predict`."""
-    def score(self, path: str, threads: int, /) -> tuple[str, dict[str, float], str]:
+    def score(self, path: str, threads: int,
+              known_facts: Sequence[str] = ...) -> tuple[str, dict[str, float], str]:
         """The lines of `hemiola predict --input`, the quality, and what is wrong with that."""
     def fold_in(self, path: str, folder: str, columns: dict[str, str], /) -> None: ...
 

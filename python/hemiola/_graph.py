@@ -1,15 +1,19 @@
 """The model `kge`."""
 
+import contextlib
 import dataclasses
+import os
+import warnings
 from collections.abc import Sequence
 from functools import cached_property
 from typing import Any, Self
 
 import numpy as np
 
+from ._core import Error
 from ._estimator import FACTS, Estimator, own_run
 from ._ids import Ids
-from ._tables import is_text_file, write_table
+from ._tables import is_path, is_text_file, write_table
 
 
 @dataclasses.dataclass(kw_only=True, eq=False, repr=False)
@@ -59,13 +63,44 @@ class KnowledgeGraph(Estimator):
         """The score of each row; NaN if one of its ids is unknown."""
         return self._scored(triples, [*self._ids, self._ids[0]])[0]
 
-    def evaluate(self, triples: Any) -> dict[str, float]:
-        """Filtered mrr, hits1, hits3, hits10; and how many rows were left out for `unknown` ids."""
-        return self._quality(triples, [*self._ids, self._ids[0]])
+    def evaluate(self, triples: Any, *, known: Any = None) -> dict[str, float]:
+        """Filtered mrr, hits1, hits3, hits10; and how many rows were left out for `unknown` ids.
 
-    def score(self, triples: Any) -> float:
-        """The mean reciprocal rank."""
-        return self.evaluate(triples)["mrr"]
+        The ranks leave out the facts of `triples`, all facts that fit() was given, and those of
+        `known`: a table, a file, or a list of files. The standard protocol is
+        `fit(train).evaluate(test, known=valid)`. Pass `known=[]` if there are no further facts.
+        """
+        quality = self._filtered_quality(triples, known)
+        if known is None and not self.run_.settings.get("data.valid"):
+            warnings.warn("true facts that are in neither the training data nor these triples "
+                          "count as wrong answers, which lowers the MRR; pass the validation set "
+                          "as known=..., or known=[] if there are no further facts", stacklevel=2)
+        return quality
+
+    def score(self, triples: Any, *, known: Any = None) -> float:
+        """The mean reciprocal rank of evaluate().
+
+        It does not warn without `known`, because in cross-validation there are no further facts.
+        """
+        return self._filtered_quality(triples, known)["mrr"]
+
+    def _filtered_quality(self, triples, known):
+        if known is None:
+            known = []
+        elif not (isinstance(known, (list, tuple)) and all(map(is_path, known))):
+            known = [known]
+        ids = [*self._ids, self._ids[0]]
+        with contextlib.ExitStack() as files:
+            asked, *further = [files.enter_context(self._like_training(facts, ids))
+                               for facts in (triples, *known)]
+            _, quality, missing = self.run_._reader.score(asked, len(os.sched_getaffinity(0)),
+                                                          further)
+        if missing:
+            raise Error(f"{missing}; put the file back, or fit() a table")
+        if "mrr" not in quality:
+            raise Error("nothing can be measured, because every triple has an entity or a "
+                        "relation that the model does not know")
+        return quality
 
     def _entities(self, answers):
         return [(self._ids[0].value(name), score) for name, score in answers]

@@ -75,6 +75,10 @@ ScoredFile link_scores(const KgeOptions& options, const DataOptions& data, const
       scored.note = path + " is not there, so its facts are rivals in the ranks";
     }
   }
+  for (const std::string& path : wanted.known_facts) {
+    const auto file = read_triples(path, "", "", wanted.run, {.columns = data.columns});
+    add_known(known, graph.in_rows(file));
+  }
   const KgeData facts{spans(known), {}, spans(asked), graph.shape.entities, graph.shape.relations};
   const KgeFilter filter(facts, std::span(&facts.test, 1));
   const TableSpec specs[] = {spec_of("entities", graph.entities),

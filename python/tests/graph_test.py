@@ -1,0 +1,31 @@
+"""The facts that KnowledgeGraph.evaluate leaves out of its ranks."""
+
+import warnings
+from pathlib import Path
+
+import hemiola as hm
+import pytest
+
+# Every entity is a true head and a true tail, so all ranks are 1 exactly when all facts are known.
+FACTS = [(f"e{a}", "meets", f"e{b}") for a in range(20) for b in range(20)]
+TEST, VALID = FACTS[::7], FACTS[3::7]
+TRAIN = [fact for fact in FACTS if fact not in TEST + VALID]
+
+
+def file_of(name, facts):
+    Path(name).write_text("".join("\t".join(fact) + "\n" for fact in facts))
+    return name
+
+
+@pytest.mark.parametrize("from_file", [False, True])
+def test_ranks_leave_out_known_facts_and_those_that_fit_held_out(from_file):
+    model = hm.KnowledgeGraph(dim=4, epochs=1, workers=1, settings={"data.hold_out": 0.2})
+    model.fit(file_of("train.txt", TRAIN) if from_file else TRAIN)
+    with pytest.warns(UserWarning, match="known="):
+        assert model.evaluate(TEST)["mrr"] < 1
+    parts = [file_of("first.txt", VALID[:9]), file_of("rest.txt", VALID[9:])]
+    with warnings.catch_warnings():
+        warnings.simplefilter("error")
+        for known in (VALID, file_of("valid.txt", VALID), parts, [*VALID, ("new", "meets", "e1")]):
+            assert model.evaluate(TEST, known=known)["mrr"] == model.score(TEST, known=known) == 1
+        assert model.evaluate(TEST, known=[])["mrr"] == model.score(TEST) < 1
