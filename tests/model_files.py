@@ -56,6 +56,19 @@ def model_rows(folder, table="factors"):
     return [rows[k] for k in range(entry["rows"])]
 
 
+def rewrite_manifest(folder, change):
+    """Lets `change` edit the manifest, and then corrects all checksums, as a forger would."""
+    manifest = json.loads((folder / "manifest.json").read_text())
+    del manifest["checksum"]
+    change(manifest)
+    if "known" in manifest:
+        blob = (folder / manifest["known"]["file"]).read_bytes()
+        manifest["known"].update(bytes=len(blob), crc32=zlib.crc32(blob))
+    text = json.dumps(manifest, indent=2).removesuffix("\n}")
+    (folder / "manifest.json").write_text(
+        f'{text},\n  "checksum": {zlib.crc32(text.encode())}\n}}\n')
+
+
 def in_folder(request, folder):
     """The program, run in a folder that several tests share."""
     program = pathlib.Path(request.config.getoption("--program")).resolve()

@@ -14,6 +14,8 @@
 #include "hemiola/core/random.h"
 #include "hemiola/core/text/json.h"
 #include "hemiola/data/files/page_sums.h"
+#include "hemiola/data/files/untrusted.h"
+#include "hemiola/data/packing_lock.h"
 
 namespace hemiola {
 namespace {
@@ -49,6 +51,19 @@ struct CopyName {
 
 std::string digest_text(const std::string& text) {
   return std::to_string(digest_of_bytes(std::as_bytes(std::span(text))));
+}
+
+// Keeps the parts that earlier runs have received, unless the folder came from elsewhere. Several
+// nodes of a machine may do this at the same time.
+void prepare_folder(const std::string& folder, const std::string& lock_file) {
+  std::error_code error;
+  std::filesystem::create_directories(folder_of(folder), error);
+  const PackingLock lock(lock_file, "prepares " + folder, {});
+  if (was_made_here(folder)) return;
+  std::filesystem::remove_all(folder, error);
+  if (!error) std::filesystem::create_directory(folder, error);
+  if (error) throw DiskError("cannot create " + folder + ": " + error.message());
+  mark_as_made_here(folder);
 }
 
 }  // namespace
@@ -236,9 +251,7 @@ std::optional<uint64_t> ReceivedCopies::map(const std::string& set, const VisitF
   const std::string what =
       options_.folder + "/far-" + set.substr(0, set.find('@')) + "-" + digest_text(options_.data);
   const std::string folder = what + "-" + digest_text(set + std::to_string(data_) + text);
-  std::error_code error;
-  std::filesystem::create_directories(folder, error);
-  if (error) throw DiskError("cannot create " + folder + ": " + error.message());
+  prepare_folder(folder, what + ".lock");
   remove_other_copies(what, folder);
   Mapping mapping(*this, set, folder, *sizes);
   fields(mapping);

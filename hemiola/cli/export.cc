@@ -19,6 +19,7 @@
 #include "hemiola/models/exported.h"
 #include "hemiola/storage/model_labels.h"
 #include "hemiola/storage/model_store.h"
+#include "hemiola/data/files/untrusted.h"
 
 namespace hemiola {
 namespace {
@@ -148,9 +149,12 @@ class Exporter {
     std::string path = options_.out;
     const bool is_folder = !only || path.ends_with('/') || fs::is_directory(path);
     if (path.empty()) {
+      refuse_special_file(model_.run_folder() + "/export");
       path = model_.run_folder() + "/export/" + stem + ending();
     } else if (is_folder) {
       path += (path.ends_with('/') ? "" : "/") + stem + ending();
+    } else {
+      path = behind_links(path);
     }
     const std::string folder = fs::path(path).parent_path();
     std::error_code error;

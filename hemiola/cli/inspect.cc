@@ -11,6 +11,7 @@
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/human.h"
 #include "hemiola/storage/checkpoint_folder.h"
+#include "hemiola/data/files/untrusted.h"
 
 namespace hemiola {
 namespace {
@@ -88,6 +89,7 @@ bool write_about(const std::string& path, bool fast, std::ostream& out) {
 // `folder` is a model, or a run that contains one.
 std::optional<std::string> model_meant(const std::string& folder) {
   for (const std::string& at : {folder, folder + "/model"}) {
+    if (at != folder) refuse_special_file(at);
     const bool is_checkpoint = std::filesystem::path(at).filename().string().starts_with("ckpt-");
     if (!is_checkpoint && std::filesystem::exists(manifest_in(at))) return at;
   }

@@ -3,16 +3,17 @@
 #include <algorithm>
 #include <cstdio>
 #include <filesystem>
-#include <fstream>
 #include <map>
 #include <optional>
 #include <ostream>
+#include <sstream>
 
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/human.h"
 #include "hemiola/data/files/file_store.h"
 #include "hemiola/report/json_text.h"
 #include "hemiola/storage/run_folder.h"
+#include "hemiola/data/files/untrusted.h"
 
 namespace hemiola {
 namespace {
@@ -45,7 +46,7 @@ struct Epoch {
 // The last that can be read of so many lines of metrics.jsonl; 0: of all.
 Epoch last_epoch(const std::string& run, double lines) {
   const auto for_lines = [&](const auto& use) {
-    std::ifstream file(run + "/metrics.jsonl");
+    std::istringstream file(read_regular_file(run + "/metrics.jsonl"));
     std::string line;
     for (double n = 0; (n < lines || lines == 0) && std::getline(file, line); ++n) use(line);
   };
@@ -64,7 +65,7 @@ Epoch last_epoch(const std::string& run, double lines) {
 
 // The epoch whose model was kept, or else the last one: "epoch 4: loss 0.83, rmse 0.924".
 std::string result_epoch(const std::string& run) {
-  const Numbers summary = numbers_of(text_in(run + "/summary.json")).value_or(Numbers());
+  const Numbers summary = numbers_of(read_regular_file(run + "/summary.json")).value_or(Numbers());
   const auto kept = summary.find("final/epoch");
   const auto [numbers, damaged] = last_epoch(run, kept == summary.end() ? 0 : kept->second);
   const std::string note = damaged ? "; a line of metrics.jsonl is damaged" : "";
@@ -99,7 +100,11 @@ std::string name_of(const std::string& run) { return fs::path(run).lexically_rel
 void add_rows(const std::string& folder, std::vector<Row>& rows) {
   const std::vector<std::string> runs = runs_in(folder);
   for (const std::string& run : runs) {
-    rows.push_back({name_of(run), human_bytes(size_of_run(run)), result_of(run)});
+    try {
+      rows.push_back({name_of(run), human_bytes(size_of_run(run)), result_of(run)});
+    } catch (const UserError& refusal) {
+      rows.push_back({name_of(run), "?", refusal.what()});
+    }
   }
   std::error_code error;
   for (const std::string& name : names_in(folder)) {

@@ -23,6 +23,7 @@
 #include "hemiola/data/files/page_sums.h"
 #include "hemiola/data/files/publish.h"
 #include "hemiola/data/packing_lock.h"
+#include "hemiola/data/files/untrusted.h"
 
 namespace hemiola {
 namespace {
@@ -234,6 +235,9 @@ std::optional<uint64_t> map_copy(const std::string& folder, const Runner& run,
   const std::string path = folder + "/" + kManifest;
   if (!is_there(path)) return {};
   try {
+    if (!was_made_here(folder)) {
+      throw UserError(folder + " was copied from elsewhere or made by an earlier version");
+    }
     const Json manifest = parse_json(text_in(path), path);
     const Json* fields = manifest.find("fields");
     const Json* digest = manifest.find("digest");
@@ -375,6 +379,7 @@ uint64_t read_packed(const PackedOptions& options, const PackedFrom& from, const
     const std::string manifest = to_text(
         Json::Object{{"digest", digest.value}, {"fields", std::move(saving.found)}}, 2, true);
     write_whole(part + "/" + kManifest, std::as_bytes(std::span(manifest)));
+    mark_as_made_here(part);
     remove_others(what, part, lock.held());
     fs::rename(part, folder, error);
     if (error) throw DiskError("cannot publish " + folder + ": " + error.message());

@@ -9,6 +9,7 @@
 #include <sstream>
 
 #include "hemiola/data/files/file_store.h"
+#include "hemiola/data/files/untrusted.h"
 
 namespace hemiola {
 namespace {
@@ -36,7 +37,7 @@ Work work_of(const std::string& process) {
 }  // namespace
 
 PackingLock::PackingLock(const std::string& path, const std::string& does, const Say& say)
-    : file_(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0666)) {
+    : file_(open_regular_file(path, O_RDWR | O_CREAT)) {
   held_ = file_ >= 0 && wait(does, say);
   if (!held_) return;
   const std::string own = std::to_string(::getpid()) + "\n";

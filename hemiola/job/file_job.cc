@@ -15,6 +15,7 @@
 #include "hemiola/data/table_plan.h"
 #include "hemiola/data/triples.h"
 #include "hemiola/models/list.h"
+#include "hemiola/data/files/untrusted.h"
 
 namespace hemiola {
 namespace {
@@ -294,7 +295,7 @@ FileJob job_for_file(std::string path, std::vector<std::string> overrides) {
 }
 
 void keep_guesses(const std::string& job_file, JobText& text) {
-  if (!fs::exists(job_file)) return;
+  if (!is_regular_file(job_file)) return;
   std::map<std::string, bool> guessed;  // by key: the last word is the program's
   for (const JobText::Entry& entry : text.entries()) guessed[entry.key] = entry.guessed;
   const JobText before = read_job_file(job_file);

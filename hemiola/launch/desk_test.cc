@@ -48,6 +48,14 @@ TEST_F(LaunchDeskTest, A_request_and_its_answer_come_as_they_were) {
   EXPECT_EQ(refused.text, "no\n");
 }
 
+TEST_F(LaunchDeskTest, A_note_in_another_folder_does_not_reach_the_launcher) {
+  const LaunchDesk desk(socket_, out_);
+  std::filesystem::copy(out_, folder_.path("stranger"));
+  EXPECT_FALSE(ask_desk(folder_.path("stranger"), {}));
+  pollfd ready{desk.fd(), POLLIN, 0};
+  EXPECT_EQ(::poll(&ready, 1, 0), 0);
+}
+
 TEST_F(LaunchDeskTest, Where_no_launcher_is_nobody_answers) {
   EXPECT_FALSE(ask_desk(out_, {}));
   {

@@ -121,12 +121,15 @@ class WordAnalogies : public Answerer {
   Directions directions_;
 };
 
-// Sets what the saved model was trained with. What an old manifest lacks stays.
+// Sets what the saved model was trained with. What an old manifest lacks stays. The manifest may
+// be a stranger's, so of a path only the file's name is used, and it is looked for in the run's folder.
 void take_settings(Settings settings, const ModelReader& model) {
   for (const auto& [key, text] : model.manifest().settings) {
     const auto [setting, entry] = settings.find(key);
     if (!setting || key.starts_with("train.") || text == "auto") continue;
-    const Written value = setting->typed(text);
+    const bool is_path = setting->names() != Setting::Path::none && !text.empty();
+    const Written value = setting->typed(
+        is_path ? model.run_folder() + "/" + text.substr(text.rfind('/') + 1) : text);
     if (!setting->allows(value)) manifest_contradicts(model, key + " is `" + text + "`");
     setting->set(value, entry);
   }
@@ -144,9 +147,6 @@ std::unique_ptr<Model> learnt_model(const ModelReader& model, DataOptions& data)
   take_settings(std::move(about_data), model);
   learnt->declare(own, data);
   take_settings(std::move(own), model);
-  // The training data may have moved with the run's folder.
-  const std::string moved = model.run_folder() + "/" + data.train.substr(data.train.rfind('/') + 1);
-  if (!moved.ends_with('/') && !is_there(data.train) && is_there(moved)) data.train = moved;
   return learnt;
 }
 

@@ -34,7 +34,7 @@ std::string KnownItems::line(uint32_t user, std::span<const uint32_t> items) {
   return text;
 }
 
-KnownItems::KnownItems(std::string text) : text_(std::move(text)) {
+KnownItems::KnownItems(std::string text, uint32_t users, uint32_t items) : text_(std::move(text)), items_(items) {
   const char *at = text_.data(), *const end = at + text_.size();
   // Older models have a line for each user, in order, without its number.
   for (uint32_t line = 0; at != end; ++line) {
@@ -43,6 +43,10 @@ KnownItems::KnownItems(std::string text) : text_(std::move(text)) {
       at = behind + 1;
     } else {
       user = line;
+    }
+    if (user >= users) {
+      at = for_items(at, [](uint32_t) {});
+      continue;
     }
     if (user >= begin_.size()) begin_.resize(user + 1, kNone);
     const char* const begin = at;
@@ -62,7 +66,7 @@ const char* KnownItems::for_items(const char* at, Use use) const {
   while (at != end && *at != '\n') {
     uint64_t item = 0;
     const char* behind = number::parse_uint(at, end, item);
-    if (behind) use(static_cast<uint32_t>(item));
+    if (behind && item < items_) use(static_cast<uint32_t>(item));
     at = behind ? behind : at + 1;
   }
   return at == end ? end : at + 1;

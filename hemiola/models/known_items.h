@@ -21,7 +21,9 @@ class KnownItems {
  public:
   static std::string line(uint32_t user, std::span<const uint32_t> items);
 
-  explicit KnownItems(std::string text);
+  // The text may come from a file, so numbers of users and items that the model does not have are
+  // ignored.
+  explicit KnownItems(std::string text, uint32_t users = UINT32_MAX, uint32_t items = UINT32_MAX);
 
   // False: the model was saved without such a text.
   bool there() const { return !text_.empty(); }
@@ -43,6 +45,7 @@ class KnownItems {
   const char* for_items(const char* line, Use use) const;
 
   std::string text_;
+  uint32_t items_;
   std::vector<size_t> begin_;     // by user: where the items begin in the text
   std::vector<uint32_t> takers_;  // by item
   uint64_t pairs_ = 0;

@@ -36,6 +36,13 @@ TEST(KnownItems, The_lines_of_older_models_are_in_order_of_users) {
   EXPECT_TRUE(known.has_user(0) && !known.has_user(1) && known.has_user(2));
 }
 
+TEST(KnownItems, Numbers_beyond_the_model_are_ignored) {
+  const KnownItems known("18446744073709551615: 1\n0: 1 4000000000\n2: 0\n", 2, 3);
+  EXPECT_EQ(known.users(), 1u);
+  EXPECT_EQ(known.of(0), std::vector<uint32_t>{1});
+  EXPECT_EQ(known.pairs(), 1u);
+}
+
 TEST(KnownItems, A_model_may_be_without) {
   EXPECT_FALSE(KnownItems("").there());
   EXPECT_FALSE(KnownItems("").has_user(0));

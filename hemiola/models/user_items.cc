@@ -31,13 +31,26 @@ std::string unknown(const char* what, const std::string& name) {
 
 }  // namespace
 
+uint32_t users_of(const ModelReader& model) {
+  const double users = fact(model, "users");
+  if (!(users >= 1 && users < model.table("factors").rows)) {
+    manifest_contradicts(model, "its table is not of the size that its facts ask for");
+  }
+  return static_cast<uint32_t>(users);
+}
+
+KnownItems known_items_of(const ModelReader& model) {
+  const uint32_t users = users_of(model);
+  return KnownItems(model.known(), users, model.table("factors").rows - users);
+}
+
 std::vector<UserItem> known_to(const std::string& model, const RatingsSplit& ratings) {
   std::vector<UserItem> pairs;
-  if (!is_there(model + "/" + std::string(kManifestFile))) return pairs;
+  if (model.empty() || !is_there(model + "/" + std::string(kManifestFile))) return pairs;
   const ModelReader reader(model);
-  const KnownItems known(reader.known());
+  const KnownItems known = known_items_of(reader);
   const RowLabels labels(reader, reader.table("factors"));
-  const auto users = static_cast<uint32_t>(fact(reader, "users"));
+  const auto users = users_of(reader);
   const auto number = [&](uint32_t row, const Dictionary& names) {
     const std::string label = labels.label(row);
     return names.find(std::string_view(label).substr(label.find(' ') + 1));
@@ -58,11 +71,8 @@ UserItems::UserItems(const ModelReader& model, std::optional<Stars> stars)
     : stars_(stars),
       labels_(model, model.table("factors")),
       rows_(model.values(model.table("factors"))),
-      known_(model.known()),
-      users_(static_cast<uint32_t>(fact(model, "users"))) {
-  if (users_ >= rows_.rows) {
-    manifest_contradicts(model, "its table is not of the size that its facts ask for");
-  }
+      known_(known_items_of(model)),
+      users_(users_of(model)) {
   const auto kept = [&](const char* name) {
     return static_cast<uint32_t>(fact_or(model, name, 0));
   };

@@ -15,6 +15,10 @@
 
 namespace hemiola {
 
+// Both throw UserError if the model's number of users does not fit its table.
+uint32_t users_of(const ModelReader& model);
+KnownItems known_items_of(const ModelReader& model);
+
 // What users knew in the training of an earlier model, as these ratings number them; nothing if the
 // folder has no such model. New ratings may lack all of it.
 std::vector<UserItem> known_to(const std::string& model, const RatingsSplit& ratings);

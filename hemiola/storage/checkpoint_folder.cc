@@ -10,6 +10,7 @@
 #include "hemiola/core/text/number_text.h"
 #include "hemiola/data/files/publish.h"
 #include "hemiola/data/files/safetensors.h"
+#include "hemiola/data/files/untrusted.h"
 
 namespace hemiola {
 namespace {
@@ -55,11 +56,27 @@ std::string part_file(uint32_t node) { return "node-" + std::to_string(node) + "
 std::vector<CheckpointPlace> checkpoints_in(const std::string& folder) {
   std::vector<CheckpointPlace> places;
   for (const std::string& name : names_in(folder)) {
-    if (const auto sequence = sequence_of(name)) places.push_back({folder + "/" + name, *sequence});
+    const std::string path = folder + "/" + name;
+    const auto sequence = sequence_of(name);
+    if (sequence && !is_link(path)) places.push_back({path, *sequence});
   }
   std::sort(places.begin(), places.end(),
             [](const auto& a, const auto& b) { return a.sequence < b.sequence; });
   return places;
+}
+
+std::string checkpoints_of_run(const std::string& run) {
+  const std::string path = run + "/checkpoints";
+  if (!is_link(path)) return path;
+  std::error_code error;
+  const fs::path target = fs::canonical(path, error);
+  if (error) return path;  // the link leads nowhere, for example on another machine
+  const std::string lock = read_regular_file(run + "/lock");
+  const std::string mark = lock.substr(0, lock.find('\n'));
+  if (mark.size() == 8 && target.filename().string().ends_with("-" + mark)) return path;
+  throw UserError(path + " is a symbolic link to " + target.string() +
+                  ", which this run has not made; remove the link, and use checkpoint.dir to "
+                  "keep checkpoints in another folder");
 }
 
 uint32_t next_sequence(const std::string& folder) {
@@ -69,6 +86,7 @@ uint32_t next_sequence(const std::string& folder) {
 
 Manifest read_manifest(const std::string& folder) {
   const std::string path = folder + "/" + std::string(kManifestFile);
+  refuse_special_file(path);
   if (!is_there(path)) {
     throw UserError(folder + " is incomplete: it has no " + std::string(kManifestFile) +
                     ", which is written last");
@@ -77,6 +95,7 @@ Manifest read_manifest(const std::string& folder) {
 }
 
 void verify_file(const std::string& path, const StoredFile& file) {
+  refuse_special_file(path);
   std::error_code error;
   const auto bytes = fs::file_size(path, error);
   if (error) throw UserError(path + " is missing; if another machine wrote it, copy it here");
@@ -126,9 +145,8 @@ std::vector<CheckpointPlace> checkpoints_meant(const std::string& path) {
   if (!fs::exists(folder)) throw UserError("there is no folder " + folder);
   const std::string name = fs::path(folder).filename();
   if (const auto sequence = sequence_of(name)) return {{folder, *sequence}};
-  for (const std::string& at : {folder, folder + "/checkpoints"}) {
-    if (auto places = checkpoints_in(at); !places.empty()) return places;
-  }
+  if (auto places = checkpoints_in(folder); !places.empty()) return places;
+  if (auto places = checkpoints_in(checkpoints_of_run(folder)); !places.empty()) return places;
   throw UserError("there is no checkpoint in " + folder +
                   ": neither it nor its folder `checkpoints` has anything called ckpt-N");
 }

@@ -9,17 +9,23 @@
 
 namespace hemiola {
 
+namespace {
+
+// The names of files and tables become parts of paths, so they must not lead to another folder.
+void check_file_name(const std::string& name, const JsonReader& f) {
+  const bool beside = !name.empty() && name[0] != '.' &&
+                      name.find_first_of(std::string_view("/\0", 2)) == name.npos;
+  if (!beside) f.fail(shown(name) + " is no name of a file beside it");
+}
+
+}  // namespace
+
 // The names of all fields in manifest.json; in this namespace, where JsonReader finds them.
 
 template <class F>
 void fields(F& f, StoredFile& v) {
   f("file", v.name), f("bytes", v.bytes), f("crc32", v.crc32);
-  if constexpr (F::kReads) {
-    const std::string& name = v.name;
-    const bool beside = !name.empty() && name[0] != '.' &&
-                        name.find_first_of(std::string_view("/\0", 2)) == name.npos;
-    if (!beside) f.fail(shown(name) + " is no name of a file beside it");
-  }
+  if constexpr (F::kReads) check_file_name(v.name, f);
 }
 
 template <class F>
@@ -119,6 +125,8 @@ constexpr std::string_view kFormat = "hemiola model";
 constexpr uint32_t kWithoutChecksum = 1;  // this version was only of models
 constexpr std::string_view kChecksum = ",\n  \"checksum\": ";
 constexpr std::string_view kEnd = "\n}\n";
+// The upper limits of cluster.nodes and cluster.workers.
+constexpr uint32_t kMostNodes = 4096, kMostWorkers = 1024;
 
 struct Head {
   std::string format;
@@ -139,12 +147,16 @@ bool has_right_checksum(std::string_view text) {
 void check(const Manifest& m, bool part, const JsonReader& f) {
   std::set<std::string> names;
   if (m.tables.empty()) f.fail("it has no tables");
-  if (m.nodes == 0 || m.workers == 0) f.fail("it describes no run");
+  if (m.nodes == 0 || m.workers == 0 || m.planned_workers == 0 || m.nodes > kMostNodes ||
+      m.workers > kMostWorkers || m.planned_workers > kMostNodes * kMostWorkers) {
+    f.fail("it describes no run");
+  }
   if (m.averages && !part && m.replicas.size() != m.nodes) {
     f.fail("`replicas` has a wrong size");
   }
   for (const StoredTable& t : m.tables) {
     const std::string quoted = "table `" + t.name + "` ";
+    check_file_name(t.name, f);
     if (!names.insert(t.name).second) f.fail("it has " + quoted + "twice");
     if (t.rows == 0 || t.columns == 0) f.fail(quoted + "has no rows or no columns");
     uint64_t rows = 0, of_kinds = 0;
@@ -156,6 +168,11 @@ void check(const Manifest& m, bool part, const JsonReader& f) {
     if (m.averages || part || rows == t.rows) continue;
     f.fail(quoted + "has " + std::to_string(t.rows) + " rows, but its shards have " +
            std::to_string(rows));
+  }
+  // Otherwise one small file, listed many times, could stand for a table of any size.
+  std::set<std::string> files;
+  for (const StoredFile& file : m.files()) {
+    if (!files.insert(file.name).second) f.fail("it lists " + shown(file.name) + " twice");
   }
 }
 

@@ -26,13 +26,15 @@ std::string lower(std::string_view text) {
 
 RowLabels::RowLabels(const ModelReader& model, const StoredTable& table)
     : table_(table.name), rows_(table.rows), names_(model.names(table)) {
-  const Manifest& about = model.manifest();
-  if (const auto users = about.facts.find("users"); users != about.facts.end()) {
-    users_ = static_cast<uint32_t>(users->second);
-  }
-  if (const auto first = about.facts.find("first_index"); first != about.facts.end()) {
-    first_index_ = static_cast<uint32_t>(first->second);
-  }
+  // A number that does not fit this table is not about it, or is forged.
+  const auto number = [&](const std::string& name, uint32_t most) -> std::optional<uint32_t> {
+    const auto found = model.manifest().facts.find(name);
+    const bool fits =
+        found != model.manifest().facts.end() && found->second >= 0 && found->second <= most;
+    return fits ? std::optional(static_cast<uint32_t>(found->second)) : std::nullopt;
+  };
+  users_ = number("users", rows_).value_or(0);
+  first_index_ = number("first_index", UINT32_MAX);
 }
 
 std::string RowLabels::label(uint32_t row) const {

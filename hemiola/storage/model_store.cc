@@ -13,6 +13,7 @@
 #include "hemiola/storage/names_file.h"
 #include "hemiola/storage/shard.h"
 #include "hemiola/storage/stored_rows.h"
+#include "hemiola/data/files/untrusted.h"
 
 namespace hemiola {
 namespace {
@@ -238,6 +239,7 @@ ModelReader::ModelReader(const std::string& folder) : folder_(folder), run_folde
   if (fs::exists(folder_ + "/model/" + manifest)) {
     run_folder_ = folder_;
     folder_ += "/model";
+    refuse_special_file(folder_);
   } else if (fs::exists(folder_ + "/" + manifest)) {
     run_folder_ = folder_;
   } else {
@@ -247,6 +249,11 @@ ModelReader::ModelReader(const std::string& folder) : folder_(folder), run_folde
                     "train.save is false)");
   }
   manifest_ = read_manifest(folder_);
+  if (manifest_.averages) {
+    throw UserError(folder_ +
+                    " is a checkpoint with the replicas of workers, not a model; finish the run "
+                    "with `train --resume` to get one");
+  }
 }
 
 const StoredTable& ModelReader::table(std::string_view name) const {

@@ -9,6 +9,7 @@
 #include "hemiola/data/files/file_store.h"
 #include "hemiola/data/files/publish.h"
 #include "hemiola/storage/checkpoint_folder.h"
+#include "hemiola/data/files/untrusted.h"
 
 namespace hemiola {
 namespace {
@@ -34,6 +35,7 @@ bool is_left_over(std::string_view name) {
 
 Manifest manifest_in(const std::string& folder) {
   try {
+    refuse_special_file(folder);
     return read_manifest(folder);
   } catch (const UserError&) {
     return {};
@@ -55,6 +57,19 @@ std::set<std::string> names_of_exports(const Manifest& model) {
 
 }  // namespace
 
+void check_run_folder(const std::string& folder) {
+  constexpr std::string_view kOwnNames[] = {"lock",  "launcher", "summary.json", "metrics.jsonl",
+                                            "model", "export",   ".offer"};
+  for (const std::string& name : names_in(folder)) {
+    const std::string finished = name.substr(0, name.find(".part"));
+    if (std::ranges::count(kOwnNames, finished) > 0 || name.starts_with(".node-")) {
+      refuse_special_files_below(folder + "/" + name);
+    }
+  }
+  const std::string checkpoints = checkpoints_of_run(folder);
+  refuse_special_files_below(is_link(checkpoints) ? checkpoints + "/." : checkpoints);
+}
+
 std::string mark_in(const std::string& lock_text, const std::string& path) {
   const std::string mark = lock_text.substr(0, lock_text.find('\n'));
   const bool fits = mark.size() == 8 && mark.find_first_not_of("0123456789abcdef") == mark.npos;
@@ -64,7 +79,8 @@ std::string mark_in(const std::string& lock_text, const std::string& path) {
 
 bool write_job_of_run(const std::string& folder, const std::string& text) {
   const std::string path = folder + "/job.toml";
-  if (is_there(path) && !text_in(path).starts_with(kJobHeading)) return false;
+  const bool taken = is_there(path) || is_link(path);
+  if (taken && !read_regular_file(path).starts_with(kJobHeading)) return false;
   const std::string whole = std::string(kJobHeading) + text;
   Publisher file(path);
   file.write(whole.data(), whole.size());
@@ -75,18 +91,18 @@ bool write_job_of_run(const std::string& folder, const std::string& text) {
 void remove_job_of_run(const std::string& folder) {
   const std::string path = folder + "/job.toml";
   std::error_code ignored;
-  if (text_in(path).starts_with(kJobHeading)) std::filesystem::remove(path, ignored);
+  if (read_regular_file(path).starts_with(kJobHeading)) std::filesystem::remove(path, ignored);
 }
 
 // Earlier versions had no lock.
 bool was_run_in(const std::string& folder) {
   const std::string lock = folder + "/lock";
   try {
-    if (!mark_in(text_in(lock), lock).empty()) return true;
+    if (!mark_in(read_regular_file(lock), lock).empty()) return true;
   } catch (const UserError&) {
     return false;
   }
-  return text_in(folder + "/summary.json").find("\"ns_per_example\"") != std::string::npos ||
+  return read_regular_file(folder + "/summary.json").find("\"ns_per_example\"") != std::string::npos ||
          !manifest_in(folder + "/model").tables.empty();
 }
 
@@ -96,7 +112,7 @@ std::vector<std::string> files_of_run(const std::string& folder) {
     if (is_there(folder + "/" + name)) files.push_back(folder + "/" + name);
   };
   for (const char* name : {"summary.json", "metrics.jsonl", "launcher"}) add(name);
-  if (text_in(folder + "/job.toml").starts_with(kJobHeading)) add("job.toml");
+  if (read_regular_file(folder + "/job.toml").starts_with(kJobHeading)) add("job.toml");
   const Manifest model = manifest_in(folder + "/model");
   std::set<std::string> saved = {std::string(kManifestFile)};
   for (const StoredFile& file : model.files()) saved.insert(file.name);

@@ -19,6 +19,7 @@
 #include "hemiola/data/files/publish.h"
 #include "hemiola/storage/checkpoint_folder.h"
 #include "hemiola/storage/run_files.h"
+#include "hemiola/data/files/untrusted.h"
 
 namespace hemiola {
 namespace {
@@ -144,6 +145,7 @@ RunFolder::~RunFolder() {
 // Makes the folder if need be, and locks it. False: others hold the lock; with `wait` this process
 // shares it with them.
 bool RunFolder::open(bool wait) {
+  check_run_folder(path_);
   for (;;) {
     std::error_code error;
     made_ = fs::create_directories(path_, error) || made_;
@@ -238,7 +240,7 @@ void RunFolder::remove(const std::string& folder) {
   const std::string checkpoints = folder + "/checkpoints";
   for (const CheckpointPlace& c : checkpoints_in(checkpoints)) remove_checkpoint(c.path, disk());
   std::error_code error;
-  if (fs::is_symlink(checkpoints)) fs::remove(fs::read_symlink(checkpoints), error);
+  if (is_link(checkpoints)) ::rmdir(fs::canonical(checkpoints, error).c_str());  // if empty
   for (const std::string& file : files_of_run(folder)) {
     fs::remove(file, error);
     if (error) throw UserError("cannot delete " + file + ": " + error.message());
@@ -254,7 +256,7 @@ bool has_run(const std::string& folder) {
 }
 
 bool is_alive(const std::string& folder) {
-  const int file = ::open(lock_in(folder).c_str(), O_RDONLY | O_CLOEXEC);
+  const int file = open_regular_file(lock_in(folder), O_RDONLY);
   if (file < 0) return false;
   const bool free = lock(file, F_OFD_GETLK, F_WRLCK);
   ::close(file);
@@ -266,7 +268,7 @@ uint64_t size_of(const std::string& path) {
   // A live run may delete files meanwhile.
   std::error_code error;
   const auto add = [&](const fs::path& file) {
-    const uint64_t size = fs::is_regular_file(file, error) ? fs::file_size(file, error) : 0;
+    const uint64_t size = is_regular_file(file.string()) ? fs::file_size(file, error) : 0;
     if (!error) bytes += size;
   };
   add(path);
@@ -276,6 +278,7 @@ uint64_t size_of(const std::string& path) {
 }
 
 uint64_t size_of_run(const std::string& folder) {
+  check_run_folder(folder);
   uint64_t bytes = size_of(folder + "/checkpoints/") + size_of(lock_in(folder));
   for (const std::string& file : files_of_run(folder)) bytes += size_of(file);
   return bytes;
@@ -284,9 +287,13 @@ uint64_t size_of_run(const std::string& folder) {
 std::vector<std::string> runs_in(const std::string& folder) {
   std::error_code error;
   const fs::path target = fs::read_symlink(folder, error);  // of runs/NAME/latest
-  if (!error && number_of(target) > 0) return runs_in(folder_of(folder) + "/" + target.string());
+  if (!error && number_of(target) > 0 && !target.has_parent_path()) {
+    const std::string latest = numbered(folder_of(folder), number_of(target));
+    return is_link(latest) ? std::vector<std::string>() : runs_in(latest);
+  }
   std::vector<std::string> runs;
   for (const uint32_t n : numbers_in(folder)) runs.push_back(numbered(folder, n));
+  std::erase_if(runs, is_link);  // they could lead to any other run
   runs.push_back(folder);
   std::erase_if(runs, [](const std::string& run) { return !is_run(run); });
   return runs;

@@ -159,10 +159,11 @@ TEST(RunFolder, A_deleted_run_is_gone_with_checkpoints_elsewhere_but_not_with_ot
   const TempFolder folder;
   const std::string run = finish(RunFolder::next(folder.path("job")));
   put_model(run);
-  fs::create_directories(folder.path("elsewhere/ckpt-000001"));
-  fs::create_directory_symlink(folder.path("elsewhere"), run + "/checkpoints");
+  const std::string elsewhere = "job-" + text_in(run + "/lock").substr(0, 8);  // as checkpoint.dir
+  fs::create_directories(folder.path(elsewhere + "/ckpt-000001"));
+  fs::create_directory_symlink(folder.path(elsewhere), run + "/checkpoints");
   RunFolder::remove(run);
-  EXPECT_FALSE(fs::exists(run) || folder.has("elsewhere") || folder.has("job/latest"));
+  EXPECT_FALSE(fs::exists(run) || folder.has(elsewhere) || folder.has("job/latest"));
   const std::string mine = finish(RunFolder::begin(folder.path("mine")));
   folder.write("mine/notes", "kept");
   RunFolder::remove(mine);

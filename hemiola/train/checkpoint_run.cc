@@ -9,6 +9,7 @@
 #include "hemiola/report/standing.h"
 #include "hemiola/train/report.h"
 #include "hemiola/train/run_settings.h"
+#include "hemiola/data/files/untrusted.h"
 
 namespace hemiola {
 namespace {
@@ -140,9 +141,14 @@ Learnt learnt_before(const Job& job, const Flags& flags) {
     path = later->path;
   }
   const Manifest manifest = read_manifest(path);
-  // Checkpoints are in a folder of their own in the run's.
-  Learnt learnt{{}, manifest.facts, folder_of(folder_of(flags.resume.path)) + "/model"};
+  Learnt learnt{{}, manifest.facts, ""};
   learnt.settings = manifest.settings;
+  // Only a checkpoint in a run's folder has a model beside it.
+  const std::string checkpoints = folder_of(flags.resume.path);
+  const std::string model = folder_of(checkpoints) + "/model";
+  if (std::filesystem::path(checkpoints).filename() == "checkpoints" && !is_link(model)) {
+    learnt.model = model;
+  }
   for (const StoredTable& table : manifest.tables) {
     const Dictionary names = read_names(path, table);
     Dictionary& things = learnt.names.emplace_back();

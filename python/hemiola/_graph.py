@@ -34,7 +34,7 @@ class KnowledgeGraph(Estimator):
                                "negatives": "model.negatives"}
 
     def fit(self, triples: Any, *, columns: Sequence[str | int] | None = None) -> Self:
-        """`triples`: a table or a file. A file must stay, for answers that leave its facts out."""
+        """`triples`: a table or a file."""
         usual = {"data.kind": "triples"}
         if is_text_file(triples):
             usual |= self._columns_of_file(columns)

@@ -15,20 +15,15 @@ namespace fs = std::filesystem;
 
 constexpr int kLinks = 40;  // as the system has it
 
-// A link stays, and the file that it names is replaced. A rename would destroy a pipe or a device.
+}  // namespace
+
 std::string behind_links(std::string path) {
   std::error_code error;
-  const fs::file_status there = fs::status(path, error);
-  if (fs::exists(there) && !fs::is_regular_file(there)) {
-    throw UserError("cannot write " + path + ": it is no regular file");
-  }
   for (int links = 0; links < kLinks && fs::is_symlink(path, error); ++links) {
     path = fs::path(path).parent_path() / fs::read_symlink(path, error);
   }
   return path;
 }
-
-}  // namespace
 
 std::string folder_of(const std::string& path) {
   const std::string folder = std::filesystem::path(path).parent_path();
@@ -36,7 +31,13 @@ std::string folder_of(const std::string& path) {
 }
 
 Publisher::Publisher(std::string path, const FileStore& store)
-    : store_(store), path_(store.is_far() ? std::move(path) : behind_links(std::move(path))) {
+    : store_(store), path_(std::move(path)) {
+  // The rename would destroy a pipe or a device.
+  std::error_code unknown;
+  const fs::file_status there = fs::status(path_, unknown);
+  if (!store.is_far() && fs::exists(there) && !fs::is_regular_file(there)) {
+    throw UserError("cannot write " + path_ + ": it is no regular file");
+  }
   // Another process may use this name, or one that died.
   for (int attempt = 0; !file_; ++attempt) {
     part_ = path_ + ".part" + std::to_string(::getpid()) + "-" + std::to_string(attempt);

@@ -1,4 +1,5 @@
 // Makes a file appear whole or not at all: writes it under another name, syncs and renames it.
+// A symbolic link in its place is replaced, not followed, because the folder may be a stranger's.
 #pragma once
 
 #include <cstddef>
@@ -33,6 +34,9 @@ class Publisher {
   std::unique_ptr<FileStore::File> file_;
   bool there_ = false;  // part_ exists
 };
+
+// The file that `path` leads to. For output whose path the user has typed, so that a link stays.
+std::string behind_links(std::string path);
 
 // The folder that contains `path`.
 std::string folder_of(const std::string& path);

@@ -42,13 +42,24 @@ TEST(PublishTest, A_file_that_is_given_up_leaves_the_old_one_and_nothing_else) {
   EXPECT_EQ(files_in(folder), 1u);
 }
 
-TEST(PublishTest, A_link_stays_and_its_file_is_replaced) {
+TEST(PublishTest, A_link_is_replaced_and_its_file_stays) {
+  const test::TempFolder folder;
+  folder.write("old", "old");
+  fs::create_symlink("old", folder.path("link"));
+  Publisher file(folder.path("link"));
+  file.write("text", 4);
+  file.commit();
+  EXPECT_EQ(folder.read("link"), "text");
+  EXPECT_EQ(folder.read("old"), "old");
+}
+
+TEST(PublishTest, A_link_that_the_user_has_named_stays_and_its_file_is_replaced) {
   const test::TempFolder folder;
   folder.write("old", "old");
   fs::create_symlink("old", folder.path("link"));
   fs::create_symlink("new", folder.path("other"));
   for (const char* name : {"link", "other"}) {
-    Publisher file(folder.path(name));
+    Publisher file(behind_links(folder.path(name)));
     file.write("text", 4);
     file.commit();
     EXPECT_TRUE(fs::is_symlink(folder.path(name)));

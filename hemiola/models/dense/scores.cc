@@ -128,7 +128,8 @@ ScoredFile dense_table_scores(const DenseOptions& options, const LibsvmOptions* 
                               const ModelReader& model, const ScoreRequest& request) {
   const SavedNet saved(options, model);
   const DenseColumns columns(model.known());
-  if (columns.classes.size() != saved.classes || columns.mean.size() != saved.shape.channels) {
+  if (columns.classes.size() != saved.classes || columns.mean.size() != saved.shape.channels ||
+      saved.shape.height != 1 || saved.shape.width != 1) {
     manifest_contradicts(model,
                          "it has another number of classes or inputs than the text beside it");
   }

@@ -4,21 +4,20 @@
 #include <array>
 
 #include "hemiola/core/check.h"
-#include "hemiola/data/files/file_store.h"
 #include "hemiola/data/triples.h"
 #include "hemiola/kernels/vec.h"
 #include "hemiola/models/kge/questions.h"
 #include "hemiola/models/kge/saved.h"
+#include "hemiola/models/kge/known_triples.h"
 
 namespace hemiola {
 namespace {
 
-// The facts of a file, with the model's row numbers.
+// Facts with the model's row numbers.
 class KnownFacts {
  public:
   KnownFacts() = default;
-  KnownFacts(const std::string& path, const TripleOptions& options, const SavedGraph& graph) {
-    const Triples facts = graph.in_rows(read_triples(path, "", "", in_order, options));
+  explicit KnownFacts(const Triples& facts) {
     for (size_t i = 0; i < facts.size(); ++i) {
       facts_.push_back({facts.relation[i], facts.head[i], facts.tail[i]});
     }
@@ -35,12 +34,22 @@ class KnownFacts {
   std::vector<Fact> facts_;  // sorted
 };
 
+// The facts that --new leaves out.
+Triples facts_to_leave_out(const PredictOptions& o, const DataOptions& data,
+                           const ModelReader& model, const SavedGraph& graph) {
+  if (!o.facts.empty()) return graph.in_rows(read_triples(o.facts, "", "", in_order, {}));
+  KnownTriples known = known_triples(model, data, graph);
+  if (known.training.size() > 0) return std::move(known.training);
+  throw UserError("--new needs the known facts, but the model in " + model.folder() +
+                  " was saved without them; name a file with --facts");
+}
+
 class LinkAnswers : public Answerer {
  public:
   LinkAnswers(const KgeOptions& options, const ModelReader& model, KgeSide side,
-              const std::string& known, const TripleOptions& known_options)
+              const PredictOptions& question, const DataOptions& data)
       : side_(side), graph_(options, model), questions_(graph_.shape, KgeKernels::baseline) {
-    if (!known.empty()) known_ = KnownFacts(known, known_options, graph_);
+    if (question.only_new) known_ = KnownFacts(facts_to_leave_out(question, data, model, graph_));
   }
 
   const char* measure() const override { return "score"; }
@@ -76,15 +85,6 @@ class LinkAnswers : public Answerer {
   KnownFacts known_;
 };
 
-// The file of known facts that are left out; empty: none.
-std::string known_facts(const PredictOptions& o, const DataOptions& data) {
-  if (!o.only_new) return {};
-  if (!o.facts.empty()) return o.facts;
-  if (is_there(data.train)) return data.train;
-  throw UserError("--new needs the known facts, but the training data " + data.train +
-                  " are not there; name a file with --facts");
-}
-
 }  // namespace
 
 std::unique_ptr<Answerer> link_answers(const KgeOptions& options, const DataOptions& data,
@@ -94,10 +94,8 @@ std::unique_ptr<Answerer> link_answers(const KgeOptions& options, const DataOpti
   if (o.head && o.tail) {
     throw UserError("leave out one of --head and --tail: it is what is predicted");
   }
-  TripleOptions known;
-  if (o.facts.empty()) known = {.columns = data.columns, .skip_bad = data.skip_bad};
   return std::make_unique<LinkAnswers>(options, model, o.head ? KgeSide::tail : KgeSide::head,
-                                       known_facts(o, data), known);
+                                       o, data);
 }
 
 }  // namespace hemiola

@@ -10,6 +10,7 @@
 #include "hemiola/models/kge/own.h"
 #include "hemiola/models/kge/rank.h"
 #include "hemiola/models/kge/shared.h"
+#include "hemiola/models/kge/known_triples.h"
 
 namespace hemiola {
 namespace {
@@ -132,6 +133,10 @@ KgeTask::KgeTask(const KgeData& data, const KgeOptions& options)
 }
 
 KgeTask::~KgeTask() = default;
+
+void KgeTask::known(const std::function<void(std::string_view)>& write) const {
+  write_known_triples(data_, write);
+}
 
 std::vector<TableSpec> KgeTask::tables() const {
   TableSpec entities = table_of("entities", data_.entities, shape_->values, options_);

@@ -37,6 +37,7 @@ struct KgeData {
   TripleSpans train, valid, test;  // must outlive the task
   uint32_t entities = 0;
   uint32_t relations = 0;
+  bool test_is_from_train = false;  // `test` was held out of the training file
 };
 
 enum class KgeScorer : uint8_t { complex, distmult, transe, rotate, rescal };
@@ -101,6 +102,7 @@ class KgeTask : public Task {
   std::vector<TableSpec> tables() const override;
   std::vector<std::vector<RowKind>> row_kinds() const override;
   std::vector<SamplerSpec> samplers() const override;
+  void known(const std::function<void(std::string_view)>& write) const override;
   bool looks_ahead() const override { return true; }
   MergePlan merge_plan() const override;
   // Blocks are slices of a shuffle, a pure function of seed and epoch. The argument is not used.

@@ -148,7 +148,7 @@ class KgeModel final : public Model {
     const uint64_t measured = (options.evaluate_test ? triples->test.size() : 0) +
                               (options.evaluate_valid ? triples->valid.size() : 0);
     const KgeData facts{spans(triples->train), spans(triples->valid), spans(triples->test),
-                        triples->entities.size(), triples->relations.size()};
+                        triples->entities.size(), triples->relations.size(), data.test.empty()};
     LoadedTask loaded{
         triples,
         std::make_unique<KgeTask>(facts, options),

@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <limits>
 
-#include "hemiola/data/files/file_store.h"
 #include "hemiola/kernels/vec.h"
 #include "hemiola/models/kge/rank.h"
 #include "hemiola/models/kge/saved.h"
 #include "hemiola/models/local_parameters.h"
+#include "hemiola/models/kge/known_triples.h"
 
 namespace hemiola {
 namespace {
@@ -54,7 +54,6 @@ ScoredFile link_scores(const KgeOptions& options, const DataOptions& data, const
   Gaps gaps;
   const ScoreRequest wanted = with_gaps(request, gaps);
   const ScoreLines lines({"score", "tail_rank", "head_rank"}, wanted.json);
-  const TripleOptions options_then{.columns = data.columns, .skip_bad = data.skip_bad};
   ScoredFile scored{.examples = "triples"};
   Triples triples, asked, known;
   {
@@ -67,12 +66,14 @@ ScoredFile link_scores(const KgeOptions& options, const DataOptions& data, const
     count_unscored(file, triples, scored);
   }
   add_known(asked, triples);
-  for (const std::string& path : {data.train, data.valid, data.test}) {
-    if (path.empty()) continue;
-    if (is_there(path)) {
-      add_known(known, graph.in_rows(read_triples(path, "", "", wanted.run, options_then)));
-    } else if (scored.note.empty()) {
-      scored.note = path + " is not there, so its facts are rivals in the ranks";
+  {
+    const KnownTriples saved = known_triples(model, data, graph);
+    add_known(known, saved.training);
+    add_known(known, saved.evaluation);
+    const std::string& missing =
+        saved.missing_training.empty() ? saved.missing_evaluation : saved.missing_training;
+    if (!missing.empty()) {
+      scored.note = missing + " is not there, so its facts are rivals in the ranks";
     }
   }
   for (const std::string& path : wanted.known_facts) {

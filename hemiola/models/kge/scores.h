@@ -9,7 +9,7 @@
 namespace hemiola {
 
 // A line has the triple's score, and the ranks of its tail and its head among all entities. Known
-// facts are no rivals: those of the file itself, and of the files in `data` that are still there.
+// facts are no rivals: those of the file itself, and those that were saved with the model.
 ScoredFile link_scores(const KgeOptions& options, const DataOptions& data, const ModelReader& model,
                        const ScoreRequest& wanted);
 

@@ -23,7 +23,7 @@ class GrownModel {
         bpr_(clicks_ && !model.manifest().facts.contains("penalty")),
         l2_(setting("model.l2")),
         negatives_(bpr_ ? static_cast<uint32_t>(setting("model.negatives")) : 0),
-        old_users_(static_cast<uint32_t>(fact(model, "users"))),
+        old_users_(users_of(model)),
         old_items_(model.table("factors").rows - old_users_) {
     const RowLabels labels(model, model.table("factors"));
     const auto add = [&](uint32_t begin, uint32_t end, std::string kind, const Dictionary& more) {
@@ -128,7 +128,7 @@ class GrownModel {
       std::ranges::copy(old.row(r), rows_.row(row).begin());
       learnt_[row] = std::ranges::any_of(old.row(r), [](float v) { return v != 0; });
     }
-    const KnownItems known(model_.known());
+    const KnownItems known = known_items_of(model_);
     for (uint32_t user = 0; user < old_users_; ++user) {
       seen_[user] = known.of(user);
       if (bpr_) clickers_.insert(clickers_.end(), seen_[user].size(), user);

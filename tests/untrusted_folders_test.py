@@ -1,0 +1,217 @@
+"""Models, checkpoints, run folders and caches from a stranger are only data (SECURITY.md)."""
+
+import json
+import os
+import shutil
+
+import pytest
+
+from model_files import ask, rewrite_manifest
+
+RATINGS = "".join(f"u{u},i{i},{1 + (u + 2 * i) % 5}\n"
+                  for u in range(30) for i in range(20) if (u + i) % 3)
+TRIPLES = "".join(f"n{a}\tplus{d}\tn{a + d}\n" for a in range(30) for d in range(1, 5))
+TRAIN = ["train", "ratings.csv", "--quiet", "--out", "theirs"]
+RESUME = [*TRAIN, "--resume", "train.epochs=2"]
+PREDICT = ["predict", "theirs", "--user", "u1"]
+EXPORT = ["export", "theirs", "--to", "csv"]
+DELETE = ["runs", "--delete", "theirs"]
+PATIENCE = 20  # seconds until a command that waits on a pipe counts as hanging
+
+
+def succeed(hemiola, *words):
+    done = hemiola.run(*words, timeout=PATIENCE)
+    assert done.returncode == 0, done.stderr
+    return done
+
+
+def contents(folder):
+    return {path: path.read_bytes() for path in folder.rglob("*") if path.is_file()}
+
+
+def replace(path, make):
+    if path.is_dir():
+        shutil.rmtree(path)
+    path.unlink(missing_ok=True)
+    path.parent.mkdir(parents=True, exist_ok=True)
+    make(path)
+
+
+@pytest.fixture
+def theirs(hemiola):
+    """A finished run that the test turns hostile."""
+    hemiola.write("ratings.csv", RATINGS)
+    succeed(hemiola, *TRAIN, "train.epochs=1")
+    succeed(hemiola, *EXPORT)
+    return hemiola.folder / "theirs"
+
+
+@pytest.fixture
+def mine(hemiola, theirs):
+    """The user's own run, which must stay as it is."""
+    folder = hemiola.folder / "mine"
+    shutil.copytree(theirs, folder)
+    for name in ("lock", "launcher", "export/factors.csv"):
+        (folder / name).write_text("")
+    before = contents(folder)
+    yield folder
+    assert contents(folder) == before
+
+
+@pytest.mark.parametrize("command", [RESUME, DELETE], ids=["resume", "delete"])
+@pytest.mark.parametrize("name", ["lock", "launcher", "metrics.jsonl", "summary.json", "model",
+                                  "model/manifest.json", "model/known.txt", "export", "checkpoints",
+                                  "checkpoints/ckpt-000001"])
+def test_nothing_is_written_or_deleted_through_a_link(hemiola, theirs, mine, name, command):
+    replace(theirs / name, lambda path: path.symlink_to(mine / name))
+    hemiola.refused(*command)
+
+
+def test_deleting_a_run_spares_the_file_that_its_checkpoints_link_names(hemiola, theirs):
+    replace(theirs / "checkpoints", lambda path: path.symlink_to("ratings.csv"))
+    succeed(hemiola, *DELETE)
+    assert (hemiola.folder / "ratings.csv").exists()
+
+
+def test_a_link_in_place_of_the_job_file_is_not_followed(hemiola, theirs, mine):
+    replace(theirs / "job.toml", lambda path: path.symlink_to(mine / "new.toml"))
+    succeed(hemiola, *RESUME)
+
+
+def test_a_numbered_link_does_not_lead_to_another_run(hemiola, mine):
+    (hemiola.folder / "bundle").mkdir()
+    (hemiola.folder / "bundle/1").symlink_to(mine)
+    (hemiola.folder / "bundle/2").symlink_to("2")
+    (hemiola.folder / "bundle/latest").symlink_to("2")
+    for said in ("bundle", "bundle/latest"):
+        hemiola.refused("export", said, "--to", "npy")
+
+
+def test_links_of_the_user_still_work(hemiola, theirs):
+    (hemiola.folder / "current").symlink_to(theirs)
+    (theirs / "data.csv").symlink_to(hemiola.folder / "ratings.csv")
+    (hemiola.folder / "out.csv").symlink_to("target.csv")
+    succeed(hemiola, *RESUME)
+    succeed(hemiola, "export", "current", "--to", "csv", "--out", "out.csv")
+    assert (hemiola.folder / "target.csv").is_file()
+
+
+@pytest.mark.parametrize("name", ["model", "model/manifest.json", "model/known.txt",
+                                  "model/names.factors.txt", "model/factors.0.safetensors"])
+def test_a_model_is_not_read_through_a_link(hemiola, theirs, mine, name):
+    replace(theirs / name, lambda path: path.symlink_to(mine / name))
+    hemiola.refused(*PREDICT)
+    assert hemiola.run("inspect", "theirs").returncode == 1
+
+
+@pytest.mark.parametrize("name, status", [("export", 1), ("export/factors.csv", 0)])
+def test_export_does_not_write_through_a_link(hemiola, theirs, mine, name, status):
+    replace(theirs / name, lambda path: path.symlink_to(mine / name))
+    assert hemiola.run(*EXPORT).returncode == status
+
+
+@pytest.mark.parametrize("name", ["lock", "launcher", "job.toml", "metrics.jsonl", "summary.json",
+                                  "model/manifest.json", "checkpoints/ckpt-000001/manifest.json"])
+def test_no_command_waits_for_a_pipe(hemiola, theirs, name):
+    shutil.copytree(theirs, hemiola.folder / "runs/theirs/1")
+    for run in (theirs, hemiola.folder / "runs/theirs/1"):
+        replace(run / name, os.mkfifo)
+    for command in (["runs"], ["inspect", "./theirs"], PREDICT, EXPORT, RESUME,
+                    ["leave", "job.toml", "--out", "theirs"], ["runs", "--delete", "./theirs"]):
+        assert hemiola.run(*command, timeout=PATIENCE).returncode in (0, 1), command
+
+
+def test_the_name_of_a_table_is_no_path(hemiola, theirs, mine):
+    rewrite_manifest(theirs / "model",
+                     lambda m: m["tables"][0].update(name="../../mine/export/factors"))
+    hemiola.refused(*EXPORT)
+    assert hemiola.run(*DELETE).returncode == 0
+
+
+def test_a_shard_cannot_be_listed_twice(hemiola, theirs):
+    def repeat(manifest):
+        table = manifest["tables"][0]
+        table.update(shards=2 * table["shards"], rows=2 * table["rows"], kinds=[])
+
+    rewrite_manifest(theirs / "model", repeat)
+    assert hemiola.run("inspect", "theirs/model").returncode == 1
+
+
+@pytest.mark.parametrize("users", [-1, 4e9, 1e300, None])
+def test_a_forged_number_of_users_does_not_crash(hemiola, theirs, users):
+    rewrite_manifest(theirs / "model", lambda m: m["facts"].update(users=users))
+    hemiola.refused(*PREDICT)
+    succeed(hemiola, "predict", "theirs", "--near", "user u1")
+
+
+def test_forged_numbers_in_the_known_items_are_ignored(hemiola, theirs):
+    before = succeed(hemiola, *PREDICT).stdout
+    with open(theirs / "model/known.txt", "a") as known:
+        known.write(f"{2 ** 64 - 1}: 1\n{2 ** 40}: 1\n")
+    rewrite_manifest(theirs / "model", lambda m: None)
+    assert succeed(hemiola, *PREDICT).stdout == before
+
+
+@pytest.mark.parametrize("workers", [0, 2 ** 32 - 1])
+def test_a_forged_number_of_workers_is_refused(hemiola, theirs, workers):
+    rewrite_manifest(theirs / "checkpoints/ckpt-000001",
+                     lambda m: m["run"].update(planned_workers=workers))
+    assert hemiola.run("inspect", "theirs").returncode == 1
+
+
+def test_a_checkpoint_of_replicas_is_not_taken_for_a_model(hemiola):
+    hemiola.train("--workers", "2", "sync.scheme=allreduce", "train.epochs=1", "--quiet")
+    hemiola.refused("predict", "runs/job/1/checkpoints/ckpt-000001", "--user", "3")
+
+
+def test_settings_in_a_run_folder_do_not_change_the_cluster(hemiola, theirs):
+    hostile = {"cluster.nodes": "3", "checkpoint.dir": "elsewhere"}
+    rewrite_manifest(theirs / "checkpoints/ckpt-000001", lambda m: m["settings"].update(hostile))
+    with open(theirs / "job.toml", "a") as job:
+        job.write('[cluster]\nnodes = 3\n[checkpoint]\ndir = "elsewhere"\n')
+    succeed(hemiola, *RESUME)
+    assert hemiola.summary("theirs")["nodes"] == 1
+    assert not (hemiola.folder / "elsewhere").exists()
+
+
+def test_a_graph_has_its_facts_and_opens_no_path_of_its_manifest(hemiola):
+    def new_tails():
+        done = ask(hemiola, "--head", "n3", "--relation", "plus1", "--new", "--top", "99", "--json",
+                   run="graph")
+        return done.returncode == 0 and {a["name"] for a in json.loads(done.stdout)["answers"]}
+
+    hemiola.write("triples.tsv", TRIPLES)
+    hemiola.write("asked.tsv", TRIPLES)
+    succeed(hemiola, "train", "triples.tsv", "--out", "graph", "train.epochs=1", "model.dim=4")
+    scores = ask(hemiola, "--input", "asked.tsv", run="graph").stdout
+    replace(hemiola.folder / "triples.tsv", os.mkfifo)
+    unknown = {f"n{a}" for a in range(34)} - {"n4"}
+    assert new_tails() == unknown
+    assert ask(hemiola, "--input", "asked.tsv", run="graph").stdout == scores
+    # A model of an earlier version has only the path. Its file counts if it is in the run's folder.
+    rewrite_manifest(hemiola.folder / "graph/model", lambda m: m.pop("known"))
+    assert not new_tails()
+    (hemiola.folder / "graph/triples.tsv").symlink_to(hemiola.folder / "asked.tsv")
+    assert not new_tails()
+    replace(hemiola.folder / "graph/triples.tsv", lambda path: path.write_text(TRIPLES))
+    assert new_tails() == unknown
+
+
+def test_a_cache_from_elsewhere_is_made_anew(hemiola):
+    """Several nodes cache files from 4 MB on."""
+    hemiola.write("large.csv", RATINGS * 1300)
+    train = ["train", "large.csv", "--nodes", "2", "train.epochs=1", "model.factors=2", "--quiet"]
+    succeed(hemiola, *train)
+    cache = hemiola.folder / "runs/.packed"
+    cache.rename(hemiola.folder / "archive")
+    shutil.copytree(hemiola.folder / "archive", cache)
+    copies = [path for path in cache.iterdir() if path.is_dir()]
+    for copy in copies:
+        (copy / "planted").touch()
+    succeed(hemiola, *train)
+    assert copies and all(copy.is_dir() and not (copy / "planted").exists() for copy in copies)
+    for lock in cache.glob("*.lock"):
+        replace(lock, lambda path: path.symlink_to(hemiola.job))
+    before = (hemiola.folder / "job.toml").read_text()
+    succeed(hemiola, *train)
+    assert (hemiola.folder / "job.toml").read_text() == before
