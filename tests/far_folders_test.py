@@ -75,7 +75,7 @@ def test_they_train_checkpoint_lose_one_and_resume(hemiola, apart):
     apart.finish()
     assert len(list((run / "model").glob("factors.*.safetensors"))) == 3
     done = hemiola.run("predict", str(run), "--user", "3", "--top", "2")
-    assert done.returncode == 0 and len(done.stdout.splitlines()) >= 2, done.stderr
+    assert done.returncode == 0 and len(done.stdout.splitlines()) >= 3, done.stderr
 
 
 def test_data_that_only_the_last_node_has_are_sent_once(apart):

@@ -185,11 +185,11 @@ def test_a_file_is_a_job_that_stops_by_itself_and_finds_the_subjects(hemiola):
     assert done.returncode == 0, done.stderr
     assert 20 < hemiola.epochs_done("runs/train") < 300
     lines = ask(hemiola, "--topic", "all", "--top", "5", run="train").stdout.splitlines()
-    topics = [line.split() for line in lines]
+    topics = [line.split() for line in lines[1:]]
     assert sum(float(topic[0]) for topic in topics) == pytest.approx(1, abs=1e-3)
     assert {"".join(w[0] for w in topic[2:]) for topic in topics} >= {5 * s for s in "abcd"}
     one = ask(hemiola, "--topic", topics[0][1].rstrip(":"), "--top", "5", run="train")
-    assert one.stdout.split()[1::2] == topics[0][2:]
+    assert one.stdout.split()[3::2] == topics[0][2:]
     assert hemiola.refused("predict", "train", "--topic", "8") == (
         "there is no topic `8`; write a number from 0 to 7, or all")
 

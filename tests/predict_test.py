@@ -9,7 +9,8 @@ import subprocess
 
 import pytest
 
-from model_files import (DATA, ITEMS, USERS, ask, export, in_folder, model_rows, train_small)
+from model_files import (DATA, ITEMS, USERS, ask, export, in_folder, model_rows, rewrite_manifest,
+                         train_small)
 
 
 @pytest.fixture(scope="module")
@@ -18,6 +19,51 @@ def trained(request, tmp_path_factory):
 
 
 # ---- ratings --------------------------------------------------------------------------------
+
+
+def forget_the_range_of_ratings(hemiola):
+    """As in models of earlier versions. Their predictions are not clipped, like those that training
+    measures."""
+    def forget(manifest):
+        del manifest["facts"]["lowest_rating"], manifest["facts"]["highest_rating"]
+
+    rewrite_manifest(hemiola.run_in() / "model", forget)
+
+
+def test_ratings_are_clipped_and_listed_with_what_they_are_sorted_by(hemiola):
+    """The biases of the most generous users and the best items add up to more than the scale."""
+    def stars(user, item):
+        return max(1, min(5, user % 5 + item % 5 - 1))
+
+    hemiola.write("job.csv", "".join(f"u{u},i{i},{stars(u, i)}\n"
+                                     for u in range(40) for i in range(40) if (u + i) % 3))
+    hemiola.write("all.csv", "".join(f"u{u},i{i}\n" for u in range(40) for i in range(40)))
+    assert hemiola.run("train", "job.csv", "train.epochs=30", "model.factors=1").returncode == 0
+
+    def scores():
+        return [float(line) for line in ask(hemiola, "--input", "all.csv").stdout.splitlines()]
+
+    def listed():
+        heading, *lines = ask(hemiola, "--user", "u4", "--top", "40").stdout.splitlines()
+        assert heading.split() == ["rank_score", "rating", "name"]
+        return [line.split() for line in lines]
+
+    clipped, best = scores(), listed()
+    order = [float(line[0]) for line in best]
+    assert order == sorted(order, reverse=True) and max(float(line[1]) for line in best) == 5
+    forget_the_range_of_ratings(hemiola)
+    unclipped = scores()
+    assert max(unclipped) > 5 and clipped == [max(1, min(5, score)) for score in unclipped]
+    assert [line[-1] for line in listed()] == [line[-1] for line in best]
+
+
+def test_resuming_on_narrower_ratings_keeps_the_range(hemiola):
+    for ratings, more in (((1, 5), []), ((3, 4), ["--resume"])):
+        hemiola.write("job.csv", "".join(f"u{u},i{i},{ratings[(u + i) % 2]}\n"
+                                         for u in range(20) for i in range(20)))
+        assert hemiola.run("train", "job.csv", "train.epochs=1", *more).returncode == 0
+    saved = json.loads((hemiola.run_in() / "model/manifest.json").read_text())["facts"]
+    assert (saved["lowest_rating"], saved["highest_rating"]) == (1, 5)
 
 
 def test_the_saved_model_is_the_one_that_was_measured(hemiola):
@@ -30,6 +76,7 @@ def test_the_saved_model_is_the_one_that_was_measured(hemiola):
     hemiola.write("job.toml", '[data]\nkind = "ratings"\ntrain = "train.tsv"\ntest = "test.tsv"\n'
                               '[model]\nkind = "mf"\nfactors = 4\n[train]\nepochs = 3\n')
     hemiola.train("--nodes", "2")
+    forget_the_range_of_ratings(hemiola)
     pairs = [line.split("\t") for line in held]
     done = ask(hemiola, "--user", "-", "--item", "-", "--json",
                lines="".join(f"{u}\t{i}\n" for u, i, _ in pairs))
@@ -46,7 +93,9 @@ def test_ratings_and_rows_alike_are_told(trained):
 
     def rating(user, item):
         u, i = rows[user], rows[USERS + item]
-        return manifest["facts"]["mean"] + u[4] + i[4] + sum(a * b for a, b in zip(u[:4], i[:4]))
+        saved = manifest["facts"]
+        value = saved["mean"] + u[4] + i[4] + sum(a * b for a, b in zip(u[:4], i[:4]))
+        return max(saved["lowest_rating"], min(saved["highest_rating"], value))
 
     best = json.loads(ask(trained, "--user", "3", "--top", "300", "--json").stdout)["answers"]
     known = {int(user): {int(i) for i in items.split()} for user, items in
@@ -62,8 +111,8 @@ def test_ratings_and_rows_alike_are_told(trained):
         dot = sum(x * y for x, y in zip(a[:4], b[:4]))
         return dot / (sum(x * x for x in a[:4]) * sum(x * x for x in b[:4])) ** 0.5
 
-    near = ask(trained, "--near", "item 7", "--top", "3").stdout.splitlines()
-    assert len(near) == 3
+    heading, *near = ask(trained, "--near", "item 7", "--top", "3").stdout.splitlines()
+    assert heading.split() == ["cosine", "name"] and len(near) == 3
     for line in near:
         score, name = line.split(maxsplit=1)
         assert float(score) == pytest.approx(cosine(rows[USERS + 7], rows[USERS + int(name[5:])]),
@@ -290,6 +339,8 @@ def test_a_file_is_scored_line_by_line_as_well_as_the_run_says(hemiola, kind):
     hemiola.write("job.toml", f'[data]\nkind = "{data}"\ntrain = "train.txt"\n'
                               f'test = "test.txt"\n[model]\n{model}\n[train]\nepochs = 5\n')
     hemiola.train("--nodes", "2", "sync.scheme=bsp", "--quiet")
+    if kind == "mf":
+        forget_the_range_of_ratings(hemiola)
     done = ask(hemiola, "--input", "test.txt")
     assert done.returncode == 0, done.stderr
     scores = done.stdout.splitlines()

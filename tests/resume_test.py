@@ -250,7 +250,7 @@ def test_what_a_user_took_before_the_resume_is_not_recommended_again(hemiola, mo
     train(range(10, 30), "--resume")
     train(range(20, 30), "--resume")
     answers = hemiola.run("predict", "shop", "--user", "u3", "--top", "100").stdout
-    offered = {int(line.split()[-1][1:]) for line in answers.splitlines()}
+    offered = {int(line.split()[-1][1:]) for line in answers.splitlines()[1:]}
     assert offered == {i for i in range(30) if (3 + i) % 3 != 0}
 
 

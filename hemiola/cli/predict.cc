@@ -20,6 +20,7 @@ namespace hemiola {
 namespace {
 
 constexpr std::string_view kFromLine = "-";
+constexpr const char* kRankScore = "rank_score";
 
 std::vector<std::string> split(const std::string& text, char by) {
   std::vector<std::string> pieces;
@@ -39,6 +40,18 @@ Json number(double score) {
   double shown = score;
   std::from_chars(text, end, shown);
   return shown;
+}
+
+// Right-aligned, with the space before the next column.
+std::string column(const std::string& text) {
+  constexpr size_t kWidth = 10;
+  return std::string(kWidth - std::min(kWidth, text.size()), ' ') + text + "  ";
+}
+
+std::string column(double score) {
+  char text[48];
+  std::snprintf(text, sizeof text, "%.4f", score);
+  return column(text);
 }
 
 // A part of a question: the option and its text.
@@ -186,7 +199,9 @@ class Dialogue {
       for (const Part& p : parts) json.emplace_back(p.option, p.text);
       Json::Array list;
       for (const Answer& a : answers) {
-        list.push_back(Json::Object{{"name", a.name}, {measure, number(a.score)}});
+        Json::Object entry{{"name", a.name}, {measure, number(a.score)}};
+        if (a.rank_score) entry.emplace_back(kRankScore, number(*a.rank_score));
+        list.push_back(std::move(entry));
       }
       json.emplace_back("answers", std::move(list));
       out_ << to_text(std::move(json), fields_ > 0 ? 0 : 2) << "\n";
@@ -195,11 +210,13 @@ class Dialogue {
     if (fields_ > 0) {
       for (size_t i = 0; i < parts.size(); ++i) out_ << (i > 0 ? "\t" : "") << parts[i].text;
       out_ << "\n";
+    } else if (!options_.item && !answers.empty()) {
+      if (answers[0].rank_score) out_ << column(kRankScore);
+      out_ << column(measure) << "name\n";
     }
     for (const Answer& a : answers) {
-      char score[48];
-      std::snprintf(score, sizeof score, "%10.4f", a.score);
-      out_ << score << "  " << a.name << "\n";
+      if (a.rank_score) out_ << column(*a.rank_score);
+      out_ << column(a.score) << a.name << "\n";
     }
   }
 

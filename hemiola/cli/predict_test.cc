@@ -62,7 +62,7 @@ class Predict : public testing::Test {
 TEST_F(Predict, The_nearest_rows_are_those_of_the_smallest_angle) {
   save_words();
   EXPECT_EQ(asked({.near = "east", .top = 3}),
-            "    0.9950  nearly east\n    0.7071  northeast\n    0.0000  north\n");
+            "    cosine  name\n    0.9950  nearly east\n    0.7071  northeast\n    0.0000  north\n");
   const auto all = answers({.near = "east"});
   ASSERT_EQ(all.size(), 5U);  // without itself
   EXPECT_EQ(all[4], (std::pair<std::string, double>("west", -1)));

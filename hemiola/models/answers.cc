@@ -167,6 +167,7 @@ std::vector<Answer> best_rows(std::span<const float> scores, uint32_t first, uin
   std::vector<Answer> answers;
   for (const auto& [_, i] : best) {
     answers.push_back({labels.label(first + i), (shown.empty() ? scores : shown)[i]});
+    if (!shown.empty()) answers.back().rank_score = scores[i];
   }
   return answers;
 }

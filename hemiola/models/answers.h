@@ -41,6 +41,7 @@ struct PredictOptions {
 struct Answer {
   std::string name;
   double score = 0;
+  std::optional<double> rank_score = {};  // what the answers are sorted by, if that is not `score`
 };
 
 // Answers one kind of question about one saved model.
@@ -69,7 +70,7 @@ ScoredFile score_file(const ModelReader& model, const ScoreRequest& wanted);
 inline constexpr float kLeftOut = -std::numeric_limits<float>::infinity();
 
 // The rows with the largest scores; equal ones in order. scores[i] is that of row first + i.
-// `shown`: what the answers have instead of these scores.
+// `shown`: the answers' scores, if `scores` only decide the order and become their rank scores.
 std::vector<Answer> best_rows(std::span<const float> scores, uint32_t first, uint32_t top,
                               const RowLabels& labels, std::span<const float> shown = {});
 

@@ -87,7 +87,7 @@ float UserItems::score_of(uint32_t who, uint32_t what) const {
   if (!are_known(who, what)) return std::numeric_limits<float>::quiet_NaN();
   const float product =
       vec().dot(rows_.row(who).data(), rows_.row(users_ + what).data(), factors());
-  return stars_ ? rating_of(who, what, product) : product;
+  return stars_ ? stars_->clipped(rating_of(who, what, product)) : product;
 }
 
 float UserItems::rating_of(uint32_t who, uint32_t what, float product) const {
@@ -177,12 +177,17 @@ std::vector<Answer> UserItems::best(const std::string& name, std::span<float> sc
   }
   const uint32_t same = item(name);
   if (same != Dictionary::kNone && is_same(name)) scores[same] = kLeftOut;
-  if (!stars_ || !known_.there()) return best_rows(scores, users_, top, labels_);
+  if (!stars_) return best_rows(scores, users_, top, labels_);
+  const auto clipped = [&](std::vector<Answer> answers) {
+    for (Answer& a : answers) a.score = stars_->clipped(static_cast<float>(a.score));
+    return answers;
+  };
+  if (!known_.there()) return clipped(best_rows(scores, users_, top, labels_));
   if (!takers_) takers_.emplace(known_, static_cast<uint32_t>(scores.size()));
   std::vector<float> order = takers_->log_chances(who, taken);
   const auto liking = static_cast<float>(kLiking / stars_->unit);
   for (size_t i = 0; i < order.size(); ++i) order[i] += liking * scores[i];
-  return best_rows(order, users_, top, labels_, scores);
+  return clipped(best_rows(order, users_, top, labels_, scores));
 }
 
 // Whether the item of a user's name is this user. Words are no coincidence.

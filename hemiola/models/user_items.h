@@ -6,6 +6,7 @@
 #include <span>
 #include <string>
 #include <vector>
+#include <limits>
 
 #include "hemiola/data/ratings.h"
 #include "hemiola/models/answers.h"
@@ -14,6 +15,10 @@
 #include "hemiola/models/takers.h"
 
 namespace hemiola {
+
+// The facts of a model of ratings that give the range of its training ratings.
+inline constexpr const char* kLowestRating = "lowest_rating";
+inline constexpr const char* kHighestRating = "highest_rating";
 
 // Both throw UserError if the model's number of users does not fit its table.
 uint32_t users_of(const ModelReader& model);
@@ -31,6 +36,13 @@ class UserItems : public Answerer {
   struct Stars {
     double mean = 0, unit = 1;
     bool biases = false;
+    // Predictions are clipped to this range, but items are ranked by the unclipped ones.
+    float lowest = -std::numeric_limits<float>::infinity();
+    float highest = std::numeric_limits<float>::infinity();
+
+    float clipped(float rating) const {
+      return rating < lowest ? lowest : rating > highest ? highest : rating;
+    }
   };
 
   // Without `stars` a score is the product.

@@ -9,7 +9,10 @@ std::unique_ptr<UserItems> rating_answers(const ModelReader& model) {
   if (factors + (biases ? 1 : 0) != model.table("factors").columns) {
     manifest_contradicts(model, "its table is not of the size that its facts ask for");
   }
-  return std::make_unique<UserItems>(model, UserItems::Stars{mean, unit, biases});
+  UserItems::Stars stars{mean, unit, biases};
+  stars.lowest = static_cast<float>(fact_or(model, kLowestRating, stars.lowest));
+  stars.highest = static_cast<float>(fact_or(model, kHighestRating, stars.highest));
+  return std::make_unique<UserItems>(model, stars);
 }
 
 }  // namespace hemiola

@@ -32,6 +32,10 @@ void MfCut::cut(const RatingSpans& ratings, uint32_t user_groups, uint32_t item_
   const double mean = sum / count;
   mean_ = static_cast<float>(ratings.size() > 0 ? ratings.values[0] + mean : 0);
   deviation_ = static_cast<float>(std::sqrt(std::max(0.0, squares / count - mean * mean)));
+  if (ratings.size() > 0) {
+    const auto [lowest, highest] = std::ranges::minmax(ratings.values);
+    lowest_ = lowest, highest_ = highest;
+  }
   for (uint32_t b = 0; b < blocks(); ++b) {
     Random random(mix(seed, b));
     std::span<MfRating> part(ratings_.data() + offset_[b], offset_[b + 1] - offset_[b]);

@@ -30,7 +30,7 @@ class MfCut {
   template <class Fields>  // DataFields (data/packed.h)
   void fields(Fields& f) {
     f("user_groups", user_groups_), f("item_groups", item_groups_), f("mean", mean_);
-    f("deviation", deviation_);
+    f("deviation", deviation_), f("lowest", lowest_), f("highest", highest_);
     f("ratings", ratings_), f("offset", offset_);
   }
 
@@ -38,6 +38,8 @@ class MfCut {
   uint32_t item_groups() const { return item_groups_; }
   float mean() const { return mean_; }  // of all ratings
   float deviation() const { return deviation_; }
+  float lowest() const { return lowest_; }
+  float highest() const { return highest_; }
   uint32_t blocks() const { return user_groups_ * item_groups_; }
   uint32_t user_group(uint32_t block) const { return block / item_groups_; }
   uint32_t item_group(uint32_t block) const { return block % item_groups_; }
@@ -52,6 +54,8 @@ class MfCut {
   uint32_t item_groups_ = 0;
   float mean_ = 0;
   float deviation_ = 0;
+  float lowest_ = 0;
+  float highest_ = 0;
   BigArray<MfRating> ratings_;  // block after block
   BigArray<uint64_t> offset_;   // where each block begins, then the end
 };

@@ -4,11 +4,25 @@
 #include "hemiola/models/list.h"
 #include "hemiola/models/mf/answers.h"
 #include "hemiola/models/mf/mf.h"
+#include <algorithm>
 
 namespace hemiola {
 namespace {
 
 RatingSpans spans(const Ratings& r) { return {r.user, r.item, r.value}; }
+
+// The range of all ratings that the model has learnt from, to which its predictions are clipped. It
+// is unknown if the run resumes a checkpoint of an earlier version.
+void add_rating_range(const MfCut& cut, const Learnt& learnt, std::map<std::string, double>& facts) {
+  double lowest = cut.lowest(), highest = cut.highest();
+  if (!learnt.facts.empty()) {
+    if (!learnt.facts.contains(kLowestRating) || !learnt.facts.contains(kHighestRating)) return;
+    lowest = std::min(lowest, learnt.facts.at(kLowestRating));
+    highest = std::max(highest, learnt.facts.at(kHighestRating));
+  }
+  facts[kLowestRating] = lowest;
+  facts[kHighestRating] = highest;
+}
 
 class MfModel final : public Model {
  public:
@@ -57,6 +71,7 @@ class MfModel final : public Model {
     MfCut cut;
     read_packed(shape.packed, packed_from_set(cut_name, loaded.digest, bytes), run, cut,
                 [&](MfCut& into, const Runner&) { cut_for(spans_of, options, into); });
+    add_rating_range(cut, shape.learnt, loaded.facts);
     MfCut test;
     if (measured) {
       const uint64_t test_bytes = loaded.digest != 0 ? ratings->test.size() * sizeof(MfRating) : 0;

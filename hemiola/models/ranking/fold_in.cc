@@ -46,6 +46,7 @@ class GrownModel {
         throw UserError("this model has learnt ratings, so new events need a rating too");
       }
       if (value < least) continue;
+      lowest_ = std::min<double>(lowest_, value), highest_ = std::max<double>(highest_, value);
       const bool both_old = learnt_[user] && learnt_[item];
       if (clicks_ && both_old && !std::ranges::count(seen_[user], item - users_))
         again.insert(user);
@@ -80,6 +81,9 @@ class GrownModel {
     manifest.facts["users"] = users_, manifest.facts["items"] = items;
     manifest.facts["kept_users"] += users_ - old_users_;
     manifest.facts["kept_items"] += items - old_items_;
+    if (manifest.facts.contains(kLowestRating)) {
+      manifest.facts[kLowestRating] = lowest_, manifest.facts[kHighestRating] = highest_;
+    }
     StoredTable& table = manifest.tables[0];
     table.rows = rows, table.state_columns = 0, table.kinds = {{"user", users_}, {"item", items}};
     JobTable named{.names = [&](uint32_t row) { return names_.name(row); }};
@@ -231,6 +235,8 @@ class GrownModel {
   const bool clicks_, bpr_;
   const float l2_;
   const uint32_t negatives_, old_users_, old_items_;
+  double lowest_ = fact_or(model_, kLowestRating, 0);  // of old and new ratings
+  double highest_ = fact_or(model_, kHighestRating, 0);
   uint32_t users_ = 0;
   Dictionary names_;  // of rows: old users, new users, old items, new items
   Matrix rows_;
