@@ -119,6 +119,15 @@ def test_ratings_and_rows_alike_are_told(trained):
                                              abs=1e-3)
 
 
+def test_an_id_of_both_a_user_and_an_item_is_answered_with_names_that_work(hemiola):
+    hemiola.write("job.csv", "".join(f"{u},{i},{1 + u * i % 5}\n"
+                                     for u in range(20) for i in range(20)))
+    assert hemiola.run("train", "job.csv", "train.epochs=1").returncode == 0
+    offered = hemiola.refused("predict", "job", "--near", "5").split('"')[1::2]
+    assert offered == ["item 5", "user 5"]
+    assert all(ask(hemiola, "--near", name).returncode == 0 for name in offered)
+
+
 def test_lines_are_answered_one_by_one_and_broken_ones_told(trained):
     done = ask(trained, "--user", "-", "--item", "-", "--json", lines="0\t1\n2\n3 4\n0\t999\n")
     assert done.returncode == 1

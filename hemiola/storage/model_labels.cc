@@ -70,6 +70,10 @@ uint32_t RowLabels::find(std::string_view label) const {
       const uint32_t user = names_.find(std::string(kUser).append(label)),
                      item = names_.find(std::string(kItem).append(label));
       if ((user == Dictionary::kNone) != (item == Dictionary::kNone)) return std::min(user, item);
+      if (user != Dictionary::kNone) {
+        throw UserError(quoted + " is both a user and an item; write \"" + this->label(item) +
+                        "\" or \"" + this->label(user) + "\"");
+      }
     }
     throw UserError("no row of table `" + table_ + "` is called " + quoted + near(label));
   }
