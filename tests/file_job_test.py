@@ -123,3 +123,15 @@ def test_a_file_that_nothing_learns_from_is_told_in_one_sentence(hemiola):
     hemiola.write("sizes", "3430\n6906\n353160\n")
     assert hemiola.refused("train", "sizes").startswith("sizes holds neither ratings, triples, ")
     assert "No such file" in hemiola.refused("train", "none.csv")
+
+
+def test_parquet_and_utf16_are_answered_with_what_to_do(hemiola):
+    hemiola.write("r.parquet", b"PAR1\x15\x04\x15\x00" + bytes(40) + b"PAR1")
+    assert "pyarrow" in hemiola.refused("train", "r.parquet")
+    assert "pyarrow" in hemiola.refused("train", "job.toml", "data.kind=ratings",
+                                        "data.train=r.parquet", "--quiet")
+    for encoding in ("utf-16-le", "utf-16-be"):
+        hemiola.write("r.csv", "\ufeffuser,item,rating\na,b,3\n".encode(encoding))
+        assert "convert it to UTF-8" in hemiola.refused("train", "r.csv")
+    hemiola.write("genes.tsv", "".join(f"PAR{a}\tbinds\tPAR{a + 1}\n" for a in range(1, 40)))
+    assert hemiola.run("train", "genes.tsv", "train.epochs=1").returncode == 0

@@ -8,6 +8,24 @@
 #include "hemiola/data/files/json_lines.h"
 
 namespace hemiola {
+namespace {
+
+// Two formats that people expect to work are told by their first bytes.
+void refuse_other_formats(const std::string& path, std::string_view head) {
+  // The byte behind the magic number begins Parquet's first header. Text may begin with PAR1 too.
+  if (head.starts_with("PAR1\x15")) {
+    throw UserError(path +
+                    " is a Parquet file, which this program does not read; convert it to CSV, or "
+                    "use the `hemiola` command of the Python package (`pip install . pyarrow`)");
+  }
+  if (head.starts_with("\xFF\xFE") || head.starts_with("\xFE\xFF")) {
+    throw UserError(path +
+                    " is UTF-16 text; convert it to UTF-8, for example with `iconv -f UTF-16 -t "
+                    "UTF-8`");
+  }
+}
+
+}  // namespace
 
 void in_order(size_t count, const std::function<void(size_t)>& task) {
   for (size_t i = 0; i < count; ++i) task(i);
@@ -83,6 +101,7 @@ void TextBuffer::reserve(size_t size) {
 
 Chunks::Chunks(std::string path, size_t chunk_bytes, Cut cut)
     : path_(std::move(path)), chunk_bytes_(chunk_bytes), cut_(cut), source_(open_source(path_)) {
+  refuse_other_formats(path_, head(5));
   if (cut == Cut::words || !head(1).starts_with('{')) return;
   head();
   if (auto csv = json_lines(rest_, source_)) source_ = std::move(csv), added_lines_ = 1;
