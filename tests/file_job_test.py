@@ -135,3 +135,21 @@ def test_parquet_and_utf16_are_answered_with_what_to_do(hemiola):
         assert "convert it to UTF-8" in hemiola.refused("train", "r.csv")
     hemiola.write("genes.tsv", "".join(f"PAR{a}\tbinds\tPAR{a + 1}\n" for a in range(1, 40)))
     assert hemiola.run("train", "genes.tsv", "train.epochs=1").returncode == 0
+
+
+def test_test_data_that_choose_the_epoch_are_not_called_held_out(hemiola):
+    facts = [f"n{a}\tplus{d}\tn{a + d}\n" for a in range(60) for d in range(1, 6)]
+    hemiola.write("train.txt", "".join(f for n, f in enumerate(facts) if n % 7 > 1))
+    hemiola.write("valid.txt", "".join(facts[1::7]))
+    hemiola.write("test.txt", "".join(facts[::7]))
+
+    def measured_on(verb, *more):
+        done = hemiola.run(verb, "train.txt", "data.test=test.txt", "model.dim=4", *more)
+        assert done.returncode == 0, done.stderr
+        return next(line for line in done.stdout.splitlines() if line.startswith("result:"))
+
+    for said in (measured_on("train"), measured_on("tune", "--time", "1s")):
+        assert "held-out" not in said and "optimistic" in said
+    assert "optimistic" in hemiola.summary("runs/train")["measured_on"]
+    for untouched in ("train.epochs=2", "data.valid=valid.txt"):
+        assert "held-out" in measured_on("train", untouched)

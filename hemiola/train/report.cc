@@ -34,6 +34,9 @@ Report::Report(const Job& job, const LoadedTask& loaded, const Flags& flags, std
   summary_.load_seconds = load_seconds;
   if (flags.resume) summary_.resumed = ResumedFrom{flags.resume.path, flags.resume.epoch};
   summary_.measured_on = loaded.measured_on;
+  measured_without_validation_ = settings_.open && !loaded.solves
+                                     ? measured_and_chosen_on(job, loaded, "the best epoch")
+                                     : loaded.measured_on;
   for (const TableSpec& table : loaded.task->tables()) summary_.table_names.push_back(table.name);
   // About as much as model and summary need. A disk that cannot give it is no reason not to train.
   uint64_t bytes = (64 << 10) + 512 * std::min(settings_.epochs, 1000U);
@@ -66,6 +69,9 @@ void Report::done_before(const std::vector<EpochRecord>& records) {
 
 void Report::add(const EpochRecord& record) {
   summary_.epochs.push_back(record);
+  if (!record.metrics.empty() && !deciding(record.metrics).name.starts_with("valid_")) {
+    summary_.measured_on = measured_without_validation_;
+  }
   const std::string error = metrics_.add(record);
   if (error.empty() || std::exchange(said_unwritten_, true)) return;
   progress_.log(Level::warning, error + "; training goes on, and what is missing there follows");
@@ -132,6 +138,17 @@ void Report::print_result() {
     std::fwrite(json.data(), 1, json.size(), stdout);
     std::fflush(stdout);
   }
+}
+
+std::string measured_and_chosen_on(const Job& job, const LoadedTask& loaded,
+                                   const std::string& chosen) {
+  constexpr std::string_view kHeldOut = "held-out";
+  const std::string fold = job.text("data.test_fold");
+  const bool has_test_data = !job.data.test.empty() || (!fold.empty() && fold != "0");
+  std::string text = loaded.measured_on;
+  const size_t at = text.find(kHeldOut);
+  if (!has_test_data || at == text.npos) return text;
+  return text.replace(at, kHeldOut.size(), "test") + " (optimistic: they also chose " + chosen + ")";
 }
 
 std::string sharing_text(const Job& job, const LoadedTask& loaded, bool one_machine) {

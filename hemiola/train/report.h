@@ -53,6 +53,7 @@ class Report : public RunListener {
   Progress& progress_;
   MetricsFile metrics_;
   Summary summary_;
+  std::string measured_without_validation_;  // Summary::measured_on if no validation metric decides
   bool has_result_ = false;
   bool said_unwritten_ = false;
   const Task& task_;
@@ -61,6 +62,11 @@ class Report : public RunListener {
   std::optional<Activity> saving_;
   int reserve_ = -1;  // a file without a name, so it goes with this process
 };
+
+// LoadedTask::measured_on for metrics that have also decided something, such as "the best epoch". The
+// user's test data are then no longer held out, and the text says so.
+std::string measured_and_chosen_on(const Job& job, const LoadedTask& loaded,
+                                   const std::string& chosen);
 
 // How the workers share what they learn, where the user left that open, and what steps they take.
 // one_machine: all nodes are on this one.

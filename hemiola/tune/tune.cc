@@ -16,6 +16,7 @@
 #include "hemiola/train/run_trial.h"
 #include "hemiola/train/runner.h"
 #include "hemiola/tune/search.h"
+#include "hemiola/train/report.h"
 
 namespace hemiola {
 namespace {
@@ -143,7 +144,10 @@ class Trials {
           "nothing is held out to judge settings by; set data.hold_out, or name a file with "
           "data.test");
     }
-    tuned_.measured_on = loaded.measured_on;
+    const Job job = make_job(text_);
+    tuned_.measured_on = job.data.valid.empty()
+                             ? measured_and_chosen_on(job, loaded, "the settings")
+                             : loaded.measured_on;
     std::vector<std::string> keys;
     for (const SearchRange& range : ranges_) keys.push_back(range.key);
     progress_.text(loaded.description + "\ntries " + list_of(keys, ", ") + "\n");
