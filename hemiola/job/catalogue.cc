@@ -8,6 +8,7 @@
 #include "hemiola/core/check.h"
 #include "hemiola/job/job.h"
 #include "hemiola/models/list.h"
+#include "hemiola/job/file_job.h"
 
 namespace hemiola {
 namespace {
@@ -137,6 +138,12 @@ std::string settings_help(const std::string& model) {
     text += line + s.effect();
     if (!s.unit().empty()) text += " (" + s.unit() + ")";
     if (!s.words().empty()) text += ": " + words_text(s.words());
+    for (const std::string& m : models) {
+      const std::string preset = model.empty() || m == model ? preset_for_files(m, s.key()) : "";
+      if (preset.empty() || preset == known.usual) continue;
+      text += "; without a job file the default" + (model.empty() ? " of " + m : "") + " is " +
+              s.written(preset);
+    }
     std::string only;
     if (model.empty() && section != "data" && models.size() < model_names().size()) {
       for (const std::string& m : models) only += (only.empty() ? "model.kind=" : "|") + m;

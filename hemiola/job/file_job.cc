@@ -294,6 +294,15 @@ FileJob job_for_file(std::string path, std::vector<std::string> overrides) {
   return job;
 }
 
+std::string preset_for_files(const std::string& model, const std::string& key) {
+  for (const Course& course : courses()) {
+    for (const Preset& preset : course.settings) {
+      if (course.model == model && preset.key == key) return text_of(preset.value);
+    }
+  }
+  return "";
+}
+
 void keep_guesses(const std::string& job_file, JobText& text) {
   if (!is_regular_file(job_file)) return;
   std::map<std::string, bool> guessed;  // by key: the last word is the program's

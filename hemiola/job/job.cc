@@ -222,18 +222,28 @@ class Given {
         if (needs.empty()) needs = settings.unmet(known.setting);
       }
       if (models.empty()) refuse_key(*entry);
-      if (usual) continue;
+      const std::string synonym = synonym_in(settings, entry->key);
+      if (usual && synonym.empty()) continue;
       if (models.count(job.model_name) == 0) {
         needs = "model.kind = " + words_text({models.begin(), models.end()}) + ", but that is \"" +
                 job.model_name + "\"";
       }
       if (outdated(*entry, needs)) continue;
       throw UserError("`" + entry->key + "` in " + entry->where + " is only for " + needs +
-                      "; leave it out");
+                      (synonym.empty() ? "; leave it out" : "; write `" + synonym + "` instead"));
     }
   }
 
  private:
+  // Models have two names for the length of their vectors. Returns this model's name if `key` is the
+  // other one, and else nothing.
+  static std::string synonym_in(Settings& settings, const std::string& key) {
+    const std::string other = key == "model.dim"       ? "model.factors"
+                              : key == "model.factors" ? "model.dim"
+                                                       : "";
+    return !other.empty() && settings.find(other).setting ? other : "";
+  }
+
   // The entry is from the job file, and was meant for another model, scheme or data than the
   // command line has chosen.
   bool outdated(const Entry& entry, const std::string& needs) const {
