@@ -14,12 +14,12 @@
 #include "hemiola/data/files/npy.h"
 #include "hemiola/data/files/publish.h"
 #include "hemiola/data/files/safetensors.h"
+#include "hemiola/data/files/untrusted.h"
 #include "hemiola/models/answers.h"
 #include "hemiola/models/dense/inputs.h"
 #include "hemiola/models/exported.h"
 #include "hemiola/storage/model_labels.h"
 #include "hemiola/storage/model_store.h"
-#include "hemiola/data/files/untrusted.h"
 
 namespace hemiola {
 namespace {

@@ -10,8 +10,8 @@
 
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/human.h"
-#include "hemiola/storage/checkpoint_folder.h"
 #include "hemiola/data/files/untrusted.h"
+#include "hemiola/storage/checkpoint_folder.h"
 
 namespace hemiola {
 namespace {

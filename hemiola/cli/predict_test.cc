@@ -61,8 +61,9 @@ class Predict : public testing::Test {
 
 TEST_F(Predict, The_nearest_rows_are_those_of_the_smallest_angle) {
   save_words();
-  EXPECT_EQ(asked({.near = "east", .top = 3}),
-            "    cosine  name\n    0.9950  nearly east\n    0.7071  northeast\n    0.0000  north\n");
+  EXPECT_EQ(
+      asked({.near = "east", .top = 3}),
+      "    cosine  name\n    0.9950  nearly east\n    0.7071  northeast\n    0.0000  north\n");
   const auto all = answers({.near = "east"});
   ASSERT_EQ(all.size(), 5U);  // without itself
   EXPECT_EQ(all[4], (std::pair<std::string, double>("west", -1)));
@@ -270,9 +271,9 @@ TEST_F(PredictLinks, Facts_that_are_known_are_left_out_when_asked_for) {
   EXPECT_EQ(names({.head = "e4", .relation = "r2"}).size(), kEntities);
   PredictOptions without{.head = "e4", .relation = "r1"};
   without.only_new = true;
-  EXPECT_EQ(refused(without),
-            "--new needs the known facts, but the model in " + folder.path("model") +
-                " was saved without them; name a file with --facts");
+  EXPECT_EQ(refused(without), "--new needs the known facts, but the model in " +
+                                  folder.path("model") +
+                                  " was saved without them; name a file with --facts");
   without.only_new = false;
   without.facts = "x";
   EXPECT_EQ(refused(without), "--facts needs --new or --input too");

@@ -11,9 +11,9 @@
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/human.h"
 #include "hemiola/data/files/file_store.h"
+#include "hemiola/data/files/untrusted.h"
 #include "hemiola/report/json_text.h"
 #include "hemiola/storage/run_folder.h"
-#include "hemiola/data/files/untrusted.h"
 
 namespace hemiola {
 namespace {

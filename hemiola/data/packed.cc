@@ -22,8 +22,8 @@
 #include "hemiola/data/files/file_store.h"
 #include "hemiola/data/files/page_sums.h"
 #include "hemiola/data/files/publish.h"
-#include "hemiola/data/packing_lock.h"
 #include "hemiola/data/files/untrusted.h"
+#include "hemiola/data/packing_lock.h"
 
 namespace hemiola {
 namespace {

@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "hemiola/core/check.h"
+#include "hemiola/job/file_job.h"
 #include "hemiola/job/job.h"
 #include "hemiola/models/list.h"
-#include "hemiola/job/file_job.h"
 
 namespace hemiola {
 namespace {

@@ -10,12 +10,12 @@
 #include "hemiola/core/text/json.h"
 #include "hemiola/data/files/lines.h"
 #include "hemiola/data/files/publish.h"
+#include "hemiola/data/files/untrusted.h"
 #include "hemiola/data/look.h"
 #include "hemiola/data/ratings.h"
 #include "hemiola/data/table_plan.h"
 #include "hemiola/data/triples.h"
 #include "hemiola/models/list.h"
-#include "hemiola/data/files/untrusted.h"
 
 namespace hemiola {
 namespace {

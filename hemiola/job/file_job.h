@@ -22,8 +22,8 @@ struct FileJob {
 // line. Throws UserError when no model learns from such a file.
 FileJob job_for_file(std::string path, std::vector<std::string> overrides);
 
-// The value that a setting of this model gets when `hemiola train` is given a file of data instead of
-// a job file; empty if the setting has no such preset.
+// The value that a setting of this model gets when `hemiola train` is given a file of data instead
+// of a job file; empty if the setting has no such preset.
 std::string preset_for_files(const std::string& model, const std::string& key);
 
 // A run that goes on keeps what was guessed when it began: the file may hold more by now.

@@ -235,8 +235,8 @@ class Given {
   }
 
  private:
-  // Models have two names for the length of their vectors. Returns this model's name if `key` is the
-  // other one, and else nothing.
+  // Models have two names for the length of their vectors. Returns this model's name if `key` is
+  // the other one, and else nothing.
   static std::string synonym_in(Settings& settings, const std::string& key) {
     const std::string other = key == "model.dim"       ? "model.factors"
                               : key == "model.factors" ? "model.dim"

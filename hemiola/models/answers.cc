@@ -122,7 +122,8 @@ class WordAnalogies : public Answerer {
 };
 
 // Sets what the saved model was trained with. What an old manifest lacks stays. The manifest may
-// be a stranger's, so of a path only the file's name is used, and it is looked for in the run's folder.
+// be a stranger's, so of a path only the file's name is used, and it is looked for in the run's
+// folder.
 void take_settings(Settings settings, const ModelReader& model) {
   for (const auto& [key, text] : model.manifest().settings) {
     const auto [setting, entry] = settings.find(key);

@@ -34,7 +34,8 @@ std::string KnownItems::line(uint32_t user, std::span<const uint32_t> items) {
   return text;
 }
 
-KnownItems::KnownItems(std::string text, uint32_t users, uint32_t items) : text_(std::move(text)), items_(items) {
+KnownItems::KnownItems(std::string text, uint32_t users, uint32_t items)
+    : text_(std::move(text)), items_(items) {
   const char *at = text_.data(), *const end = at + text_.size();
   // Older models have a line for each user, in order, without its number.
   for (uint32_t line = 0; at != end; ++line) {

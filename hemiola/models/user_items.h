@@ -2,11 +2,11 @@
 // then one for each item, and a score follows from two rows.
 #pragma once
 
+#include <limits>
 #include <optional>
 #include <span>
 #include <string>
 #include <vector>
-#include <limits>
 
 #include "hemiola/data/ratings.h"
 #include "hemiola/models/answers.h"

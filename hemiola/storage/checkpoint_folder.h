@@ -21,7 +21,8 @@ std::string checkpoint_name(uint32_t sequence);  // "ckpt-000007"
 std::string part_file(uint32_t node);            // "node-1.json", until there is a manifest
 
 // The path of `checkpoints` in a run's folder. With checkpoint.dir that is a symbolic link to a
-// folder whose name ends with the run's random mark. Throws UserError for a link to any other place.
+// folder whose name ends with the run's random mark. Throws UserError for a link to any other
+// place.
 std::string checkpoints_of_run(const std::string& run);
 
 // Oldest first, damaged ones too, but no symbolic links.

@@ -9,11 +9,11 @@
 #include "hemiola/core/text/nearest.h"
 #include "hemiola/data/files/file_store.h"
 #include "hemiola/data/files/publish.h"
+#include "hemiola/data/files/untrusted.h"
 #include "hemiola/storage/checkpoint_folder.h"
 #include "hemiola/storage/names_file.h"
 #include "hemiola/storage/shard.h"
 #include "hemiola/storage/stored_rows.h"
-#include "hemiola/data/files/untrusted.h"
 
 namespace hemiola {
 namespace {

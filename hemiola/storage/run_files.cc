@@ -8,8 +8,8 @@
 #include "hemiola/core/text/number_text.h"
 #include "hemiola/data/files/file_store.h"
 #include "hemiola/data/files/publish.h"
-#include "hemiola/storage/checkpoint_folder.h"
 #include "hemiola/data/files/untrusted.h"
+#include "hemiola/storage/checkpoint_folder.h"
 
 namespace hemiola {
 namespace {
@@ -102,7 +102,8 @@ bool was_run_in(const std::string& folder) {
   } catch (const UserError&) {
     return false;
   }
-  return read_regular_file(folder + "/summary.json").find("\"ns_per_example\"") != std::string::npos ||
+  return read_regular_file(folder + "/summary.json").find("\"ns_per_example\"") !=
+             std::string::npos ||
          !manifest_in(folder + "/model").tables.empty();
 }
 

@@ -17,9 +17,9 @@
 #include "hemiola/core/text/number_text.h"
 #include "hemiola/data/files/file_store.h"
 #include "hemiola/data/files/publish.h"
+#include "hemiola/data/files/untrusted.h"
 #include "hemiola/storage/checkpoint_folder.h"
 #include "hemiola/storage/run_files.h"
-#include "hemiola/data/files/untrusted.h"
 
 namespace hemiola {
 namespace {

@@ -6,10 +6,10 @@
 #include "hemiola/cluster/dealer.h"
 #include "hemiola/core/check.h"
 #include "hemiola/data/files/publish.h"
+#include "hemiola/data/files/untrusted.h"
 #include "hemiola/report/standing.h"
 #include "hemiola/train/report.h"
 #include "hemiola/train/run_settings.h"
-#include "hemiola/data/files/untrusted.h"
 
 namespace hemiola {
 namespace {

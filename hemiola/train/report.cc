@@ -148,7 +148,8 @@ std::string measured_and_chosen_on(const Job& job, const LoadedTask& loaded,
   std::string text = loaded.measured_on;
   const size_t at = text.find(kHeldOut);
   if (!has_test_data || at == text.npos) return text;
-  return text.replace(at, kHeldOut.size(), "test") + " (optimistic: they also chose " + chosen + ")";
+  return text.replace(at, kHeldOut.size(), "test") + " (optimistic: they also chose " + chosen +
+         ")";
 }
 
 std::string sharing_text(const Job& job, const LoadedTask& loaded, bool one_machine) {

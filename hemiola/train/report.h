@@ -63,8 +63,8 @@ class Report : public RunListener {
   int reserve_ = -1;  // a file without a name, so it goes with this process
 };
 
-// LoadedTask::measured_on for metrics that have also decided something, such as "the best epoch". The
-// user's test data are then no longer held out, and the text says so.
+// LoadedTask::measured_on for metrics that have also decided something, such as "the best epoch".
+// The user's test data are then no longer held out, and the text says so.
 std::string measured_and_chosen_on(const Job& job, const LoadedTask& loaded,
                                    const std::string& chosen);
 

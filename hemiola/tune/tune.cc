@@ -13,10 +13,10 @@
 #include "hemiola/core/text/number_text.h"
 #include "hemiola/job/catalogue.h"
 #include "hemiola/report/standing.h"
+#include "hemiola/train/report.h"
 #include "hemiola/train/run_trial.h"
 #include "hemiola/train/runner.h"
 #include "hemiola/tune/search.h"
-#include "hemiola/train/report.h"
 
 namespace hemiola {
 namespace {

@@ -6,9 +6,9 @@
 #include "hemiola/core/check.h"
 #include "hemiola/data/triples.h"
 #include "hemiola/kernels/vec.h"
+#include "hemiola/models/kge/known_triples.h"
 #include "hemiola/models/kge/questions.h"
 #include "hemiola/models/kge/saved.h"
-#include "hemiola/models/kge/known_triples.h"
 
 namespace hemiola {
 namespace {
@@ -94,8 +94,8 @@ std::unique_ptr<Answerer> link_answers(const KgeOptions& options, const DataOpti
   if (o.head && o.tail) {
     throw UserError("leave out one of --head and --tail: it is what is predicted");
   }
-  return std::make_unique<LinkAnswers>(options, model, o.head ? KgeSide::tail : KgeSide::head,
-                                       o, data);
+  return std::make_unique<LinkAnswers>(options, model, o.head ? KgeSide::tail : KgeSide::head, o,
+                                       data);
 }
 
 }  // namespace hemiola

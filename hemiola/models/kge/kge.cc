@@ -7,10 +7,10 @@
 #include "hemiola/core/check.h"
 #include "hemiola/kernels/vec.h"
 #include "hemiola/models/kge/course.h"
+#include "hemiola/models/kge/known_triples.h"
 #include "hemiola/models/kge/own.h"
 #include "hemiola/models/kge/rank.h"
 #include "hemiola/models/kge/shared.h"
-#include "hemiola/models/kge/known_triples.h"
 
 namespace hemiola {
 namespace {

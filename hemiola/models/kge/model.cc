@@ -147,7 +147,7 @@ class KgeModel final : public Model {
         wants(Measured::valid) || (left_open_ && shape.epochs == 0 && triples->valid.size() > 0);
     const uint64_t measured = (options.evaluate_test ? triples->test.size() : 0) +
                               (options.evaluate_valid ? triples->valid.size() : 0);
-    const KgeData facts{spans(triples->train), spans(triples->valid), spans(triples->test),
+    const KgeData facts{spans(triples->train),    spans(triples->valid),     spans(triples->test),
                         triples->entities.size(), triples->relations.size(), data.test.empty()};
     LoadedTask loaded{
         triples,

@@ -4,10 +4,10 @@
 #include <limits>
 
 #include "hemiola/kernels/vec.h"
+#include "hemiola/models/kge/known_triples.h"
 #include "hemiola/models/kge/rank.h"
 #include "hemiola/models/kge/saved.h"
 #include "hemiola/models/local_parameters.h"
-#include "hemiola/models/kge/known_triples.h"
 
 namespace hemiola {
 namespace {

@@ -1,10 +1,11 @@
 // model.kind = "mf": its settings, its data, and its answers.
+#include <algorithm>
+
 #include "hemiola/data/ratings_source.h"
 #include "hemiola/models/descent.h"
 #include "hemiola/models/list.h"
 #include "hemiola/models/mf/answers.h"
 #include "hemiola/models/mf/mf.h"
-#include <algorithm>
 
 namespace hemiola {
 namespace {
@@ -13,7 +14,8 @@ RatingSpans spans(const Ratings& r) { return {r.user, r.item, r.value}; }
 
 // The range of all ratings that the model has learnt from, to which its predictions are clipped. It
 // is unknown if the run resumes a checkpoint of an earlier version.
-void add_rating_range(const MfCut& cut, const Learnt& learnt, std::map<std::string, double>& facts) {
+void add_rating_range(const MfCut& cut, const Learnt& learnt,
+                      std::map<std::string, double>& facts) {
   double lowest = cut.lowest(), highest = cut.highest();
   if (!learnt.facts.empty()) {
     if (!learnt.facts.contains(kLowestRating) || !learnt.facts.contains(kHighestRating)) return;
