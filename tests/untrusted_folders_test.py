@@ -159,6 +159,18 @@ def test_a_forged_number_of_workers_is_refused(hemiola, theirs, workers):
     assert hemiola.run("inspect", "theirs").returncode == 1
 
 
+@pytest.mark.parametrize("repeats", [0, 1000])
+def test_a_forged_list_of_columns_is_refused(hemiola, repeats):
+    hemiola.write("table.csv", "size,town,label\n" + "".join(
+        f"{n / 7:.3f},{'abc'[n % 3]},{('no', 'yes')[n % 2]}\n" for n in range(200)))
+    succeed(hemiola, "train", "table.csv", "--out", "theirs", "train.epochs=1")
+    known = hemiola.folder / "theirs/model/known.txt"
+    lines = known.read_text().splitlines(keepends=True)
+    known.write_text("".join(lines[:3] + repeats * lines[3:]))
+    rewrite_manifest(known.parent, lambda m: None)
+    hemiola.refused("predict", "theirs", "--input", "table.csv")
+
+
 def test_a_checkpoint_of_replicas_is_not_taken_for_a_model(hemiola):
     hemiola.train("--workers", "2", "sync.scheme=allreduce", "train.epochs=1", "--quiet")
     hemiola.refused("predict", "runs/job/1/checkpoints/ckpt-000001", "--user", "3")

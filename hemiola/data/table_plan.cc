@@ -388,6 +388,9 @@ TablePlan planned_before(const ExamplesForm& form, const Dictionary& features, T
     }
   }
   number_features(plan);
+  if (plan.columns.empty() || plan.numbers > features.size()) {
+    throw UserError("the model is damaged: its list of columns does not fit its features");
+  }
   return plan;
 }
 

@@ -22,6 +22,7 @@ class SavedNet {
   SavedNet(const DenseOptions& options, const ModelReader& model)
       : shape{number(model, "height"), number(model, "width"), number(model, "channels")},
         classes(number(model, "classes")) {
+    if (classes == 0) manifest_contradicts(model, "it has no classes");
     layers = dense_layers(shape, options.filters, options.hidden, classes);
     const auto& tables = model.manifest().tables;
     for (size_t l = 0; l < tables.size(); ++l) {
