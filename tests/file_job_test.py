@@ -148,7 +148,7 @@ def test_test_data_that_choose_the_epoch_are_not_called_held_out(hemiola):
         assert done.returncode == 0, done.stderr
         return next(line for line in done.stdout.splitlines() if line.startswith("result:"))
 
-    for said in (measured_on("train"), measured_on("tune", "--time", "1s")):
+    for said in (measured_on("train"), measured_on("tune", "train.epochs=2")):
         assert "held-out" not in said and "optimistic" in said
     assert "optimistic" in hemiola.summary("runs/train")["measured_on"]
     for untouched in ("train.epochs=2", "data.valid=valid.txt"):

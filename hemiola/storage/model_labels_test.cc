@@ -87,7 +87,7 @@ TEST(ModelLabels, Users_and_items_with_names_are_found_by_their_ids_too) {
   EXPECT_EQ(both.labels->find("ann"), 0U);
   EXPECT_EQ(both.labels->label(3), "item dune");
   EXPECT_EQ(both.labels->kin(3).begin, 2U);
-  EXPECT_TRUE(both.said("7").starts_with("no row of table `factors` is called `7`"));
+  EXPECT_EQ(both.said("7"), "`7` is both a user and an item; write \"item 7\" or \"user 7\"");
 }
 
 }  // namespace
