@@ -272,7 +272,7 @@ TEST_F(PredictLinks, Facts_that_are_known_are_left_out_when_asked_for) {
   PredictOptions without{.head = "e4", .relation = "r1"};
   without.only_new = true;
   EXPECT_EQ(refused(without), "--new needs the known facts, but the model in " +
-                                  folder.path("model") +
+                                  folder.path("run/model") +
                                   " was saved without them; name a file with --facts");
   without.only_new = false;
   without.facts = "x";
