@@ -26,13 +26,12 @@ bool is_amount(std::string_view text) {
   return plain.size() < text.size() && number::is_float(plain, value);
 }
 
-// From 1980 to 2100.
+}  // namespace
+
 bool is_unix_time(double value) {
   constexpr double kFirst = 315'532'800, kLast = 4'102'444'800;
   return (value >= kFirst && value < kLast) || (value >= 1e3 * kFirst && value < 1e3 * kLast);
 }
-
-}  // namespace
 
 ColumnLook::ColumnLook(const Records& records, size_t place) : lines_(records.size()) {
   constexpr size_t kLongestId = 100, kFewestBlanks = 3;

@@ -10,6 +10,9 @@ namespace hemiola {
 
 using Records = std::vector<std::vector<std::string>>;
 
+// Seconds or milliseconds since 1970, of a time from 1980 to 2100.
+bool is_unix_time(double value);
+
 class ColumnLook {
  public:
   // The records live longer.

@@ -1,9 +1,14 @@
 #include "hemiola/data/ratings_source.h"
 
+#include <algorithm>
+#include <cmath>
 #include <utility>
+#include <vector>
 
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/human.h"
+#include "hemiola/core/text/number_text.h"
+#include "hemiola/data/column_look.h"
 #include "hemiola/data/hold_out.h"
 #include "hemiola/data/keep_names.h"
 #include "hemiola/data/memory_data.h"
@@ -16,6 +21,31 @@ RatingsSplit settled(MemoryData& memory) {
   all.train.users = all.test.users = memory.users.settle();
   all.train.items = all.test.items = memory.items.settle();
   return std::move(all);
+}
+
+// Refuses numbers that nobody means as ratings, although training on them would succeed:
+// timestamps, and a value so far from the others that its squared error is all that counts.
+void require_plausible(const Ratings& ratings) {
+  constexpr size_t kSampleSize = 10'000;
+  constexpr float kMostTimesTypical = 1000;
+  std::vector<float> sizes;  // of a sample of the ratings that are not 0
+  for (size_t i = 0; i < ratings.size(); i += 1 + ratings.size() / kSampleSize) {
+    if (ratings.value[i] != 0) sizes.push_back(std::abs(ratings.value[i]));
+  }
+  if (sizes.empty()) return;
+  std::ranges::sort(sizes);
+  if (std::ranges::all_of(ratings.value, is_unix_time)) {
+    throw UserError("the ratings look like timestamps, such as " + number_text(sizes[0]) +
+                    "; leave that column out to learn from clicks, or rescale it");
+  }
+  const float typical = sizes[(sizes.size() - 1) * 99 / 100];
+  for (size_t i = 0; i < ratings.size(); ++i) {
+    if (std::abs(ratings.value[i]) / kMostTimesTypical <= typical) continue;
+    throw UserError("rating number " + std::to_string(i + 1) + " is " +
+                    number_text(ratings.value[i]) + ", but nearly all others are at most " +
+                    number_text(typical) +
+                    " in size; correct or remove it, or take the logarithm of counts");
+  }
 }
 
 }  // namespace
@@ -61,6 +91,7 @@ SourcedRatings load_ratings(const RatingsSource& from, const DataOptions& data, 
                                   } else {
                                     read_ratings(data.train, data.test, options, r, into);
                                   }
+                                  if (!options.clicks) require_plausible(into.train);
                                   if (into.test.size() == 0) hold_out(into, data.hold_out);
                                 });
     RatingsSplit& all = loaded.split;
