@@ -50,7 +50,7 @@ void add_out(CLI::App& app, Command& command, const char* usual) {
 void add_launching(CLI::App& app, Command& command, Raw& raw) {
   app.add_option("--resume", raw.resume,
                  "continue this run from its newest checkpoint; else the job's newest run; auto: "
-                 "the same, but begin if there is no checkpoint")
+                 "the same, but begin if there is no checkpoint; RUN/model: start from that model")
       ->expected(0, 1)
       ->type_name("[RUN]");
   app.add_option("--rendezvous", raw.rendezvous,

@@ -60,8 +60,7 @@ std::string shape_text(const StoredTable& table) {
 
 // The number of rows may differ where it depends on the data.
 bool same_shape(const StoredTable& a, const StoredTable& b) {
-  return a.name == b.name && a.columns == b.columns && a.state_columns == b.state_columns &&
-         (a.rows == b.rows || !a.kinds.empty()) &&
+  return a.name == b.name && a.columns == b.columns && (a.rows == b.rows || !a.kinds.empty()) &&
          std::equal(a.kinds.begin(), a.kinds.end(), b.kinds.begin(), b.kinds.end(),
                     [](const RowKind& x, const RowKind& y) { return x.name == y.name; });
 }
@@ -79,7 +78,11 @@ void require_fits(const Manifest& manifest, const JobData& now) {
   }
   for (size_t t = 0; t < tables.size(); ++t) {
     const StoredTable& then = manifest.tables[t];
-    if (!same_shape(then, tables[t])) refuse(shape_text(then), shape_text(tables[t]));
+    // A saved model may lack the optimiser's state, which then starts from its initial values.
+    const bool is_model = manifest.sequence == 0 && !manifest.averages;
+    const bool state_fits = is_model || then.state_columns == tables[t].state_columns;
+    if (!same_shape(then, tables[t]) || !state_fits)
+      refuse(shape_text(then), shape_text(tables[t]));
   }
 }
 
@@ -185,7 +188,12 @@ void CheckpointReader::open_replicas(size_t table) {
 void CheckpointReader::row(TableId table, Key key, std::span<float> row) const {
   const Table& t = tables_[table.value];
   const StoredTable& s = spec(table.value);
-  HEMIOLA_CHECK(row.size() == s.row_length());
+  if (row.size() != s.row_length()) {
+    HEMIOLA_CHECK(good_.manifest.sequence == 0 && t.rows);
+    initialise_row(now_.tables[table.value].spec, key, row);
+    if (find(table, key, row)) t.rows->copy(key.value, row.first(s.columns));
+    return;
+  }
   if (!find(table, key, row)) return;
   if (t.rows) return t.rows->copy(key.value, row);
   t.mean.copy(key.value, row.first(s.columns));

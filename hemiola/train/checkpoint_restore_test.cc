@@ -159,6 +159,7 @@ TEST(CheckpointRestore, Where_and_how_long_a_job_runs_may_differ) {
 
 TEST(CheckpointRestore, Other_data_are_told_when_they_are_read) {
   Manifest m = manifest_of(job_of({}));
+  m.sequence = 1;
   m.tables = {{"users", 5, 4, 4, {}, {}, {}}};
   const auto said = [&](uint32_t rows, uint32_t floats) {
     return refusal_of([&] { require_fits(m, {{{{"users", rows, floats, 4, {}}, {}, {}}}}); });
@@ -173,6 +174,8 @@ TEST(CheckpointRestore, Other_data_are_told_when_they_are_read) {
       longer{{"users", 5, 9, 4, {}}, {{"user", 5}}, {}};
   EXPECT_EQ(refusal_of([&] { require_fits(m, {{more}}); }), "no error");
   EXPECT_NE(refusal_of([&] { require_fits(m, {{longer}}); }), "no error");
+  m.sequence = 0;  // a saved model, from which a warm start needs only the values
+  EXPECT_EQ(refusal_of([&] { require_fits(m, {{longer}}); }), "no error");
 }
 
 TEST(CheckpointRestore, What_is_taken_over_is_said_with_the_reason) {

@@ -21,6 +21,23 @@ std::vector<CheckpointPlace> places_for(const Job& job, const Flags& flags,
   return places.empty() ? checkpoints_meant(flags.out) : places;
 }
 
+bool is_saved_model(const std::string& folder) {
+  return is_there(folder + "/" + std::string(kManifestFile)) && read_manifest(folder).sequence == 0;
+}
+
+// A warm start: the run takes only the rows of a saved model and begins with its first epoch, so
+// its settings may differ as long as the rows have the same length.
+ResumeFlags start_from_model(const Job& job, const std::string& folder, Progress& progress) {
+  const Manifest manifest = read_manifest(folder);
+  if (manifest.model != job.model_name) {
+    throw UserError(folder + " holds a model of kind " + manifest.model +
+                    ", from which one of kind " + job.model_name + " cannot start");
+  }
+  verify(folder, manifest);
+  progress.text("starts from the model in " + folder + "\n");
+  return {.path = folder, .planned_workers = job.cluster.nodes * job.cluster.workers};
+}
+
 }  // namespace
 
 JobData data_of(const LoadedTask& loaded) {
@@ -67,6 +84,7 @@ void link_checkpoints(const Job& job, const Flags& flags) {
 
 ResumeFlags checkpoint_to_resume(const Job& job, const Flags& flags, const std::string& from,
                                  Progress& progress) {
+  if (!from.empty() && is_saved_model(from)) return start_from_model(job, from, progress);
   const auto places = places_for(job, flags, from);
   const auto good = newest_good(places, [&](const std::string& why) {
     progress.log(Level::warning, "a checkpoint is not used: " + why);
@@ -116,7 +134,8 @@ std::unique_ptr<const Resumed> resumed_from(const Job& job, const Flags& flags,
   }
   if (!checkpoint.same_rows() && plan.what == Resuming::all) plan.what = Resuming::replicas;
   std::string text = checkpoint.changes();
-  if (text.empty() && other_data) text = "other data, but no new rows";
+  if (text.empty() && other_data && checkpoint.manifest().sequence > 0)
+    text = "other data, but no new rows";
   if (!text.empty()) text = "resumes with " + text;
   if (complete) {
     text += other_data ? "; the run was complete, so its epochs begin again on these data"
@@ -149,6 +168,7 @@ Learnt learnt_before(const Job& job, const Flags& flags) {
   if (std::filesystem::path(checkpoints).filename() == "checkpoints" && !is_link(model)) {
     learnt.model = model;
   }
+  if (manifest.sequence == 0) learnt.model = path;
   for (const StoredTable& table : manifest.tables) {
     const Dictionary names = read_names(path, table);
     Dictionary& things = learnt.names.emplace_back();
