@@ -386,8 +386,8 @@ def test_what_has_no_rating_yet_is_scored_too(hemiola):
     done = ask(hemiola, "--input", "new.csv")
     assert done.returncode == 0, done.stderr
     heading, liked, disliked, unknown = done.stdout.splitlines()
-    assert heading == "rating" and float(liked) > float(disliked) and unknown == "nan"
-    assert done.stderr == ("no score for 1 line of new.csv; the first: "
+    assert heading == "rating" and float(liked) > float(unknown) > float(disliked)
+    assert done.stderr == ("the baseline prediction for 1 line of new.csv; the first: "
                            "no user bob in the training data\n")
     hemiola.write("new.csv", "film,reviewer\nfilm 3\n")
     assert hemiola.refused("predict", "runs/job", "--input", "new.csv") == (

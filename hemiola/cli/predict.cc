@@ -118,7 +118,10 @@ class Dialogue {
              << (scored.label.empty() ? "" : ": " + scored.label) << "\n";
     }
     if (scored.unscored > 0) {
-      wrong_ << "no score for " << human_count(static_cast<double>(scored.unscored))
+      // Only models of users and items have a baseline prediction (models/user_items.h).
+      const bool has_baseline = scored.examples == "ratings" || scored.examples == "clicks";
+      wrong_ << (has_baseline ? "the baseline prediction for " : "no score for ")
+             << human_count(static_cast<double>(scored.unscored))
              << (scored.unscored == 1 ? " line" : " lines") << source
              << "; the first: " << scored.why << "\n";
     }

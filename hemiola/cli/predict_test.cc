@@ -151,9 +151,10 @@ TEST_F(Predict, A_file_is_scored_to_the_output_and_its_quality_is_told_beside_it
   save("mf", {{"factors", {{1}, {0}, {3}}, {}}},
        {{"users", 2}, {"items", 1}, {"factors", 1}, {"biases", 0}, {"mean", 3}});
   const std::string file = folder.write("new.csv", "0,0,5\n1,0,3\n1,7,3\n");
-  EXPECT_EQ(asked({.input = file}), "6\n3\nnan\n");
+  EXPECT_EQ(asked({.input = file}), "6\n3\n3\n");
   EXPECT_EQ(status, 0);
-  EXPECT_EQ(wrong, "2 ratings of " + file + ":  rmse 0.70711\nno score for 1 line of " + file +
+  EXPECT_EQ(wrong, "3 ratings of " + file +
+                       ":  rmse 0.57735\nthe baseline prediction for 1 line of " + file +
                        "; the first: no item 7 in the training data\n");
 }
 

@@ -28,7 +28,7 @@ struct ScoredFile {
   std::string examples;         // "ratings"
   std::vector<Metric> quality;  // empty: the file has no labels
   uint64_t measured = 0;        // the examples that `quality` is about
-  uint64_t unscored = 0;        // examples that the model says nothing of
+  uint64_t unscored = 0;        // examples with an unknown id: they get the baseline, or nan
   std::string why;              // of the first one: "no user 17 in the training data"
   uint64_t unlabelled = 0;      // examples whose label the model does not have
   std::string label;            // that of the first one, if it is known that it has any

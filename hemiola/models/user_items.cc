@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cmath>
-#include <limits>
 #include <utility>
 
 #include "hemiola/core/check.h"
@@ -20,10 +19,6 @@ constexpr size_t kMostScores = 1 << 23;  // of users who are served together
 // What a rating that is better by its deviation adds to the logarithm of the chance that an item is
 // taken. docs/ranking.md has what it does.
 constexpr double kLiking = 0.5;
-
-bool are_known(uint32_t user, uint32_t item) {
-  return user != Dictionary::kNone && item != Dictionary::kNone;
-}
 
 std::string unknown(const char* what, const std::string& name) {
   return std::string("no ") + what + " " + name + " in the training data";
@@ -83,16 +78,21 @@ UserItems::UserItems(const ModelReader& model, std::optional<Stars> stars)
   }
 }
 
+float UserItems::popularity(uint32_t item) const {
+  return static_cast<float>(known_.takers(item)) / static_cast<float>(std::max(1U, users_));
+}
+
 float UserItems::score_of(uint32_t who, uint32_t what) const {
-  if (!are_known(who, what)) return std::numeric_limits<float>::quiet_NaN();
+  if (who >= users_ || what >= items()) return stars_ ? rating_of(who, what, 0) : popularity(what);
   const float product =
       vec().dot(rows_.row(who).data(), rows_.row(users_ + what).data(), factors());
   return stars_ ? stars_->clipped(rating_of(who, what, product)) : product;
 }
 
 float UserItems::rating_of(uint32_t who, uint32_t what, float product) const {
-  const double both =
-      stars_->biases ? double{rows_.row(who).back()} + rows_.row(users_ + what).back() : 0;
+  double both = 0;
+  if (stars_->biases && who < users_) both += rows_.row(who).back();
+  if (stars_->biases && what < items()) both += rows_.row(users_ + what).back();
   return static_cast<float>(stars_->mean + stars_->unit * (both + product));
 }
 
@@ -121,8 +121,9 @@ uint32_t UserItems::known_user(const std::string& name) const {
 }
 
 std::vector<Answer> UserItems::answer(std::span<const std::string> parts, uint32_t top) {
+  const uint32_t who = known_user(parts[0]);
   if (parts.size() == 1) return recommend(parts, top)[0];
-  const uint32_t who = known_user(parts[0]), what = item(parts[1]);
+  const uint32_t what = item(parts[1]);
   if (what == Dictionary::kNone)
     throw UserError(unknown("item", parts[1]) + near("item ", parts[1]));
   return {{labels_.label(users_ + what), score_of(who, what)}};
@@ -132,8 +133,26 @@ float UserItems::score(const std::string& user_name, const std::string& item_nam
   return score_of(user(user_name), item(item_name));
 }
 
+std::vector<uint32_t> UserItems::items_left_out(const ItemFilter& filter) const {
+  std::vector<uint32_t> left_out = unknown_items_;
+  for (const std::string& name : filter.excluded) {
+    if (const uint32_t i = item(name); i != Dictionary::kNone) left_out.push_back(i);
+  }
+  if (!filter.candidates) return left_out;
+  std::vector<bool> is_candidate(items());
+  for (const std::string& name : *filter.candidates) {
+    if (const uint32_t i = item(name); i != Dictionary::kNone) is_candidate[i] = true;
+  }
+  for (uint32_t i = 0; i < items(); ++i) {
+    if (!is_candidate[i]) left_out.push_back(i);
+  }
+  return left_out;
+}
+
 std::vector<std::vector<Answer>> UserItems::recommend(std::span<const std::string> names,
-                                                      uint32_t top) {
+                                                      uint32_t top, const ItemFilter& filter) {
+  const std::vector<uint32_t> left_out = items_left_out(filter);
+  std::vector<float> no_factors(factors());  // the row of an unknown user
   const size_t items = rows_.rows - users_;
   const size_t at_once = std::min(names.size(), std::clamp<size_t>(kMostScores / items, 1, 24));
   std::vector<float> scores(at_once * items);
@@ -141,10 +160,13 @@ std::vector<std::vector<Answer>> UserItems::recommend(std::span<const std::strin
   while (all.size() < names.size()) {
     const auto some = names.subspan(all.size(), std::min(at_once, names.size() - all.size()));
     std::vector<float*> users;
-    for (const std::string& name : some) users.push_back(rows_.row(known_user(name)).data());
+    for (const std::string& name : some) {
+      const uint32_t who = user(name);
+      users.push_back(who == Dictionary::kNone ? no_factors.data() : rows_.row(who).data());
+    }
     products(users, scores);
     for (size_t u = 0; u < some.size(); ++u) {
-      all.push_back(best(some[u], std::span(scores).subspan(u * items, items), top));
+      all.push_back(best(some[u], std::span(scores).subspan(u * items, items), top, left_out));
     }
   }
   return all;
@@ -166,11 +188,14 @@ void UserItems::products(std::span<float* const> users, std::span<float> out) co
   }
 }
 
-std::vector<Answer> UserItems::best(const std::string& name, std::span<float> scores,
-                                    uint32_t top) {
+std::vector<Answer> UserItems::best(const std::string& name, std::span<float> scores, uint32_t top,
+                                    std::span<const uint32_t> left_out) {
   const uint32_t who = user(name);
+  if (!stars_ && who == Dictionary::kNone) {
+    for (uint32_t i = 0; i < scores.size(); ++i) scores[i] = popularity(i);
+  }
   for (uint32_t i = 0; stars_ && i < scores.size(); ++i) scores[i] = rating_of(who, i, scores[i]);
-  for (const uint32_t i : unknown_items_) scores[i] = kLeftOut;
+  for (const uint32_t i : left_out) scores[i] = kLeftOut;
   const std::vector<uint32_t> taken = known_.of(who);
   for (const uint32_t i : taken) {
     if (i < scores.size()) scores[i] = kLeftOut;
@@ -217,17 +242,24 @@ Ratings UserItems::read(RatingsSplit file, ScoredFile& scored) const {
     return std::string(names.name(id));
   };
   Ratings pairs = std::move(file.train);
-  std::vector<uint32_t> users(pairs.users), items(pairs.items);
-  for (uint32_t u = 0; u < users.size(); ++u) users[u] = user(name(file.user_names, u));
-  for (uint32_t i = 0; i < items.size(); ++i) items[i] = item(name(file.item_names, i));
+  std::vector<uint32_t> user_numbers(pairs.users), item_numbers(pairs.items);
+  pairs.users = users(), pairs.items = items();
+  for (uint32_t u = 0; u < user_numbers.size(); ++u) {
+    const uint32_t number = user(name(file.user_names, u));
+    user_numbers[u] = number == Dictionary::kNone ? pairs.users++ : number;
+  }
+  for (uint32_t i = 0; i < item_numbers.size(); ++i) {
+    const uint32_t number = item(name(file.item_names, i));
+    item_numbers[i] = number == Dictionary::kNone ? pairs.items++ : number;
+  }
   for (size_t i = 0; i < pairs.size(); ++i) {
     uint32_t &who = pairs.user[i], &what = pairs.item[i];
-    const bool no_user = users[who] == Dictionary::kNone;
-    if ((no_user || items[what] == Dictionary::kNone) && scored.unscored++ == 0) {
+    const bool no_user = user_numbers[who] >= users();
+    if ((no_user || item_numbers[what] >= items()) && scored.unscored++ == 0) {
       scored.why = no_user ? unknown("user", name(file.user_names, who))
                            : unknown("item", name(file.item_names, what));
     }
-    who = users[who], what = items[what];
+    who = user_numbers[who], what = item_numbers[what];
   }
   return pairs;
 }
@@ -248,7 +280,7 @@ Ratings UserItems::score(const ColumnNames& columns, const ScoreRequest& request
                        const uint32_t who = pairs.user[i], what = pairs.item[i];
                        const float score = score_of(who, what);
                        lines.add(text, {score});
-                       if (!are_known(who, what) || !std::isfinite(pairs.value[i])) continue;
+                       if (!std::isfinite(pairs.value[i])) continue;
                        const double error = static_cast<double>(score) - pairs.value[i];
                        measured[0] += error * error;
                        measured[1] += 1;

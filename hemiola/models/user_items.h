@@ -1,5 +1,9 @@
 // What finished models of users and items answer. Their table "factors" has a row for each user,
 // then one for each item, and a score follows from two rows.
+//
+// A user or an item that the training data did not have gets the baseline prediction. For ratings
+// that is the mean rating plus the bias of whichever of the two is known. For clicks it is the
+// item's popularity, which is 0 for an unknown item.
 #pragma once
 
 #include <limits>
@@ -28,6 +32,12 @@ KnownItems known_items_of(const ModelReader& model);
 // folder has no such model. New ratings may lack all of it.
 std::vector<UserItem> known_to(const std::string& model, const RatingsSplit& ratings);
 
+// Restricts the items that are recommended. Names that the model does not know are ignored.
+struct ItemFilter {
+  std::optional<std::vector<std::string>> candidates;  // only these; without a list, all items
+  std::vector<std::string> excluded;
+};
+
 class UserItems : public Answerer {
  public:
   // rating = mean + unit * (the product of two rows + their biases, which are their last values).
@@ -51,21 +61,26 @@ class UserItems : public Answerer {
   const char* measure() const override { return stars_ ? "rating" : "score"; }
   // A user: the best items, without those that the user is known to have rated or clicked, and
   // without the user: items may be users too, such as friends. A user and an item: their score.
+  // An unknown name is an error here, because a person who asks one question has probably mistyped.
   std::vector<Answer> answer(std::span<const std::string> parts, uint32_t top) override;
 
-  // The best items of each user; several times faster than one by one.
-  std::vector<std::vector<Answer>> recommend(std::span<const std::string> users, uint32_t top);
-  // NaN if one of them is unknown.
+  // The best items of each user; several times faster than one by one. An unknown user gets the
+  // popular items.
+  std::vector<std::vector<Answer>> recommend(std::span<const std::string> users, uint32_t top,
+                                             const ItemFilter& filter = {});
   float score(const std::string& user, const std::string& item) const;
 
   // Writes the score of each line of a file. The quality is that of the scores as guesses of the
   // ratings. `columns`: those of the training data. Returns the users and items as they are
-  // numbered here; Dictionary::kNone: there is none such.
+  // numbered here; unknown ones get the numbers from users() and items() on.
   Ratings score(const ColumnNames& columns, const ScoreRequest& wanted, ScoredFile& scored) const;
 
   const KnownItems& known() const { return known_; }
   const Matrix& rows() const { return rows_; }
   uint32_t users() const { return users_; }
+  uint32_t items() const { return rows_.rows - users_; }
+  // The share of the users who rated or clicked the item.
+  float popularity(uint32_t item) const;
 
  private:
   // Whether anything was learnt about it: in this training, or in one that was resumed.
@@ -81,7 +96,9 @@ class UserItems : public Answerer {
   std::string near(const std::string& kind, const std::string& name) const;
   uint32_t known_user(const std::string& name) const;  // throws UserError
   void products(std::span<float* const> users, std::span<float> out) const;
-  std::vector<Answer> best(const std::string& name, std::span<float> scores, uint32_t top);
+  std::vector<Answer> best(const std::string& name, std::span<float> scores, uint32_t top,
+                           std::span<const uint32_t> left_out);
+  std::vector<uint32_t> items_left_out(const ItemFilter& filter) const;
   bool is_same(const std::string& name);
   bool users_are_items() const;
   size_t factors() const { return rows_.columns - (stars_ && stars_->biases); }

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <cmath>
+
 #include "hemiola/models/scores_for_test.h"
 
 namespace hemiola {
@@ -56,13 +58,13 @@ TEST_F(RatingAnswers, A_number_that_never_occurred_is_told) {
 
 TEST_F(RatingAnswers, A_file_gets_a_rating_for_each_line_and_the_error_where_it_has_some) {
   const ScoredFile scored = score("0 0 5\n2 2\n1 0 3\n0 3 1\n2 0 6\n");
-  EXPECT_EQ(written_, "4\n2\nnan\nnan\n5\n");
+  EXPECT_EQ(written_, "4\n2\n4\n3\n5\n") << "for an unknown id: the mean and the other bias";
   EXPECT_EQ(scored.unscored, 2U);
   EXPECT_EQ(scored.why, "no user 1 in the training data");
-  EXPECT_EQ(scored.measured, 2U);
+  EXPECT_EQ(scored.measured, 4U);
   ASSERT_EQ(scored.quality.size(), 1U);
   EXPECT_EQ(scored.quality[0].name, "rmse");
-  EXPECT_DOUBLE_EQ(scored.quality[0].value, 1);
+  EXPECT_DOUBLE_EQ(scored.quality[0].value, std::sqrt((1 + 1 + 4 + 1) / 4.0));
   EXPECT_TRUE(score("0 0\n", true).quality.empty());
   EXPECT_EQ(written_, "{\"rating\": 4}\n");
 }

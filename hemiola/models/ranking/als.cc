@@ -94,7 +94,8 @@ LossSum AlsTask::train(const Work& work, Parameters& params) const {
     for (size_t i = 0, used = 0; i < own.size(); ++i) {
       const uint32_t r = own[i].value - first_own;
       const size_t n = clicks.of(r).size() + earlier.of(r).size();
-      const auto way = squares.way_down(rows[i], {&clicked[used], n}, kConjugateSteps);
+      const auto way =
+          squares.way_down(rows[i], {&clicked[used], n}, kConjugateSteps, clicks.weights_of(r));
       used += n, loss.sum += way.loss;
       LatchGuard guard(params.latches(kFactors), rows[i]);
       vec().axpy(rows[i], options_.rate, way.change.data(), options_.factors);

@@ -6,9 +6,8 @@ namespace hemiola {
 namespace {
 
 // With three factors the conjugate steps reach the minimum.
-TEST(Als, Epochs_bring_users_and_items_in_turn_to_the_minimum_of_the_loss_over_all_pairs) {
-  const AlsTask task =
-      ranking_of(circles(500, 15, 9), {.factors = 3, .unclicked = 0.25, .batch = 7});
+void expect_the_minimum_after_each_epoch(const Clicks& clicks) {
+  const AlsTask task(clicks, std::nullopt, {.factors = 3, .unclicked = 0.25, .batch = 7});
   Learner run(task);
   std::vector<double> slopes;
   const auto loss = [&] {
@@ -21,7 +20,8 @@ TEST(Als, Epochs_bring_users_and_items_in_turn_to_the_minimum_of_the_loss_over_a
       for (uint32_t item = 500; item < 515; ++item) {
         const auto u = run.row(user), i = run.row(item);
         const bool clicked = task.clicks().has(user, item - 500);
-        const double error = score(u, i) - clicked, pull = (clicked ? 1 : 0.25) * error;
+        const double weight = clicked ? clicks.weight(user, item - 500) : 0.25;
+        const double error = score(u, i) - clicked, pull = weight * error;
         sum += pull * error;
         for (size_t c = 0; c < 3; ++c) {
           slopes[3 * user + c] += pull * i[c], slopes[3 * item + c] += pull * u[c];
@@ -37,6 +37,16 @@ TEST(Als, Epochs_bring_users_and_items_in_turn_to_the_minimum_of_the_loss_over_a
     const std::span all(slopes);
     for (const double s : epoch % 2 ? all.last(45) : all.first(1500)) ASSERT_NEAR(s, 0, 1e-3);
   }
+}
+
+TEST(Als, Epochs_bring_users_and_items_in_turn_to_the_minimum_of_the_loss_over_all_pairs) {
+  expect_the_minimum_after_each_epoch(Clicks(circles(500, 15, 9).train, 0));
+}
+
+TEST(Als, Each_click_counts_in_the_loss_with_its_weight) {
+  Ratings clicks = circles(500, 15, 9).train;
+  for (size_t i = 0; i < clicks.size(); ++i) clicks.value[i] = 0.25F * static_cast<float>(i % 7);
+  expect_the_minimum_after_each_epoch(Clicks::with_weights(clicks, 0));
 }
 
 TEST(Als, Circles_of_taste_are_found_directly_and_by_pointer_alike) {

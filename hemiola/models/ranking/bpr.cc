@@ -106,9 +106,10 @@ LossSum BprTask::train(const Work& work, Parameters& params) const {
       });
       if (wrong == n) continue;  // the user clicked all that were drawn
       const float odds = std::exp(scores[wrong] - own);
-      loss.sum += std::log(1 + odds);
-      step_down(kernels, {user, clicked, rows[drawn + wrong]}, odds / (1 + odds), step, latches,
-                room);
+      const float weight = clicks_.weight(keys[2 * i].value, keys[2 * i + 1].value - users_);
+      loss.sum += weight * std::log(1 + odds);
+      step_down(kernels, {user, clicked, rows[drawn + wrong]}, weight * odds / (1 + odds), step,
+                latches, room);
     }
     params.step(batch);
   }

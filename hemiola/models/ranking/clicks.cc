@@ -1,6 +1,10 @@
 #include "hemiola/models/ranking/clicks.h"
 
+#include <cmath>
 #include <numeric>
+
+#include "hemiola/core/check.h"
+#include "hemiola/core/text/number_text.h"
 
 namespace hemiola {
 
@@ -23,7 +27,28 @@ Clicks Clicks::turned() const {
       for (const uint32_t item : of(user)) use(item, user);
     }
   });
+  other.weights_.resize(weights_.size());
+  for (uint32_t user = 0; user < users() && !weights_.empty(); ++user) {
+    for (size_t at = first_[user]; at < first_[user + 1]; ++at) {
+      other.weights_[other.place_of(items_[at], user)] = weights_[at];
+    }
+  }
   return other;
+}
+
+Clicks Clicks::with_weights(const Ratings& ratings, float least) {
+  Clicks clicks(ratings, least);
+  clicks.weights_.resize(clicks.size());
+  for (size_t i = 0; i < ratings.size(); ++i) {
+    const float weight = ratings.value[i];
+    if (weight < 0 || !std::isfinite(weight)) {
+      throw UserError("each click needs a weight of 0 or more, but one has " +
+                      (weight < 0 ? number_text(weight) : "none"));
+    }
+    if (weight < least) continue;
+    clicks.weights_[clicks.place_of(ratings.user[i], ratings.item[i])] += weight;
+  }
+  return clicks;
 }
 
 Clicks::Clicks(const Ratings& ratings, float least, const Clicks& others) {

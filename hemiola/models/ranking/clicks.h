@@ -27,6 +27,10 @@ class Clicks {
   // Ratings of at least `least`, but for the clicks that `others` has too.
   Clicks(const Ratings& ratings, float least, const Clicks& others = {});
 
+  // The value of each rating is the weight of its click, and the weights of a repeated click add
+  // up. Throws UserError if a weight is missing or negative.
+  static Clicks with_weights(const Ratings& ratings, float least);
+
   // The same clicks, in which users and items have changed places.
   Clicks turned() const;
 
@@ -44,6 +48,15 @@ class Clicks {
     const size_t up_to = count_up_to(items, item);
     return up_to > 0 && items[up_to - 1] == item;
   }
+  // The weights of the clicks in of(user). It is empty if the clicks have no weights.
+  std::span<const float> weights_of(uint32_t user) const {
+    if (weights_.empty() || user >= users()) return {};
+    return {weights_.data() + first_[user], weights_.data() + first_[user + 1]};
+  }
+  // 1 if the clicks have no weights. REQUIRES: has(user, item).
+  float weight(uint32_t user, uint32_t item) const {
+    return weights_.empty() ? 1 : weights_[place_of(user, item)];
+  }
   // With all clicks in the order of their users: the first user who begins at this one or later.
   uint32_t user_from(size_t click) const {
     return static_cast<uint32_t>(std::ranges::lower_bound(first_, click) - first_.begin());
@@ -52,10 +65,14 @@ class Clicks {
  private:
   template <class EachClick>
   void fill(uint32_t users, uint32_t items, const EachClick& each_click);
+  size_t place_of(uint32_t user, uint32_t item) const {
+    return first_[user] + count_up_to(of(user), item) - 1;
+  }
 
   uint32_t item_count_ = 0;
   std::vector<size_t> first_;  // of a user's items, and the end
   std::vector<uint32_t> items_;
+  std::vector<float> weights_;  // one for each of items_, or none
 };
 
 }  // namespace hemiola

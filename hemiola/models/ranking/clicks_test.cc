@@ -2,6 +2,10 @@
 
 #include <gtest/gtest.h>
 
+#include <cmath>
+
+#include "hemiola/core/check.h"
+
 namespace hemiola {
 namespace {
 
@@ -18,6 +22,17 @@ TEST(Clicks, Each_is_there_once_in_the_order_of_items) {
   EXPECT_TRUE(clicks.of(2).empty());
   EXPECT_TRUE(clicks.has(1, 7));
   EXPECT_FALSE(clicks.has(1, 5)) << "its rating is too low";
+}
+
+TEST(Clicks, The_weights_of_a_repeated_click_add_up_and_stay_with_it_when_turned) {
+  const Clicks clicks = Clicks::with_weights({{1, 0, 1, 1}, {7, 7, 2, 7}, {5, 3, 4, 0.5}, 2, 8}, 0);
+  EXPECT_EQ(clicks.weight(1, 7), 5.5);
+  EXPECT_EQ(clicks.weights_of(1)[0], 4);
+  EXPECT_EQ(clicks.turned().weight(7, 1), 5.5);
+  EXPECT_EQ(clicks.turned().weight(7, 0), 3);
+  for (const float wrong : {-1.0F, INFINITY}) {
+    EXPECT_THROW(Clicks::with_weights({{0}, {0}, {wrong}, 1, 1}, 0), UserError);
+  }
 }
 
 TEST(Clicks, Those_of_another_set_can_be_left_out) {

@@ -1,6 +1,7 @@
 #include "hemiola/models/ranking/least_squares.h"
 
 #include <algorithm>
+#include <numeric>
 
 #include "hemiola/kernels/vec.h"
 #include "hemiola/models/ranking/kernels.h"
@@ -29,9 +30,9 @@ void LeastSquares::add_others(Rows others) {
   }
 }
 
-// Half the gradient, if clicks shall score `wanted`. Returns the sum of their scores.
-float LeastSquares::slope_at(const float* row, Rows clicked, float wanted,
-                             std::vector<float>& slope) const {
+// Half the gradient, if clicks shall score `wanted`. Returns the weighted sum of their scores.
+float LeastSquares::slope_at(const float* row, Rows clicked, std::span<const float> weights,
+                             float wanted, std::vector<float>& slope) const {
   const RankingKernels& kernels = kernels_for<RankingKernels>();
   slope.assign(factors_, 0);
   kernels.add(row, lines_.data(), factors_, factors_, slope.data());
@@ -39,16 +40,23 @@ float LeastSquares::slope_at(const float* row, Rows clicked, float wanted,
   for (size_t at = 0; at < clicked.size(); at += kAtOnce) {
     const size_t n = std::min(kAtOnce, clicked.size() - at);
     kernels.score(row, &clicked[at], n, factors_, scores);
-    for (float& s : std::span(scores, n)) sum += s, s = (1 - unclicked_) * s - wanted;
+    for (size_t i = 0; i < n; ++i) {
+      const float weight = at + i < weights.size() ? weights[at + i] : 1;
+      sum += weight * scores[i];
+      scores[i] = (weight - unclicked_) * scores[i] - weight * wanted;
+    }
     kernels.add(scores, &clicked[at], n, factors_, slope.data());
   }
   return sum;
 }
 
-LeastSquares::Way LeastSquares::way_down(const float* row, Rows clicked, size_t steps) {
+LeastSquares::Way LeastSquares::way_down(const float* row, Rows clicked, size_t steps,
+                                         std::span<const float> weights) {
   const VecKernels& v = vec();
   const size_t n = factors_;
-  const float missing = static_cast<float>(clicked.size()) - slope_at(row, clicked, 1, slope_);
+  const float total_weight = std::accumulate(weights.begin(), weights.end(),
+                                             static_cast<float>(clicked.size() - weights.size()));
+  const float missing = total_weight - slope_at(row, clicked, weights, 1, slope_);
   const float loss = missing + v.dot(row, slope_.data(), n) - penalty_ * v.dot(row, row, n);
   change_.assign(n, 0), direction_.assign(n, 0);
   // The direction is kept divided by the squared slope, which saves scaling it in each step.
@@ -56,7 +64,7 @@ LeastSquares::Way LeastSquares::way_down(const float* row, Rows clicked, size_t 
     const float steep = v.dot(slope_.data(), slope_.data(), n);
     if (steep < kFlat) break;
     v.axpy(direction_.data(), -1 / steep, slope_.data(), n);
-    slope_at(direction_.data(), clicked, 0, bend_);
+    slope_at(direction_.data(), clicked, weights, 0, bend_);
     const float curve = v.dot(direction_.data(), bend_.data(), n);
     if (curve <= 0) break;
     v.axpy(change_.data(), 1 / curve, direction_.data(), n);

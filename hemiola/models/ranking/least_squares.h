@@ -1,7 +1,8 @@
 // The best row for a user while the rows of all items stand still, or the other way round. With s
 // the row's score for one of these others, its loss is
 //
-//   sum over its clicks of (1 - s)^2  +  unclicked * sum over the rest of s^2  +  penalty * |row|^2
+//   sum over its clicks of weight * (1 - s)^2  +  unclicked * sum over the rest of s^2
+//     +  penalty * |row|^2
 //
 // The sum of the others' outer products stands for all of them, so the work grows only with the
 // clicks: Hu, Koren, Volinsky, Collaborative Filtering for Implicit Feedback Datasets (ICDM 2008).
@@ -30,10 +31,12 @@ class LeastSquares {
     float loss;                     // before the change, without the penalty
   };
   // As many `steps` as there are factors reach the minimum. REQUIRES: `clicked` were added.
-  Way way_down(const float* row, Rows clicked, size_t steps);
+  // `weights` are those of the first clicks; the others have the weight 1.
+  Way way_down(const float* row, Rows clicked, size_t steps, std::span<const float> weights = {});
 
  private:
-  float slope_at(const float* row, Rows clicked, float wanted, std::vector<float>& slope) const;
+  float slope_at(const float* row, Rows clicked, std::span<const float> weights, float wanted,
+                 std::vector<float>& slope) const;
 
   const size_t factors_;
   const float unclicked_, penalty_;

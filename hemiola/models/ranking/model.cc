@@ -40,12 +40,36 @@ std::string advice_on(const RankingOptions& options) {
 // Empties the ratings as early as it can.
 std::unique_ptr<RankingTask> task_of(RatingsSplit& ratings, bool bpr,
                                      const RankingOptions& options) {
-  Clicks clicks(ratings.train, options.min_rating);
+  Clicks clicks = options.weighted ? Clicks::with_weights(ratings.train, options.min_rating)
+                                   : Clicks(ratings.train, options.min_rating);
   std::optional<Clicks> test;
   if (ratings.test.size() > 0) test.emplace(ratings.test, options.min_rating, clicks);
   ratings.train = Ratings{}, ratings.test = Ratings{};
   if (bpr) return std::make_unique<BprTask>(std::move(clicks), std::move(test), options);
   return std::make_unique<AlsTask>(std::move(clicks), std::move(test), options);
+}
+
+// The model's rows, extended so that products of rows also rank unknown users and items as
+// UserItems::recommend does. One more column multiplies an unknown user with the popularity of an
+// item, and another one multiplies each user with the score of an unknown item.
+Matrix rows_with_baselines(const UserItems& model, uint32_t users, uint32_t items) {
+  const uint32_t factors = model.rows().columns, popularity = factors, unknown = factors + 1;
+  Matrix rows(users + items, factors + 2);
+  std::fill_n(rows.data.data(), size_t{rows.rows} * rows.columns, 0.0F);
+  for (uint32_t user = 0; user < users; ++user) {
+    const std::span row = rows.row(user);
+    if (user < model.users()) std::ranges::copy(model.rows().row(user), row.begin());
+    row[popularity] = user < model.users() ? 0 : 1;
+    row[unknown] = 1;
+  }
+  for (uint32_t item = 0; item < items; ++item) {
+    const std::span row = rows.row(users + item);
+    if (item < model.items())
+      std::ranges::copy(model.rows().row(model.users() + item), row.begin());
+    row[popularity] = model.popularity(item);
+    row[unknown] = item < model.items() ? 0 : kUnknownItemScore;
+  }
+  return rows;
 }
 
 // The quality of a file's clicks, measured like that of a test set in training.
@@ -62,16 +86,16 @@ std::vector<Metric> quality_of(const Ratings& clicks, const UserItems& model,
     }
   }
   for (size_t i = 0; i < clicks.size(); ++i) {
-    if (std::max(clicks.user[i], clicks.item[i]) == Dictionary::kNone) continue;
     add(ratings.test, clicks.user[i], clicks.item[i], clicks.value[i]);
   }
   if (ratings.test.size() == 0) return {};
-  ratings.train.users = ratings.test.users = model.users();
-  ratings.train.items = ratings.test.items = model.rows().rows - model.users();
-  options.factors = model.rows().columns;
+  ratings.train.users = ratings.test.users = clicks.users;
+  ratings.train.items = ratings.test.items = clicks.items;
+  const Matrix extended = rows_with_baselines(model, clicks.users, clicks.items);
+  options.factors = extended.columns;
   const auto task = task_of(ratings, false, options);
   const auto tables = task->tables();
-  const Parameters::Direct rows{model.rows().data.data(), model.rows().columns};
+  const Parameters::Direct rows{extended.data.data(), extended.columns};
   LocalTables local(tables, std::span(&rows, 1));
   std::vector<std::vector<double>> parts(task->evaluation_parts(),
                                          std::vector<double>(task->metric_sums()));
@@ -105,6 +129,7 @@ class RankingModel final : public Model {
         .only("model.loss=bpr");
     s.add("model.min_rating", options_.min_rating, "a rating below it is no click")
         .from(-1e30, 1e30);
+    s.add("model.weighted", options_.weighted, "the column of ratings holds the weights of clicks");
     s.add("model.l2", l2_, L2Weight::parse, "weight of the L2 penalty").or_number();
     declare_rate(s, options_.rate).automatic();
     declare_batch(s, options_.batch).automatic();
@@ -172,7 +197,7 @@ class RankingModel final : public Model {
     ScoredFile scored;
     const Ratings clicks = answers.score(data.columns, wanted, scored);
     scored.examples = "clicks";
-    scored.measured = clicks.size() - scored.unscored;
+    scored.measured = clicks.size();
     scored.quality = quality_of(clicks, answers, {.min_rating = options_.min_rating}, wanted.run);
     return scored;
   }

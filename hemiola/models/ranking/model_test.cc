@@ -49,12 +49,22 @@ TEST_F(RankingAnswers, Rows_that_are_alike_are_of_one_kind) {
 
 TEST_F(RankingAnswers, A_file_is_scored_and_its_new_clicks_are_ranked_as_in_training) {
   const ScoredFile scored = score("0 0\n2 2\n1 0\n0 2\n");
-  EXPECT_EQ(written_, "3\n0\nnan\n15\n");
+  EXPECT_EQ(written_, "3\n0\n0.33333334\n15\n") << "a third of the users clicked item 0";
   EXPECT_EQ(scored.unscored, 1U);
   std::map<std::string, double> quality;
   for (const Metric& m : scored.quality) quality[m.name] = m.value;
   // User 0's new click beats item 1, which is the only other one. User 2 has no others left.
-  EXPECT_EQ(quality, (std::map<std::string, double>{{"auc", 1}, {"hit10", 1}, {"ndcg10", 1}}));
+  // User 1 is unknown, and item 0 comes last of three items that are equally popular.
+  EXPECT_EQ(quality,
+            (std::map<std::string, double>{{"auc", 2.0 / 3}, {"hit10", 1}, {"ndcg10", 2.5 / 3}}));
+}
+
+TEST_F(RankingAnswers, A_click_on_an_unknown_item_is_a_miss) {
+  const ScoredFile scored = score("0 77\n");
+  EXPECT_EQ(written_, "0\n");
+  EXPECT_EQ(scored.measured, 1U);
+  ASSERT_EQ(scored.quality.size(), 3U);
+  for (const Metric& m : scored.quality) EXPECT_EQ(m.value, 0) << m.name;
 }
 
 }  // namespace

@@ -44,7 +44,7 @@ class Ranks {
     for (size_t i = 0; i < wanted_.size(); ++i) {
       wrong_pairs += static_cast<double>(better_[i]);
       const auto rank = static_cast<double>(better_[i] + i);
-      if (rank < kFirstOnes) gain += 1 / std::log2(rank + 2);
+      if (rank < kFirstOnes && wanted_[i] > kUnknownItemScore) gain += 1 / std::log2(rank + 2);
       if (i < kFirstOnes) most += 1 / std::log2(static_cast<double>(i) + 2);
     }
     sums[kUsers] += 1;

@@ -19,6 +19,7 @@ namespace hemiola {
 struct RankingOptions {
   uint32_t factors = 32;
   float min_rating = 0;         // a rating below it is no click
+  bool weighted = false;        // a rating is the weight of its click
   float unclicked = 0.1f;       // als: the weight of a pair without a click
   uint32_t negatives = 8;       // bpr: drawn for each click
   float l2 = 0.7f;              // see AlsTask::penalty_; bpr: for each click's three rows
@@ -29,6 +30,10 @@ struct RankingOptions {
   Team team;
   uint64_t seed = 1;
 };
+
+// The score of an item that cannot be recommended. A test click on it is a miss, even if there are
+// too few other items to fill the list.
+inline constexpr float kUnknownItemScore = -1e30F;
 
 class RankingTask : public Task {
  public:
