@@ -1,12 +1,33 @@
 """Recommenders, word vectors, graph embeddings and logistic regression, on one machine or many."""
 
-from ._core import Error
-from ._core import version as __version__
-from ._graph import KnowledgeGraph
-from ._logistic import LogisticRegression
-from ._recommender import Recommender
-from ._runs import Run, load, runs
-from ._words import Word2Vec
+import importlib
+
+# The names are imported when they are first used, so that the command `hemiola`, which is a part of
+# this package, starts without loading NumPy. Type checkers follow the imports below.
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from ._core import Error
+    from ._core import version as __version__
+    from ._graph import KnowledgeGraph
+    from ._logistic import LogisticRegression
+    from ._recommender import Recommender
+    from ._runs import Run, load, runs
+    from ._words import Word2Vec
 
 __all__ = ["Error", "KnowledgeGraph", "LogisticRegression", "Recommender", "Run", "Word2Vec",
            "__version__", "load", "runs"]
+
+_MODULES = {"Error": "_core", "KnowledgeGraph": "_graph", "LogisticRegression": "_logistic",
+            "Recommender": "_recommender", "Run": "_runs", "Word2Vec": "_words",
+            "__version__": "_core", "load": "_runs", "runs": "_runs"}
+
+
+def __getattr__(name):
+    if name not in _MODULES:
+        raise AttributeError(f"module 'hemiola' has no attribute {name!r}")
+    module = importlib.import_module(f".{_MODULES[name]}", __name__)
+    return getattr(module, "version" if name == "__version__" else name)
+
+
+def __dir__():
+    return [*globals(), *__all__]

@@ -1,15 +1,22 @@
-"""The command `hemiola`: the program itself, but for `--on ray`."""
+"""The command `hemiola`: the program itself, to which Python adds Parquet files and `--on ray`.
+
+Most commands need neither, so modules are imported only by the commands that use them.
+"""
 
 import os
-import signal
-import subprocess
 import sys
 
-from ._core import Error
-from ._program import PROGRAM, environment, needed, tied
+PROGRAM = os.path.join(os.path.dirname(__file__), "bin", "hemiola")
+COMMANDS_THAT_READ_DATA = ("train", "tune", "sim", "calibrate", "join", "predict")
 
 
 def on_ray(words):
+    import signal
+    import subprocess
+
+    from ._core import Error
+    from ._optional import needed
+    from ._program import environment, tied
     ray = needed("ray", "--on ray")
     from ._ray import Broker
     try:
@@ -28,13 +35,17 @@ def on_ray(words):
 def main():
     words = [part for word in sys.argv[1:]
              for part in (["--on", "ray"] if word == "--on=ray" else [word])]
-    for at in range(len(words)):
-        if words[at:at + 2] == ["--on", "ray"]:
-            try:
+    may_name_parquet = any(".parquet" in word or ".pq" in word for word in words)
+    try:
+        if may_name_parquet and words[0] in COMMANDS_THAT_READ_DATA:
+            from ._parquet import with_csv_copies
+            words = with_csv_copies(words)
+        for at in range(len(words)):
+            if words[at:at + 2] == ["--on", "ray"]:
                 return on_ray(words[:at] + words[at + 2:])
-            except (Error, ImportError) as error:
-                return f"hemiola: {error}"
-    return os.execv(PROGRAM, [PROGRAM, *sys.argv[1:]])
+    except (ValueError, ImportError, OSError) as error:  # hemiola.Error is a ValueError
+        return f"hemiola: {error}"
+    return os.execv(PROGRAM, [PROGRAM, *words])
 
 
 if __name__ == "__main__":

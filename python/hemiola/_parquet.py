@@ -1,0 +1,78 @@
+"""Lets the command `hemiola` read Parquet, which the program itself cannot.
+
+Each Parquet file on the command line is converted to CSV with pyarrow, and the program gets that
+file instead. The copy is kept, because a run's job file, `--resume` and a knowledge graph refer to
+their data later. It is written again when the Parquet file has changed.
+"""
+
+import hashlib
+import os
+import tempfile
+from pathlib import Path
+
+from ._core import Error
+from ._optional import needed
+
+COPIES = Path("runs/.packed/parquet")  # beside the program's own cached copies of data
+FILE_SETTINGS = ("data.train", "data.valid", "data.test", "--input")
+OUTPUT_OPTIONS = ("--out", "--resume", "--calibration")
+
+
+def is_parquet(path):
+    return path.rstrip("/").endswith((".parquet", ".pq"))
+
+
+def with_csv_copies(words):
+    """The same command line, in which each Parquet file is replaced by its copy."""
+    converted = []
+    for before, word in zip(["", *words], words):
+        key, equals, value = word.partition("=")
+        if equals and key in FILE_SETTINGS:
+            word = f"{key}={copies_of(value)}"
+        elif before not in OUTPUT_OPTIONS and (not equals or os.path.exists(word)):
+            word = copies_of(word)
+        converted.append(word)
+    return converted
+
+
+def copies_of(paths):
+    """`paths` is one path, or several that are separated by commas."""
+    listed = [paths] if os.path.exists(paths) else paths.split(",")
+    return ",".join(csv_copy(Path(path)) if is_parquet(path) else path for path in listed)
+
+
+def csv_copy(source):
+    """Returns the path of the copy, which has the same stem, so that the job has the same name."""
+    if not source.exists():
+        raise Error(f"there is no file {source}")
+    folder = COPIES / hashlib.sha256(os.fsencode(source.resolve())).hexdigest()[:16]
+    copy, stamp_file = folder / f"{source.stem}.csv", folder / "stamp"
+    stamp = repr([(file.name, file.stat().st_size, file.stat().st_mtime_ns)
+                  for file in sorted([source, *source.rglob("*")])])
+    if not (copy.exists() and stamp_file.exists() and stamp_file.read_text() == stamp):
+        folder.mkdir(parents=True, exist_ok=True)
+        with tempfile.TemporaryDirectory(dir=folder) as drafts:
+            write_csv(source, Path(drafts, "data"))
+            Path(drafts, "stamp").write_text(stamp)
+            Path(drafts, "data").replace(copy)
+            Path(drafts, "stamp").replace(stamp_file)
+    return str(copy)
+
+
+def read_batches(source):
+    """A reader of a Parquet file or folder, without the columns in which pandas keeps its index."""
+    files = needed("pyarrow.dataset", "reading Parquet").dataset(source)
+    own = [name for name in files.schema.names if not name.startswith("__index_level_")]
+    return files.scanner(columns=own).to_reader()
+
+
+def write_csv(source, path):
+    arrow, csv = needed("pyarrow", "reading Parquet"), needed("pyarrow.csv", "reading Parquet")
+    try:
+        batches = read_batches(source)
+        with csv.CSVWriter(str(path), batches.schema) as writer:
+            for batch in batches:
+                writer.write(batch)
+    except arrow.ArrowException as error:
+        raise Error(f"{source} cannot be read as a Parquet table of text, numbers and dates: "
+                    f"{error}") from None

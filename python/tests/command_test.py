@@ -1,0 +1,59 @@
+"""What the package's command `hemiola` adds to the program."""
+
+import subprocess
+import sys
+from pathlib import Path
+
+import hemiola as hm
+import pandas as pd
+import pytest
+from conftest import COMMAND, command, ratings
+
+RATINGS = ratings(5000).replace({"u1": 'Ann "the first", of Bath'})
+
+
+def test_a_parquet_file_is_learnt_and_scored_as_the_same_table_in_csv():
+    table = RATINGS.astype({"who": "category"}).sample(frac=1, random_state=1)  # with an index
+    table.to_parquet("a.parquet")
+    table.to_csv("b.csv", index=False)
+    command("train", "a.parquet", "data.test=a.parquet", "train.epochs=2", "--workers=1")
+    command("train", "b.csv", "data.test=b.csv", "train.epochs=2", "--workers=1")
+    (names, values), (csv_names, csv_values) = hm.load("a").vectors(), hm.load("b").vectors()
+    assert names == csv_names and (values == csv_values).all()
+    assert command("predict", "a", "--input", "a.parquet") == command("predict", "b", "--input",
+                                                                      "b.csv")
+    assert len(hm.runs()) == 2 and "parquet" not in command("runs")
+
+
+def test_a_parquet_file_that_has_changed_is_read_again():
+    for table in RATINGS[:100], RATINGS:
+        table.to_parquet("a.parquet")
+        command("train", "a.parquet", "train.epochs=1")
+        assert set(hm.load("a").model.users_) == set(table.who)
+
+
+@pytest.mark.parametrize("name, said", [("none.parquet", "there is no file none.parquet"),
+                                        ("text.parquet", "text.parquet cannot be read"),
+                                        ("lists.parquet", "lists.parquet cannot be read")])
+def test_a_parquet_file_that_cannot_be_read_gets_a_sentence(name, said):
+    Path("text.parquet").write_text("user,item\n")
+    pd.DataFrame({"user": [1], "items": [[1, 2]]}).to_parquet("lists.parquet")
+    done = subprocess.run([*COMMAND, "train", name], capture_output=True, text=True, check=False)
+    assert done.returncode == 1 and done.stderr.startswith(f"hemiola: {said}")
+
+
+def test_without_pyarrow_it_says_what_to_install():
+    RATINGS.to_parquet("a.parquet")
+    script = ("import sys; sys.modules['pyarrow'] = None; from hemiola.__main__ import main;"
+              "sys.exit(main())")
+    done = subprocess.run([sys.executable, "-c", script, "train", "a.parquet"],
+                          capture_output=True, text=True, check=False)
+    assert done.returncode == 1
+    assert done.stderr == "hemiola: reading Parquet needs pyarrow: pip install pyarrow\n"
+
+
+def test_the_command_starts_without_importing_the_estimators():
+    done = subprocess.run([sys.executable, "-X", "importtime", "-m", "hemiola", "--version"],
+                          capture_output=True, text=True, check=True)
+    assert done.stdout.split() == ["hemiola", hm.__version__]
+    assert "numpy" not in done.stderr and "hemiola._" not in done.stderr
