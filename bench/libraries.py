@@ -87,7 +87,7 @@ def frame_memory():
         names = tasks.pd.array([f"{column}-{n}" for n in range(frame[column].max() + 1)], "str")
         frame[column] = names.take(frame[column].to_numpy())
     size = frame.memory_usage(deep=True).sum() / 1e6
-    model = tasks.hm.Recommender(epochs=1, settings={"data.hold_out": 0.1})
+    model = tasks.hm.Recommender(epochs=1, refit=False, settings={"data.hold_out": 0.1})
     _, seconds, more = trial(lambda: model.fit(frame), lambda _: 0)
     print(f"\nframe: {size:.0f} MB; fit takes {more:.0f} MB more, and {seconds:.1f} s")
     print(f"RESULT frame_memory {1 + more / size:.2f} x <=2")

@@ -1,6 +1,7 @@
 // Python's values as lines that the program reads, or as data in memory. Numbers and plain words
 // are written here, for speed; python/hemiola/_ids.py spells all other ids.
 #include <nanobind/ndarray.h>
+#include <nanobind/stl/unique_ptr.h>
 
 #include <algorithm>
 #include <charconv>
@@ -148,6 +149,16 @@ void borrow_examples(MemoryData& data, const nb::dict& arrays) {
   find("wide_index", to.wide_index);
 }
 
+// Training consumes its data, so a second training needs a copy. Borrowed examples stay borrowed.
+std::unique_ptr<MemoryData> copy_of(const MemoryData& data) {
+  auto copy = std::make_unique<MemoryData>();
+  copy->users.append(data.users), copy->items.append(data.items);
+  copy->ratings.train.value.append(data.ratings.train.value);
+  copy->text = data.text;
+  copy->examples = data.examples;
+  return copy;
+}
+
 nb::bytes sentence(const nb::list& words, const nb::callable& spell) {
   std::string text;
   for (const nb::handle word : words) add_id(text, word, spell), text += ' ';
@@ -161,6 +172,7 @@ void bind_lines(nb::module_& m) {
   m.def("records", records).def("sentence", sentence).def("scores_of_pairs", scores_of_pairs);
   nb::class_<MemoryData>(m, "Memory")
       .def(nb::init<>())
+      .def("copy", copy_of, nb::keep_alive<0, 1>())
       .def("add_events", add_events)
       .def("add_sentence",
            [](MemoryData& data, const nb::bytes& line) {

@@ -6,6 +6,7 @@
 
 #include "hemiola/data/look.h"
 #include "hemiola/data/triples.h"
+#include "hemiola/job/file_job.h"
 #include "hemiola/models/answers.h"
 #include "hemiola/models/exported.h"
 #include "hemiola/models/ranking/fold_in.h"
@@ -63,9 +64,13 @@ nb::list answer(Answerer& asked, const std::vector<nb::bytes>& names, uint32_t t
   return pairs_of(asked.answer(texts_of(names), top));
 }
 
-nb::list recommend(Answerer& asked, const std::vector<nb::bytes>& users, uint32_t top) {
+nb::list recommend(Answerer& asked, const std::vector<nb::bytes>& users, uint32_t top,
+                   const std::optional<std::vector<nb::bytes>>& candidates,
+                   const std::vector<nb::bytes>& excluded) {
+  ItemFilter filter{.excluded = texts_of(excluded)};
+  if (candidates) filter.candidates = texts_of(*candidates);
   nb::list all;
-  for (const auto& best : dynamic_cast<UserItems&>(asked).recommend(texts_of(users), top))
+  for (const auto& best : dynamic_cast<UserItems&>(asked).recommend(texts_of(users), top, filter))
     all.append(pairs_of(best));
   return all;
 }
@@ -92,6 +97,16 @@ auto places_by_name(const std::vector<std::string>& names, bool triples) {
   return places;
 }
 
+// What `hemiola train` takes data for: "ratings", "clicks" or neither, and the name of a column of
+// numbers that it does not accept as ratings.
+nb::tuple events_in(const FileLook& look) {
+  using Holds = FileLook::Holds;
+  const char* kind = look.holds == Holds::ratings  ? "ratings"
+                     : look.holds == Holds::clicks ? "clicks"
+                                                   : "";
+  return nb::make_tuple(kind, python_text(look.no_ratings.empty() ? "" : look.columns.called(2)));
+}
+
 void fold_file_in(const ModelReader& model, const std::string& path, const std::string& folder,
                   const std::map<std::string, std::string>& columns) {
   RatingsOptions options{.clicks = true, .to_score = true};
@@ -104,7 +119,9 @@ void fold_file_in(const ModelReader& model, const std::string& path, const std::
 void bind_models(nb::module_& m) {
   const nb::call_guard<nb::gil_scoped_release> unlocked;
   nb::class_<Matrix>(m, "_Matrix");
-  nb::class_<Answerer>(m, "Answerer").def("answer", answer).def("recommend", recommend);
+  nb::class_<Answerer>(m, "Answerer")
+      .def("answer", answer)
+      .def("recommend", recommend, nb::arg(), nb::arg(), nb::arg().none(), nb::arg());
   nb::class_<ModelReader>(m, "Model")
       .def(nb::init<std::string>())
       .def("folder", &ModelReader::folder)
@@ -117,6 +134,10 @@ void bind_models(nb::module_& m) {
            nb::arg("known_facts") = std::vector<std::string>(), unlocked)
       .def("fold_in", fold_file_in, unlocked);
   m.def("places_by_name", places_by_name).def("names_no_ratings", names_no_ratings);
+  m.def("events_in_file", [](const std::string& path) {
+    return events_in(is_job_file(path) ? FileLook() : look_at(path));
+  });
+  m.def("events_in_text", [](const std::string& text) { return events_in(look_at_text(text)); });
   m.def("runs_in", runs_in);
   m.def("run_meant", [](const std::string& said) { return run_meant(said, has_trained_model); });
 }

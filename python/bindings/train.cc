@@ -6,6 +6,7 @@
 
 #include "hemiola/core/text/failure_text.h"
 #include "hemiola/data/memory_data.h"
+#include "hemiola/job/catalogue.h"
 #include "hemiola/job/job_text.h"
 #include "hemiola/train/run_choice.h"
 #include "hemiola/train/run_node.h"
@@ -47,7 +48,7 @@ struct Training {
   Heard output, log;
 
   int run(MemoryData& data, const std::vector<std::string>& settings, const std::string& out,
-          bool shows) {
+          bool shows, const std::string& start) {
     Progress progress({.out = output.file, .quiet = !shows, .terminal = shows, .log = log.file});
     JobOver over{false};
     try {
@@ -56,7 +57,8 @@ struct Training {
       Job job = make_job(text);
       job.data.memory = {&data, [](MemoryData*) {}};
       Flags flags{.out = out};
-      const RunFolder folder = begin_run(job, std::nullopt, flags, progress);
+      const auto resume = start.empty() ? std::nullopt : std::optional(start);
+      const RunFolder folder = begin_run(job, resume, flags, progress);
       over = run_node(job, flags, {}, progress, &requests);
     } catch (const std::exception& error) {
       over.reason = exception_text(error);
@@ -68,9 +70,18 @@ struct Training {
   }
 };
 
+// Whether a setting only says how to learn, and names no file, folder, address or process.
+bool is_learning_setting(const std::string& key) {
+  const KnownSetting* known = find_known(key);
+  if (!known || known->setting.names() != Setting::Path::none) return false;
+  return key.starts_with("model.") || key.starts_with("train.") || key == "job.seed" ||
+         key == "data.hold_out" || key == "data.min_count" || key == "data.words";
+}
+
 }  // namespace
 
 void bind_train(nb::module_& m) {
+  m.def("is_learning_setting", is_learning_setting);
   nb::class_<Training>(m, "Training")
       .def(nb::init<>())
       .def("run", &Training::run, nb::call_guard<nb::gil_scoped_release>())

@@ -8,6 +8,7 @@ import locale
 import os
 import re
 import shutil
+import sys
 import tempfile
 import warnings
 from multiprocessing import parent_process
@@ -18,8 +19,10 @@ from typing import Any, ClassVar, Self
 import numpy as np
 
 from . import _program, _runs
-from ._core import Error
+from ._core import Error, Memory
 from ._ids import Ids, is_number
+from ._saved import (json_object, learning_parameters, model_files, open_inside, plain_name,
+                     read_inside)
 from ._tables import is_text_file, write_table
 from ._temp import own_folder, scratch
 
@@ -29,7 +32,15 @@ KEPT = (ABOUT, FACTS, "summary.json", "metrics.jsonl")  # beside the model
 
 
 class NotFitted(Error, AttributeError):
-    pass
+    def __reduce__(self):
+        return not_fitted, self.args
+
+
+def not_fitted(message):
+    """In a program that uses scikit-learn, the error is its NotFittedError too."""
+    theirs = sys.modules.get("sklearn.exceptions")
+    cls = type("NotFitted", (NotFitted, theirs.NotFittedError), {}) if theirs else NotFitted
+    return cls(message)
 
 
 def own_run():
@@ -40,12 +51,29 @@ def own_run():
     return run
 
 
+def files_of(run, model=True):
+    """By name in a saved estimator, the name in the run's folder. No other file is ever copied."""
+    files = {name: name for name in KEPT if os.path.lexists(run.path / name)}
+    return files | {f"model/{Path(name).name}": name for name in model_files(run.path) if model}
+
+
 def copy_run(run, to, model=True):
-    if model:
-        shutil.copytree(run._reader.folder(), to / "model")
-    for name in KEPT:
-        if (run.path / name).exists():
-            shutil.copyfile(run.path / name, to / name)
+    (to / "model").mkdir(parents=True)
+    for copy, name in files_of(run, model).items():
+        try:
+            source = open_inside(run.path, name)
+        except FileNotFoundError:
+            raise Error(f"{run.path / name} is missing; if another machine wrote it, copy it "
+                        "here") from None
+        with source, open(to / copy, "wb") as target:
+            shutil.copyfileobj(source, target)
+
+
+def has_held_out(run):
+    """Whether the run has kept a part of its training data to evaluate on."""
+    settings = run.settings
+    has_own_test = settings.get("data.test") or settings.get("data.fold_column", "0") != "0"
+    return float(settings.get("data.hold_out", 0)) > 0 and not has_own_test
 
 
 def how_many(n):
@@ -60,13 +88,19 @@ def is_many(ids):
 
 @dataclasses.dataclass(kw_only=True, eq=False, repr=False)
 class Estimator:
-    """None leaves a value to the program. `settings` takes all that `hemiola options` lists."""
+    """None leaves a value to the program. `settings` takes all that `hemiola options` lists.
+
+    With `refit`, a fit that has held a part of the data out ends by training on all of them. With
+    `warm_start`, a fit starts from what the estimator has already learnt.
+    """
 
     epochs: int | None = None
     learning_rate: float | None = None
     nodes: int = 1
     workers: int | None = None
     random_state: int | None = None
+    refit: bool = True
+    warm_start: bool = False
     verbose: bool | None = None
     settings: dict[str, Any] | None = None
 
@@ -99,9 +133,12 @@ class Estimator:
 
     @property
     def run_(self) -> _runs.Run:
-        """The run that has trained it: history, plot(), to_parquet()."""
+        """The run that has trained it: history, plot(), to_parquet().
+
+        After a refit, its history and result are still those measured on the held-out data.
+        """
         if not self.__sklearn_is_fitted__():
-            raise NotFitted(f"this {type(self).__name__} has learnt nothing yet; call fit() first")
+            raise not_fitted(f"this {type(self).__name__} has learnt nothing yet; call fit() first")
         return self._run
 
     def _needs_file(self):
@@ -113,33 +150,89 @@ class Estimator:
     def _train(self, source, usual, about, run=None):
         """`usual`: settings unless the user names others. `about`: what only Python must know."""
         run = run or own_run()
+        start = self.run_._reader.folder() if self._starts_warm() else ""
+        settings = self._settings(usual)
+        may_refit = self.refit and settings.get("data.hold_out") != 0
+        spare = source.copy() if may_refit and isinstance(source, Memory) else source
+        early = self._run_program(source, settings, run, start)
+        if may_refit and not early and has_held_out(_runs.Run(run.path)):
+            early = self._refit(spare, settings, run, start)
+        shutil.rmtree(run.path / "checkpoints", ignore_errors=True)
+        (run.path / ABOUT).write_text(self._about_text(about))
+        self._take(run)
+        if early:
+            warnings.warn("interrupted: the model has what was learnt until now", stacklevel=3)
+        return self
+
+    def _starts_warm(self):
+        return self.warm_start and self.__sklearn_is_fitted__()
+
+    def _settings(self, usual):
+        """All settings of a fit: the user's, and the `usual` ones where the user has named none."""
         given = {key: getattr(self, name) for name, key in self._KEYS.items()}
         if isinstance(self.random_state, np.random.RandomState):
             given["job.seed"] = self.random_state.randint(2**31)
         given = {k: v for k, v in (given | (self.settings or {})).items() if v is not None}
         usual = usual | {"job.name": type(self).__name__}
+        if self._starts_warm():
+            earlier = self.run_.settings
+            usual |= {key: earlier[key] for key in ("model.dim", "model.factors") if key in earlier}
+            # The model may have learnt the rows that would be held out, so they cannot tell when
+            # to stop.
+            usual.setdefault("train.epochs", self.run_.result.get("epoch", 0))
+        is_seeded = "job.seed" in given
+        needs_one_worker = is_seeded and not self._repeats_with_threads(usual | given)
         if self.nodes == 1:
             usual["checkpoint.every"] = "none"
-            usual.setdefault("cluster.workers", min(len(os.sched_getaffinity(0)), 8))
+            cores = min(len(os.sched_getaffinity(0)), 8)
+            usual.setdefault("cluster.workers", 1 if needs_one_worker else cores)
         named = usual | given
         if named.get("train.epochs") and not named.keys() & {"data.hold_out", "data.test"}:
             usual |= {"data.hold_out": 0, "train.evaluate_every": 0}
-        words = [f"{key}={str(value).lower() if isinstance(value, bool) else value}"
-                 for key, value in (usual | given).items()]
+        has_race = self.nodes != 1 or (needs_one_worker and named["cluster.workers"] != 1)
+        if is_seeded and has_race and not named.get("sync.strict"):
+            warnings.warn("random_state does not reproduce this fit, because the result depends on "
+                          "the timing of its workers; leave `workers` and `nodes` out to repeat it "
+                          "exactly", stacklevel=4)
+        return usual | given
+
+    def _repeats_with_threads(self, settings):
+        """Whether any number of threads learns exactly the same model."""
+        return False
+
+    def _run_program(self, source, settings, run, start):
+        """Returns whether the training was interrupted."""
         try:
-            early = _program.train(source, words, run, self.nodes, self.verbose)
+            return _program.train(source, settings, run, self.nodes, self.verbose, start)
         except Error as error:
             raise Error(self._in_own_words(str(error))) from None
-        shutil.rmtree(run.path / "checkpoints", ignore_errors=True)
+
+    def _refit(self, source, settings, run, start):
+        """Replaces the run's model by one trained on all data for the best number of epochs.
+
+        Returns whether it was interrupted. The run then keeps its model, which is the better one.
+        """
+        settings = settings | {"train.epochs": run.result["epoch"], "data.hold_out": 0,
+                               "train.evaluate_every": 0}
+        settings.pop("train.evaluate_on", None)
+        whole = own_run()
+        try:
+            if self._run_program(source, settings, whole, start):
+                return True
+        except KeyboardInterrupt:
+            return True
+        shutil.rmtree(run.path / "model")
+        (whole.path / "model").rename(run.path / "model")
+        return False
+
+    def _about_text(self, about):
+        """The text of estimator.json. Of the parameters it has only those that load() accepts."""
         params = {name: list(value.items()) if isinstance(value, dict) else value  # any keys
                   for name, value in self.get_params().items()}
-        (run.path / ABOUT).write_text(json.dumps(
+        about = json.loads(json.dumps(
             about | {"params": params},
             default=lambda value: value.item() if isinstance(value, np.generic) else str(value)))
-        self._take(run)
-        if early:
-            warnings.warn("interrupted: the model has what was learnt until now", stacklevel=3)
-        return self
+        return json.dumps(about | {"params": learning_parameters(type(self), about["params"])[0]})
 
     def _in_own_words(self, said):
         """The program knows a parameter by its setting."""
@@ -157,7 +250,7 @@ class Estimator:
 
     @functools.cached_property
     def _about(self):
-        return json.loads(self.run_._text(ABOUT) or "{}")
+        return json_object(self.run_._text(ABOUT) or "{}", ABOUT)
 
     @functools.cached_property
     def _names(self):
@@ -235,7 +328,11 @@ class Estimator:
 
     @classmethod
     def load(cls, path: str | os.PathLike) -> Self:
-        """Opens what save() or `hemiola train` has written."""
+        """Opens what save() or `hemiola train` has written.
+
+        The folder is treated as data. It sets the parameters that say how to learn, but never
+        `nodes`, `workers`, or a setting that names a file, a machine or a command.
+        """
         path = os.path.expanduser(path)
         if Path(path).name == "model" and Path(path).with_name(ABOUT).exists():
             path = Path(path).parent
@@ -244,24 +341,34 @@ class Estimator:
             raise Error(f"{path} holds a model of kind {kind}, which is no {cls.__name__}; "
                         "hemiola.load() opens any run")
         copy_run(saved, run.path)
-        self._take(run)
-        return self.set_params(**{name: dict(value) if isinstance(value, list) else value
-                                  for name, value in self._about.get("params", {}).items()})
+        about = json_object(run._text(ABOUT) or "{}", saved.path / ABOUT)
+        try:
+            params, ignored = learning_parameters(cls, about.get("params", {}))
+            self.set_params(**{name: dict(value) if isinstance(value, list) else value
+                               for name, value in params.items()})
+            (run.path / ABOUT).write_text(self._about_text(about))
+            self._take(run)
+        except (AttributeError, LookupError, TypeError) as error:
+            raise Error(f"{saved.path / ABOUT} is damaged: {error}") from None
+        if ignored:
+            warnings.warn(f"{saved.path / ABOUT} has entries that are ignored, because they are no "
+                          f"valid learning parameters: {ignored}", stacklevel=2)
+        return self
 
     def __getstate__(self):
         if not self.__sklearn_is_fitted__():
             return self.get_params(), {}
-        folder = self.run_.path
-        files = [*folder.glob("model/*"), *(folder / name for name in KEPT)]
-        return self.get_params(), {str(file.relative_to(folder)): file.read_bytes()
-                                   for file in files if file.is_file()}
+        return self.get_params(), {copy: read_inside(self.run_.path, name)
+                                   for copy, name in files_of(self.run_).items()}
 
     def __setstate__(self, state):
         params, files = state
-        vars(self).update(params)
+        self.set_params(**params)
         if files:
             run = own_run()
             (run.path / "model").mkdir()
             for name, content in files.items():
+                if name not in KEPT:
+                    name = "model/" + plain_name(name.removeprefix("model/"))
                 (run.path / name).write_bytes(content)
             self._take(run)

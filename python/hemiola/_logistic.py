@@ -16,12 +16,17 @@ from ._temp import scratch
 VALUES = 1 << 16  # that are converted at once
 
 
+class NotNumbers(Error, TypeError):
+    pass
+
+
 def names_of(X):
     names = list(getattr(X, "column_names", getattr(X, "columns", [])))
     return names if all(isinstance(name, str) for name in names) else []
 
 
 def as_matrix(X):
+    """The errors have the phrases that scikit-learn's checks of an estimator look for."""
     if hasattr(X, "tocsr"):
         X = X.tocsr()
         if X.nnz and X.indices[:X.nnz].view(f"u{X.indices.itemsize}").max() >= X.shape[-1]:
@@ -37,12 +42,18 @@ def as_matrix(X):
             X = np.asarray(X)
             values = X = X if X.dtype.kind in "biufc" else X.astype(float)
         except (TypeError, ValueError) as error:
-            raise Error(f"X must hold numbers only, so encode its words first: {error}") from None
-    if X.ndim != 2 or 0 in X.shape:
-        raise Error(f"X has the shape {X.shape}, but needs a row for each example and a column for "
-                    "each feature")
-    if values.dtype.kind == "c" or not np.isfinite(values.sum(dtype=float)):
-        raise Error("X holds NaN, infinite or complex numbers; replace them first")
+            raise NotNumbers("X must hold numbers only, so encode its words first: "
+                             f"{error}") from None
+    if X.ndim != 2:
+        raise Error(f"X has the shape {X.shape}. Reshape your data to a row for each example and a "
+                    "column for each feature")
+    if 0 in X.shape:
+        raise Error(f"X has 0 {'feature' if X.shape[0] else 'example'}(s) (shape={X.shape}) while "
+                    "a minimum of 1 is required.")
+    if values.dtype.kind == "c":
+        raise Error("Complex data not supported; give X a column for each of the two parts")
+    if not np.isfinite(values.sum(dtype=float)):
+        raise Error("X holds NaN or infinite numbers; replace them first")
     return X
 
 
@@ -121,9 +132,14 @@ class LogisticRegression(Estimator):
             if y is not None or sample_weight is not None or self.class_weight:
                 raise Error("a file has its own labels and takes no weights; read it into X and y")
             return self._train(X, usual, {})
+        if y is None:
+            raise Error("y should be a 1d array with the class of each row of X, but is missing")
         names, X = names_of(X), as_matrix(X)
         rows, features = X.shape
         classes, labels = classes_in(by_example(y, "y", rows))
+        if self._starts_warm() and (features != self.n_features_in_
+                                    or not np.array_equal(classes, self.classes_)):
+            raise Error("warm_start needs the features and the classes of the earlier fit")
         arrays = arrays_of(X) | {"label": labels.astype(np.float32)}
         if sample_weight is not None or self.class_weight:
             arrays["weight"] = self._weights(classes, labels, sample_weight).astype(np.float32)

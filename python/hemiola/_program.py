@@ -1,7 +1,6 @@
 """Trains: on data in memory in this process, on files by `hemiola train`."""
 
 import contextlib
-import importlib
 import os
 import re
 import shutil
@@ -20,14 +19,6 @@ from ._temp import scratch
 
 PROGRAM = str(Path(_core.__file__).parent / "bin" / "hemiola")
 EARLY = 130  # its exit status if it was asked to end, and has done so in order
-
-
-def needed(module, what):
-    try:
-        return importlib.import_module(module)
-    except ModuleNotFoundError:
-        package = module.partition(".")[0]
-        raise ImportError(f"{what} needs {package}: pip install {package}") from None
 
 
 def environment():
@@ -85,13 +76,13 @@ def follow(wait, end):
     return True
 
 
-def in_thread(memory, words, run, bar):
+def in_thread(memory, words, run, bar, start):
     """Returns the exit status, the warnings and errors, and whether Ctrl-C was heard."""
     training, over, status = _core.Training(), threading.Event(), []
 
     def work():  # it keeps the data and the run's folder, also if nobody waits for it
         try:
-            status.append(training.run(memory, words, str(run.path), bar.shows))
+            status.append(training.run(memory, words, str(run.path), bar.shows, start))
         finally:
             over.set()
 
@@ -107,7 +98,7 @@ def in_thread(memory, words, run, bar):
     return status[0] if status else 1, training.log(), interrupted
 
 
-def in_program(path, words, run, bar, nodes):
+def in_program(path, words, run, bar, start, nodes):
     """Returns what in_thread() does."""
     def wait():
         with contextlib.suppress(OSError):  # how a terminal says that it was closed
@@ -116,8 +107,11 @@ def in_program(path, words, run, bar, nodes):
         process.wait()
     with contextlib.ExitStack() as stack:
         packed = stack.enter_context(scratch("packed"))
-        command = [PROGRAM, "train", os.path.expanduser(path), f"data.packed={packed}", *words,
+        path = os.path.expanduser(path)
+        path = f"./{path}" if path.startswith("-") else path  # it must not pass for an option
+        command = [PROGRAM, "train", path, f"data.packed={packed}", *words,
                    "--out", str(run.path), *([] if bar.shows else ["--quiet"])]
+        command += [f"--resume={start}"] if start else []
         if nodes > 1 and "ray" in sys.modules and sys.modules["ray"].is_initialized():
             from ._ray import Broker
             command += stack.enter_context(Broker()).words
@@ -134,14 +128,22 @@ def in_program(path, words, run, bar, nodes):
         return process.returncode, errors.read(), interrupted
 
 
-def train(source, words, run, nodes, verbose):
-    """Trains into the run's folder. Returns whether it has ended early."""
+def train(source, settings, run, nodes, verbose, start=""):
+    """Trains into the run's folder. Returns whether it has ended early.
+
+    `start` is the folder of a model whose values it starts from.
+    """
+    for key in settings:
+        if not re.fullmatch(r"\w[\w.]*", str(key)):  # it must not pass for an option
+            raise Error(f"{key!r} is no name of a setting; `hemiola options` lists them")
+    words = [f"{key}={str(value).lower() if isinstance(value, bool) else value}"
+             for key, value in settings.items()]
     bar = Bar(verbose)
     try:
         if isinstance(source, _core.Memory):
-            status, said, interrupted = in_thread(source, words, run, bar)
+            status, said, interrupted = in_thread(source, words, run, bar, start)
         else:
-            status, said, interrupted = in_program(source, words, run, bar, nodes)
+            status, said, interrupted = in_program(source, words, run, bar, start, nodes)
     finally:
         bar.show("\n")
     said = re.sub(r"(?m)^hemiola: ", "", re.sub(r"\x1b\[[\d;]*[mK]", "", said)).strip()
@@ -154,5 +156,5 @@ def train(source, words, run, nodes, verbose):
     if not has_model or (status not in (0, EARLY) and not interrupted):
         raise Error(said or "training has left no model")
     if said and not interrupted:
-        warnings.warn(said, stacklevel=4)
+        warnings.warn(said, stacklevel=5)
     return status != 0

@@ -1,6 +1,5 @@
 """Brings data to Ray's actors, and what they write into the run's folder. They share no disk."""
 
-import json
 import os
 import shutil
 import tempfile
@@ -10,7 +9,9 @@ from pathlib import Path
 import ray
 from ray.exceptions import RayActorError
 
+from ._core import Error
 from ._ray_node import PIECE, pieces_of, stamp
+from ._saved import files_in, model_files
 
 
 def send(actor, path, name):
@@ -22,22 +23,11 @@ def send(actor, path, name):
 
 def send_inputs(actor, order):
     """Returns the settings that name the files there."""
-    for path in Path(order.resume).glob("*") if order.resume and not order.later else []:
-        send(actor, path, f"resume/{path.name}")
+    for name in model_files(order.resume) if order.resume and not order.later else []:
+        send(actor, Path(order.resume, name), f"resume/{name}")
     return {key: ",".join(send(actor, path, f"{key}/{n}/{Path(path).name}")
                           for n, path in enumerate(paths))
             for key, paths in order.files().items()}
-
-
-def files_in(manifest):
-    """By name."""
-    files = {}
-
-    def note(entry):
-        if "crc32" in entry and entry.get("file"):
-            files[entry["file"]] = entry
-    json.loads(manifest, object_hook=note)
-    return files
 
 
 def answers(calls):
@@ -56,6 +46,9 @@ class Collector:
         self.out, self.keep = Path(order.out), int(order.setting("checkpoint.keep"))
         self.patterns = ["metrics.jsonl", "model/manifest.json", "summary.json"]
         if not order.setting("checkpoint.dir"):
+            if (self.out / "checkpoints").is_symlink():
+                raise Error(f"{self.out}/checkpoints is a symbolic link; if the checkpoints are "
+                            "meant to be elsewhere, name that folder with checkpoint.dir")
             self.patterns.insert(1, "checkpoints/*/manifest.json")
         self.lock = threading.Lock()
         self.known = {}  # by actor: the stamps of what was fetched

@@ -3,25 +3,82 @@
 import array
 import contextlib
 import dataclasses
+import os
 import threading
-from collections.abc import Sequence
+import warnings
+from collections.abc import Mapping, Sequence
 from functools import cached_property
 from typing import Any, Self
 
 import numpy as np
 
-from ._core import Error, Memory, scores_of_pairs
+from ._core import Error, Memory, events_in_file, events_in_text, scores_of_pairs
 from ._estimator import Estimator, copy_run, how_many, is_many, own_run
 from ._ids import Ids
-from ._tables import as_list, chosen, is_text_file, write_table
+from ._tables import as_list, chosen, is_text_file, write_parts
 from ._temp import scratch
+
+
+class ThirdColumn:
+    """Judges whether the numbers beside a table's users and items are ratings.
+
+    It shows their name and first values to the code that judges a file for `hemiola train`.
+    """
+
+    SAMPLE_SIZE = 2000
+
+    def __init__(self):
+        self.sample, self.other_value = [], None
+
+    def watch(self, parts):
+        for part in parts:
+            yield part  # first, so that the reader refuses what is no number
+            values = np.asarray(part[2], float)
+            self.sample += values[:self.SAMPLE_SIZE - len(self.sample)].tolist()
+            if self.other_value is None and len(values) and (values != self.sample[0]).any():
+                self.other_value = float(values[values != self.sample[0]][0])
+
+    def holds_ratings(self, name):
+        values = list(self.sample)
+        if self.other_value is not None and len(set(values)) == 1:  # sorted by its ratings
+            values[0] = self.other_value
+        heading = "".join(c if c.isascii() and c.isalnum() else "_" for c in str(name))
+        heading = heading if isinstance(name, str) and name else "third"
+        lines = "".join(f"u\ti\t{value!r}\n" for value in values)
+        return events_in_text(f"user\titem\t{heading}\n{lines}")[0] != "clicks"
+
+
+def warn_of_ignored_column(name, stacklevel):
+    warnings.warn(f"the column {name!r} does not look like ratings, so the rows are learnt as "
+                  "clicks; name three columns by columns=[...] to learn it as ratings, two to "
+                  "leave it out, or give it as `weights`", stacklevel=stacklevel)
+
+
+def weighted_clicks(events, ids, columns, weights):
+    """Returns what chosen() does, with the weights as the third column."""
+    if not is_many(weights):
+        return chosen(events, ("user", "item"), ids, columns, extra=weights)
+    weights = np.asarray(weights)
+    names, parts = chosen(events, ("user", "item", "rating"), ids, columns)
+
+    def with_weights():
+        rows = 0
+        for part in parts:
+            rows += len(part[0])
+            if weights.ndim == 1 and rows <= len(weights):
+                yield [*part[:2], weights[rows - len(part[0]):rows].tolist()]
+        if weights.shape != (rows,):
+            raise Error(f"`weights` has the shape {weights.shape}, but needs a number for each of "
+                        f"the {rows} events")
+    return [*names[:2], "weight"], with_weights()
 
 
 @dataclasses.dataclass(kw_only=True, eq=False, repr=False)
 class Recommender(Estimator):
     """Learns from rows of user and item (clicks), or of user, item and rating.
 
-    Without `epochs` it holds a tenth of the rows out, and ends when it predicts them no better.
+    Without `epochs` it holds a tenth of the rows out to find the best number of epochs, and then
+    trains on all rows for that number.
     `loss` is for clicks: "squared", which is the default, or the ranking loss "bpr".
     """
 
@@ -34,26 +91,69 @@ class Recommender(Estimator):
     _KEYS = Estimator._KEYS | {"factors": "model.factors", "regularization": "model.l2",
                                "loss": "model.loss"}
 
-    def fit(self, events: Any, *, columns: Sequence[str | int] | None = None) -> Self:
-        """`events`: a table, a file, or a sparse matrix of users by items."""
+    def fit(self, events: Any, *, columns: Sequence[str | int] | None = None,
+            weights: Any = None) -> Self:
+        """`events`: a table, a file, or a sparse matrix of users by items.
+
+        `weights` makes the events clicks that count so many times. It is the name or number of a
+        column, or has a number for each row.
+        """
+        if weights is not None and columns is not None and len(columns) != 2:
+            raise Error("`weights` are for clicks, so `columns` must name only user and item")
         if is_text_file(events):
-            kind = "clicks" if columns and len(columns) == 2 else "ratings"
-            return self._train(events, {"data.kind": kind} | self._columns_of_file(columns),
+            return self._train(events, self._settings_for_file(events, columns, weights),
                                {"columns": columns})
-        ids = [Ids(), Ids()]
+        ids, third_column = [Ids(), Ids()], ThirdColumn()
+        if weights is None:
+            names, parts = chosen(events, self._ROLES, ids, columns)
+        else:
+            names, parts = weighted_clicks(events, ids, columns, weights)
+        is_guessed = len(names) == 3 and columns is None and weights is None
+        if is_guessed:
+            parts = third_column.watch(parts)
         with contextlib.ExitStack() as stack:
             if self._needs_file():
                 source = stack.enter_context(scratch("events.tsv"))
-                names = write_table(events, source, self._ROLES, ids, columns)
+                write_parts(names, parts, source, self._ROLES, ids)
             else:
-                source, (names, parts) = Memory(), chosen(events, self._ROLES, ids, columns)
+                source = Memory()
                 for part in parts:
                     source.add_events(part, [ids[0].spell, ids[1].spell, None])
+            if is_guessed and not third_column.holds_ratings(names[2]):
+                warn_of_ignored_column(names.pop(), stacklevel=3)
+            usual = {"data.kind": "ratings", "model.factors": 32}
+            if weights is not None:
+                names, usual["model.weighted"] = names[:2], True
             if self.loss and len(names) == 3:
                 raise Error("`loss` is for clicks; leave it out, or the column of ratings")
-            usual = {"data.kind": "ratings", "model.kind": "mf" if len(names) == 3 else "ranking",
-                     "model.factors": 32}
+            usual["model.kind"] = "mf" if len(names) == 3 else "ranking"
             return self._train(source, usual, {"ids": [vars(i) for i in ids], "columns": names})
+
+    def _settings_for_file(self, path, columns, weights):
+        """What the user has not said about the file is decided as `hemiola train` decides it."""
+        if is_many(weights):
+            raise Error("the weights of a file's clicks must be in one of its columns; name it")
+        named = self._columns_of_file(columns)
+        if weights is not None:
+            named["data.columns.rating"] = weights + 1 if isinstance(weights, int) else weights
+            return named | {"data.kind": "ratings", "model.kind": "ranking", "model.weighted": True}
+        if columns and len(columns) == 2:
+            return named | {"data.kind": "clicks", "model.kind": "ranking"}
+        if columns or any(key.startswith(("data.columns", "data.kind", "model.kind"))
+                          for key in self.settings or {}):
+            return named | {"data.kind": "ratings"}
+        kind, ignored = events_in_file(os.path.expanduser(path))
+        if ignored:
+            warn_of_ignored_column(ignored, stacklevel=4)
+        if kind:
+            return {"model.kind": "mf" if kind == "ratings" else "ranking"}
+        warnings.warn(f"{path} does not look like ratings or clicks, so its columns are taken as "
+                      "user, item and rating; name them by columns=[...]", stacklevel=3)
+        return {"data.kind": "ratings"}
+
+    def _repeats_with_threads(self, settings):
+        """Alternating least squares does, because no thread reads a row that another changes."""
+        return settings.get("model.kind") == "ranking" and settings.get("model.loss") != "bpr"
 
     def fold_in(self, events: Any) -> Self:
         """Learns new users and items from their events, and old users from all their clicks.
@@ -63,27 +163,47 @@ class Recommender(Estimator):
         with vars(self).setdefault("_folding", threading.Lock()):
             grown = own_run()
             copy_run(self.run_, grown.path, model=False)
-            (grown.path / "model").mkdir()
             with self._like_training(events, self._ids) as path:
                 self.run_._reader.fold_in(path, str(grown.path / "model"), self._called)
             self._take(grown)
         return self
 
-    def recommend(self, users: Any, n: int = 10) -> list:
-        """The best (item, score) that a user has not seen. For a list of users, a list of those."""
-        if not is_many(users):
-            return self.recommend([users], n)[0]
-        model, names = self._answerer("user"), [self._ids[0].spell(u) for u in as_list(users)]
-        # Ctrl-C and other threads get their turn between two parts.
-        return [self._items(best) for at in range(0, len(names), 96)
-                for best in model.recommend(names[at:at + 96], how_many(n))]
+    def recommend(self, users: Any, n: int = 10, *, candidates: Any = None,
+                  exclude: Any = None) -> list:
+        """The best (item, score) that a user has not seen. For a list of users, a list of those.
 
-    def similar_items(self, item: Any, n: int = 10) -> list[tuple[Any, float]]:
-        """The nearest (item, cosine)."""
-        return self._items(self._ask("near", [b"item " + self._ids[1].spell(item)], n))
+        An unknown user gets the popular items. Only `candidates` are recommended, and no item of
+        `exclude`. Each is a list of items for all users, or a dict with a list for some of them.
+        """
+        if not is_many(users):
+            return self.recommend([users], n, candidates=candidates, exclude=exclude)[0]
+        model, names = self._answerer("user"), [self._ids[0].spell(u) for u in as_list(users)]
+        allowed, excluded = self._item_lists(candidates), self._item_lists(exclude)
+        # Ctrl-C and other threads get their turn between two parts.
+        step = 1 if isinstance(candidates, Mapping) or isinstance(exclude, Mapping) else 96
+        return [self._items(best) for at in range(0, len(names), step)
+                for best in model.recommend(names[at:at + step], how_many(n), allowed(names[at]),
+                                            excluded(names[at]) or [])]
+
+    def _item_lists(self, lists):
+        """A function that gives the names of the items listed for a user's name, or None."""
+        def spelled(items):
+            if isinstance(items, (str, bytes)) or not hasattr(items, "__iter__"):
+                raise Error(f"`candidates` and `exclude` take lists of items, not {items!r}")
+            return [self._ids[1].spell(item) for item in as_list(items)]
+        if isinstance(lists, Mapping):
+            return {self._ids[0].spell(user): spelled(items) for user, items in lists.items()}.get
+        for_all = None if lists is None else spelled(lists)
+        return lambda _: for_all
+
+    def similar_items(self, items: Any, n: int = 10) -> list:
+        """The (item, cosine) nearest to an item. For a list of items, a list of those."""
+        if is_many(items):
+            return [self.similar_items(item, n) for item in as_list(items)]
+        return self._items(self._ask("near", [b"item " + self._ids[1].spell(items)], n))
 
     def predict(self, pairs: Any) -> np.ndarray:
-        """The rating or score for each row of user and item; NaN if one of them is unknown."""
+        """The rating or score for each row of user and item; the baseline if one is unknown."""
         if is_text_file(pairs):
             return self._scored(pairs, self._ids)[0]
         model, spell = self._answerer("user"), [ids.spell for ids in self._ids]
@@ -93,7 +213,7 @@ class Recommender(Estimator):
         return np.asarray(scores)
 
     def evaluate(self, events: Any) -> dict[str, float]:
-        """rmse, or auc, hit10 and ndcg10; and how many rows were left out for `unknown` ids."""
+        """rmse, or auc, hit10 and ndcg10; and how many of the measured rows have `unknown` ids."""
         return self._quality(events, self._ids)
 
     def score(self, events: Any) -> float:

@@ -10,7 +10,8 @@ import numpy as np
 
 from . import _core
 from ._core import Error
-from ._program import needed
+from ._optional import needed
+from ._saved import json_object, model_files, read_inside
 
 
 def keyed_vectors(names, values):
@@ -34,6 +35,7 @@ class Run:
 
     @functools.cached_property
     def _reader(self):
+        model_files(self.path)  # refuses links and pipes
         return _core.Model(str(self.path))
 
     @functools.cached_property
@@ -41,7 +43,7 @@ class Run:
         return json.loads(Path(self._reader.folder(), "manifest.json").read_bytes())
 
     def _text(self, name):
-        return (self.path / name).read_text() if (self.path / name).exists() else ""
+        return read_inside(self.path, name).decode(errors="replace")
 
     def _epochs(self):
         return [json.loads(line) for line in self._text("metrics.jsonl").split("\n")[:-1]]
@@ -49,7 +51,7 @@ class Run:
     @property
     def summary(self) -> dict[str, Any]:
         """What summary.json says; empty until the run has ended."""
-        return json.loads(self._text("summary.json") or "{}")
+        return json_object(self._text("summary.json") or "{}", self.path / "summary.json")
 
     @property
     def result(self) -> dict[str, float]:
@@ -124,8 +126,10 @@ def runs(name: str = "*", folder: str | os.PathLike = "runs") -> list[Run]:
 
 def load(run: str | os.PathLike) -> Run:
     """Opens a folder, NAME/7, or the newest run of the job NAME that has a model."""
-    for path in (Path(run), Path(_core.run_meant(os.fspath(run)))):
-        if any((path / file).exists()
-               for file in ("metrics.jsonl", "model/manifest.json", "manifest.json")):
-            return Run(path.resolve())
+    def is_run(path):
+        return any((path / file).exists()
+                   for file in ("metrics.jsonl", "model/manifest.json", "manifest.json"))
+    path = Path(run) if is_run(Path(run)) else Path(_core.run_meant(os.fspath(run)))
+    if is_run(path):
+        return Run(path.resolve())
     raise Error(f"there is no run {os.fspath(run)}; hemiola.runs() lists those in ./runs")

@@ -8,7 +8,7 @@ import numpy as np
 
 from . import _core
 from ._core import Error
-from ._program import needed
+from ._parquet import is_parquet, read_batches
 
 ROWS = 1 << 13
 
@@ -19,7 +19,7 @@ def is_path(data):
 
 def is_text_file(data):
     """The program reads these by itself."""
-    return is_path(data) and not os.fspath(data).rstrip("/").endswith((".parquet", ".pq"))
+    return is_path(data) and not is_parquet(os.fspath(data))
 
 
 def as_list(column):
@@ -83,9 +83,7 @@ def of_rows(rows):
 def opened(data):
     """The names of the columns, and parts(places), which yields a part of each of these."""
     if is_path(data):
-        files = needed("pyarrow.dataset", "Parquet").dataset(data)
-        own = [name for name in files.schema.names if not name.startswith("__index_level_")]
-        data = files.scanner(columns=own).to_reader()
+        data = read_batches(data)
     if hasattr(data, "tocoo"):
         return of_sparse(data if data.format == "csr" else data.tocoo(copy=False))
     if isinstance(data, Mapping) or (hasattr(data, "iloc") and data.ndim == 2):
@@ -114,20 +112,23 @@ def layout(roles, called):
 def by_name(names, roles):
     """The columns whose names say that they have these roles; None: they do not say so."""
     words = [str(name).encode("ascii", "replace").decode() for name in names]
-    places = _core.places_by_name(words, roles[0] == "head")
+    places = _core.places_by_name(words, roles[0] == "head")[:len(roles)]
     if roles[-1] == "rating" and places[-1] is None:  # any other column may be
         places[-1:] = [p for p, word in enumerate(words)
                        if p not in places and not _core.names_no_ratings(word)]
     return None if None in places or len(set(places)) < len(places) else [names[p] for p in places]
 
 
-def chosen(data, roles, ids, columns=None, usual=None):
+def chosen(data, roles, ids, columns=None, usual=None, extra=None):
     """Names and parts of the columns with these roles; those beyond `ids` may be missing.
 
     They are `columns`, else those of `usual` if the table has them, else those with names such
-    as user_id, else all in their order.
+    as user_id, else all in their order. The column `extra` has none of the roles, and comes last.
     """
     names, parts = opened(data)
+    if extra is not None:
+        others = [name for name in names if name != extra]
+        columns = [*(columns or by_name(others, roles) or others), extra]
     if columns is None and usual and all(name in names for name in usual[:len(ids)]):
         columns = [name for name in usual if name in names]
     if columns is None:
@@ -136,7 +137,7 @@ def chosen(data, roles, ids, columns=None, usual=None):
         if name not in names:
             raise Error(f"there is no column {name!r}; the columns are {names}")
     places = [names.index(name) for name in columns] if columns else list(range(len(names)))
-    if not len(ids) <= len(places) <= len(roles):
+    if not len(ids) <= len(places) - (extra is not None) <= len(roles):
         raise Error(f"the columns are {columns or names}; choose those of "
                     f"{', '.join(roles)}, in this order, as by columns=[...]")
 
@@ -154,15 +155,23 @@ def chosen(data, roles, ids, columns=None, usual=None):
 
 def write_table(data, path, roles, ids, columns=None, usual=None, called=None):
     """Writes the chosen() columns, and returns their names."""
-    names, parts = chosen(data, roles, ids, columns, usual)
+    return write_parts(*chosen(data, roles, ids, columns, usual), path, roles, ids, called)
+
+
+def write_parts(names, parts, path, roles, ids, called=None):
     rows, called = 0, called or {}
-    order = layout(roles[:len(names)], called)
+    # A role that the table lacks keeps its column, empty, if the model knows it by its number.
+    order = [r if r is None or r < len(names) or called.get(roles[r], "").isdigit() else None
+             for r in layout(roles, called)]
     heading = [role if called.get(role, "0").isdigit() else called[role] for role in roles]
-    spell = [str if r is None else ids[r].spell if r < len(ids) else None for r in order]
+    fillers = ["x" if r is None else "" if r >= len(names) else None for r in order]
+    spell = [str.encode if filler is not None else ids[r].spell if r < len(ids) else None
+             for r, filler in zip(order, fillers)]
     with open(path, "wb") as file:
         file.write("\t".join("x" if r is None else heading[r] for r in order).encode() + b"\n")
         for part in parts:
-            cells = [["x"] * len(part[0]) if r is None else part[r] for r in order]
+            cells = [part[r] if filler is None else [filler] * len(part[0])
+                     for r, filler in zip(order, fillers)]
             file.write(_core.records(cells, spell, rows))
             rows += len(part[0])
     return names

@@ -11,6 +11,7 @@ import pytest
 import scipy.sparse
 from conftest import command
 from sklearn import datasets, linear_model, model_selection, pipeline, preprocessing
+from sklearn.utils.estimator_checks import check_estimator
 
 IRIS = datasets.load_iris(as_frame=True)
 
@@ -42,6 +43,16 @@ def test_it_works_inside_scikit_learn():
     search = model_selection.GridSearchCV(steps, {"logisticregression__C": np.array([1e-4, 10])},
                                           cv=2, scoring="neg_log_loss", error_score="raise")
     assert search.fit(IRIS.data, IRIS.target).best_params_ == {"logisticregression__C": 10}
+
+
+def test_it_passes_the_checks_of_scikit_learn_except_the_listed_ones():
+    stochastic = "stochastic steps end near the minimum, not within the 1e-7 that the check asks"
+    expected_failures = {
+        "check_sample_weight_equivalence_on_dense_data": stochastic,
+        "check_sample_weight_equivalence_on_sparse_data": stochastic,
+        "check_supervised_y_2d": "a y of one column is accepted without scikit-learn's warning"}
+    results = check_estimator(hm.LogisticRegression(), expected_failed_checks=expected_failures)
+    assert {r["check_name"] for r in results if r["status"] == "xfail"} == set(expected_failures)
 
 
 def test_frames_and_named_classes_survive_saving():
@@ -113,7 +124,7 @@ def test_it_says_when_it_ends_far_from_the_minimum():
 def test_classes_that_are_only_held_out_do_not_shift_the_labels():
     y = np.r_[np.arange(30), np.arange(3000) % 3 * 100 + 100]
     X = np.eye(4)[y // 100] * 5 + np.random.default_rng(0).normal(0, 0.1, (len(y), 4))
-    model = hm.LogisticRegression(settings={"data.hold_out": 0.3}).fit(X, y)
+    model = hm.LogisticRegression(refit=False, settings={"data.hold_out": 0.3}).fit(X, y)
     assert len(model.classes_) == len(model.coef_) < 33 and model.score(X, y) > 0.98
 
 

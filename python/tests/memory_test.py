@@ -36,9 +36,10 @@ FITS = {
 }
 
 
-def learnt(name, **settings):
+def learnt(name, refit=False, **settings):
     cls, *data = FITS[name]
-    names, values = cls(epochs=20, workers=1, settings=settings).fit(*data).run_.vectors()
+    model = cls(epochs=20, workers=1, refit=refit, settings=settings)
+    names, values = model.fit(*data).run_.vectors()
     return names, values.tolist()
 
 
@@ -50,6 +51,11 @@ def test_it_needs_no_program_and_learns_what_that_does(monkeypatch, name, held):
     assert learnt(name, **{"data.hold_out": held}) == by_program
     with pytest.raises(hm.Error):
         learnt(name, **{"data.packed": ""})
+
+
+@pytest.mark.parametrize("name", FITS)
+def test_a_refit_learns_from_all_data_in_memory(name):
+    assert learnt(name, True, **{"data.hold_out": 0.2}) == learnt(name, **{"data.hold_out": 0})
 
 
 @pytest.mark.parametrize("kind", [np.float32, np.float64])

@@ -71,9 +71,9 @@ def test_clicks_are_learnt_alike_by_threads_and_nodes():
     assert (others[0] == one).all() and np.abs(others[1] - one).mean() < 0.01 * one.mean()
 
 
-def test_predictions_are_in_order_and_unknown_ids_have_none(rated):
-    liked, unknown, disliked = rated.predict([("u1", 5), ("nobody", 5), ("u1", 6)])
-    assert liked > 3 > disliked and np.isnan(unknown)
+def test_predictions_are_in_order(rated):
+    liked, disliked = rated.predict([("u1", 5), ("u1", 6)])
+    assert liked > 3 > disliked
     errors = rated.predict(LATER[["what", "who"]]) - LATER.stars
     assert np.sqrt(np.mean(errors**2)) == pytest.approx(-rated.score(LATER), rel=1e-4)
 
@@ -215,7 +215,7 @@ def test_a_saved_model_is_one_of_the_command_line_and_replaces_only_its_like(rat
     rated.save("shop")
     rated.save("shop")
     model = Recommender.load("shop")
-    assert model.workers == 1 and model.recommend("u1") == rated.recommend("u1")
+    assert model.recommend("u1") == rated.recommend("u1")
     assert f"item {model.recommend('u1')[0][0]}\n" in command("predict", "shop", "--user", "u1")
     Path("shop/mine.txt").touch()
     with pytest.raises(hm.Error, match="holds something else"):
@@ -236,7 +236,9 @@ def test_a_saved_model_is_one_of_the_command_line_and_replaces_only_its_like(rat
     (lambda r: r.fit([(1, 2), (pd.NA, 2)]), "row 1: an id is missing"),
     (lambda r: r.fit([(1, 2, "good")]), "row 0: a rating must be a number, not 'good'"),
     (lambda r: r.fit("none.csv"), "none.csv"),
-    (lambda r: r.recommend("nobody"), "no user nobody"),
+    (lambda r: r.recommend("u1", exclude="a"), "lists of items"),
+    (lambda r: r.fit(CLICKS, weights=[1, 2]), "each of the 10000 events"),
+    (lambda r: r.fit(CLICKS.assign(times=-1), weights="times"), "weight of 0 or more"),
     (lambda r: r.fold_in([("new", 1)]), "need a rating"),
     (lambda r: r.score([("u1", 1)]), "nothing can be measured"),
     (lambda r: Recommender(factors=0).fit(CLICKS), "`factors`"),
@@ -292,7 +294,7 @@ def test_training_and_its_files_go_with_python(monkeypatch, nodes, how):
         wait_until(lambda: not os.listdir(folder), 10)
 
 
-def test_runs_of_the_command_line_are_objects(rated):
+def test_runs_of_the_command_line_are_objects():
     RATINGS.to_csv("shop.csv", index=False)
     command("train", "shop.csv", "train.epochs=2")
     command("train", "shop.csv", "--workers=1")
@@ -301,6 +303,7 @@ def test_runs_of_the_command_line_are_objects(rated):
     run = hm.load("shop")
     assert run.result["rmse"] == run.history.rmse.min()
     assert list(run.plot().axes[1].lines[0].get_ydata()) == list(run.history.rmse)
+    rated = Recommender(workers=1, refit=False).fit(RATINGS)
     assert run.model.recommend("u1") == rated.recommend("u1")
     run.to_parquet("v.parquet")
     row = rated.item_factors_[rated.items_.index(7)]
