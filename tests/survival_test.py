@@ -409,3 +409,4 @@ def test_rows_that_are_lost_after_the_last_epoch_show_in_the_result(hemiola):
 def test_a_death_under_local_is_not_said_to_cost_nothing(hemiola):
     done = simulate(hemiola, "sync.scheme=local", "--kill=1:30ms")
     assert "updates that the lost nodes had not averaged are lost" in done.stdout
+    assert hemiola.summary("runs/job/sim")["survived"]["replicas_lost"] == 1

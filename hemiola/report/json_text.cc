@@ -52,7 +52,8 @@ Json::Object checkpoints_json(const CheckpointTotals& c) {
           {"seconds_blocked", c.blocked}, {"longest_blocked", c.longest_blocked}};
 }
 
-Json::Object survived_json(const History::Counts& h) {
+Json::Object survived_json(const Summary& s) {
+  const History::Counts& h = s.totals.history;
   return {{"nodes_lost", h.lost},
           {"nodes_left", h.left},
           {"nodes_joined", h.joined},
@@ -62,7 +63,8 @@ Json::Object survived_json(const History::Counts& h) {
           {"rows_from_backups", h.rows.from_backups},
           {"rows_from_checkpoint", h.rows.from_checkpoint},
           {"rows_reset", h.rows.initial},
-          {"rows_lost", h.rows.lost()}};
+          {"rows_lost", h.rows.lost()},
+          {"replicas_lost", s.replicas_lost()}};
 }
 
 // Of the model that was kept: its loss, and the last metrics that were measured.
@@ -129,7 +131,7 @@ std::string to_json(const Summary& s) {
                        {"staleness", staleness_json(all.staleness)},
                        {"view_changes", s.view_changes}};
   if (s.totals.history.changes > 0 || s.totals.history.rows.lost() > 0) {
-    json.emplace_back("survived", survived_json(s.totals.history));
+    json.emplace_back("survived", survived_json(s));
   }
   json.emplace_back("rounds", Json::Object(s.totals.rounds.begin(), s.totals.rounds.end()));
   if (!s.totals.compress.empty()) json.emplace_back("compress", s.totals.compress);

@@ -66,7 +66,8 @@ std::string lost_rows_text(const RowsRecovered& rows) {
 }
 
 // How many nodes were lost, left and joined, and what that has cost.
-std::string survived_line(const History::Counts& h, bool replicas) {
+std::string survived_line(const Summary& s) {
+  const History::Counts& h = s.totals.history;
   if (h.changes == 0 && h.rows.lost() == 0) return "";
   if (h.changes == 0)
     return "nodes:   before the run was resumed, " + lost_rows_text(h.rows) + "\n";
@@ -79,8 +80,11 @@ std::string survived_line(const History::Counts& h, bool replicas) {
   add(h.joined, "joined");
   text += " paused for " + human_seconds(h.paused) + ", " + human_seconds(h.longest_pause) +
           " at most; " + counted(h.blocks_again, "block") + " done again";
-  if (replicas && h.lost > 0) text += "; updates that the lost nodes had not averaged are lost";
-  if (replicas) return text + "\n";
+  if (s.replicas_lost() > 0) {
+    text += "; updates that the lost nodes had not averaged are lost (" +
+            counted(s.replicas_lost(), "replica") + ")";
+  }
+  if (s.has_replicas()) return text + "\n";
   if (h.rows.from_backups > 0) {
     text += "; " + counted(h.rows.from_backups, "row") + " from backups";
   }
@@ -173,7 +177,7 @@ std::string result_lines(const Summary& s, const std::string& folder) {
   if (s.nodes > 1) text += ", " + human_count(s.totals.bytes_sent) + "B sent";
   text += "\n";
   if (s.nodes > 1) text += locality_line(s.totals.tables.total(), s.sync.ends_with("lend"));
-  text += survived_line(s.totals.history, (last && last->spread) || s.sync == "local");
+  text += survived_line(s);
   text += rounds_line(s.totals.rounds) + gaps_line(s.totals.gaps);
   return folder.empty() ? text : text + "summary: " + folder + "/summary.json\n";
 }

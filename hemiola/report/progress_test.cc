@@ -121,7 +121,7 @@ TEST(Progress, The_result_of_a_run_that_lost_nodes_says_what_that_has_cost) {
       << result_lines(s, "x");
   s.epochs.back().spread = 0;
   EXPECT_NE(result_lines(s, "x").find(
-                "done again; updates that the lost nodes had not averaged are lost\n"),
+                "done again; updates that the lost nodes had not averaged are lost (2 replicas)\n"),
             std::string::npos)
       << result_lines(s, "x");
 }

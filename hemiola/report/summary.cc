@@ -41,6 +41,15 @@ const EpochRecord* Summary::result() const {
   return kept > 0 ? &epochs[kept - 1] : &epochs.back();
 }
 
+bool Summary::has_replicas() const {
+  return sync == "local" || (!epochs.empty() && epochs.back().spread);
+}
+
+uint32_t Summary::replicas_lost() const {
+  const uint32_t per_node = sync == "local" ? 1 : workers / nodes;
+  return has_replicas() ? totals.history.lost * per_node : 0;
+}
+
 std::function<void()> draft_summary(const std::string& folder, const Summary& summary) {
   make_folder(folder);
   for (const std::string& name : names_in(folder)) {

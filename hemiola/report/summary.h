@@ -114,6 +114,10 @@ struct Summary {
 
   // The epoch whose model is the result; its metrics may be empty. nullptr: there is none.
   const EpochRecord* result() const;
+  // The workers trained replicas of the model that were averaged, not rows in shared tables.
+  bool has_replicas() const;
+  // Replicas that failed with their nodes. What they had learnt since their last exchange is lost.
+  uint32_t replicas_lost() const;
 };
 
 std::string to_json(const Summary& summary);         // many lines
