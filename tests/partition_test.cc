@@ -100,6 +100,13 @@ TEST(Partitions, Without_half_of_the_members_nobody_is_removed_and_the_job_goes_
   }
 }
 
+// Node 0 once exited because the reports changed while its own proposal was being stored.
+TEST(Partitions, A_proposer_that_is_to_be_removed_leaves_that_to_the_membership_store) {
+  const Trial trial = partition_trial(9000138);
+  ASSERT_EQ(trial.partition->shape, Shape::partial);
+  EXPECT_EQ(needless_damage(trial, Yard().run(trial)), "");
+}
+
 // The negative control, for each of the three oracles.
 TEST(Partitions, A_side_that_ignores_the_quorum_is_caught) {
   Yard yard;

@@ -43,8 +43,8 @@ class Coordinator {
   // Links have failed, and the roll call has not found a side that may continue. Until exclude() is
   // called, no view is proposed: a minority must not grow by new nodes or shrink by timeouts.
   void hold_membership() { held_ = true; }
-  // The result of a roll call: the nodes to leave out of the next view, and why. It replaces
-  // earlier results that have not been stored yet.
+  // The result of a roll call: the nodes to leave out of the next view, and why. This node may be
+  // among them. It replaces earlier results that have not been stored yet.
   void exclude(const std::map<NodeId, std::string>& nodes, Instant now, Outbox& out);
   // Ends the job because machines or links have failed.
   void give_up(const std::string& reason, Instant now, Outbox& out);

@@ -150,7 +150,8 @@ void Coordinator::remove(NodeId node, const std::string& reason, Instant now, Ou
   size_t left = 0;
   for (const Member& m : view_.members) left += m.node == node || gone_.contains(m.node) ? 0 : 1;
   for (const Member& m : view_.leaving) left += left == 0 && !gone_.contains(m.node) ? 1 : 0;
-  if (!options_.goes_on || (works && left < options_.min_nodes) || node == options_.self) {
+  const bool needs_node = node == options_.self && !excluded_.contains(node);
+  if (!options_.goes_on || (works && left < options_.min_nodes) || needs_node) {
     std::string why = reason;
     if (options_.goes_on && left > 0 && left < options_.min_nodes) {
       why += "; " + std::to_string(left) + (left == 1 ? " node is" : " nodes are") +

@@ -130,15 +130,8 @@ void ClusterMachine::act_on_roll_call(const Survivors& survivors, const LinkRepo
       coordinator_->give_up(kCutOff + no_quorum_, now, out);
     return;
   }
-  if (survivors.removed.contains(options_.self)) {
-    if (!is_most_senior(survivors.removed)) return;  // a more senior survivor will remove it
-    const std::vector<NodeId> lost(failed_links_.begin(), failed_links_.end());
-    return over({.reason = name_of(options_.self) +
-                           " has dropped out of the job, because it cannot reach " +
-                           names_of(lost) + " and the other nodes can",
-                 .fenced = true},
-                out);
-  }
+  // If this node is among the removed ones, it proposes that too. It must not simply exit, because
+  // the store may accept another proposal, which counts on it.
   if (!coordinates()) {
     View led = view_;
     led.begun = led.begun || !agenda_.history().empty();

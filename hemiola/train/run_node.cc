@@ -167,6 +167,10 @@ void serve_files(const Ask& ask, RunData& read, std::optional<RunOffer>& offer,
   }).serve();
 }
 
+bool was_to_throw(const Flags& flags, const NodePlace& place) {
+  return place.self.value == flags.throwing_node && !place.comes_later;
+}
+
 NodeCounters counters_of(const net::Node& node, double cpu_before) {
   return {node.stats().bytes_sent, node.stats().messages_sent, cpu_seconds() - cpu_before};
 }
@@ -378,8 +382,7 @@ JobOver run_node(const Job& job, const Flags& flags, const NodePlace& place, Pro
   if (!alone) node.beside([&] { serve_files(ask, *read, offer, *files); });
   JobOver over = node.run();
   if (requests) requests->finish();
-  const bool was_to_throw = place.self.value == flags.throwing_node && !place.comes_later;
-  if (was_to_throw && over.ok && !over.left) warn_of_unreached_throw(flags, progress);
+  if (over.ok && !over.left && was_to_throw(flags, place)) warn_of_unreached_throw(flags, progress);
   read->hush();
   loading.reset();
   over = outcome_of(std::move(over), workplace ? workplace->life.concluded() : Concluded::not_yet);
