@@ -83,7 +83,9 @@ float UserItems::popularity(uint32_t item) const {
 }
 
 float UserItems::score_of(uint32_t who, uint32_t what) const {
-  if (who >= users_ || what >= items()) return stars_ ? rating_of(who, what, 0) : popularity(what);
+  if (who >= users_ || what >= items()) {
+    return stars_ ? stars_->clipped(rating_of(who, what, 0)) : popularity(what);
+  }
   const float product =
       vec().dot(rows_.row(who).data(), rows_.row(users_ + what).data(), factors());
   return stars_ ? stars_->clipped(rating_of(who, what, product)) : product;
