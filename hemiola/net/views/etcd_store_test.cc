@@ -221,7 +221,7 @@ TEST(EtcdStoreTest, The_end_of_an_earlier_run_cannot_be_replayed) {
   Stranger stranger(etcd);
   Listening earlier(etcd);
   ASSERT_TRUE(earlier.stores(Epoch{0}, view_of(1, 1)));
-  earlier.store->job_over(NodeId{1});
+  earlier.store->job_over(NodeId{1}, true);
   Listening next(etcd);
   ASSERT_TRUE(next.await_epoch(2));
   ASSERT_TRUE(next.last().over());
@@ -296,7 +296,7 @@ TEST(EtcdStoreTest, The_leader_records_the_end_of_the_job_over_a_forged_value) {
   Listening leader(etcd), sleeper(etcd);
   ASSERT_TRUE(leader.stores(Epoch{0}, view_of(1, 1)));
   Stranger(etcd).put("garbage");
-  leader.store->job_over(NodeId{1});
+  leader.store->job_over(NodeId{1}, true);
   ASSERT_TRUE(sleeper.await_epoch(2));
   EXPECT_TRUE(sleeper.last().over());
 }
