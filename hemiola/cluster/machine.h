@@ -132,7 +132,8 @@ class ClusterMachine : public Machine {
                    Outbox& out);
   void take_link_report(NodeId from, Epoch epoch, Heartbeat& heartbeat, Instant now, Outbox& out);
   void review_links(Instant now, Outbox& out);
-  bool is_most_senior(const std::set<NodeId>& without) const;
+  NodeId most_senior_reachable() const;
+  void announce_links(const std::set<NodeId>& failed_before, Instant now, Outbox& out);
   void end_roll_call(Instant now, Outbox& out);
   void act_on_roll_call(const Survivors& survivors, const LinkReport& own, Instant now,
                         Outbox& out);

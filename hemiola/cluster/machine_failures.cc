@@ -3,6 +3,7 @@
 // membership can be formed.
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 #include <vector>
 
@@ -62,9 +63,15 @@ void ClusterMachine::take_link_report(NodeId from, Epoch epoch, Heartbeat& heart
       heartbeat.links.push_back({node, Reception::connecting});
     }
   }
+  const bool has_failed = members_.loss_of(from) != nullptr ||
+                          state_in(heartbeat.links, options_.self).inbound == Reception::failed;
   members_.take_report(from, std::move(heartbeat.links));
   if (roll_call_) roll_call_->take_answer(from, heartbeat.answers);
-  if (roll_call_ || !failed_links_.empty() || !members_.all_good()) review_links(now, out);
+  // A review takes time for every member, so most nodes skip it unless their own link has changed.
+  const bool may_have_to_act = !members_.all_good() && most_senior_reachable() == options_.self;
+  if (roll_call_ || may_have_to_act || has_failed != failed_links_.contains(from)) {
+    review_links(now, out);
+  }
 }
 
 // Called whenever something may have changed about the links between members.
@@ -78,9 +85,9 @@ void ClusterMachine::review_links(Instant now, Outbox& out) {
         return !failed_peers(at.second, view_).empty();
       });
   const bool can_lead = leader() == options_.self || options_.keeper == ViewKeeper::store;
-  if (!any_failed || !can_lead || !is_most_senior(failed_links_)) {
+  if (!any_failed || !can_lead || most_senior_reachable() != options_.self) {
     if (roll_call_) end_roll_call(now, out);
-    if (changed) beat(now, out);
+    if (changed) announce_links(failed_before, now, out);
     if (can_lead || state_in(own, leader()).inbound != Reception::failed) return;
     const std::string why = members_.loss_of(leader())->why +
                             "; it kept the membership (set cluster.etcd to survive this)";
@@ -100,12 +107,24 @@ void ClusterMachine::review_links(Instant now, Outbox& out) {
   }
 }
 
-bool ClusterMachine::is_most_senior(const std::set<NodeId>& without) const {
+// This node itself, if it reaches nobody who comes before it in the membership.
+NodeId ClusterMachine::most_senior_reachable() const {
   size_t first = 0;
-  while (view_.party(first).node != options_.self && without.contains(view_.party(first).node)) {
-    ++first;
+  while (failed_links_.contains(view_.party(first).node)) ++first;
+  return view_.party(first).node;
+}
+
+// Tells the nodes that must know at once: the one that holds the roll call, and the peers whose
+// links have changed. All others learn it from the next regular heartbeat.
+void ClusterMachine::announce_links(const std::set<NodeId>& failed_before, Instant now,
+                                    Outbox& out) {
+  std::set<NodeId> concerned{most_senior_reachable()};
+  std::ranges::set_symmetric_difference(failed_links_, failed_before,
+                                        std::inserter(concerned, concerned.end()));
+  const Bytes body = next_heartbeat(now).encode();
+  for (const NodeId peer : concerned) {
+    if (links_.contains(peer)) out.send(peer, Kind::heartbeat, body);
   }
-  return view_.party(first).node == options_.self;
 }
 
 // All links work again, or a more senior node can be reached again.
@@ -122,7 +141,7 @@ void ClusterMachine::act_on_roll_call(const Survivors& survivors, const LinkRepo
   if (!survivors.has_quorum()) {
     const std::vector<NodeId> missing(survivors.removed.begin(), survivors.removed.end());
     no_quorum_ = names_of(missing) + " cannot be reached, which leaves fewer than half of the " +
-                 std::to_string(survivors.voters) + " members";
+                 std::to_string(survivors.possibly_running) + " members";
     if (!coordinates()) return;
     coordinator_->hold_membership();
     // The nodes that have lost this leader have ended, so there is nothing to wait for.

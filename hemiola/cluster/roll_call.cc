@@ -34,7 +34,7 @@ std::optional<Survivors> RollCall::decide(const LinkReport& own, bool has_state,
   if (!known) return std::nullopt;
   note_failed_links(*known, now);
   Survivors survivors = choose_survivors(view_, *known);
-  if (options_.sabotage == ClusterSabotage::ignores_quorum) survivors.voters = 0;
+  if (options_.sabotage == ClusterSabotage::ignores_quorum) survivors.possibly_running = 0;
   if (now - changed_ < time_to_wait(survivors, own)) return std::nullopt;
   return survivors;
 }
@@ -82,13 +82,13 @@ Duration RollCall::time_to_wait(const Survivors& survivors, const LinkReport& ow
   });
   const bool others_could_propose =
       options_.keeper == ViewKeeper::store && options_.sabotage != ClusterSabotage::ignores_quorum;
-  if (others_could_propose && survivors.has_quorum() && 2 * survivors.members < not_replaced) {
+  if (others_could_propose && survivors.has_quorum() && 2 * survivors.staying < not_replaced) {
     return kMinorityWait;
   }
   const bool seen_here = std::ranges::all_of(survivors.removed, [&](NodeId node) {
     return state_in(own, node).inbound == Reception::failed;
   });
-  const bool clear = survivors.all_unreachable && seen_here && !recovering_;
+  const bool clear = survivors.only_unreachable_removed && seen_here && !recovering_;
   return clear ? Duration{} : options_.link_patience;
 }
 

@@ -1,15 +1,16 @@
 // Decides when nodes are removed from the membership after links have failed.
 //
 // A node that misses its peers cannot tell whether they have failed or it is cut off itself. So the
-// most senior node that it can still reach (usually the leader) first holds a roll call: its
-// heartbeats ask for an immediate answer, and each answer shows that the link works in both
-// directions and carries the peer's LinkReport. When every member has answered or counts as failed,
-// choose_survivors() picks the next membership. After a crash this takes one round trip.
+// most senior node that can be reached (the earliest in the membership, usually the leader) first
+// holds a roll call: its heartbeats ask for an immediate answer, and each answer shows that the
+// link works in both directions and carries the peer's LinkReport. When every member has answered
+// or counts as failed, choose_survivors() picks the next membership. After a crash this takes one
+// round trip.
 //
-// Three rules keep a wrong or premature picture from evicting healthy nodes:
+// Three rules keep outdated or incomplete reports from evicting healthy nodes:
 //  - Whenever the caller's own failed links change, earlier answers no longer count.
-//  - Unless the caller has itself lost every node to be removed and no other node reaches them, it
-//    waits until the picture has not changed for ClusterOptions::link_patience.
+//  - The caller decides at once only if nobody, itself included, hears the nodes to be removed.
+//    Otherwise it waits until no link has failed or recovered for ClusterOptions::link_patience.
 //  - A side that has a quorum only because the other members closed their connections waits longer,
 //    so that a majority behind a firewall that forges resets can propose first.
 #pragma once
@@ -34,8 +35,8 @@ class RollCall {
   void begin_round(uint64_t heartbeat, bool recovered, Instant now);
   void take_answer(NodeId from, uint64_t heartbeat);
 
-  // Nothing: it is too early to decide. The result may lack a quorum.
-  // `own`: the caller's present report. `has_state`: it has trained, or nobody has yet.
+  // Returns nullopt if it is too early to decide. The result may lack a quorum. `own` is the
+  // caller's present report. `has_state`: the caller has trained, or the training has not begun.
   std::optional<Survivors> decide(const LinkReport& own, bool has_state, Instant now);
 
  private:

@@ -97,8 +97,9 @@ class CoverSearch {
   Survivors survivors_without(const NodeSet& removed) const {
     Survivors survivors{removed, failed_.empty()};
     for (const Member& m : view_.members) {
-      if (!removed.contains(m.node)) ++survivors.members;
-      if (!unreachable_.contains(m.node) || !known_.ended.contains(m.node)) ++survivors.voters;
+      if (!removed.contains(m.node)) ++survivors.staying;
+      if (!unreachable_.contains(m.node) || !known_.ended.contains(m.node))
+        ++survivors.possibly_running;
     }
     return survivors;
   }

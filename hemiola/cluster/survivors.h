@@ -1,13 +1,13 @@
 // Which nodes should continue when some links between them have failed?
 //
 // Training needs a working link between every two members, so one end of each failed link has to
-// go. Removing whoever is accused first would let one deaf node evict all healthy ones. Instead the
-// choice is made once, from the reports of all nodes that can be reached:
+// go. Removing whoever is accused first would let one node that receives nothing evict all healthy
+// ones. Instead the choice is made once, from the reports of all nodes that can be reached:
 //
 //  1. A node that has no good link to any reachable node is unreachable, and is removed.
 //  2. If failed links remain, one end of each is removed. In order of importance, the choice keeps
 //     a quorum, does not remove two neighbours in the membership (each holds the backup of the
-//     previous one's rows), removes few nodes, and keeps the deciding node and senior nodes.
+//     previous one's rows), removes few nodes, and keeps the deciding node and the oldest members.
 //
 // For example, if node 0 has lost nodes 2 and 3, but node 1 hears everybody, only node 0 goes.
 //
@@ -28,16 +28,16 @@ struct Connectivity {
   std::map<NodeId, LinkReport> reports;
   // Nodes that do not count towards the quorum if they are unreachable, because they have ended.
   std::set<NodeId> ended;
-  bool self_must_stay = false;
+  bool self_must_stay = false;  // because it stores the membership
 };
 
 struct Survivors {
   std::set<NodeId> removed;
-  bool all_unreachable = true;  // step 1 was enough
-  uint32_t members = 0;         // that stay
-  uint32_t voters = 0;          // members that may still be running
+  bool only_unreachable_removed = true;  // step 1 was enough
+  uint32_t staying = 0;                  // members
+  uint32_t possibly_running = 0;         // members that are not known to have ended
 
-  bool has_quorum() const { return 2 * members >= voters; }
+  bool has_quorum() const { return 2 * staying >= possibly_running; }
 };
 
 Survivors choose_survivors(const View& view, const Connectivity& known);
