@@ -87,6 +87,40 @@ def test_a_numbered_link_does_not_lead_to_another_run(hemiola, mine):
         hemiola.refused("export", said, "--to", "npy")
 
 
+@pytest.mark.parametrize("said", ["bundle/latest", "bundle/latest/", "bundle/1"])
+def test_a_link_with_one_of_our_names_does_not_lead_out_of_its_folder(hemiola, mine, said):
+    (hemiola.folder / "bundle").mkdir()
+    (hemiola.folder / said).symlink_to("../mine")
+    hemiola.refused("export", said, "--to", "npy")
+    hemiola.refused("runs", "--delete", said)
+
+
+@pytest.mark.parametrize("command", [RESUME, DELETE], ids=["resume", "delete"])
+def test_a_checkpoints_link_is_refused_if_its_path_is_too_long_to_resolve(hemiola, theirs, mine,
+                                                                          command):
+    deep = "/".join(["d" * 250] * 9)
+    for folder, link in ((theirs, "a"), (theirs / "a", "b")):
+        (folder / deep).mkdir(parents=True)
+        (folder / link).symlink_to(deep)
+    target = "a/b/" + "../" * 19 + "mine/checkpoints"
+    replace(theirs / "checkpoints", lambda path: path.symlink_to(target))
+    assert (theirs / "checkpoints").samefile(mine / "checkpoints")
+    try:
+        hemiola.refused(*command)
+    finally:
+        shutil.rmtree(theirs / "a" / ("d" * 250))  # too deep for the clean-up of pytest
+
+
+@pytest.mark.parametrize("mark", ["20261231", "snapshot"])
+def test_a_forged_lock_does_not_claim_a_folder_of_the_user(hemiola, theirs, mark):
+    backup = hemiola.folder / f"backup-{mark}"
+    (theirs / "checkpoints").rename(backup)
+    (theirs / "checkpoints").symlink_to(backup)
+    (theirs / "lock").write_text(mark + "\n")
+    assert hemiola.run(*DELETE).returncode == 1
+    assert (backup / "ckpt-000001/manifest.json").exists()
+
+
 def test_links_of_the_user_still_work(hemiola, theirs):
     (hemiola.folder / "current").symlink_to(theirs)
     (theirs / "data.csv").symlink_to(hemiola.folder / "ratings.csv")

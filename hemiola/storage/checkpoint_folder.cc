@@ -68,13 +68,17 @@ std::vector<CheckpointPlace> checkpoints_in(const std::string& folder) {
 std::string checkpoints_of_run(const std::string& run) {
   const std::string path = run + "/checkpoints";
   if (!is_link(path)) return path;
+  if (!is_there(path)) return path;  // the link leads nowhere, for example on another machine
+  // This can fail although the system follows the link, if the whole path is too long.
   std::error_code error;
   const fs::path target = fs::canonical(path, error);
-  if (error) return path;  // the link leads nowhere, for example on another machine
   const std::string lock = read_regular_file(run + "/lock");
   const std::string mark = lock.substr(0, lock.find('\n'));
-  if (mark.size() == 8 && target.filename().string().ends_with("-" + mark)) return path;
-  throw UserError(path + " is a symbolic link to " + target.string() +
+  // The lock may be forged too, so a date or a word at the end of a name must not pass as a mark.
+  const bool looks_drawn = mark.size() == 8 && mark.find_first_of("abcdef") != mark.npos &&
+                           mark.find_first_not_of("0123456789abcdef") == mark.npos;
+  if (looks_drawn && target.filename().string().ends_with("-" + mark)) return path;
+  throw UserError(path + " is a symbolic link to " + (error ? "a folder" : target.string()) +
                   ", which this run has not made; remove the link, and use checkpoint.dir to "
                   "keep checkpoints in another folder");
 }

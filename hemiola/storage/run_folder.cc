@@ -65,7 +65,8 @@ std::string new_mark() {
     throw UserError("cannot draw a mark for the run: " + error_text(errno));
   }
   char text[16];
-  std::snprintf(text, sizeof text, "%08x", number);
+  // It begins with a letter, so that checkpoints_of_run() can tell it from a date.
+  std::snprintf(text, sizeof text, "%c%07x", static_cast<char>('a' + number % 6), number >> 4);
   return text;
 }
 
@@ -285,11 +286,17 @@ uint64_t size_of_run(const std::string& folder) {
 }
 
 std::vector<std::string> runs_in(const std::string& folder) {
+  const std::string entry = folder.substr(0, folder.find_last_not_of('/') + 1);
   std::error_code error;
-  const fs::path target = fs::read_symlink(folder, error);  // of runs/NAME/latest
+  const fs::path target = fs::read_symlink(entry, error);  // of runs/NAME/latest
   if (!error && number_of(target) > 0 && !target.has_parent_path()) {
-    const std::string latest = numbered(folder_of(folder), number_of(target));
+    const std::string latest = numbered(folder_of(entry), number_of(target));
     return is_link(latest) ? std::vector<std::string>() : runs_in(latest);
+  }
+  // These names are ours, so the user has not chosen where such a link leads.
+  if (!error && (fs::path(entry).filename() == "latest" || number_of(entry) > 0)) {
+    throw UserError(entry + " is a symbolic link to " + target.string() +
+                    ", outside of its job's folder; name that run directly if you mean it");
   }
   std::vector<std::string> runs;
   for (const uint32_t n : numbers_in(folder)) runs.push_back(numbered(folder, n));
