@@ -21,10 +21,18 @@ def send(actor, path, name):
     return name
 
 
+def send_checkpoint(actor, folder, name):
+    files = model_files(folder)
+    known = stamp(Path(folder, "manifest.json"))
+    if not ray.get(actor.link_checkpoint.remote(name, os.path.abspath(folder), known)):
+        for file in files:
+            send(actor, Path(folder, file), f"{name}/{file}")
+
+
 def send_inputs(actor, order):
     """Returns the settings that name the files there."""
-    for name in model_files(order.resume) if order.resume and not order.later else []:
-        send(actor, Path(order.resume, name), f"resume/{name}")
+    if order.resume and not order.later:
+        send_checkpoint(actor, order.resume, "resume")
     return {key: ",".join(send(actor, path, f"{key}/{n}/{Path(path).name}")
                           for n, path in enumerate(paths))
             for key, paths in order.files().items()}

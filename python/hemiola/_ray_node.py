@@ -67,6 +67,13 @@ class HemiolaNode:
         Path(name).symlink_to(path) if sees else Path(name).touch()
         return sees
 
+    def link_checkpoint(self, name, folder, known):
+        """As link(), for a whole folder: the files in a checkpoint must not be links themselves."""
+        sees = stamp(Path(folder, "manifest.json")) == known
+        if sees:
+            Path(name).symlink_to(folder)
+        return sees
+
     def append(self, name, data):
         with open(name, "ab") as file:
             file.write(data)

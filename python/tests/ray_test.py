@@ -45,7 +45,8 @@ def test_data_and_model_travel_where_no_disk_is_shared(monkeypatch):
     ray.init(ignore_reinit_error=True)
     sent = []
     monkeypatch.setattr(_ray_files, "stamp", lambda path: sent.append(path) or "unseen")
-    far, here = (hm.Recommender(nodes=nodes, workers=1).fit(ratings()) for nodes in (4, 1))
+    far, here = (hm.Recommender(nodes=nodes, workers=1, refit=False).fit(ratings())
+                 for nodes in (4, 1))
     assert len(sent) == 4 and far.run_.summary["nodes"] == 4
     assert far.score(ratings(seed=1)) == pytest.approx(here.score(ratings(seed=1)), rel=0.01)
     wait_until(lambda: ray.available_resources().get("CPU") == 5)

@@ -59,11 +59,11 @@ def test_a_graph_is_completed_and_remembers_its_facts():
     assert int(model.most_similar("p 7")[0][0][2:]) % 6 == 1
 
 
-def test_a_graph_is_not_measured_without_the_file_of_its_facts():
+def test_a_graph_is_measured_the_same_without_the_file_of_its_facts():
     facts = [(f"p{a}", "knows", f"p{a % 7}") for a in range(60)]
     pd.DataFrame(facts).to_csv("facts.tsv", sep="\t", header=False, index=False)
     model = hm.KnowledgeGraph(dim=4, epochs=1).fit("facts.tsv")
+    before = model.evaluate(facts[:9], known=[])
     Path("facts.tsv").unlink()
     assert len(model.predict(facts)) == 60
-    with pytest.raises(hm.Error, match="facts.tsv is not there"):
-        model.evaluate(facts)
+    assert model.evaluate(facts[:9], known=[]) == before
