@@ -141,7 +141,9 @@ void ClusterMachine::adopt(View view, Instant now, Outbox& out) {
   for (size_t i = 0; i < view_.parties(); ++i) {
     const Member& m = view_.party(i);
     const bool ours = m.node < options_.self && !links_.contains(m.node);
-    if (ours && !dials_.contains(m.node)) dial(m.node, m.address, now, out);
+    // A new process may have taken the place of the one that this node is still dialling.
+    const bool dialling = dials_.contains(m.node) && dials_.at(m.node).address == m.address;
+    if (ours && !dialling) dial(m.node, m.address, now, out);
   }
   if (leader() == options_.self) {
     if (!coordinator_) coordinator_.emplace(options_);

@@ -242,6 +242,17 @@ TEST_F(InTheView, A_leader_that_keeps_the_view_ends_when_it_hears_of_less_than_h
   EXPECT_TRUE(End::decode(out_.sends.back().body)->reason.starts_with(kCutOff));
 }
 
+TEST_F(InTheView, A_member_that_is_replaced_within_one_change_is_dialled_at_its_new_address) {
+  be(2);
+  link({0, 1});
+  on(PeerLost{NodeId{1}, "gone"});
+  View next = three(Epoch{2});
+  next.members[1].instance = 21;
+  next.members[1].address = "tcp:b:2";
+  on(ViewStored{next});
+  EXPECT_EQ(out_.dials.back().address, "tcp:b:2");
+}
+
 TEST_F(InTheView, The_time_in_which_a_node_was_frozen_is_not_time_without_the_keeper) {
   be(1);
   on(PeerUp{NodeId{0}});
