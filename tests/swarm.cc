@@ -267,6 +267,7 @@ void Run::require_quorum(const View& before, const View& after) {
       ++dropped;
     }
   }
+  for (const Member& m : before.leaving) kept += after.has(m.node, m.instance);
   if (kept >= dropped) return;
   watch_.say_wrong("view " + std::to_string(after.epoch.value) + " keeps " + std::to_string(kept) +
                    " members and drops " + std::to_string(dropped) + " that are running");

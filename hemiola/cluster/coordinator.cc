@@ -289,7 +289,8 @@ void Coordinator::on_lost(NodeId node, const std::string& why, Instant now, Outb
   }
 }
 
-void Coordinator::on_tick(Instant now, Outbox& out, const std::set<NodeId>& reading) {
+void Coordinator::on_tick(Instant now, Outbox& out, const std::set<NodeId>& reading,
+                          std::optional<Instant> all_heard) {
   const Duration passed = now - phase_since_;
   const auto late = phase_ == Phase::connecting ? unready() : std::vector<NodeId>();
   const bool reads = std::ranges::any_of(late, [&](NodeId n) { return reading.contains(n); });
@@ -322,7 +323,7 @@ void Coordinator::on_tick(Instant now, Outbox& out, const std::set<NodeId>& read
   }
   const bool moved = !view_.leaving.empty() && need_leavers_.empty();
   if (phase_ == Phase::running && moved && !wants_view_) send_start(now, out);
-  let_leave(now, out);
+  let_leave(all_heard.value_or(now), now, out);
   if (wants_view_ && options_.keeper == ViewKeeper::store && now - asked_for_view_ >= seconds(1)) {
     wants_view_ = false;  // the membership store may have missed it
     change_view(now, out);

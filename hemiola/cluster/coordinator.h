@@ -58,7 +58,9 @@ class Coordinator {
   void on_lost(NodeId node, const std::string& why, Instant now, Outbox& out);
   void on_failed(const Failed& failed, NodeId from, Instant now, Outbox& out);
   // Called about once per heartbeat period. `reading`: nodes that still read their data.
-  void on_tick(Instant now, Outbox& out, const std::set<NodeId>& reading = {});
+  // `all_heard`: every member has sent a heartbeat since then; by default, just now.
+  void on_tick(Instant now, Outbox& out, const std::set<NodeId>& reading = {},
+               std::optional<Instant> all_heard = {});
   void on_ask_leave(NodeId from, const AskLeave& ask, Instant now, Outbox& out);
   // How the data of a pass are cut, as this node's workers know it. Until then nobody gets a block.
   void on_plan(uint32_t pass, std::shared_ptr<const BlockPlan> plan, Instant now, Outbox& out);
@@ -95,7 +97,7 @@ class Coordinator {
   void change_view(Instant now, Outbox& out);
   View next_view() const;
   void note_change(Outbox& out);
-  void let_leave(Instant now, Outbox& out);
+  void let_leave(Instant all_heard, Instant now, Outbox& out);
   void end_if_doomed(Instant now, Outbox& out);
   void say_absent(Instant now, Outbox& out);
   void say_unready(const std::set<NodeId>& reading, Instant now, Outbox& out);

@@ -188,7 +188,7 @@ void Coordinator::on_ask_leave(NodeId from, const AskLeave& ask, Instant now, Ou
 }
 
 // Nodes that were asked to leave do so together, if enough nodes stay.
-void Coordinator::let_leave(Instant now, Outbox& out) {
+void Coordinator::let_leave(Instant all_heard, Instant now, Outbox& out) {
   if (wish_to_leave_.empty() || phase_ != Phase::running || wants_view_ || held_ ||
       !winds_up_.empty())
     return;
@@ -224,6 +224,8 @@ void Coordinator::let_leave(Instant now, Outbox& out) {
                        std::to_string(left) + (left == 1 ? " node" : " nodes"),
                    now, out);
   }
+  // A node that is about to be found silent must not be the one that takes over.
+  if (all_heard < first) return;
   let_go_.insert(leaving.begin(), leaving.end());
   out.say(Level::warning, who + (leaving.size() == 1 ? " leaves" : " leave") + ": going on with " +
                               std::to_string(left) + (left == 1 ? " node" : " nodes"));

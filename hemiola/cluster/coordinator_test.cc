@@ -252,6 +252,17 @@ TEST_F(GoingOn, A_node_that_may_wait_leaves_only_when_enough_others_stay) {
   EXPECT_EQ(accept(), "0.10 2.20");
 }
 
+TEST_F(GoingOn, A_node_leaves_only_after_all_members_have_been_heard_since_it_asked) {
+  start();
+  const Instant before = now_;
+  now_ = now_ + milliseconds(1);
+  send(0, Kind::ask_leave, AskLeave{}.encode());
+  coordinator_.on_tick(now_ + seconds(1), out_, {}, before);
+  EXPECT_EQ(accept(), "");
+  wait(seconds(1));
+  EXPECT_EQ(accept(), "1.11 2.12");
+}
+
 TEST_F(GoingOn, A_node_that_is_being_preempted_ends_the_job_if_too_few_would_stay) {
   options_.min_nodes = 3;
   start();

@@ -44,8 +44,13 @@ std::optional<std::string> FailureDetector::heard(NodeId peer, Instant now) {
 }
 
 bool FailureDetector::is_overdue(NodeId peer, Instant now) const {
+  const auto heard = last_heard(peer);
+  return heard && (now - *heard).ns >= kOverdueBeats * options_.heartbeat.ns;
+}
+
+std::optional<Instant> FailureDetector::last_heard(NodeId peer) const {
   const auto at = peers_.find(peer);
-  return at != peers_.end() && (now - at->second.heard).ns >= kOverdueBeats * options_.heartbeat.ns;
+  return at == peers_.end() ? std::nullopt : std::optional(at->second.heard);
 }
 
 FailureDetector::Findings FailureDetector::judge(Instant now) {

@@ -48,6 +48,9 @@ class FailureDetector {
   // other links are affected when one fails.
   bool is_overdue(NodeId peer, Instant now) const;
 
+  // When the peer was last heard; nothing if it is not watched.
+  std::optional<Instant> last_heard(NodeId peer) const;
+
   struct Finding {
     NodeId peer;
     SilenceVerdict verdict;

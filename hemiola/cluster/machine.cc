@@ -97,7 +97,11 @@ void ClusterMachine::begin(Instant now, Outbox& out) {
 
 void ClusterMachine::tick(Instant now, Outbox& out) {
   if (coordinates()) {
-    coordinator_->on_tick(now, out, reading_);
+    Instant all_heard = now;
+    for (const Member& m : view_.members) {
+      all_heard = std::min(all_heard, detector_.last_heard(m.node).value_or(now));
+    }
+    coordinator_->on_tick(now, out, reading_, all_heard);
     told_ = coordinator_->waits(now);
     told_at_ = now;
   }

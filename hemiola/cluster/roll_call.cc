@@ -94,7 +94,9 @@ Duration RollCall::time_to_wait(const Survivors& survivors, const LinkReport& ow
 
 bool is_in_minority(const View& view, const MemberLinks& links, const LinkReport& own) {
   size_t reachable = 0, running = 0;
-  for (const Member& m : view.members) {
+  for (size_t i = 0; i < view.parties(); ++i) {
+    if (i == view.nodes() && 2 * reachable >= running) break;  // leaving nodes count only if needed
+    const Member& m = view.party(i);
     const MemberLinks::Loss* loss = links.loss_of(m.node);
     if (state_in(own, m.node).worst() != Reception::failed) ++reachable;
     if (!loss || (loss->cause != Cause::never_connected && loss->cause < Cause::closed)) ++running;

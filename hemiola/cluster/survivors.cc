@@ -94,11 +94,14 @@ class CoverSearch {
             seniority};
   }
 
+  // Nodes that are leaving still have their rows, so they count if the members alone are too few.
   Survivors survivors_without(const NodeSet& removed) const {
     Survivors survivors{removed, failed_.empty()};
-    for (const Member& m : view_.members) {
-      if (!removed.contains(m.node)) ++survivors.staying;
-      if (!unreachable_.contains(m.node) || !known_.ended.contains(m.node))
+    for (size_t i = 0; i < view_.parties(); ++i) {
+      if (i == view_.nodes() && survivors.has_quorum()) break;
+      const NodeId node = view_.party(i).node;
+      if (!removed.contains(node)) ++survivors.staying;
+      if (!unreachable_.contains(node) || !known_.ended.contains(node))
         ++survivors.possibly_running;
     }
     return survivors;

@@ -77,6 +77,13 @@ TEST(Survivors, A_closed_connection_is_no_proof_of_an_end_while_others_reach_the
   EXPECT_EQ(removed(4, known), "0");
 }
 
+TEST(Survivors, Leaving_nodes_go_on_if_the_member_that_was_to_take_over_is_silent) {
+  View view = view_of(2);
+  view.leaving = {view.members[0]};
+  view.members.erase(view.members.begin());
+  EXPECT_TRUE(choose_survivors(view, seen_by_node_0(2, {{0, 1}})).has_quorum());
+}
+
 TEST(Survivors, The_search_ends_soon_however_many_links_have_failed) {
   Pairs failed;
   for (uint32_t n = 1; n < 200; n += 4) failed.emplace_back(n, n + 1);
