@@ -9,6 +9,8 @@ using Cause = MemberLinks::Cause;
 
 // Long enough for a majority to notice the silence of this side and to store its own proposal.
 constexpr Duration kMinorityWait = seconds(3);
+// A pause costs less than lost rows, so a node and the holder of its backups get more time.
+constexpr Duration kWaitBeforeLosingRows = seconds(10);
 
 bool was_lost_by(const MemberLinks& links, NodeId member, Cause cause) {
   const MemberLinks::Loss* loss = links.loss_of(member);

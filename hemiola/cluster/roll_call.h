@@ -7,10 +7,11 @@
 // or counts as failed, choose_survivors() picks the next membership. After a crash this takes one
 // round trip.
 //
-// Three rules keep outdated or incomplete reports from evicting healthy nodes:
+// These rules keep outdated or incomplete reports from evicting healthy nodes:
 //  - Whenever the caller's own failed links change, earlier answers no longer count.
 //  - The caller decides at once only if nobody, itself included, hears the nodes to be removed.
 //    Otherwise it waits until no link has failed or recovered for ClusterOptions::link_patience.
+//  - Before it removes both a node and the holder of its backups, it gives them longer to return.
 //  - A side that has a quorum only because the other members closed their connections waits longer,
 //    so that a majority behind a firewall that forges resets can propose first.
 #pragma once

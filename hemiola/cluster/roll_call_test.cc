@@ -60,12 +60,20 @@ TEST_F(RollCallTest, A_node_that_others_still_reach_is_removed_only_after_a_whil
 
 TEST_F(RollCallTest, Answers_from_before_the_latest_loss_do_not_count) {
   lose(3, Cause::silent);
-  answer(1, {2, 3});
-  lose(2, Cause::silent);
-  roll_call_.take_answer(NodeId{1}, heartbeat_ - 1);
+  answer(2, {1, 3});
+  lose(1, Cause::silent);
+  roll_call_.take_answer(NodeId{2}, heartbeat_ - 1);
   EXPECT_EQ(result(seconds(9)), "undecided");
+  answer(2, {1, 3});
+  EXPECT_EQ(result(), "without 1 3");
+}
+
+TEST_F(RollCallTest, Silent_neighbours_get_longer_to_return_because_rows_would_go_with_them) {
+  lose(2, Cause::silent), lose(3, Cause::silent);
   answer(1, {2, 3});
-  EXPECT_EQ(result(), "without 2 3");
+  EXPECT_EQ(result(), "undecided");
+  EXPECT_EQ(result(seconds(9)), "undecided");
+  EXPECT_EQ(result(seconds(1)), "without 2 3");
 }
 
 TEST_F(RollCallTest, A_node_that_hears_nobody_removes_nobody) {

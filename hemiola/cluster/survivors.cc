@@ -40,12 +40,23 @@ class CoverSearch {
 
   Survivors best() {
     search(unreachable_);
-    return survivors_without(best_);
+    Survivors survivors = survivors_without(best_);
+    for (size_t rank = 0; rank < view_.nodes() && view_.nodes() > 1; ++rank) {
+      const NodeId node = view_.members[rank].node;
+      const NodeId next = view_.members[(rank + 1) % view_.nodes()].node;
+      const bool both_go = best_.contains(node) && best_.contains(next);
+      survivors.waiting_may_save_rows |= both_go && !(has_ended(node) && has_ended(next));
+    }
+    return survivors;
   }
 
  private:
   using Links = std::set<std::pair<NodeId, NodeId>>;
   using Cost = std::tuple<bool, bool, size_t, size_t, bool, size_t>;
+
+  bool has_ended(NodeId node) const {
+    return unreachable_.contains(node) && known_.ended.contains(node);
+  }
 
   // Either the node with the most failed links goes, or all the nodes that it has lost go.
   void search(const NodeSet& removed) {
@@ -101,8 +112,7 @@ class CoverSearch {
       if (i == view_.nodes() && survivors.has_quorum()) break;
       const NodeId node = view_.party(i).node;
       if (!removed.contains(node)) ++survivors.staying;
-      if (!unreachable_.contains(node) || !known_.ended.contains(node))
-        ++survivors.possibly_running;
+      if (!has_ended(node)) ++survivors.possibly_running;
     }
     return survivors;
   }

@@ -34,8 +34,10 @@ struct Connectivity {
 struct Survivors {
   std::set<NodeId> removed;
   bool only_unreachable_removed = true;  // step 1 was enough
-  uint32_t staying = 0;                  // members
-  uint32_t possibly_running = 0;         // members that are not known to have ended
+  // Two neighbours are removed, which loses rows, and one of them may still be running.
+  bool waiting_may_save_rows = false;
+  uint32_t staying = 0;           // members
+  uint32_t possibly_running = 0;  // members that are not known to have ended
 
   bool has_quorum() const { return 2 * staying >= possibly_running; }
 };
