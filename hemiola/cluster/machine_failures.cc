@@ -16,6 +16,8 @@ namespace {
 
 // By then all nodes have noticed that the job cannot continue.
 constexpr Duration kUntilStranded = seconds(3);
+// For a node that has got SIGTERM. Schedulers usually allow 30 seconds.
+constexpr Duration kPatienceWhenPreempted = seconds(15);
 
 std::set<NodeId> failed_peers(const LinkReport& report, const View& view) {
   std::set<NodeId> peers;
@@ -217,6 +219,9 @@ void ClusterMachine::wait_while_blocked(Instant now, Outbox& out) {
     }
   } else if (waited >= options_.patience || (leave_asked_ && leave_asked_->whole_job)) {
     over({.reason = kCutOff + why, .early = true}, out);
+  } else if (leave_asked_ && !leave_asked_->may_wait && waited >= kPatienceWhenPreempted) {
+    over({.reason = name_of(options_.self) + " cannot leave gracefully: " + why, .fenced = true},
+         out);
   }
 }
 

@@ -233,6 +233,16 @@ TEST_F(InTheView, A_leader_that_hears_nobody_proposes_nothing_and_ends_when_its_
   EXPECT_EQ(exit_status(*end_of(out_)), kAgainStatus);
 }
 
+TEST_F(InTheView, A_node_that_is_preempted_does_not_wait_long_for_a_quorum) {
+  be(0);
+  link({1, 2});
+  wait(seconds(5), {});
+  on(LeaveAsked{});
+  wait(seconds(15), {});
+  ASSERT_NE(end_of(out_), nullptr);
+  EXPECT_EQ(exit_status(*end_of(out_)), kAgainStatus);
+}
+
 TEST_F(InTheView, A_leader_that_keeps_the_view_ends_when_it_hears_of_less_than_half) {
   keeper_ = ViewKeeper::leader;
   be(0);
