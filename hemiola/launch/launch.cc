@@ -393,7 +393,9 @@ class Launcher {
     say_ends();
     if (first_failed_ && !had_bad_luck(*first_failed_)) return 1;
     if (done_) return early_ ? kEarlyStatus : 0;
-    const bool unsaved = first_failed_ && says_full(first_failed_->why());
+    // 130 promises that what was done is kept.
+    const bool unsaved = first_failed_ && (first_failed_->exited_with(kAgainStatus) ||
+                                           says_full(first_failed_->why()));
     if (interrupted_ && !unsaved) return kEarlyStatus;
     // Those that lose a node which has failed by itself may end before it.
     const auto failed = [&](const auto& p) {
