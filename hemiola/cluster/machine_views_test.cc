@@ -151,6 +151,7 @@ TEST_F(InTheView, Whoever_is_next_leads_when_there_never_was_a_connection_to_the
   on(PeerUp{NodeId{2}});
   wait(seconds(9), {2});
   EXPECT_EQ(wanted(), "");
+  missed_ = {0};
   wait(seconds(2), {2});
   EXPECT_EQ(wanted(), "1.11 2.12");
 }
@@ -234,8 +235,8 @@ TEST_F(InTheView, A_leader_that_hears_nobody_proposes_nothing_and_ends_when_its_
 }
 
 TEST_F(InTheView, A_node_that_is_preempted_does_not_wait_long_for_a_quorum) {
-  be(0);
-  link({1, 2});
+  be(1);
+  link({0, 2});
   wait(seconds(5), {});
   on(LeaveAsked{});
   wait(seconds(15), {});
@@ -248,8 +249,9 @@ TEST_F(InTheView, A_leader_that_keeps_the_view_ends_when_it_hears_of_less_than_h
   be(0);
   link({1, 2});
   wait(seconds(3), {});
-  ASSERT_EQ(out_.sends.back().kind, Kind::end);
-  EXPECT_TRUE(End::decode(out_.sends.back().body)->reason.starts_with(kCutOff));
+  const auto end = std::ranges::find(out_.sends, Kind::end, &Outbox::Send::kind);
+  ASSERT_NE(end, out_.sends.end());
+  EXPECT_TRUE(End::decode(end->body)->reason.starts_with(kCutOff));
 }
 
 TEST_F(InTheView, A_member_that_is_replaced_within_one_change_is_dialled_at_its_new_address) {

@@ -82,8 +82,11 @@ Duration RollCall::time_to_wait(const Survivors& survivors, const LinkReport& ow
   const size_t not_replaced = std::ranges::count_if(view_.members, [&](const Member& m) {
     return !was_lost_by(links_, m.node, Cause::replaced);
   });
-  const bool others_could_propose =
-      options_.keeper == ViewKeeper::store && options_.sabotage != ClusterSabotage::ignores_quorum;
+  if (options_.sabotage == ClusterSabotage::ignores_quorum) return {};
+  const bool others_could_propose = options_.keeper == ViewKeeper::store;
+  if (others_could_propose && survivors.has_quorum() && survivors.waiting_may_save_rows) {
+    return kWaitBeforeLosingRows;
+  }
   if (others_could_propose && survivors.has_quorum() && 2 * survivors.staying < not_replaced) {
     return kMinorityWait;
   }
