@@ -7,8 +7,10 @@ their data later. It is written again when the Parquet file has changed.
 
 import hashlib
 import os
+import re
 import tempfile
 from pathlib import Path
+from urllib.parse import unquote
 
 from ._core import Error
 from ._optional import needed
@@ -16,6 +18,7 @@ from ._optional import needed
 COPIES = Path("runs/.packed/parquet")  # beside the program's own cached copies of data
 FILE_SETTINGS = ("data.train", "data.valid", "data.test", "--input")
 OUTPUT_OPTIONS = ("--out", "--resume", "--calibration")
+MISSING_PARTITION_VALUE = "__HIVE_DEFAULT_PARTITION__"
 
 
 def is_parquet(path):
@@ -59,10 +62,41 @@ def csv_copy(source):
     return str(copy)
 
 
+def partition_type(values):
+    """Numbers only if all values are written as numbers are, so that an id such as 007 survives."""
+    values = values - {MISSING_PARTITION_VALUE}
+    if all(re.fullmatch(r"-?(0|[1-9][0-9]{0,17})", value) for value in values):
+        return "int64"
+    if all(re.fullmatch(r"-?(0|[1-9][0-9]{0,14})(\.[0-9]+)?", value) for value in values):
+        return "float64"
+    return "string"
+
+
+def partition_columns(source, files):
+    """The name and type of each column that is stored only in folder names such as rating=5."""
+    values = {}
+    for file in files.files:
+        for folder in Path(os.path.relpath(file, source)).parts[:-1]:
+            name, equals, value = map(unquote, folder.partition("="))
+            if equals and name not in files.schema.names:
+                values.setdefault(name, set()).add(value)
+    return [(name, partition_type(found)) for name, found in values.items()]
+
+
 def read_batches(source):
     """A reader of a Parquet file or folder, without the columns in which pandas keeps its index."""
-    files = needed("pyarrow.dataset", "reading Parquet").dataset(source)
+    datasets = needed("pyarrow.dataset", "reading Parquet")
+    source = os.path.expanduser(source)
+    files = datasets.dataset(source)
+    if partitions := partition_columns(source, files):
+        schema = needed("pyarrow", "reading Parquet").schema(partitions)
+        files = datasets.dataset(source, partitioning=datasets.partitioning(schema, flavor="hive"))
     own = [name for name in files.schema.names if not name.startswith("__index_level_")]
+    # Partition columns come last, but the order may decide the roles, and pandas has recorded it.
+    metadata = files.schema.pandas_metadata or {}
+    recorded = [column["name"] for column in metadata.get("columns", [])]
+    if partitions and set(own) <= set(recorded):
+        own.sort(key=recorded.index)
     return files.scanner(columns=own).to_reader()
 
 

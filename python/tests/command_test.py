@@ -57,3 +57,18 @@ def test_the_command_starts_without_importing_the_estimators():
                           capture_output=True, text=True, check=True)
     assert done.stdout.split() == ["hemiola", hm.__version__]
     assert "numpy" not in done.stderr and "hemiola._" not in done.stderr
+
+
+@pytest.mark.parametrize("column", ["who", "stars"])
+def test_a_partitioned_parquet_folder_keeps_its_partition_columns(column):
+    table = pd.DataFrame([(who, what, 1.5 + what % 4) for who in ("007", "7", "12")
+                          for what in range(100, 160)], columns=["who", "what", "stars"])
+    Path("day=1").mkdir()  # a folder above the data is no partition
+    table.to_parquet("day=1/parts.parquet", partition_cols=[column])
+    command("train", "day=1/parts.parquet", "train.epochs=1", "data.kind=ratings")
+    (copy,) = Path("runs").rglob("parts.csv")
+    copied = pd.read_csv(copy, dtype={"who": str})
+    assert list(copied) == list(table)
+    assert sorted(copied.values.tolist()) == sorted(table.values.tolist())
+    model = hm.Recommender(epochs=1).fit("day=1/parts.parquet", columns=list(table))
+    assert set(model.users_) == set(table.who) and "rmse" in model.evaluate(table)
