@@ -140,6 +140,9 @@ class LogisticRegression(Estimator):
         if self._starts_warm() and (features != self.n_features_in_
                                     or not np.array_equal(classes, self.classes_)):
             raise Error("warm_start needs the features and the classes of the earlier fit")
+        if self._starts_warm():
+            self._require_learnt_columns(names)
+            names = names or self._about.get("columns", [])
         arrays = arrays_of(X) | {"label": labels.astype(np.float32)}
         if sample_weight is not None or self.class_weight:
             arrays["weight"] = self._weights(classes, labels, sample_weight).astype(np.float32)
@@ -199,11 +202,15 @@ class LogisticRegression(Estimator):
             raise Error(f'class_weight must be "balanced" or have keys of {classes.tolist()}')
         return weights * np.array([named.get(c, 1) for c in classes.tolist()])[labels]
 
-    def decision_function(self, X: Any) -> np.ndarray:
-        """A score for each class; of two classes that of the second."""
-        names, learnt, X = names_of(X), self._about.get("columns"), as_matrix(X)
+    def _require_learnt_columns(self, names):
+        learnt = self._about.get("columns")
         if names and learnt and names != learnt:
             raise Error(f"X has the columns {names}, but fit() had {learnt}")
+
+    def decision_function(self, X: Any) -> np.ndarray:
+        """A score for each class; of two classes that of the second."""
+        self._require_learnt_columns(names_of(X))
+        X = as_matrix(X)
         if X.shape[1] != self.n_features_in_:
             raise Error(f"X has {X.shape[1]} features, but LogisticRegression is expecting "
                         f"{self.n_features_in_} features as input")

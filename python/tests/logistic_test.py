@@ -136,3 +136,11 @@ def test_indices_beyond_the_columns_are_refused(index):
     X.indices[2] = index
     with pytest.raises(hm.Error, match="indices beyond"):
         hm.LogisticRegression().fit(X, y)
+
+
+def test_a_warm_start_refuses_reordered_columns():
+    model = hm.LogisticRegression(warm_start=True, epochs=1).fit(IRIS.data, IRIS.target)
+    for same_order in IRIS.data, IRIS.data.to_numpy():
+        model.fit(same_order, IRIS.target)
+        with pytest.raises(hm.Error, match="has the columns"):
+            model.fit(IRIS.data.iloc[:, ::-1], IRIS.target)
