@@ -54,6 +54,17 @@ def warn_of_ignored_column(name, stacklevel):
                   "leave it out, or give it as `weights`", stacklevel=stacklevel)
 
 
+def refuse_zero_weights(parts):
+    """Passes the parts of weighted clicks on, and fails at their end if no click counts."""
+    any_counts = False
+    for part in parts:
+        yield part  # first, so that the reader refuses what is no number
+        any_counts = any_counts or np.asarray(part[2], float).any()
+    if not any_counts:
+        raise Error("all `weights` are zero, so there is nothing to learn; give some clicks a "
+                    "positive weight")
+
+
 def weighted_clicks(events, ids, columns, weights):
     """Returns what chosen() does, with the weights as the third column."""
     if not is_many(weights):
@@ -108,6 +119,7 @@ class Recommender(Estimator):
             names, parts = chosen(events, self._ROLES, ids, columns)
         else:
             names, parts = weighted_clicks(events, ids, columns, weights)
+            parts = refuse_zero_weights(parts)
         is_guessed = len(names) == 3 and columns is None and weights is None
         if is_guessed:
             parts = third_column.watch(parts)

@@ -239,6 +239,8 @@ def test_a_saved_model_is_one_of_the_command_line_and_replaces_only_its_like(rat
     (lambda r: r.recommend("u1", exclude="a"), "lists of items"),
     (lambda r: r.fit(CLICKS, weights=[1, 2]), "each of the 10000 events"),
     (lambda r: r.fit(CLICKS.assign(times=-1), weights="times"), "weight of 0 or more"),
+    (lambda r: r.fit(CLICKS, weights=np.zeros(len(CLICKS))), "all `weights` are zero"),
+    (lambda r: r.fit(CLICKS.assign(times=0), weights="times"), "all `weights` are zero"),
     (lambda r: r.fold_in([("new", 1)]), "need a rating"),
     (lambda r: r.score([("u1", 1)]), "nothing can be measured"),
     (lambda r: Recommender(factors=0).fit(CLICKS), "`factors`"),
