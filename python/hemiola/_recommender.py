@@ -202,11 +202,27 @@ class Recommender(Estimator):
         def spelled(items):
             if isinstance(items, (str, bytes)) or not hasattr(items, "__iter__"):
                 raise Error(f"`candidates` and `exclude` take lists of items, not {items!r}")
-            return [self._ids[1].spell(item) for item in as_list(items)]
+            items = as_list(items)
+            for pair in filter(self._is_scored_item, items):
+                raise Error(f"`candidates` and `exclude` take items, but {pair!r} is an item with "
+                            "its score; pass [item for item, score in recommendations]")
+            return [self._ids[1].spell(item) for item in items]
         if isinstance(lists, Mapping):
             return {self._ids[0].spell(user): spelled(items) for user, items in lists.items()}.get
         for_all = None if lists is None else spelled(lists)
         return lambda _: for_all
+
+    def _is_scored_item(self, entry):
+        """Whether it is an (item, score) as recommend() returns it, and not a tuple used as id."""
+        if not (isinstance(entry, tuple) and len(entry) == 2
+                and isinstance(entry[1], (float, np.floating))):
+            return False
+        name = self._ids[1].name
+        return name(entry[0]) in self._item_names and name(entry) not in self._item_names
+
+    @cached_property
+    def _item_names(self):
+        return set(self._names[1])
 
     def similar_items(self, items: Any, n: int = 10) -> list:
         """The (item, cosine) nearest to an item. For a list of items, a list of those."""

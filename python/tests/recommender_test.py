@@ -237,6 +237,8 @@ def test_a_saved_model_is_one_of_the_command_line_and_replaces_only_its_like(rat
     (lambda r: r.fit([(1, 2, "good")]), "row 0: a rating must be a number, not 'good'"),
     (lambda r: r.fit("none.csv"), "none.csv"),
     (lambda r: r.recommend("u1", exclude="a"), "lists of items"),
+    (lambda r: r.recommend("u1", exclude=r.recommend("u1")), "an item with its score"),
+    (lambda r: r.recommend("u1", candidates={"u1": r.similar_items(1)}), "an item with its score"),
     (lambda r: r.fit(CLICKS, weights=[1, 2]), "each of the 10000 events"),
     (lambda r: r.fit(CLICKS.assign(times=-1), weights="times"), "weight of 0 or more"),
     (lambda r: r.fit(CLICKS, weights=np.zeros(len(CLICKS))), "all `weights` are zero"),
@@ -318,3 +320,10 @@ def test_runs_of_the_command_line_are_objects():
 def test_columns_are_found_by_names_such_as_user_id():
     events = {"item_id": [f"i{n % 7}" for n in range(40)], "UserId": [n % 9 for n in range(40)]}
     assert sorted(hm.Recommender(epochs=1).fit(events).users_) == list(range(9))
+
+
+def test_an_id_that_looks_like_an_item_with_its_score_can_be_excluded():
+    events = [("ann", "tea"), ("bob", "tea"), ("bob", ("tea", 0.5)), ("bob", "milk")]
+    model = Recommender(epochs=1).fit(events)
+    best = model.recommend("ann", exclude=[("tea", 0.5), ("unknown", 0.5)])
+    assert [item for item, _ in best] == ["milk"]
