@@ -29,6 +29,7 @@ from ._temp import own_folder, scratch
 ABOUT = "estimator.json"
 FACTS = "facts.tsv"
 KEPT = (ABOUT, FACTS, "summary.json", "metrics.jsonl")  # beside the model
+FORM_SETTINGS = ("model.factors", "model.dim", "model.scorer")  # a warm start keeps them
 
 
 class NotFitted(Error, AttributeError):
@@ -152,6 +153,8 @@ class Estimator:
         run = run or own_run()
         start = self.run_._reader.folder() if self._starts_warm() else ""
         settings = self._settings(usual)
+        if start:
+            self._require_same_form(settings)
         may_refit = self.refit and settings.get("data.hold_out") != 0
         spare = source.copy() if may_refit and isinstance(source, Memory) else source
         early = self._run_program(source, settings, run, start)
@@ -167,6 +170,15 @@ class Estimator:
     def _starts_warm(self):
         return self.warm_start and self.__sklearn_is_fitted__()
 
+    def _require_same_form(self, settings):
+        """A warm start cannot change the length or the meaning of the vectors."""
+        for key in FORM_SETTINGS:
+            earlier, now = self.run_.settings.get(key, "auto"), str(settings.get(key, "auto"))
+            if now != earlier and "auto" not in (earlier, now):
+                raise Error(self._in_own_words(
+                    f"warm_start continues a model with {key}={earlier}, but this fit has "
+                    f"{key}={now}; keep the earlier value, or set warm_start=False"))
+
     def _settings(self, usual):
         """All settings of a fit: the user's, and the `usual` ones where the user has named none."""
         given = {key: getattr(self, name) for name, key in self._KEYS.items()}
@@ -176,7 +188,7 @@ class Estimator:
         usual = usual | {"job.name": type(self).__name__}
         if self._starts_warm():
             earlier = self.run_.settings
-            usual |= {key: earlier[key] for key in ("model.dim", "model.factors") if key in earlier}
+            usual |= {key: earlier[key] for key in FORM_SETTINGS if key in earlier}
             # The model may have learnt the rows that would be held out, so they cannot tell when
             # to stop.
             usual.setdefault("train.epochs", self.run_.result.get("epoch", 0))
@@ -240,6 +252,8 @@ class Estimator:
             if key not in (self.settings or {}):
                 said = re.sub(rf"\b{re.escape(key)}\b", name, said)
         return (said.replace(" in the command line", "")
+                .replace("the checkpoint belongs to other data",
+                         "warm_start cannot continue the earlier model")
                 .replace("data.columns.user and data.columns.item", "columns=[...]"))
 
     def _take(self, run):

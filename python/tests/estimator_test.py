@@ -216,7 +216,12 @@ def test_a_warm_start_refuses_a_model_of_another_form():
     with pytest.raises(hm.Error, match="kind ranking"):
         Recommender(epochs=1, warm_start=True).fit(CLICKS).fit(RATINGS)
     narrow = Recommender(epochs=1, factors=3, warm_start=True).fit(CLICKS)
-    with pytest.raises(hm.Error, match="rows of 3"):
+    with pytest.raises(hm.Error, match="with factors=3, but this fit has factors=4"):
         narrow.set_params(factors=4).fit(CLICKS)
+    graph = hm.KnowledgeGraph(epochs=1, dim=4, model="transe", warm_start=True)
+    facts = [(head, "precedes", head + 1) for head in range(20)]
+    with pytest.raises(hm.Error, match="with model=transe, but this fit has model=complex"):
+        graph.fit(facts).set_params(model="complex").fit(facts)
+    assert graph.set_params(model=None).fit(facts).run_.settings["model.scorer"] == "transe"
     with pytest.raises(hm.Error, match="classes of the earlier fit"):
         hm.LogisticRegression(warm_start=True).fit([[0], [1]], [0, 1]).fit([[0], [1]], [0, 2])
