@@ -13,7 +13,7 @@ import numpy as np
 from ._core import Error
 from ._estimator import FACTS, Estimator, own_run
 from ._ids import Ids
-from ._tables import is_path, is_text_file, write_table
+from ._tables import is_table, is_text_file, write_table
 
 
 @dataclasses.dataclass(kw_only=True, eq=False, repr=False)
@@ -67,7 +67,7 @@ class KnowledgeGraph(Estimator):
         """Filtered mrr, hits1, hits3, hits10; and how many rows were left out for `unknown` ids.
 
         The ranks leave out the facts of `triples`, all facts that fit() was given, and those of
-        `known`: a table, a file, or a list of files. The standard protocol is
+        `known`: a table, a file, or a list of these. The standard protocol is
         `fit(train).evaluate(test, known=valid)`. Pass `known=[]` if there are no further facts.
         """
         quality = self._filtered_quality(triples, known)
@@ -87,7 +87,7 @@ class KnowledgeGraph(Estimator):
     def _filtered_quality(self, triples, known):
         if known is None:
             known = []
-        elif not (isinstance(known, (list, tuple)) and all(map(is_path, known))):
+        elif not (isinstance(known, (list, tuple)) and all(map(is_table, known))):
             known = [known]
         ids = [*self._ids, self._ids[0]]
         with contextlib.ExitStack() as files:

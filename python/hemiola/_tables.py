@@ -22,6 +22,19 @@ def is_text_file(data):
     return is_path(data) and not is_parquet(os.fspath(data))
 
 
+def is_table(data):
+    """Whether it is a whole table or file, as opposed to one row of a table."""
+    if hasattr(data, "ndim"):
+        return data.ndim == 2 or (isinstance(data, np.ndarray) and data.ndim == 1
+                                  and bool(data.dtype.names))
+    if isinstance(data, Mapping):
+        return all(isinstance(column, list) or getattr(column, "ndim", 0) == 1
+                   or hasattr(column, "__arrow_c_stream__") for column in data.values())
+    if isinstance(data, list):
+        return all(isinstance(row, (tuple, list, Mapping)) for row in data)
+    return is_path(data) or hasattr(data, "__arrow_c_stream__")
+
+
 def as_list(column):
     return part if isinstance(part := as_part(column), list) else part.tolist()
 

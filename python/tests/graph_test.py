@@ -4,6 +4,9 @@ import warnings
 from pathlib import Path
 
 import hemiola as hm
+import numpy as np
+import pandas as pd
+import polars as pl
 import pytest
 
 # Every entity is a true head and a true tail, so all ranks are 1 exactly when all facts are known.
@@ -29,3 +32,13 @@ def test_ranks_leave_out_known_facts_and_those_that_fit_held_out(from_file):
         for known in (VALID, file_of("valid.txt", VALID), parts, [*VALID, ("new", "meets", "e1")]):
             assert model.evaluate(TEST, known=known)["mrr"] == model.score(TEST, known=known) == 1
         assert model.evaluate(TEST, known=[])["mrr"] == model.score(TEST) < 1
+
+
+def test_known_facts_may_be_a_list_of_tables():
+    model = hm.KnowledgeGraph(dim=4, epochs=1, workers=1).fit(TRAIN)
+    first, rest = VALID[:9], pd.DataFrame(VALID[9:], columns=["head", "relation", "tail"])
+    for table in (first, np.array(first), pd.DataFrame(first), pl.DataFrame(first, orient="row"),
+                  pd.DataFrame(first).to_dict("list"), file_of("first.txt", first)):
+        assert model.score(TEST, known=[table, rest]) == 1
+    for rows in [list(fact) for fact in VALID], pd.DataFrame(VALID).to_dict("records"):
+        assert model.score(TEST, known=rows) == 1
