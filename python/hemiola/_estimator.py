@@ -160,6 +160,8 @@ class Estimator:
         early = self._run_program(source, settings, run, start)
         if may_refit and not early and has_held_out(_runs.Run(run.path)):
             early = self._refit(spare, settings, run, start)
+        if start:
+            self._carry_over(_runs.Run(run.path))
         shutil.rmtree(run.path / "checkpoints", ignore_errors=True)
         (run.path / ABOUT).write_text(self._about_text(about))
         self._take(run)
@@ -169,6 +171,9 @@ class Estimator:
 
     def _starts_warm(self):
         return self.warm_start and self.__sklearn_is_fitted__()
+
+    def _carry_over(self, run):
+        """After a warm start, adds to the new model what the program has not kept of the old."""
 
     def _require_same_form(self, settings):
         """A warm start cannot change the length or the meaning of the vectors."""

@@ -13,6 +13,7 @@ import numpy as np
 from ._core import Error
 from ._estimator import FACTS, Estimator, own_run
 from ._ids import Ids
+from ._known_facts import add_earlier_facts
 from ._tables import is_table, is_text_file, write_table
 
 
@@ -43,6 +44,9 @@ class KnowledgeGraph(Estimator):
         columns = write_table(triples, run.path / FACTS, self._ROLES, [*ids, ids[0]], columns)
         return self._train(run.path / FACTS, usual,
                            {"ids": [vars(i) for i in ids], "columns": columns}, run)
+
+    def _carry_over(self, run):
+        add_earlier_facts(self.run_, run)
 
     def predict_tails(self, head: Any, relation: Any, n: int = 10,
                       new: bool = False) -> list[tuple[Any, float]]:

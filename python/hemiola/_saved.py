@@ -11,6 +11,7 @@ import errno
 import json
 import os
 import stat
+import zlib
 from pathlib import Path
 
 from ._core import Error, is_learning_setting
@@ -92,6 +93,13 @@ def model_files(folder):
         with contextlib.suppress(FileNotFoundError):
             open_inside(folder, name).close()
     return names
+
+
+def write_manifest(folder, manifest):
+    """Writes it with a new checksum, in the form that hemiola/storage/manifest.cc requires."""
+    entries = {key: value for key, value in manifest.items() if key != "checksum"}
+    text = json.dumps(entries, indent=2, ensure_ascii=False).removesuffix("\n}").encode()
+    Path(folder, MANIFEST).write_bytes(b'%s,\n  "checksum": %d\n}\n' % (text, zlib.crc32(text)))
 
 
 def is_scalar(value):

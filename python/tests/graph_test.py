@@ -42,3 +42,16 @@ def test_known_facts_may_be_a_list_of_tables():
         assert model.score(TEST, known=[table, rest]) == 1
     for rows in [list(fact) for fact in VALID], pd.DataFrame(VALID).to_dict("records"):
         assert model.score(TEST, known=rows) == 1
+
+
+@pytest.mark.parametrize("from_file", [False, True])
+def test_a_warm_start_keeps_the_facts_of_earlier_fits(from_file):
+    model = hm.KnowledgeGraph(dim=4, epochs=1, workers=1, warm_start=True)
+    # The later fits meet the names in another order, and one has a new relation.
+    for facts in TRAIN, [("e5", "likes", "e3"), *VALID[:9:-1]], VALID[:10]:
+        model.fit(file_of("facts.txt", facts) if from_file else facts).save("saved")
+        model = hm.KnowledgeGraph.load("saved")
+    assert model.evaluate(TEST, known=[])["mrr"] == 1
+    for head in "e0", "e5", "e19":
+        tails = {tail for tail, _ in model.predict_tails(head, "meets", n=20, new=True)}
+        assert tails == {fact[2] for fact in TEST if fact[0] == head}
