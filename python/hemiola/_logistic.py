@@ -100,6 +100,29 @@ def write_arrays(path, arrays):
         file.write(room.to_bytes(8, "little") + json.dumps(header).ljust(room).encode())
 
 
+def effective_share(weights):
+    """Kish's effective sample size, as a share of the examples. It is 1 for equal weights."""
+    if weights is None or weights.min() == weights.max():
+        return 1.0
+    return weights.mean(dtype=float) ** 2 / np.square(weights, dtype=float).mean()
+
+
+def weighted_sample(rows, weights, size=4000):
+    """Some rows and a weight for each, so that their weighted sums estimate those of all rows.
+
+    Rows are drawn in proportion to their weights, because a uniform sample may miss the heavy ones.
+    """
+    random = np.random.default_rng(0)
+    if weights is None:
+        some = random.choice(rows, min(rows, size), replace=False)
+        return some, np.full(len(some), rows / len(some))
+    if rows <= size:
+        some = random.permutation(rows)
+        return some, weights[some]
+    bounds = weights.cumsum(dtype=float)
+    return bounds.searchsorted(random.random(size) * bounds[-1]), np.full(size, bounds[-1] / size)
+
+
 def classes_in(y):
     try:
         classes = np.unique(y)
@@ -146,7 +169,14 @@ class LogisticRegression(Estimator):
         arrays = arrays_of(X) | {"label": labels.astype(np.float32)}
         if sample_weight is not None or self.class_weight:
             arrays["weight"] = self._weights(classes, labels, sample_weight).astype(np.float32)
-        usual["train.epochs"] = int(np.clip(300_000 // rows, 10, 200))  # few examples need more
+        share = effective_share(arrays.get("weight"))
+        # Few examples need more epochs, and so do many if a few of them have most of the weight.
+        usual["train.epochs"] = int(np.clip(300_000 // (share * rows), 10, 200))
+        if share < 1:
+            # Uneven weights divide the variance of a step by `share`. The first factor is the
+            # program's own default, from hemiola/models/softmax/softmax.cc.
+            entries = X.nnz / rows if hasattr(X, "nnz") else features
+            usual["train.rate"] = 5 / np.sqrt(1 + entries) * np.sqrt(share)
         if features < 1000 or rows < 10_000:  # threads would only fight for the same weights
             usual["cluster.workers"] = 1
         about = {"classes": [[tagged(plain(c)) for c in classes], classes.dtype.str],
@@ -159,19 +189,17 @@ class LogisticRegression(Estimator):
         else:
             (memory := Memory()).borrow_examples(arrays)
             self._train(memory, usual, about)
-        # Sparse ones have no outliers, and no differences that are too fine.
-        looks = features <= 256 and arrays.keys() & {"value", "wide_value"}
-        if looks and self._still_to_gain(X, labels == classes.searchsorted(self.classes_[-1]),
-                                         arrays.get("weight")) > 0.05:
-            warnings.warn("training has ended far from the minimum: take more epochs, clip "
-                          "outliers, centre the columns, or decorrelate them", stacklevel=2)
+        is_last = labels == classes.searchsorted(self.classes_[-1])
+        if features <= 256 and self._still_to_gain(X, is_last, arrays.get("weight")) > 0.05:
+            warnings.warn("training has ended far from the minimum: take more epochs or a lower "
+                          "learning_rate, clip outliers, centre the columns, or decorrelate them",
+                          stacklevel=2)
         return self
 
     def _still_to_gain(self, X, is_last, weights=None):
         """In log loss, by one step of Newton's method for the last class, judged on a sample."""
-        some = np.random.default_rng(0).choice(len(is_last), min(len(is_last), 4000), replace=False)
-        penalty = len(some) / len(is_last) / float(self.run_.settings["model.c"])
-        weights = np.ones(len(some)) if weights is None else weights[some]
+        some, weights = weighted_sample(len(is_last), weights)
+        penalty = 1 / float(self.run_.settings["model.c"])
         slope, bend = penalty * self.coef_[-1], (penalty + 1e-9) * np.eye(X.shape[1])
         for at in range(0, len(some), 400):
             rows, weight = some[at:at + 400], weights[at:at + 400]

@@ -144,3 +144,30 @@ def test_a_warm_start_refuses_reordered_columns():
         model.fit(same_order, IRIS.target)
         with pytest.raises(hm.Error, match="has the columns"):
             model.fit(IRIS.data.iloc[:, ::-1], IRIS.target)
+
+
+def rare_class():
+    """Sparse features that are all ones, and a class of about 70 in 20,000 examples."""
+    random = np.random.default_rng(0)
+    X = scipy.sparse.csr_array(1.0 * (random.random((20_000, 60)) < np.geomspace(0.01, 0.7, 60)))
+    is_likely = X @ random.normal(size=60) + random.logistic(size=20_000)
+    return X, (is_likely > np.quantile(is_likely, 0.7)) & (random.random(20_000) < 0.01)
+
+
+@pytest.mark.filterwarnings("error")
+def test_it_ends_near_the_minimum_with_balanced_weights_for_a_rare_class():
+    X, y = rare_class()
+
+    def objective(model):
+        chances = model.set_params(class_weight="balanced").fit(X, y).predict_proba(X)
+        loss = -(np.log(chances[y, 1]).mean() + np.log(chances[~y, 0]).mean()) / 2
+        return loss + (model.coef_ ** 2).sum() / 2 / len(y)
+    minimum = objective(linear_model.LogisticRegression(solver="newton-cholesky"))
+    assert objective(hm.LogisticRegression(random_state=1)) < minimum + 0.05  # where fit() warns
+
+
+def test_it_says_when_sparse_ones_end_far_from_the_minimum():
+    model = hm.LogisticRegression(class_weight="balanced", epochs=10, learning_rate=2,
+                                  random_state=1)
+    with pytest.warns(UserWarning, match="far from the minimum"):
+        model.fit(*rare_class())
