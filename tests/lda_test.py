@@ -78,6 +78,7 @@ def test_counts_are_exact_under_every_scheme_also_when_a_node_dies(hemiola, sche
     seconds = simulate(hemiola, *sync)["seconds"]
     for copies, victim in ((1, 1), (2, 0)):
         summary = simulate(hemiola, *sync, f"sync.copies={copies}",
+                           f"cluster.allow_row_reset={'true' if copies == 1 else 'false'}",
                            f"--kill={victim}:{round(seconds * 0.25e6)}us")
         assert summary["survived"]["nodes_lost"] == 1
 
