@@ -37,6 +37,8 @@ if(HEMIOLA_TESTS AND tests)
     endif()
     target_link_libraries(${name} PRIVATE hemiola_tests)
   endforeach()
+  # With all seeds it needs more than ten minutes of CPU on a slow machine, so it begins first.
+  set_tests_properties(swarm_test PROPERTIES COST 2000 TIMEOUT 2400)
 endif()
 
 # What only the program as a whole shows. Debian's python has Debian's pytest.
