@@ -69,13 +69,21 @@ std::optional<Connectivity> RollCall::gather(const LinkReport& own, bool has_sta
   return known;
 }
 
+// The links of a healing partition return one by one, and a choice among them would be arbitrary.
 void RollCall::note_failed_links(const Connectivity& known, Instant now) {
+  std::set<std::pair<NodeId, NodeId>> failed;
   for (const auto& [node, report] : known.reports) {
     for (const LinkState& link : report) {
-      if (link.worst() != Reception::failed) continue;
-      if (seen_.insert(std::minmax(node, link.peer)).second) changed_ = now;
+      if (link.worst() == Reception::failed) failed.insert(std::minmax(node, link.peer));
     }
   }
+  const bool any_recovered = std::ranges::any_of(seen_, [&](const auto& link) {
+    const bool reported = known.reports.contains(link.first) || known.reports.contains(link.second);
+    return reported && !failed.contains(link);
+  });
+  if (any_recovered || !std::ranges::includes(seen_, failed)) changed_ = now;
+  recovering_ |= any_recovered;
+  seen_ = std::move(failed);
 }
 
 Duration RollCall::time_to_wait(const Survivors& survivors, const LinkReport& own) const {

@@ -76,6 +76,16 @@ TEST_F(RollCallTest, Silent_neighbours_get_longer_to_return_because_rows_would_g
   EXPECT_EQ(result(seconds(1)), "without 2 3");
 }
 
+TEST_F(RollCallTest, Nobody_is_removed_while_the_links_of_other_nodes_are_returning) {
+  lose(2, Cause::broken), lose(3, Cause::broken);
+  answer(1, {2, 3});
+  EXPECT_EQ(result(), "undecided");
+  EXPECT_EQ(result(seconds(5)), "undecided");
+  answer(1, {});
+  EXPECT_EQ(result(), "undecided");
+  EXPECT_EQ(result(options_.link_patience), "without 0");
+}
+
 TEST_F(RollCallTest, A_node_that_hears_nobody_removes_nobody) {
   for (const uint32_t node : {1, 2, 3}) lose(node, Cause::silent);
   EXPECT_EQ(result(), "no quorum");
