@@ -320,7 +320,8 @@ double furthest_in_descent(uint64_t seed, float rate, Sabotage sabotage) {
     const double off = std::abs(x[0] - 1.0);
     furthest = std::isfinite(off) ? std::max(furthest, off) : INFINITY;
   };
-  EXPECT_TRUE(run(trial).outcome.finished);
+  // The control may overflow, and a value that is not finite stops its node.
+  EXPECT_TRUE(run(trial).outcome.finished || (sabotage != Sabotage::none && furthest > 1e30));
   return furthest;
 }
 
