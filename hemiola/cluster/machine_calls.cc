@@ -242,13 +242,13 @@ void ClusterMachine::on_leave_asked(const LeaveAsked& asked, Outbox& out) {
   if (leave_asked_ && urgency(*leave_asked_) >= urgency(asked)) return;
   leave_asked_ = asked;
   if (view_.members.empty() && !(coordinates() && asked.whole_job)) return left(out);
-  // Before the work begins the others need nothing of this node, and the next member can lead.
-  const bool idle = phase_ == Phase::connecting && !view_.begun;
-  if (coordinates() && idle && !asked.whole_job && others_go_on()) return left(out);
   ask_leave(out);
 }
 
 void ClusterMachine::ask_leave(Outbox& out) {
+  // Before the work begins the others need nothing of this node, and the next member can lead.
+  const bool idle = phase_ == Phase::connecting && !view_.begun;
+  if (coordinates() && idle && !leave_asked_->whole_job && others_go_on()) return left(out);
   out.send(leader(), Kind::ask_leave,
            AskLeave{leave_asked_->whole_job, leave_asked_->may_wait}.encode());
 }

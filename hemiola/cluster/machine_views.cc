@@ -153,6 +153,7 @@ void ClusterMachine::adopt(View view, Instant now, Outbox& out) {
   }
   for (Envelope& message : std::exchange(early_, {})) on_message(message, now, out);
   if (leave_asked_) ask_leave(out);
+  if (phase_ == Phase::over) return;
   become_ready(out);
   review_links(now, out);
 }

@@ -546,6 +546,15 @@ TEST_F(InTheView, A_node_that_is_asked_to_leave_while_it_reads_does_so_alone) {
   }
 }
 
+TEST_F(InTheView, A_node_that_was_asked_to_leave_and_then_leads_does_not_stop_the_job) {
+  be(1);
+  link({0, 2});
+  on(LeaveAsked{});
+  on(ViewStored{without_node_0()});
+  ASSERT_NE(end_of(out_), nullptr);
+  EXPECT_TRUE(end_of(out_)->left);
+}
+
 TEST_F(InTheView, When_only_those_are_left_who_have_not_worked_the_job_ends) {
   be(1);
   View view{Epoch{3}, {{NodeId{1}, "tcp:a:1", 1, WorkerId{0}, 11}}};
