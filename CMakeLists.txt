@@ -82,7 +82,7 @@ function(hemiola_test name)
   endif()
   add_test(NAME ${name} COMMAND ${run} $<TARGET_FILE:${name}> --gtest_brief=1
            --gtest_output=xml:${PROJECT_BINARY_DIR}/tests/${name}.xml)
-  set_tests_properties(${name} PROPERTIES TIMEOUT 900)
+  set_tests_properties(${name} PROPERTIES TIMEOUT 1800)  # against hangs; slow machines need half
 endfunction()
 
 # One library per folder, with the floors below it; sources and tests are found by name, so a new
