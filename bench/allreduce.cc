@@ -19,9 +19,9 @@
 
 #include "bench/peers/rounds.h"
 #include "bench/report.h"
-#include "hemiola/average/machine.h"
 #include "hemiola/average/schemes/codec_trial.h"
-#include "hemiola/cluster/machine.h"
+#include "hemiola/average/state_machine.h"
+#include "hemiola/cluster/state_machine.h"
 #include "hemiola/core/check.h"
 #include "hemiola/net/toy.h"
 #include "hemiola/train/codec_speeds.h"
@@ -44,7 +44,7 @@ constexpr size_t kFigures = 4;
 void enter_namespace(const std::string& name) {
   const net::Fd fd(open(("/var/run/netns/" + name).c_str(), O_RDONLY | O_CLOEXEC));
   if (!fd || setns(fd.get(), CLONE_NEWNET) != 0) {
-    throw UserError("cannot enter network namespace " + name + ": bench/slow_link.py makes it");
+    throw Error("cannot enter network namespace " + name + ": bench/slow_link.py makes it");
   }
 }
 
@@ -190,8 +190,8 @@ Rounds allreduce(const Job& job, size_t bytes) {
     membership.rendezvous = cluster.address(0);
     membership.instance = static_cast<uint64_t>(getpid());
     auto core = std::make_unique<NodeCore>(self);
-    core->add(MachineId::cluster, std::make_unique<ClusterMachine>(membership));
-    core->add(MachineId::average, std::make_unique<AverageMachine>(replicas));
+    core->add(StateMachineId::cluster, std::make_unique<ClusterStateMachine>(membership));
+    core->add(StateMachineId::average, std::make_unique<AverageStateMachine>(replicas));
     return run_net_node(cluster, job.nodes, std::move(core), [&](WorkerPort& port) {
       float* rows = replicas.of(port.worker()).rows();
       std::fill(rows, rows + floats, static_cast<float>(self.value));
@@ -202,7 +202,7 @@ Rounds allreduce(const Job& job, size_t bytes) {
       round();
       const auto mean = static_cast<float>(job.nodes - 1) / 2;
       if (job.codec == "none" && (rows[0] != mean || rows[floats - 1] != mean)) {
-        throw UserError("the mean is wrong");
+        throw Error("the mean is wrong");
       }
       const Rounds rounds = time_rounds(bytes, round);
       out[0] = rounds.median_us, out[1] = rounds.least_us, out[2] = rounds.cpu_us;
@@ -235,7 +235,7 @@ Job parse(int argc, char** argv) {
     } else if (option == "--stream") {
       job.stream_only = true;
     } else if (i + 1 == argc) {
-      throw UserError("option " + option + " is not known, or lacks its value");
+      throw Error("option " + option + " is not known, or lacks its value");
     } else if (option == "--nodes") {
       job.nodes = static_cast<uint32_t>(std::stoul(argv[++i]));
     } else if (option == "--bytes") {
@@ -246,7 +246,7 @@ Job parse(int argc, char** argv) {
       job.netns = split(argv[++i]);
       job.tcp = true;
     } else {
-      throw UserError("option " + option + " is not known");
+      throw Error("option " + option + " is not known");
     }
   }
   for (size_t b = 1024; job.bytes.empty() || (b <= 64 << 20 && argc == 1); b *= 4) {

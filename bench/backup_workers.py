@@ -53,7 +53,7 @@ def run(args, job, scheme):
     with tempfile.TemporaryDirectory() as out:
         command = [args.program, "train" if args.real else "sim", out + "/empty.toml",
                    "data.kind=images", *found, "model.kind=dense", MODELS[model],
-                   f"train.batch={BATCH}", f"train.rate={RATES[job][0]}",
+                   f"train.batch_size={BATCH}", f"train.learning_rate={RATES[job][0]}",
                    f"train.decay={RATES[job][1]}", f"train.epochs={args.epochs}",
                    "train.save=false", f"sync.scheme={scheme}", "sync.topology=random(4)",
                    "train.scaling=none",

@@ -38,7 +38,7 @@ JOBS = {
     "dense": ("accuracy", "6.5ms",
               ["data.kind=images", "data.train={data}/mnist/train-images-idx3-ubyte.gz",
                "data.test={data}/mnist/t10k-images-idx3-ubyte.gz", "model.kind=dense",
-               "model.hidden=32", "train.rate=0.1", "train.batch=64", "train.epochs=3"], "20us"),
+               "model.hidden=32", "train.learning_rate=0.1", "train.batch_size=64", "train.epochs=3"], "20us"),
     "sparse": ("rmse", "1.6ms",
                ["data.generator=ratings", "data.examples=1000000", "data.users=20000",
                 "data.items=5000", "model.factors=8", "train.epochs=6"], "500ns"),
@@ -48,7 +48,7 @@ JOBS = {
 def simulate(args, job, situation, scheme):
     metric, stall, settings, cost = JOBS[job]
     if job == "dense" and scheme.split("(")[0].split()[0] in ("bsp", "essp", "async"):
-        settings = [*settings, f"train.rate={0.1 / NODES}"]
+        settings = [*settings, f"train.learning_rate={0.1 / NODES}"]
     scheme, _, codec = scheme.partition(" + ")
     word, _, placement = scheme.partition(" ")
     if "(" in scheme:

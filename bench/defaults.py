@@ -19,9 +19,9 @@ ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 SEEDS = (1, 2, 3)
 PROGRAM = [f"{ROOT}/build/hemiola"]
 # Their ranges are those of `hemiola tune`, and the data's kind of model decides which fit.
-MF = {"train.rate": (0.01, 1), "model.l2": (0.005, 0.5), "model.factors": (8, 128)}
-KGE = {"train.rate": (0.01, 1), "model.n3": (0.01, 1), "model.dim": (32, 256)}
-LINEAR = {"train.rate": (0.05, 5), "model.l2": (1e-7, 1e-2)}
+MF = {"train.learning_rate": (0.01, 1), "model.l2": (0.005, 0.5), "model.factors": (8, 128)}
+KGE = {"train.learning_rate": (0.01, 1), "model.n3": (0.01, 1), "model.dim": (32, 256)}
+LINEAR = {"train.learning_rate": (0.05, 5), "model.l2": (1e-7, 1e-2)}
 # By name: files with training and test data (the same one: a fifth of its lines is for the test),
 # what is searched, and the metric.
 SETS = {

@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "bench/report.h"
+#include "hemiola/core/local_parameters.h"
 #include "hemiola/core/random.h"
-#include "hemiola/models/dense/dense.h"
-#include "hemiola/models/local_parameters.h"
+#include "models/dense/dense.h"
 
 namespace hemiola::bench {
 namespace {

@@ -12,10 +12,10 @@
 #include <vector>
 
 #include "bench/report.h"
+#include "data/triples.h"
+#include "hemiola/core/local_parameters.h"
 #include "hemiola/core/random.h"
-#include "hemiola/data/triples.h"
-#include "hemiola/models/kge/kge.h"
-#include "hemiola/models/local_parameters.h"
+#include "models/kge/kge.h"
 
 namespace hemiola::bench {
 namespace {

@@ -7,8 +7,8 @@
 #include <sstream>
 
 #include "bench/report.h"
-#include "hemiola/data/made/synthetic.h"
-#include "hemiola/data/made/write.h"
+#include "data/generated/synthetic.h"
+#include "data/generated/write.h"
 
 namespace hemiola::bench {
 namespace {

@@ -12,10 +12,10 @@
 #include <vector>
 
 #include "bench/report.h"
+#include "data/generated/synthetic.h"
+#include "hemiola/core/local_parameters.h"
 #include "hemiola/core/random.h"
-#include "hemiola/data/made/synthetic.h"
-#include "hemiola/models/linear/linear.h"
-#include "hemiola/models/local_parameters.h"
+#include "models/linear/linear.h"
 
 namespace hemiola::bench {
 namespace {

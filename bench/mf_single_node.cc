@@ -12,10 +12,10 @@
 #include <vector>
 
 #include "bench/report.h"
+#include "data/generated/synthetic.h"
+#include "hemiola/core/local_parameters.h"
 #include "hemiola/core/random.h"
-#include "hemiola/data/made/synthetic.h"
-#include "hemiola/models/local_parameters.h"
-#include "hemiola/models/mf/mf.h"
+#include "models/mf/mf.h"
 
 namespace hemiola::bench {
 namespace {
@@ -33,9 +33,9 @@ RatingsSplit read_data() {
 RatingSpans spans(const Ratings& r) { return {r.user, r.item, r.value}; }
 
 // Gives each worker a block whose rows no other worker is using.
-class Dealer {
+class BlockScheduler {
  public:
-  explicit Dealer(const BlockPlan& plan, uint64_t seed) : plan_(plan) {
+  explicit BlockScheduler(const BlockPlan& plan, uint64_t seed) : plan_(plan) {
     for (uint32_t b = 0; b < plan.blocks.size(); ++b) left_.push_back(b);
     Random random(seed);
     shuffle(left_, random);
@@ -86,11 +86,11 @@ Run train(const RatingsSplit& data, MfOptions options, uint32_t epochs, uint32_t
   const BlockPlan plan = task.plan(threads);
   Run run;
   for (uint32_t e = 0; e < epochs; ++e) {
-    Dealer dealer(plan, e);
+    BlockScheduler scheduler(plan, e);
     const auto work = [&] {
       LocalParameters params(tables);
       const auto none = static_cast<uint32_t>(plan.blocks.size());
-      for (uint32_t b = none; (b = dealer.next(b)) != none;) task.train({b, e, {}}, params);
+      for (uint32_t b = none; (b = scheduler.next(b)) != none;) task.train({b, e, {}}, params);
     };
     const double wall = wall_seconds(), cpu = cpu_seconds();
     std::vector<std::jthread> others;

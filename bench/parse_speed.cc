@@ -11,9 +11,9 @@
 #include <vector>
 
 #include "bench/report.h"
-#include "hemiola/data/libsvm.h"
-#include "hemiola/data/made/synthetic.h"
-#include "hemiola/data/made/write.h"
+#include "data/generated/synthetic.h"
+#include "data/generated/write.h"
+#include "data/libsvm.h"
 
 namespace hemiola::bench {
 namespace {

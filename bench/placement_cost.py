@@ -28,7 +28,7 @@ def graph(data, name):
     return ["data.kind=triples", *(f"data.{part}={data}/{name}/{part}.txt.zst"
                                    for part in ("train", "valid", "test")),
             "model.kind=kge", "model.dim=128", "model.negatives=1000", "model.n3=0",
-            "model.dropout=0", "train.rate=0.1", "train.evaluate_on=none"]
+            "model.dropout=0", "train.learning_rate=0.1", "train.evaluate_on=none"]
 
 
 def jobs(data):

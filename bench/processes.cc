@@ -8,10 +8,10 @@
 #include <cstdlib>
 #include <filesystem>
 
-#include "hemiola/average/machine.h"
-#include "hemiola/cluster/machine.h"
+#include "hemiola/average/state_machine.h"
+#include "hemiola/cluster/state_machine.h"
 #include "hemiola/net/node.h"
-#include "hemiola/table/machine.h"
+#include "hemiola/table/state_machine.h"
 
 namespace hemiola::bench {
 namespace {
@@ -38,12 +38,12 @@ int run_node(const Processes& job, NodeId self, const std::string& folder,
   cluster.address = address(self.value);
   cluster.rendezvous = address(0);
   cluster.instance = static_cast<uint64_t>(getpid());
-  core->add(MachineId::cluster, std::make_unique<ClusterMachine>(cluster));
-  core->add(MachineId::table, std::make_unique<TableMachine>(tables));
+  core->add(StateMachineId::cluster, std::make_unique<ClusterStateMachine>(cluster));
+  core->add(StateMachineId::table, std::make_unique<TableStateMachine>(tables));
   std::unique_ptr<ReplicaSet> replicas;
   if (!job.replica.empty()) {
     replicas = std::make_unique<ReplicaSet>(job.replica, place, job.average);
-    core->add(MachineId::average, std::make_unique<AverageMachine>(*replicas));
+    core->add(StateMachineId::average, std::make_unique<AverageStateMachine>(*replicas));
   }
   net::NodeOptions options;
   options.self = self;

@@ -70,7 +70,7 @@ class Jobs:
         return ["data.kind=triples", f"data.train={self.unpacked('fb15k-237/train.txt.zst')}",
                 f"data.test={self.unpacked('fb15k-237/valid.txt.zst', 'head -n 2000')}",
                 "model.kind=kge", "model.dim=128", "model.n3=0.1", "model.dropout=0",
-                "train.rate=0.2", *more]
+                "train.learning_rate=0.2", *more]
 
     def linear(self, size):
         data = (["data.generator=clicks", "data.examples=25000000", "data.test_share=0.01"]
@@ -86,8 +86,8 @@ class Jobs:
                 "data.hold_out=0.02", f"train.epochs={epochs}"]
 
     def dense(self, size):
-        more = (["model.filters=16,32", "model.hidden=128", "train.rate=0.03"] if size == "long"
-                else ["model.hidden=256,128", "train.rate=0.1"])
+        more = (["model.filters=16,32", "model.hidden=128", "train.learning_rate=0.03"] if size == "long"
+                else ["model.hidden=256,128", "train.learning_rate=0.1"])
         return ["data.kind=images", f"data.train={self.data}/mnist/train-images-idx3-ubyte.gz",
                 f"data.test={self.data}/mnist/t10k-images-idx3-ubyte.gz", "model.kind=dense",
                 "train.epochs=8", *more]
@@ -183,7 +183,7 @@ def cost_on(nodes, program, settings, one):
             said = next(line for line in process.stdout if "takes steps of" in line)
             process.kill()
     batch = re.search(r"steps of (\d+)", said)[1]
-    return Run(program, [*settings, f"train.batch={batch}", "train.epochs=1"]).cost
+    return Run(program, [*settings, f"train.batch_size={batch}", "train.epochs=1"]).cost
 
 
 def side_by_side(program, settings):
@@ -251,7 +251,7 @@ def compare(name, settings, arguments):
             # Against a run just before it, since the machine's speed changes.
             Run(program, [*settings, f"sync.scheme={scheme}"], 2,
                 patience=Run(program, settings, 2).whole / 1.2)
-            yield f"{name}: {scheme} is faster than {real[2][0].scheme}, which job/sync.cc takes"
+            yield f"{name}: {scheme} is faster than {real[2][0].scheme}, which config/sync.cc takes"
         except subprocess.TimeoutExpired:
             pass
 
@@ -291,7 +291,7 @@ def compare_cpu(jobs, arguments):
         case(f"`dense`, `{scheme}`", net, 4, [f"sync.scheme={scheme}"])
     for scheme in ("local(8)", "allreduce"):
         case(f"`dense`, `{scheme}`, steps of 64", net, 4,
-             [f"sync.scheme={scheme}", "train.scaling=none", "train.rate=0.4"])
+             [f"sync.scheme={scheme}", "train.scaling=none", "train.learning_rate=0.4"])
 
 
 def main():

@@ -21,12 +21,12 @@ constexpr int kRounds = 3000;
 constexpr uint64_t kBareEvents = 4'000'000;
 
 struct Ask : Call {
-  Ask() : Call(MachineId::table) {}
+  Ask() : Call(StateMachineId::table) {}
   NodeId to;
 };
 
 // Answers questions. Both messages have the index of the call in asked_.
-class Answerer : public Machine {
+class Predictor : public StateMachine {
  public:
   void on(Event& event, Instant, Outbox& out) override {
     if (auto* posted = std::get_if<CallPosted>(&event)) {
@@ -64,10 +64,10 @@ void ask_all(WorkerPort& port) {
 double simulated_rate() {
   sim::WorldOptions options;
   sim::World world(options);
-  View view{Epoch{1}, {}};
+  Membership view{Generation{1}, {}};
   for (uint32_t n = 0; n < kNodes; ++n) {
     auto core = std::make_unique<NodeCore>(NodeId{n});
-    core->add(MachineId::table, std::make_unique<Answerer>());
+    core->add(StateMachineId::table, std::make_unique<Predictor>());
     world.add_node(std::move(core), ask_all);
     view.members.push_back({NodeId{n}, "", 1, WorkerId{n}});
   }

@@ -11,7 +11,7 @@
 #include "hemiola/kernels/vec.h"
 #include "hemiola/sim/world.h"
 #include "hemiola/table/client.h"
-#include "hemiola/table/machine.h"
+#include "hemiola/table/state_machine.h"
 
 namespace hemiola::bench {
 namespace {
@@ -88,14 +88,14 @@ double simulated_seconds(const Case& c) {
   options.network.latency = microseconds(20);
   sim::World world(options);
   std::vector<std::unique_ptr<TableSet>> sets;
-  View view{Epoch{1}, {}};
+  Membership view{Generation{1}, {}};
   double seconds = 0;
   for (uint32_t n = 0; n < 2; ++n) {
     const Place place{NodeId{n}, 2, 1};
     sets.push_back(std::make_unique<TableSet>(std::vector{table_for(c.scheme)}, place));
     TableSet& tables = *sets.back();
     auto core = std::make_unique<NodeCore>(NodeId{n});
-    core->add(MachineId::table, std::make_unique<TableMachine>(tables));
+    core->add(StateMachineId::table, std::make_unique<TableStateMachine>(tables));
     world.add_node(std::move(core),
                    [&](WorkerPort& port) { seconds = work(port, tables, c.work_ms); });
     view.members.push_back({NodeId{n}, "", 1, WorkerId{n}});

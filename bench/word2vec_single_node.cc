@@ -16,13 +16,13 @@
 #include <vector>
 
 #include "bench/report.h"
+#include "data/files/source.h"
+#include "data/text.h"
+#include "data/word_eval.h"
 #include "hemiola/core/check.h"
+#include "hemiola/core/local_parameters.h"
 #include "hemiola/core/random.h"
-#include "hemiola/data/files/source.h"
-#include "hemiola/data/text.h"
-#include "hemiola/data/word_eval.h"
-#include "hemiola/models/local_parameters.h"
-#include "hemiola/models/word2vec/word2vec.h"
+#include "models/word2vec/word2vec.h"
 
 namespace hemiola::bench {
 namespace {
@@ -161,7 +161,7 @@ void evaluate_file(const Loaded& loaded, const std::string& path) {
   size_t words = 0;
   Word2VecOptions options;
   file >> words >> options.dim;
-  if (!file || options.dim == 0) throw UserError(path + " is no word2vec text file");
+  if (!file || options.dim == 0) throw Error(path + " is no word2vec text file");
   const Word2VecTask task(loaded.data(), options);
   LocalTables tables(task.tables(), false);
   std::string word;
@@ -203,7 +203,7 @@ int main(int argc, char** argv) {
       std::printf("usage: see the head of bench/word2vec_single_node.cc\n");
       return 2;
     }
-  } catch (const hemiola::UserError& error) {
+  } catch (const hemiola::Error& error) {
     std::printf("%s\n", error.what());
     return 1;
   }

@@ -1,6 +1,6 @@
 // The one header that a program includes; docs/library.md is its tutorial.
 #pragma once
 
-#include "hemiola/cli/program.h"  // main(): the command line, with your models
+#include "cli/program.h"  // main(): the command line, with your models
 #include "hemiola/core/random.h"
 #include "hemiola/guest/run.h"  // run(), simulate(): your own loop

@@ -9,7 +9,8 @@
 set -eu
 
 packages="g++ cmake ninja-build libcli11-dev libtomlplusplus-dev libssl-dev
-  libcurl4-openssl-dev zlib1g-dev libzstd-dev libbz2-dev libboost-context-dev wordnet-base"
+  libcurl4-openssl-dev zlib1g-dev libzstd-dev libbz2-dev libboost-context-dev libfmt-dev
+  libxxhash-dev wordnet-base"
 python="python3-dev python3-venv"
 tests="git libgtest-dev python3-pytest python3-yaml dataset-fashion-mnist etcd-server iproute2
   nftables zstd $python"

@@ -32,8 +32,8 @@ JOBS = {
     "ranking": (["data.examples=100000", "data.users=1000", "data.items=500",
                  "model.kind=ranking"], "auc", True, 0.02),
     "kge": (["data.kind=triples", "data.train=graph.tsv", "model.kind=kge", "model.dim=32",
-             "model.negatives=100", "model.n3=0", "model.dropout=0", "train.rate=0.1",
-             "train.batch=64"], "mrr", True, 0.02),
+             "model.negatives=100", "model.n3=0", "model.dropout=0", "train.learning_rate=0.1",
+             "train.batch_size=64"], "mrr", True, 0.02),
     "dense": (["data.kind=table", "data.train=table.csv", "model.kind=dense", "model.hidden=16"],
               "accuracy", True, 0.01),
 }

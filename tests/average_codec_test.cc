@@ -211,10 +211,9 @@ TEST(AverageCodecs, An_encoded_answer_that_is_added_twice_moves_the_mean) {
 }
 
 TEST(AverageCodecs, Rules_refuse_codecs_that_do_not_bring_replicas_together) {
-  for (const char* rule : kRules)
-    EXPECT_THROW(run(codec_trial(rule, "sign", 1)), UserError) << rule;
+  for (const char* rule : kRules) EXPECT_THROW(run(codec_trial(rule, "sign", 1)), Error) << rule;
   for (const char* codec : {"quantise(2)", "topk(0.5)", "lowrank(4)"}) {
-    EXPECT_THROW(run(codec_trial("groups(3)", codec, 1)), UserError) << codec;
+    EXPECT_THROW(run(codec_trial("groups(3)", codec, 1)), Error) << codec;
   }
 }
 

@@ -196,7 +196,7 @@ TEST(AverageConsensus, The_same_seed_gives_the_same_bits) {
 TEST(AverageConsensus, Edges_of_one_direction_are_refused_with_what_would_be_right) {
   Trial trial = consensus_trial(3);
   trial.options.topology = "exponential";
-  EXPECT_THROW(run(trial), UserError);
+  EXPECT_THROW(run(trial), Error);
 }
 
 }  // namespace

@@ -152,7 +152,7 @@ TEST_P(AverageGap, One_that_is_always_slow_sets_the_pace_unless_it_passes_steps_
 
 TEST(AverageGaps, Rules_that_bound_gaps_themselves_refuse_another_bound) {
   for (const char* rule : {"allreduce", "local(4)", "outer(2)", "consensus", "pushsum"}) {
-    EXPECT_THROW(run(gap_trial(rule, 1, "ring", {.most = 3}, 1)), UserError) << rule;
+    EXPECT_THROW(run(gap_trial(rule, 1, "ring", {.most = 3}, 1)), Error) << rule;
   }
 }
 

@@ -153,7 +153,7 @@ struct TwoNodes {
       sets[n] = std::make_unique<ReplicaSet>(
           std::vector{TableSpec{.name = "x", .rows = 1, .row_length = 2}}, Place{NodeId{n}, 2, 1},
           options);
-      nodes[n].add(MachineId::average, std::make_unique<AverageMachine>(*sets[n]));
+      nodes[n].add(StateMachineId::average, std::make_unique<AverageStateMachine>(*sets[n]));
       calls[n].worker = WorkerId{n};
     }
   }

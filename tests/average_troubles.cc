@@ -106,7 +106,7 @@ TwoByHand::TwoByHand(const char* rule) {
     sets_.push_back(std::make_unique<ReplicaSet>(
         std::vector{TableSpec{.name = "x", .rows = 1, .row_length = 1}}, Place{NodeId{n}, 2, 1},
         options));
-    machines_.push_back(std::make_unique<AverageMachine>(*sets_.back()));
+    machines_.push_back(std::make_unique<AverageStateMachine>(*sets_.back()));
     calls_[n].worker = WorkerId{n};
   }
 }
@@ -119,7 +119,7 @@ TwoByHand::Sends TwoByHand::step(uint32_t n, float by) {
 TwoByHand::Sends TwoByHand::deliver(const Outbox::Send& send) {
   const NodeId from{1 - send.to.value};
   return give(send.to.value,
-              MessageArrived{{from, send.to, Epoch{1}, send.kind, send.body, send.stream}});
+              MessageArrived{{from, send.to, Generation{1}, send.kind, send.body, send.stream}});
 }
 
 TwoByHand::Sends TwoByHand::up_again(uint32_t n) {

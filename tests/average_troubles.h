@@ -51,7 +51,7 @@ class TwoByHand {
   Sends give(uint32_t n, Event event);
 
   std::vector<std::unique_ptr<ReplicaSet>> sets_;
-  std::vector<std::unique_ptr<AverageMachine>> machines_;
+  std::vector<std::unique_ptr<AverageStateMachine>> machines_;
   StepCall calls_[2];
 };
 

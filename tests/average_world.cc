@@ -15,9 +15,9 @@ struct Job {
 };
 
 // Lets Trial::meddle change what a machine sends.
-class Meddled : public Machine {
+class Meddled : public StateMachine {
  public:
-  Meddled(std::unique_ptr<Machine> inner, const Trial& trial)
+  Meddled(std::unique_ptr<StateMachine> inner, const Trial& trial)
       : inner_(std::move(inner)), trial_(trial) {}
 
   void on(Event& event, Instant now, Outbox& out) override {
@@ -27,7 +27,7 @@ class Meddled : public Machine {
   }
 
  private:
-  std::unique_ptr<Machine> inner_;
+  std::unique_ptr<StateMachine> inner_;
   const Trial& trial_;
 };
 
@@ -104,20 +104,20 @@ Result run(const Trial& trial) {
       .name = "x", .rows = many ? trial.floats : 1, .row_length = many ? 1 : trial.floats};
   if (trial.options.merge.rule == MergePlan::Rule::adagrad)
     spec = {"x", trial.floats / 2, 2, 1, {}};
-  View view{Epoch{1}, {}};
+  Membership membership{Generation{1}, {}};
   for (uint32_t n = 0; n < trial.nodes; ++n) {
     const Place place{NodeId{n}, trial.nodes, trial.workers_per_node};
     AverageOptions average = trial.options;
     average.seed = trial.seed;
     job.sets.push_back(std::make_unique<ReplicaSet>(std::vector{spec}, place, average));
-    auto machine = std::make_unique<AverageMachine>(*job.sets.back());
+    auto machine = std::make_unique<AverageStateMachine>(*job.sets.back());
     strategies.push_back(&machine->strategy());
     auto core = std::make_unique<NodeCore>(NodeId{n});
-    core->add(MachineId::average, std::make_unique<Meddled>(std::move(machine), trial));
+    core->add(StateMachineId::average, std::make_unique<Meddled>(std::move(machine), trial));
     world.add_node(std::move(core), [&job, n](WorkerPort& port) { work(port, job, n); });
-    view.members.push_back({NodeId{n}, "sim", trial.workers_per_node, place.first_worker()});
+    membership.members.push_back({NodeId{n}, "sim", trial.workers_per_node, place.first_worker()});
   }
-  world.start_without_cluster(view);
+  world.start_without_cluster(membership);
   result.outcome = world.run();
   for (uint32_t n = 0; n < trial.nodes; ++n) {
     const auto id = NodeId{n};

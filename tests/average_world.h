@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/average/machine.h"
 #include "hemiola/average/replicas/gap.h"
+#include "hemiola/average/state_machine.h"
 #include "hemiola/core/random.h"
 #include "hemiola/sim/world.h"
 

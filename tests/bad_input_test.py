@@ -35,7 +35,7 @@ def test_wrong_type_and_wrong_range(hemiola):
         f'`train.epochs` in {job}:2 is the text "many", but must be a whole number from 0 to 1e+06')
     assert "must be a whole number from 1 to 4096" in hemiola.refused(
         "train", hemiola.job, "--nodes", "5000")
-    assert "train.rate" in hemiola.refused("train", hemiola.job, "train.rate=-1")
+    assert "train.learning_rate" in hemiola.refused("train", hemiola.job, "train.learning_rate=-1")
 
 
 def test_broken_toml(hemiola):
@@ -214,7 +214,7 @@ def test_table_that_is_not_there(hemiola):
 
 @pytest.mark.parametrize("nodes", ["1", "4"])
 def test_divergence_is_told_with_the_remedy(hemiola, nodes):
-    said = hemiola.refused("train", hemiola.job, "train.optimizer=sgd", "train.rate=1e6",
+    said = hemiola.refused("train", hemiola.job, "train.optimizer=sgd", "train.learning_rate=1e6",
                            "--nodes", nodes, "--quiet")
     assert "rate" in said
 

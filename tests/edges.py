@@ -26,7 +26,7 @@ EPOCHS = 4
 HANG = 120  # seconds
 COUNT = ["model.kind=count", "data.generator=numbers", "data.examples=4000"]
 RATINGS = ["data.examples=4000", "data.users=100", "data.items=80", "model.factors=4",
-           "train.batch=64"]
+           "train.batch_size=64"]
 SCHEMES = [[f"sync.scheme={scheme}", f"sync.placement={placement}", *COUNT]
            for scheme in ("bsp", "ssp(2)", "essp(2)", "async")
            for placement in ("static", "relocate", "replicate", "nups", "intent")]

@@ -18,7 +18,7 @@ from conftest import PACE, end, free_port, nodes_of, wait_until
 from resume_test import checkpoints_of, kill_all, metrics_of, model_of
 
 COUNT = ["model.kind=count", "data.generator=numbers", "data.examples=40000"]
-RATINGS = ["data.examples=20000", "train.batch=64"]
+RATINGS = ["data.examples=20000", "train.batch_size=64"]
 # An epoch takes seconds, so that a signal falls into it.
 CRAWL = ["--stall-chance=1", "--stall=30ms"]
 
@@ -80,7 +80,7 @@ def test_tables_never_do_a_finished_block_again(hemiola, nodes, how, after):
 
 @pytest.mark.parametrize("nodes", [1, 4])
 def test_gossip_never_does_a_finished_block_again(hemiola, nodes):
-    words = ["train.batch=64", "sync.scheme=gossip", *four_workers(nodes)]
+    words = ["train.batch_size=64", "sync.scheme=gossip", *four_workers(nodes)]
     interrupted(hemiola, words, 0.7)
     done = sum(block["values"][1] for block in newest(hemiola)["agenda"]["done"])
     assert 0 < done < 54_000
@@ -144,9 +144,9 @@ def test_one_command_serves_for_the_start_and_for_each_retry(hemiola):
 
 
 def test_an_unfinished_epoch_begins_again_if_the_blocks_are_others(hemiola):
-    interrupted(hemiola, ["train.batch=64", "--nodes=4"], 0.7)
+    interrupted(hemiola, ["train.batch_size=64", "--nodes=4"], 0.7)
     assert newest(hemiola)["agenda"]["done"]
-    done = hemiola.train("train.batch=64", "--nodes=2", "--resume")
+    done = hemiola.train("train.batch_size=64", "--nodes=2", "--resume")
     assert "the unfinished epoch begins again" in done.stdout
     assert hemiola.summary()["samples"] == 4 * 54_000
 
@@ -163,7 +163,7 @@ def test_a_long_epoch_has_checkpoints_within_it(hemiola):
 
 @pytest.mark.parametrize("scheme", ["lend", "local", "allreduce", "gossip", "backup", "bsp"])
 def test_an_epoch_goes_on_after_each_checkpoint_within_it(hemiola, scheme):
-    hemiola.train("train.batch=64", "--nodes=3", "train.epochs=1", "checkpoint.every=0.01 s",
+    hemiola.train("train.batch_size=64", "--nodes=3", "train.epochs=1", "checkpoint.every=0.01 s",
                   f"sync.scheme={scheme}", *PACE)
     summary = hemiola.summary()
     assert summary["samples"] == 54_000 and summary["checkpoints"]["written"] > 1

@@ -9,10 +9,10 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/data/temp_folder.h"
-#include "hemiola/job/job_text.h"
+#include "hemiola/io/temp_folder.h"
 #include "hemiola/report/json_text.h"
 #include "hemiola/train/simulate.h"
+#include "job/job_text.h"
 
 namespace hemiola {
 namespace {
@@ -84,21 +84,21 @@ class EveryScheme : public testing::TestWithParam<std::string> {
         {"kge",
          {"model.kind=kge", "data.kind=triples", "data.train=" + folder_.write("kg", triples(1)),
           "data.test=" + folder_.write("kt", triples(2)), "model.dim=8", "model.negatives=10",
-          "model.n3=0", "model.dropout=0", "train.rate=0.1", "train.batch=16"}},
+          "model.n3=0", "model.dropout=0", "train.learning_rate=0.1", "train.batch_size=16"}},
         {"word2vec",
          {"model.kind=word2vec", "data.kind=text", "data.train=" + folder_.write("w", words()),
-          "data.min_count=1", "model.dim=8", "model.subsample=0", "train.batch=64",
-          "train.rate=0.05"}},
+          "data.min_count=1", "model.dim=8", "model.subsample=0", "train.batch_size=64",
+          "train.learning_rate=0.05"}},
         {"dense",
          {"model.kind=dense", "data.kind=images", "data.train=" + at + "train-images-idx3-ubyte",
-          "data.test=" + at + "t10k-images-idx3-ubyte", "model.hidden=16", "train.batch=32"}},
+          "data.test=" + at + "t10k-images-idx3-ubyte", "model.hidden=16", "train.batch_size=32"}},
         {"ranking",
          {"model.kind=ranking", "data.examples=40000", "data.users=100", "data.items=60",
-          "model.min_rating=4", "model.factors=4", "train.batch=32"}},
+          "model.min_rating=4", "model.factors=4", "train.batch_size=32"}},
         {"bpr",
          {"model.kind=ranking", "model.loss=bpr", "data.examples=40000", "data.users=100",
           "data.items=60", "model.min_rating=4", "model.factors=4", "model.negatives=2",
-          "train.batch=32"}},
+          "train.batch_size=32"}},
     };
   }
 

@@ -6,13 +6,13 @@
 
 #include <thread>
 
-#include "hemiola/carry/carrier.h"
-#include "hemiola/carry/machine.h"
 #include "hemiola/core/check.h"
 #include "hemiola/core/random.h"
-#include "hemiola/data/temp_folder.h"
+#include "hemiola/io/temp_folder.h"
 #include "hemiola/net/toy.h"
 #include "hemiola/sim/toy_for_test.h"
+#include "hemiola/transfer/file_transfer.h"
+#include "hemiola/transfer/state_machine.h"
 
 namespace hemiola {
 namespace {
@@ -28,13 +28,13 @@ const std::string kLong = content(1, (5 << 20) + 7);
 
 // Fetches a file, sends it back, and does the same with an empty one.
 void there_and_back(const Ask& ask, const test::TempFolder& own, const std::string& mark) {
-  const FileCarrier carrier(ask, NodeId{0});
+  const FileTransfer carrier(ask, NodeId{0});
   for (const std::string name : {"long", "empty"}) {
     carrier.fetch(name, own.path(mark + name));
     carrier.send(own.path(mark + name), mark + name);
   }
-  EXPECT_THROW(carrier.fetch("none", own.path("none")), UserError);
-  EXPECT_THROW(carrier.fetch("../" + mark, own.path("none")), UserError);
+  EXPECT_THROW(carrier.fetch("none", own.path("none")), Error);
+  EXPECT_THROW(carrier.fetch("../" + mark, own.path("none")), Error);
   EXPECT_FALSE(own.has("none"));
 }
 
@@ -55,7 +55,7 @@ TEST(Carry, Files_arrive_whole_in_the_simulator_though_links_break) {
     sim::World world(options);
     for (uint32_t n = 0; n < 3; ++n) {
       auto core = std::make_unique<NodeCore>(NodeId{n});
-      core->add(MachineId::files, std::make_unique<FileMachine>(seed));
+      core->add(StateMachineId::files, std::make_unique<FileStateMachine>(seed));
       world.add_node(std::move(core), [&, n](WorkerPort& port) {
         const Ask ask = [&port](Call& call) { port.call(call); };
         if (n == 0)
@@ -81,8 +81,8 @@ pid_t start_node(net::Listener& listener, NodeId self, const net::Toy& toy,
   const pid_t pid = ::fork();
   if (pid != 0) return pid;
   auto core = std::make_unique<NodeCore>(self);
-  core->add(MachineId::cluster, std::make_unique<net::ToyCluster>(self, toy));
-  core->add(MachineId::files, std::make_unique<FileMachine>(7));
+  core->add(StateMachineId::cluster, std::make_unique<net::ToyCluster>(self, toy));
+  core->add(StateMachineId::files, std::make_unique<FileStateMachine>(7));
   net::NodeOptions options;
   options.self = self;
   options.nodes = static_cast<uint32_t>(toy.addresses.size());
@@ -111,9 +111,9 @@ int status_of(pid_t pid) {
   return status;
 }
 
-class CarryProcesses : public testing::Test {
+class TransferProcesses : public testing::Test {
  protected:
-  CarryProcesses() {
+  TransferProcesses() {
     served_.write("long", kLong);
     served_.write("empty", "");
     for (const char* name : {"node0", "node1"}) {
@@ -134,7 +134,7 @@ class CarryProcesses : public testing::Test {
   pid_t server_;
 };
 
-TEST_F(CarryProcesses, Files_arrive_whole) {
+TEST_F(TransferProcesses, Files_arrive_whole) {
   const pid_t client = start_client([this](const Ask& ask) { there_and_back(ask, own_, "1"); });
   EXPECT_EQ(status_of(client), 0);
   EXPECT_EQ(status_of(server_), 0);
@@ -142,7 +142,7 @@ TEST_F(CarryProcesses, Files_arrive_whole) {
   EXPECT_EQ(names_in(served_.path("")).size(), 4u);
 }
 
-TEST_F(CarryProcesses, A_sender_that_dies_leaves_nothing) {
+TEST_F(TransferProcesses, A_sender_that_dies_leaves_nothing) {
   const pid_t client = start_client([](const Ask& ask) {
     for (const auto what : {FileRequest::What::create, FileRequest::What::write}) {
       AskFile half;

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-CHOSEN = ("model.dim", "model.negatives", "model.n3", "model.dropout", "train.rate")
+CHOSEN = ("model.dim", "model.negatives", "model.n3", "model.dropout", "train.learning_rate")
 QUICK = ("train.epochs=1", "--workers", "1")
 
 
@@ -64,7 +64,7 @@ def test_impossible_values_are_refused(hemiola, setting):
 
 # Checkpoints of earlier versions have fixed values for these settings, as in the second case.
 @pytest.mark.parametrize("first", [[], ["model.dim=16", "model.negatives=1000", "model.n3=0",
-                                        "model.dropout=0", "train.rate=0.1"]])
+                                        "model.dropout=0", "train.learning_rate=0.1"]])
 def test_a_resumed_run_keeps_its_values_when_the_graph_has_grown(hemiola, first):
     write_graph(hemiola, 100, 2)
     hemiola.train(*QUICK, *first)

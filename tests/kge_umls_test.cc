@@ -4,9 +4,9 @@
 
 #include <filesystem>
 
-#include "hemiola/data/triples.h"
-#include "hemiola/models/kge/kge.h"
-#include "hemiola/models/local_parameters.h"
+#include "data/triples.h"
+#include "hemiola/core/local_parameters.h"
+#include "models/kge/kge.h"
 
 namespace hemiola {
 namespace {

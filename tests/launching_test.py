@@ -399,7 +399,7 @@ def test_pods_of_the_manifest_die_come_again_and_change_in_number(hemiola):
         "hemiola-0.hemiola:29400": f"127.0.0.1:{free_port()}",
         "http://hemiola-etcd-0.hemiola-etcd:2379": etcd.urls[0], "/job/job.toml": hemiola.job,
         "/secret/secret": str(secret)})
-    pods.words += ["train.evaluate_every=0", "train.batch=64", *PACE]
+    pods.words += ["train.evaluate_every=0", "train.batch_size=64", *PACE]
     try:
         for index in range(4):
             pods.start(index)
@@ -431,7 +431,7 @@ def test_a_leader_that_slept_through_the_end_of_the_job_does_not_go_on_alone(hem
     needs("etcd", package="etcd-server")
     etcd = Etcd(hemiola.folder)
     port = free_port()
-    words = [*SMALL, "train.epochs=12", "train.batch=64", f"cluster.etcd={etcd.urls[0]}"]
+    words = [*SMALL, "train.epochs=12", "train.batch_size=64", f"cluster.etcd={etcd.urls[0]}"]
     nodes = [as_torchrun(hemiola, rank, 2, port, *words, *PACE) for rank in range(2)]
     try:
         wait_until(lambda: hemiola.epochs_done() >= 2, of=nodes)
@@ -477,7 +477,7 @@ def test_a_job_whose_every_process_has_died_begins_anew_where_etcd_keeps_the_vie
     needs("etcd", package="etcd-server")
     etcd = Etcd(hemiola.folder)
     port = free_port()
-    words = [*SMALL, "train.batch=64", f"cluster.etcd={etcd.urls[0]}"]
+    words = [*SMALL, "train.batch_size=64", f"cluster.etcd={etcd.urls[0]}"]
     nodes = [as_torchrun(hemiola, rank, 2, port, *words, *PACE) for rank in range(2)]
     try:
         wait_until(lambda: hemiola.epochs_done() >= 1, of=nodes)

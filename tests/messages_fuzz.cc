@@ -5,11 +5,11 @@
 #include <functional>
 #include <vector>
 
-#include "hemiola/carry/calls.h"
 #include "hemiola/cluster/messages.h"
 #include "hemiola/core/check.h"
-#include "hemiola/table/machine.h"
 #include "hemiola/table/rows/messages.h"
+#include "hemiola/table/state_machine.h"
+#include "hemiola/transfer/calls.h"
 
 namespace {
 
@@ -35,8 +35,8 @@ void join(const Bytes& body) {
 }
 
 void view(const Bytes& body) {
-  const auto read = decode_view(body);
-  if (read) HEMIOLA_CHECK(std::ranges::equal(encode_view(*read).span(), body.span()));
+  const auto read = decode_membership(body);
+  if (read) HEMIOLA_CHECK(std::ranges::equal(encode_membership(*read).span(), body.span()));
 }
 
 void records(const Bytes& body) {
@@ -69,7 +69,7 @@ class NodeUnderFire {
     Writer writer;
     writer.put(StreamHead{++numbers_[from.value], 0});
     if (!rest.empty()) std::memcpy(writer.skip(rest.size()), rest.data(), rest.size());
-    on(MessageArrived{{from, NodeId{0}, Epoch{1}, kind, std::move(writer).take()}});
+    on(MessageArrived{{from, NodeId{0}, Generation{1}, kind, std::move(writer).take()}});
   }
 
  private:
@@ -87,7 +87,7 @@ class NodeUnderFire {
   }
 
   TableSet tables_;
-  TableMachine machine_{tables_};
+  TableStateMachine machine_{tables_};
   IntendCall want_;
   PushCall push_;
   FetchCall fetch_;
@@ -114,7 +114,7 @@ void tables(const Bytes& body, const char* placement, Kind first, Kind last) {
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   static const std::vector<std::function<void(const Bytes&)>> kDecoders = {
       join,
-      view,
+      membership,
       records,
       round_trip<Ready>,
       round_trip<Heartbeat>,

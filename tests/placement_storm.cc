@@ -109,7 +109,7 @@ class Worker {
   std::vector<float> seen_;   // by key and cell: the largest value that this worker has seen
   std::vector<float> own_;    // by key: what this worker has added and not taken back
   std::vector<float> told_;   // by key: how much of it the others know
-  std::vector<Intended> agenda_;
+  std::vector<Intended> progress_log_;
   std::vector<Announced> announced_;
   std::vector<Key> now_wanted_;
   std::vector<Held> held_;  // will be changed before the clock ends
@@ -146,7 +146,7 @@ void Worker::half(bool taking_back) {
 void Worker::one_clock() {
   const Clock now = client_.clock();
   now_wanted_.clear();
-  std::erase_if(agenda_, [&](const Intended& intended) {
+  std::erase_if(progress_log_, [&](const Intended& intended) {
     if (intended.first > now) return false;
     now_wanted_.insert(now_wanted_.end(), intended.keys.begin(), intended.keys.end());
     const bool in_time = intended.said < intended.first && now < intended.last;
@@ -274,7 +274,7 @@ void Worker::say(std::vector<Key> keys, Clock first, Clock last, bool will_use) 
   ++ledger_.intents;
   client_.intend(kTable, keys, first, last);
   if (last != kClockNever) last_intended_ = std::max(last_intended_, last);
-  if (will_use) agenda_.push_back({client_.clock(), first, last, std::move(keys)});
+  if (will_use) progress_log_.push_back({client_.clock(), first, last, std::move(keys)});
 }
 
 void Worker::announce() {

@@ -62,7 +62,8 @@ Storm random_storm(uint64_t seed, const Case& c) {
   storm.table.placement = parse_placement(c.placement);
   storm.table.staleness = parse_staleness(c.scheme);
   if (seed % 2 == 1) storm.table.large_bytes = 0;  // rows are long
-  storm.table.clings = static_cast<uint8_t>(random.chance(0.4) ? 0 : 1 + random.below(3));
+  storm.table.migration_hysteresis =
+      static_cast<uint8_t>(random.chance(0.4) ? 0 : 1 + random.below(3));
   storm.table.pace = random.chance(0.4) ? Duration{} : microseconds(random.below(20'000));
   return storm;
 }

@@ -1,4 +1,4 @@
-// Files from anywhere. A reader either understands a file or throws a UserError that says why not.
+// Files from anywhere. A reader either understands a file or throws a Error that says why not.
 #include <sys/mman.h>
 #include <unistd.h>
 
@@ -8,17 +8,17 @@
 #include <string_view>
 #include <vector>
 
+#include "data/files/records.h"
+#include "data/format_detection.h"
+#include "data/images.h"
+#include "data/libsvm.h"
+#include "data/ratings.h"
+#include "data/text.h"
+#include "data/triples.h"
+#include "data/word_eval.h"
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/json.h"
-#include "hemiola/data/files/records.h"
-#include "hemiola/data/files/safetensors.h"
-#include "hemiola/data/images.h"
-#include "hemiola/data/libsvm.h"
-#include "hemiola/data/look.h"
-#include "hemiola/data/ratings.h"
-#include "hemiola/data/text.h"
-#include "hemiola/data/triples.h"
-#include "hemiola/data/word_eval.h"
+#include "hemiola/io/safetensors.h"
 #include "hemiola/storage/manifest.h"
 
 namespace {
@@ -113,7 +113,7 @@ void questions(std::string_view text) {
   const File file(text);
   try {
     read_analogies(file.path(), known);
-  } catch (const UserError&) {
+  } catch (const Error&) {
   }
   read_similarities(file.path(), known);
 }
@@ -148,7 +148,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
       [](auto text) { triples(text, false); },
       [](auto text) { triples(text, true); },
       records,
-      look_at_text,
+      detect_text_format,
       [](auto text) { libsvm(text, true); },
       [](auto text) { libsvm(text, false); },
       words,
@@ -164,7 +164,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view text(reinterpret_cast<const char*>(data) + 1, size - 1);
   try {
     kReaders[data[0] % kReaders.size()](text);
-  } catch (const UserError&) {
+  } catch (const Error&) {
   }
   return 0;
 }

@@ -5,14 +5,14 @@
 #include <optional>
 #include <vector>
 
-#include "hemiola/cluster/machine.h"
+#include "hemiola/cluster/state_machine.h"
 #include "hemiola/core/random.h"
-#include "hemiola/data/temp_folder.h"
-#include "hemiola/job/job_text.h"
+#include "hemiola/io/temp_folder.h"
 #include "hemiola/sim/world.h"
 #include "hemiola/train/checkpoint_run.h"
 #include "hemiola/train/node_life.h"
 #include "hemiola/train/run_settings.h"
+#include "job/job_text.h"
 
 namespace hemiola {
 namespace {
@@ -29,7 +29,7 @@ struct Trial {
 
 Job job_of(const Trial& trial) {
   JobText text({"data.examples=1200", "data.users=40", "data.items=30", "model.factors=3",
-                "train.batch=40", "train.optimizer=adagrad", "checkpoint.every=1 epoch",
+                "train.batch_size=40", "train.optimizer=adagrad", "checkpoint.every=1 epoch",
                 "sync.strict=true"});
   for (const std::string& s : trial.settings) text.set(s);
   text.set("train.epochs=" + std::to_string(trial.epochs));
@@ -43,7 +43,7 @@ ClusterOptions cluster_of(const Job& job, uint32_t node, const Resumed* resumed)
   o.workers = job.cluster.workers;
   o.address = "sim:" + std::to_string(node);
   o.rendezvous = "sim:0";
-  if (resumed) o.agenda = resumed->checkpoint.manifest().agenda;
+  if (resumed) o.progress_log = resumed->checkpoint.manifest().progress_log;
   return o;
 }
 
@@ -57,7 +57,7 @@ std::optional<JobOver> live(const Trial& trial, const std::string& folder) {
   if (!checkpoints_in(checkpoint_folder(job, flags)).empty()) {
     try {
       flags.resume = checkpoint_to_resume(job, flags, "", progress);
-    } catch (const UserError&) {
+    } catch (const Error&) {
       // It had ended before the first checkpoint was complete.
     }
   }
@@ -85,7 +85,7 @@ std::optional<JobOver> live(const Trial& trial, const std::string& folder) {
     auto core = std::make_unique<NodeCore>(NodeId{n});
     ClusterOptions cluster = cluster_of(job, n, resumed.get());
     cluster.state_machines = NodeLife::state_machines(job);
-    core->add(MachineId::cluster, std::make_unique<ClusterMachine>(cluster));
+    core->add(StateMachineId::cluster, std::make_unique<ClusterStateMachine>(cluster));
     life.live_in(*core);
     world.add_node(std::move(core), [&life](WorkerPort& port) { life.run(port); });
   }
@@ -180,8 +180,8 @@ INSTANTIATE_TEST_SUITE_P(
 TEST(Resuming, A_job_goes_on_with_fewer_and_with_more_nodes) {
   for (const char* scheme : {"bsp", "essp(2)", "allreduce", "gossip", "pushsum"}) {
     const TempFolder folder;
-    Trial trial{{std::string("sync.scheme=") + scheme, "sync.strict=false", "train.rate=0.02",
-                 "train.scaling=none"}};
+    Trial trial{{std::string("sync.scheme=") + scheme, "sync.strict=false",
+                 "train.learning_rate=0.02", "train.scaling=none"}};
     uint32_t epochs = 0;
     for (const uint32_t nodes : {4U, 3U, 6U}) {
       trial.settings.push_back("cluster.nodes=" + std::to_string(nodes));

@@ -424,7 +424,7 @@ def test_another_job_is_refused_by_the_name_of_the_setting(hemiola):
 
 @pytest.mark.parametrize("victim, way", [(0, "static"), (1, "static"), (1, "lend")])
 def test_with_one_copy_the_rows_of_a_dead_node_come_from_the_last_checkpoint(hemiola, victim, way):
-    run = hemiola.start("train", hemiola.job, *LONG, *PACE, "train.batch=1000", "sync.scheme=bsp",
+    run = hemiola.start("train", hemiola.job, *LONG, *PACE, "train.batch_size=1000", "sync.scheme=bsp",
                         f"sync.placement={way}")
     try:
         wait_until(lambda: good_epoch(hemiola) >= 3, of=[run])

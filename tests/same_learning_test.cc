@@ -8,10 +8,10 @@
 #include <vector>
 
 #include "hemiola/core/random.h"
-#include "hemiola/data/temp_folder.h"
-#include "hemiola/job/job_text.h"
+#include "hemiola/io/temp_folder.h"
 #include "hemiola/report/json_text.h"
 #include "hemiola/train/simulate.h"
+#include "job/job_text.h"
 #include "tests/seeds.h"
 #include "tests/small_jobs.h"
 
@@ -77,8 +77,8 @@ class SameLearning : public testing::TestWithParam<std::string> {
          true,
          {"data.kind=triples", "data.train=" + folder_.write("facts", facts),
           "data.test=" + folder_.write("questions", questions), "model.dim=32",
-          "model.negatives=32", "model.n3=0", "model.dropout=0", "train.rate=0.1", "train.batch=64",
-          "train.epochs=15"}},
+          "model.negatives=32", "model.n3=0", "model.dropout=0", "train.learning_rate=0.1",
+          "train.batch_size=64", "train.epochs=15"}},
         {"word2vec",
          "held_out_loss",
          false,

@@ -12,7 +12,7 @@ from resume_test import good_epoch
 
 EPOCHS = 40
 SLOW = ["--nodes", "3", f"train.epochs={EPOCHS}", "data.examples=20000", "sync.copies=2",
-        "train.batch=64", "train.evaluate_every=0", *PACE]
+        "train.batch_size=64", "train.evaluate_every=0", *PACE]
 SCHEMES = [["sync.scheme=bsp"], ["sync.scheme=essp(2)", "sync.placement=static"],
            ["sync.scheme=async", "sync.placement=intent"], ["sync.scheme=allreduce"],
            ["sync.scheme=gossip"], ["sync.scheme=backup"]]
@@ -235,7 +235,7 @@ def test_a_node_that_cannot_come_in_does_not_end_the_run(hemiola):
     ratings = "".join(f"{u}\t{i}\t{(u + i) % 5}\n" for u in range(60) for i in range(50))
     file = hemiola.write("ratings.tsv", ratings)
     run = hemiola.start("train", hemiola.job, "data.kind=ratings", f"data.train={file}",
-                        "--nodes=2", "--max-nodes=3", "train.epochs=120", "train.batch=64",
+                        "--nodes=2", "--max-nodes=3", "train.epochs=120", "train.batch_size=64",
                         "train.evaluate_every=0", *PACE)
     try:
         wait_until(lambda: hemiola.epochs_done() >= 2)
@@ -303,7 +303,7 @@ def test_a_worker_that_throws_ends_the_job_where_too_few_would_be_left(hemiola):
 
 
 BIG = ["--nodes=4", "data.users=150000", "data.items=100000", "model.factors=32",
-       "data.examples=40000", "train.batch=64", "train.evaluate_every=0", "train.save=false",
+       "data.examples=40000", "train.batch_size=64", "train.evaluate_every=0", "train.save=false",
        "sync.scheme=async", "checkpoint.every=2 s", *PACE]
 
 

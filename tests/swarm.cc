@@ -5,7 +5,7 @@
 #include <cstdlib>
 #include <stdexcept>
 
-#include "hemiola/cluster/machine.h"
+#include "hemiola/cluster/state_machine.h"
 #include "hemiola/core/random.h"
 #include "hemiola/sim/world.h"
 #include "hemiola/train/node_life.h"
@@ -71,7 +71,7 @@ class Run {
   void ambush();
   void wipe_out();
   void look_at_keeper();
-  void require_quorum(const View& before, const View& after);
+  void require_quorum(const Membership& before, const Membership& after);
   void come_back(NodeId node);
   void measure();
   void note_rings();
@@ -93,11 +93,11 @@ class Run {
   uint32_t ambushes_left_ = 0;
   enum class Wipe : uint8_t { none, to_come, last_dies, all_dead };
   Wipe wipe_ = Wipe::none;
-  View kept_;     // the stored membership
-  NodeId last_;   // the last node to die
-  NodeId first_;  // the first node to return
+  Membership kept_;  // the stored membership
+  NodeId last_;      // the last node to die
+  NodeId first_;     // the first node to return
   uint64_t events_ = 0;
-  std::map<Epoch, View> rings_;  // memberships since all rows last had two copies
+  std::map<Generation, Membership> rings_;  // memberships since all rows last had two copies
   Outcome outcome_;
 };
 
@@ -113,7 +113,7 @@ ClusterOptions Run::cluster_options(const Life& life) const {
   o.goes_on = true;
   o.allow_row_reset = true;  // the oracles decide whether a loss could have been avoided
   o.on_silence = OnSilence::remove;
-  o.keeper = ViewKeeper::store;
+  o.keeper = MembershipStorage::store;
   o.join_timeout = kJoinTimeout;
   o.sabotage = trial_.sabotage;
   return o;
@@ -129,8 +129,8 @@ Run::Body Run::born(NodeId node) {
   auto core = std::make_unique<NodeCore>(node);
   ClusterOptions cluster = cluster_options(life);
   cluster.state_machines = NodeLife::state_machines(job_);
-  core->add(MachineId::cluster, std::make_unique<ClusterMachine>(cluster));
-  core->add(MachineId::link, watch_.ear(life));
+  core->add(StateMachineId::cluster, std::make_unique<ClusterStateMachine>(cluster));
+  core->add(StateMachineId::link, watch_.ear(life));
   body.live_in(*core);
   return {std::move(core), [this, &body, &life](WorkerPort& port) {
             watch_.run(port, life, [&body](WorkerPort& p) { body.run(p); });
@@ -148,7 +148,7 @@ const LoadedTask& Run::task_of(Life& life) {
 
 Ledger::Presence Run::presence(const Life& who, const Life& me) const {
   if (who.died) return Ledger::Presence::gone;
-  const bool here = !who.over && Watch::present(who, me.view);
+  const bool here = !who.over && Watch::present(who, me.membership);
   return here ? Ledger::Presence::here : Ledger::Presence::unheard_of;
 }
 
@@ -166,18 +166,18 @@ void Run::look(const Life& me, Key row, const float* values) {
 
 // All members of the latest membership are working under it.
 bool Run::is_calm() const {
-  const View& view = world_->stored_view();
-  return std::all_of(view.members.begin(), view.members.end(), [&](const Member& m) {
+  const Membership& membership = world_->membership_in_store();
+  return std::all_of(membership.members.begin(), membership.members.end(), [&](const Member& m) {
     const Life& life = watch_.life(m.node);
     return life.instance == m.instance && world_->alive(m.node) && !life.over &&
-           life.started_under == view.epoch;
+           life.started_under == membership.generation;
   });
 }
 
 // Another living member of the latest membership has the job's state.
 bool Run::may_kill(NodeId victim) const {
-  const View& view = world_->stored_view();
-  for (const Member& m : view.members) {
+  const Membership& membership = world_->membership_in_store();
+  for (const Member& m : membership.members) {
     const Life& life = watch_.life(m.node);
     if (m.node == victim || life.instance != m.instance) continue;
     if (world_->alive(m.node) && !life.over && life.started) return true;
@@ -187,7 +187,7 @@ bool Run::may_kill(NodeId victim) const {
 
 // Another member stays.
 bool Run::may_leave(NodeId node) const {
-  for (const Member& m : world_->stored_view().members) {
+  for (const Member& m : world_->membership_in_store().members) {
     const Life& life = const_cast<Watch&>(watch_).life(m.node);
     if (m.node == node || life.instance != m.instance || life.asked_to_leave) continue;
     if (world_->alive(m.node) && !life.over && life.started) return true;
@@ -196,10 +196,10 @@ bool Run::may_leave(NodeId node) const {
 }
 
 bool Run::somebody_holds_on() const {
-  const View& view = world_->stored_view();
+  const Membership& membership = world_->membership_in_store();
   if (watch_.finished() || wipe_ == Wipe::all_dead) return true;
-  if (view.members.empty()) return !watch_.anyone_stays_away() || watch_.anyone_knows();
-  for (const Member& m : view.members) {
+  if (membership.members.empty()) return !watch_.anyone_stays_away() || watch_.anyone_knows();
+  for (const Member& m : membership.members) {
     const Life& life = watch_.life(m.node);
     if (life.instance == m.instance && world_->alive(m.node) && !life.over) return true;
   }
@@ -247,7 +247,7 @@ void Run::wipe_out() {
     }
     ++outcome_.faults[sim::Fault::Kind::store_forgets];
     world_->inject(sim::store_forgets(within(kUntilForgotten)));
-  } else if (wipe_ == Wipe::all_dead && world_->stored_view().epoch == Epoch{0}) {
+  } else if (wipe_ == Wipe::all_dead && world_->membership_in_store().generation == Generation{0}) {
     wipe_ = Wipe::none;
   }
 }
@@ -255,7 +255,7 @@ void Run::wipe_out() {
 // A new membership keeps at least half of the members that are running and have trained. Forged
 // resets look like crashes, so with them a minority may continue; partition_test.cc checks that it
 // does not where a majority can.
-void Run::require_quorum(const View& before, const View& after) {
+void Run::require_quorum(const Membership& before, const Membership& after) {
   if (trial_.partition && trial_.partition->symptom == sim::Partition::Symptom::reset) return;
   size_t kept = 0, dropped = 0;
   for (const Member& m : before.members) {
@@ -269,18 +269,20 @@ void Run::require_quorum(const View& before, const View& after) {
   }
   for (const Member& m : before.leaving) kept += after.has(m.node, m.instance);
   if (kept >= dropped) return;
-  watch_.say_wrong("view " + std::to_string(after.epoch.value) + " keeps " + std::to_string(kept) +
-                   " members and drops " + std::to_string(dropped) + " that are running");
+  watch_.say_wrong("view " + std::to_string(after.generation.value) + " keeps " +
+                   std::to_string(kept) + " members and drops " + std::to_string(dropped) +
+                   " that are running");
 }
 
 // A first membership after others: all who could have stored the forgotten one again are gone.
 void Run::look_at_keeper() {
-  const View& kept = world_->stored_view();
-  if (kept.epoch == kept_.epoch) return;
-  if (kept_.epoch == Epoch{0} && kept.epoch == Epoch{1}) watch_.begin_anew();
-  if (kept.epoch.value == kept_.epoch.value + 1) require_quorum(kept_, kept);
+  const Membership& kept = world_->membership_in_store();
+  if (kept.generation == kept_.generation) return;
+  if (kept_.generation == Generation{0} && kept.generation == Generation{1}) watch_.begin_anew();
+  if (kept.generation.value == kept_.generation.value + 1) require_quorum(kept_, kept);
   kept_ = kept;
-  outcome_.most_nodes = std::max<uint32_t>(outcome_.most_nodes, world_->stored_view().nodes());
+  outcome_.most_nodes =
+      std::max<uint32_t>(outcome_.most_nodes, world_->membership_in_store().nodes());
 }
 
 // The membership is changing: causes a fault at the worst moment.
@@ -309,29 +311,32 @@ void Run::ambush() {
 
 // Measures what the nodes remember in case another one dies.
 void Run::measure() {
-  TableMachine::Remembered& most = outcome_.remembered;
+  TableStateMachine::Remembered& most = outcome_.remembered;
   for (NodeId n{0}; n.value < world_->nodes(); ++n.value) {
     if (!world_->alive(n)) continue;
-    const auto* table = dynamic_cast<TableMachine*>(world_->core(n).machine(MachineId::table));
+    const auto* table =
+        dynamic_cast<TableStateMachine*>(world_->core(n).machine(StateMachineId::table));
     if (table == nullptr) continue;
-    const TableMachine::Remembered now = table->remembered();
+    const TableStateMachine::Remembered now = table->remembered();
     most.units = std::max(most.units, now.units);
     most.journal_bytes = std::max(most.journal_bytes, now.journal_bytes);
-    most.gifts = std::max(most.gifts, now.gifts);
+    most.migrations = std::max(most.migrations, now.migrations);
   }
 }
 
 void Run::note_rings() {
-  const View& view = world_->stored_view();
+  const Membership& membership = world_->membership_in_store();
   const auto whole = [&](const Member& m) {
-    const Machine* table = world_->core(m.node).machine(MachineId::table);
-    return view.nodes() == 1 || static_cast<const TableMachine*>(table)->whole_backups();
+    const StateMachine* table = world_->core(m.node).machine(StateMachineId::table);
+    return membership.nodes() == 1 || static_cast<const TableStateMachine*>(table)->whole_backups();
   };
-  if (rings_.size() > 1 && is_calm() && std::ranges::all_of(view.members, whole)) rings_.clear();
-  rings_.try_emplace(view.epoch, view);
+  if (rings_.size() > 1 && is_calm() && std::ranges::all_of(membership.members, whole))
+    rings_.clear();
+  rings_.try_emplace(membership.generation, membership);
   const bool aims = outcome_.deaths_in_moves < trial_.kills_in_moves && rings_.size() > 1;
   if (!aims || !is_calm() || !chance_.chance(0.005)) return;
-  kills_.push_back(sim::kill(world_->now(), view.party(chance_.below(view.parties())).node));
+  kills_.push_back(
+      sim::kill(world_->now(), membership.party(chance_.below(membership.parties())).node));
 }
 
 // A node that has left in order excuses no loss. Small tables have two copies while workers run.
@@ -409,8 +414,8 @@ Outcome Run::run() {
   settings_.cost.ns_per_example = ledger_ ? kNsPerCounted : kNsPerPass / examples(job_, task_);
   sim::WorldOptions in_world;
   in_world.seed = trial_.seed;
-  in_world.view_store = true;
-  in_world.store_takes_all = trial_.keeper_takes_all;
+  in_world.membership_store = true;
+  in_world.store_takes_all = trial_.store_accepts_all;
   in_world.reborn = [this](NodeId node) { return born(node); };
   in_world.after_event = [this] { after_event(); };
   in_world.computer.spread = 0.2;
@@ -431,7 +436,7 @@ Outcome Run::run() {
     outcome_.left += life.left;
     if (life.fenced || life.left) come_back(life.node);
   };
-  watch_.on_view = [this] { look_at_keeper(); };
+  watch_.on_membership = [this] { look_at_keeper(); };
   watch_.on_motion = [this] { ambush(); };
   world_ = std::make_unique<sim::World>(std::move(in_world));
   for (uint32_t n = 0; n < trial_.nodes; ++n) {

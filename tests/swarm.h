@@ -9,10 +9,10 @@
 #include <set>
 #include <string>
 
-#include "hemiola/job/job.h"
 #include "hemiola/sim/faults.h"
-#include "hemiola/table/machine.h"
+#include "hemiola/table/state_machine.h"
 #include "hemiola/train/state_options.h"
+#include "job/job.h"
 #include "tests/swarm_trial.h"
 
 namespace hemiola::swarm {
@@ -24,9 +24,9 @@ struct Outcome {
   double loss = 0;         // of the last one
   uint64_t rows_lost = 0;  // rows that went back to earlier values
   bool both_died = false;  // a node and the keeper of its backups, before their rows had moved
-  uint64_t deaths_in_moves = 0;         // of a counting job
-  uint64_t rows_counted = 0;            // rows that were compared with the ledger of a counting job
-  TableMachine::Remembered remembered;  // largest on any node of a counting job
+  uint64_t deaths_in_moves = 0;  // of a counting job
+  uint64_t rows_counted = 0;     // rows that were compared with the ledger of a counting job
+  TableStateMachine::Remembered remembered;  // largest on any node of a counting job
   uint64_t views = 0;
   uint32_t most_nodes = 0;  // of any membership
   uint64_t events = 0;

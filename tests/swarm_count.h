@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/models/task.h"
+#include "models/task.h"
 
 namespace hemiola::swarm {
 

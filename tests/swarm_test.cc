@@ -156,7 +156,7 @@ TEST(Swarm, Lent_rows_are_found_again_whatever_happens_to_the_nodes) {
   for (const uint64_t seed : todo) {
     Trial trial = random_trial(seed);
     if (trial.counts()) continue;
-    trial.lend();
+    trial.rotate();
     trial.aloud = todo.size() == 1;
     Outcome outcome = yard.run(trial);
     if (outcome.wrong.empty()) outcome.wrong = unlearnt(trial, outcome, yard);
@@ -169,7 +169,7 @@ TEST(Swarm, What_is_remembered_is_bounded_however_many_die) {
   Yard yard;
   for (const auto& [scheme, placement] : std::vector<std::pair<const char*, const char*>>{
            {"bsp", "static"}, {"ssp(2)", "relocate"}, {"essp(2)", "nups"}, {"async", "intent"}}) {
-    TableMachine::Remembered most[2];
+    TableStateMachine::Remembered most[2];
     for (const bool longer : {false, true}) {
       Trial trial = counting_trial(1);
       trial.scheme = scheme, trial.placement = placement;
@@ -189,7 +189,7 @@ TEST(Swarm, What_is_remembered_is_bounded_however_many_die) {
     EXPECT_LE(most[1].journal_bytes, kCountedRows * kCountedLives * sizeof(float));
     EXPECT_LE(most[1].journal_bytes, 2 * most[0].journal_bytes);
     EXPECT_LE(most[1].units, 2 * most[0].units);
-    EXPECT_LE(most[1].gifts, 2 * most[0].gifts + 4);
+    EXPECT_LE(most[1].migrations, 2 * most[0].migrations + 4);
   }
 }
 
@@ -263,7 +263,7 @@ uint64_t seeds_until_caught(const std::function<void(Trial&)>& sabotage) {
 }
 
 TEST(Swarm, A_leader_that_deals_out_again_what_was_done_is_caught) {
-  EXPECT_GT(seeds_until_caught([](Trial& t) { t.sabotage = ClusterSabotage::deals_again; }), 0u);
+  EXPECT_GT(seeds_until_caught([](Trial& t) { t.sabotage = ClusterSabotage::assigns_again; }), 0u);
 }
 
 TEST(Swarm, A_deputy_that_forgets_what_it_is_told_is_caught) {
@@ -276,7 +276,7 @@ TEST(Swarm, A_leader_that_does_not_hear_before_it_knows_that_it_leads_is_caught)
 }
 
 TEST(Swarm, A_keeper_of_views_that_takes_any_view_is_caught) {
-  EXPECT_GT(seeds_until_caught([](Trial& t) { t.keeper_takes_all = true; }), 0u);
+  EXPECT_GT(seeds_until_caught([](Trial& t) { t.store_accepts_all = true; }), 0u);
 }
 
 TEST(Swarm, A_job_with_one_copy_that_should_have_two_is_caught) {
@@ -291,18 +291,18 @@ TEST(Swarm, A_throw_may_end_the_job_only_where_nobody_else_is_left_in_the_view) 
   for (const bool last : {true, false}) {
     Watch watch(1, 1);
     watch.expect_throws_of(NodeId{0});
-    View view{Epoch{1}, {}};
+    Membership membership{Generation{1}, {}};
     for (uint32_t n = 0; n < 2; ++n) {
       const uint64_t instance = watch.born(NodeId{n}).instance;
-      view.members.push_back({NodeId{n}, "sim:0", 1, WorkerId{n}, instance});
+      membership.members.push_back({NodeId{n}, "sim:0", 1, WorkerId{n}, instance});
     }
     for (uint32_t n = 0; n < 2; ++n) {
-      watch.heard(watch.life(NodeId{n}), ViewChanged{view});
+      watch.heard(watch.life(NodeId{n}), MembershipChanged{membership});
       watch.heard(watch.life(NodeId{n}), JobStarted{});
     }
-    view.epoch = Epoch{2};
-    if (last) view.members.pop_back();  // node 1 is frozen, and knows nothing of it
-    watch.heard(watch.life(NodeId{0}), ViewChanged{view});
+    membership.generation = Generation{2};
+    if (last) membership.members.pop_back();  // node 1 is frozen, and knows nothing of it
+    watch.heard(watch.life(NodeId{0}), MembershipChanged{membership});
     watch.heard(watch.life(NodeId{0}), JobOver{false, "step 2 throws, as --throw asks"});
     EXPECT_EQ(watch.wrong().empty(), last) << watch.wrong();
     EXPECT_EQ(watch.given_up(), last);

@@ -4,7 +4,7 @@
 #include <iterator>
 
 #include "hemiola/core/random.h"
-#include "hemiola/job/job_text.h"
+#include "job/job_text.h"
 
 namespace hemiola::swarm {
 namespace {
@@ -77,8 +77,8 @@ void draw_partition(Trial& trial) {
   trial.partition = sim::random_partition(random, trial.nodes + trial.newcomers, at, span);
 }
 
-void draw_lending(Trial& trial) {
-  if (trial.model == "mf" && Random(mix(trial.seed, 0x6c656e64)).chance(0.2)) trial.lend();
+void draw_rotation(Trial& trial) {
+  if (trial.model == "mf" && Random(mix(trial.seed, 0x6c656e64)).chance(0.2)) trial.rotate();
 }
 
 void draw_faults(Trial& trial, Random& random) {
@@ -115,7 +115,7 @@ void Trial::be_calm() {
   throwing_step = 0;
 }
 
-void Trial::lend() {
+void Trial::rotate() {
   model = "mf";
   if (averages() || scheme == "bsp strict") scheme = "async", copies = 2;
   placement = "lend";
@@ -173,7 +173,7 @@ Trial random_trial(uint64_t seed) {
   draw_leavings(trial);
   draw_the_worst(trial);
   draw_throws(trial);
-  draw_lending(trial);
+  draw_rotation(trial);
   draw_partition(trial);
   return trial;
 }
@@ -207,7 +207,7 @@ Job job_of(const Trial& trial) {
   if (trial.model == "mf") {
     for (const char* s :
          {"data.examples=800", "data.users=30", "data.items=20", "data.rank=2", "data.noise=0.1",
-          "model.factors=2", "train.batch=16", "train.rate=0.15"}) {
+          "model.factors=2", "train.batch_size=16", "train.learning_rate=0.15"}) {
       set(s);
     }
   } else if (trial.model == "linear") {
@@ -219,8 +219,8 @@ Job job_of(const Trial& trial) {
     // up until training diverges: then the data are one block, and one worker has it.
     const bool bounded = trial.scheme != "async";
     for (const char* s : {bounded ? "data.examples=7000" : "data.examples=800",
-                          bounded ? "train.batch=100" : "train.batch=16",
-                          bounded ? "train.rate=0.15" : "train.rate=1"}) {
+                          bounded ? "train.batch_size=100" : "train.batch_size=16",
+                          bounded ? "train.learning_rate=0.15" : "train.learning_rate=1"}) {
       set(s);
     }
   }

@@ -8,10 +8,10 @@
 
 #include "hemiola/average/replicas/options.h"
 #include "hemiola/cluster/options.h"
-#include "hemiola/job/job.h"
 #include "hemiola/sim/faults.h"
 #include "hemiola/sim/partition.h"
 #include "hemiola/table/rows/options.h"
+#include "job/job.h"
 
 namespace hemiola::swarm {
 
@@ -43,13 +43,13 @@ struct Trial {
   Duration back_after = seconds(1);  // until a lost node returns, or up to twice this; 0: never
   Duration patience = seconds(90);   // after the last fault the job must end within this time
   ClusterSabotage sabotage = ClusterSabotage::none;
-  bool keeper_takes_all = false;  // a deliberate defect: the membership store accepts every change
-  bool aloud = false;             // prints the nodes' log to standard output
-  bool traced = false;            // prints each event to standard error
+  bool store_accepts_all = false;  // a deliberate defect: the membership store accepts every change
+  bool aloud = false;              // prints the nodes' log to standard output
+  bool traced = false;             // prints each event to standard error
 
   // Removes all faults.
   void be_calm();
-  void lend();  // has the placement of that name
+  void rotate();  // has the placement of that name
 
   // Its tables count as large, so their rows move behind the training, in many slices.
   bool large() const { return seed % 2 == 1; }

@@ -7,7 +7,7 @@
 namespace hemiola::swarm {
 namespace {
 
-class Ear : public Machine {
+class Ear : public StateMachine {
  public:
   Ear(Watch& watch, Life& life) : watch_(watch), life_(life) {}
   void on(Event& event, Instant, Outbox&) override {
@@ -26,12 +26,12 @@ class Port : public WorkerPort {
 
   WorkerId worker() const override { return real_.worker(); }
   void post(Call& call) override {
-    if (call.target == MachineId::cluster) note(static_cast<ClusterCall&>(call));
+    if (call.target == StateMachineId::cluster) note(static_cast<ClusterCall&>(call));
     real_.post(call);
   }
   void wait(Call& call) override {
     real_.wait(call);
-    if (call.target != MachineId::cluster) return;
+    if (call.target != StateMachineId::cluster) return;
     for (const BlockDone& done : told_) watch_.block_told(life_, pass_, done);
     told_.clear();
     auto& posted = static_cast<ClusterCall&>(call);
@@ -84,7 +84,7 @@ void Watch::begin_anew() {
   ended_.clear();
 }
 
-std::unique_ptr<Machine> Watch::ear(Life& life) { return std::make_unique<Ear>(*this, life); }
+std::unique_ptr<StateMachine> Watch::ear(Life& life) { return std::make_unique<Ear>(*this, life); }
 
 void Watch::run(WorkerPort& port, Life& life, const std::function<void(WorkerPort&)>& main) {
   Port heard(*this, life, port);
@@ -97,27 +97,29 @@ void Watch::say_wrong(const std::string& text) {
 
 void Watch::heard(Life& life, const Notice& notice) {
   const bool ends = std::holds_alternative<JobOver>(notice);
-  if (!ends && life.view.epoch > Epoch{0} && on_motion) on_motion();
-  if (const auto* changed = std::get_if<ViewChanged>(&notice)) {
-    if (on_view) on_view();
-    const uint32_t epoch = changed->view.epoch.value;
-    const Bytes body = encode_view(changed->view);
+  if (!ends && life.membership.generation > Generation{0} && on_motion) on_motion();
+  if (const auto* changed = std::get_if<MembershipChanged>(&notice)) {
+    if (on_membership) on_membership();
+    const uint32_t epoch = changed->membership.generation.value;
+    const Bytes body = encode_membership(changed->membership);
     const std::vector<std::byte> bytes(body.span().begin(), body.span().end());
     const auto [at, first] = views_.try_emplace(epoch, bytes);
     if (!first && at->second != bytes) {
       say_wrong(name(life) + " has another view " + std::to_string(epoch) + " than others had");
     }
-    if (epoch <= life.view.epoch.value) say_wrong(name(life) + " went back to an older view");
-    life.view = changed->view;
+    if (epoch <= life.membership.generation.value)
+      say_wrong(name(life) + " went back to an older view");
+    life.membership = changed->membership;
   } else if (std::holds_alternative<JobStarted>(notice)) {
     life.started = true;
-    life.started_under = life.view.epoch;
+    life.started_under = life.membership.generation;
   } else if (const auto* over = std::get_if<JobOver>(&notice)) {
     life.over = true;
     life.fenced = over->fenced;
     const bool given_up = over->reason.find(kNobodyKnows) != std::string::npos;
     const bool threw = over->reason.find("throws, as --throw asks") != std::string::npos;
-    if ((given_up && !anyone_has_worked(life.view)) || (threw && !over->alone && !anyone_works())) {
+    if ((given_up && !anyone_has_worked(life.membership)) ||
+        (threw && !over->alone && !anyone_works())) {
       given_up_ = true;
     } else if (!over->ok && !over->fenced && !(over->alone && threw) && !finished_) {
       say_wrong(name(life) + " ended the job: " + over->reason);
@@ -130,9 +132,9 @@ void Watch::heard(Life& life, const Notice& notice) {
   }
 }
 
-bool Watch::anyone_has_worked(const View& view) const {
+bool Watch::anyone_has_worked(const Membership& membership) const {
   return std::any_of(lives_.begin(), lives_.end(),
-                     [&](const auto& who) { return who->started && present(*who, view); });
+                     [&](const auto& who) { return who->started && present(*who, membership); });
 }
 
 bool Watch::anyone_stays_away() const {
@@ -149,19 +151,19 @@ bool Watch::anyone_knows() const {
 
 // Besides the node whose workers throw, and with it: a node that was taken out counts no more.
 bool Watch::anyone_works() const {
-  const View& view = life(*throwing_).view;
+  const Membership& membership = life(*throwing_).membership;
   return std::any_of(lives_.begin(), lives_.end(), [&](const auto& who) {
     const bool lives = who->started && !who->over && !who->died;
-    return lives && who->node != throwing_ && present(*who, view);
+    return lives && who->node != throwing_ && present(*who, membership);
   });
 }
 
-bool Watch::present(const Life& who, const View& view) {
-  return view.rank_of(who.node) && view.has(who.node, who.instance);
+bool Watch::present(const Life& who, const Membership& membership) {
+  return membership.rank_of(who.node) && membership.has(who.node, who.instance);
 }
 
 void Watch::block_told(const Life& life, uint32_t pass, const BlockDone& done) {
-  done_[{pass, done.block}] = {&life, life.view.epoch};
+  done_[{pass, done.block}] = {&life, life.membership.generation};
 }
 
 void Watch::block_given(const Life& life, uint32_t pass, uint32_t block) {
@@ -169,7 +171,7 @@ void Watch::block_given(const Life& life, uint32_t pass, uint32_t block) {
   if (at == done_.end()) return;
   const auto& [by, epoch] = at->second;
   // A node with an older membership cannot know of it, and will be removed.
-  if (epoch > life.view.epoch || !present(*by, life.view)) return;
+  if (epoch > life.membership.generation || !present(*by, life.membership)) return;
   say_wrong("block " + std::to_string(block) + " of pass " + std::to_string(pass) +
             " was given to " + name(life) + " though " + name(*by) + " had done it");
 }

@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "hemiola/cluster/calls.h"
-#include "hemiola/core/machine.h"
-#include "hemiola/core/view.h"
+#include "hemiola/core/membership.h"
+#include "hemiola/core/state_machine.h"
 #include "hemiola/core/worker_port.h"
 #include "hemiola/train/worker.h"
 
@@ -24,9 +24,9 @@ namespace hemiola::swarm {
 struct Life {
   NodeId node;
   uint64_t instance = 0;
-  View view;             // latest membership that it knows
-  bool started = false;  // its workers have run
-  Epoch started_under;   // latest membership under which they have
+  Membership membership;     // latest membership that it knows
+  bool started = false;      // its workers have run
+  Generation started_under;  // latest membership under which they have
   bool over = false;
   bool fenced = false;
   std::optional<Instant> died{};  // when it was killed
@@ -43,9 +43,9 @@ class Watch : public RunListener {
   Life& life(NodeId node) { return *now_.at(node.value); }
   const Life& life(NodeId node) const { return *now_.at(node.value); }
   const std::vector<std::unique_ptr<Life>>& lives() const { return lives_; }
-  static bool present(const Life& who, const View& view);
+  static bool present(const Life& who, const Membership& membership);
   // Hears what the cluster machine tells the other machines of the node.
-  std::unique_ptr<Machine> ear(Life& life);
+  std::unique_ptr<StateMachine> ear(Life& life);
   // Runs the worker's code, and hears its calls to the cluster machine.
   void run(WorkerPort& port, Life& life, const std::function<void(WorkerPort&)>& main);
 
@@ -65,8 +65,8 @@ class Watch : public RunListener {
   double loss() const { return loss_; }
   uint64_t views() const { return views_.size(); }
   std::function<void(Life&)> on_over;
-  std::function<void()> on_view;    // called before a new membership is checked
-  std::function<void()> on_motion;  // called at each event of a membership change
+  std::function<void()> on_membership;  // called before a new membership is checked
+  std::function<void()> on_motion;      // called at each event of a membership change
 
   // All processes that knew the job are gone.
   void begin_anew();
@@ -84,7 +84,7 @@ class Watch : public RunListener {
   void saved(const std::string&, uint64_t) override {}
 
  private:
-  bool anyone_has_worked(const View& view) const;
+  bool anyone_has_worked(const Membership& membership) const;
   bool anyone_works() const;
   const uint32_t epochs_;
   const uint64_t examples_;
@@ -93,7 +93,7 @@ class Watch : public RunListener {
   std::map<uint32_t, std::vector<std::byte>> views_;
   struct Done {
     const Life* by = nullptr;
-    Epoch under;  // the membership that it had then
+    Generation under;  // the membership that it had then
   };
   std::map<std::pair<uint32_t, uint32_t>, Done> done_;  // by pass and block
   std::optional<NodeId> throwing_;

@@ -1,6 +1,6 @@
 #include "tests/sweep.h"
 
-#include "hemiola/table/machine.h"
+#include "hemiola/table/state_machine.h"
 
 namespace hemiola::oracle {
 
@@ -54,18 +54,18 @@ SimulatedOutcome simulate(const SimulatedJob& job, sim::WorldOptions options) {
   SimulatedJob::Nodes nodes;
   if (job.after_event) options.after_event = [&] { job.after_event(nodes); };
   sim::World world(std::move(options));
-  View view{Epoch{1}, {}};
+  Membership membership{Generation{1}, {}};
   for (uint32_t n = 0; n < job.nodes; ++n) {
     const Place place{NodeId{n}, job.nodes, job.workers_per_node};
     sets.push_back(std::make_unique<TableSet>(job.tables, place, job.sampling));
     TableSet& tables = *sets.back();
     nodes.push_back(&tables);
     auto core = std::make_unique<NodeCore>(NodeId{n});
-    core->add(MachineId::table, std::make_unique<TableMachine>(tables));
+    core->add(StateMachineId::table, std::make_unique<TableStateMachine>(tables));
     world.add_node(std::move(core), [&](WorkerPort& port) { job.work(port, tables); });
-    view.members.push_back({NodeId{n}, "", job.workers_per_node, place.first_worker()});
+    membership.members.push_back({NodeId{n}, "", job.workers_per_node, place.first_worker()});
   }
-  world.start_without_cluster(view);
+  world.start_without_cluster(membership);
   try {
     result.world = world.run();
     if (!result.world.finished) {

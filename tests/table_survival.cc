@@ -13,9 +13,9 @@ namespace {
 constexpr TableId kTable{0};
 
 // Tells the town when a push is handled.
-class Watched : public Machine {
+class Watched : public StateMachine {
  public:
-  Watched(std::unique_ptr<TableMachine> machine, Town& town, uint32_t first_cell,
+  Watched(std::unique_ptr<TableStateMachine> machine, Town& town, uint32_t first_cell,
           WorkerId first_worker)
       : machine_(std::move(machine)),
         town_(town),
@@ -37,10 +37,10 @@ class Watched : public Machine {
     }
     machine_->on(event, now, out);
   }
-  TableMachine& machine() { return *machine_; }
+  TableStateMachine& machine() { return *machine_; }
 
  private:
-  std::unique_ptr<TableMachine> machine_;
+  std::unique_ptr<TableStateMachine> machine_;
   Town& town_;
   uint32_t first_cell_;
   WorkerId first_worker_;
@@ -224,14 +224,14 @@ Town::Ending Town::live(sim::WorldOptions options, const std::vector<Kill>& kill
   started_ = false;
   options.deadline = end;
   sets_.clear();
-  std::vector<TableMachine*> machines;
+  std::vector<TableStateMachine*> machines;
   Homes homes{{}, story_.nodes, !first};
   for (const Citizen& citizen : citizens_) homes.nodes.push_back(citizen.name);
   for (uint32_t rank = 0; rank < nodes; ++rank) {
     const Place place{NodeId{rank}, nodes, each};
     sets_.push_back(std::make_unique<TableSet>(story_.make_tables(), place, Sampling{},
                                                story_.copies, homes,
-                                               tables_of(citizens_[rank].salvage)));
+                                               tables_of(citizens_[rank].handover_state)));
   }
   std::vector<Kill> due = kills;
   sim::World* running = nullptr;
@@ -251,44 +251,44 @@ Town::Ending Town::live(sim::WorldOptions options, const std::vector<Kill>& kill
   };
   sim::World world(std::move(options));
   running = &world;
-  View view{Epoch{static_cast<uint32_t>(generation_)}, {}};
+  Membership membership{Generation{static_cast<uint32_t>(generation_)}, {}};
   for (uint32_t rank = 0; rank < nodes; ++rank) {
     Citizen& citizen = citizens_[rank];
     TableSet& tables = *sets_[rank];
-    auto machine = first
-                       ? std::make_unique<TableMachine>(tables)
-                       : std::make_unique<TableMachine>(
-                             tables, TableRestore{std::move(citizen.salvage), ranks_now_, nullptr});
+    auto machine =
+        first ? std::make_unique<TableStateMachine>(tables)
+              : std::make_unique<TableStateMachine>(
+                    tables, TableRestore{std::move(citizen.handover_state), ranks_now_, nullptr});
     machines.push_back(machine.get());
     auto core = std::make_unique<NodeCore>(NodeId{rank});
     const uint32_t first_cell = citizen.name * each;
     const WorkerId first_worker = tables.place().first_worker();
-    core->add(MachineId::table,
+    core->add(StateMachineId::table,
               std::make_unique<Watched>(std::move(machine), *this, first_cell, first_worker));
     world.add_node(std::move(core), [&tables, first_cell, first_worker, this](WorkerPort& port) {
       work(port, tables, first_cell + port.worker().value - first_worker.value);
     });
-    view.members.push_back({NodeId{rank}, "", each, first_worker});
+    membership.members.push_back({NodeId{rank}, "", each, first_worker});
   }
-  world.start_without_cluster(view, true);
+  world.start_without_cluster(membership, true);
   const sim::Outcome outcome = world.run();
   left_ = {};
   count_remembered(machines, world, left_);
-  whole_ = started_ && std::ranges::all_of(machines, &TableMachine::whole_backups);
+  whole_ = started_ && std::ranges::all_of(machines, &TableStateMachine::whole_backups);
   moving_ = started_ && std::ranges::any_of(sets_, &TableSet::any_due);
   if (story_.copies == 1) count_lost_rows(machines, world);
   settle(world, machines);
   return {outcome.finished, outcome.stuck_reason, outcome.events};
 }
 
-void Town::count_remembered(const std::vector<TableMachine*>& machines, sim::World& world,
-                            TableMachine::Remembered& most) const {
+void Town::count_remembered(const std::vector<TableStateMachine*>& machines, sim::World& world,
+                            TableStateMachine::Remembered& most) const {
   for (uint32_t n = 0; n < machines.size(); ++n) {
     if (!world.alive(NodeId{n})) continue;
     const auto now = machines[n]->remembered();
     most.units = std::max(most.units, now.units);
     most.journal_bytes = std::max(most.journal_bytes, now.journal_bytes);
-    most.gifts = std::max(most.gifts, now.gifts);
+    most.migrations = std::max(most.migrations, now.migrations);
   }
 }
 
@@ -305,7 +305,7 @@ void Town::count_out(uint32_t name, Instant died) {
 }
 
 // Rows that no survivor has may lack any update.
-void Town::count_lost_rows(const std::vector<TableMachine*>& machines, sim::World& world) {
+void Town::count_lost_rows(const std::vector<TableStateMachine*>& machines, sim::World& world) {
   for (uint32_t k = 0; k < story_.rows; ++k) {
     bool here = false;
     for (uint32_t n = 0; n < machines.size(); ++n) {
@@ -317,7 +317,7 @@ void Town::count_lost_rows(const std::vector<TableMachine*>& machines, sim::Worl
 
 // Decides which updates of each survivor must be there from now on, and takes its salvage. Updates
 // of dead nodes may be lost.
-void Town::settle(sim::World& world, const std::vector<TableMachine*>& machines) {
+void Town::settle(sim::World& world, const std::vector<TableStateMachine*>& machines) {
   const uint32_t each = story_.workers_per_node;
   std::vector<Citizen> left;
   if (started_ || generation_ == 1) {
@@ -343,7 +343,7 @@ void Town::settle(sim::World& world, const std::vector<TableMachine*>& machines)
     }
     if (!lives) count_out(citizen.name, died_);
     if (!lives) continue;
-    citizen.salvage = machines[rank]->salvage();
+    citizen.handover_state = machines[rank]->handover_state();
     ranks_now_[rank] = NodeId{static_cast<uint32_t>(left.size())};
     left.push_back(std::move(citizen));
   }
@@ -358,10 +358,11 @@ void Town::check_rows(sim::WorldOptions world) {
     const Key key{k};
     const float* row = nullptr;
     for (const Citizen& citizen : citizens_) {
-      const Rows& rows = *citizen.salvage.generations.back()->tables[0];
+      const Rows& rows = *citizen.handover_state.generations.back()->tables[0];
       if (!rows.owns(key)) continue;
       if (row != nullptr) throw Violation("row " + std::to_string(k) + " has two owners");
-      row = rows.adapts() ? rows.shelf().value(rows.shelf().find(key)) : rows.owned(key);
+      row = rows.adapts() ? rows.backup_store().value(rows.backup_store().find(key))
+                          : rows.owned(key);
     }
     if (row == nullptr) throw Violation("row " + std::to_string(k) + " has no owner");
     for (uint32_t c = 0; c < story_.cells(); ++c) {

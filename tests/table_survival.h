@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "hemiola/sim/world.h"
-#include "hemiola/table/machine.h"
+#include "hemiola/table/state_machine.h"
 #include "tests/visibility_oracle.h"
 
 namespace hemiola::survival {
@@ -40,7 +40,7 @@ struct Story {
 // A node through all generations: its name stays, its rank changes.
 struct Citizen {
   uint32_t name = 0;
-  TableSalvage salvage;  // from the last generation
+  TableHandoverState handover_state;  // from the last generation
 };
 
 // What was added to a cell of a row, and how much of it may be missing.
@@ -82,8 +82,8 @@ class Town {
   uint64_t lost() const { return lost_; }  // rows that no node had, in total
   uint64_t reads() const { return reads_; }
   // The most that any machine had at any time, and what remains when nothing happens any more.
-  const TableMachine::Remembered& most() const { return most_; }
-  const TableMachine::Remembered& left() const { return left_; }
+  const TableStateMachine::Remembered& most() const { return most_; }
+  const TableStateMachine::Remembered& left() const { return left_; }
   const Story& story() const { return story_; }
   Count& count(uint32_t cell, Key key) { return counts_[size_t{cell} * story_.rows + key.value]; }
   const Count& count(uint32_t cell, Key key) const {
@@ -107,11 +107,11 @@ class Town {
  private:
   void work(WorkerPort& port, TableSet& tables, uint32_t cell);
   uint32_t rank_of(uint32_t name) const;
-  void count_remembered(const std::vector<TableMachine*>& machines, sim::World& world,
-                        TableMachine::Remembered& most) const;
+  void count_remembered(const std::vector<TableStateMachine*>& machines, sim::World& world,
+                        TableStateMachine::Remembered& most) const;
   void count_out(uint32_t name, Instant died);
-  void count_lost_rows(const std::vector<TableMachine*>& machines, sim::World& world);
-  void settle(sim::World& world, const std::vector<TableMachine*>& machines);
+  void count_lost_rows(const std::vector<TableStateMachine*>& machines, sim::World& world);
+  void settle(sim::World& world, const std::vector<TableStateMachine*>& machines);
 
   Story story_;
   uint64_t generation_ = 0;
@@ -127,8 +127,8 @@ class Town {
   bool moving_ = false;
   uint64_t lost_ = 0;
   uint64_t reads_ = 0;
-  TableMachine::Remembered most_;
-  TableMachine::Remembered left_;
+  TableStateMachine::Remembered most_;
+  TableStateMachine::Remembered left_;
 };
 
 }  // namespace hemiola::survival

@@ -233,7 +233,7 @@ TEST_P(Survival, Of_the_dead_only_the_last_changes_are_lost) {
 }
 
 TEST_P(Survival, What_is_remembered_does_not_grow_with_time) {
-  TableMachine::Remembered most[2];
+  TableStateMachine::Remembered most[2];
   for (const uint32_t longer : {0, 1}) {
     Random random(5);
     Story story = random_story(7, GetParam(), random);
@@ -247,11 +247,11 @@ TEST_P(Survival, What_is_remembered_does_not_grow_with_time) {
     ASSERT_TRUE(town.live(world, {}, kNoEnd).finished);
     most[longer] = town.most();
     EXPECT_EQ(town.left().journal_bytes, 0u);
-    EXPECT_EQ(town.left().gifts, 0u);
+    EXPECT_EQ(town.left().migrations, 0u);
   }
   EXPECT_LT(most[1].units, 2 * most[0].units + 200);
   EXPECT_LT(most[1].journal_bytes, 2 * most[0].journal_bytes + 10'000);
-  EXPECT_LT(most[1].gifts, 2 * most[0].gifts + 30);
+  EXPECT_LT(most[1].migrations, 2 * most[0].migrations + 30);
 }
 
 struct Control {

@@ -74,20 +74,20 @@ HEAVY = ["CLI/", "toml++/", "spdlog/"]
 # Sources without a header or test of their name (or of its first words), and why.
 EXCEPTIONS = {
     "hemiola/average/replicas/options.cc": "settings: job/sync_test.cc",
-    "hemiola/carry/calls.cc": "two messages that machine_test.cc sends",
-    "hemiola/cli/program.cc": "the whole program: tests/command_line_test.py",
-    "hemiola/data/options.cc": "settings: job/job_test.cc",
-    "hemiola/job/scheme.cc": "one of the settings of job/sync_test.cc",
-    "hemiola/models/answers.cc": "needs saved models: cli/predict_test.cc",
-    "hemiola/models/list.cc": "what it lists is in job/job_test.cc",
-    "hemiola/models/model.cc": "one function that job/load_vectors_test.cc uses",
+    "hemiola/transfer/calls.cc": "two messages that machine_test.cc sends",
+    "apps/cli/program.cc": "the whole program: tests/command_line_test.py",
+    "apps/data/options.cc": "settings: job/job_test.cc",
+    "hemiola/config/scheme.cc": "one of the settings of job/sync_test.cc",
+    "apps/models/predictor.cc": "needs saved models: cli/predict_test.cc",
+    "apps/models/list.cc": "what it lists is in job/job_test.cc",
+    "apps/models/model.cc": "one function that job/load_vectors_test.cc uses",
     "hemiola/average/schemes/gossip.cc": "needs a job around it: tests/average_gossip_test.cc",
     "hemiola/average/groups/controller.cc": "needs its members: tests/average_groups_test.cc",
     "hemiola/average/groups/member.cc": "needs its controller: tests/average_groups_test.cc",
     "hemiola/average/groups/trade.cc": "a part of GroupController: tests/average_groups_test.cc",
     "hemiola/average/groups/groups.cc": "needs a job around it: tests/average_groups_test.cc",
     "hemiola/average/leaver.cc": "half of mean_at_start_test.cc",
-    "hemiola/average/machine.cc": "needs a job around it: tests/average_mean_test.cc",
+    "hemiola/average/state_machine.cc": "needs a job around it: tests/average_mean_test.cc",
     "hemiola/average/schemes/merging.cc": "needs a job around it: tests/average_merge_test.cc",
     "hemiola/train/epochs.cc": "a part of the worker: worker_test.cc",
     "hemiola/average/schemes/mean_rounds.cc": "needs a job around it: tests/average_mean_test.cc",
@@ -98,13 +98,13 @@ EXCEPTIONS = {
     "hemiola/train/checkpoint_run.cc": "needs a run around it: tests/resume_test.py",
     "hemiola/train/step_pace.cc": "a part of TableParameters: table_parameters_test.cc",
     "hemiola/sim/worker.cc": "lives in a World only: world_test.cc",
-    "hemiola/tune/tune.cc": "needs jobs that learn: tests/tune_test.py",
-    "hemiola/table/survival/salvage.cc": "what restore_test.cc takes out and puts in again",
+    "apps/tune/tune.cc": "needs jobs that learn: tests/tune_test.py",
+    "hemiola/table/survival/handover_state.cc": "what restore_test.cc takes out and puts in again",
 }
 # Catch blocks in pure folders, and why.
 CATCHES = {
     "hemiola/core/node_core.cc": "a value that is not finite is found deep inside a machine",
-    "hemiola/average/machine.cc": "a message that cannot be is dropped with a line, as others are",
+    "hemiola/average/state_machine.cc": "a message that cannot be is dropped with a line, as others are",
     "hemiola/table/client.cc": "worker's side: its destructor waits for calls that may fail",
 }
 
@@ -113,8 +113,8 @@ STATICS = {
     "hemiola/core/memory/bytes.cc": "like malloc, it serves whoever makes a message",
     "hemiola/guest/run.cc": "counts the jobs of a process whose main is not ours",
     "hemiola/net/socket.cc": "what a handler of fork() sees has no owner",
-    "hemiola/models/list.cc": "the models of a program are as fixed as its code",
-    "hemiola/data/files/late_parts.cc": "what a signal handler sees has no owner",
+    "apps/models/list.cc": "the models of a program are as fixed as its code",
+    "apps/data/files/late_parts.cc": "what a signal handler sees has no owner",
 }
 
 CODE = (".h", ".cc")
@@ -247,7 +247,7 @@ def layers(files):
             if found and found.group(1) not in allowed + [f.folder]:
                 yield f.path, number, (f"{f.folder} includes {found.group(1)}; it may only see "
                                        f"{', '.join(allowed) or 'nothing of ours'}")
-            if f.path == "hemiola/cli/main.cc":
+            if f.path == "apps/cli/main.cc":
                 if name != '"hemiola/hemiola.h"':
                     yield f.path, number, "the program is a user like others; include hemiola.h"
             elif name == '"hemiola/hemiola.h"':

@@ -127,7 +127,7 @@ using Letters = int;
     "hemiola/core/word_part.cc": '#include "hemiola/core/word.h"\n',
     "hemiola/core/word_test.cc": '#include "hemiola/core/word.h"\n\n#include <thread>\n'
                                  "TEST(Word, Counts_its_letters) { std::thread t; }\n",
-    "hemiola/cli/main.cc": "int main() {}\n",
+    "apps/cli/main.cc": "int main() {}\n",
     "docs/a.md": "# The one page\n[self](#the-one-page) [up](../README.md) [net](https://x.org)\n",
     "README.md": "# Read\n",
 }

@@ -34,7 +34,7 @@ def test_the_job_file_that_is_written_learns_as_well_as_promised(hemiola):
     assert files(hemiola) == sorted([*before, "books.tuned.toml"])
     found = json.loads(done.stdout)
     assert found["job_file"] == "books.tuned.toml" and found["trials"] > 5
-    assert {s.partition("=")[0] for s in found["settings"]} <= {"train.rate", "model.l2"}
+    assert {s.partition("=")[0] for s in found["settings"]} <= {"train.learning_rate", "model.l2"}
     promised = found["quality"]["rmse"]
     assert promised < found["quality_before"]["rmse"]
 
@@ -49,7 +49,7 @@ def test_each_better_trial_has_a_line_and_the_last_ones_say_how_to_go_on(hemiola
         done = hemiola.run("tune", own, "--time", "2s")
         assert done.returncode == 0, done.stderr
         lines = done.stdout.splitlines()
-        assert "tries train.rate, model.l2" in lines  # the file names the factors
+        assert "tries train.learning_rate, model.l2" in lines  # the file names the factors
         trials = [float(line.split()[3]) for line in lines if line.startswith("trial ")]
         assert trials == sorted(trials, reverse=True)
         assert lines[-3].startswith("result:  rmse ")
@@ -72,8 +72,8 @@ def test_impossible_searches_are_refused(hemiola):
     write_ratings(hemiola)
     assert hemiola.refused("tune", "books.csv", "--time", "10") == (
         "`10` is no value for --time; write for example 10m")
-    assert hemiola.refused("tune", "books.csv", "train.rate=1", "model.l2=1", "model.factors=2"
-                           ) == ("there is nothing to tune, because the job sets train.rate and "
+    assert hemiola.refused("tune", "books.csv", "train.learning_rate=1", "model.l2=1", "model.factors=2"
+                           ) == ("there is nothing to tune, because the job sets train.learning_rate and "
                                  "model.l2 and model.factors; leave out what to search")
     assert "data.hold_out" in hemiola.refused("tune", "books.csv", "data.hold_out=0")
     assert "--time" in hemiola.refused("tune", "books.csv", "--time", "0s")

@@ -105,7 +105,7 @@ def test_what_is_measured_can_be_chosen(circle, on, names):
 
 @pytest.mark.parametrize("scheme", ["bsp", "bsp strict", "ssp(2)", "essp(3)", "async"])
 def test_three_nodes_learn_a_graph_under_every_scheme(circle, scheme):
-    circle.train("--nodes", "3", f"sync.scheme={scheme}", "train.batch=4")
+    circle.train("--nodes", "3", f"sync.scheme={scheme}", "train.batch_size=4")
     summary = circle.summary()
     assert mrr(circle) > 0.8
     assert summary["samples"] == 40 * 300 and summary["bytes_sent"] > 0
@@ -113,7 +113,7 @@ def test_three_nodes_learn_a_graph_under_every_scheme(circle, scheme):
 
 @pytest.mark.parametrize("placement", PLACEMENTS)
 def test_three_nodes_learn_a_graph_under_every_placement(circle, placement):
-    circle.train("--nodes", "3", f"sync.placement={placement}", "train.batch=4")
+    circle.train("--nodes", "3", f"sync.placement={placement}", "train.batch_size=4")
     assert mrr(circle) > 0.8
     told = "" if placement == "static" else f" placement={placement}"
     assert circle.summary()["sync"] == "essp(3)" + told
@@ -121,7 +121,7 @@ def test_three_nodes_learn_a_graph_under_every_placement(circle, placement):
 
 @pytest.mark.parametrize("sampling", SAMPLINGS)
 def test_three_nodes_learn_a_graph_with_every_way_of_sampling(circle, sampling):
-    circle.train("--nodes", "3", f"sync.sampling={sampling}", "train.batch=4")
+    circle.train("--nodes", "3", f"sync.sampling={sampling}", "train.batch_size=4")
     assert mrr(circle) > 0.8
 
 
@@ -141,7 +141,7 @@ def test_strict_runs_of_a_graph_are_equal_bit_by_bit(circle):
 
 
 def test_a_graph_is_learnt_in_the_simulator_too(circle):
-    done = circle.run("sim", circle.job, "--nodes", "4", "--out", "sim", "train.batch=4", "--quiet",
+    done = circle.run("sim", circle.job, "--nodes", "4", "--out", "sim", "train.batch_size=4", "--quiet",
                       "--cost-per-example", "1us")
     assert done.returncode == 0, done.stderr
     assert mrr(circle, "sim") > 0.8
@@ -188,7 +188,7 @@ def test_nations_reach_their_known_quality(hemiola):
     if not (SHARED / "nations").exists():
         pytest.skip(f"{SHARED}/nations is not here")
     hemiola.train("--quiet", "data.kind=triples", "model.kind=kge", "model.dim=32",
-                  "model.negatives=0", "model.dropout=0.3", "train.epochs=30", "train.batch=32",
+                  "model.negatives=0", "model.dropout=0.3", "train.epochs=30", "train.batch_size=32",
                   *[f"data.{part}={SHARED}/nations/{part}.txt.zst"
                     for part in ["train", "valid", "test"]])
     assert mrr(hemiola) > 0.7

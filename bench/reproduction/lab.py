@@ -91,7 +91,7 @@ class Lab:
 
         def tried(i):
             try:
-                return badness(f"train.rate={RATES[i]}")
+                return badness(f"train.learning_rate={RATES[i]}")
             except Diverged:
                 return math.inf, math.inf
 
@@ -104,12 +104,12 @@ class Lab:
             first = RATES.index(float(re.search(r"^rate = (\S+)", text, re.MULTILINE)[1]))
             best[case] = RATES[min(walk(first, -1), walk(first, 1), key=tried)]
             path.write_text(BEST.sub("", text) + "".join(
-                f"# best for {name}: train.rate={rate}\n" for name, rate in best.items()))
+                f"# best for {name}: train.learning_rate={rate}\n" for name, rate in best.items()))
         if self.without and re.sub(*self.without, case) in best:
             case = re.sub(*self.without, case)
         if case not in best:
             raise Failed(f"{path} has no best rate for {case}; run bench/reproduce.py --search")
-        return f"train.rate={best[case]}"
+        return f"train.learning_rate={best[case]}"
 
     def rate_of_run(self, job, case, words, badness):
         """For the least badness(summary) of one run."""

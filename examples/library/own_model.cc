@@ -2,7 +2,7 @@
 //
 //   own_model train ratings.csv model.kind=biases --nodes 4
 //   own_model predict ratings --user 196 --item 242
-#include <hemiola/data/ratings_source.h>
+#include <apps/data/ratings_source.h>
 #include <hemiola/hemiola.h>
 
 #include <cmath>
@@ -72,7 +72,7 @@ class BiasTask : public Task {
 };
 
 // For `predict --user U --item I`.
-struct BiasAnswers : Answerer {
+struct BiasAnswers : Predictor {
   explicit BiasAnswers(const ModelReader& model)
       : labels(model, model.table("biases")), biases(model.values(model.table("biases"))) {}
   const char* measure() const override { return "rating"; }
@@ -89,7 +89,7 @@ struct Biases : Model {
   DataForm form() const override { return DataForm::ratings; }
   void declare(Settings& s, const DataOptions& data) override {
     hemiola::declare(s, source, data);
-    s.add("train.rate", rate, "size of a step").from(0, 1);
+    s.add("train.learning_rate", rate, "size of a step").from(0, 1);
   }
   LoadedTask load(const DataOptions& data, const RunShape& shape,
                   const Runner& run) const override {
@@ -99,13 +99,13 @@ struct Biases : Model {
             .task = std::make_unique<BiasTask>(read->split, rate),
             .description = read->description,
             .names = {row_names(read->split)},
-            .measured_on = read->measured_on,
+            .evaluated_on = read->evaluated_on,
             .digest = read->digest};
   }
-  std::unique_ptr<Answerer> answerer(const DataOptions& data, const PredictOptions& question,
-                                     const ModelReader& model) const override {
+  std::unique_ptr<Predictor> predictor(const DataOptions& data, const PredictOptions& question,
+                                       const ModelReader& model) const override {
     if (question.user && question.item) return std::make_unique<BiasAnswers>(model);
-    return Model::answerer(data, question, model);
+    return Model::predictor(data, question, model);
   }
 
   RatingsSource source;

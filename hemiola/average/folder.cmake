@@ -2,4 +2,4 @@ hemiola_folder(average core kernels codec)
 
 # Their loops go over whole models.
 set_source_files_properties(hemiola/average/schemes/merging.cc hemiola/average/schemes/merge_rule.cc
-  PROPERTIES COMPILE_OPTIONS "-O3;-fno-math-errno")
+  PROPERTIES SKIP_PRECOMPILE_HEADERS ON COMPILE_OPTIONS "-O3;-fno-math-errno")

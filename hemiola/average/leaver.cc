@@ -14,7 +14,7 @@ void AverageLeaver::on(Event& event, Instant, Outbox& out) {
     over = std::holds_alternative<Connected>(*notice) && mean_.begin(out);
   }
   streams_.send_all(self_, first, out);
-  if (over) out.tell(StateReady{MachineId::average});
+  if (over) out.tell(StateReady{StateMachineId::average});
 }
 
 }  // namespace hemiola

@@ -6,7 +6,7 @@
 
 namespace hemiola {
 
-class AverageLeaver : public Machine {
+class AverageLeaver : public StateMachine {
  public:
   // `replicas` outlives the machine. REQUIRES: replicas.place().leaves().
   explicit AverageLeaver(ReplicaSet& replicas)

@@ -6,27 +6,27 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/cluster/agenda.h"
+#include "hemiola/cluster/progress_log.h"
 #include "hemiola/core/block_plan.h"
-#include "hemiola/core/machine.h"
+#include "hemiola/core/state_machine.h"
 
 namespace hemiola {
 
 enum class ClusterOp : uint8_t { begin, next_block, reduce, finish, fail };
 
 struct ClusterCall : Call {
-  explicit ClusterCall(ClusterOp o) : Call(MachineId::cluster), op(o) {}
+  explicit ClusterCall(ClusterOp o) : Call(StateMachineId::cluster), op(o) {}
   ClusterOp op;
 };
 
 // Where the job stands. When the view changes, the workers of all nodes end and begin again.
 struct Begin : ClusterCall {
   Begin() : ClusterCall(ClusterOp::begin) {}
-  std::vector<PassTotals> totals;  // out: of the finished passes; the next one is to be done
-  uint64_t view_changes = 0;       // out: since the job began
-  History::Counts history;         // out: the same in detail
-  std::vector<BlockDone> blocks;   // out: those of the next pass that are done; the leader has all
-  Duration elapsed;                // out, on the leader: how long the job has run
+  std::vector<PassTotals> totals;   // out: of the finished passes; the next one is to be done
+  uint64_t membership_changes = 0;  // out: since the job began
+  History::Counts history;          // out: the same in detail
+  std::vector<BlockDone> blocks;    // out: those of the next pass that are done; the leader has all
+  Duration elapsed;                 // out, on the leader: how long the job has run
 };
 
 // The next blocks of pass `pass`, or none if all its blocks are dealt. Passes count from 0 and are

@@ -32,7 +32,7 @@ void Coordinator::on_message(const Envelope& message, Instant now, Outbox& out) 
     }
     return;
   }
-  const bool known = joined_.contains(from) || view_.has(from);
+  const bool known = joined_.contains(from) || membership_.has(from);
   if (message.kind == Kind::failed) {
     const auto failed = Failed::decode(body);
     // A node may fail before it has joined, for example while it reads its data.
@@ -70,23 +70,23 @@ void Coordinator::on_message(const Envelope& message, Instant now, Outbox& out) 
   if (!decoded) on_failed(nonsense(from, "a message that makes no sense"), options_.self, now, out);
 }
 
-void Coordinator::lead(const View& view, Duration elapsed, Instant now, Outbox& out) {
-  view_ = view;
+void Coordinator::lead(const Membership& membership, Duration elapsed, Instant now, Outbox& out) {
+  membership_ = membership;
   // The job has ended while the membership was stored, perhaps before there were any links.
   if (phase_ == Phase::ending || phase_ == Phase::over) return;
   phase_ = Phase::connecting;
   phase_since_ = now;
-  wants_view_ = false;
+  wants_membership_ = false;
   elapsed_before_ = elapsed;
   running_since_.reset();
-  if (view.epoch > Epoch{1}) running_since_ = now;
+  if (membership.generation > Generation{1}) running_since_ = now;
   note_change(out);
   for (const NodeId node : std::exchange(excluded_, {})) gone_.erase(node);
   interrupted_.clear();
   held_ = false;
   let_go_.clear();
   said_absent_ = {};
-  std::erase_if(wish_to_leave_, [&](const auto& at) { return !view.rank_of(at.first); });
+  std::erase_if(wish_to_leave_, [&](const auto& at) { return !membership.rank_of(at.first); });
   ready_.clear(), need_leavers_.clear();
   blocks_again_ = 0;
   rows_recovered_ = {};
@@ -94,19 +94,19 @@ void Coordinator::lead(const View& view, Duration elapsed, Instant now, Outbox& 
   in_hand_.clear();
   if (!paused_since_) paused_since_ = now;
   unlinked_.clear();
-  agenda_ = {};
+  progress_log_ = {};
   begun_with_.reset();
-  dealers_.clear();
+  schedulers_.clear();
   plan_.reset();
   early_.clear();
   finished_.clear();
   cut_ = pauses_ = false;
-  reducer_.emplace(view.workers());
-  change_view(now, out);
+  reducer_.emplace(membership.workers());
+  change_membership(now, out);
 }
 
-void Coordinator::succeed(const View& view, Duration elapsed, Instant now) {
-  view_ = view;
+void Coordinator::succeed(const Membership& membership, Duration elapsed, Instant now) {
+  membership_ = membership;
   elapsed_before_ = elapsed;
   running_since_ = now;
   phase_ = Phase::connecting;
@@ -123,15 +123,15 @@ void Coordinator::on_ready(NodeId from, const Ready& ready, Instant now, Outbox&
   if (const auto own = ready_.find(options_.self); own != ready_.end()) {
     for (const auto& [node, data] : ready_) {
       const std::string other = judge_data(node, data, options_.self, own->second);
-      if (!other.empty() && view_.begun) return remove(node, other, now, out, How::failed);
+      if (!other.empty() && membership_.begun) return remove(node, other, now, out, How::failed);
       if (!other.empty()) return end(How::failed, other, now, out);
     }
   }
-  agenda_.merge(ready.agenda);
+  progress_log_.merge(ready.progress_log);
   blocks_again_ += ready.blocks_again;
   rows_recovered_ += ready.rows;
-  if (ready_.size() < view_.parties()) return;
-  if (view_.begun && agenda_.history().empty()) {
+  if (ready_.size() < membership_.parties()) return;
+  if (membership_.begun && progress_log_.history().empty()) {
     return end(How::for_now,
                std::string(kNobodyKnows) + "; continue from the last checkpoint with --resume", now,
                out);
@@ -148,29 +148,31 @@ void Coordinator::on_ready(NodeId from, const Ready& ready, Instant now, Outbox&
   }
   phase_ = Phase::running;
   phase_since_ = now;
-  if (!running_since_ || elapsed(now) < agenda_.elapsed()) {  // a new leader may not know it
+  if (!running_since_ || elapsed(now) < progress_log_.elapsed()) {  // a new leader may not know it
     running_since_ = now;
-    elapsed_before_ = agenda_.elapsed();
+    elapsed_before_ = progress_log_.elapsed();
   }
-  if (agenda_.history().empty()) agenda_.history().resumed_at = elapsed(now);
-  begun_with_ = options_.sabotage == ClusterSabotage::deals_again ? Agenda{} : agenda_;
+  if (progress_log_.history().empty()) progress_log_.history().resumed_at = elapsed(now);
+  begun_with_ = options_.sabotage == ClusterSabotage::assigns_again ? ProgressLog{} : progress_log_;
   // If it dealt the blocks itself, it also knows those that lost nodes had in hand.
-  agenda_.history().begun(view_, (now - *paused_since_).seconds(),
-                          std::max(blocks_again_, left_in_hand_), rows_recovered_);
+  progress_log_.history().begun(membership_, (now - *paused_since_).seconds(),
+                                std::max(blocks_again_, left_in_hand_), rows_recovered_);
   paused_since_.reset();
   left_in_hand_ = 0;
   send_start(now, out);
 }
 
 void Coordinator::send_start(Instant now, Outbox& out) {
-  const Bytes start = Start{.agenda = agenda_, .needs_leavers = !need_leavers_.empty()}.encode();
-  for (size_t seat = 0; seat < view_.parties(); ++seat) {
-    out.send(view_.party(seat).node, Kind::start, start);
+  const Bytes start =
+      Start{.progress_log = progress_log_, .needs_leavers = !need_leavers_.empty()}.encode();
+  for (size_t seat = 0; seat < membership_.parties(); ++seat) {
+    out.send(membership_.party(seat).node, Kind::start, start);
   }
-  if (!need_leavers_.empty()) return change_view(now, out);
-  for (const Member& m : view_.leaving) out.say(Level::warning, name_of(m.node) + " has left");
-  view_.leaving.clear();
-  change_view(now, out);
+  if (!need_leavers_.empty()) return change_membership(now, out);
+  for (const Member& m : membership_.leaving)
+    out.say(Level::warning, name_of(m.node) + " has left");
+  membership_.leaving.clear();
+  change_membership(now, out);
 }
 
 void Coordinator::on_finished(NodeId from, WorkerId worker, Instant now, Outbox& out) {
@@ -182,15 +184,15 @@ void Coordinator::on_finished(NodeId from, WorkerId worker, Instant now, Outbox&
   }
   if (finished_.empty()) finishing_since_ = now;
   finished_.insert(worker);
-  if (finished_.size() < view_.workers()) return;
+  if (finished_.size() < membership_.workers()) return;
   end(How::well, winds_up_.empty() ? "all workers are done" : winds_up_, now, out);
 }
 
 void Coordinator::on_want_block(const WantBlock& want, Instant now, Outbox& out) {
   if (!winds_up_.empty() || pauses_) {
     const bool cut =
-        !plan_ || plan_->first < want.pass || dealers_.at(plan_->second).any_left(want.pass);
-    out.send(node_of(want.worker, view_), Kind::give_block,
+        !plan_ || plan_->first < want.pass || schedulers_.at(plan_->second).any_left(want.pass);
+    out.send(node_of(want.worker, membership_), Kind::give_block,
              GiveBlock{want.worker, want.pass, {}, cut}.encode());
     return;
   }
@@ -198,11 +200,11 @@ void Coordinator::on_want_block(const WantBlock& want, Instant now, Outbox& out)
     early_.push_back(want);
     return;
   }
-  Dealer& dealer = dealers_.at(plan_->second);
-  const auto blocks = static_cast<uint32_t>(dealer.plan().blocks.size());
+  BlockScheduler& scheduler = schedulers_.at(plan_->second);
+  const auto blocks = static_cast<uint32_t>(scheduler.plan().blocks.size());
   if (want.pass == plan_->first &&
-      (want.blocks != blocks || want.plan_hash != dealer.plan_hash())) {
-    const NodeId node = node_of(want.worker, view_);
+      (want.blocks != blocks || want.plan_hash != scheduler.plan_hash())) {
+    const NodeId node = node_of(want.worker, membership_);
     end(How::failed,
         name_of(node) + " cuts the training data into " + std::to_string(want.blocks) +
             " blocks and " + name_of(options_.self) + " into " + std::to_string(blocks) +
@@ -210,9 +212,9 @@ void Coordinator::on_want_block(const WantBlock& want, Instant now, Outbox& out)
         now, out);
     return;
   }
-  const auto given = dealer.several(want.worker, want.pass, want.seed, want.holds, want.most);
+  const auto given = scheduler.several(want.worker, want.pass, want.seed, want.holds, want.most);
   in_hand_.insert(given.begin(), given.end());
-  out.send(node_of(want.worker, view_), Kind::give_block,
+  out.send(node_of(want.worker, membership_), Kind::give_block,
            GiveBlock{want.worker, want.pass, given}.encode());
 }
 
@@ -220,8 +222,8 @@ void Coordinator::on_plan(uint32_t pass, std::shared_ptr<const BlockPlan> plan, 
                           Outbox& out) {
   if (phase_ != Phase::running || (plan_ && plan_->first >= pass)) return;
   const uint64_t hash = hash_of(*plan);
-  const uint32_t each = view_.members.front().workers;
-  dealers_.try_emplace(hash, std::move(plan), view_.workers(), each, *begun_with_);
+  const uint32_t each = membership_.members.front().workers;
+  schedulers_.try_emplace(hash, std::move(plan), membership_.workers(), each, *begun_with_);
   plan_ = {pass, hash};
   for (const WantBlock& want : std::exchange(early_, {})) {
     if (phase_ == Phase::running) on_want_block(want, now, out);
@@ -230,7 +232,7 @@ void Coordinator::on_plan(uint32_t pass, std::shared_ptr<const BlockPlan> plan, 
 
 void Coordinator::on_blocks_done(const BlocksDone& done) {
   for (const BlockDone& block : done.blocks) {
-    agenda_.add(done.pass, block);
+    progress_log_.add(done.pass, block);
     in_hand_.erase(block.block);
   }
 }
@@ -247,8 +249,8 @@ void Coordinator::on_reduce_part(NodeId from, ReducePart part, Instant now, Outb
     ReduceSum sum{round, closes, {}, !winds_up_.empty()};
     if (closes) pauses_ = false;
     if (std::exchange(cut_, false)) sum.closes.reset();
-    if (sum.closes && *sum.closes == agenda_.pass()) {
-      sum.totals = agenda_.close(std::move(*result.sum), elapsed(now).seconds());
+    if (sum.closes && *sum.closes == progress_log_.pass()) {
+      sum.totals = progress_log_.close(std::move(*result.sum), elapsed(now).seconds());
     } else {
       sum.totals.reduced = std::move(*result.sum);
     }
@@ -258,7 +260,7 @@ void Coordinator::on_reduce_part(NodeId from, ReducePart part, Instant now, Outb
 
 void Coordinator::on_failed(const Failed& failed, NodeId from, Instant now, Outbox& out) {
   if (phase_ == Phase::ending || phase_ == Phase::over) return;
-  if (phase_ != Phase::gathering && from != options_.self && !view_.has(from)) {
+  if (phase_ != Phase::gathering && from != options_.self && !membership_.has(from)) {
     joined_.erase(from);
     out.say(Level::warning, name_of(from) + " wanted to join and failed: " + failed.text);
     return;
@@ -282,7 +284,7 @@ void Coordinator::on_lost(NodeId node, const std::string& why, Instant now, Outb
             name_of(node) + " went away before the start (" + why + "): waiting for it again");
   } else if (phase_ == Phase::ending) {
     acknowledged(node, out);
-  } else if (view_.has(node)) {
+  } else if (membership_.has(node)) {
     unlinked_.insert(node);
     if (options_.goes_on) return void(interrupted_.insert(node));  // a roll call follows
     on_failed({Failed::What::lost, node.value, why}, options_.self, now, out);
@@ -294,10 +296,10 @@ void Coordinator::on_tick(Instant now, Outbox& out, const std::set<NodeId>& read
   const Duration passed = now - phase_since_;
   const auto late = phase_ == Phase::connecting ? unready() : std::vector<NodeId>();
   const bool reads = std::ranges::any_of(late, [&](NodeId n) { return reading.contains(n); });
-  if (reads || held_ || wants_view_) excused_until_ = now;
+  if (reads || held_ || wants_membership_) excused_until_ = now;
   if (phase_ == Phase::gathering && doom_) {
     end_if_doomed(now, out);
-  } else if (phase_ == Phase::gathering && !wants_view_) {
+  } else if (phase_ == Phase::gathering && !wants_membership_) {
     if (passed < options_.join_timeout) return say_absent(now, out);
     end(How::for_now, judge_absence(absent(), options_).reason, now, out);
   } else if (phase_ == Phase::connecting &&
@@ -316,17 +318,18 @@ void Coordinator::on_tick(Instant now, Outbox& out, const std::set<NodeId>& read
   }
   const TimeLimit& limit = options_.time_limit;
   if (phase_ == Phase::running && limit.seconds > 0 && winds_up_.empty() &&
-      (elapsed(now) - agenda_.history().resumed_at).seconds() >= limit.seconds) {
+      (elapsed(now) - progress_log_.history().resumed_at).seconds() >= limit.seconds) {
     out.say(Level::warning,
             "the time is up (train.time = \"" + limit.name() + "\"): ending in order");
     wind_up("ended early: its time was up", now, out);
   }
-  const bool moved = !view_.leaving.empty() && need_leavers_.empty();
-  if (phase_ == Phase::running && moved && !wants_view_) send_start(now, out);
+  const bool moved = !membership_.leaving.empty() && need_leavers_.empty();
+  if (phase_ == Phase::running && moved && !wants_membership_) send_start(now, out);
   let_leave(all_heard.value_or(now), now, out);
-  if (wants_view_ && options_.keeper == ViewKeeper::store && now - asked_for_view_ >= seconds(1)) {
-    wants_view_ = false;  // the membership store may have missed it
-    change_view(now, out);
+  if (wants_membership_ && options_.keeper == MembershipStorage::store &&
+      now - asked_for_membership_ >= seconds(1)) {
+    wants_membership_ = false;  // the membership store may have missed it
+    change_membership(now, out);
   }
 }
 
@@ -341,7 +344,8 @@ void Coordinator::end(How how, const std::string& reason, Instant now, Outbox& o
   end_ = End{ok, 0, reason, ok ? !winds_up_.empty() : how == How::for_now}.encode();
   std::set<NodeId> all;
   for (const auto& [node, join] : joined_) all.insert(node);
-  for (size_t seat = 0; seat < view_.parties(); ++seat) all.insert(view_.party(seat).node);
+  for (size_t seat = 0; seat < membership_.parties(); ++seat)
+    all.insert(membership_.party(seat).node);
   for (const NodeId node : all) {
     if (node == options_.self || unlinked_.contains(node)) continue;
     out.send(node, Kind::end, end_);
@@ -373,20 +377,20 @@ Heartbeat Coordinator::waits(Instant now) const {
   const auto reduce = reducer_->waiting();
   if (reduce && now - reduce->since >= kWorthTelling) {
     waits.reduce_waits_for =
-        "reduce " + std::to_string(reduce->round) + " of " + names_of(reduce->missing, view_);
+        "reduce " + std::to_string(reduce->round) + " of " + names_of(reduce->missing, membership_);
   }
   if (!finished_.empty() && now - finishing_since_ >= kWorthTelling) {
     std::vector<WorkerId> missing;
-    for (uint32_t w = 0; w < view_.workers(); ++w) {
+    for (uint32_t w = 0; w < membership_.workers(); ++w) {
       if (!finished_.contains(WorkerId{w})) missing.push_back(WorkerId{w});
     }
-    waits.finish_waits_for = names_of(missing, view_) + " to finish";
+    waits.finish_waits_for = names_of(missing, membership_) + " to finish";
   }
   return waits;
 }
 
 void Coordinator::send_all(Kind kind, const Bytes& body, Outbox& out) const {
-  for (const Member& m : view_.members) out.send(m.node, kind, body);
+  for (const Member& m : membership_.members) out.send(m.node, kind, body);
 }
 
 Duration Coordinator::elapsed(Instant now) const {
@@ -394,15 +398,15 @@ Duration Coordinator::elapsed(Instant now) const {
 }
 
 bool Coordinator::owns(NodeId node, WorkerId worker) const {
-  const auto rank = view_.rank_of(node);
+  const auto rank = membership_.rank_of(node);
   if (!rank) return false;
-  const Member& m = view_.members[*rank];
+  const Member& m = membership_.members[*rank];
   return worker.value >= m.first_worker.value && worker.value - m.first_worker.value < m.workers;
 }
 
 bool Coordinator::known_to_be_gone(NodeId node) const {
   if (!options_.goes_on || phase_ == Phase::gathering) return false;
-  return gone_.contains(node) || !view_.has(node);
+  return gone_.contains(node) || !membership_.has(node);
 }
 
 }  // namespace hemiola

@@ -21,11 +21,11 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/cluster/dealer.h"
+#include "hemiola/cluster/block_scheduler.h"
 #include "hemiola/cluster/messages.h"
 #include "hemiola/cluster/options.h"
 #include "hemiola/cluster/reducer.h"
-#include "hemiola/core/machine.h"
+#include "hemiola/core/state_machine.h"
 
 namespace hemiola {
 
@@ -37,9 +37,9 @@ class Coordinator {
   // For a job that has no view yet.
   void begin(Instant now) { phase_since_ = now; }
   // The view is in force, and this node is its first member. elapsed: how long the job has run.
-  void lead(const View& view, Duration elapsed, Instant now, Outbox& out);
+  void lead(const Membership& membership, Duration elapsed, Instant now, Outbox& out);
   // All members before this node are lost, so it takes their place. exclude() follows.
-  void succeed(const View& view, Duration elapsed, Instant now);
+  void succeed(const Membership& membership, Duration elapsed, Instant now);
   // Links have failed, and the roll call has not found a side that may continue. Until exclude() is
   // called, no view is proposed: a minority must not grow by new nodes or shrink by timeouts.
   void hold_membership() { held_ = true; }
@@ -50,7 +50,7 @@ class Coordinator {
   void give_up(const std::string& reason, Instant now, Outbox& out);
   bool is_ending() const { return phase_ == Phase::ending || phase_ == Phase::over; }
   // A leader that was taken for lost has started the work.
-  void work_has_begun() { view_.begun = true; }
+  void work_has_begun() { membership_.begun = true; }
 
   // A message for the coordinator; messages.h says which are.
   void on_message(const Envelope& message, Instant now, Outbox& out);
@@ -94,8 +94,8 @@ class Coordinator {
   void refuse(NodeId from, const Join& join, const std::string& why, Outbox& out) const;
   void remove(NodeId node, const std::string& reason, Instant now, Outbox& out,
               How otherwise = How::for_now);
-  void change_view(Instant now, Outbox& out);
-  View next_view() const;
+  void change_membership(Instant now, Outbox& out);
+  Membership next_membership() const;
   void note_change(Outbox& out);
   void let_leave(Instant all_heard, Instant now, Outbox& out);
   void end_if_doomed(Instant now, Outbox& out);
@@ -125,7 +125,7 @@ class Coordinator {
     Instant since;
   };
   std::optional<Doom> doom_;
-  View view_;
+  Membership membership_;
   std::map<NodeId, std::string> gone_;  // members that the next view leaves out, and why
   std::set<NodeId> excluded_;           // those of them that a roll call has named
   // Members whose messages may have been lost or ignored under this view. Their later messages are
@@ -140,8 +140,8 @@ class Coordinator {
   };
   std::map<NodeId, WishToLeave> wish_to_leave_;  // members that were asked to leave
   std::set<NodeId> let_go_;                      // members that leave with the next view
-  bool wants_view_ = false;                      // a view that follows view_ was asked for
-  Instant asked_for_view_;
+  bool wants_membership_ = false;                // a view that follows membership_ was asked for
+  Instant asked_for_membership_;
   std::map<NodeId, DataMark> ready_;
   std::set<NodeId> need_leavers_;
   uint64_t blocks_again_ = 0;     // to be dealt again, as ready nodes tell
@@ -152,9 +152,9 @@ class Coordinator {
   Duration elapsed_before_;  // how long the job had run at running_since_
   std::optional<Instant> running_since_;
 
-  Agenda agenda_;
-  std::optional<Agenda> begun_with_;    // the agenda when this view's work began
-  std::map<uint64_t, Dealer> dealers_;  // by hash of the plan
+  ProgressLog progress_log_;
+  std::optional<ProgressLog> begun_with_;          // the agenda when this view's work began
+  std::map<uint64_t, BlockScheduler> schedulers_;  // by hash of the plan
   std::optional<std::pair<uint32_t, uint64_t>>
       plan_;                      // the host's latest pass, and its plan's hash
   std::vector<WantBlock> early_;  // asked before the plan was known

@@ -23,7 +23,7 @@ void Coordinator::refuse(NodeId from, const Join& join, const std::string& why, 
 }
 
 void Coordinator::on_join(NodeId from, const Join& join, Instant now, Outbox& out) {
-  if (view_.has(from, join.instance) && phase_ != Phase::ending) return;  // said twice
+  if (membership_.has(from, join.instance) && phase_ != Phase::ending) return;  // said twice
   const bool started = phase_ != Phase::gathering;
   // The process that waits may have died behind a link that this node closed itself.
   if (started && options_.goes_on) joined_.erase(from);
@@ -43,7 +43,7 @@ void Coordinator::on_join(NodeId from, const Join& join, Instant now, Outbox& ou
     out.say(Level::info, name_of(from) + " is here with " + std::to_string(join.workers) +
                              (join.workers == 1 ? " worker" : " workers") +
                              (join.reads ? " and reads its data" : " and wants to join"));
-    return change_view(now, out);
+    return change_membership(now, out);
   }
   if (doom_) return end_if_doomed(now, out);
   if (again) return;
@@ -53,22 +53,22 @@ void Coordinator::on_join(NodeId from, const Join& join, Instant now, Outbox& ou
                              std::to_string(joined_.size()) + " of " +
                              std::to_string(options_.nodes) + " nodes)");
   }
-  if (joined_.size() == options_.nodes) change_view(now, out);
+  if (joined_.size() == options_.nodes) change_membership(now, out);
 }
 
 // The next view; it has the same members if nothing is to change. Nodes join and leave only while
 // the members work, so that a flood of them cannot stop the job. If all others are gone, leaving
 // nodes stay: they have all there is.
-View Coordinator::next_view() const {
+Membership Coordinator::next_membership() const {
   const bool at_work = phase_ == Phase::gathering || phase_ == Phase::running;
-  View next;
-  next.epoch = Epoch{view_.epoch.value + 1};
-  next.begun = view_.begun || phase_ == Phase::running;
-  next.run = view_.epoch == Epoch{0} ? options_.run : view_.run;
-  for (size_t seat = 0; seat < view_.parties(); ++seat) {
-    const Member& m = view_.party(seat);
+  Membership next;
+  next.generation = Generation{membership_.generation.value + 1};
+  next.begun = membership_.begun || phase_ == Phase::running;
+  next.run = membership_.generation == Generation{0} ? options_.run : membership_.run;
+  for (size_t seat = 0; seat < membership_.parties(); ++seat) {
+    const Member& m = membership_.party(seat);
     if (gone_.contains(m.node)) continue;
-    const bool leaves = view_.leaves(m.node) || (at_work && let_go_.contains(m.node));
+    const bool leaves = membership_.leaves(m.node) || (at_work && let_go_.contains(m.node));
     (leaves ? next.leaving : next.members).push_back(m);
   }
   if (next.members.empty()) next.members.swap(next.leaving);
@@ -87,44 +87,48 @@ View Coordinator::next_view() const {
 
 // Forgets the wishes that the new view has fulfilled, and logs them.
 void Coordinator::note_change(Outbox& out) {
-  const auto gone = std::erase_if(gone_, [this](const auto& at) { return !view_.has(at.first); });
+  const auto gone =
+      std::erase_if(gone_, [this](const auto& at) { return !membership_.has(at.first); });
   std::vector<NodeId> came;
   std::erase_if(joined_, [&](const auto& at) {
-    const bool here = view_.has(at.first, at.second.instance);
+    const bool here = membership_.has(at.first, at.second.instance);
     if (here) came.push_back(at.first);
     return here;
   });
-  if (view_.epoch <= Epoch{1} || (gone == 0 && came.empty())) return;
+  if (membership_.generation <= Generation{1} || (gone == 0 && came.empty())) return;
   const std::string joined = names_of(came) + (came.size() == 1 ? " has" : " have") + " joined: ";
   out.say(Level::warning, (came.empty() ? "" : joined) + "going on with " +
-                              std::to_string(view_.nodes()) +
-                              (view_.nodes() == 1 ? " node" : " nodes"));
+                              std::to_string(membership_.nodes()) +
+                              (membership_.nodes() == 1 ? " node" : " nodes"));
 }
 
-void Coordinator::change_view(Instant now, Outbox& out) {
-  if (wants_view_ || held_ || is_ending()) return;
-  View next = next_view();
+void Coordinator::change_membership(Instant now, Outbox& out) {
+  if (wants_membership_ || held_ || is_ending()) return;
+  Membership next = next_membership();
   const auto same = [](const std::vector<Member>& a, const std::vector<Member>& b) {
     return std::equal(a.begin(), a.end(), b.begin(), b.end(), [](const Member& x, const Member& y) {
       return x.node == y.node && x.instance == y.instance;
     });
   };
-  const bool restarts = std::ranges::any_of(interrupted_, [&](NodeId n) { return view_.has(n); });
-  if (!restarts && same(next.members, view_.members) && same(next.leaving, view_.leaving)) return;
-  wants_view_ = true;
-  asked_for_view_ = now;
+  const bool restarts =
+      std::ranges::any_of(interrupted_, [&](NodeId n) { return membership_.has(n); });
+  if (!restarts && same(next.members, membership_.members) &&
+      same(next.leaving, membership_.leaving))
+    return;
+  wants_membership_ = true;
+  asked_for_membership_ = now;
   if (options_.sabotage == ClusterSabotage::leaves_at_once) next.leaving.clear();
-  if (options_.keeper == ViewKeeper::store) {
-    out.proposals.push_back({view_.epoch, next});
+  if (options_.keeper == MembershipStorage::store) {
+    out.proposals.push_back({membership_.generation, next});
     return;
   }
-  const Bytes body = encode_view(next);
+  const Bytes body = encode_membership(next);
   for (size_t seat = 0; seat < next.parties(); ++seat) {
-    out.send(next.party(seat).node, Kind::view, body);
+    out.send(next.party(seat).node, Kind::membership, body);
   }
-  for (size_t seat = 0; seat < view_.parties(); ++seat) {
-    const NodeId node = view_.party(seat).node;
-    if (!next.has(node)) out.send(node, Kind::view, body);
+  for (size_t seat = 0; seat < membership_.parties(); ++seat) {
+    const NodeId node = membership_.party(seat).node;
+    if (!next.has(node)) out.send(node, Kind::membership, body);
   }
 }
 
@@ -138,18 +142,19 @@ void Coordinator::exclude(const std::map<NodeId, std::string>& nodes, Instant no
     remove(node, reason, now, out);
   }
   held_ = false;
-  change_view(now, out);
+  change_membership(now, out);
 }
 
 // Continues without the node if the job may; otherwise ends the job.
 void Coordinator::remove(NodeId node, const std::string& reason, Instant now, Outbox& out,
                          How otherwise) {
   if (phase_ == Phase::ending) return acknowledged(node, out);
-  if (phase_ == Phase::over || gone_.contains(node) || !view_.has(node)) return;
-  const bool works = view_.rank_of(node).has_value();
+  if (phase_ == Phase::over || gone_.contains(node) || !membership_.has(node)) return;
+  const bool works = membership_.rank_of(node).has_value();
   size_t left = 0;
-  for (const Member& m : view_.members) left += m.node == node || gone_.contains(m.node) ? 0 : 1;
-  for (const Member& m : view_.leaving) left += left == 0 && !gone_.contains(m.node) ? 1 : 0;
+  for (const Member& m : membership_.members)
+    left += m.node == node || gone_.contains(m.node) ? 0 : 1;
+  for (const Member& m : membership_.leaving) left += left == 0 && !gone_.contains(m.node) ? 1 : 0;
   const bool needs_node = node == options_.self && !excluded_.contains(node);
   if (!options_.goes_on || (works && left < options_.min_nodes) || needs_node) {
     std::string why = reason;
@@ -163,14 +168,14 @@ void Coordinator::remove(NodeId node, const std::string& reason, Instant now, Ou
   wish_to_leave_.erase(node);
   let_go_.erase(node);
   out.say(Level::warning, reason);
-  change_view(now, out);
+  change_membership(now, out);
 }
 
 // If too few nodes would stay, or the others cannot continue without it, the job ends too.
 void Coordinator::on_ask_leave(NodeId from, const AskLeave& ask, Instant now, Outbox& out) {
-  if (phase_ == Phase::ending || view_.leaves(from)) return;
-  if (phase_ == Phase::gathering || (phase_ == Phase::connecting && !view_.begun)) {
-    const size_t left = view_.nodes() - gone_.size();  // with this one
+  if (phase_ == Phase::ending || membership_.leaves(from)) return;
+  if (phase_ == Phase::gathering || (phase_ == Phase::connecting && !membership_.begun)) {
+    const size_t left = membership_.nodes() - gone_.size();  // with this one
     const bool alone = options_.goes_on && !ask.whole_job && from != options_.self;
     if (alone && left > std::max(options_.min_nodes, 1u)) {
       return remove(from, name_of(from) + " leaves before the training begins", now, out);
@@ -181,7 +186,7 @@ void Coordinator::on_ask_leave(NodeId from, const AskLeave& ask, Instant now, Ou
     }
   }
   if (ask.whole_job) return wind_up("ended early, as it was asked to", now, out);
-  if (!view_.rank_of(from)) return;
+  if (!membership_.rank_of(from)) return;
   const auto [wish, first] = wish_to_leave_.try_emplace(from, WishToLeave{now});
   wish->second.may_wait = ask.may_wait && options_.goes_on;
   if (first && options_.goes_on) out.say(Level::info, name_of(from) + " wants to leave");
@@ -189,7 +194,7 @@ void Coordinator::on_ask_leave(NodeId from, const AskLeave& ask, Instant now, Ou
 
 // Nodes that were asked to leave do so together, if enough nodes stay.
 void Coordinator::let_leave(Instant all_heard, Instant now, Outbox& out) {
-  if (wish_to_leave_.empty() || phase_ != Phase::running || wants_view_ || held_ ||
+  if (wish_to_leave_.empty() || phase_ != Phase::running || wants_membership_ || held_ ||
       !winds_up_.empty())
     return;
   Instant first = now;
@@ -197,7 +202,7 @@ void Coordinator::let_leave(Instant all_heard, Instant now, Outbox& out) {
   if (now - first < kGather) return;
   size_t left = 0;
   std::vector<NodeId> leaving;
-  for (const Member& m : view_.members) {
+  for (const Member& m : membership_.members) {
     if (gone_.contains(m.node)) continue;
     const auto wish = wish_to_leave_.find(m.node);
     if (wish != wish_to_leave_.end() && !wish->second.may_wait) {
@@ -229,7 +234,7 @@ void Coordinator::let_leave(Instant all_heard, Instant now, Outbox& out) {
   let_go_.insert(leaving.begin(), leaving.end());
   out.say(Level::warning, who + (leaving.size() == 1 ? " leaves" : " leave") + ": going on with " +
                               std::to_string(left) + (left == 1 ? " node" : " nodes"));
-  change_view(now, out);
+  change_membership(now, out);
 }
 
 void Coordinator::end_if_doomed(Instant now, Outbox& out) {
@@ -264,7 +269,7 @@ void Coordinator::say_unready(const std::set<NodeId>& reading, Instant now, Outb
                                             [&](NodeId n) { return reading.contains(n); });
   if (others != late.begin()) {
     late.erase(others, late.end());
-    if (late.size() == view_.parties()) return;  // nobody waits for another
+    if (late.size() == membership_.parties()) return;  // nobody waits for another
     return out.say(Level::warning, "waiting " + text_of(passed) + " for " + names_of(late) +
                                        (late.size() == 1 ? ", which still reads its data"
                                                          : ", which still read their data"));
@@ -283,8 +288,8 @@ std::vector<NodeId> Coordinator::absent() const {
 
 std::vector<NodeId> Coordinator::unready() const {
   std::vector<NodeId> nodes;
-  for (size_t seat = 0; seat < view_.parties(); ++seat) {
-    const NodeId node = view_.party(seat).node;
+  for (size_t seat = 0; seat < membership_.parties(); ++seat) {
+    const NodeId node = membership_.party(seat).node;
     if (!ready_.contains(node)) nodes.push_back(node);
   }
   return nodes;

@@ -22,18 +22,19 @@ class CoordinatorTest : public testing::Test {
   // Its answers, one text per message: "1: start". A view is in force at once.
   std::vector<std::string> take() {
     std::vector<std::string> all;
-    std::optional<View> view;
+    std::optional<Membership> membership;
     for (const auto& s : out_.sends) {
-      if (s.kind == Kind::view && s.to == NodeId{0}) view = decode_view(s.body);
+      if (s.kind == Kind::membership && s.to == NodeId{0}) membership = decode_membership(s.body);
       all.push_back(std::to_string(s.to.value) + ": " + describe(s.kind, s.body));
     }
     out_.clear();
-    if (view) coordinator_.lead(*view, {}, now_, out_);
+    if (membership) coordinator_.lead(*membership, {}, now_, out_);
     return all;
   }
 
   std::vector<std::string> tell(uint32_t from, Kind kind, Bytes body) {
-    coordinator_.on_message({NodeId{from}, NodeId{0}, Epoch{1}, kind, std::move(body)}, now_, out_);
+    coordinator_.on_message({NodeId{from}, NodeId{0}, Generation{1}, kind, std::move(body)}, now_,
+                            out_);
     return take();
   }
 
@@ -132,9 +133,9 @@ TEST_F(CoordinatorTest, The_host_ends_after_a_second_when_another_does_not_answe
 TEST_F(CoordinatorTest, Who_has_ended_the_job_does_not_lead_it_again) {
   run();
   tell(0, Kind::failed, Failed{Failed::What::worker, 0, "x"}.encode());
-  const View view{Epoch{1},
-                  {{NodeId{0}, "a", 1, WorkerId{0}, 1}, {NodeId{1}, "b", 1, WorkerId{1}, 2}}};
-  coordinator_.lead(view, {}, now_, out_);
+  const Membership membership{
+      Generation{1}, {{NodeId{0}, "a", 1, WorkerId{0}, 1}, {NodeId{1}, "b", 1, WorkerId{1}, 2}}};
+  coordinator_.lead(membership, {}, now_, out_);
   EXPECT_EQ(take(), Lines{});
   EXPECT_EQ(tell(1, Kind::finished, Finished{kNoWorker}.encode()),
             Lines{"0: end failed: node 0, worker 0: x"});
@@ -146,7 +147,7 @@ class GoingOn : public CoordinatorTest {
   GoingOn() {
     options_.nodes = 3;
     options_.goes_on = true;
-    options_.keeper = ViewKeeper::store;
+    options_.keeper = MembershipStorage::store;
     for (uint32_t n = 0; n < 3; ++n) come(n, 10 + n);
   }
   void start() {
@@ -161,7 +162,8 @@ class GoingOn : public CoordinatorTest {
     send(node, Kind::join, join.encode());
   }
   void send(uint32_t node, Kind kind, Bytes body) {
-    coordinator_.on_message({NodeId{node}, NodeId{0}, Epoch{1}, kind, std::move(body)}, now_, out_);
+    coordinator_.on_message({NodeId{node}, NodeId{0}, Generation{1}, kind, std::move(body)}, now_,
+                            out_);
   }
   void lose(uint32_t node) {
     coordinator_.on_lost(NodeId{node}, "gone", now_, out_);
@@ -173,16 +175,16 @@ class GoingOn : public CoordinatorTest {
   }
   // Puts the latest proposal in force. Returns its nodes and instances: "0.10 1.11 2.12".
   std::string accept() {
-    View view;
+    Membership membership;
     for (const auto& s : out_.sends) {
-      if (s.kind == Kind::view && s.to == NodeId{0}) view = *decode_view(s.body);
+      if (s.kind == Kind::membership && s.to == NodeId{0}) membership = *decode_membership(s.body);
     }
-    if (!out_.proposals.empty()) view = out_.proposals.back().view;
-    if (view.members.empty()) return "";
+    if (!out_.proposals.empty()) membership = out_.proposals.back().membership;
+    if (membership.members.empty()) return "";
     out_.clear();
-    coordinator_.lead(view, {}, now_, out_);
+    coordinator_.lead(membership, {}, now_, out_);
     std::string text;
-    for (const Member& m : view.members) {
+    for (const Member& m : membership.members) {
       text += (text.empty() ? "" : " ") + std::to_string(m.node.value) + "." +
               std::to_string(m.instance);
     }
@@ -190,7 +192,8 @@ class GoingOn : public CoordinatorTest {
   }
   void all_ready(std::initializer_list<uint32_t> nodes) {
     Ready ready;  // of nodes that have worked
-    ready.agenda.history().begun(View{Epoch{1}, {{NodeId{0}, "", 1, {}, 10}}}, 0, 0, {});
+    ready.progress_log.history().begun(Membership{Generation{1}, {{NodeId{0}, "", 1, {}, 10}}}, 0,
+                                       0, {});
     for (const uint32_t n : nodes) send(n, Kind::ready, ready.encode());
   }
   bool ended() const {

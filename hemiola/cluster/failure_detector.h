@@ -1,5 +1,5 @@
 // How silence is noticed. Nodes send each other heartbeats, and each node judges its peers by when
-// it heard them. A lost connection is not judged here, but in ClusterMachine::on_lost.
+// it heard them. A lost connection is not judged here, but in ClusterStateMachine::on_lost.
 //
 // While this node is held up (stopped, or in a busy loop) it hears nobody: that is no silence.
 #pragma once

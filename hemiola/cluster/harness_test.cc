@@ -18,9 +18,9 @@ std::string text(const std::vector<double>& values) {
 }
 
 // The workers of each node: "epoch 1: 0 1 | 2 | 3 4".
-std::string text(const View& view) {
-  std::string all = "epoch " + std::to_string(view.epoch.value) + ":";
-  for (const Member& m : view.members) {
+std::string text(const Membership& membership) {
+  std::string all = "epoch " + std::to_string(membership.generation.value) + ":";
+  for (const Member& m : membership.members) {
     if (m.node.value > 0) all += " |";
     for (uint32_t w = 0; w < m.workers; ++w) all += " " + std::to_string(m.first_worker.value + w);
   }
@@ -42,8 +42,8 @@ std::string describe(Kind kind, const Bytes& body) {
       const auto m = Join::decode(body).value();
       return "join " + number(m.workers) + " workers at " + m.address;
     }
-    case Kind::view:
-      return "view " + text(decode_view(body).value());
+    case Kind::membership:
+      return "view " + text(decode_membership(body).value());
     case Kind::ready:
       return "ready";
     case Kind::start:
@@ -117,10 +117,10 @@ void Harness::note(const std::string& line) {
   log_ += rest + "\n";
 }
 
-std::string Invariants::viewed(NodeId node, const View& view) {
+std::string Invariants::viewed(NodeId node, const Membership& membership) {
   viewers_.insert(node);
-  const Bytes bytes = encode_view(view);
-  const auto [at, first] = views_.emplace(view.epoch, bytes);
+  const Bytes bytes = encode_membership(membership);
+  const auto [at, first] = views_.emplace(membership.generation, bytes);
   const bool same = at->second.size() == bytes.size() &&
                     std::equal(bytes.data(), bytes.data() + bytes.size(), at->second.data());
   return same ? "" : "two different views of one epoch";
@@ -128,7 +128,7 @@ std::string Invariants::viewed(NodeId node, const View& view) {
 
 std::string Invariants::started(NodeId node, size_t links) {
   if (views_.size() != 1) return "a start with " + std::to_string(views_.size()) + " views";
-  const size_t nodes = decode_view(views_.begin()->second)->nodes();
+  const size_t nodes = decode_membership(views_.begin()->second)->nodes();
   if (viewers_.size() != nodes) return "a start before all have the view";
   if (links + 1 != nodes) return name_of(node) + " starts without connections to all";
   return "";
@@ -139,7 +139,7 @@ std::string Invariants::ended(NodeId node, const JobOver&) {
 }
 
 std::string Invariants::given(WorkerId worker, uint32_t pass, uint32_t block) {
-  if (dealt_[pass].insert(block).second) return "";
+  if (assigned_[pass].insert(block).second) return "";
   return "block " + number(block) + " of pass " + number(pass) + " was given again, to worker " +
          number(worker.value);
 }
@@ -178,9 +178,10 @@ void Harness::start(uint32_t node) {
   nodes_[node] = {};
   invariants_.born(NodeId{node});
   nodes_[node].core = std::make_unique<NodeCore>(NodeId{node});
-  nodes_[node].core->add(MachineId::cluster, std::make_unique<ClusterMachine>(options_[node]));
+  nodes_[node].core->add(StateMachineId::cluster,
+                         std::make_unique<ClusterStateMachine>(options_[node]));
   ++lives_[node];
-  run(node, TimerFired{MachineId::cluster, 0});
+  run(node, TimerFired{StateMachineId::cluster, 0});
 }
 
 void Harness::start_all() {
@@ -206,7 +207,7 @@ void Harness::carry_out(uint32_t node, Outbox& out) {
   }
   for (auto& send : out.sends) {
     if (!n.links.contains(send.to.value)) continue;
-    Envelope e{NodeId{node}, send.to, n.core->epoch(), send.kind, std::move(send.body)};
+    Envelope e{NodeId{node}, send.to, n.core->generation(), send.kind, std::move(send.body)};
     if (tamper_) tamper_(e);
     queues_[{node, send.to.value}].push_back(MessageArrived{std::move(e)});
   }
@@ -222,9 +223,9 @@ void Harness::carry_out(uint32_t node, Outbox& out) {
 void Harness::told(uint32_t node, const Notice& notice) {
   Node& n = nodes_[node];
   const std::string who = number(node) + " ";
-  if (const auto* view = std::get_if<ViewChanged>(&notice)) {
-    note(who + "has the view " + text(view->view));
-    check(invariants_.viewed(NodeId{node}, view->view));
+  if (const auto* membership = std::get_if<MembershipChanged>(&notice)) {
+    note(who + "has the view " + text(membership->membership));
+    check(invariants_.viewed(NodeId{node}, membership->membership));
   } else if (std::get_if<JobStarted>(&notice)) {
     n.started = true;
     note(who + "starts");
@@ -383,8 +384,8 @@ void Harness::inject_notice(uint32_t node, Notice notice) { run(node, std::move(
 
 void Harness::inject(uint32_t from, uint32_t to, Kind kind, Bytes body) {
   if (!awake(to)) return;
-  run(to,
-      MessageArrived{{NodeId{from}, NodeId{to}, nodes_[to].core->epoch(), kind, std::move(body)}});
+  run(to, MessageArrived{
+              {NodeId{from}, NodeId{to}, nodes_[to].core->generation(), kind, std::move(body)}});
 }
 
 }  // namespace hemiola

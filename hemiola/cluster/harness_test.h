@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/cluster/machine.h"
+#include "hemiola/cluster/state_machine.h"
 #include "hemiola/core/node_core.h"
 #include "hemiola/core/random.h"
 
@@ -23,19 +23,19 @@ std::string describe(Kind kind, const Bytes& body);
 class Invariants {
  public:
   void born(NodeId node) { ended_.erase(node); }
-  std::string viewed(NodeId node, const View& view);
+  std::string viewed(NodeId node, const Membership& membership);
   std::string started(NodeId node, size_t links);
   std::string ended(NodeId node, const JobOver& over);
   std::string given(WorkerId worker, uint32_t pass, uint32_t block);
   std::string summed(uint32_t round, const std::vector<double>& sum);
 
-  const std::map<uint32_t, std::set<uint32_t>>& dealt() const { return dealt_; }
+  const std::map<uint32_t, std::set<uint32_t>>& dealt() const { return assigned_; }
 
  private:
-  std::map<Epoch, Bytes> views_;  // as encoded
+  std::map<Generation, Bytes> views_;  // as encoded
   std::set<NodeId> viewers_;
   std::set<NodeId> ended_;
-  std::map<uint32_t, std::set<uint32_t>> dealt_;  // pass → blocks
+  std::map<uint32_t, std::set<uint32_t>> assigned_;  // pass → blocks
   std::map<uint32_t, std::vector<double>> sums_;
 };
 
@@ -99,7 +99,7 @@ class Harness {
     Instant when;
     uint64_t order;
     uint32_t node;
-    MachineId target;
+    StateMachineId target;
     uint64_t tag;
     uint64_t life;  // of the node's process
 

@@ -5,7 +5,7 @@
 
 namespace hemiola {
 
-void History::begun(const View& view, double paused, uint64_t blocks_again,
+void History::begun(const Membership& membership, double paused, uint64_t blocks_again,
                     const RowsRecovered& rows) {
   const bool first = at_work_.empty();
   const auto in = [](const std::vector<Member>& members, const Process& p) {
@@ -15,15 +15,15 @@ void History::begun(const View& view, double paused, uint64_t blocks_again,
   };
   uint32_t stayed = 0;
   for (const Process& p : at_work_) {
-    const bool here = in(view.members, p);
+    const bool here = in(membership.members, p);
     stayed += here ? 1 : 0;
-    if (!here) ++(in(view.leaving, p) ? counts_.left : counts_.lost);
+    if (!here) ++(in(membership.leaving, p) ? counts_.left : counts_.lost);
   }
   at_work_.clear();
-  for (const Member& m : view.members) at_work_.push_back({m.node, 0, m.instance});
+  for (const Member& m : membership.members) at_work_.push_back({m.node, 0, m.instance});
   if (first) return;
   ++counts_.changes;
-  counts_.joined += static_cast<uint32_t>(view.nodes()) - stayed;
+  counts_.joined += static_cast<uint32_t>(membership.nodes()) - stayed;
   counts_.paused += paused;
   counts_.longest_pause = std::max(counts_.longest_pause, paused);
   counts_.blocks_again += blocks_again;

@@ -5,8 +5,8 @@
 #include <cstdint>
 #include <vector>
 
-#include "hemiola/core/machine.h"
-#include "hemiola/core/view.h"
+#include "hemiola/core/membership.h"
+#include "hemiola/core/state_machine.h"
 #include "hemiola/core/wire.h"
 
 namespace hemiola {
@@ -30,7 +30,8 @@ class History {
   bool empty() const { return at_work_.empty(); }
 
   // The nodes of the view begin to work. The other arguments count only if nodes worked before.
-  void begun(const View& view, double paused, uint64_t blocks_again, const RowsRecovered& rows);
+  void begun(const Membership& membership, double paused, uint64_t blocks_again,
+             const RowsRecovered& rows);
 
   // What had become of rows before the job was resumed.
   void resume_with(const RowsRecovered& rows) { counts_.rows = rows; }

@@ -5,16 +5,16 @@
 namespace hemiola {
 namespace {
 
-View view_of(std::vector<std::pair<uint32_t, uint64_t>> members,
-             std::vector<std::pair<uint32_t, uint64_t>> leaving = {}) {
-  View view;
+Membership view_of(std::vector<std::pair<uint32_t, uint64_t>> members,
+                   std::vector<std::pair<uint32_t, uint64_t>> leaving = {}) {
+  Membership membership;
   for (const auto& [node, instance] : members) {
-    view.members.push_back({NodeId{node}, "", 1, {}, instance});
+    membership.members.push_back({NodeId{node}, "", 1, {}, instance});
   }
   for (const auto& [node, instance] : leaving) {
-    view.leaving.push_back({NodeId{node}, "", 1, {}, instance});
+    membership.leaving.push_back({NodeId{node}, "", 1, {}, instance});
   }
-  return view;
+  return membership;
 }
 
 TEST(History, Tells_the_lost_from_those_who_left_and_those_who_came) {

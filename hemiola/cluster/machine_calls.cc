@@ -2,13 +2,13 @@
 
 #include <algorithm>
 
-#include "hemiola/cluster/machine.h"
+#include "hemiola/cluster/state_machine.h"
 #include "hemiola/cluster/verdict.h"
 #include "hemiola/cluster/why.h"
 #include "hemiola/core/check.h"
 
 namespace hemiola {
-void ClusterMachine::on_call(ClusterCall& call, Instant now, Outbox& out) {
+void ClusterStateMachine::on_call(ClusterCall& call, Instant now, Outbox& out) {
   if (call.op == ClusterOp::fail) {
     auto& fail = static_cast<Fail&>(call);
     const auto what = fail.alone ? Failed::What::alone : Failed::What::worker;
@@ -23,11 +23,12 @@ void ClusterMachine::on_call(ClusterCall& call, Instant now, Outbox& out) {
   switch (call.op) {
     case ClusterOp::begin: {
       auto& begin = static_cast<Begin&>(call);
-      begin.totals = agenda_.totals();
-      begin.view_changes = agenda_.history().counts().changes;
-      begin.history = agenda_.history().counts();
+      begin.totals = progress_log_.totals();
+      begin.membership_changes = progress_log_.history().counts().changes;
+      begin.history = progress_log_.history().counts();
       begin.blocks.clear();
-      for (const auto& [block, values] : agenda_.done()) begin.blocks.push_back({block, values});
+      for (const auto& [block, values] : progress_log_.done())
+        begin.blocks.push_back({block, values});
       begin.elapsed = coordinates() ? coordinator_->elapsed(now) : elapsed(now);
       return out.complete(call);
     }
@@ -52,20 +53,20 @@ void ClusterMachine::on_call(ClusterCall& call, Instant now, Outbox& out) {
 }
 
 // The next in line hears of it too, so that no block is done again if the leader is lost.
-void ClusterMachine::tell_done(uint32_t pass, std::vector<BlockDone>& done, Outbox& out) {
+void ClusterStateMachine::tell_done(uint32_t pass, std::vector<BlockDone>& done, Outbox& out) {
   if (done.empty()) return;
   const BlocksDone told{pass, std::exchange(done, {})};
   const Bytes body = told.encode();
-  for (size_t rank = 0; rank < view_.nodes() && rank < 2; ++rank) {
-    out.send(view_.members[rank].node, Kind::blocks_done, body);
+  for (size_t rank = 0; rank < membership_.nodes() && rank < 2; ++rank) {
+    out.send(membership_.members[rank].node, Kind::blocks_done, body);
   }
   for (const BlockDone& block : told.blocks) {
-    agenda_.add(pass, block);
+    progress_log_.add(pass, block);
     in_hand_.erase(block.block);
   }
 }
 
-void ClusterMachine::on_next_block(NextBlock& call, Instant now, Outbox& out) {
+void ClusterStateMachine::on_next_block(NextBlock& call, Instant now, Outbox& out) {
   HEMIOLA_CHECK(call.plan);
   call.blocks.clear();
   call.cut = false;
@@ -84,13 +85,13 @@ void ClusterMachine::on_next_block(NextBlock& call, Instant now, Outbox& out) {
   if (coordinates()) coordinator_->on_plan(call.pass, plan_, now, out);
 }
 
-void ClusterMachine::give_fixed(NextBlock& call, Outbox& out) {
+void ClusterStateMachine::give_fixed(NextBlock& call, Outbox& out) {
   const auto blocks = static_cast<uint32_t>(call.plan->blocks.size());
   auto [at, first] = fixed_.try_emplace(call.worker);
   FixedShare& share = at->second;
   if (first || share.pass != call.pass) {
     share = {call.pass, 0,
-             fixed_share(blocks, call.seed, call.pass, call.worker, view_.workers(),
+             fixed_share(blocks, call.seed, call.pass, call.worker, membership_.workers(),
                          call.plan->in_order, begun_with_)};
   }
   if (share.at < share.blocks.size()) {
@@ -101,7 +102,7 @@ void ClusterMachine::give_fixed(NextBlock& call, Outbox& out) {
   out.complete(call);
 }
 
-void ClusterMachine::on_give_block(const GiveBlock& give, Outbox& out) {
+void ClusterStateMachine::on_give_block(const GiveBlock& give, Outbox& out) {
   const auto asked = std::find_if(waiting_.begin(), waiting_.end(), [&](const Waiting& w) {
     return w.call->op == ClusterOp::next_block && w.call->worker == give.worker;
   });
@@ -114,8 +115,8 @@ void ClusterMachine::on_give_block(const GiveBlock& give, Outbox& out) {
   out.complete(call);
 }
 
-void ClusterMachine::on_reduce_sum(const ReduceSum& sum, Outbox& out) {
-  if (sum.closes) agenda_.close(*sum.closes, sum.totals);
+void ClusterStateMachine::on_reduce_sum(const ReduceSum& sum, Outbox& out) {
+  if (sum.closes) progress_log_.close(*sum.closes, sum.totals);
   std::erase_if(waiting_, [&](const Waiting& w) {
     if (w.call->op != ClusterOp::reduce) return false;
     auto& call = static_cast<Reduce&>(*w.call);
@@ -130,7 +131,7 @@ void ClusterMachine::on_reduce_sum(const ReduceSum& sum, Outbox& out) {
 }
 
 // One line for all workers of this node that wait for the same.
-void ClusterMachine::say_waits(Instant now, Outbox& out) {
+void ClusterStateMachine::say_waits(Instant now, Outbox& out) {
   std::set<std::string> told;
   for (const Waiting& w : waiting_) {
     if (w.told) told.insert(waits_for(*w.call, told_));
@@ -145,7 +146,7 @@ void ClusterMachine::say_waits(Instant now, Outbox& out) {
 }
 
 // The leader does not say this: its coordinator logs more.
-void ClusterMachine::say_entry(Instant now, Outbox& out) {
+void ClusterStateMachine::say_entry(Instant now, Outbox& out) {
   const bool enters = phase_ == Phase::joining || phase_ == Phase::connecting;
   const Duration waited = now - entry_since_;
   const bool stale = phase_ == Phase::joining && leader() == options_.self;
@@ -163,7 +164,7 @@ void ClusterMachine::say_entry(Instant now, Outbox& out) {
               (phase_ == Phase::joining ? " to let this node in" : " to say that all are ready"));
 }
 
-std::string ClusterMachine::waits_for(const ClusterCall& call, const Heartbeat& waits) const {
+std::string ClusterStateMachine::waits_for(const ClusterCall& call, const Heartbeat& waits) const {
   std::string whom;
   std::string what;
   switch (call.op) {
@@ -187,7 +188,7 @@ std::string ClusterMachine::waits_for(const ClusterCall& call, const Heartbeat& 
 }
 
 // Another machine of this node may end the job too. Then the others are told why.
-void ClusterMachine::on_notice(const Notice& notice, Instant now, Outbox& out) {
+void ClusterStateMachine::on_notice(const Notice& notice, Instant now, Outbox& out) {
   const auto* ready = std::get_if<StateReady>(&notice);
   if (ready && ready_sent_) return out.send(leader(), Kind::ready, Ready{}.encode());
   if (ready && phase_ == Phase::connecting) {
@@ -202,7 +203,7 @@ void ClusterMachine::on_notice(const Notice& notice, Instant now, Outbox& out) {
   waiting_.clear();
 }
 
-void ClusterMachine::report(Failed failed, Instant now, Outbox& out) {
+void ClusterStateMachine::report(Failed failed, Instant now, Outbox& out) {
   if (phase_ == Phase::over) return;
   if (coordinates() && failed.what == Failed::What::alone && others_go_on()) {
     return over(end_after(failed, true), out);
@@ -220,16 +221,16 @@ void ClusterMachine::report(Failed failed, Instant now, Outbox& out) {
   if (report_) return;
   out.send(leader(), Kind::failed, failed.encode());
   report_ = {std::move(failed), now + options_.end_wait};
-  out.wake_at(MachineId::cluster, report_->until, static_cast<uint64_t>(Tag::end_wait));
+  out.wake_at(StateMachineId::cluster, report_->until, static_cast<uint64_t>(Tag::end_wait));
 }
 
 // Whether the next member will lead, once it notices that this node is gone.
-bool ClusterMachine::others_go_on() const {
-  return options_.goes_on && options_.keeper == ViewKeeper::store &&
-         view_.nodes() > std::max(options_.min_nodes, 1u);
+bool ClusterStateMachine::others_go_on() const {
+  return options_.goes_on && options_.keeper == MembershipStorage::store &&
+         membership_.nodes() > std::max(options_.min_nodes, 1u);
 }
 
-JobOver ClusterMachine::end_after(const Failed& cause, bool others_go_on) const {
+JobOver ClusterStateMachine::end_after(const Failed& cause, bool others_go_on) const {
   JobOver how{false, judge_failure(cause, options_.self, options_.self).reason};
   how.alone = cause.what == Failed::What::alone && others_go_on;
   how.early = may_pass(cause);
@@ -237,31 +238,31 @@ JobOver ClusterMachine::end_after(const Failed& cause, bool others_go_on) const 
 }
 
 // The leader decides. When the view changes, the node asks again.
-void ClusterMachine::on_leave_asked(const LeaveAsked& asked, Outbox& out) {
+void ClusterStateMachine::on_leave_asked(const LeaveAsked& asked, Outbox& out) {
   const auto urgency = [](const LeaveAsked& a) { return a.whole_job ? 2 : a.may_wait ? 0 : 1; };
   if (leave_asked_ && urgency(*leave_asked_) >= urgency(asked)) return;
   leave_asked_ = asked;
-  if (view_.members.empty() && !(coordinates() && asked.whole_job)) return left(out);
+  if (membership_.members.empty() && !(coordinates() && asked.whole_job)) return left(out);
   ask_leave(out);
 }
 
-void ClusterMachine::ask_leave(Outbox& out) {
+void ClusterStateMachine::ask_leave(Outbox& out) {
   // Before the work begins the others need nothing of this node, and the next member can lead.
-  const bool idle = phase_ == Phase::connecting && !view_.begun;
+  const bool idle = phase_ == Phase::connecting && !membership_.begun;
   if (coordinates() && idle && !leave_asked_->whole_job && others_go_on()) return left(out);
   out.send(leader(), Kind::ask_leave,
            AskLeave{leave_asked_->whole_job, leave_asked_->may_wait}.encode());
 }
 
 // The others have all that this node had.
-void ClusterMachine::left(Outbox& out) {
+void ClusterStateMachine::left(Outbox& out) {
   JobOver how{true, name_of(options_.self) + " has left, as it was asked to"};
   how.left = true;
   how.early = true;
   over(std::move(how), out);
 }
 
-void ClusterMachine::on_end(const End& end, Outbox& out) {
+void ClusterStateMachine::on_end(const End& end, Outbox& out) {
   if (end.instance != 0 && end.instance != options_.instance) return;  // for a process before this
   if (end.instance != 0)
     return over({false, name_of(leader()) + " refused this node: " + end.reason}, out);
@@ -269,7 +270,7 @@ void ClusterMachine::on_end(const End& end, Outbox& out) {
   over({end.ok, end.reason, false, end.early}, out);
 }
 
-void ClusterMachine::over(JobOver how, Outbox& out) {
+void ClusterStateMachine::over(JobOver how, Outbox& out) {
   phase_ = Phase::over;
   for (const Waiting& w : waiting_) {
     if (how.ok && w.call->op == ClusterOp::finish) out.complete(*w.call);

@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "hemiola/cluster/machine.h"
+#include "hemiola/cluster/state_machine.h"
 #include "hemiola/cluster/verdict.h"
 #include "hemiola/cluster/why.h"
 
@@ -19,38 +19,39 @@ constexpr Duration kUntilStranded = seconds(3);
 // For a node that has got SIGTERM. Schedulers usually allow 30 seconds.
 constexpr Duration kPatienceWhenPreempted = seconds(15);
 
-std::set<NodeId> failed_peers(const LinkReport& report, const View& view) {
+std::set<NodeId> failed_peers(const LinkReport& report, const Membership& membership) {
   std::set<NodeId> peers;
   for (const LinkState& link : report) {
-    if (link.worst() == Reception::failed && view.has(link.peer)) peers.insert(link.peer);
+    if (link.worst() == Reception::failed && membership.has(link.peer)) peers.insert(link.peer);
   }
   return peers;
 }
 
 }  // namespace
 
-bool ClusterMachine::tracks_members() const {
-  return options_.goes_on && !view_.members.empty() && phase_ != Phase::over;
+bool ClusterStateMachine::tracks_members() const {
+  return options_.goes_on && !membership_.members.empty() && phase_ != Phase::over;
 }
 
 // The node with the higher number makes the connection again.
-void ClusterMachine::member_lost(NodeId peer, MemberLinks::Cause cause, const std::string& why,
-                                 Instant now, Outbox& out) {
+void ClusterStateMachine::member_lost(NodeId peer, MemberLinks::Cause cause, const std::string& why,
+                                      Instant now, Outbox& out) {
   members_.lose(peer, cause, why, now);
   if (peer < options_.self && !links_.contains(peer) && !dials_.contains(peer)) {
-    dial(peer, view_.party(*view_.seat_of(peer)).address, now, out);
+    dial(peer, membership_.party(*membership_.seat_of(peer)).address, now, out);
   }
 }
 
-void ClusterMachine::take_link_report(NodeId from, Epoch epoch, Heartbeat& heartbeat, Instant now,
-                                      Outbox& out) {
-  if (!view_.has(from, heartbeat.instance)) {
+void ClusterStateMachine::take_link_report(NodeId from, Generation generation, Heartbeat& heartbeat,
+                                           Instant now, Outbox& out) {
+  if (!membership_.has(from, heartbeat.instance)) {
     member_lost(from, MemberLinks::Cause::replaced, "another process has taken its place", now,
                 out);
     return review_links(now, out);
   }
   // A peer under another membership may have removed this node, so hearing it proves nothing.
-  const bool restored = epoch == view_.epoch && links_.contains(from) && members_.restore(from);
+  const bool restored =
+      generation == membership_.generation && links_.contains(from) && members_.restore(from);
   if (restored && from == leader()) {
     // The leader may not have led yet when the link broke. Then it does not know what it has
     // missed.
@@ -58,8 +59,8 @@ void ClusterMachine::take_link_report(NodeId from, Epoch epoch, Heartbeat& heart
     if (leave_asked_) ask_leave(out);
   }
   // The peer may not know all members of this view, so its silence about a link means nothing.
-  for (size_t i = 0; epoch != view_.epoch && i < view_.parties(); ++i) {
-    const NodeId node = view_.party(i).node;
+  for (size_t i = 0; generation != membership_.generation && i < membership_.parties(); ++i) {
+    const NodeId node = membership_.party(i).node;
     const bool listed = state_in(heartbeat.links, node).worst() != Reception::good;
     if (!listed && node != from && node != options_.self) {
       heartbeat.links.push_back({node, Reception::connecting});
@@ -77,16 +78,17 @@ void ClusterMachine::take_link_report(NodeId from, Epoch epoch, Heartbeat& heart
 }
 
 // Called whenever something may have changed about the links between members.
-void ClusterMachine::review_links(Instant now, Outbox& out) {
+void ClusterStateMachine::review_links(Instant now, Outbox& out) {
   if (!tracks_members() || (coordinates() && coordinator_->is_ending())) return;
-  const LinkReport own = members_.report(view_, now);
-  const std::set<NodeId> failed_before = std::exchange(failed_links_, failed_peers(own, view_));
+  const LinkReport own = members_.report(membership_, now);
+  const std::set<NodeId> failed_before =
+      std::exchange(failed_links_, failed_peers(own, membership_));
   const bool changed = failed_links_ != failed_before;
   const bool any_failed =
       !failed_links_.empty() || std::ranges::any_of(members_.peer_reports(), [&](const auto& at) {
-        return !failed_peers(at.second, view_).empty();
+        return !failed_peers(at.second, membership_).empty();
       });
-  const bool can_lead = leader() == options_.self || options_.keeper == ViewKeeper::store;
+  const bool can_lead = leader() == options_.self || options_.keeper == MembershipStorage::store;
   if (!any_failed || !can_lead || most_senior_reachable() != options_.self) {
     if (roll_call_) end_roll_call(now, out);
     if (changed) announce_links(failed_before, now, out);
@@ -96,30 +98,30 @@ void ClusterMachine::review_links(Instant now, Outbox& out) {
     return report({Failed::What::lost, leader().value, why}, now, out);
   }
   // A leaving node that has fallen behind would depose the only ones who may still have the model.
-  if (view_.leaves(options_.self) && agenda_.history().empty()) return left(out);
+  if (membership_.leaves(options_.self) && progress_log_.history().empty()) return left(out);
   if (!roll_call_ || changed) {
-    if (!roll_call_) roll_call_.emplace(options_, view_, members_);
+    if (!roll_call_) roll_call_.emplace(options_, membership_, members_);
     roll_call_->begin_round(beats_ + 1, !std::ranges::includes(failed_links_, failed_before), now);
     if (coordinates()) coordinator_->hold_membership();
     beat(now, out);
   }
-  const bool has_state = !view_.begun || !agenda_.history().empty();
+  const bool has_state = !membership_.begun || !progress_log_.history().empty();
   if (const auto survivors = roll_call_->decide(own, has_state, now)) {
     act_on_roll_call(*survivors, own, now, out);
   }
 }
 
 // This node itself, if it reaches nobody who comes before it in the membership.
-NodeId ClusterMachine::most_senior_reachable() const {
+NodeId ClusterStateMachine::most_senior_reachable() const {
   size_t first = 0;
-  while (failed_links_.contains(view_.party(first).node)) ++first;
-  return view_.party(first).node;
+  while (failed_links_.contains(membership_.party(first).node)) ++first;
+  return membership_.party(first).node;
 }
 
 // Tells the nodes that must know at once: the one that holds the roll call, and the peers whose
 // links have changed. All others learn it from the next regular heartbeat.
-void ClusterMachine::announce_links(const std::set<NodeId>& failed_before, Instant now,
-                                    Outbox& out) {
+void ClusterStateMachine::announce_links(const std::set<NodeId>& failed_before, Instant now,
+                                         Outbox& out) {
   std::set<NodeId> concerned{most_senior_reachable()};
   std::ranges::set_symmetric_difference(failed_links_, failed_before,
                                         std::inserter(concerned, concerned.end()));
@@ -130,15 +132,15 @@ void ClusterMachine::announce_links(const std::set<NodeId>& failed_before, Insta
 }
 
 // All links work again, or a more senior node can be reached again.
-void ClusterMachine::end_roll_call(Instant now, Outbox& out) {
+void ClusterStateMachine::end_roll_call(Instant now, Outbox& out) {
   roll_call_.reset();
   no_quorum_.clear();
   if (leader() == options_.self) return coordinator_->exclude({}, now, out);
   coordinator_.reset();
 }
 
-void ClusterMachine::act_on_roll_call(const Survivors& survivors, const LinkReport& own,
-                                      Instant now, Outbox& out) {
+void ClusterStateMachine::act_on_roll_call(const Survivors& survivors, const LinkReport& own,
+                                           Instant now, Outbox& out) {
   no_quorum_.clear();
   if (!survivors.has_quorum()) {
     const std::vector<NodeId> missing(survivors.removed.begin(), survivors.removed.end());
@@ -147,15 +149,15 @@ void ClusterMachine::act_on_roll_call(const Survivors& survivors, const LinkRepo
     if (!coordinates()) return;
     coordinator_->hold_membership();
     // The nodes that have lost this leader have ended, so there is nothing to wait for.
-    if (options_.keeper == ViewKeeper::leader)
+    if (options_.keeper == MembershipStorage::leader)
       coordinator_->give_up(kCutOff + no_quorum_, now, out);
     return;
   }
   // If this node is among the removed ones, it proposes that too. It must not simply exit, because
   // the store may accept another proposal, which counts on it.
   if (!coordinates()) {
-    View led = view_;
-    led.begun = led.begun || !agenda_.history().empty();
+    Membership led = membership_;
+    led.begun = led.begun || !progress_log_.history().empty();
     coordinator_.emplace(options_);
     coordinator_->succeed(led, elapsed(now), now);
   }
@@ -164,7 +166,7 @@ void ClusterMachine::act_on_roll_call(const Survivors& survivors, const LinkRepo
   coordinator_->exclude(reasons, now, out);
 }
 
-std::string ClusterMachine::why_removed(NodeId node, const LinkReport& own) const {
+std::string ClusterStateMachine::why_removed(NodeId node, const LinkReport& own) const {
   if (const MemberLinks::Loss* loss = members_.loss_of(node)) {
     const bool names_the_node = loss->cause == MemberLinks::Cause::silent;
     return names_the_node ? loss->why : name_of(node) + " was lost: " + loss->why;
@@ -176,7 +178,7 @@ std::string ClusterMachine::why_removed(NodeId node, const LinkReport& own) cons
 }
 
 // Why lost members cannot be removed; empty if they can, or if there are none.
-std::string ClusterMachine::why_blocked(Instant now) const {
+std::string ClusterStateMachine::why_blocked(Instant now) const {
   auto missing = coordinates() ? coordinator_->first_gone() : std::nullopt;
   if (!missing) missing = members_.first_lost();
   if (missing && store_lost_) {
@@ -184,12 +186,12 @@ std::string ClusterMachine::why_blocked(Instant now) const {
            text_of(now - *store_lost_);
   }
   if (!no_quorum_.empty() || failed_links_.empty()) return no_quorum_;
-  if (!is_in_minority(view_, members_, members_.report(view_, now))) return "";
+  if (!is_in_minority(membership_, members_, members_.report(membership_, now))) return "";
   return name_of(options_.self) + " reaches fewer than half of the members";
 }
 
 // Nobody may go on while the job is blocked: the missing nodes may be at work behind a partition.
-void ClusterMachine::wait_while_blocked(Instant now, Outbox& out) {
+void ClusterStateMachine::wait_while_blocked(Instant now, Outbox& out) {
   if (!tracks_members()) return;
   if (foreign_ && !failed_links_.empty()) {
     return over({.reason = name_of(*failed_links_.begin()) +
@@ -201,18 +203,18 @@ void ClusterMachine::wait_while_blocked(Instant now, Outbox& out) {
   if (why.empty()) return cut_since_.reset();
   if (!cut_since_) {
     cut_since_ = now;
-    at_cut_ = agenda_;
+    at_cut_ = progress_log_;
     at_cut_->history().resumed_at = elapsed(now);
   }
   const Duration waited = now - *cut_since_;
   if (waited < kUntilStranded) return;
-  if (auto agenda = std::exchange(at_cut_, std::nullopt)) {
+  if (auto progress_log = std::exchange(at_cut_, std::nullopt)) {
     out.say(coordinates() || roll_call_ ? Level::warning : Level::info,
             why + ": the job pauses, and waits up to " + text_of(options_.patience) +
                 " (cluster.patience_s)");
     if (phase_ != Phase::running) return;
-    stranded_ = {view_, {}, std::move(*agenda)};
-    for (const Member& m : view_.members) {
+    stranded_ = {membership_, {}, std::move(*progress_log)};
+    for (const Member& m : membership_.members) {
       const bool linked = links_.contains(m.node) && !failed_links_.contains(m.node);
       const bool gone = coordinates() && coordinator_->known_to_be_gone(m.node);
       stranded_->lost.push_back(m.node != options_.self && (gone || !linked));

@@ -10,8 +10,8 @@ LinkState state_in(const LinkReport& report, NodeId peer) {
   return at == report.end() ? LinkState{peer} : *at;
 }
 
-void MemberLinks::change_view(const View& from, const View& to, const std::set<NodeId>& connected,
-                              Instant now) {
+void MemberLinks::change_membership(const Membership& from, const Membership& to,
+                                    const std::set<NodeId>& connected, Instant now) {
   std::map<NodeId, Loss> losses;
   for (size_t i = 0; i < to.parties(); ++i) {
     const Member& m = to.party(i);
@@ -63,10 +63,10 @@ Reception MemberLinks::inbound(NodeId member, Instant now) const {
   return may_still_connect ? Reception::connecting : Reception::failed;
 }
 
-LinkReport MemberLinks::report(const View& view, Instant now) const {
+LinkReport MemberLinks::report(const Membership& membership, Instant now) const {
   LinkReport own;
-  for (size_t i = 0; i < view.parties(); ++i) {
-    const NodeId peer = view.party(i).node;
+  for (size_t i = 0; i < membership.parties(); ++i) {
+    const NodeId peer = membership.party(i).node;
     if (peer == options_.self) continue;
     LinkState link{peer, inbound(peer, now)};
     if (const auto said = reports_.find(peer); said != reports_.end()) {

@@ -41,8 +41,8 @@ class MemberLinks {
 
   // Keeps what is known of members that are still without a connection, and forgets all else.
   // `connected`: the peers to which this node has a connection.
-  void change_view(const View& from, const View& to, const std::set<NodeId>& connected,
-                   Instant now);
+  void change_membership(const Membership& from, const Membership& to,
+                         const std::set<NodeId>& connected, Instant now);
   void forget(NodeId member);
 
   // Records the loss, unless stronger evidence is known already.
@@ -59,7 +59,7 @@ class MemberLinks {
   // True if neither this node nor any peer has anything to report, apart from overdue heartbeats.
   bool all_good() const { return losses_.empty() && reports_.empty(); }
   // This node's own report.
-  LinkReport report(const View& view, Instant now) const;
+  LinkReport report(const Membership& membership, Instant now) const;
   // The latest reports of the peers; empty ones are left out.
   const std::map<NodeId, LinkReport>& peer_reports() const { return reports_; }
 

@@ -11,18 +11,19 @@ class MemberLinksTest : public testing::Test {
   using Cause = MemberLinks::Cause;
 
   MemberLinksTest() {
-    for (uint32_t n = 0; n < 3; ++n) view_.members.push_back({NodeId{n}, "", 1, WorkerId{n}, n});
-    links_.change_view({}, view_, {NodeId{1}}, Instant{});
+    for (uint32_t n = 0; n < 3; ++n)
+      membership_.members.push_back({NodeId{n}, "", 1, WorkerId{n}, n});
+    links_.change_membership({}, membership_, {NodeId{1}}, Instant{});
     detector_.watch(NodeId{1}, Instant{});
   }
   LinkState link(uint32_t peer, Duration after = {}) const {
-    return state_in(links_.report(view_, Instant{} + after), NodeId{peer});
+    return state_in(links_.report(membership_, Instant{} + after), NodeId{peer});
   }
 
   ClusterOptions options_;
   FailureDetector detector_{options_};
   MemberLinks links_{options_, detector_};
-  View view_{Epoch{1}, {}};
+  Membership membership_{Generation{1}, {}};
 };
 
 TEST_F(MemberLinksTest, Links_get_worse_with_time) {
@@ -43,7 +44,7 @@ TEST_F(MemberLinksTest, A_new_connection_does_not_end_a_loss_and_a_new_view_keep
   links_.lose(NodeId{1}, Cause::closed, "closed", {});
   links_.lose(NodeId{1}, Cause::silent, "silent", {});
   links_.connected(NodeId{1});
-  links_.change_view(view_, view_, {}, {});
+  links_.change_membership(membership_, membership_, {}, {});
   EXPECT_EQ(links_.loss_of(NodeId{1})->cause, Cause::closed);
   EXPECT_TRUE(links_.restore(NodeId{1}));
   EXPECT_EQ(link(1).inbound, Reception::good);

@@ -15,7 +15,7 @@ void put(Writer& out, const std::vector<T>& values) {
 }
 void put(Writer& out, const std::vector<BlockDone>& blocks) { encode(out, blocks); }
 void put(Writer& out, const PassTotals& totals) { encode(out, totals); }
-void put(Writer& out, const Agenda& agenda) { agenda.encode(out); }
+void put(Writer& out, const ProgressLog& progress_log) { progress_log.encode(out); }
 void put(Writer& out, const std::optional<uint32_t>& number) {
   out.put(number.has_value()).put(number.value_or(0));
 }
@@ -31,7 +31,7 @@ void get(Reader& in, std::vector<T>& values) {
 }
 void get(Reader& in, std::vector<BlockDone>& blocks) { blocks = decode_blocks(in); }
 void get(Reader& in, PassTotals& totals) { totals = decode_totals(in); }
-void get(Reader& in, Agenda& agenda) { agenda = Agenda::decode(in); }
+void get(Reader& in, ProgressLog& progress_log) { progress_log = ProgressLog::decode(in); }
 void get(Reader& in, std::optional<uint32_t>& number) {
   const bool there = in.get<bool>();
   const auto value = in.get<uint32_t>();
@@ -73,8 +73,8 @@ std::optional<Join> Join::decode(const Bytes& body) {
   return JoinForm::read(body);
 }
 
-using ReadyForm = Form<Ready, &Ready::agenda, &Ready::blocks_again, &Ready::rows, &Ready::data,
-                       &Ready::needs_leavers>;
+using ReadyForm = Form<Ready, &Ready::progress_log, &Ready::blocks_again, &Ready::rows,
+                       &Ready::data, &Ready::needs_leavers>;
 Bytes Ready::encode() const { return ReadyForm::write(*this); }
 std::optional<Ready> Ready::decode(const Bytes& body) { return ReadyForm::read(body); }
 

@@ -6,11 +6,11 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/cluster/agenda.h"
+#include "hemiola/cluster/progress_log.h"
+#include "hemiola/core/membership.h"
 #include "hemiola/core/memory/bytes.h"
 #include "hemiola/core/message.h"
 #include "hemiola/core/types.h"
-#include "hemiola/core/view.h"
 
 namespace hemiola {
 
@@ -38,13 +38,13 @@ struct Join {
   static std::optional<Join> decode(const Bytes& body);
 };
 
-// leader → all: the view, as encode_view() writes it (core/view.h).
+// leader → all: the view, as encode_membership() writes it (core/membership.h).
 
 // node → leader: I am connected to all and have what I need. This is what I know of the work, how
 // many blocks my workers had in hand, and which rows of others I have recovered.
 // leader → all: everyone is ready; continue from here.
 struct Ready {
-  Agenda agenda;
+  ProgressLog progress_log;
   uint64_t blocks_again = 0;
   RowsRecovered rows;
   DataMark data;

@@ -10,11 +10,12 @@
 namespace hemiola {
 namespace {
 
-View two_nodes() {
-  View view;
-  view.epoch = Epoch{1};
-  view.members = {{NodeId{0}, "tcp:a:1", 2, WorkerId{0}}, {NodeId{1}, "tcp:b:1", 3, WorkerId{2}}};
-  return view;
+Membership two_nodes() {
+  Membership membership;
+  membership.generation = Generation{1};
+  membership.members = {{NodeId{0}, "tcp:a:1", 2, WorkerId{0}},
+                        {NodeId{1}, "tcp:b:1", 3, WorkerId{2}}};
+  return membership;
 }
 
 // One of each, as kind and body.
@@ -22,16 +23,16 @@ std::vector<std::pair<Kind, Bytes>> samples() {
   Join join;
   join.rank = NodeId{1}, join.nodes = 2, join.workers = 3, join.instance = 9, join.job_hash = 11;
   join.address = "tcp:b:1", join.job_summary = "dim = 16\nseed = 7\n";
-  Agenda agenda;
-  agenda.add(0, {3, {1, 2}});
-  agenda.close({7}, 0.25);
-  agenda.add(1, {5, {0.5}});
+  ProgressLog progress_log;
+  progress_log.add(0, {3, {1, 2}});
+  progress_log.close({7}, 0.25);
+  progress_log.add(1, {5, {0.5}});
   const PassTotals totals{{1, 2}, {0.5, 3}, 9};
   return {
       {Kind::join, join.encode()},
-      {Kind::view, encode_view(two_nodes())},
-      {Kind::ready, Ready{agenda}.encode()},
-      {Kind::start, Start{agenda}.encode()},
+      {Kind::membership, encode_membership(two_nodes())},
+      {Kind::ready, Ready{progress_log}.encode()},
+      {Kind::start, Start{progress_log}.encode()},
       {Kind::heartbeat, Heartbeat{4, seconds(2), "x", "", "worker 1"}.encode()},
       {Kind::failed, Failed{Failed::What::lost, 1, "reset"}.encode()},
       {Kind::finished, Finished{WorkerId{4}}.encode()},
@@ -62,8 +63,8 @@ bool decodes(Kind kind, const Bytes& body) {
     case Kind::join:
       return Join::decode(body) &&
              (Join::decode(body)->version != kWireVersion || decodes<Join>(body));
-    case Kind::view:
-      return decode_view(body) && same(encode_view(*decode_view(body)), body);
+    case Kind::membership:
+      return decode_membership(body) && same(encode_membership(*decode_membership(body)), body);
     case Kind::ready:
     case Kind::start:
       return decodes<Ready>(body);
@@ -99,7 +100,7 @@ TEST(ClusterMessages, Each_comes_back_as_it_was) {
   EXPECT_EQ(join.instance, 9u);
   EXPECT_EQ(join.job_hash, 11u);
   EXPECT_EQ(join.job_summary, "dim = 16\nseed = 7\n");
-  EXPECT_EQ(decode_view(all[1].second)->members[1].address, "tcp:b:1");
+  EXPECT_EQ(decode_membership(all[1].second)->members[1].address, "tcp:b:1");
   const char* expected[] = {
       "join 3 workers at tcp:b:1",
       "view epoch 1: 0 1 | 2 3 4",

@@ -23,12 +23,12 @@ TimeLimit parse_time_limit(std::string_view text) {
   while (unit.starts_with(' ')) unit.remove_prefix(1);
   number *= unit == "s" ? 1 : unit == "min" || unit == "m" ? 60 : unit == "h" ? 3600 : 0;
   if (number > 0 && number <= 1e9) return {number};
-  throw UserError("train.time = \"" + std::string(text) +
-                  "\" is no time; write \"none\", \"30 s\", \"10 min\" or \"8 h\"");
+  throw Error("train.time = \"" + std::string(text) +
+              "\" is no time; write \"none\", \"30 s\", \"10 min\" or \"8 h\"");
 }
 
 void validate(const ClusterOptions& o) {
-  const auto refuse = [](const std::string& text) { throw UserError(text); };
+  const auto refuse = [](const std::string& text) { throw Error(text); };
   if (o.nodes == 0) refuse("cluster.nodes is 0: a job has at least one node");
   if (o.self.value >= most_nodes(o)) {
     refuse("rank " + std::to_string(o.self.value) + " does not exist in a job of " +

@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string>
 
-#include "hemiola/cluster/agenda.h"
+#include "hemiola/cluster/progress_log.h"
 #include "hemiola/core/text/settings.h"
 #include "hemiola/core/types.h"
 
@@ -15,12 +15,12 @@ enum class OnSilence : uint8_t { wait, end, remove };
 
 // Who keeps the view, so that it changes only by compare-and-swap: the leader, whose loss then ends
 // the job, or a membership store outside of the nodes (the launcher's service, etcd).
-enum class ViewKeeper : uint8_t { leader, store };
+enum class MembershipStorage : uint8_t { leader, store };
 
 // Deliberate defects, so that tests can show that they notice them.
 enum class ClusterSabotage : uint8_t {
   none,
-  deals_again,          // after a change of the view the leader deals finished blocks again
+  assigns_again,        // after a change of the view the leader deals finished blocks again
   deputy_forgets,       // the next in line does not keep what it is told
   leaves_at_once,       // a leaving node hands nothing over
   deaf_until_it_leads,  // a new leader forgets what was asked before it knew that it leads
@@ -31,7 +31,7 @@ struct TimeLimit {
   double seconds = 0;  // 0: none
   std::string name() const;
 };
-// "none", "30 s", "10 min", "8 h". Throws UserError that lists these.
+// "none", "30 s", "10 min", "8 h". Throws Error that lists these.
 TimeLimit parse_time_limit(std::string_view text);
 
 struct ClusterOptions {
@@ -61,7 +61,7 @@ struct ClusterOptions {
   bool goes_on = false;
   uint32_t min_nodes = 1;
   bool allow_row_reset = false;  // the job also continues if rows got their initial values again
-  ViewKeeper keeper = ViewKeeper::leader;
+  MembershipStorage keeper = MembershipStorage::leader;
   // How long a job that cannot go on waits: for the membership store, for half of its members, or
   // for room on a disk.
   Duration patience = seconds(600);
@@ -71,10 +71,10 @@ struct ClusterOptions {
   uint32_t state_machines = 0;              // of this node that tell StateReady
   bool reads = false;                       // its data, at first: Prepared will come
 
-  Agenda agenda;                 // what was done before the job was resumed,
-  uint64_t agenda_data = 0;      // and the digest of the data at that time (DataMark)
-  uint32_t passes = UINT32_MAX;  // of the whole job, over any data
-  std::string run;               // View::run, if this node makes the first view
+  ProgressLog progress_log;          // what was done before the job was resumed,
+  uint64_t resumed_data_digest = 0;  // and the digest of the data at that time (DataMark)
+  uint32_t passes = UINT32_MAX;      // of the whole job, over any data
+  std::string run;                   // View::run, if this node makes the first view
 
   Duration end_wait = seconds(1);   // how long nodes wait for each other when the job ends
   Duration say_wait = seconds(10);  // a worker that waits longer logs for whom
@@ -89,7 +89,7 @@ inline uint32_t most_nodes(const ClusterOptions& o) {
 // [cluster] of a job, but for how its nodes reach each other.
 void declare(Settings& s, ClusterOptions& o);
 
-// Throws UserError when the settings make no sense.
+// Throws Error when the settings make no sense.
 void validate(const ClusterOptions& options);
 
 }  // namespace hemiola

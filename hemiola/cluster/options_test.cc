@@ -18,7 +18,7 @@ TEST(ClusterOptions, What_makes_no_sense_is_refused_with_the_remedy) {
     change(o);
     try {
       validate(o);
-    } catch (const UserError& e) {
+    } catch (const Error& e) {
       return std::string(e.what());
     }
     return std::string("accepted");

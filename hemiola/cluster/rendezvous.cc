@@ -42,7 +42,7 @@ class Reading {
   }
 
   [[noreturn]] void fail(const std::string& what) const {
-    throw UserError("started by " + launcher_ + ", but " + what);
+    throw Error("started by " + launcher_ + ", but " + what);
   }
 
  private:
@@ -239,8 +239,8 @@ std::optional<LaunchPlace> find_place(const Environment& environment, const Laun
     if (chosen && !(starts_alone(*chosen) && starts_alone(launcher))) continue;
     const LaunchPlace found = numbers_of(launcher, Reading(environment, launcher.name), hints);
     if (chosen && (found.rank != place.rank || found.size != place.size)) {
-      throw UserError("two launchers contradict each other: " + told(place) + ", " + told(found) +
-                      "; unset the variables of one");
+      throw Error("two launchers contradict each other: " + told(place) + ", " + told(found) +
+                  "; unset the variables of one");
     }
     if (!chosen) chosen = &launcher, place = found;
   }
@@ -285,7 +285,7 @@ std::string first_host(const std::string& node_list) {
     }
   }
   if (host.empty() || bracket) {
-    throw UserError("\"" + node_list + "\" is not a list of hosts as Slurm writes it");
+    throw Error("\"" + node_list + "\" is not a list of hosts as Slurm writes it");
   }
   return host;
 }

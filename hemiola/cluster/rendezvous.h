@@ -30,11 +30,11 @@ struct LaunchHints {
   uint32_t most = 0;             // cluster.max_nodes: ranks below it may come later
 };
 
-// What the launcher tells, or nothing if no launcher is recognised. Throws UserError, one sentence,
+// What the launcher tells, or nothing if no launcher is recognised. Throws Error, one sentence,
 // if pieces are missing, malformed or contradict each other.
 std::optional<LaunchPlace> find_place(const Environment& environment, const LaunchHints& hints);
 
-// The first host of a Slurm node list: "n[3-5,9],m1" → "n3". Throws UserError.
+// The first host of a Slurm node list: "n[3-5,9],m1" → "n3". Throws Error.
 std::string first_host(const std::string& node_list);
 
 }  // namespace hemiola

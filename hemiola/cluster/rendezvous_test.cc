@@ -15,7 +15,7 @@ std::string outcome(const Environment& environment, const LaunchHints& hints) {
     return p->launcher + ": " + std::to_string(p->rank) + " of " + std::to_string(p->size) +
            ", local " + std::to_string(p->local_rank) + ", " + p->rendezvous +
            (p->later ? ", later" : "");
-  } catch (const UserError& e) {
+  } catch (const Error& e) {
     return e.what();
   }
 }
@@ -196,8 +196,8 @@ TEST(Rendezvous, The_first_host_of_a_list) {
   EXPECT_EQ(first_host("n[001-004]"), "n001");
   EXPECT_EQ(first_host("n[3,5-7]x,b"), "n3x");
   EXPECT_EQ(first_host("rack[2-3]node[4-9]"), "rack2node4");
-  EXPECT_THROW(first_host(""), UserError);
-  EXPECT_THROW(first_host("n[1-"), UserError);
+  EXPECT_THROW(first_host(""), Error);
+  EXPECT_THROW(first_host("n[1-"), Error);
 }
 
 TEST(Rendezvous, An_environment_of_several_nodes_is_never_taken_for_one) {

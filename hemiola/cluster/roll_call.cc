@@ -35,7 +35,7 @@ std::optional<Survivors> RollCall::decide(const LinkReport& own, bool has_state,
   const auto known = gather(own, has_state);
   if (!known) return std::nullopt;
   note_failed_links(*known, now);
-  Survivors survivors = choose_survivors(view_, *known);
+  Survivors survivors = choose_survivors(membership_, *known);
   if (options_.sabotage == ClusterSabotage::ignores_quorum) survivors.possibly_running = 0;
   if (now - changed_ < time_to_wait(survivors, own)) return std::nullopt;
   return survivors;
@@ -43,11 +43,11 @@ std::optional<Survivors> RollCall::decide(const LinkReport& own, bool has_state,
 
 // Nothing while some member has neither answered nor failed.
 std::optional<Connectivity> RollCall::gather(const LinkReport& own, bool has_state) const {
-  const bool leader_stores_view = options_.keeper == ViewKeeper::leader;
-  Connectivity known{.self = options_.self, .self_must_stay = leader_stores_view};
+  const bool leader_stores_membership = options_.keeper == MembershipStorage::leader;
+  Connectivity known{.self = options_.self, .self_must_stay = leader_stores_membership};
   known.reports[options_.self] = own;
-  for (size_t i = 0; i < view_.parties(); ++i) {
-    const NodeId peer = view_.party(i).node;
+  for (size_t i = 0; i < membership_.parties(); ++i) {
+    const NodeId peer = membership_.party(i).node;
     if (peer == options_.self) continue;
     const LinkState link = state_in(own, peer);
     if (link.worst() != Reception::failed) {
@@ -57,7 +57,7 @@ std::optional<Connectivity> RollCall::gather(const LinkReport& own, bool has_sta
       continue;
     }
     // Without a membership store, a node that loses the leader ends. Then the leader was cut off.
-    const bool gave_up = leader_stores_view && link.outbound == Reception::failed;
+    const bool gave_up = leader_stores_membership && link.outbound == Reception::failed;
     // A node that crashes before it has connected closes no connection. It has not trained with
     // this node, so it holds nothing that this node lacks.
     const bool never_came = has_state && was_lost_by(links_, peer, Cause::never_connected);
@@ -87,11 +87,11 @@ void RollCall::note_failed_links(const Connectivity& known, Instant now) {
 }
 
 Duration RollCall::time_to_wait(const Survivors& survivors, const LinkReport& own) const {
-  const size_t not_replaced = std::ranges::count_if(view_.members, [&](const Member& m) {
+  const size_t not_replaced = std::ranges::count_if(membership_.members, [&](const Member& m) {
     return !was_lost_by(links_, m.node, Cause::replaced);
   });
   if (options_.sabotage == ClusterSabotage::ignores_quorum) return {};
-  const bool others_could_propose = options_.keeper == ViewKeeper::store;
+  const bool others_could_propose = options_.keeper == MembershipStorage::store;
   if (others_could_propose && survivors.has_quorum() && survivors.waiting_may_save_rows) {
     return kWaitBeforeLosingRows;
   }
@@ -105,11 +105,12 @@ Duration RollCall::time_to_wait(const Survivors& survivors, const LinkReport& ow
   return clear ? Duration{} : options_.link_patience;
 }
 
-bool is_in_minority(const View& view, const MemberLinks& links, const LinkReport& own) {
+bool is_in_minority(const Membership& membership, const MemberLinks& links, const LinkReport& own) {
   size_t reachable = 0, running = 0;
-  for (size_t i = 0; i < view.parties(); ++i) {
-    if (i == view.nodes() && 2 * reachable >= running) break;  // leaving nodes count only if needed
-    const Member& m = view.party(i);
+  for (size_t i = 0; i < membership.parties(); ++i) {
+    if (i == membership.nodes() && 2 * reachable >= running)
+      break;  // leaving nodes count only if needed
+    const Member& m = membership.party(i);
     const MemberLinks::Loss* loss = links.loss_of(m.node);
     if (state_in(own, m.node).worst() != Reception::failed) ++reachable;
     if (!loss || (loss->cause != Cause::never_connected && loss->cause < Cause::closed)) ++running;

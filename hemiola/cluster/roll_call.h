@@ -28,8 +28,8 @@ namespace hemiola {
 // One episode of failed links under one membership. The arguments must outlive it.
 class RollCall {
  public:
-  RollCall(const ClusterOptions& options, const View& view, const MemberLinks& links)
-      : options_(options), view_(view), links_(links) {}
+  RollCall(const ClusterOptions& options, const Membership& membership, const MemberLinks& links)
+      : options_(options), membership_(membership), links_(links) {}
 
   // Starts a round. Only answers to the heartbeat with this number, or to later ones, count.
   // `recovered`: a link that had failed works again, so others may follow in a moment.
@@ -46,7 +46,7 @@ class RollCall {
   Duration time_to_wait(const Survivors& survivors, const LinkReport& own) const;
 
   const ClusterOptions& options_;
-  const View& view_;
+  const Membership& membership_;
   const MemberLinks& links_;
   uint64_t first_heartbeat_ = 0;
   std::set<NodeId> answered_;
@@ -56,6 +56,6 @@ class RollCall {
 };
 
 // True if the node's own links leave it with fewer than half of the members that may be running.
-bool is_in_minority(const View& view, const MemberLinks& links, const LinkReport& own);
+bool is_in_minority(const Membership& membership, const MemberLinks& links, const LinkReport& own);
 
 }  // namespace hemiola

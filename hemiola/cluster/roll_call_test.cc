@@ -11,8 +11,9 @@ class RollCallTest : public testing::Test {
   using Cause = MemberLinks::Cause;
 
   RollCallTest() {
-    options_.keeper = ViewKeeper::store;
-    for (uint32_t n = 0; n < 4; ++n) view_.members.push_back({NodeId{n}, "", 1, WorkerId{n}, n});
+    options_.keeper = MembershipStorage::store;
+    for (uint32_t n = 0; n < 4; ++n)
+      membership_.members.push_back({NodeId{n}, "", 1, WorkerId{n}, n});
   }
   void lose(uint32_t node, Cause cause) {
     links_.lose(NodeId{node}, cause, "", now_);
@@ -26,7 +27,7 @@ class RollCallTest : public testing::Test {
   }
   std::string result(Duration after = {}) {
     now_ = now_ + after;
-    const auto survivors = roll_call_.decide(links_.report(view_, now_), true, now_);
+    const auto survivors = roll_call_.decide(links_.report(membership_, now_), true, now_);
     if (!survivors) return "undecided";
     if (!survivors->has_quorum()) return "no quorum";
     std::string text = "without";
@@ -37,8 +38,8 @@ class RollCallTest : public testing::Test {
   ClusterOptions options_;
   FailureDetector detector_{options_};
   MemberLinks links_{options_, detector_};
-  View view_{Epoch{1}, {}};
-  RollCall roll_call_{options_, view_, links_};
+  Membership membership_{Generation{1}, {}};
+  RollCall roll_call_{options_, membership_, links_};
   Instant now_;
   uint64_t heartbeat_ = 0;
 };
@@ -89,19 +90,19 @@ TEST_F(RollCallTest, Nobody_is_removed_while_the_links_of_other_nodes_are_return
 TEST_F(RollCallTest, A_node_that_hears_nobody_removes_nobody) {
   for (const uint32_t node : {1, 2, 3}) lose(node, Cause::silent);
   EXPECT_EQ(result(), "no quorum");
-  EXPECT_TRUE(is_in_minority(view_, links_, links_.report(view_, now_)));
+  EXPECT_TRUE(is_in_minority(membership_, links_, links_.report(membership_, now_)));
 }
 
 TEST_F(RollCallTest, The_last_of_a_crashed_majority_goes_on_after_others_had_time_to_propose) {
   for (const uint32_t node : {1, 2, 3}) lose(node, Cause::closed);
-  EXPECT_FALSE(is_in_minority(view_, links_, links_.report(view_, now_)));
+  EXPECT_FALSE(is_in_minority(membership_, links_, links_.report(membership_, now_)));
   EXPECT_EQ(result(), "undecided");
   EXPECT_EQ(result(seconds(2)), "undecided");
   EXPECT_EQ(result(seconds(1)), "without 1 2 3");
 }
 
 TEST_F(RollCallTest, Without_a_store_nodes_that_ended_for_missing_the_leader_are_its_majority) {
-  options_.keeper = ViewKeeper::leader;
+  options_.keeper = MembershipStorage::leader;
   for (const uint32_t node : {1, 2, 3}) answer(node, {0}), lose(node, Cause::closed);
   EXPECT_EQ(result(), "no quorum");
 }

@@ -20,9 +20,10 @@ using NodeSet = std::set<NodeId>;
 // Searches the sets of nodes that contain one end of each failed link.
 class CoverSearch {
  public:
-  CoverSearch(const View& view, const Connectivity& known) : view_(view), known_(known) {
-    for (size_t i = 0; i < view.parties(); ++i) {
-      const NodeId node = view.party(i).node;
+  CoverSearch(const Membership& membership, const Connectivity& known)
+      : membership_(membership), known_(known) {
+    for (size_t i = 0; i < membership.parties(); ++i) {
+      const NodeId node = membership.party(i).node;
       const auto reaches = [&](const auto& report) {
         return state_in(report.second, node).worst() == Reception::good;
       };
@@ -30,7 +31,7 @@ class CoverSearch {
     }
     for (const auto& [node, report] : known.reports) {
       for (const LinkState& link : report) {
-        if (!view.has(link.peer) || unreachable_.contains(link.peer)) continue;
+        if (!membership.has(link.peer) || unreachable_.contains(link.peer)) continue;
         const std::pair<NodeId, NodeId> ends = std::minmax(node, link.peer);
         if (link.worst() >= Reception::overdue) doubtful_.insert(ends);
         if (link.worst() == Reception::failed) failed_.insert(ends);
@@ -41,9 +42,9 @@ class CoverSearch {
   Survivors best() {
     search(unreachable_);
     Survivors survivors = survivors_without(best_);
-    for (size_t rank = 0; rank < view_.nodes() && view_.nodes() > 1; ++rank) {
-      const NodeId node = view_.members[rank].node;
-      const NodeId next = view_.members[(rank + 1) % view_.nodes()].node;
+    for (size_t rank = 0; rank < membership_.nodes() && membership_.nodes() > 1; ++rank) {
+      const NodeId node = membership_.members[rank].node;
+      const NodeId next = membership_.members[(rank + 1) % membership_.nodes()].node;
       const bool both_go = best_.contains(node) && best_.contains(next);
       survivors.waiting_may_save_rows |= both_go && !(has_ended(node) && has_ended(next));
     }
@@ -88,10 +89,10 @@ class CoverSearch {
   Cost cost_of(const NodeSet& removed) const {
     bool neighbours = false;
     size_t seniority = 0;
-    for (size_t rank = 0; rank < view_.nodes(); ++rank) {
-      if (!removed.contains(view_.members[rank].node)) continue;
-      neighbours |= removed.contains(view_.members[(rank + 1) % view_.nodes()].node);
-      seniority += view_.nodes() - rank;
+    for (size_t rank = 0; rank < membership_.nodes(); ++rank) {
+      if (!removed.contains(membership_.members[rank].node)) continue;
+      neighbours |= removed.contains(membership_.members[(rank + 1) % membership_.nodes()].node);
+      seniority += membership_.nodes() - rank;
     }
     // Links that are about to fail as well tell which end of a failed link is at fault.
     const size_t doubtful_left = std::ranges::count_if(doubtful_, [&](const auto& link) {
@@ -108,16 +109,16 @@ class CoverSearch {
   // Nodes that are leaving still have their rows, so they count if the members alone are too few.
   Survivors survivors_without(const NodeSet& removed) const {
     Survivors survivors{removed, failed_.empty()};
-    for (size_t i = 0; i < view_.parties(); ++i) {
-      if (i == view_.nodes() && survivors.has_quorum()) break;
-      const NodeId node = view_.party(i).node;
+    for (size_t i = 0; i < membership_.parties(); ++i) {
+      if (i == membership_.nodes() && survivors.has_quorum()) break;
+      const NodeId node = membership_.party(i).node;
       if (!removed.contains(node)) ++survivors.staying;
       if (!has_ended(node)) ++survivors.possibly_running;
     }
     return survivors;
   }
 
-  const View& view_;
+  const Membership& membership_;
   const Connectivity& known_;
   NodeSet unreachable_;
   Links failed_;    // between nodes that are not unreachable
@@ -129,8 +130,8 @@ class CoverSearch {
 
 }  // namespace
 
-Survivors choose_survivors(const View& view, const Connectivity& known) {
-  return CoverSearch(view, known).best();
+Survivors choose_survivors(const Membership& membership, const Connectivity& known) {
+  return CoverSearch(membership, known).best();
 }
 
 }  // namespace hemiola

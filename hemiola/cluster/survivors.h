@@ -42,6 +42,6 @@ struct Survivors {
   bool has_quorum() const { return 2 * staying >= possibly_running; }
 };
 
-Survivors choose_survivors(const View& view, const Connectivity& known);
+Survivors choose_survivors(const Membership& membership, const Connectivity& known);
 
 }  // namespace hemiola

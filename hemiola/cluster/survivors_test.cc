@@ -11,10 +11,11 @@ namespace {
 
 using Pairs = std::vector<std::pair<uint32_t, uint32_t>>;
 
-View view_of(uint32_t nodes) {
-  View view{Epoch{1}, {}};
-  for (uint32_t n = 0; n < nodes; ++n) view.members.push_back({NodeId{n}, "", 1, WorkerId{n}, n});
-  return view;
+Membership view_of(uint32_t nodes) {
+  Membership membership{Generation{1}, {}};
+  for (uint32_t n = 0; n < nodes; ++n)
+    membership.members.push_back({NodeId{n}, "", 1, WorkerId{n}, n});
+  return membership;
 }
 
 // What node 0 learns from a roll call when these links have failed.
@@ -78,10 +79,10 @@ TEST(Survivors, A_closed_connection_is_no_proof_of_an_end_while_others_reach_the
 }
 
 TEST(Survivors, Leaving_nodes_go_on_if_the_member_that_was_to_take_over_is_silent) {
-  View view = view_of(2);
-  view.leaving = {view.members[0]};
-  view.members.erase(view.members.begin());
-  EXPECT_TRUE(choose_survivors(view, seen_by_node_0(2, {{0, 1}})).has_quorum());
+  Membership membership = view_of(2);
+  membership.leaving = {membership.members[0]};
+  membership.members.erase(membership.members.begin());
+  EXPECT_TRUE(choose_survivors(membership, seen_by_node_0(2, {{0, 1}})).has_quorum());
 }
 
 TEST(Survivors, The_search_ends_soon_however_many_links_have_failed) {

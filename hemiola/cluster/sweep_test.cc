@@ -237,10 +237,10 @@ TEST(ClusterSweep, Control_a_block_that_is_given_twice_is_caught) {
 
 TEST(ClusterSweep, Control_two_views_of_one_epoch_are_caught) {
   EXPECT_GT(caught([](Envelope& e) {
-              if (e.kind != Kind::view) return;
-              View view = decode_view(e.body).value();
-              view.members.back().address += std::to_string(e.to.value);
-              e.body = encode_view(view);
+              if (e.kind != Kind::membership) return;
+              Membership membership = decode_membership(e.body).value();
+              membership.members.back().address += std::to_string(e.to.value);
+              e.body = encode_membership(membership);
             }),
             10u);
 }

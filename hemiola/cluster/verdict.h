@@ -9,7 +9,7 @@
 
 #include "hemiola/cluster/messages.h"
 #include "hemiola/cluster/options.h"
-#include "hemiola/core/view.h"
+#include "hemiola/core/membership.h"
 
 namespace hemiola {
 

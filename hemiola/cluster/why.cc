@@ -43,13 +43,13 @@ std::string names_of(std::span<const NodeId> nodes) {
   return numbers("node", "nodes", nodes.first(named), nodes.size() - named);
 }
 
-std::string names_of(std::span<const WorkerId> workers, const View& view) {
+std::string names_of(std::span<const WorkerId> workers, const Membership& membership) {
   const size_t named = std::min(workers.size(), kNamed);
   std::vector<std::string> parts;
   for (size_t i = 0; i < named;) {
-    const NodeId node = node_of(workers[i], view);
+    const NodeId node = node_of(workers[i], membership);
     size_t end = i + 1;
-    while (end < named && node_of(workers[end], view) == node) ++end;
+    while (end < named && node_of(workers[end], membership) == node) ++end;
     parts.push_back(numbers("worker", "workers", workers.subspan(i, end - i)) + " on " +
                     name_of(node));
     i = end;
@@ -58,11 +58,11 @@ std::string names_of(std::span<const WorkerId> workers, const View& view) {
   return listed(parts);
 }
 
-NodeId node_of(WorkerId worker, const View& view) {
+NodeId node_of(WorkerId worker, const Membership& membership) {
   const auto after =
-      std::upper_bound(view.members.begin(), view.members.end(), worker,
+      std::upper_bound(membership.members.begin(), membership.members.end(), worker,
                        [](WorkerId w, const Member& m) { return w.value < m.first_worker.value; });
-  HEMIOLA_CHECK(after != view.members.begin());
+  HEMIOLA_CHECK(after != membership.members.begin());
   const Member& m = *(after - 1);
   HEMIOLA_CHECK(worker.value - m.first_worker.value < m.workers);
   return m.node;

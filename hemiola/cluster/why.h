@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "hemiola/core/membership.h"
 #include "hemiola/core/types.h"
-#include "hemiola/core/view.h"
 
 namespace hemiola {
 
@@ -19,9 +19,9 @@ std::string name_of(NodeId node);  // "node 2"
 std::string names_of(std::span<const NodeId> nodes);
 
 // "worker 5 on node 2"; "workers 4 and 5 on node 2, worker 7 on node 3 and 9 more".
-std::string names_of(std::span<const WorkerId> workers, const View& view);
+std::string names_of(std::span<const WorkerId> workers, const Membership& membership);
 
 // The node that runs the worker. REQUIRES: the worker is in the view.
-NodeId node_of(WorkerId worker, const View& view);
+NodeId node_of(WorkerId worker, const Membership& membership);
 
 }  // namespace hemiola

@@ -20,16 +20,17 @@ TEST(Why, Nodes_are_listed_and_the_many_are_counted) {
 }
 
 TEST(Why, Workers_are_named_with_their_nodes) {
-  View view;
-  view.members = {{NodeId{0}, "", 2, WorkerId{0}}, {NodeId{1}, "", 3, WorkerId{2}}};
+  Membership membership;
+  membership.members = {{NodeId{0}, "", 2, WorkerId{0}}, {NodeId{1}, "", 3, WorkerId{2}}};
   const std::vector<WorkerId> all = {WorkerId{0}, WorkerId{1}, WorkerId{2}, WorkerId{3},
                                      WorkerId{4}};
-  EXPECT_EQ(names_of(std::span(all).last(1), view), "worker 4 on node 1");
-  EXPECT_EQ(names_of(std::span(all).subspan(1, 2), view),
+  EXPECT_EQ(names_of(std::span(all).last(1), membership), "worker 4 on node 1");
+  EXPECT_EQ(names_of(std::span(all).subspan(1, 2), membership),
             "worker 1 on node 0 and worker 2 on node 1");
-  EXPECT_EQ(names_of(all, view), "workers 0 and 1 on node 0, workers 2 and 3 on node 1 and 1 more");
-  EXPECT_EQ(node_of(WorkerId{1}, view), NodeId{0});
-  EXPECT_EQ(node_of(WorkerId{2}, view), NodeId{1});
+  EXPECT_EQ(names_of(all, membership),
+            "workers 0 and 1 on node 0, workers 2 and 3 on node 1 and 1 more");
+  EXPECT_EQ(node_of(WorkerId{1}, membership), NodeId{0});
+  EXPECT_EQ(node_of(WorkerId{2}, membership), NodeId{1});
 }
 
 }  // namespace

@@ -27,7 +27,7 @@ struct CodecChoice {
 // which favours none. A codec with a larger error must save a fifth of the time of the best one
 // with a smaller error, so the choice is never slower than none. Offer only `speeds` of codecs that
 // are unbiased, or nearly exact without memory: what nobody asked for must not change what is
-// learnt. REQUIRES: link_bytes_per_second > 0. Throws UserError for an unknown codec.
+// learnt. REQUIRES: link_bytes_per_second > 0. Throws Error for an unknown codec.
 CodecChoice auto_codec(double link_bytes_per_second, std::span<const CodecSpeed> speeds, size_t n);
 
 }  // namespace hemiola

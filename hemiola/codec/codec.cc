@@ -25,7 +25,7 @@ std::optional<T> number(std::string_view text) {
 }
 
 [[noreturn]] void refuse(std::string_view whole, const std::string& what) {
-  throw UserError("in the codec `" + std::string(whole) + "` " + what);
+  throw Error("in the codec `" + std::string(whole) + "` " + what);
 }
 
 void read_quantise(std::string_view inner, std::string_view whole, CodecRule& rule) {
@@ -63,9 +63,9 @@ CodecRule::CodecRule(std::string_view text) {
       word != std::end(kWords) && (word->second == Kind::quantise || word->second == Kind::topk ||
                                    word->second == Kind::lowrank);
   if (word == std::end(kWords) || has_inner != wants_inner) {
-    throw UserError("unknown codec `" + std::string(text) +
-                    "`: use none, bf16, quantise(BITS), quantise(BITS, BUCKET), topk(SHARE), sign "
-                    "or lowrank(RANK)");
+    throw Error("unknown codec `" + std::string(text) +
+                "`: use none, bf16, quantise(BITS), quantise(BITS, BUCKET), topk(SHARE), sign "
+                "or lowrank(RANK)");
   }
   kind = word->second;
   if (kind == Kind::quantise) read_quantise(inner, text, *this);

@@ -32,7 +32,7 @@ struct CodecMemory {
 // Why a message was refused; empty when it was not.
 using Refusal = std::string_view;
 
-// A codec by name. Texts such as "quantise(4)" convert to it; they throw UserError if they cannot.
+// A codec by name. Texts such as "quantise(4)" convert to it; they throw Error if they cannot.
 struct CodecRule {
   enum class Kind : uint8_t { none, bf16, quantise, topk, sign, lowrank, automatic };
 

@@ -30,7 +30,7 @@ TEST(Codec, A_name_or_number_that_is_wrong_is_answered_with_what_is_right) {
   const auto said = [](const char* text) -> std::string {
     try {
       make_codec(text);
-    } catch (const UserError& error) {
+    } catch (const Error& error) {
       return error.what();
     }
     return "no complaint";

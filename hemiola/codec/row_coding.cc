@@ -82,7 +82,7 @@ RowCoding parse_row_coding(std::string_view text) {
   for (const uint32_t bits : {2u, 4u, 8u}) {
     if (text == "quantise(" + std::to_string(bits) + ")") return {Kind::quantise, bits};
   }
-  throw UserError(
+  throw Error(
       "rows of tables are sent one by one, as none, bf16, quantise(2), quantise(4) or "
       "quantise(8), not as \"" +
       std::string(text) + "\"");

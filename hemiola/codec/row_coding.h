@@ -29,7 +29,7 @@ struct RowCoding {
   RowCoding of_reads() const { return {kind, bits == 0 ? 0u : 8u}; }
 };
 
-// none, bf16, quantise(2), quantise(4), quantise(8). Throws UserError that names them.
+// none, bf16, quantise(2), quantise(4), quantise(8). Throws Error that names them.
 RowCoding parse_row_coding(std::string_view text);
 
 // The rows of one table under a coding. Every row takes the same number of bytes, a multiple of 4.

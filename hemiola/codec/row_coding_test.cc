@@ -159,7 +159,7 @@ TEST(RowCoding, Codecs_that_need_more_than_a_row_are_refused_by_name) {
     try {
       parse_row_coding(text);
       ADD_FAILURE() << text;
-    } catch (const UserError& e) {
+    } catch (const Error& e) {
       EXPECT_NE(std::string(e.what()).find(text), std::string::npos);
       EXPECT_NE(std::string(e.what()).find("quantise(8)"), std::string::npos);
     }

@@ -9,19 +9,19 @@ namespace hemiola {
 
 Distribution::Distribution(const SamplerSpec& spec)
     : first_(spec.first.value), count_(spec.count), weights_(spec.weights) {
-  if (count_ == 0) throw UserError("sampler `" + spec.name + "` has no keys to draw from");
+  if (count_ == 0) throw Error("sampler `" + spec.name + "` has no keys to draw from");
   if (!weights_) return;
   if (weights_->size() != count_) {
-    throw UserError("sampler `" + spec.name + "` has " + std::to_string(weights_->size()) +
-                    " weights for " + std::to_string(count_) + " keys");
+    throw Error("sampler `" + spec.name + "` has " + std::to_string(weights_->size()) +
+                " weights for " + std::to_string(count_) + " keys");
   }
   for (const float w : *weights_) {
     if (!(w >= 0) || !std::isfinite(w)) {
-      throw UserError("sampler `" + spec.name + "` has a weight that is negative or not finite");
+      throw Error("sampler `" + spec.name + "` has a weight that is negative or not finite");
     }
     total_ += w;
   }
-  if (total_ <= 0) throw UserError("sampler `" + spec.name + "` has no weight above zero");
+  if (total_ <= 0) throw Error("sampler `" + spec.name + "` has no weight above zero");
   slots_.resize(count_);
   std::vector<double> share(count_);
   std::vector<uint32_t> small, large;

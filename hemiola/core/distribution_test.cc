@@ -58,9 +58,9 @@ TEST(DistributionTest, The_test_of_weights_notices_wrong_ones) {
 }
 
 TEST(DistributionTest, What_cannot_be_drawn_from_is_refused) {
-  EXPECT_THROW(Distribution({"test", TableId{0}, Key{0}, 0, nullptr}), UserError);
-  EXPECT_THROW(Distribution(weighted({0, 0})), UserError);
-  EXPECT_THROW(Distribution(weighted({1, -1})), UserError);
+  EXPECT_THROW(Distribution({"test", TableId{0}, Key{0}, 0, nullptr}), Error);
+  EXPECT_THROW(Distribution(weighted({0, 0})), Error);
+  EXPECT_THROW(Distribution(weighted({1, -1})), Error);
 }
 
 }  // namespace

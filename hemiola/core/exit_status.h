@@ -10,7 +10,7 @@
 // description for users.
 #pragma once
 
-#include "hemiola/core/machine.h"
+#include "hemiola/core/state_machine.h"
 
 namespace hemiola {
 

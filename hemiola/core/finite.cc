@@ -8,9 +8,10 @@
 namespace hemiola {
 
 NonFiniteValue::NonFiniteValue()
-    : UserError(
+    : Error(
           "training diverged: this node has computed a parameter that is NaN or infinite, which is "
-          "neither shared nor saved; lower the learning rate (train.rate), or look for extreme "
+          "neither shared nor saved; lower the learning rate (train.learning_rate), or look for "
+          "extreme "
           "values in the data") {}
 
 void require_finite(std::span<const float> values) {

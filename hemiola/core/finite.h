@@ -15,7 +15,7 @@
 
 namespace hemiola {
 
-class NonFiniteValue : public UserError {
+class NonFiniteValue : public Error {
  public:
   NonFiniteValue();
 };

@@ -13,7 +13,7 @@ namespace hemiola {
 inline constexpr uint16_t kWireVersion = 15;
 
 // Which machine of a node a message, timer or call is for: the upper byte of a Kind.
-enum class MachineId : uint8_t { link = 0, cluster = 1, table = 2, average = 3, files = 4 };
+enum class StateMachineId : uint8_t { link = 0, cluster = 1, table = 2, average = 3, files = 4 };
 
 enum class Kind : uint16_t {
   // link: handled by the driver, never seen by a machine
@@ -22,7 +22,7 @@ enum class Kind : uint16_t {
 
   // cluster/messages.h
   join = 0x0101,
-  view = 0x0102,
+  membership = 0x0102,
   ready = 0x0103,
   start = 0x0104,
   heartbeat = 0x0105,
@@ -56,7 +56,7 @@ enum class Kind : uint16_t {
   backup_gone = 0x0221,
   backup_end = 0x0222,
   safe = 0x0223,
-  safe_gift = 0x0224,
+  safe_migration = 0x0224,
   survivor = 0x0228,
   offer = 0x0229,
   seek = 0x022a,
@@ -75,7 +75,7 @@ enum class Kind : uint16_t {
   done = 0x0312,
   close = 0x0313,
   whole = 0x0314,
-  epoch = 0x0315,
+  generation = 0x0315,
   label = 0x0316,
   ask_ended = 0x0317,
   ended = 0x0318,
@@ -94,13 +94,13 @@ enum class Kind : uint16_t {
   may_rest = 0x0348,
   regrouped = 0x034a,
 
-  // carry/calls.h
+  // transfer/calls.h
   ask_file = 0x0401,
   give_file = 0x0402,
 };
 
-constexpr MachineId machine_of(Kind kind) {
-  return static_cast<MachineId>(static_cast<uint16_t>(kind) >> 8);
+constexpr StateMachineId machine_of(Kind kind) {
+  return static_cast<StateMachineId>(static_cast<uint16_t>(kind) >> 8);
 }
 
 // The place of a message in the stream between two nodes (core/streams.h).
@@ -113,7 +113,7 @@ struct StreamHead {
 struct Envelope {
   NodeId from;
   NodeId to;
-  Epoch epoch;
+  Generation generation;
   Kind kind{};
   Bytes body;
   StreamHead stream{};

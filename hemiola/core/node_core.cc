@@ -9,16 +9,18 @@ namespace hemiola {
 namespace {
 
 // The state that workers share lives as long as a view, and knows nodes by seat.
-bool is_shared_state(MachineId id) { return id == MachineId::table || id == MachineId::average; }
+bool is_shared_state(StateMachineId id) {
+  return id == StateMachineId::table || id == StateMachineId::average;
+}
 
 }  // namespace
 
-void NodeCore::add(MachineId id, std::unique_ptr<Machine> machine) {
+void NodeCore::add(StateMachineId id, std::unique_ptr<StateMachine> machine) {
   HEMIOLA_CHECK(!machines_[static_cast<size_t>(id)]);
   machines_[static_cast<size_t>(id)] = std::move(machine);
 }
 
-void NodeCore::replace(MachineId id, std::unique_ptr<Machine> machine) {
+void NodeCore::replace(StateMachineId id, std::unique_ptr<StateMachine> machine) {
   machines_[static_cast<size_t>(id)] = std::move(machine);
 }
 
@@ -37,7 +39,7 @@ void NodeCore::on(Event event, Instant now, Outbox& out) {
       }
       Outbox::Send own = std::move(out.sends[next_send]);
       out.sends.erase(out.sends.begin() + static_cast<ptrdiff_t>(next_send));
-      Event arrived{MessageArrived{{self_, self_, epoch(), own.kind, std::move(own.body)}}};
+      Event arrived{MessageArrived{{self_, self_, generation(), own.kind, std::move(own.body)}}};
       deliver(arrived, now, out);
     } else {
       return;
@@ -47,16 +49,16 @@ void NodeCore::on(Event event, Instant now, Outbox& out) {
 
 void NodeCore::notice(const Notice& notice, Instant now, Outbox& out) {
   if (std::holds_alternative<Parting>(notice)) parting_ = true;
-  const auto* changed = std::get_if<ViewChanged>(&notice);
+  const auto* changed = std::get_if<MembershipChanged>(&notice);
   if (changed) {
-    view_ = changed->view;
+    membership_ = changed->membership;
     renumbers_ = false;
-    for (uint32_t seat = 0; seat < view_.parties(); ++seat) {
-      renumbers_ |= view_.party(seat).node != NodeId{seat};
+    for (uint32_t seat = 0; seat < membership_.parties(); ++seat) {
+      renumbers_ |= membership_.party(seat).node != NodeId{seat};
     }
     parting_ = false;
     held_.clear();
-    if (prepared_ && !state_failed_ && renew_ && view_.has(self_)) renew_(view_);
+    if (prepared_ && !state_failed_ && renew_ && membership_.has(self_)) renew_(membership_);
   }
   Event told{notice};
   everyone(told, now, out);
@@ -81,26 +83,26 @@ void NodeCore::deliver(Event& event, Instant now, Outbox& out) {
   } else {
     const auto* data = std::get_if<Prepared>(&event);
     if (data && data->error.empty()) prepared(now, out);
-    give(MachineId::cluster, event, now, out);
+    give(StateMachineId::cluster, event, now, out);
   }
 }
 
 void NodeCore::prepared(Instant now, Outbox& out) {
   if (std::exchange(prepared_, true)) return;
-  if (renew_ && view_.has(self_)) renew_(view_);
+  if (renew_ && membership_.has(self_)) renew_(membership_);
   for (auto& [target, event] : std::exchange(held_, {})) {
     if (machine(target)) give(target, event, now, out);
   }
 }
 
-bool NodeCore::awaited(MachineId id) const { return !prepared_ && is_shared_state(id); }
+bool NodeCore::awaited(StateMachineId id) const { return !prepared_ && is_shared_state(id); }
 
 void NodeCore::arrived(MessageArrived& came, Instant now, Outbox& out) {
   Envelope& envelope = came.envelope;
-  const MachineId target = machine_of(envelope.kind);
+  const StateMachineId target = machine_of(envelope.kind);
   // Others check the epoch themselves, or do without: a node joins before it has a view.
-  if (is_shared_state(target) && envelope.epoch != epoch()) {
-    if (envelope.epoch > epoch() && early_.size() < kMostEarly) {
+  if (is_shared_state(target) && envelope.generation != generation()) {
+    if (envelope.generation > generation() && early_.size() < kMostEarly) {
       early_.push_back(std::move(envelope));
     } else {
       out.say(Level::debug, "dropped a message of another epoch");
@@ -111,7 +113,7 @@ void NodeCore::arrived(MessageArrived& came, Instant now, Outbox& out) {
   give(target, event, now, out);
 }
 
-void NodeCore::give(MachineId target, Event& event, Instant now, Outbox& out) {
+void NodeCore::give(StateMachineId target, Event& event, Instant now, Outbox& out) {
   if (awaited(target)) {
     held_.emplace_back(target, std::move(event));
     return;
@@ -130,20 +132,20 @@ void NodeCore::give(MachineId target, Event& event, Instant now, Outbox& out) {
     state_failed_ = true;
     out.sends.resize(sends_before);
     Event failed{StateFailed{error.what()}};
-    give(MachineId::cluster, failed, now, out);
+    give(StateMachineId::cluster, failed, now, out);
   }
 }
 
 // Translates between NodeIds and seats.
-void NodeCore::give_to_shared_state(Machine& machine, Event& event, Instant now, Outbox& out) {
+void NodeCore::give_to_shared_state(StateMachine& machine, Event& event, Instant now, Outbox& out) {
   const bool of_peer = std::holds_alternative<MessageArrived>(event) ||
                        std::holds_alternative<PeerUp>(event) ||
                        std::holds_alternative<PeerLost>(event);
-  if (view_.members.empty() || !(of_peer || renumbers_)) {
+  if (membership_.members.empty() || !(of_peer || renumbers_)) {
     return machine.on(event, now, out);
   }
   const auto to_seat = [this](NodeId& node) {
-    const auto seat = view_.seat_of(node);
+    const auto seat = membership_.seat_of(node);
     if (seat) node = NodeId{*seat};
     return seat.has_value();
   };
@@ -159,14 +161,14 @@ void NodeCore::give_to_shared_state(Machine& machine, Event& event, Instant now,
   const size_t before = out.sends.size();
   machine.on(event, now, out);
   for (size_t i = before; i < out.sends.size(); ++i) {
-    HEMIOLA_CHECK(out.sends[i].to.value < view_.parties());
-    out.sends[i].to = view_.party(out.sends[i].to.value).node;
+    HEMIOLA_CHECK(out.sends[i].to.value < membership_.parties());
+    out.sends[i].to = membership_.party(out.sends[i].to.value).node;
   }
 }
 
 void NodeCore::everyone(Event& event, Instant now, Outbox& out) {
   for (size_t i = 0; i < machines_.size(); ++i) {
-    const auto id = static_cast<MachineId>(i);
+    const auto id = static_cast<StateMachineId>(i);
     if (!machines_[i] && !awaited(id)) continue;
     Event own = event;
     give(id, own, now, out);

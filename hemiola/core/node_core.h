@@ -17,7 +17,7 @@
 #include <utility>
 #include <vector>
 
-#include "hemiola/core/machine.h"
+#include "hemiola/core/state_machine.h"
 
 namespace hemiola {
 
@@ -27,13 +27,13 @@ class NodeCore {
   explicit NodeCore(NodeId self) : self_(self) {}
 
   NodeId self() const { return self_; }
-  void add(MachineId id, std::unique_ptr<Machine> machine);
-  Machine* machine(MachineId id) { return machines_[static_cast<size_t>(id)].get(); }
+  void add(StateMachineId id, std::unique_ptr<StateMachine> machine);
+  StateMachine* machine(StateMachineId id) { return machines_[static_cast<size_t>(id)].get(); }
   // Destroys the old machine; nullptr: no machine takes its place.
-  void replace(MachineId id, std::unique_ptr<Machine> machine);
+  void replace(StateMachineId id, std::unique_ptr<StateMachine> machine);
 
-  // Called at each ViewChanged that includes this node, before any machine hears of it.
-  void on_renew(std::function<void(const View&)> renew) { renew_ = std::move(renew); }
+  // Called at each MembershipChanged that includes this node, before any machine hears of it.
+  void on_renew(std::function<void(const Membership&)> renew) { renew_ = std::move(renew); }
 
   // Prepared will come. Until the thread that prepares this node has sent it, only that thread may
   // call on_renew(). Call this before any event.
@@ -45,7 +45,7 @@ class NodeCore {
   // message of a later epoch waits for that epoch.
   void on(Event event, Instant now, Outbox& out);
 
-  Epoch epoch() const { return view_.epoch; }
+  Generation generation() const { return membership_.generation; }
 
  private:
   static constexpr size_t kMostEarly = 100'000;
@@ -54,21 +54,21 @@ class NodeCore {
   void deliver(Event& event, Instant now, Outbox& out);
   void arrived(MessageArrived& arrived, Instant now, Outbox& out);
   void everyone(Event& event, Instant now, Outbox& out);
-  void give(MachineId target, Event& event, Instant now, Outbox& out);
-  void give_to_shared_state(Machine& machine, Event& event, Instant now, Outbox& out);
+  void give(StateMachineId target, Event& event, Instant now, Outbox& out);
+  void give_to_shared_state(StateMachine& machine, Event& event, Instant now, Outbox& out);
   void prepared(Instant now, Outbox& out);
-  bool awaited(MachineId id) const;
+  bool awaited(StateMachineId id) const;
 
   NodeId self_;
-  View view_;               // epoch 0 until the first ViewChanged
+  Membership membership_;   // epoch 0 until the first MembershipChanged
   bool renumbers_ = false;  // some party's seat is not its NodeId
   bool parting_ = false;
   bool prepared_ = true;
   bool state_failed_ = false;  // the machines of shared state get no more events, and no successors
-  std::vector<std::pair<MachineId, Event>> held_;  // for machines that are not made yet
-  std::function<void(const View&)> renew_;
+  std::vector<std::pair<StateMachineId, Event>> held_;  // for machines that are not made yet
+  std::function<void(const Membership&)> renew_;
   std::vector<Envelope> early_;  // messages of later epochs
-  std::array<std::unique_ptr<Machine>, 5> machines_;
+  std::array<std::unique_ptr<StateMachine>, 5> machines_;
 };
 
 }  // namespace hemiola

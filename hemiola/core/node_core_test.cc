@@ -10,7 +10,7 @@ namespace {
 constexpr NodeId kSelf{1}, kOther{2};
 
 // Logs its events, and does what the test says.
-class Scripted : public Machine {
+class Scripted : public StateMachine {
  public:
   Scripted(std::string name, std::vector<std::string>& log) : name_(std::move(name)), log_(log) {}
 
@@ -36,22 +36,23 @@ class NodeCoreTest : public testing::Test {
     auto table = std::make_unique<Scripted>("table", log_);
     cluster_ = cluster.get();
     table_ = table.get();
-    core_.add(MachineId::cluster, std::move(cluster));
-    core_.add(MachineId::table, std::move(table));
+    core_.add(StateMachineId::cluster, std::move(cluster));
+    core_.add(StateMachineId::table, std::move(table));
   }
 
   void on(Event event) { core_.on(std::move(event), Instant{9}, out_); }
 
-  void set_epoch_and_keep_log(uint32_t epoch) {
+  void set_epoch_and_keep_log(uint32_t generation) {
     cluster_->script = [=](Event& event, Outbox& out) {
-      if (std::holds_alternative<TimerFired>(event)) out.tell(ViewChanged{{Epoch{epoch}, {}}});
+      if (std::holds_alternative<TimerFired>(event))
+        out.tell(MembershipChanged{{Generation{generation}, {}}});
     };
-    on(TimerFired{MachineId::cluster, 0});
+    on(TimerFired{StateMachineId::cluster, 0});
     cluster_->script = nullptr;
   }
 
-  void set_epoch(uint32_t epoch) {
-    set_epoch_and_keep_log(epoch);
+  void set_epoch(uint32_t generation) {
+    set_epoch_and_keep_log(generation);
     log_.clear();
     out_.clear();
   }
@@ -65,7 +66,9 @@ class NodeCoreTest : public testing::Test {
 
 using Log = std::vector<std::string>;
 
-Envelope envelope(Kind kind, uint32_t epoch) { return {kOther, kSelf, Epoch{epoch}, kind, {}}; }
+Envelope envelope(Kind kind, uint32_t generation) {
+  return {kOther, kSelf, Generation{generation}, kind, {}};
+}
 
 TEST_F(NodeCoreTest, A_message_goes_to_the_machine_of_its_kind) {
   on(MessageArrived{envelope(Kind::heartbeat, 0)});
@@ -74,8 +77,8 @@ TEST_F(NodeCoreTest, A_message_goes_to_the_machine_of_its_kind) {
 }
 
 TEST_F(NodeCoreTest, A_timer_and_a_call_go_to_the_machine_they_name) {
-  Call call(MachineId::table);
-  on(TimerFired{MachineId::cluster, 1});
+  Call call(StateMachineId::table);
+  on(TimerFired{StateMachineId::cluster, 1});
   on(CallPosted{&call});
   EXPECT_EQ(log_, (Log{"cluster timer at 9", "table call at 9"}));
 }
@@ -91,7 +94,7 @@ TEST_F(NodeCoreTest, What_a_node_sends_to_itself_arrives_before_the_event_is_ove
     out.send(kOther, Kind::heartbeat, {});
     out.send(kSelf, Kind::ask, Bytes::copy_of("own"));
   };
-  on(TimerFired{MachineId::cluster, 0});
+  on(TimerFired{StateMachineId::cluster, 0});
   EXPECT_EQ(log_, (Log{"cluster timer at 9", "table message at 9"}));
   ASSERT_EQ(out_.sends.size(), 1u);
   EXPECT_EQ(out_.sends[0].to, kOther);
@@ -101,7 +104,7 @@ TEST_F(NodeCoreTest, A_notice_reaches_all_machines_and_stays_for_the_driver) {
   cluster_->script = [](Event& event, Outbox& out) {
     if (std::holds_alternative<TimerFired>(event)) out.tell(JobStarted{});
   };
-  on(TimerFired{MachineId::cluster, 0});
+  on(TimerFired{StateMachineId::cluster, 0});
   EXPECT_EQ(log_, (Log{"cluster timer at 9", "cluster notice at 9", "table notice at 9"}));
   EXPECT_EQ(out_.notices.size(), 1u);
 }
@@ -115,7 +118,7 @@ TEST_F(NodeCoreTest, Machines_answer_each_other_until_nobody_has_anything_to_say
   };
   cluster_->script = again;
   table_->script = again;
-  on(TimerFired{MachineId::table, 0});
+  on(TimerFired{StateMachineId::table, 0});
   EXPECT_EQ(log_.size(), 5u);
   EXPECT_TRUE(out_.sends.empty());
 }
@@ -140,25 +143,25 @@ TEST_F(NodeCoreTest, A_message_of_an_epoch_to_come_waits_for_it) {
 
 TEST_F(NodeCoreTest, While_workers_part_shared_state_gets_no_events_and_then_new_machines) {
   bool renewed = false;
-  core_.on_renew([&](const View& view) {
+  core_.on_renew([&](const Membership& membership) {
     renewed = true;
-    EXPECT_EQ(view.epoch, Epoch{5});
+    EXPECT_EQ(membership.generation, Generation{5});
     auto next = std::make_unique<Scripted>("next table", log_);
-    core_.replace(MachineId::table, std::move(next));
+    core_.replace(StateMachineId::table, std::move(next));
   });
   cluster_->script = [](Event& event, Outbox& out) {
     if (const auto* fired = std::get_if<TimerFired>(&event); fired && fired->tag == 1) {
       out.tell(Parting{});
     } else if (fired) {
-      out.tell(
-          ViewChanged{{Epoch{5}, {{kOther, "", 1, WorkerId{0}}, {kSelf, "", 1, WorkerId{1}}}}});
+      out.tell(MembershipChanged{
+          {Generation{5}, {{kOther, "", 1, WorkerId{0}}, {kSelf, "", 1, WorkerId{1}}}}});
     }
   };
-  on(TimerFired{MachineId::cluster, 1});
+  on(TimerFired{StateMachineId::cluster, 1});
   log_.clear();
   on(MessageArrived{envelope(Kind::ask, 0)});
   EXPECT_TRUE(log_.empty());
-  on(TimerFired{MachineId::cluster, 2});
+  on(TimerFired{StateMachineId::cluster, 2});
   EXPECT_TRUE(renewed);
   EXPECT_EQ(log_.back(), "next table notice at 9");
 }
@@ -166,11 +169,11 @@ TEST_F(NodeCoreTest, While_workers_part_shared_state_gets_no_events_and_then_new
 TEST_F(NodeCoreTest, Shared_state_hears_of_no_node_outside_of_the_view) {
   cluster_->script = [](Event& event, Outbox& out) {
     if (std::holds_alternative<TimerFired>(event)) {
-      out.tell(
-          ViewChanged{{Epoch{5}, {{NodeId{0}, "", 1, WorkerId{0}}, {kSelf, "", 1, WorkerId{1}}}}});
+      out.tell(MembershipChanged{
+          {Generation{5}, {{NodeId{0}, "", 1, WorkerId{0}}, {kSelf, "", 1, WorkerId{1}}}}});
     }
   };
-  on(TimerFired{MachineId::cluster, 0});
+  on(TimerFired{StateMachineId::cluster, 0});
   log_.clear();
   on(PeerUp{kOther, true});
   EXPECT_EQ(log_, (Log{"cluster up at 9"}));
@@ -179,11 +182,11 @@ TEST_F(NodeCoreTest, Shared_state_hears_of_no_node_outside_of_the_view) {
 TEST_F(NodeCoreTest, Shared_state_knows_nodes_by_their_rank) {
   cluster_->script = [](Event& event, Outbox& out) {
     if (std::holds_alternative<TimerFired>(event)) {
-      out.tell(
-          ViewChanged{{Epoch{5}, {{kOther, "", 1, WorkerId{0}}, {kSelf, "", 1, WorkerId{1}}}}});
+      out.tell(MembershipChanged{
+          {Generation{5}, {{kOther, "", 1, WorkerId{0}}, {kSelf, "", 1, WorkerId{1}}}}});
     }
   };
-  on(TimerFired{MachineId::cluster, 0});
+  on(TimerFired{StateMachineId::cluster, 0});
   out_.clear();
   NodeId from{99}, to{99};
   table_->script = [&](Event& event, Outbox& out) {
@@ -211,30 +214,31 @@ TEST_F(NodeCoreTest, A_new_view_counts_for_what_is_sent_in_the_same_event) {
   cluster_->script = [](Event& event, Outbox& out) {
     if (!std::holds_alternative<TimerFired>(event)) return;
     out.send(kSelf, Kind::ask, {});
-    out.tell(ViewChanged{{Epoch{2}, {}}});
+    out.tell(MembershipChanged{{Generation{2}, {}}});
   };
-  on(TimerFired{MachineId::cluster, 0});
-  EXPECT_EQ(core_.epoch(), Epoch{2});
+  on(TimerFired{StateMachineId::cluster, 0});
+  EXPECT_EQ(core_.generation(), Generation{2});
   EXPECT_EQ(log_.back(), "table message at 9");
 }
 
 TEST_F(NodeCoreTest, While_it_reads_its_data_shared_state_misses_nothing_of_the_newest_view) {
-  core_.replace(MachineId::table, nullptr);
+  core_.replace(StateMachineId::table, nullptr);
   core_.await_prepared();
   std::vector<uint32_t> made;
-  core_.on_renew([&](const View& view) {
-    made.push_back(view.epoch.value);
-    core_.replace(MachineId::table, std::make_unique<Scripted>("table", log_));
+  core_.on_renew([&](const Membership& membership) {
+    made.push_back(membership.generation.value);
+    core_.replace(StateMachineId::table, std::make_unique<Scripted>("table", log_));
   });
   cluster_->script = [](Event& event, Outbox& out) {
     const auto* fired = std::get_if<TimerFired>(&event);
     if (!fired) return;
-    const Epoch epoch{static_cast<uint32_t>(fired->tag)};
-    out.tell(ViewChanged{{epoch, {{kOther, "", 1, WorkerId{0}}, {kSelf, "", 1, WorkerId{1}}}}});
+    const Generation generation{static_cast<uint32_t>(fired->tag)};
+    out.tell(MembershipChanged{
+        {generation, {{kOther, "", 1, WorkerId{0}}, {kSelf, "", 1, WorkerId{1}}}}});
   };
-  on(TimerFired{MachineId::cluster, 4});
+  on(TimerFired{StateMachineId::cluster, 4});
   on(MessageArrived{envelope(Kind::ask, 4)});
-  on(TimerFired{MachineId::cluster, 5});
+  on(TimerFired{StateMachineId::cluster, 5});
   on(MessageArrived{envelope(Kind::ask, 5)});
   on(PeerLost{kOther, "reset"});
   EXPECT_TRUE(made.empty());
@@ -256,7 +260,7 @@ TEST_F(NodeCoreTest, A_message_for_a_machine_that_is_not_here_is_dropped_and_sai
 }
 
 TEST_F(NodeCoreTest, A_slot_cannot_be_taken_twice) {
-  EXPECT_DEATH(core_.add(MachineId::table, std::make_unique<Scripted>("second", log_)),
+  EXPECT_DEATH(core_.add(StateMachineId::table, std::make_unique<Scripted>("second", log_)),
                "broken invariant");
 }
 

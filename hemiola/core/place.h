@@ -12,8 +12,8 @@ struct Place {
   NodeId self;
   uint32_t nodes = 1;
   uint32_t workers_per_node = 1;
-  // Nodes that leave and still hand over their state (core/view.h). They are numbered after the
-  // others, and own nothing.
+  // Nodes that leave and still hand over their state (core/membership.h). They are numbered after
+  // the others, and own nothing.
   uint32_t leaving = 0;
 
   uint32_t parties() const { return nodes + leaving; }

@@ -14,7 +14,7 @@
 #include <deque>
 #include <vector>
 
-#include "hemiola/core/machine.h"
+#include "hemiola/core/state_machine.h"
 #include "hemiola/core/wire.h"
 
 namespace hemiola {

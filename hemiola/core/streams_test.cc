@@ -23,7 +23,7 @@ class StreamsTest : public testing::Test {
     return out.sends[0].body;
   }
   bool accept(Streams& at, NodeId from, const Bytes& body, Kind kind = Kind::change) {
-    return at.accept({from, NodeId{1 - from.value}, Epoch{1}, kind, body});
+    return at.accept({from, NodeId{1 - from.value}, Generation{1}, kind, body});
   }
   std::vector<Outbox::Send> acknowledge(Streams& at, NodeId to, bool now = true) {
     Outbox out;

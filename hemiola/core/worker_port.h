@@ -1,7 +1,7 @@
 // What a worker's blocking code needs from its driver: a thread in net/, a fiber in sim/.
 #pragma once
 
-#include "hemiola/core/machine.h"
+#include "hemiola/core/state_machine.h"
 #include "hemiola/core/types.h"
 
 namespace hemiola {
@@ -16,7 +16,7 @@ class WorkerPort {
   // Hands the call to the node's loop and returns. Calls of one worker are handled in order.
   virtual void post(Call& call) = 0;
 
-  // Blocks until the call is done. Throws UserError if the call failed, and JobEnded if the job is
+  // Blocks until the call is done. Throws Error if the call failed, and JobEnded if the job is
   // over first; the machines never touch the call after that.
   virtual void wait(Call& call) = 0;
 

@@ -62,10 +62,9 @@ const PassTotals& Course::meet(Shift& shift, const std::string& name, std::vecto
   const double number = number_of(name);
   const auto refuse_others = [&](const std::vector<double>& sums) {
     if (sums[1] == sums[0] * number) return;
-    throw UserError("step " + std::to_string(step_ + 1) + " is " + name + " in worker " +
-                    std::to_string(id_) +
-                    ", and something else in another: all workers must call " +
-                    "blocks(), sum(), barrier() and once() in the same order");
+    throw Error("step " + std::to_string(step_ + 1) + " is " + name + " in worker " +
+                std::to_string(id_) + ", and something else in another: all workers must call " +
+                "blocks(), sum(), barrier() and once() in the same order");
   };
   auto& over = job_so_far_.totals;
   memory_.require_finite_unshared();
@@ -103,8 +102,8 @@ void Course::heed_stop() const {
 
 void Course::refuse_open_loop(const std::string& name) const {
   if (in_loop_) {
-    throw UserError("worker " + std::to_string(id_) + " came to " + name +
-                    " before its loop of blocks() had ended; use add() in a block, and no `break`");
+    throw Error("worker " + std::to_string(id_) + " came to " + name +
+                " before its loop of blocks() had ended; use add() in a block, and no `break`");
   }
 }
 
@@ -124,8 +123,8 @@ Examples Course::examples_of(uint32_t block) const {
 void Course::open_blocks(size_t count, size_t size) {
   const std::string name = "blocks(" + std::to_string(count) + ", " + std::to_string(size) + ")";
   if (size == 0 || size > UINT32_MAX || count / size >= kMostBlocks) {
-    throw UserError(name + ": a block has 1 to " + std::to_string(UINT32_MAX) +
-                    " examples, and a loop less than " + std::to_string(kMostBlocks) + " blocks");
+    throw Error(name + ": a block has 1 to " + std::to_string(UINT32_MAX) +
+                " examples, and a loop less than " + std::to_string(kMostBlocks) + " blocks");
   }
   step(name);
   in_loop_ = true;
@@ -144,7 +143,7 @@ void Course::ask(Shift& shift) {
   NextBlock next;
   next.pass = step_;
   next.seed = job_.seed;
-  next.fixed = job_.sync.strict && job_so_far_.view_changes == 0;  // else some may take none
+  next.fixed = job_.sync.strict && job_so_far_.membership_changes == 0;  // else some may take none
   next.plan = plan_;
   do {
     const uint64_t secured = shift.state.secured();
@@ -153,7 +152,7 @@ void Course::ask(Shift& shift) {
     shift.port.call(next);
     done_.erase(done_.begin(), unsafe);
   } while (!next.blocks.empty() && held_.contains(next.blocks[0]));
-  if (next.cut) throw UserError("the job was ended before all its blocks were done");
+  if (next.cut) throw Error("the job was ended before all its blocks were done");
   if (!next.blocks.empty()) spare_.push_back(next.blocks[0]);
 }
 
@@ -197,10 +196,10 @@ std::optional<Examples> Course::next_block() {
 }
 
 void Course::add(double value, size_t which) {
-  if (!in_hand_) throw UserError("add() is for a loop of blocks(); outside of one use sum()");
+  if (!in_hand_) throw Error("add() is for a loop of blocks(); outside of one use sum()");
   if (which >= kMostTotals) {
-    throw UserError("add() has " + std::to_string(kMostTotals) + " totals, and no number " +
-                    std::to_string(which) + "; use a table");
+    throw Error("add() has " + std::to_string(kMostTotals) + " totals, and no number " +
+                std::to_string(which) + "; use a table");
   }
   if (which >= added_.size()) added_.resize(which + 1);
   added_[which] += value;

@@ -33,8 +33,8 @@ void check(const TableSpec& spec, const Keys& keys) {
   for (const int64_t key : keys.all) signs |= key | (last - static_cast<uint64_t>(key));
   if (signs >> 63 == 0) return;
   const auto [low, high] = std::ranges::minmax(keys.all);
-  throw UserError("table `" + spec.name + "` has no row " + std::to_string(low < 0 ? low : high) +
-                  ": its keys are 0 to " + std::to_string(last));
+  throw Error("table `" + spec.name + "` has no row " + std::to_string(low < 0 ? low : high) +
+              ": its keys are 0 to " + std::to_string(last));
 }
 
 void prefetch(std::span<float* const> rows, size_t i, size_t length) {
@@ -46,7 +46,7 @@ void prefetch(std::span<float* const> rows, size_t i, size_t length) {
 
 TableId Memory::declare(const std::string& name, const TableShape& shape) {
   const auto refuse_if = [&](bool wrong, const std::string& what) {
-    if (wrong) throw UserError("`" + name + "` " + what);
+    if (wrong) throw Error("`" + name + "` " + what);
   };
   const std::string size = std::to_string(shape.rows) + " rows of " + std::to_string(shape.length);
   refuse_if(seat_.was_used(), "is declared too late: declare all tables and replicas at the top");
@@ -81,8 +81,7 @@ TableId Memory::declare(const std::string& name, const TableShape& shape) {
 }
 
 void Memory::declare(const std::string& name, std::span<float> values) {
-  if (values.empty())
-    throw UserError("replica `" + name + "` has no values; give it its size first");
+  if (values.empty()) throw Error("replica `" + name + "` has no values; give it its size first");
   if (is_alone()) {
     declare(name, TableShape{.rows = 1});
     return unshared_.push_back(values);
@@ -234,7 +233,7 @@ Pulled Memory::pull(TableId table, const Keys& keys) { return take<const float>(
 
 Edited Memory::edit(TableId table, const Keys& keys) {
   if (!tables_[table.value].exact) return take<float>(table, keys);
-  throw UserError("`" + tables_[table.value].spec.name + "` is exact: use push(), not edit()");
+  throw Error("`" + tables_[table.value].spec.name + "` is exact: use push(), not edit()");
 }
 
 std::vector<float> Memory::values(TableId table) {
@@ -271,8 +270,8 @@ void Memory::add(Shift& shift, TableId table, std::span<const Key> keys,
   const TableSpec& spec = tables_[table.value].spec;
   const size_t length = spec.values(), stamps = spec.row_length - length;
   if (stamps > 0 && (pushed + keys.size() > kStamps || *block >= kStamps)) {
-    throw UserError("`" + spec.name + "` is exact, so the job may have " + std::to_string(kStamps) +
-                    " blocks, each of which pushes so many rows; choose another size of blocks");
+    throw Error("`" + spec.name + "` is exact, so the job may have " + std::to_string(kStamps) +
+                " blocks, each of which pushes so many rows; choose another size of blocks");
   }
   Parameters& to = shift.state.training();
   const auto all = rows(to, table, keys, Access::write);
@@ -293,12 +292,12 @@ void Memory::add(Shift& shift, TableId table, std::span<const Key> keys,
 void Memory::push(TableId table, const Keys& keys, std::span<const float> deltas) {
   const TableSpec& spec = tables_[table.value].spec;
   if (deltas.size() != keys.all.size() * spec.values()) {
-    throw UserError("a push of " + std::to_string(deltas.size()) + " floats to " +
-                    std::to_string(keys.all.size()) + " rows of table `" + spec.name +
-                    "`: each row needs " + std::to_string(spec.values()));
+    throw Error("a push of " + std::to_string(deltas.size()) + " floats to " +
+                std::to_string(keys.all.size()) + " rows of table `" + spec.name +
+                "`: each row needs " + std::to_string(spec.values()));
   }
   if (tables_[table.value].exact && !block) {
-    throw UserError("`" + spec.name + "` is exact, so push to it only in blocks() or in once()");
+    throw Error("`" + spec.name + "` is exact, so push to it only in blocks() or in once()");
   }
   const auto checked = keys_in(table, keys);
   seat_.with([&](Shift& shift) { add(shift, table, checked, deltas, nullptr); });

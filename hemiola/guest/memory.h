@@ -15,7 +15,7 @@
 
 #include "hemiola/guest/seat.h"
 #include "hemiola/guest/table.h"
-#include "hemiola/job/job.h"
+#include "job/job.h"
 
 namespace hemiola::guest {
 

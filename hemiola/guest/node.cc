@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "hemiola/cluster/machine.h"
-#include "hemiola/job/bare_job.h"
+#include "hemiola/cluster/state_machine.h"
 #include "hemiola/train/codec_speeds.h"
+#include "job/bare_job.h"
 
 namespace hemiola::guest {
 namespace {
@@ -40,8 +40,8 @@ void refuse_unequal(const std::string& first, const std::string& other) {
   const auto line = [&](const std::string& all) {
     return from < all.size() ? all.substr(from, all.find('\n', from) - from) : "no more";
   };
-  throw UserError("one worker declares " + line(first) + ", another " + line(other) +
-                  "; all must declare the same, with equal initial values");
+  throw Error("one worker declares " + line(first) + ", another " + line(other) +
+              "; all must declare the same, with equal initial values");
 }
 
 }  // namespace
@@ -88,7 +88,7 @@ void Node::withdraw(Seat& seat) {
     options_.listener({News::Kind::warning, why});
   for (;;) {
     seat.attempt([&](Shift& shift) {
-      if (shift.tables.place().nodes <= job_.cluster.min_nodes) throw UserError(why);
+      if (shift.tables.place().nodes <= job_.cluster.min_nodes) throw Error(why);
       leave();
       shift.port.sleep(seconds(1));
     });
@@ -134,8 +134,8 @@ std::unique_ptr<NodeCore> Node::make_core(ClusterOptions cluster, std::set<const
     refuse_unequal(first.declared(), guest->memory.declared());
     for (const auto& [buffer, name] : guest->memory.buffers()) {
       if (buffers.insert(buffer).second) continue;
-      throw UserError("replica `" + name + "` is in memory that another has too; each worker " +
-                      "needs its own, so make it inside the work");
+      throw Error("replica `" + name + "` is in memory that another has too; each worker " +
+                  "needs its own, so make it inside the work");
     }
   }
   declared_.task = std::make_unique<TablesOnly>(first.specs());
@@ -148,7 +148,7 @@ std::unique_ptr<NodeCore> Node::make_core(ClusterOptions cluster, std::set<const
   cluster.state_machines = NodeLife::state_machines(job_);
   cluster.reads = false;
   auto core = std::make_unique<NodeCore>(self_);
-  core->add(MachineId::cluster, std::make_unique<ClusterMachine>(cluster));
+  core->add(StateMachineId::cluster, std::make_unique<ClusterStateMachine>(cluster));
   life_->live_in(*core);
   return core;
 }
@@ -165,7 +165,7 @@ void Node::serve(WorkerPort& port) {
   Shift shift{port, *state, share.tables};
   try {
     guest.course.begin_shift(shift);
-  } catch (const UserError& error) {
+  } catch (const Error& error) {
     return fail(port, error.what());
   }
   guest.seat.lend(shift);

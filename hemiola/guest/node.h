@@ -17,7 +17,7 @@ namespace hemiola::guest {
 
 using Script = std::function<void(Worker&)>;
 
-// `launched`: so many nodes, whatever the options say. Throws UserError.
+// `launched`: so many nodes, whatever the options say. Throws Error.
 Job job_of(const Options& options, std::optional<uint32_t> launched = {});
 
 class Node {

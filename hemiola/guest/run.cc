@@ -14,7 +14,7 @@
 #include "hemiola/launch/external.h"
 #include "hemiola/launch/gang.h"
 #include "hemiola/net/forks.h"
-#include "hemiola/net/views/folder_store.h"
+#include "hemiola/net/membership/folder_store.h"
 #include "hemiola/train/run_options.h"
 
 namespace hemiola {
@@ -48,7 +48,7 @@ class RealNode {
   }
 
   // Set these before run().
-  std::unique_ptr<net::ViewStore> store;  // else as the job says
+  std::unique_ptr<net::MembershipStore> store;  // else as the job says
   // Copies are silent when a person stops them (Ctrl-Z, a debugger), and none can replace the
   // caller.
   bool waits_for_silent = false;
@@ -103,8 +103,8 @@ class RealNode {
     if (!alone) net::close_sockets_in_forks();
     net::Listener listener = alone ? net::Listener::none() : net::Listener::open(place_.listen);
     ClusterOptions cluster = cluster_options(job_, {}, place_, reached_at(place_, listener));
-    if (!store) store = keeper_of_views(job_, place_);
-    if (store) cluster.keeper = ViewKeeper::store;
+    if (!store) store = membership_store_for(job_, place_);
+    if (store) cluster.keeper = MembershipStorage::store;
     if (waits_for_silent) cluster.on_silence = OnSilence::wait;
     Progress unused({.quiet = true});
     net::NodeOptions options = node_options(job_, place_, unused);
@@ -206,7 +206,7 @@ Result run_in_gang(const Job& job, const Options& options, const Script& script,
   const auto over = [&] {
     if (!node.guests().has_served()) node.stop(std::make_exception_ptr(Dropped("the job is over")));
   };
-  if (job.survives()) node.store = net::views_in_folder(views, over);
+  if (job.survives()) node.store = net::membership_in_folder(views, over);
   node.awaits_the_others = true;
   place.mark(GangPlace::State::joining);
   node.guests().begins = [&] { place.mark(GangPlace::State::in_job); };

@@ -14,7 +14,6 @@
 namespace hemiola {
 
 // A mistake, or a job that cannot go on. The text is one sentence for the user.
-using Error = UserError;
 // Options::stop has ended the job.
 class Interrupted : public Error {
  public:

@@ -16,7 +16,7 @@ sim::WorldOptions world_for(const Job& job, const Options& options) {
   }
   sim::WorldOptions world;
   world.seed = job.seed;
-  world.view_store = job.survives();
+  world.membership_store = job.survives();
   world.network.latency = seconds(wanted.latency);
   world.network.jitter = seconds(wanted.latency / 5);
   world.network.nic_bytes_per_second = wanted.bytes_per_second;

@@ -3,7 +3,7 @@ hemiola_folder(kernels core)
 # Compiles each *simd.cc of a folder once per instruction set, as HEMIOLA_SIMD says there.
 # Rows are shared without locks by design, so the thread sanitizer does not watch these files.
 function(hemiola_simd name)
-  file(GLOB_RECURSE bodies CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/hemiola/${name}/*simd.cc)
+  file(GLOB_RECURSE bodies CONFIGURE_DEPENDS ${CMAKE_CURRENT_LIST_DIR}/*simd.cc)
   set(sets baseline)
   if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
     set(sets baseline avx2 avx512)
@@ -27,4 +27,4 @@ hemiola_simd(kernels)
 
 # A row starts with the same bits on every machine, so products are not fused into sums.
 set_source_files_properties(hemiola/kernels/fill.cc hemiola/kernels/fill_simd.cc
-  PROPERTIES COMPILE_OPTIONS -ffp-contract=off)
+  PROPERTIES SKIP_PRECOMPILE_HEADERS ON COMPILE_OPTIONS -ffp-contract=off)

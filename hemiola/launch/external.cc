@@ -11,10 +11,10 @@ void check_meeting(const Job& job, bool launched) {
   if (!job.meeting.secret_file.empty()) secret_in(job.meeting.secret_file);
   if (at.empty()) return;
   if (!at.starts_with("tcp:") || net::Address::parse(at).port == 0) {
-    throw UserError("`cluster.rendezvous` is " + at + " and must be tcp:HOST:PORT");
+    throw Error("`cluster.rendezvous` is " + at + " and must be tcp:HOST:PORT");
   }
   if (!launched) {
-    throw UserError(
+    throw Error(
         "`cluster.rendezvous` is for nodes that are started one by one, and nothing says which "
         "one this is: set RANK and WORLD_SIZE, or leave it out to run all nodes on this machine");
   }
@@ -33,7 +33,7 @@ NodePlace external_place(const LaunchPlace& launched, const Job& job, Progress& 
   } else if (local) {
     place.secret = secret_of_user();
   } else {
-    throw UserError(
+    throw Error(
         "nodes on several machines need a secret: name a file that all of them can "
         "read as `cluster.secret_file`");
   }

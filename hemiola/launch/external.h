@@ -5,17 +5,17 @@
 #include <string>
 
 #include "hemiola/cluster/rendezvous.h"
-#include "hemiola/job/job.h"
 #include "hemiola/train/run_node.h"
+#include "job/job.h"
 
 namespace hemiola {
 
-// Throws UserError if `cluster.rendezvous` or `cluster.secret_file` cannot be right, also for a run
+// Throws Error if `cluster.rendezvous` or `cluster.secret_file` cannot be right, also for a run
 // that could do without. `launched`: something has told this process which nodes there are.
 void check_meeting(const Job& job, bool launched);
 
 // The secret is in cluster.secret_file. Without it all nodes must be on one machine, and use the
-// secret of the user who runs them. Throws UserError.
+// secret of the user who runs them. Throws Error.
 NodePlace external_place(const LaunchPlace& launched, const Job& job, Progress& progress);
 
 }  // namespace hemiola

@@ -5,8 +5,8 @@
 #include <functional>
 
 #include "hemiola/core/check.h"
-#include "hemiola/job/job_text.h"
 #include "hemiola/net/socket.h"
+#include "job/job_text.h"
 
 namespace hemiola {
 namespace {
@@ -14,7 +14,7 @@ namespace {
 std::string error_of(const std::function<void()>& call) {
   try {
     call();
-  } catch (const UserError& e) {
+  } catch (const Error& e) {
     return e.what();
   }
   return "";

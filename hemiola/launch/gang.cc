@@ -16,7 +16,7 @@
 #include "hemiola/core/text/number_text.h"
 #include "hemiola/launch/secret.h"
 #include "hemiola/net/leave_requests.h"
-#include "hemiola/net/views/folder_store.h"
+#include "hemiola/net/membership/folder_store.h"
 
 namespace hemiola {
 namespace {
@@ -160,7 +160,7 @@ std::optional<GangPlace> GangPlace::found_in(const Environment& environment) {
   const auto number = [&](const std::string& name) {
     uint32_t value = 0;
     if (environment.contains(name) && parse_all(environment.at(name), value)) return value;
-    throw UserError("started by `hemiola run`, but " + name + " is missing or not a number");
+    throw Error("started by `hemiola run`, but " + name + " is missing or not a number");
   };
   return GangPlace{environment.at("HEMIOLA_FOLDER"), number("RANK"), number("WORLD_SIZE"),
                    number("HEMIOLA_RESTARTS")};
@@ -196,7 +196,7 @@ Gang::End Gang::keep(uint32_t first, const Body& body) const try {
   GangKeeper keeper(first == 0, body);
   for (uint32_t node = first; node < nodes_; ++node) keeper.start(place(node));
   return keeper.wait();
-} catch (const UserError& error) {
+} catch (const Error& error) {
   return {1, error.what()};
 }
 
@@ -211,7 +211,7 @@ pid_t fork_child(const std::function<int()>& body) {
   }
   const int error = errno;
   ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
-  if (child < 0) throw UserError("cannot start a node: " + net::system_text(error));
+  if (child < 0) throw Error("cannot start a node: " + net::system_text(error));
   return child;
 }
 

@@ -26,7 +26,7 @@ struct GangPlace {
   uint32_t node = 0, nodes = 1;
   uint32_t restarts = 0;
 
-  // Set if `hemiola run` has started this process. Throws UserError.
+  // Set if `hemiola run` has started this process. Throws Error.
   static std::optional<GangPlace> found_in(const Environment& environment);
   // Jobs that a program runs one after the other count from 0.
   NodePlace in_job(uint32_t job) const;
@@ -59,7 +59,7 @@ class Gang {
   uint32_t nodes_;
 };
 
-// Runs `body` in a child, with all signals blocked. It dies with this thread. Throws UserError.
+// Runs `body` in a child, with all signals blocked. It dies with this thread. Throws Error.
 pid_t fork_child(const std::function<int()>& body);
 
 // `hemiola run`: returns the exit code.

@@ -23,13 +23,13 @@
 #include "hemiola/cluster/verdict.h"
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/failure_text.h"
-#include "hemiola/launch/desk.h"
+#include "hemiola/launch/control_socket.h"
 #include "hemiola/launch/places.h"
 #include "hemiola/launch/process.h"
 #include "hemiola/launch/table.h"
 #include "hemiola/net/leave_requests.h"
+#include "hemiola/net/membership/membership_store.h"
 #include "hemiola/net/socket.h"
-#include "hemiola/net/views/view_store.h"
 #include "hemiola/storage/checkpoint_folder.h"
 #include "hemiola/train/checkpoint_run.h"
 
@@ -78,7 +78,7 @@ ResumeFlags last_checkpoint(const Job& job, const Flags& flags, uint32_t known) 
   try {
     const ResumeFlags last = checkpoint_to_resume(job, flags, "", silent);
     return last.number > known ? last : flags.resume;
-  } catch (const UserError&) {
+  } catch (const Error&) {
     return flags.resume;
   }
 }
@@ -92,7 +92,7 @@ class Launcher {
     block_signals();
     try {
       if (!places_.views().empty()) start_service();
-      if (job_.survives()) desk_.emplace(places_.folder() + "/desk", flags_.out);
+      if (job_.survives()) control_socket_.emplace(places_.folder() + "/desk", flags_.out);
       for (uint32_t n = 0; n < job_.cluster.nodes; ++n) start_node(n, false);
       while (any_running()) wait_for_something();
     } catch (...) {
@@ -115,14 +115,14 @@ class Launcher {
     sigprocmask(SIG_BLOCK, &set, nullptr);
     signals_ = Fd(::signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK));
     if (!signals_) {
-      throw UserError("cannot wait for signals: " + errno_text(errno));
+      throw Error("cannot wait for signals: " + errno_text(errno));
     }
   }
 
   // The membership store is a process of its own, so it can be restarted when it dies.
   void start_service() {
     service_ = ::fork();
-    if (service_ < 0) throw UserError("cannot start the membership store; raise `ulimit -u`");
+    if (service_ < 0) throw Error("cannot start the membership store; raise `ulimit -u`");
     if (service_ != 0) return;
     ::prctl(PR_SET_PDEATHSIG, SIGKILL);
     ::signal(SIGINT, SIG_IGN);
@@ -158,13 +158,15 @@ class Launcher {
   }
 
   void wait_for_something() {
-    std::vector<pollfd> fds = {{signals_.get(), POLLIN, 0}, {desk_ ? desk_->fd() : -1, POLLIN, 0}};
+    std::vector<pollfd> fds = {{signals_.get(), POLLIN, 0},
+                               {control_socket_ ? control_socket_->fd() : -1, POLLIN, 0}};
     for (const auto& p : processes_) {
       if (p->running()) fds.push_back({p->fd(), POLLIN, 0});
     }
     if (::poll(fds.data(), fds.size(), timeout_ms()) == 0 && !deadline_) look();
     if (fds[0].revents & POLLIN) interrupted();
-    if (fds[1].revents & POLLIN) desk_->serve([this](const DeskRequest& r) { return answer(r); });
+    if (fds[1].revents & POLLIN)
+      control_socket_->serve([this](const ControlRequest& r) { return answer(r); });
     for (size_t i = 0; i < processes_.size(); ++i) {
       if (processes_[i]->take_end()) ended(*processes_[i]);
     }
@@ -230,12 +232,12 @@ class Launcher {
 
   bool is_over() const { return interrupted_ || done_ || deadline_; }
 
-  DeskAnswer answer(const DeskRequest& request) {
+  ControlResponse answer(const ControlRequest& request) {
     if (is_over()) return {false, "the job is ending\n"};
-    return request.what == DeskRequest::What::join ? join(request.count) : leave(request);
+    return request.what == ControlRequest::What::join ? join(request.count) : leave(request);
   }
 
-  DeskAnswer join(uint32_t count) {
+  ControlResponse join(uint32_t count) {
     std::vector<uint32_t> free;
     for (uint32_t n = 0; n < job_.most_nodes(); ++n) {
       if (!running(n)) free.push_back(n);
@@ -245,7 +247,7 @@ class Launcher {
                          " nodes at a time (--max-nodes), and has " +
                          std::to_string(job_.most_nodes() - free.size()) + "\n"};
     }
-    DeskAnswer said{true, ""};
+    ControlResponse said{true, ""};
     for (uint32_t i = 0; i < count; ++i) {
       leaving_.erase(free[i]);
       const Process& p = start_node(free[i], true);
@@ -258,7 +260,7 @@ class Launcher {
   // A job begins only with all its nodes.
   bool waits_for_all() { return job_.survives() && !is_over() && !places_.job_has_begun(); }
 
-  DeskAnswer leave(const DeskRequest& request) {
+  ControlResponse leave(const ControlRequest& request) {
     if (waits_for_all())
       return {false, "the nodes have not met yet; ask again when the job runs\n"};
     std::vector<uint32_t> stay;
@@ -281,7 +283,7 @@ class Launcher {
                          " nodes would remain, but the job needs at least " +
                          std::to_string(std::max(job_.cluster.min_nodes, 1u)) + " (--min-nodes)\n"};
     }
-    DeskAnswer said{true, ""};
+    ControlResponse said{true, ""};
     for (const uint32_t n : go) {
       leaving_.insert(n);
       running(n)->tell(Process::Wish::leave);
@@ -340,13 +342,14 @@ class Launcher {
   }
 
   bool no_member_runs() {
-    const auto view = places_.kept_view();
-    unsure_ = !view && job_.in_etcd();
-    if (!view || view->over()) return false;
+    const auto membership = places_.stored_membership();
+    unsure_ = !membership && job_.in_etcd();
+    if (!membership || membership->over()) return false;
     // If the store has no view, new processes alone would begin the job without its checkpoint.
     return std::none_of(processes_.begin(), processes_.end(), [&](const auto& p) {
-      return p->running() && (view->epoch > Epoch{0} ? view->has(NodeId{p->node()}, p->instance())
-                                                     : !came_later_.contains(p.get()));
+      return p->running() && (membership->generation > Generation{0}
+                                  ? membership->has(NodeId{p->node()}, p->instance())
+                                  : !came_later_.contains(p.get()));
     });
   }
 
@@ -356,9 +359,9 @@ class Launcher {
     early_ = early_ || early;
     if (std::exchange(done_, true)) return;
     if (!deadline_ && job_.survives()) deadline_ = steady_clock::now() + kLeave;
-    const auto view = places_.views().empty() ? std::nullopt : places_.kept_view();
+    const auto membership = places_.views().empty() ? std::nullopt : places_.stored_membership();
     for (const auto& p : processes_) {
-      const bool member = !view || view->has(NodeId{p->node()}, p->instance());
+      const bool member = !membership || membership->has(NodeId{p->node()}, p->instance());
       if (!member && p->running() && (p->stopped() || !p->finishing())) p->end();
     }
   }
@@ -451,7 +454,7 @@ class Launcher {
   const steady_clock::time_point begun_ = steady_clock::now();
   Fd signals_;
   net::SignalTimes signal_times_;
-  std::optional<LaunchDesk> desk_;
+  std::optional<ControlSocket> control_socket_;
   pid_t service_ = 0;
   std::vector<std::unique_ptr<Process>> processes_;  // of all nodes, also those that ended
   std::set<const Process*> replaced_;                // the job goes on without them

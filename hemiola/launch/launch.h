@@ -1,12 +1,12 @@
 // Starts the nodes of a job as processes of this machine, or of others over ssh, and makes sure
-// that all of them end. Meanwhile the user may add and remove nodes (launch/desk.h).
+// that all of them end. Meanwhile the user may add and remove nodes (launch/control_socket.h).
 #pragma once
 
 #include <string>
 #include <vector>
 
-#include "hemiola/job/flags.h"
-#include "hemiola/job/job.h"
+#include "hemiola/config/flags.h"
+#include "job/job.h"
 
 namespace hemiola {
 

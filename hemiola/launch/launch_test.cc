@@ -6,8 +6,8 @@
 
 #include <string>
 
-#include "hemiola/data/temp_folder.h"
-#include "hemiola/job/job_text.h"
+#include "hemiola/io/temp_folder.h"
+#include "job/job_text.h"
 
 namespace hemiola {
 namespace {

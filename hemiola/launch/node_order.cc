@@ -2,8 +2,8 @@
 
 #include "hemiola/core/check.h"
 #include "hemiola/core/wire.h"
-#include "hemiola/job/job_text.h"
 #include "hemiola/train/run_choice.h"
+#include "job/job_text.h"
 
 namespace hemiola {
 
@@ -50,7 +50,7 @@ NodeOrder decode_order(const Bytes& bytes) {
   order.place.views = r.get_text();
   order.place.comes_later = r.get<bool>();
   order.place.instance = r.get<uint64_t>();
-  if (!knows_run || !r.finished()) throw UserError("the launcher's order cannot be read");
+  if (!knows_run || !r.finished()) throw Error("the launcher's order cannot be read");
   order.job = make_job(job);
   return order;
 }

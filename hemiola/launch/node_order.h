@@ -2,10 +2,10 @@
 // can read arguments and environment.
 #pragma once
 
+#include "hemiola/config/flags.h"
 #include "hemiola/core/memory/bytes.h"
-#include "hemiola/job/flags.h"
-#include "hemiola/job/job.h"
 #include "hemiola/train/run_node.h"
+#include "job/job.h"
 
 namespace hemiola {
 
@@ -16,7 +16,7 @@ struct NodeOrder {
 };
 
 Bytes encode(const NodeOrder& order);
-// Throws UserError if the bytes are no order.
+// Throws Error if the bytes are no order.
 NodeOrder decode_order(const Bytes& bytes);
 
 }  // namespace hemiola

@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "hemiola/core/check.h"
-#include "hemiola/job/job_text.h"
+#include "job/job_text.h"
 
 namespace hemiola {
 namespace {
@@ -48,7 +48,7 @@ TEST(NodeOrder, What_was_told_is_what_is_heard) {
 TEST(NodeOrder, A_cut_off_order_is_refused) {
   const Bytes whole = encode(example());
   for (size_t size = 0; size < whole.size(); ++size) {
-    EXPECT_THROW(decode_order(whole.slice(0, size)), UserError) << size;
+    EXPECT_THROW(decode_order(whole.slice(0, size)), Error) << size;
   }
 }
 

@@ -22,14 +22,14 @@ Bytes read_order(int fd) {
     while (size > 0) {
       const ssize_t n = ::read(fd, at, size);
       if (n < 0 && errno == EINTR) continue;
-      if (n <= 0) throw UserError("the launcher has sent no order");
+      if (n <= 0) throw Error("the launcher has sent no order");
       at += n;
       size -= static_cast<size_t>(n);
     }
   };
   uint32_t size = 0;
   read_all(&size, sizeof size);
-  if (size > (1 << 24)) throw UserError("the launcher's order cannot be read");
+  if (size > (1 << 24)) throw Error("the launcher's order cannot be read");
   MutableBytes bytes(size);
   read_all(bytes.data(), size);
   return std::move(bytes).freeze();

@@ -14,12 +14,12 @@
 
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/failure_text.h"
-#include "hemiola/data/files/file_store.h"
+#include "hemiola/io/file_store.h"
 #include "hemiola/launch/secret.h"
 #include "hemiola/net/address.h"
+#include "hemiola/net/membership/etcd_store.h"
+#include "hemiola/net/membership/membership_store.h"
 #include "hemiola/net/socket.h"
-#include "hemiola/net/views/etcd_store.h"
-#include "hemiola/net/views/view_store.h"
 #include "hemiola/train/run_options.h"
 
 namespace hemiola {
@@ -32,7 +32,7 @@ constexpr uint32_t kPorts = 10000;
 template <class T>
 void draw(T* into, size_t size) {
   if (::getrandom(into, size, 0) == static_cast<ssize_t>(size)) return;
-  throw UserError("cannot draw a random number: " + errno_text(errno));
+  throw Error("cannot draw a random number: " + errno_text(errno));
 }
 
 uint32_t random_port() {
@@ -72,8 +72,8 @@ PrivateFolder::PrivateFolder(const std::string& in) {
   remove_left_behind(in);
   std::string draft = in + "/." + kPrivate + "XXXXXX";
   if (!::mkdtemp(draft.data())) {
-    throw UserError("cannot make a folder in " + in +
-                    " for the sockets of the nodes: " + errno_text(errno));
+    throw Error("cannot make a folder in " + in +
+                " for the sockets of the nodes: " + errno_text(errno));
   }
   alive_ = net::Fd(::open((draft + kAlive).c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
   if (alive_) ::flock(alive_.get(), LOCK_EX | LOCK_NB);
@@ -136,15 +136,15 @@ NodeOrder LaunchPlaces::order_for(uint32_t node, bool later) {
 
 // Until there is a view, other nodes know only the rendezvous: node 0 must listen there.
 bool LaunchPlaces::job_has_begun() const {
-  const auto view = kept_view();
-  return !view || view->epoch > Epoch{0};
+  const auto membership = stored_membership();
+  return !membership || membership->generation > Generation{0};
 }
 
-std::optional<View> LaunchPlaces::kept_view() const {
-  if (!views().empty()) return net::view_kept_at(views()).value_or(View{});
+std::optional<Membership> LaunchPlaces::stored_membership() const {
+  if (!views().empty()) return net::membership_stored_at(views()).value_or(Membership{});
   const Job& job = common_.job;
   if (!job.in_etcd()) return std::nullopt;
-  return net::view_kept_in(etcd_place(job, common_.place));
+  return net::membership_stored_in(etcd_place(job, common_.place));
 }
 
 std::string LaunchPlaces::unix_address(uint32_t node) {

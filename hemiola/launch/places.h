@@ -30,14 +30,14 @@ class PrivateFolder {
 
 class LaunchPlaces {
  public:
-  // Throws UserError if a host is not known.
+  // Throws Error if a host is not known.
   LaunchPlaces(const Job& job, const Flags& flags, const LaunchOptions& options);
 
   const std::string& folder() const { return folder_.path(); }
   // Where the launcher's membership store listens; empty: the job needs none.
   const std::string& views() const { return common_.place.views; }
   // What that store or etcd holds; epoch 0: no membership. Nothing: it is not known.
-  std::optional<View> kept_view() const;
+  std::optional<Membership> stored_membership() const;
   bool job_has_begun() const;
   Whereabouts where(uint32_t node) const;
   // Each process of a node gets another address, because the old process may still use its own.

@@ -7,7 +7,7 @@
 
 #include <filesystem>
 
-#include "hemiola/data/temp_folder.h"
+#include "hemiola/io/temp_folder.h"
 
 namespace hemiola {
 namespace {

@@ -23,7 +23,7 @@ namespace {
 constexpr int kSshFailed = 255;
 
 [[noreturn]] void failed(const char* what) {
-  throw UserError(std::string("cannot ") + what + ": " + errno_text(errno));
+  throw Error(std::string("cannot ") + what + ": " + errno_text(errno));
 }
 
 bool write_all(int fd, const void* data, size_t size) {
@@ -73,7 +73,7 @@ NodeProcess::NodeProcess(const NodeOrder& order, const Whereabouts& where)
   const pid_t parent = ::getpid();
   pid_ = ::fork();
   if (pid_ < 0 && errno == EAGAIN) {
-    throw UserError("cannot start a node: there are too many processes; raise `ulimit -u`");
+    throw Error("cannot start a node: there are too many processes; raise `ulimit -u`");
   }
   if (pid_ < 0) failed("start a node");
   if (pid_ == 0) become(theirs.get(), parent, where);

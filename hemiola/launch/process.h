@@ -25,7 +25,7 @@ class NodeProcess {
   using Clock = std::chrono::steady_clock;
   enum class Wish : char { leave = 'l', end_job = 'e' };
 
-  // REQUIRES: this process has no other thread. Throws UserError. The process dies with this one.
+  // REQUIRES: this process has no other thread. Throws Error. The process dies with this one.
   NodeProcess(const NodeOrder& order, const Whereabouts& where);
 
   uint32_t node() const { return node_; }

@@ -9,7 +9,7 @@
 #include <cerrno>
 
 #include "hemiola/core/check.h"
-#include "hemiola/data/files/file_store.h"
+#include "hemiola/io/file_store.h"
 #include "hemiola/net/socket.h"
 
 namespace hemiola {
@@ -18,7 +18,7 @@ namespace {
 constexpr size_t kBytes = 32;
 
 [[noreturn]] void refuse(const std::string& what) {
-  throw UserError(what + "; give every node the same `cluster.secret_file` instead");
+  throw Error(what + "; give every node the same `cluster.secret_file` instead");
 }
 
 // A link, or a folder that others may use, could lead to a secret that they know.
@@ -39,23 +39,22 @@ net::Fd private_folder(const std::string& path) {
 std::string random_secret() {
   std::string secret(kBytes, '\0');
   if (::getrandom(secret.data(), kBytes, 0) == ssize_t{kBytes}) return secret;
-  throw UserError("cannot draw a secret for the job: " + net::system_text(errno));
+  throw Error("cannot draw a secret for the job: " + net::system_text(errno));
 }
 
 std::string secret_in(const std::string& file) {
   struct stat info {};
   if (::stat(file.c_str(), &info) != 0) {
-    throw UserError("cannot open the `cluster.secret_file` " + file + ": " +
-                    net::system_text(errno));
+    throw Error("cannot open the `cluster.secret_file` " + file + ": " + net::system_text(errno));
   }
   if ((info.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
-    throw UserError("others may read the `cluster.secret_file` " + file + "; run chmod 600 on it");
+    throw Error("others may read the `cluster.secret_file` " + file + "; run chmod 600 on it");
   }
   std::string secret = text_in(file);
   while (!secret.empty() && (secret.back() == '\n' || secret.back() == '\r')) secret.pop_back();
   if (secret.size() < 16) {
-    throw UserError("the secret in " + file + " is shorter than 16 characters; make one with " +
-                    "`openssl rand -hex 32`");
+    throw Error("the secret in " + file + " is shorter than 16 characters; make one with " +
+                "`openssl rand -hex 32`");
   }
   return secret;
 }

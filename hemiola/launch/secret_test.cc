@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "hemiola/core/check.h"
-#include "hemiola/data/temp_folder.h"
+#include "hemiola/io/temp_folder.h"
 
 namespace hemiola {
 namespace {
@@ -20,7 +20,7 @@ void refused(const std::string& with, const Call& call) {
   try {
     call();
     ADD_FAILURE() << "nothing refused with " << with;
-  } catch (const UserError& e) {
+  } catch (const Error& e) {
     EXPECT_NE(std::string(e.what()).find(with), std::string::npos) << e.what();
   }
 }

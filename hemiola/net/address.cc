@@ -18,8 +18,8 @@ constexpr std::string_view kUnix = "unix:";
 constexpr std::string_view kTcp = "tcp:";
 
 [[noreturn]] void refuse(std::string_view text) {
-  throw UserError("address \"" + std::string(text) +
-                  "\" is not understood: write unix:/path or tcp:host:port");
+  throw Error("address \"" + std::string(text) +
+              "\" is not understood: write unix:/path or tcp:host:port");
 }
 
 std::string tcp_text(const std::string& host, const std::string& port) {
@@ -37,9 +37,9 @@ SocketAddress unix_address(const std::string& path) {
   sockaddr_un un{};
   un.sun_family = AF_UNIX;
   if (path.size() >= sizeof(un.sun_path)) {
-    throw UserError("the socket path " + path + " has " + std::to_string(path.size()) +
-                    " characters, the system allows " + std::to_string(sizeof(un.sun_path) - 1) +
-                    ": choose a shorter directory");
+    throw Error("the socket path " + path + " has " + std::to_string(path.size()) +
+                " characters, the system allows " + std::to_string(sizeof(un.sun_path) - 1) +
+                ": choose a shorter directory");
   }
   std::memcpy(un.sun_path, path.data(), path.size());
   SocketAddress address;
@@ -113,7 +113,7 @@ std::vector<SocketAddress> resolve(const Address& address) {
   const int error =
       getaddrinfo(address.host.c_str(), std::to_string(address.port).c_str(), &hints, &found);
   if (error != 0) {
-    throw UserError("the host of " + address.text() + " is not known: " + gai_strerror(error));
+    throw Error("the host of " + address.text() + " is not known: " + gai_strerror(error));
   }
   std::vector<SocketAddress> all;
   for (const addrinfo* at = found; at; at = at->ai_next) {
@@ -123,7 +123,7 @@ std::vector<SocketAddress> resolve(const Address& address) {
     all.push_back(one);
   }
   freeaddrinfo(found);
-  if (all.empty()) throw UserError("the host of " + address.text() + " has no address");
+  if (all.empty()) throw Error("the host of " + address.text() + " has no address");
   return all;
 }
 

@@ -17,7 +17,7 @@ struct Address {
   std::string host;  // for unix_path: the path
   uint16_t port = 0;
 
-  // Throws UserError, which says what an address looks like.
+  // Throws Error, which says what an address looks like.
   static Address parse(std::string_view text);
   std::string text() const;
 };
@@ -35,11 +35,11 @@ struct SocketAddress {
   std::string text() const;
 };
 
-// Throws UserError for a path that is too long.
+// Throws Error for a path that is too long.
 SocketAddress unix_address(const std::string& path);
 
 // All addresses of a name, at least one. A name may need the name service and can block; numeric
-// addresses and Unix paths never do. Throws UserError.
+// addresses and Unix paths never do. Throws Error.
 std::vector<SocketAddress> resolve(const Address& address);
 
 }  // namespace hemiola::net

@@ -10,7 +10,7 @@ namespace {
 std::string refusal(const std::string& text) {
   try {
     resolve(Address::parse(text));
-  } catch (const UserError& error) {
+  } catch (const Error& error) {
     return error.what();
   }
   return "";

@@ -36,7 +36,7 @@ uint16_t header_check(std::span<const std::byte, kHeaderBytes> header) {
 
 }  // namespace
 
-std::array<std::byte, kHeaderBytes> encode_header(Kind kind, NodeId from, Epoch epoch,
+std::array<std::byte, kHeaderBytes> encode_header(Kind kind, NodeId from, Generation generation,
                                                   std::span<const std::byte> body,
                                                   StreamHead stream) {
   std::array<std::byte, kHeaderBytes> header{};
@@ -46,7 +46,7 @@ std::array<std::byte, kHeaderBytes> encode_header(Kind kind, NodeId from, Epoch 
   put(at + 4, static_cast<uint32_t>(body.size()));
   put(at + 8, static_cast<uint16_t>(kind));
   put(at + 12, from.value);
-  put(at + 16, epoch.value);
+  put(at + 16, generation.value);
   put(at + 20, checksum(body));
   put(at + 24, stream);
   put(at + kCheckAt, header_check(header));
@@ -104,7 +104,7 @@ bool FrameParser::parse_header(const std::byte* at, FrameHeader& header) {
   header.length = get<uint32_t>(at + 4);
   header.kind = static_cast<Kind>(get<uint16_t>(at + 8));
   header.from = NodeId{get<uint32_t>(at + 12)};
-  header.epoch = Epoch{get<uint32_t>(at + 16)};
+  header.generation = Generation{get<uint32_t>(at + 16)};
   header.checksum = get<uint32_t>(at + 20);
   header.stream = get<StreamHead>(at + 24);
   if (header.from != peer_) {
@@ -124,7 +124,8 @@ std::optional<Envelope> FrameParser::finish(const FrameHeader& header, Bytes bod
     fail("a frame arrived damaged (its checksum is wrong)");
     return std::nullopt;
   }
-  return Envelope{header.from, self_, header.epoch, header.kind, std::move(body), header.stream};
+  return Envelope{header.from, self_,           header.generation,
+                  header.kind, std::move(body), header.stream};
 }
 
 std::optional<Envelope> FrameParser::next() {

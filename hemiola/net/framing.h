@@ -26,12 +26,12 @@ struct FrameHeader {
   uint32_t length = 0;
   Kind kind{};
   NodeId from;
-  Epoch epoch;
+  Generation generation;
   uint32_t checksum = 0;
   StreamHead stream;
 };
 
-std::array<std::byte, kHeaderBytes> encode_header(Kind kind, NodeId from, Epoch epoch,
+std::array<std::byte, kHeaderBytes> encode_header(Kind kind, NodeId from, Generation generation,
                                                   std::span<const std::byte> body,
                                                   StreamHead stream = {});
 

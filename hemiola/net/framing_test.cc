@@ -16,7 +16,7 @@ constexpr size_t kMax = 1 << 20;
 
 std::string frame(const std::string& body, Kind kind = Kind::ask, NodeId from = kPeer) {
   const auto span = std::as_bytes(std::span(body));
-  const auto header = encode_header(kind, from, Epoch{7}, span, {5, 9});
+  const auto header = encode_header(kind, from, Generation{7}, span, {5, 9});
   return std::string(reinterpret_cast<const char*>(header.data()), header.size()) + body;
 }
 
@@ -53,7 +53,7 @@ TEST(Framing, A_message_comes_out_as_it_went_in) {
   ASSERT_TRUE(envelope);
   EXPECT_EQ(envelope->from, kPeer);
   EXPECT_EQ(envelope->to, kSelf);
-  EXPECT_EQ(envelope->epoch, Epoch{7});
+  EXPECT_EQ(envelope->generation, Generation{7});
   EXPECT_EQ(envelope->kind, Kind::change);
   EXPECT_EQ(envelope->stream.number, 5u);
   EXPECT_EQ(envelope->stream.acked, 9u);

@@ -34,7 +34,7 @@ LeaveRequests::LeaveRequests(From from, int control)
   ::pthread_sigmask(SIG_BLOCK, &set, nullptr);
   signals_ = Fd(::signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK));
   if (!signals_ || !stop_) {
-    throw UserError("cannot wait for signals: " + errno_text(errno));
+    throw Error("cannot wait for signals: " + errno_text(errno));
   }
   thread_ = std::thread([this] { watch(); });
 }

@@ -9,7 +9,7 @@
 #include <optional>
 #include <thread>
 
-#include "hemiola/core/machine.h"
+#include "hemiola/core/state_machine.h"
 #include "hemiola/net/socket.h"
 
 namespace hemiola::net {

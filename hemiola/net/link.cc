@@ -20,9 +20,9 @@ Link::Link(int fd, NodeId self, NodeId peer, size_t max_frame_bytes,
            std::unique_ptr<TlsSession> tls)
     : fd_(fd), self_(self), parser_(peer, self, max_frame_bytes), tls_(std::move(tls)) {}
 
-void Link::add(Kind kind, Epoch epoch, const Bytes& body, StreamHead stream) {
+void Link::add(Kind kind, Generation generation, const Bytes& body, StreamHead stream) {
   if (!broken_.empty()) return;
-  queue_.add(encode_header(kind, self_, epoch, body.span(), stream), body);
+  queue_.add(encode_header(kind, self_, generation, body.span(), stream), body);
 }
 
 void Link::flush() {

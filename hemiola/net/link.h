@@ -22,7 +22,7 @@ class Link {
   // True if messages can be sent: any encryption is set up.
   bool ready() const { return !tls_ || tls_->ready(); }
 
-  void add(Kind kind, Epoch epoch, const Bytes& body, StreamHead stream = {});
+  void add(Kind kind, Generation generation, const Bytes& body, StreamHead stream = {});
 
   // Sends as much as the socket takes.
   void flush();

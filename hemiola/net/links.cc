@@ -52,7 +52,7 @@ struct Links::Connection {
 struct Links::Peer {
   struct Waiting {
     Kind kind;
-    Epoch epoch;
+    Generation generation;
     Bytes body;
     StreamHead stream;
   };
@@ -152,7 +152,7 @@ void Links::attempt(NodeId to, Instant now) {
     connection.connecting = true;
     peer.attempt = &connection;
     poller_.add(connection.fd.get(), connection.token, kArrivals | EPOLLOUT);
-  } catch (const UserError& error) {
+  } catch (const Error& error) {
     retry_dial(to, error.what(), now);
   }
 }
@@ -265,17 +265,16 @@ void Links::up(Connection& connection, Instant) {
   backlog_ -= peer.waiting_bytes;
   peer.waiting_bytes = 0;
   for (auto& message : std::exchange(peer.waiting, {})) {
-    send(node, message.kind, message.epoch, std::move(message.body), message.stream);
+    send(node, message.kind, message.generation, std::move(message.body), message.stream);
   }
   sink_.peer_up(node, peer.lost_before);
 }
 
-void Links::send(NodeId to, Kind kind, Epoch epoch, Bytes body, StreamHead stream) {
+void Links::send(NodeId to, Kind kind, Generation generation, Bytes body, StreamHead stream) {
   HEMIOLA_CHECK(to.value < peers_.size());
   if (body.size() > options_.max_frame_bytes) {
-    throw UserError(
-        "a message of " + std::to_string(body.size()) + " bytes to " + node_text(to) +
-        " is larger than max_frame_bytes = " + std::to_string(options_.max_frame_bytes));
+    throw Error("a message of " + std::to_string(body.size()) + " bytes to " + node_text(to) +
+                " is larger than max_frame_bytes = " + std::to_string(options_.max_frame_bytes));
   }
   Peer& peer = peers_[to.value];
   if (!peer.up) {
@@ -285,12 +284,12 @@ void Links::send(NodeId to, Kind kind, Epoch epoch, Bytes body, StreamHead strea
     }
     peer.waiting_bytes += body.size() + kHeaderBytes;
     backlog_ += body.size() + kHeaderBytes;
-    peer.waiting.push_back({kind, epoch, std::move(body), stream});
+    peer.waiting.push_back({kind, generation, std::move(body), stream});
     return;
   }
   Connection& connection = *peer.connection;
   if (connection.failed) return;
-  connection.link->add(kind, epoch, body, stream);
+  connection.link->add(kind, generation, body, stream);
   stats_.bytes_sent += kHeaderBytes + body.size();
   ++stats_.messages_sent;
   account(connection);
@@ -374,7 +373,7 @@ void Links::receive(Connection& connection, bool to_the_end, Instant now) {
 void Links::arrived(Connection& connection, Envelope&& envelope) {
   stats_.bytes_received += kHeaderBytes + envelope.body.size();
   ++stats_.messages_received;
-  if (machine_of(envelope.kind) != MachineId::link) return sink_.message(std::move(envelope));
+  if (machine_of(envelope.kind) != StateMachineId::link) return sink_.message(std::move(envelope));
   if (envelope.kind != kGoodbye) return;
   const size_t size = std::min(envelope.body.size(), kReasonBytes);
   connection.goodbye.assign(reinterpret_cast<const char*>(envelope.body.data()), size);
@@ -494,7 +493,8 @@ void Links::leave(const std::string& reason) {
   for (auto& [token, connection] : connections_) {
     const NodeId node = connection->handshake.peer();
     if (connection->link && peers_[node.value].up) {
-      connection->link->add(kGoodbye, Epoch{0}, Bytes::copy_of(reason.substr(0, kReasonBytes)));
+      connection->link->add(kGoodbye, Generation{0},
+                            Bytes::copy_of(reason.substr(0, kReasonBytes)));
       flush(*connection);
     } else {
       fail(*connection, "this node leaves", false);

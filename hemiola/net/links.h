@@ -14,7 +14,7 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/core/machine.h"
+#include "hemiola/core/state_machine.h"
 #include "hemiola/net/handshake.h"
 #include "hemiola/net/link.h"
 #include "hemiola/net/poller.h"
@@ -62,8 +62,8 @@ class Links {
   void hang_up(NodeId peer);
 
   // Queues a message for the next flush(). If there is no link yet, the message waits while the
-  // peer is being dialled, else it is dropped. Throws UserError if the body exceeds a frame.
-  void send(NodeId to, Kind kind, Epoch epoch, Bytes body, StreamHead stream = {});
+  // peer is being dialled, else it is dropped. Throws Error if the body exceeds a frame.
+  void send(NodeId to, Kind kind, Generation generation, Bytes body, StreamHead stream = {});
 
   // Handles an event of a socket.
   void ready(uint64_t token, uint32_t events, Instant now);

@@ -45,7 +45,7 @@ struct Diary {
   }
 };
 
-struct Recorder : Machine {
+struct Recorder : StateMachine {
   Recorder(Diary& d, std::string a) : diary(d), address(std::move(a)) {}
 
   void on(Event& event, Instant, Outbox& out) override {
@@ -81,7 +81,7 @@ class Lonely {
     options.log = [this](Level, std::string_view text) { diary.write("log " + std::string(text)); };
     if (adjust) adjust(options);
     auto core = std::make_unique<NodeCore>(NodeId{0});
-    core->add(MachineId::cluster, std::make_unique<Recorder>(diary, peer));
+    core->add(StateMachineId::cluster, std::make_unique<Recorder>(diary, peer));
     node =
         std::make_unique<Node>(options, std::move(listener), std::move(core), [](WorkerPort&) {});
     thread_ = std::thread([this] { node->run(); });
@@ -161,7 +161,7 @@ Identity node_1() { return {NodeId{1}, 2, "toy", "shared"}; }
 
 std::string frame_from(const std::string& body, NodeId from = NodeId{1}) {
   const auto header =
-      encode_header(Kind::heartbeat, from, Epoch{0}, std::as_bytes(std::span(body)));
+      encode_header(Kind::heartbeat, from, Generation{0}, std::as_bytes(std::span(body)));
   return std::string(reinterpret_cast<const char*>(header.data()), header.size()) + body;
 }
 
@@ -294,7 +294,7 @@ TEST(Links, A_dialler_with_a_wrong_version_or_secret_is_told_at_once_and_does_no
     const std::string address = listener.address();
     Diary diary;
     auto core = std::make_unique<NodeCore>(NodeId{1});
-    core->add(MachineId::cluster, std::make_unique<Recorder>(diary, ""));
+    core->add(StateMachineId::cluster, std::make_unique<Recorder>(diary, ""));
     NodeOptions options{.self = NodeId{1}, .nodes = 2, .job = "toy", .secret = "shared"};
     options.log = [&](Level, std::string_view text) { diary.write(std::string(text)); };
     Node other(options, std::move(listener), std::move(core), [](WorkerPort&) {});
@@ -326,7 +326,7 @@ struct Flood : ToyCluster {
   using ToyCluster::ToyCluster;
   void on(Event& event, Instant now, Outbox& out) override {
     if (std::holds_alternative<PeerUp>(event)) {
-      out.tell(ViewChanged{{Epoch{1}, {{NodeId{0}, "", 1, WorkerId{0}}}}});
+      out.tell(MembershipChanged{{Generation{1}, {{NodeId{0}, "", 1, WorkerId{0}}}}});
       out.tell(JobStarted{});
     } else if (auto* posted = std::get_if<CallPosted>(&event)) {
       out.send(NodeId{1}, Kind::change, std::move(MutableBytes(100'000)).freeze());
@@ -341,7 +341,7 @@ TEST(Links, A_peer_that_never_reads_stops_the_workers_and_not_the_memory) {
   auto listener = Listener::open(toy_address(Over::unix_sockets, "flood"));
   const std::string address = listener.address();
   auto core = std::make_unique<NodeCore>(NodeId{0});
-  core->add(MachineId::cluster, std::make_unique<Flood>(NodeId{0}, Toy{{"", ""}, 1}));
+  core->add(StateMachineId::cluster, std::make_unique<Flood>(NodeId{0}, Toy{{"", ""}, 1}));
   std::atomic<int> calls{0};
   NodeOptions options{.self = NodeId{0}, .nodes = 2, .job = "toy", .secret = "shared"};
   options.high_water_bytes = 4 << 20;

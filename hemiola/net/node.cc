@@ -72,9 +72,9 @@ Node::~Node() = default;
 // --- the loop --------------------------------------------------------------------------------
 
 JobOver Node::run() {
-  baton_.lock();
+  loop_lock_.lock();
   now_ = poller_.now();
-  handle(TimerFired{MachineId::cluster, 0});
+  handle(TimerFired{StateMachineId::cluster, 0});
   for (;;) {
     work();
     if (parting_ && live_workers_ == 0) {
@@ -85,7 +85,7 @@ JobOver Node::run() {
     const int timeout = links_.has_more() ? 0 : -1;
     release();
     poller_.wait_at_gate(timeout);
-    baton_.lock();
+    loop_lock_.lock();
     look();
   }
   close_down();
@@ -94,9 +94,9 @@ JobOver Node::run() {
 
 void Node::release() {
   for (;;) {
-    baton_.unlock();
+    loop_lock_.unlock();
     if (posted_.load() == nullptr || throttled_ || halted()) return;
-    if (!baton_.try_lock()) return;
+    if (!loop_lock_.try_lock()) return;
     work();
     if (links_.has_more()) poller_.kick_loop();
   }
@@ -222,7 +222,7 @@ void Node::handle(Event event) {
 
 void Node::carry_out() {
   for (auto& send : out_.sends) {
-    links_.send(send.to, send.kind, core_->epoch(), std::move(send.body), send.stream);
+    links_.send(send.to, send.kind, core_->generation(), std::move(send.body), send.stream);
   }
   for (const auto& wake : out_.wakes) {
     timers_.push({wake.when, timers_made_++, wake.target, wake.tag});
@@ -258,10 +258,10 @@ void Node::complete(Call& call) {
 }
 
 void Node::told(const Notice& notice) {
-  if (const auto* changed = std::get_if<ViewChanged>(&notice)) {
-    if (const auto rank = changed->view.rank_of(options_.self)) {
-      first_worker_ = changed->view.members[*rank].first_worker;
-      workers_ = changed->view.members[*rank].workers;
+  if (const auto* changed = std::get_if<MembershipChanged>(&notice)) {
+    if (const auto rank = changed->membership.rank_of(options_.self)) {
+      first_worker_ = changed->membership.members[*rank].first_worker;
+      workers_ = changed->membership.members[*rank].workers;
     }
     forget_timers_of_shared_state();
   } else if (std::holds_alternative<JobStarted>(notice)) {
@@ -277,7 +277,7 @@ void Node::told(const Notice& notice) {
 void Node::forget_timers_of_shared_state() {
   std::vector<Timer> kept;
   for (; !timers_.empty(); timers_.pop()) {
-    if (timers_.top().target == MachineId::cluster) kept.push_back(timers_.top());
+    if (timers_.top().target == StateMachineId::cluster) kept.push_back(timers_.top());
   }
   for (const Timer& timer : kept) timers_.push(timer);
 }
@@ -338,9 +338,9 @@ void Node::start_workers() {
     } catch (const std::exception& error) {
       live_workers_ -= workers_ - i;
       seats_.resize(i);
-      throw UserError("cannot start worker " + std::to_string(i + 1) + " of " +
-                      std::to_string(workers_) + " (" + error.what() +
-                      "); take fewer workers, or raise `ulimit -u` and `ulimit -v`");
+      throw Error("cannot start worker " + std::to_string(i + 1) + " of " +
+                  std::to_string(workers_) + " (" + error.what() +
+                  "); take fewer workers, or raise `ulimit -u` and `ulimit -v`");
     }
   }
 }
@@ -371,7 +371,7 @@ void Node::post(Seat& seat, Call& call) {
     call.next = head;
   } while (!posted_.compare_exchange_weak(head, &call));
   // If this fails, the holder of the baton will find the call before it leaves.
-  if (!baton_.try_lock()) return;
+  if (!loop_lock_.try_lock()) return;
   now_ = poller_.now();
   take_calls();
   // An answer must not wake the loop's thread.
@@ -388,7 +388,7 @@ void Node::post(Seat& seat, Call& call) {
 void Node::wait(Seat& seat, Call& call) {
   const auto done = [&call] { return call.done.load(std::memory_order_acquire) != 0; };
   if (!done() && !halted()) {
-    baton_.lock();
+    loop_lock_.lock();
     for (;;) {
       work();
       if (done() || halted()) break;
@@ -401,7 +401,7 @@ void Node::wait(Seat& seat, Call& call) {
       if (links_.has_more()) poller_.kick_loop();
       release();
       if (!done() && !halted()) seat.wakes.wait(wakes);
-      baton_.lock();
+      loop_lock_.lock();
       seat.waiting = nullptr;
     }
     leave();
@@ -413,7 +413,7 @@ void Node::wait(Seat& seat, Call& call) {
     HEMIOLA_CHECK(halted_now);
     throw JobEnded(over ? result_.reason : "the view changes");
   }
-  if (!call.error.empty()) throw UserError(call.error);
+  if (!call.error.empty()) throw Error(call.error);
 }
 
 // Gives the loop back to its own thread.
@@ -446,7 +446,7 @@ void Node::drive(Seat& seat, Call& call) {
   release();
   size_t count = timeout == 0 ? 0 : look_for_a_moment(events);
   if (count == 0) count = poller_.wait(events, timeout);
-  baton_.lock();
+  loop_lock_.lock();
   driver_ = nullptr;
   seat.waiting = nullptr;
   take_events(std::span(events).first(count));
@@ -463,16 +463,16 @@ void Node::close_down() {
   links_.leave(result_.reason.empty() ? "its job is over" : result_.reason);
   const Instant deadline = poller_.now() + milliseconds(options_.flush_ms);
   while (live_workers_ > 0 || (!links_.all_closed() && poller_.now() < deadline)) {
-    baton_.unlock();
+    loop_lock_.unlock();
     poller_.wait_at_gate(20);
-    baton_.lock();
+    loop_lock_.lock();
     look();
     links_.read_on(now_);
     links_.flush();
     links_.settle(now_);
   }
   publish();
-  baton_.unlock();
+  loop_lock_.unlock();
   for (auto& seat : seats_) seat->thread.join();
   for (auto& thread : beside_) thread.join();
 }

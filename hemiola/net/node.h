@@ -21,8 +21,8 @@
 
 #include "hemiola/core/node_core.h"
 #include "hemiola/core/worker_port.h"
-#include "hemiola/net/baton.h"
 #include "hemiola/net/links.h"
+#include "hemiola/net/loop_lock.h"
 #include "hemiola/net/patience.h"
 #include "hemiola/net/poller.h"
 
@@ -80,11 +80,12 @@ class Node final : private LinkSink {
   // Like stop("interrupted"), but safe in a signal handler.
   void interrupt();
 
-  // Gives the node an event from outside, such as ViewStored. From any thread, also before run().
+  // Gives the node an event from outside, such as MembershipStored. From any thread, also before
+  // run().
   void tell(Event event);
 
   // Like WorkerPort::call, for threads that are no workers. It goes on when the view changes.
-  // Throws UserError if the call failed, and JobEnded.
+  // Throws Error if the call failed, and JobEnded.
   void call(Call& call);
   // Runs `work` in a thread of its own, which may use call(), and which must end with JobEnded.
   // Call this before run(), which waits for it.
@@ -97,7 +98,7 @@ class Node final : private LinkSink {
   struct Timer {
     Instant when;
     uint64_t order = 0;  // timers of the same instant fire in the order they were set
-    MachineId target{};
+    StateMachineId target{};
     uint64_t tag = 0;
     friend bool operator>(const Timer& a, const Timer& b) {
       return a.when != b.when ? a.when > b.when : a.order > b.order;
@@ -146,9 +147,9 @@ class Node final : private LinkSink {
   const NodeOptions options_;
   const LinksOptions links_options_;
   Poller poller_;
-  Baton baton_;
+  LoopLock loop_lock_;
 
-  // Guarded by baton_.
+  // Guarded by loop_lock_.
   std::unique_ptr<NodeCore> core_;
   Links links_;
   Outbox out_;

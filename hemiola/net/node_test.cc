@@ -129,8 +129,8 @@ TEST(Node, Two_nodes_that_dial_each_other_keep_one_link) {
     for (uint32_t i = 0; i < 2; ++i) {
       threads.emplace_back([&, i] {
         auto core = std::make_unique<NodeCore>(NodeId{i});
-        core->add(MachineId::cluster, std::make_unique<BothDial>(NodeId{i}, toy, ups));
-        core->add(MachineId::table, std::make_unique<ToyEcho>());
+        core->add(StateMachineId::cluster, std::make_unique<BothDial>(NodeId{i}, toy, ups));
+        core->add(StateMachineId::table, std::make_unique<ToyEcho>());
         NodeOptions options{.self = NodeId{i}, .nodes = 2};
         if (round % 3 == 0) options.tls.use = TlsSettings::Use::always;
         Node node(options, std::move(listeners[i]), std::move(core),
@@ -204,7 +204,7 @@ TEST(Node, A_node_that_waits_costs_no_processor_time) {
 }
 
 TEST(Node, Timers_fire_in_order_and_on_time) {
-  struct Ticking : Machine {
+  struct Ticking : StateMachine {
     std::vector<uint64_t>& seen;
     explicit Ticking(std::vector<uint64_t>& s) : seen(s) {}
     void on(Event& event, Instant now, Outbox& out) override {
@@ -213,7 +213,7 @@ TEST(Node, Timers_fire_in_order_and_on_time) {
       if (fired->tag == 0) {
         start = now;
         for (const uint64_t tag : {30, 10, 20}) {
-          out.wake_at(MachineId::cluster, now + milliseconds(static_cast<int64_t>(tag)), tag);
+          out.wake_at(StateMachineId::cluster, now + milliseconds(static_cast<int64_t>(tag)), tag);
         }
         return;
       }
@@ -225,7 +225,7 @@ TEST(Node, Timers_fire_in_order_and_on_time) {
   };
   std::vector<uint64_t> seen;
   auto core = std::make_unique<NodeCore>(NodeId{0});
-  core->add(MachineId::cluster, std::make_unique<Ticking>(seen));
+  core->add(StateMachineId::cluster, std::make_unique<Ticking>(seen));
   Node node({.self = NodeId{0}}, Listener::open(toy_address(Over::unix_sockets, "timer")),
             std::move(core), [](WorkerPort&) {});
   EXPECT_TRUE(node.run().ok);
@@ -244,14 +244,14 @@ TEST(Node, A_failed_call_is_an_error_of_the_worker_and_not_of_the_job) {
   };
   Toy toy{{"unix:/unused"}, 1};
   auto core = std::make_unique<NodeCore>(NodeId{0});
-  core->add(MachineId::cluster, std::make_unique<Refusing>(NodeId{0}, toy));
+  core->add(StateMachineId::cluster, std::make_unique<Refusing>(NodeId{0}, toy));
   std::string error;
   Node node({.self = NodeId{0}}, Listener::open(toy_address(Over::unix_sockets, "refuse")),
             std::move(core), [&](WorkerPort& port) {
               ToyCluster::Finish call;
               try {
                 port.call(call);
-              } catch (const UserError& e) {
+              } catch (const Error& e) {
                 error = e.what();
               }
               port.call(call);  // the same call again succeeds

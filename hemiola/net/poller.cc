@@ -45,7 +45,7 @@ Poller::Poller()
       driver_kick_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
       timer_(::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK)) {
   if (!inside_ || !gate_ || !loop_kick_ || !driver_kick_ || !timer_) {
-    throw UserError("cannot open more files: " + system_text(errno));
+    throw Error("cannot open more files: " + system_text(errno));
   }
   add(driver_kick_.get(), kKick, EPOLLIN);
   add(timer_.get(), kTimer, EPOLLIN);

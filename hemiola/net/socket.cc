@@ -35,10 +35,10 @@ bool is_stale(const SocketAddress& at) {
 
 [[noreturn]] void cannot_listen(const std::string& address, int error) {
   if (error == EADDRINUSE) {
-    throw UserError("cannot listen on " + address +
-                    ": it is in use by another program; choose another port or path");
+    throw Error("cannot listen on " + address +
+                ": it is in use by another program; choose another port or path");
   }
-  throw UserError("cannot listen on " + address + ": " + system_text(error));
+  throw Error("cannot listen on " + address + ": " + system_text(error));
 }
 
 }  // namespace
@@ -102,7 +102,7 @@ std::string own_host_towards(const std::string& host) {
   SocketAddress own;
   if (!fd || ::connect(fd.get(), to.get(), to.size) != 0 ||
       ::getsockname(fd.get(), own.get(), &own.size) != 0) {
-    throw UserError("there is no route to " + host + ": " + errno_text(errno));
+    throw Error("there is no route to " + host + ": " + errno_text(errno));
   }
   return host_of(own.storage);
 }

@@ -34,7 +34,7 @@ class Fd {
 std::string system_text(int error);
 
 // The address (a number) of this machine's interface towards `host`. Sends nothing. Throws
-// UserError if there is no route.
+// Error if there is no route.
 std::string own_host_towards(const std::string& host);
 
 // Starts to connect a non-blocking socket. No Fd: it failed at once, and errno says why.
@@ -47,7 +47,7 @@ void tune(int fd, bool tcp, int silence_ms);
 // Where others connect to a node. It exists before the node, so the port of "tcp:host:0" is known.
 class Listener {
  public:
-  // Throws UserError if the address is in use, is not of this machine, or is too long.
+  // Throws Error if the address is in use, is not of this machine, or is too long.
   static Listener open(const std::string& address);
   // Accepts nobody: for a job of one node.
   static Listener none() { return Listener(Fd(), "", ""); }

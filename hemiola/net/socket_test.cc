@@ -16,7 +16,7 @@ std::string path(const char* name) {
 std::string refusal(const std::string& address) {
   try {
     Listener::open(address);
-  } catch (const UserError& error) {
+  } catch (const Error& error) {
     return error.what();
   }
   return "";

@@ -93,10 +93,10 @@ std::string openssl_text() {
 
 void use_files(SSL_CTX* context, const TlsSettings& settings) {
   if (settings.cert.empty() || settings.key.empty() || settings.ca.empty()) {
-    throw UserError("encryption with certificates needs all of cert, key and ca");
+    throw Error("encryption with certificates needs all of cert, key and ca");
   }
   const auto must = [](int result, const std::string& what) {
-    if (result != 1) throw UserError("cannot use " + what + ": " + openssl_text());
+    if (result != 1) throw Error("cannot use " + what + ": " + openssl_text());
   };
   must(SSL_CTX_use_certificate_chain_file(context, settings.cert.c_str()),
        "the certificate " + settings.cert);

@@ -35,7 +35,7 @@ using SessionKey = std::array<uint8_t, 32>;
 // One per node; immutable.
 class TlsContext {
  public:
-  // Throws UserError if a file cannot be used.
+  // Throws Error if a file cannot be used.
   explicit TlsContext(const TlsSettings& settings);
 
  private:

@@ -108,7 +108,7 @@ TEST(Tls, Files_that_cannot_be_used_are_named) {
   const auto refusal = [](TlsSettings settings) -> std::string {
     try {
       TlsContext context(settings);
-    } catch (const UserError& error) {
+    } catch (const Error& error) {
       return error.what();
     }
     return "";

@@ -20,12 +20,12 @@ struct Toy {
   uint32_t workers = 1;                // on each node
 };
 
-// As MachineId::cluster: connects all nodes and starts their workers; the job ends when all workers
-// have called Finish.
-class ToyCluster : public Machine {
+// As StateMachineId::cluster: connects all nodes and starts their workers; the job ends when all
+// workers have called Finish.
+class ToyCluster : public StateMachine {
  public:
   struct Finish : Call {
-    Finish() : Call(MachineId::cluster) {}
+    Finish() : Call(StateMachineId::cluster) {}
   };
 
   ToyCluster(NodeId self, const Toy& toy) : self_(self), toy_(toy) {}
@@ -54,12 +54,12 @@ class ToyCluster : public Machine {
  private:
   // Workers start when all nodes have this epoch, because messages of another one are dropped.
   void enter(Outbox& out) {
-    View view{Epoch{1}, {}};
+    Membership membership{Generation{1}, {}};
     for (uint32_t i = 0; i < toy_.addresses.size(); ++i) {
-      view.members.push_back(
+      membership.members.push_back(
           {NodeId{i}, toy_.addresses[i], toy_.workers, WorkerId{i * toy_.workers}});
     }
-    out.tell(ViewChanged{view});
+    out.tell(MembershipChanged{membership});
     for (uint32_t i = 0; i < toy_.addresses.size(); ++i) out.send(NodeId{i}, Kind::ready, {});
   }
 
@@ -76,11 +76,11 @@ class ToyCluster : public Machine {
   std::vector<Call*> finished_;
 };
 
-// As MachineId::table: sends a body to a node, which sends it back.
-class ToyEcho : public Machine {
+// As StateMachineId::table: sends a body to a node, which sends it back.
+class ToyEcho : public StateMachine {
  public:
   struct Echo : Call {
-    Echo() : Call(MachineId::table) {}
+    Echo() : Call(StateMachineId::table) {}
     NodeId peer;
     Bytes body;
     uint32_t copies = 1;  // how many times it is sent; only the last is answered
@@ -121,8 +121,8 @@ class ToyEcho : public Machine {
 
 inline std::unique_ptr<NodeCore> toy_core(NodeId self, const Toy& toy) {
   auto core = std::make_unique<NodeCore>(self);
-  core->add(MachineId::cluster, std::make_unique<ToyCluster>(self, toy));
-  core->add(MachineId::table, std::make_unique<ToyEcho>());
+  core->add(StateMachineId::cluster, std::make_unique<ToyCluster>(self, toy));
+  core->add(StateMachineId::table, std::make_unique<ToyEcho>());
   return core;
 }
 

@@ -1,1 +1,1 @@
-hemiola_folder(report cluster average data core)
+hemiola_folder(report cluster average io core)

@@ -129,7 +129,7 @@ std::string to_json(const Summary& s) {
                        {"bytes_sent", s.totals.bytes_sent},
                        {"messages", s.totals.messages},
                        {"staleness", staleness_json(all.staleness)},
-                       {"view_changes", s.view_changes}};
+                       {"view_changes", s.membership_changes}};
   if (s.totals.history.changes > 0 || s.totals.history.rows.lost() > 0) {
     json.emplace_back("survived", survived_json(s));
   }
@@ -149,7 +149,7 @@ std::string to_json(const Summary& s) {
   json.emplace_back("tables", std::move(tables));
   json.emplace_back("epochs", std::move(epochs));
   json.emplace_back("final", final_json(s));
-  if (!s.measured_on.empty()) json.emplace_back("measured_on", s.measured_on);
+  if (!s.evaluated_on.empty()) json.emplace_back("measured_on", s.evaluated_on);
   if (s.checkpoints) json.emplace_back("checkpoints", checkpoints_json(*s.checkpoints));
   if (s.resumed) {
     json.emplace_back("resumed", Json::Object{{"checkpoint", s.resumed->checkpoint},
@@ -168,7 +168,7 @@ std::string to_json(const std::map<std::string, double>& numbers) {
 
 std::map<std::string, double> numbers_in_json(const std::string& text, const std::string& path) {
   const Json json = parse_json(text, path + " is not a JSON object");
-  if (!json.object()) throw UserError(path + " is not a JSON object");
+  if (!json.object()) throw Error(path + " is not a JSON object");
   std::map<std::string, double> numbers;
   collect(json, "", numbers);
   return numbers;

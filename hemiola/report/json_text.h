@@ -10,7 +10,7 @@ namespace hemiola {
 
 std::string to_json(const std::map<std::string, double>& numbers);
 
-// The numbers of an object, with nested ones as "time/compute". Throws UserError, which names
+// The numbers of an object, with nested ones as "time/compute". Throws Error, which names
 // `path`, if the text is no JSON object.
 std::map<std::string, double> numbers_in_json(const std::string& text, const std::string& path);
 

@@ -81,7 +81,7 @@ TEST(JsonText, Numbers_are_found_again) {
 
 TEST(JsonText, What_is_no_object_is_refused_with_its_name) {
   for (const char* text : {"", "{", "[1]", "3"}) {
-    EXPECT_THROW(numbers_in_json(text, "a.json"), UserError) << text;
+    EXPECT_THROW(numbers_in_json(text, "a.json"), Error) << text;
   }
 }
 

@@ -24,8 +24,8 @@ std::string share_text(uint64_t part, uint64_t whole) {
 }
 
 // Where the rows were that workers needed.
-std::string locality_line(const TableStats& rows, bool lent) {
-  if (lent) return "pieces:  lent " + human_count(rows.moved_rows) + " times\n";
+std::string locality_line(const TableStats& rows, bool rotated) {
+  if (rotated) return "pieces:  lent " + human_count(rows.moved_rows) + " times\n";
   const uint64_t all = rows.local_rows + rows.remote_rows;
   if (all == 0) return "";
   const uint64_t missed = std::min(rows.missed_rows, rows.remote_rows);
@@ -165,7 +165,7 @@ std::string result_lines(const Summary& s, const std::string& folder) {
   std::vector<Metric> metrics = s.totals.beyond.metrics;
   if (measured && !s.totals.beyond.saved) metrics = measured->metrics;
   text += metrics_text(metrics);
-  if (!metrics.empty() && !s.measured_on.empty()) text += " on " + s.measured_on;
+  if (!metrics.empty() && !s.evaluated_on.empty()) text += " on " + s.evaluated_on;
   if (s.kept > 0 && !s.totals.beyond.saved) {
     text += format("\nepochs:  %zu; the result is that of epoch %u", s.epochs.size(), s.kept);
   }

@@ -9,8 +9,8 @@
 #include <string_view>
 #include <vector>
 
-#include "hemiola/core/machine.h"
 #include "hemiola/core/metric.h"
+#include "hemiola/core/state_machine.h"
 #include "hemiola/report/summary.h"
 
 namespace hemiola {

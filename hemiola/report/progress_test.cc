@@ -71,7 +71,7 @@ TEST(Progress, The_result_names_quality_and_the_summary) {
   s.nodes = 2, s.workers = 2;
   s.seconds = 2;
   s.epochs = {{1, 1, 1, 0.5, 10, {{"rmse", 0.9}}}};
-  s.measured_on = "90 held-out ratings";
+  s.evaluated_on = "90 held-out ratings";
   EXPECT_EQ(result_lines(s, "runs/x"),
             "result:  mf under bsp  loss 0.5  rmse 0.9 on 90 held-out ratings\n"
             "0 samples in 2 s, 2 nodes x 1 worker, 0B sent\n"

@@ -11,7 +11,7 @@
 
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/failure_text.h"
-#include "hemiola/data/files/publish.h"
+#include "hemiola/io/publish.h"
 #include "hemiola/report/json_text.h"
 
 namespace hemiola {
@@ -20,7 +20,7 @@ namespace {
 void make_folder(const std::string& folder) {
   std::error_code error;
   std::filesystem::create_directories(folder, error);
-  if (error) throw UserError("cannot make the folder " + folder + ": " + error.message());
+  if (error) throw Error("cannot make the folder " + folder + ": " + error.message());
 }
 
 }  // namespace
@@ -71,7 +71,7 @@ MetricsFile::MetricsFile(const std::string& folder) : path_(folder + "/metrics.j
   const std::string name = taken ? path_ + ".part" + std::to_string(::getpid()) + "-0" : path_;
   fd_ = ::open(name.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0666);
   if (fd_ < 0 || (taken && ::rename(name.c_str(), path_.c_str()) != 0)) {
-    throw UserError("cannot write " + path_ + ": " + errno_text(errno));
+    throw Error("cannot write " + path_ + ": " + errno_text(errno));
   }
 }
 

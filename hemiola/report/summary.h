@@ -68,7 +68,7 @@ struct RunTotals {
   double ns_per_example = 0;  // typical computing time of a worker for one example
   uint64_t bytes_sent = 0;
   uint64_t messages = 0;
-  uint64_t view_changes = 0;
+  uint64_t membership_changes = 0;
   History::Counts history;
   bool ended_early = false;  // in order, on request; epochs has the complete ones
   Beyond beyond;
@@ -104,11 +104,11 @@ struct Summary {
   double load_seconds = 0;  // to read or generate the data
   double seconds = 0;       // from the first step to the last evaluation
   RunTotals totals;
-  uint64_t view_changes = 0;
+  uint64_t membership_changes = 0;
   std::vector<std::string> table_names;  // in order of TableId
   std::vector<EpochRecord> epochs;
-  uint32_t kept = 0;        // the epoch with the best model, where that was kept; else 0
-  std::string measured_on;  // what their metrics are of: "9.9 k held-out ratings"
+  uint32_t kept = 0;         // the epoch with the best model, where that was kept; else 0
+  std::string evaluated_on;  // what their metrics are of: "9.9 k held-out ratings"
   std::optional<CheckpointTotals> checkpoints;  // empty: none were wanted
   std::optional<ResumedFrom> resumed;           // then totals count from there
 
@@ -123,12 +123,12 @@ struct Summary {
 std::string to_json(const Summary& summary);         // many lines
 std::string to_json_line(const EpochRecord& epoch);  // one line, ended
 
-// Writes a draft, and returns what makes it summary.json. Both throw UserError if the disk fails.
+// Writes a draft, and returns what makes it summary.json. Both throw Error if the disk fails.
 // Deletes earlier drafts, so a leader that was taken for dead cannot publish its own.
 [[nodiscard]] std::function<void()> draft_summary(const std::string& folder,
                                                   const Summary& summary);
 
-// Starts a new DIR/metrics.jsonl, and writes a line for each epoch at once. Throws UserError if it
+// Starts a new DIR/metrics.jsonl, and writes a line for each epoch at once. Throws Error if it
 // cannot begin.
 class MetricsFile {
  public:

@@ -9,7 +9,7 @@
 #include <sstream>
 
 #include "hemiola/core/check.h"
-#include "hemiola/data/temp_folder.h"
+#include "hemiola/io/temp_folder.h"
 #include "hemiola/report/json_text.h"
 #include "hemiola/report/summary_for_test.h"
 
@@ -59,7 +59,7 @@ TEST(Summary, A_folder_that_cannot_be_made_is_an_error_that_names_it) {
   try {
     draft_summary("/dev/null/run", Summary{})();
     FAIL();
-  } catch (const UserError& e) {
+  } catch (const Error& e) {
     EXPECT_EQ(std::string(e.what()).substr(0, 38), "cannot make the folder /dev/null/run: ");
   }
 }

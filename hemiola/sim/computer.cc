@@ -17,7 +17,7 @@ Duration ComputerModel::time_for(Duration cost, NodeId node, Random& chance) con
 
 void ComputerModel::validate() const {
   const auto require = [](bool holds, const char* text) {
-    if (!holds) throw UserError(std::string("computer model: ") + text);
+    if (!holds) throw Error(std::string("computer model: ") + text);
   };
   for (const double s : speeds) require(s > 0, "a speed must be above 0");
   require(spread >= 0 && spread < 1, "spread must be at least 0 and below 1");

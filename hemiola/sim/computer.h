@@ -22,7 +22,7 @@ struct ComputerModel {
   // its own `chance`, so its stalls do not depend on the other workers.
   Duration time_for(Duration cost, NodeId node, Random& chance) const;
 
-  // Throws UserError for values that make no sense.
+  // Throws Error for values that make no sense.
   void validate() const;
 };
 

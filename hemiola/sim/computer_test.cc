@@ -57,10 +57,10 @@ TEST(Computer, The_spread_is_kept) {
 TEST(Computer, A_model_that_makes_no_sense_is_refused) {
   ComputerModel model;
   model.speeds = {0};
-  EXPECT_THROW(model.validate(), UserError);
+  EXPECT_THROW(model.validate(), Error);
   model = {};
   model.stall_chance = -1;
-  EXPECT_THROW(model.validate(), UserError);
+  EXPECT_THROW(model.validate(), Error);
 }
 
 }  // namespace

@@ -18,7 +18,7 @@ int64_t transfer_ns(size_t bytes, double bytes_per_second) {
 
 void NetworkModel::validate() const {
   const auto require = [](bool holds, const char* text) {
-    if (!holds) throw UserError(std::string("network model: ") + text);
+    if (!holds) throw Error(std::string("network model: ") + text);
   };
   require(latency.ns >= 0 && jitter.ns >= 0 && tail.ns >= 0 && notice.ns >= 0,
           "latency, jitter, tail and notice must not be negative");

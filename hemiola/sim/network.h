@@ -31,7 +31,7 @@ struct NetworkModel {
   uint32_t frame_bytes = 32;             // added to the size of each body
   Duration notice = milliseconds(1);     // an end notices a lost connection within this time
 
-  // Throws UserError for values that make no sense.
+  // Throws Error for values that make no sense.
   void validate() const;
 };
 

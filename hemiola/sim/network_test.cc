@@ -123,10 +123,10 @@ TEST(Network, A_span_without_end_stays_without_end) {
 TEST(Network, A_model_that_makes_no_sense_is_refused) {
   NetworkModel model = exact();
   model.tail_chance = 2;
-  EXPECT_THROW(model.validate(), UserError);
+  EXPECT_THROW(model.validate(), Error);
   model = exact();
   model.nic_bytes_per_second = -1;
-  EXPECT_THROW(Network(model, 2, 1), UserError);
+  EXPECT_THROW(Network(model, 2, 1), Error);
 }
 
 }  // namespace

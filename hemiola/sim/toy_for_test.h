@@ -12,7 +12,7 @@
 namespace hemiola::sim {
 
 struct EchoCall : Call {
-  EchoCall(NodeId whom, uint64_t v) : Call(MachineId::table), to(whom), value(v) {}
+  EchoCall(NodeId whom, uint64_t v) : Call(StateMachineId::table), to(whom), value(v) {}
   NodeId to;
   uint64_t value;
   size_t padding = 0;   // extra bytes in the request
@@ -21,7 +21,7 @@ struct EchoCall : Call {
 };
 
 // Sends each call's value to its node, which answers with value + 1. Records what it saw.
-class Echo : public Machine {
+class Echo : public StateMachine {
  public:
   void on(Event& event, Instant now, Outbox& out) override {
     if (auto* posted = std::get_if<CallPosted>(&event)) {
@@ -65,12 +65,12 @@ class Echo : public Machine {
   std::vector<Instant> link_times;
 };
 
-inline View view_of(uint32_t nodes, uint32_t workers_each) {
-  View view{Epoch{1}, {}};
+inline Membership view_of(uint32_t nodes, uint32_t workers_each) {
+  Membership membership{Generation{1}, {}};
   for (uint32_t n = 0; n < nodes; ++n) {
-    view.members.push_back({NodeId{n}, "", workers_each, WorkerId{n * workers_each}});
+    membership.members.push_back({NodeId{n}, "", workers_each, WorkerId{n * workers_each}});
   }
-  return view;
+  return membership;
 }
 
 // A world of echoing nodes without a cluster; each worker runs `main`.
@@ -82,7 +82,7 @@ struct Toy {
       auto core = std::make_unique<NodeCore>(NodeId{n});
       auto echo = std::make_unique<Echo>();
       echoes.push_back(echo.get());
-      core->add(MachineId::table, std::move(echo));
+      core->add(StateMachineId::table, std::move(echo));
       world.add_node(std::move(core), main);
     }
     world.start_without_cluster(view_of(nodes, workers_each));

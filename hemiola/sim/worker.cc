@@ -13,17 +13,17 @@ namespace {
 constexpr int64_t kClockCostNs = 20;
 constexpr int64_t kLongestLeadNs = 100'000;
 
-const char* name_of(MachineId machine) {
+const char* name_of(StateMachineId machine) {
   switch (machine) {
-    case MachineId::link:
+    case StateMachineId::link:
       return "link";
-    case MachineId::cluster:
+    case StateMachineId::cluster:
       return "cluster";
-    case MachineId::table:
+    case StateMachineId::table:
       return "table";
-    case MachineId::average:
+    case StateMachineId::average:
       return "averages";
-    case MachineId::files:
+    case StateMachineId::files:
       return "files";
   }
   return "?";
@@ -68,7 +68,7 @@ void Worker::wait(Call& call) {
     waiting_for_ = nullptr;
     state_ = State::ready;
   }
-  if (!call.error.empty()) throw UserError(call.error);
+  if (!call.error.empty()) throw Error(call.error);
 }
 
 Instant Worker::now() {

@@ -11,12 +11,13 @@ namespace hemiola::sim {
 namespace {
 
 // Replaces the cluster machine in tests without one.
-class Usher : public Machine {
+class Usher : public StateMachine {
  public:
-  enum Step : uint64_t { tell_view, tell_start, tell_end, ask_start };
+  enum Step : uint64_t { tell_membership, tell_start, tell_end, ask_start };
 
   // not_ready: how many of all nodes have not sent StateReady; 0: none needs to.
-  Usher(const View& view, size_t& not_ready) : view_(view), not_ready_(not_ready) {}
+  Usher(const Membership& membership, size_t& not_ready)
+      : membership_(membership), not_ready_(not_ready) {}
 
   void on(Event& event, Instant now, Outbox& out) override {
     if (const auto* notice = std::get_if<Notice>(&event)) {
@@ -24,19 +25,19 @@ class Usher : public Machine {
     }
     const auto* fired = std::get_if<TimerFired>(&event);
     if (!fired) return;
-    if (fired->tag == tell_view) out.tell(ViewChanged{view_});
+    if (fired->tag == tell_membership) out.tell(MembershipChanged{membership_});
     if (fired->tag == tell_end) out.tell(JobOver{true, "all workers have returned"});
     if (fired->tag == tell_start && not_ready_ > 0) out.tell(Connected{});
     if (fired->tag != tell_start && fired->tag != ask_start) return;
     if (not_ready_ == 0) {
       out.notices.emplace_back(JobStarted{});
     } else {
-      out.wake_at(MachineId::cluster, now + microseconds(200), ask_start);
+      out.wake_at(StateMachineId::cluster, now + microseconds(200), ask_start);
     }
   }
 
  private:
-  const View& view_;
+  const Membership& membership_;
   size_t& not_ready_;
 };
 
@@ -68,11 +69,11 @@ void World::add_absent() {
   nodes_.back()->dead = true;
 }
 
-void World::start_without_cluster(View view, bool when_ready) {
-  HEMIOLA_CHECK(!ran_ && !clusterless_ && view.nodes() == nodes_.size());
-  clusterless_ = std::make_unique<View>(std::move(view));
+void World::start_without_cluster(Membership membership, bool when_ready) {
+  HEMIOLA_CHECK(!ran_ && !clusterless_ && membership.nodes() == nodes_.size());
+  clusterless_ = std::make_unique<Membership>(std::move(membership));
   for (auto& each : nodes_) {
-    each->core->add(MachineId::cluster, std::make_unique<Usher>(*clusterless_, not_ready_));
+    each->core->add(StateMachineId::cluster, std::make_unique<Usher>(*clusterless_, not_ready_));
   }
   if (when_ready) not_ready_ = nodes_.size();
   not_started_ = nodes_.size();
@@ -119,8 +120,10 @@ void World::start() {
     if (each.dead) continue;
     ++nodes_left_;
     const auto put = [&](Record record) { each.inbox.push_back(take(std::move(record))); };
-    put({.what = What::timer, .node = id, .number = static_cast<uint32_t>(MachineId::cluster)});
-    if (options_.view_store) put({.what = What::stored, .node = id});
+    put({.what = What::timer,
+         .node = id,
+         .number = static_cast<uint32_t>(StateMachineId::cluster)});
+    if (options_.membership_store) put({.what = What::stored, .node = id});
     if (clusterless_) {
       for (NodeId peer{0}; peer.value < count; ++peer.value) {
         if (peer == id) continue;
@@ -130,7 +133,7 @@ void World::start() {
       }
       put({.what = What::timer,
            .node = id,
-           .number = static_cast<uint32_t>(MachineId::cluster),
+           .number = static_cast<uint32_t>(StateMachineId::cluster),
            .tag = Usher::tell_start});
     }
     each.busy_until = Instant{} + network_->up_to(options_.start_spread);
@@ -150,7 +153,7 @@ Outcome World::conclude(std::string stuck) {
       if (node(id).dead || node(id).over) continue;
       handle(id, take({.what = What::timer,
                        .node = id,
-                       .number = static_cast<uint32_t>(MachineId::cluster),
+                       .number = static_cast<uint32_t>(StateMachineId::cluster),
                        .tag = Usher::tell_end}));
     }
   }

@@ -43,7 +43,7 @@ struct WorldOptions {
   bool record_trace = false;       // also keep the trace as text, a line for each event
 
   // There is a membership store outside of the nodes; each node hears from it when it starts.
-  bool view_store = false;
+  bool membership_store = false;
   bool store_takes_all = false;  // a defect: the store accepts every proposal
   // Makes the process that replaces a node that is gone: its core, and its workers' code.
   std::function<std::pair<std::unique_ptr<NodeCore>, std::function<void(WorkerPort&)>>(NodeId)>
@@ -88,7 +88,7 @@ class World {
   // Runs without cluster machines, for tests of single machines. Each node gets the view, PeerUp
   // for all others, and JobStarted; the run ends when all workers have returned. when_ready: nodes
   // first get Connected, and JobStarted once all have sent StateReady.
-  void start_without_cluster(View view, bool when_ready = false);
+  void start_without_cluster(Membership membership, bool when_ready = false);
 
   // Starts each node with TimerFired{cluster, 0}, and runs until the job is over on all nodes,
   // nothing more can happen, or a limit is reached. Once the job is over on a node, its machines
@@ -106,7 +106,7 @@ class World {
   const Network& network() const { return *network_; }  // REQUIRES: it has run
   bool alive(NodeId id) const { return !nodes_[id.value]->dead; }
   // What the membership store holds.
-  const View& stored_view() const { return stored_; }
+  const Membership& membership_in_store() const { return stored_; }
   const Trace& trace() const { return trace_; }
   const WorldOptions& options() const { return options_; }
 
@@ -141,10 +141,10 @@ class World {
     Kind kind{};
     NodeId node;  // the node that gets the event
     NodeId peer;
-    uint32_t number = 0;  // a Link's generation, a freeze, a worker's turn, or a MachineId
+    uint32_t number = 0;  // a Link's generation, a freeze, a worker's turn, or a StateMachineId
     uint32_t age = 0;     // call, timer: the node's life or generation; links: Link::ended
     std::shared_ptr<const Outbox::Proposal> proposal = nullptr;
-    Epoch epoch;
+    Generation generation;
     uint64_t tag = 0;  // a timer's tag; the index of a worker or a fault
     Call* call = nullptr;
     const char* why = "";
@@ -254,7 +254,7 @@ class World {
   std::unique_ptr<Network> network_;
   std::vector<Fault> faults_;
   std::vector<std::unique_ptr<Worker>> workers_;  // in order of their start
-  View stored_;                                   // in the membership store
+  Membership stored_;                             // in the membership store
   Instant store_away_until_;
   Outbox out_;
   uint64_t events_ = 0;
@@ -262,7 +262,7 @@ class World {
   bool ran_ = false;
   size_t nodes_left_ = 0;    // alive, and the job is not over on them
   size_t workers_left_ = 0;  // running, on nodes that live
-  std::unique_ptr<View> clusterless_;
+  std::unique_ptr<Membership> clusterless_;
   size_t not_ready_ = 0;    // without cluster: how many nodes must still send StateReady
   size_t not_started_ = 0;  // without cluster: how many nodes have not had JobStarted
   bool any_over_ = false;

@@ -214,8 +214,8 @@ void World::end_half(const Record& record) {
 
 void World::apply(const Fault& fault) {
   if (fault.a.value >= nodes_.size() || fault.b.value >= nodes_.size()) {
-    throw UserError("a fault names a node that does not exist (the nodes are 0 to " +
-                    std::to_string(nodes_.size() - 1) + "): " + to_string(fault));
+    throw Error("a fault names a node that does not exist (the nodes are 0 to " +
+                std::to_string(nodes_.size() - 1) + "): " + to_string(fault));
   }
   if (trace_.recording()) trace_.line(now_, fault.a, "fault", to_string(fault));
   const Instant end = until(now_, fault.span);
@@ -255,7 +255,7 @@ void World::apply(const Fault& fault) {
       }
       return push(end, {.what = What::ask_store});
     case Fault::Kind::store_forgets:
-      stored_ = View{};
+      stored_ = Membership{};
       return push(now_, {.what = What::ask_store});
   }
 }
@@ -340,9 +340,9 @@ void World::restart_node(NodeId id) {
   ++nodes_left_;
   home.inbox.push_back(take({.what = What::timer,
                              .node = id,
-                             .number = static_cast<uint32_t>(MachineId::cluster),
+                             .number = static_cast<uint32_t>(StateMachineId::cluster),
                              .age = home.life}));
-  if (options_.view_store) home.inbox.push_back(take({.what = What::stored, .node = id}));
+  if (options_.membership_store) home.inbox.push_back(take({.what = What::stored, .node = id}));
   schedule_loop(id, home);
 }
 

@@ -242,7 +242,7 @@ TEST(WorldFaults, A_fault_that_names_no_node_is_refused_in_words) {
   WorldOptions options;
   options.faults = {kill(Instant{}, NodeId{9})};
   Toy toy(options, 2, 1, [](WorkerPort& port) { port.sleep(milliseconds(1)); });
-  EXPECT_THROW(toy.world.run(), UserError);
+  EXPECT_THROW(toy.world.run(), Error);
 }
 
 TEST(WorldFaults, Faults_can_be_injected_while_it_runs) {

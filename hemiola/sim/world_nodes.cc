@@ -9,7 +9,7 @@ namespace hemiola::sim {
 
 namespace {
 
-const std::string kViewChanges = "the view changes";
+const std::string kMembershipChanges = "the view changes";
 
 }  // namespace
 
@@ -62,17 +62,17 @@ bool World::is_stale(const Record& record) {
   const Node& home = node(record.node);
   if (record.what == What::call) return record.age != home.generation;
   if (record.what != What::timer) return false;
-  const bool lives_on = record.number == static_cast<uint32_t>(MachineId::cluster);
+  const bool lives_on = record.number == static_cast<uint32_t>(StateMachineId::cluster);
   return record.age != (lives_on ? home.life : home.generation);
 }
 
 Event World::event_of(Record& record) {
   switch (record.what) {
     case What::message:
-      return MessageArrived{{record.peer, record.node, record.epoch, record.kind,
+      return MessageArrived{{record.peer, record.node, record.generation, record.kind,
                              std::move(record.body), record.stream}};
     case What::timer:
-      return TimerFired{static_cast<MachineId>(record.number), record.tag};
+      return TimerFired{static_cast<StateMachineId>(record.number), record.tag};
     case What::call:
       return CallPosted{record.call};
     case What::peer_up:
@@ -80,7 +80,7 @@ Event World::event_of(Record& record) {
     case What::parted:
       return Parted{};
     case What::stored:
-      return ViewStored{stored_};
+      return MembershipStored{stored_};
     case What::store_lost:
       return StoreLost{"it is away"};
     case What::leave_asked:
@@ -136,7 +136,7 @@ void World::carry_out(NodeId id, int64_t cost_ns) {
          {.what = What::timer,
           .node = id,
           .number = static_cast<uint32_t>(wake.target),
-          .age = wake.target == MachineId::cluster ? home.life : home.generation,
+          .age = wake.target == StateMachineId::cluster ? home.life : home.generation,
           .tag = wake.tag});
   }
   for (Call* call : out_.completions) complete(id, *call, at);
@@ -161,7 +161,7 @@ void World::transmit(NodeId from, Outbox::Send& send, Instant at) {
                               .kind = send.kind,
                               .node = send.to,
                               .peer = from,
-                              .epoch = sender.core->epoch(),
+                              .generation = sender.core->generation(),
                               .body = std::move(send.body),
                               .stream = send.stream});
   if (send.to.value >= nodes_.size()) {
@@ -193,8 +193,9 @@ void World::depart(uint32_t slot, Instant at) {
 
 void World::act_on(NodeId id, Notice& notice) {
   Node& home = node(id);
-  if (const auto* changed = std::get_if<ViewChanged>(&notice)) {
-    if (const auto rank = changed->view.rank_of(id)) home.self = changed->view.members[*rank];
+  if (const auto* changed = std::get_if<MembershipChanged>(&notice)) {
+    if (const auto rank = changed->membership.rank_of(id))
+      home.self = changed->membership.members[*rank];
   } else if (std::holds_alternative<JobStarted>(notice)) {
     start_workers(id);
   } else if (std::holds_alternative<Parting>(notice)) {
@@ -262,7 +263,7 @@ void World::part_workers(NodeId id) {
   for (const uint32_t index : home.workers) {
     Worker& worker = *workers_[index];
     if (worker.ended()) continue;
-    worker.over_ = &kViewChanges;
+    worker.over_ = &kMembershipChanges;
     if (worker.ended()) {  // it had not begun
       --workers_left_;
     } else {
@@ -310,9 +311,9 @@ void World::ask_store(const Record& record) {
     push(now_ + options_.network.notice, {.what = What::store_lost, .node = record.node});
     return;
   }
-  const bool late = record.proposal->after != stored_.epoch;
+  const bool late = record.proposal->after != stored_.generation;
   if (late && !options_.store_takes_all) return tell_of_store(record.node);
-  stored_ = record.proposal->view;
+  stored_ = record.proposal->membership;
   for (NodeId id{0}; id.value < nodes_.size(); ++id.value) tell_of_store(id);
 }
 

@@ -12,13 +12,13 @@ namespace {
 using Texts = std::vector<std::string>;
 
 struct ToyCall : Call {
-  ToyCall() : Call(MachineId::cluster) {}
+  ToyCall() : Call(StateMachineId::cluster) {}
   bool over = false;  // ends the job on all nodes
 };
 
 // Dials all nodes below its own, starts the job once all are there, and ends it when a worker asks
 // for it: node by node, each `spread` later than the one before.
-class ToyCluster : public Machine {
+class ToyCluster : public StateMachine {
  public:
   ToyCluster(NodeId self, uint32_t nodes, Duration spread)
       : self_(self), nodes_(nodes), spread_(spread) {}
@@ -31,7 +31,7 @@ class ToyCluster : public Machine {
         if (fired->tag == 2) out.send(peer, Kind::join, Bytes::copy_of("early"));
       }
       if (fired->tag == 2) return;
-      out.wake_at(MachineId::cluster, now, 2);
+      out.wake_at(StateMachineId::cluster, now, 2);
       if (nodes_ == 1) start(out);
     } else if (auto* up = std::get_if<PeerUp>(&event)) {
       story.push_back("up " + std::to_string(up->peer.value));
@@ -56,11 +56,11 @@ class ToyCluster : public Machine {
 
  private:
   void start(Outbox& out) {
-    out.tell(ViewChanged{view_of(nodes_, 2)});
+    out.tell(MembershipChanged{view_of(nodes_, 2)});
     out.notices.emplace_back(JobStarted{});
   }
   void end(Instant now, Outbox& out) {
-    out.wake_at(MachineId::cluster, now + Duration{spread_.ns * self_.value}, 1);
+    out.wake_at(StateMachineId::cluster, now + Duration{spread_.ns * self_.value}, 1);
   }
 
   NodeId self_;
@@ -77,7 +77,7 @@ struct Job {
       auto core = std::make_unique<NodeCore>(NodeId{n});
       auto cluster = std::make_unique<ToyCluster>(NodeId{n}, nodes, spread);
       clusters.push_back(cluster.get());
-      core->add(MachineId::cluster, std::move(cluster));
+      core->add(StateMachineId::cluster, std::move(cluster));
       world.add_node(std::move(core), main);
     }
   }
@@ -133,7 +133,7 @@ TEST(WorldNodes, What_waits_for_the_connection_is_lost_with_the_process_that_sen
     const std::function<void(WorkerPort&)> main = [](WorkerPort&) {};
     options.reborn = [&](NodeId node) {
       auto core = std::make_unique<NodeCore>(node);
-      core->add(MachineId::cluster, std::make_unique<ToyCluster>(node, 2, Duration{}));
+      core->add(StateMachineId::cluster, std::make_unique<ToyCluster>(node, 2, Duration{}));
       return std::pair(std::move(core), main);
     };
     Job job(options, 2, main);
@@ -155,7 +155,7 @@ TEST(WorldNodes, A_dial_of_a_node_that_is_gone_is_refused) {
 }
 
 // Node 1 dials node 0, which hangs up at once; node 1 dials again `times`.
-class Phone : public Machine {
+class Phone : public StateMachine {
  public:
   Phone(NodeId self, int times) : self_(self), times_(times) {}
 
@@ -188,7 +188,7 @@ TEST(WorldNodes, When_a_node_hangs_up_the_other_end_hears_of_it_and_may_dial_aga
       auto core = std::make_unique<NodeCore>(NodeId{n});
       auto phone = std::make_unique<Phone>(NodeId{n}, 2);
       phones.push_back(phone.get());
-      core->add(MachineId::cluster, std::move(phone));
+      core->add(StateMachineId::cluster, std::move(phone));
       world.add_node(std::move(core), [](WorkerPort&) {});
     }
     world.run();
@@ -206,14 +206,14 @@ TEST(WorldNodes, One_that_is_absent_at_the_start_may_come_later) {
   options.reborn = [&](NodeId node) {
     ++born;
     auto core = std::make_unique<NodeCore>(node);
-    core->add(MachineId::cluster, std::make_unique<Phone>(node, 0));
+    core->add(StateMachineId::cluster, std::make_unique<Phone>(node, 0));
     return std::pair(std::move(core), std::function<void(WorkerPort&)>([](WorkerPort&) {}));
   };
   World world(options);
   auto core = std::make_unique<NodeCore>(NodeId{0});
   auto phone = std::make_unique<Phone>(NodeId{0}, 0);
   const Phone& here = *phone;
-  core->add(MachineId::cluster, std::move(phone));
+  core->add(StateMachineId::cluster, std::move(phone));
   world.add_node(std::move(core), [](WorkerPort&) {});
   world.add_absent();
   world.run();
@@ -289,7 +289,7 @@ TEST(WorldNodes, Lines_of_the_machines_reach_the_log_with_node_and_time) {
   };
   Job job(options, 1, [](WorkerPort& port) {
     struct Nowhere : Call {
-      Nowhere() : Call(MachineId::average) {}
+      Nowhere() : Call(StateMachineId::average) {}
     } call;
     port.post(call);
     port.sleep(milliseconds(1));

@@ -143,7 +143,7 @@ TEST(World, A_call_that_failed_throws_its_error_as_the_callers_mistake) {
     call.refused = true;
     try {
       port.call(call);
-    } catch (const UserError& error) {
+    } catch (const Error& error) {
       what = error.what();
     }
   });

@@ -7,7 +7,7 @@
 
 #include "hemiola/average/replicas/calls.h"
 #include "hemiola/core/check.h"
-#include "hemiola/data/files/publish.h"
+#include "hemiola/io/publish.h"
 #include "hemiola/storage/checkpoint_folder.h"
 #include "hemiola/storage/names_file.h"
 
@@ -61,7 +61,7 @@ void Checkpoints::at(const Point& point, WorkerPort& port, const Sum& sum) {
                       : !next.has_folder ? Seen::by_all
                                          : seen(point, next.sequence, speaks, sum);
   const bool copied = folder != Seen::not_by_all && copy(point, next.sequence, port, sum);
-  if (point.last && copied && folder == Seen::by_carrier) {
+  if (point.last && copied && folder == Seen::by_transfer) {
     if (speaks) background_.wait();
     sum({});  // parts can be sent until the job ends
   }
@@ -159,7 +159,7 @@ Checkpoints::Seen Checkpoints::seen(const Point& point, uint32_t sequence, bool 
   }
   blind.resize(place.nodes);
   const auto first = std::find_if(blind.begin(), blind.end(), [](double b) { return b > 0; });
-  if (first == blind.end()) return carried ? Seen::by_carrier : Seen::by_all;
+  if (first == blind.end()) return carried ? Seen::by_transfer : Seen::by_all;
   if (!speaks || place.self.value != 0) return Seen::not_by_all;
   remove_checkpoint(path_of(sequence), store_);
   if (!std::exchange(said_blind_, true)) {
@@ -233,10 +233,12 @@ void Checkpoints::begin_writing(const Point& point, uint32_t sequence, const Con
   manifest.nodes = place.nodes;
   manifest.workers = place.workers_per_node;
   manifest.examples = point.examples;
-  for (const PassTotals& pass : point.passes) manifest.agenda.close(manifest.agenda.pass(), pass);
-  for (const BlockDone& block : point.blocks) manifest.agenda.add(manifest.agenda.pass(), block);
-  manifest.agenda.history().resumed_at = seconds(point.elapsed);
-  manifest.agenda.history().resume_with(point.recovered);
+  for (const PassTotals& pass : point.passes)
+    manifest.progress_log.close(manifest.progress_log.pass(), pass);
+  for (const BlockDone& block : point.blocks)
+    manifest.progress_log.add(manifest.progress_log.pass(), block);
+  manifest.progress_log.history().resumed_at = seconds(point.elapsed);
+  manifest.progress_log.history().resume_with(point.recovered);
   manifest.cut = point.cut;
   manifest.epochs = point.epochs();
   writing->path = path_of(sequence);
@@ -293,7 +295,7 @@ void Checkpoints::publish(Writing& writing) {
   }
   for (const std::string& folder : {options_.folder, folder_of(options_.folder)}) {
     if (const int error = store_.sync_folder(folder); error != 0) {
-      throw UserError("cannot sync " + folder + ": " + error_text(error));
+      throw Error("cannot sync " + folder + ": " + error_text(error));
     }
   }
   write_text(writing.path + "/" + std::string(kManifestFile), to_json(manifest), store_);
@@ -314,8 +316,8 @@ Manifest Checkpoints::wait_for_part(const Writing& writing, uint32_t node) const
        look = std::min(2 * look, kLook)) {
     if ((hopeless_ && !is_there(path)) || waited.count() >= options_.patience_seconds ||
         hurried.count() >= options_.short_patience_seconds) {
-      throw UserError("node " + std::to_string(node) + " has not written its part into " +
-                      writing.path + (hurry_ ? "" : "; all nodes must see this folder"));
+      throw Error("node " + std::to_string(node) + " has not written its part into " +
+                  writing.path + (hurry_ ? "" : "; all nodes must see this folder"));
     }
     std::this_thread::sleep_for(look);
     if (waited < kSayWait && waited + look >= kSayWait) {

@@ -20,9 +20,9 @@
 #include <vector>
 
 #include "hemiola/average/replicas/replica.h"
-#include "hemiola/core/machine.h"
+#include "hemiola/core/state_machine.h"
 #include "hemiola/core/worker_port.h"
-#include "hemiola/data/files/file_store.h"
+#include "hemiola/io/file_store.h"
 #include "hemiola/report/summary.h"
 #include "hemiola/storage/background.h"
 #include "hemiola/storage/checkpoint_options.h"
@@ -112,7 +112,7 @@ class Checkpoints {
   Next agree(const Point& point, bool speaks, const Sum& sum);
   std::string path_of(uint32_t sequence) const;
   bool make_folder(const std::string& path) const;
-  enum class Seen : uint8_t { not_by_all, by_all, by_carrier };  // some nodes send their parts
+  enum class Seen : uint8_t { not_by_all, by_all, by_transfer };  // some nodes send their parts
   Seen seen(const Point& point, uint32_t sequence, bool speaks, const Sum& sum);
   bool copy(const Point& point, uint32_t sequence, WorkerPort& port, const Sum& sum);
   std::optional<Contents> content(const Point& point, WorkerPort& port, const Sum& sum);

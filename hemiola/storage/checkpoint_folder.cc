@@ -8,9 +8,9 @@
 
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/number_text.h"
-#include "hemiola/data/files/publish.h"
-#include "hemiola/data/files/safetensors.h"
-#include "hemiola/data/files/untrusted.h"
+#include "hemiola/io/publish.h"
+#include "hemiola/io/safetensors.h"
+#include "hemiola/io/untrusted.h"
 
 namespace hemiola {
 namespace {
@@ -78,9 +78,9 @@ std::string checkpoints_of_run(const std::string& run) {
   const bool looks_drawn = mark.size() == 8 && mark.find_first_of("abcdef") != mark.npos &&
                            mark.find_first_not_of("0123456789abcdef") == mark.npos;
   if (looks_drawn && target.filename().string().ends_with("-" + mark)) return path;
-  throw UserError(path + " is a symbolic link to " + (error ? "a folder" : target.string()) +
-                  ", which this run has not made; remove the link, and use checkpoint.dir to "
-                  "keep checkpoints in another folder");
+  throw Error(path + " is a symbolic link to " + (error ? "a folder" : target.string()) +
+              ", which this run has not made; remove the link, and use checkpoint.dir to "
+              "keep checkpoints in another folder");
 }
 
 uint32_t next_sequence(const std::string& folder) {
@@ -92,8 +92,8 @@ Manifest read_manifest(const std::string& folder) {
   const std::string path = folder + "/" + std::string(kManifestFile);
   refuse_special_file(path);
   if (!is_there(path)) {
-    throw UserError(folder + " is incomplete: it has no " + std::string(kManifestFile) +
-                    ", which is written last");
+    throw Error(folder + " is incomplete: it has no " + std::string(kManifestFile) +
+                ", which is written last");
   }
   return parse_manifest(text_in(path), path);
 }
@@ -102,14 +102,14 @@ void verify_file(const std::string& path, const StoredFile& file) {
   refuse_special_file(path);
   std::error_code error;
   const auto bytes = fs::file_size(path, error);
-  if (error) throw UserError(path + " is missing; if another machine wrote it, copy it here");
+  if (error) throw Error(path + " is missing; if another machine wrote it, copy it here");
   if (bytes != file.bytes) {
-    throw UserError(path + " is damaged: it has " + std::to_string(bytes) +
-                    " bytes, but the manifest says " + std::to_string(file.bytes));
+    throw Error(path + " is damaged: it has " + std::to_string(bytes) +
+                " bytes, but the manifest says " + std::to_string(file.bytes));
   }
   const bool tensors = path.ends_with(".safetensors");
   if ((tensors ? SafetensorsFile(path).crc32() : crc32_of(text_in(path))) != file.crc32) {
-    throw UserError(path + " is damaged: its checksum differs from the manifest");
+    throw Error(path + " is damaged: its checksum differs from the manifest");
   }
 }
 
@@ -136,7 +136,7 @@ std::optional<GoodCheckpoint> newest_good(
       GoodCheckpoint good{place->path, read_manifest(place->path)};
       verify(good.path, good.manifest);
       return good;
-    } catch (const UserError& error) {
+    } catch (const Error& error) {
       refused(error.what());
     }
   }
@@ -146,13 +146,13 @@ std::optional<GoodCheckpoint> newest_good(
 std::vector<CheckpointPlace> checkpoints_meant(const std::string& path) {
   std::string folder = path;
   while (folder.size() > 1 && folder.ends_with('/')) folder.pop_back();
-  if (!fs::exists(folder)) throw UserError("there is no folder " + folder);
+  if (!fs::exists(folder)) throw Error("there is no folder " + folder);
   const std::string name = fs::path(folder).filename();
   if (const auto sequence = sequence_of(name)) return {{folder, *sequence}};
   if (auto places = checkpoints_in(folder); !places.empty()) return places;
   if (auto places = checkpoints_in(checkpoints_of_run(folder)); !places.empty()) return places;
-  throw UserError("there is no checkpoint in " + folder +
-                  ": neither it nor its folder `checkpoints` has anything called ckpt-N");
+  throw Error("there is no checkpoint in " + folder +
+              ": neither it nor its folder `checkpoints` has anything called ckpt-N");
 }
 
 void make_folders(const std::string& folder, const FileStore& store) {
@@ -162,7 +162,7 @@ void make_folders(const std::string& folder, const FileStore& store) {
   int error = store.make_folder(folder);
   if (error == EEXIST && is_folder(folder)) error = 0;
   if (error == 0) error = store.sync_folder(parent);
-  if (error != 0) throw UserError("cannot make the folder " + folder + ": " + error_text(error));
+  if (error != 0) throw Error("cannot make the folder " + folder + ": " + error_text(error));
 }
 
 void remove_old(const std::string& folder, uint32_t newest, uint32_t keep, const FileStore& store,

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/data/files/file_store.h"
+#include "hemiola/io/file_store.h"
 #include "hemiola/storage/manifest.h"
 
 namespace hemiola {
@@ -21,7 +21,7 @@ std::string checkpoint_name(uint32_t sequence);  // "ckpt-000007"
 std::string part_file(uint32_t node);            // "node-1.json", until there is a manifest
 
 // The path of `checkpoints` in a run's folder. With checkpoint.dir that is a symbolic link to a
-// folder whose name ends with the run's random mark. Throws UserError for a link to any other
+// folder whose name ends with the run's random mark. Throws Error for a link to any other
 // place.
 std::string checkpoints_of_run(const std::string& run);
 
@@ -30,9 +30,9 @@ std::vector<CheckpointPlace> checkpoints_in(const std::string& folder);
 // The number of the next checkpoint: after all that exist, damaged ones too.
 uint32_t next_sequence(const std::string& folder);
 
-// Throws UserError, one sentence that names the file, if the manifest is missing or invalid.
+// Throws Error, one sentence that names the file, if the manifest is missing or invalid.
 Manifest read_manifest(const std::string& folder);
-// Throws UserError, which names the file, if it is missing or has changed since it was written.
+// Throws Error, which names the file, if it is missing or has changed since it was written.
 void verify_file(const std::string& path, const StoredFile& file);
 // The same for all files of the manifest; reads all of them.
 void verify(const std::string& folder, const Manifest& manifest);
@@ -48,13 +48,13 @@ std::optional<GoodCheckpoint> newest_good(
     const std::string& folder, const std::function<void(const std::string& why)>& refused);
 
 // The checkpoints at `path`, which is a folder of checkpoints, a run's folder, or one checkpoint.
-// Throws UserError if there is none.
+// Throws Error if there is none.
 std::vector<CheckpointPlace> checkpoints_meant(const std::string& path);
 std::optional<GoodCheckpoint> newest_good(
     std::vector<CheckpointPlace> places,
     const std::function<void(const std::string& why)>& refused);
 
-// Creates the folder and its parents, so that they survive a crash. Throws UserError.
+// Creates the folder and its parents, so that they survive a crash. Throws Error.
 void make_folders(const std::string& folder, const FileStore& store);
 
 struct NumberRange {

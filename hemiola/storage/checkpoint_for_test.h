@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "hemiola/core/check.h"
-#include "hemiola/data/faulty_disk_for_test.h"
+#include "hemiola/io/faulty_disk_for_test.h"
 #include "hemiola/storage/checkpoint.h"
 #include "hemiola/storage/checkpoint_folder.h"
 #include "hemiola/storage/model_for_test.h"
@@ -103,9 +103,9 @@ struct CheckpointedJob {
   // Trains one more epoch, up to the point after its end.
   void epoch(bool last = false, double seconds = 1) {
     elapsed += seconds;
-    agenda.close(agenda.pass(), {{0.5, 10}, {}, elapsed});
-    agenda.close(agenda.pass(), {{}, {}, elapsed});
-    const uint32_t now = agenda.pass() / 2;
+    progress_log.close(progress_log.pass(), {{0.5, 10}, {}, elapsed});
+    progress_log.close(progress_log.pass(), {{}, {}, elapsed});
+    const uint32_t now = progress_log.pass() / 2;
     for (const auto& set : sets) {
       for (uint32_t t = 0; t < set->size(); ++t) {
         const Rows& rows = set->rows(TableId{t});
@@ -119,7 +119,7 @@ struct CheckpointedJob {
     for (uint32_t n = 0; n < sets.size(); ++n) {
       threads.emplace_back([&, n] {
         QuietPort port(WorkerId{n});
-        Checkpoints::Point point{.passes = agenda.totals(),
+        Checkpoints::Point point{.passes = progress_log.totals(),
                                  .elapsed = elapsed,
                                  .last = last,
                                  .tables = *sets[n],
@@ -144,7 +144,7 @@ struct CheckpointedJob {
   std::mutex mutex;  // guards said
   std::vector<std::string> said;
   std::vector<std::unique_ptr<Checkpoints>> checkpoints;
-  Agenda agenda;
+  ProgressLog progress_log;
   double elapsed = 0;
 };
 

@@ -24,9 +24,9 @@ CheckpointEvery parse_every(std::string_view text) {
   const char* end = text.data() + text.size();
   const auto [at, error] = std::from_chars(text.data(), end, number);
   const auto refuse = [&] {
-    throw UserError("checkpoint.every = \"" + std::string(text) +
-                    "\" is no span; write \"none\", \"1 epoch\", \"3 epochs\", \"30 s\", \"10 "
-                    "min\" or \"2 h\"");
+    throw Error("checkpoint.every = \"" + std::string(text) +
+                "\" is no span; write \"none\", \"1 epoch\", \"3 epochs\", \"30 s\", \"10 "
+                "min\" or \"2 h\"");
   };
   if (error != std::errc() || !(number >= 0) || number > 1e9) refuse();
   std::string_view unit(at, static_cast<size_t>(end - at));

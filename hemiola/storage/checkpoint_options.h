@@ -19,7 +19,7 @@ struct CheckpointEvery {
 };
 
 // "none", "1 epoch", "3 epochs", "30 s", "10 min", "2 h"; a bare number is one of epochs. Throws
-// UserError that lists these.
+// Error that lists these.
 CheckpointEvery parse_every(std::string_view text);
 
 struct CheckpointOptions {

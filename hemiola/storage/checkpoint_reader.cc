@@ -32,8 +32,8 @@ class Kept final : public StateFields {
 
  private:
   [[noreturn]] void lacks(std::string_view name) const {
-    throw UserError(path_ + " has no `average." + std::string(name) +
-                    "` that fits; was it written by another version?");
+    throw Error(path_ + " has no `average." + std::string(name) +
+                "` that fits; was it written by another version?");
   }
 
   std::span<const std::byte> data(std::string_view name) const {
@@ -69,7 +69,7 @@ bool same_shape(const StoredTable& a, const StoredTable& b) {
 
 void require_fits(const Manifest& manifest, const JobData& now) {
   const auto refuse = [](const std::string& then, const std::string& is) {
-    throw UserError("the checkpoint belongs to other data: there " + then + ", here " + is);
+    throw Error("the checkpoint belongs to other data: there " + then + ", here " + is);
   };
   const auto tables = stored_tables(now);
   if (manifest.tables.size() != tables.size()) {
@@ -96,8 +96,8 @@ CheckpointReader::CheckpointReader(GoodCheckpoint checkpoint, const JobData& now
     finds_any = finds_any || !tables_[t].match.finds_none();
   }
   if (!finds_any) {
-    throw UserError("the checkpoint belongs to other data: it has none of the rows of table `" +
-                    spec(0).name + "`");
+    throw Error("the checkpoint belongs to other data: it has none of the rows of table `" +
+                spec(0).name + "`");
   }
 }
 
@@ -162,7 +162,7 @@ CheckpointReader::RowsIn CheckpointReader::rows_in(const SafetensorsFile& file,
                                                    uint64_t length) const {
   const TensorInfo& info = file.tensor(name, DType::f32, 2);
   if (info.shape != std::vector<uint64_t>{rows, length}) {
-    throw UserError(good_.path + " does not fit its manifest: `" + name + "` has another shape");
+    throw Error(good_.path + " does not fit its manifest: `" + name + "` has another shape");
   }
   return {file.data(info), length};
 }

@@ -13,14 +13,14 @@
 
 #include "hemiola/core/state_fields.h"
 #include "hemiola/core/types.h"
-#include "hemiola/data/files/safetensors.h"
+#include "hemiola/io/safetensors.h"
 #include "hemiola/storage/checkpoint_folder.h"
 #include "hemiola/storage/row_match.h"
 #include "hemiola/storage/stored_rows.h"
 
 namespace hemiola {
 
-// Throws UserError if the checkpoint's tables have other shapes than the job's. Tables whose rows
+// Throws Error if the checkpoint's tables have other shapes than the job's. Tables whose rows
 // depend on the data may have more rows or fewer.
 void require_fits(const Manifest& manifest, const JobData& now);
 
@@ -28,9 +28,9 @@ void require_fits(const Manifest& manifest, const JobData& now);
 // each row.
 class CheckpointReader {
  public:
-  // REQUIRES: the checkpoint is verified. Throws UserError if its files contradict the manifest.
+  // REQUIRES: the checkpoint is verified. Throws Error if its files contradict the manifest.
   explicit CheckpointReader(GoodCheckpoint checkpoint);
-  // Keys are those of the job as it is now. Throws UserError too if the job does not fit, or if the
+  // Keys are those of the job as it is now. Throws Error too if the job does not fit, or if the
   // checkpoint has none of its rows.
   CheckpointReader(GoodCheckpoint checkpoint, const JobData& now);
 
@@ -51,7 +51,7 @@ class CheckpointReader {
   // Only for averages.
   void replica_row(WorkerId worker, TableId table, Key key, std::span<float> row) const;
 
-  // The state that the scheme kept on a node. Its functions throw UserError for missing fields.
+  // The state that the scheme kept on a node. Its functions throw Error for missing fields.
   // REQUIRES: same_rows().
   std::unique_ptr<StateFields> kept(uint32_t node) const;
   // The momentum of the scheme, packed like the replicas' values, with zeros for new rows; empty if

@@ -11,8 +11,8 @@ namespace {
 // True if `newer`'s run wrote `old` before it: then both have the same results for the passes of
 // `old`, to the last bit of the times.
 bool is_before(const Manifest& old, const Manifest& newer) {
-  const auto& a = old.agenda.totals();
-  const auto& b = newer.agenda.totals();
+  const auto& a = old.progress_log.totals();
+  const auto& b = newer.progress_log.totals();
   return old.sequence <= newer.sequence && a.size() <= b.size() &&
          std::equal(a.begin(), a.end(), b.begin(), [](const PassTotals& x, const PassTotals& y) {
            return x.blocks == y.blocks && x.reduced == y.reduced && x.ended == y.ended;
@@ -34,7 +34,7 @@ uint32_t CheckpointRows::newest() {
     try {
       (void)read_manifest(folder_ + "/" + checkpoint_name(*number));
       return *number;
-    } catch (const UserError&) {
+    } catch (const Error&) {
       // It is unfinished or damaged: use an older one.
     }
   }
@@ -51,7 +51,7 @@ std::string CheckpointRows::open(uint32_t number) {
       if (!try_open(place->path, newest ? &*newest : nullptr) && place->sequence == number) {
         try {
           newest = read_manifest(place->path);
-        } catch (const UserError&) {
+        } catch (const Error&) {
           break;  // it is then unknown which of the others belong to this run
         }
       }
@@ -70,7 +70,7 @@ bool CheckpointRows::try_open(const std::string& path, const Manifest* newer) {
     if (good.manifest.bytes() <= kVerifiedBytes) verify(path, good.manifest);
     reader_.emplace(std::move(good), now_);
     return true;
-  } catch (const UserError& error) {
+  } catch (const Error& error) {
     log_(Level::warning, std::string("a checkpoint is not used: ") + error.what());
     return false;
   }

@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/core/machine.h"
+#include "hemiola/core/state_machine.h"
 #include "hemiola/storage/checkpoint_reader.h"
-#include "hemiola/table/survival/salvage.h"
+#include "hemiola/table/survival/handover_state.h"
 
 namespace hemiola {
 

@@ -26,10 +26,10 @@ std::vector<uint32_t> sequences(const std::string& folder) {
 }
 
 // Expects all rows, all with the values of the manifest's epoch.
-void expect_one_epoch(const GoodCheckpoint& good) {
+void expect_one_generation(const GoodCheckpoint& good) {
   const CheckpointReader reader(good);
   const Manifest& m = good.manifest;
-  EXPECT_EQ(m.agenda.pass(), 2 * m.epoch());
+  EXPECT_EQ(m.progress_log.pass(), 2 * m.epoch());
   for (uint32_t t = 0; t < m.tables.size(); ++t) {
     std::vector<float> row(m.tables[t].row_length());
     for (uint32_t k = 0; k < m.tables[t].rows; ++k) {
@@ -52,7 +52,7 @@ TEST(Checkpoint, Every_epoch_leaves_one_and_the_last_two_are_kept) {
       EXPECT_EQ(good->manifest.epoch(), e);
       EXPECT_EQ(good->manifest.nodes, nodes);
       EXPECT_EQ(good->manifest.examples, 10U);
-      expect_one_epoch(*good);
+      expect_one_generation(*good);
     }
     EXPECT_EQ(sequences(place), (std::vector<uint32_t>{3, 4}));
     // Temporary files are gone.
@@ -139,7 +139,7 @@ TEST(Checkpoint, None_is_taken_where_none_was_asked_for) {
 // earlier one than before the crash.
 class Crash : public testing::TestWithParam<uint32_t> {};
 
-uint64_t calls_of_one_epoch(uint32_t nodes) {
+uint64_t calls_of_one_generation(uint32_t nodes) {
   const TempFolder folder;
   const FaultyDisk faulty({});
   CheckpointedJob job(folder.path("c"), nodes, faulty);
@@ -149,7 +149,7 @@ uint64_t calls_of_one_epoch(uint32_t nodes) {
 
 TEST_P(Crash, At_every_write_boundary_a_good_checkpoint_loads) {
   const uint32_t nodes = GetParam();
-  const uint64_t calls = calls_of_one_epoch(nodes) + 12;  // includes the removal of old ones
+  const uint64_t calls = calls_of_one_generation(nodes) + 12;  // includes the removal of old ones
   bool old_one = false, new_one = false;
   for (uint64_t at = 0; at < calls; ++at) {
     for (uint64_t seed = 0; seed < 2; ++seed) {
@@ -162,18 +162,18 @@ TEST_P(Crash, At_every_write_boundary_a_good_checkpoint_loads) {
       CheckpointOptions options = job.options;
       options.short_patience_seconds = options.patience_seconds = 0.003;
       CheckpointedJob then(folder.path("c"), nodes, faulty, options);
-      then.agenda = job.agenda;
+      then.progress_log = job.progress_log;
       then.epoch();
       for (const auto& c : then.checkpoints) c->finish(false);
       if (seed > 0) faulty.lose_power();
       const auto good = newest(folder.path("c"));
       ASSERT_TRUE(good) << at;
-      expect_one_epoch(*good);
+      expect_one_generation(*good);
       ASSERT_GE(good->manifest.epoch(), 2U) << at;
       (good->manifest.epoch() == 2 ? old_one : new_one) = true;
       // The next run writes its checkpoints beside what the crash left, and removes that.
       CheckpointedJob next(folder.path("c"), nodes, calm);
-      next.agenda = good->manifest.agenda;
+      next.progress_log = good->manifest.progress_log;
       next.whole_epoch();
       next.whole_epoch();
       ASSERT_TRUE(next.said.empty()) << next.said[0];
@@ -186,7 +186,7 @@ TEST_P(Crash, At_every_write_boundary_a_good_checkpoint_loads) {
 
 TEST_P(Crash, Every_call_that_fails_costs_a_warning_and_no_more) {
   const uint32_t nodes = GetParam();
-  const uint64_t calls = calls_of_one_epoch(nodes);
+  const uint64_t calls = calls_of_one_generation(nodes);
   for (const Fault fault : {Fault::full, Fault::stays_full}) {
     for (uint64_t at = 0; at < calls; ++at) {
       const TempFolder folder;
@@ -197,12 +197,12 @@ TEST_P(Crash, Every_call_that_fails_costs_a_warning_and_no_more) {
       CheckpointOptions options = job.options;
       options.patience_seconds = 0.01;
       CheckpointedJob then(folder.path("c"), nodes, faulty, options);
-      then.agenda = job.agenda;
+      then.progress_log = job.progress_log;
       then.whole_epoch();
       const CheckpointTotals totals = then.checkpoints[0]->totals();
       const auto good = newest(folder.path("c"));
       ASSERT_TRUE(good) << at;
-      expect_one_epoch(*good);
+      expect_one_generation(*good);
       // If every call fails from now on, the failed checkpoint cannot be removed either.
       if (totals.written == 1 || fault == Fault::full) {
         EXPECT_EQ(good->manifest.epoch(), totals.written + 1) << at;

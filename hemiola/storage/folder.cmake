@@ -1,1 +1,1 @@
-hemiola_folder(storage report cluster table average data core kernels)
+hemiola_folder(storage report cluster table average io core kernels)

@@ -6,7 +6,7 @@
 
 namespace hemiola {
 
-void JsonReader::fail(const std::string& what) const { throw UserError(about_ + ": " + what); }
+void JsonReader::fail(const std::string& what) const { throw Error(about_ + ": " + what); }
 
 void JsonReader::take(const Json& json, const std::string& name, std::string& value) const {
   if (!json.text()) fail("`" + name + "` is no text");

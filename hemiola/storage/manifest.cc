@@ -3,8 +3,8 @@
 #include <set>
 
 #include "hemiola/core/check.h"
-#include "hemiola/data/files/lines.h"
-#include "hemiola/data/files/safetensors.h"
+#include "hemiola/core/text/human.h"
+#include "hemiola/io/safetensors.h"
 #include "hemiola/storage/json_fields.h"
 
 namespace hemiola {
@@ -77,7 +77,7 @@ void fields(F& f, RowsRecovered& v) {
 }
 
 template <class F>
-void fields(F& f, Agenda& v) {
+void fields(F& f, ProgressLog& v) {
   std::vector<PassTotals> passes = v.totals();
   std::vector<BlockDone> done;
   for (const auto& [block, values] : v.done()) done.push_back({block, values});
@@ -106,8 +106,8 @@ void fields(F& f, RunOf& run) {
   f("nodes", m.nodes), f("workers", m.workers), f("planned_workers", m.planned_workers);
   f("examples", m.examples), f("data", m.data);
   f("averages", m.averages), f("replicas", m.replicas);
-  f("epochs", m.epochs), f("agenda", m.agenda);
-  f.maybe("cut", m.cut, !m.agenda.done().empty());
+  f("epochs", m.epochs), f("agenda", m.progress_log);
+  f.maybe("cut", m.cut, !m.progress_log.done().empty());
 }
 
 template <class F>
@@ -217,22 +217,21 @@ std::string to_json(const Manifest& manifest) {
 Manifest parse_manifest(std::string_view text, const std::string& path, bool part) {
   const std::string about = path + " is no manifest";
   const bool whole = has_right_checksum(text);
-  if (!whole && text.find(kChecksum) != text.npos)
-    throw UserError(about + ": its checksum is wrong");
+  if (!whole && text.find(kChecksum) != text.npos) throw Error(about + ": its checksum is wrong");
   const Json json = parse_json(text, about);
   JsonReader f(about, json);
   Head head;
   f.maybe("format", head.format, true);
   if (head.format == "hemiola checkpoint") {
-    throw UserError(path +
-                    " is of an earlier version: finish the run with the hemiola that began "
-                    "it, or start without --resume");
+    throw Error(path +
+                " is of an earlier version: finish the run with the hemiola that began "
+                "it, or start without --resume");
   }
   if (head.format != kFormat) f.fail("its `format` is wrong");
   fields(f, head);
   if (head.version != Manifest::kVersion && head.version != kWithoutChecksum) {
-    throw UserError(path + " is of version " + std::to_string(head.version) +
-                    "; this program reads version " + std::to_string(Manifest::kVersion));
+    throw Error(path + " is of version " + std::to_string(head.version) +
+                "; this program reads version " + std::to_string(Manifest::kVersion));
   }
   if (!whole && head.version != kWithoutChecksum) f.fail("its checksum is missing");
   Manifest manifest;

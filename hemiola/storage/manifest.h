@@ -17,7 +17,7 @@
 #include <string_view>
 #include <vector>
 
-#include "hemiola/cluster/agenda.h"
+#include "hemiola/cluster/progress_log.h"
 #include "hemiola/report/summary.h"
 #include "hemiola/storage/row_names.h"
 
@@ -78,7 +78,7 @@ struct Manifest {
   uint64_t data = 0;                 // their digest
   bool averages = false;             // has replicas instead of shards
   std::vector<StoredFile> replicas;  // by node
-  Agenda agenda;                     // which work is done
+  ProgressLog progress_log;          // which work is done
   uint64_t cut = 0;  // hash of the plan of blocks, if the agenda has some of an unfinished epoch
   std::vector<EpochRecord> epochs;  // finished ones, for people
 
@@ -93,7 +93,7 @@ std::vector<StoredTable> stored_tables(const JobData& data);
 // With a checksum of the text at its end.
 std::string to_json(const Manifest& manifest);
 
-// Throws UserError, one sentence that begins with `path`, if the text is no manifest, was changed,
+// Throws Error, one sentence that begins with `path`, if the text is no manifest, was changed,
 // has another version, or contradicts itself. `part`: a node's part, which has only some shards.
 Manifest parse_manifest(std::string_view text, const std::string& path, bool part = false);
 

@@ -39,9 +39,9 @@ Manifest example_checkpoint() {
   m.seed = 9'000'000'000'000'000'001U;
   m.data = UINT64_MAX;
   for (uint32_t pass = 0; pass < 4; ++pass) {
-    m.agenda.close(pass, {{0.1 * pass, 5}, {1e-9}, 1.0 / (3 + pass)});
+    m.progress_log.close(pass, {{0.1 * pass, 5}, {1e-9}, 1.0 / (3 + pass)});
   }
-  m.agenda.add(4, {7, {0.25, 100}});
+  m.progress_log.add(4, {7, {0.25, 100}});
   m.clock = 1234;
   m.nodes = 2;
   m.workers = 3;
@@ -71,12 +71,12 @@ TEST(Manifest, What_is_written_is_read_back) {
     EXPECT_EQ(read.seed, m.seed);
     EXPECT_EQ(read.data, m.data);
     EXPECT_EQ(read.epoch(), m.epoch());
-    EXPECT_EQ(read.agenda.pass(), m.agenda.pass());
-    EXPECT_EQ(read.agenda.done(), m.agenda.done());
+    EXPECT_EQ(read.progress_log.pass(), m.progress_log.pass());
+    EXPECT_EQ(read.progress_log.done(), m.progress_log.done());
   }
   const Manifest read = parse_manifest(to_json(example_checkpoint()), "m.json");
   EXPECT_EQ(read.epochs[0].loss, 1.0 / 3);
-  EXPECT_EQ(read.agenda.totals()[3].ended, 1.0 / 6);
+  EXPECT_EQ(read.progress_log.totals()[3].ended, 1.0 / 6);
   EXPECT_FALSE(read.epochs[0].spread);
   EXPECT_EQ(example().bytes(), 300U + 200 + 30 + 100 + 7);
 }

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "hemiola/core/check.h"
-#include "hemiola/data/temp_folder.h"
+#include "hemiola/io/temp_folder.h"
 #include "hemiola/storage/model_store.h"
 
 namespace hemiola {
@@ -96,12 +96,12 @@ inline std::string first_version(std::string manifest) {
   return manifest + "\n}\n";
 }
 
-// The text of the UserError that `doing` ends with.
+// The text of the Error that `doing` ends with.
 template <class Doing>
 std::string refusal_of(Doing&& doing) {
   try {
     doing();
-  } catch (const UserError& error) {
+  } catch (const Error& error) {
     return error.what();
   }
   return "no error";

@@ -71,19 +71,19 @@ uint32_t RowLabels::find(std::string_view label) const {
                      item = names_.find(std::string(kItem).append(label));
       if ((user == Dictionary::kNone) != (item == Dictionary::kNone)) return std::min(user, item);
       if (user != Dictionary::kNone) {
-        throw UserError(quoted + " is both a user and an item; write \"" + this->label(item) +
-                        "\" or \"" + this->label(user) + "\"");
+        throw Error(quoted + " is both a user and an item; write \"" + this->label(item) +
+                    "\" or \"" + this->label(user) + "\"");
       }
     }
-    throw UserError("no row of table `" + table_ + "` is called " + quoted + near(label));
+    throw Error("no row of table `" + table_ + "` is called " + quoted + near(label));
   }
   if (users_ == 0) {
-    throw UserError(quoted + " is no row of table `" + table_ + "`: they have no names, only " +
-                    "numbers from 0 to " + std::to_string(rows_ - 1));
+    throw Error(quoted + " is no row of table `" + table_ + "`: they have no names, only " +
+                "numbers from 0 to " + std::to_string(rows_ - 1));
   }
-  throw UserError(quoted + " is no row of table `" + table_ + "`: its rows are `user 0` to `user " +
-                  std::to_string(users_ - 1) + "` and `item 0` to `item " +
-                  std::to_string(rows_ - users_ - 1) + "`");
+  throw Error(quoted + " is no row of table `" + table_ + "`: its rows are `user 0` to `user " +
+              std::to_string(users_ - 1) + "` and `item 0` to `item " +
+              std::to_string(rows_ - users_ - 1) + "`");
 }
 
 // The nearest first: equal except for capitals, then longer names with this beginning, then names

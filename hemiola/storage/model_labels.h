@@ -24,7 +24,7 @@ class RowLabels {
   // The row with this label, or Dictionary::kNone.
   uint32_t row_of(std::string_view label) const;
 
-  // The row of a label, or of an id that only one row has. Throws UserError, one sentence with what
+  // The row of a label, or of an id that only one row has. Throws Error, one sentence with what
   // comes near, when there is no such row.
   uint32_t find(std::string_view label) const;
 

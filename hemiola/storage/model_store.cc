@@ -7,9 +7,9 @@
 
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/nearest.h"
-#include "hemiola/data/files/file_store.h"
-#include "hemiola/data/files/publish.h"
-#include "hemiola/data/files/untrusted.h"
+#include "hemiola/io/file_store.h"
+#include "hemiola/io/publish.h"
+#include "hemiola/io/untrusted.h"
 #include "hemiola/storage/checkpoint_folder.h"
 #include "hemiola/storage/names_file.h"
 #include "hemiola/storage/shard.h"
@@ -49,7 +49,7 @@ uint32_t ModelSaver::epoch_there() const {
     const Manifest there = read_manifest(folder_);
     const auto epoch = there.facts.find("epoch");
     return epoch == there.facts.end() ? 0 : static_cast<uint32_t>(epoch->second);
-  } catch (const UserError&) {
+  } catch (const Error&) {
     return 0;
   }
 }
@@ -104,7 +104,7 @@ std::vector<double> ModelSaver::step(uint32_t number, std::span<const double> su
       for (const auto& shard : shards_) shard->commit();
       shards_.clear();
     }
-  } catch (const UserError& error) {
+  } catch (const Error& error) {
     failure_ = error.what();
     shards_.clear();
     drafts_.clear();
@@ -115,13 +115,13 @@ std::vector<double> ModelSaver::step(uint32_t number, std::span<const double> su
 }
 
 void ModelSaver::finish(std::span<const double> sums) {
-  if (!failure_.empty()) throw UserError("the model was not saved: " + failure_);
+  if (!failure_.empty()) throw Error("the model was not saved: " + failure_);
   if (sums[0] > 0 || !leads()) return;
   for (uint32_t n = 1; n < tables_.place().nodes; ++n) {
     if (is_there(folder_ + "/" + shard_of(0, n))) continue;
     drafts_.clear();
-    throw UserError("the model was not saved: the part of the node of rank " + std::to_string(n) +
-                    " did not arrive in " + folder_ + "; give all nodes the same --out");
+    throw Error("the model was not saved: the part of the node of rank " + std::to_string(n) +
+                " did not arrive in " + folder_ + "; give all nodes the same --out");
   }
   for (const auto& file : drafts_) file->commit();
   drafts_.clear();
@@ -133,7 +133,7 @@ void ModelSaver::finish(std::span<const double> sums) {
 void ModelSaver::write_shards(std::span<double> out) {
   std::error_code error;
   fs::create_directories(folder_, error);
-  if (error) throw UserError("cannot make the folder " + folder_ + ": " + error.message());
+  if (error) throw Error("cannot make the folder " + folder_ + ": " + error.message());
   const uint32_t rank = tables_.place().self.value;
   for (uint32_t t = 0; t < tables_.in_model(); ++t) {
     const ShardContent content(tables_, TableId{t});
@@ -162,8 +162,8 @@ void ModelSaver::take_shards(std::span<const double> sums) {
            static_cast<uint32_t>(numbers[0])});
     }
     if (rows != table.rows) {
-      throw UserError("the nodes own " + std::to_string(rows) + " rows of table `" + table.name +
-                      "`, which has " + std::to_string(table.rows));
+      throw Error("the nodes own " + std::to_string(rows) + " rows of table `" + table.name +
+                  "`, which has " + std::to_string(table.rows));
     }
   }
 }
@@ -174,11 +174,11 @@ void ModelSaver::remove_old_model() {
   const std::string path = folder_ + "/" + std::string(kManifestFile);
   old_.clear();
   if (!fs::exists(path)) return;
-  if (fenced_ && *fenced_ != text_in(path)) throw UserError("another node has written " + path);
+  if (fenced_ && *fenced_ != text_in(path)) throw Error("another node has written " + path);
   Manifest old;
   try {
     old = read_manifest(folder_);
-  } catch (const UserError&) {
+  } catch (const Error&) {
     // Not our manifest, or a damaged one: remove it, but no files that it names.
   }
   const auto needed = manifest_.files();
@@ -192,7 +192,7 @@ void ModelSaver::remove_old_model() {
   if (is_apart) return;
   std::error_code error;
   fs::remove(path, error);
-  if (error) throw UserError("cannot replace " + path + ": " + error.message());
+  if (error) throw Error("cannot replace " + path + ": " + error.message());
   for (const std::string& file : std::exchange(old_, {})) fs::remove(file, error);
 }
 
@@ -235,7 +235,7 @@ void ModelSaver::write_known() {
 ModelReader::ModelReader(const std::string& folder) : folder_(folder), run_folder_(folder) {
   const std::string manifest(kManifestFile);
   while (folder_.size() > 1 && folder_.ends_with('/')) folder_.pop_back();
-  if (!fs::exists(folder_)) throw UserError("there is no folder " + folder_);
+  if (!fs::exists(folder_)) throw Error("there is no folder " + folder_);
   if (fs::exists(folder_ + "/model/" + manifest)) {
     run_folder_ = folder_;
     folder_ += "/model";
@@ -243,16 +243,16 @@ ModelReader::ModelReader(const std::string& folder) : folder_(folder), run_folde
   } else if (fs::exists(folder_ + "/" + manifest)) {
     run_folder_ = folder_;
   } else {
-    throw UserError("there is no saved model in " + folder_ + ": neither model/" + manifest +
-                    " nor " + manifest +
-                    " is there (a run saves its model when it ends, unless "
-                    "train.save is false)");
+    throw Error("there is no saved model in " + folder_ + ": neither model/" + manifest + " nor " +
+                manifest +
+                " is there (a run saves its model when it ends, unless "
+                "train.save is false)");
   }
   manifest_ = read_manifest(folder_);
   if (manifest_.averages) {
-    throw UserError(folder_ +
-                    " is a checkpoint with the replicas of workers, not a model; finish the run "
-                    "with `train --resume` to get one");
+    throw Error(folder_ +
+                " is a checkpoint with the replicas of workers, not a model; finish the run "
+                "with `train --resume` to get one");
   }
 }
 
@@ -264,12 +264,12 @@ const StoredTable& ModelReader::table(std::string_view name) const {
   }
   std::string text = "there is no table `" + std::string(name) + "` in " + folder_;
   if (const auto near = nearest_name(name, known)) {
-    throw UserError(text + ": did you mean `" + *near + "`?");
+    throw Error(text + ": did you mean `" + *near + "`?");
   }
   for (size_t i = 0; i < known.size(); ++i) {
     text += (i == 0 ? "; its tables are `" : ", `") + std::string(known[i]) + "`";
   }
-  throw UserError(text);
+  throw Error(text);
 }
 
 Matrix ModelReader::values(const StoredTable& table) const {

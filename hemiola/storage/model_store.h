@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "hemiola/core/memory/arena.h"
-#include "hemiola/data/files/dictionary.h"
-#include "hemiola/data/files/safetensors.h"
+#include "hemiola/io/dictionary.h"
+#include "hemiola/io/safetensors.h"
 #include "hemiola/storage/manifest.h"
 #include "hemiola/storage/names_file.h"
 #include "hemiola/table/rows/table_set.h"
@@ -53,7 +53,7 @@ class ModelSaver {
   // `sums`: the summed results of the last step. A node's result tells the others if it failed.
   std::vector<double> step(uint32_t number, std::span<const double> sums);
 
-  // Call this after the last step: node 0 writes the names and the manifest. Throws UserError with
+  // Call this after the last step: node 0 writes the names and the manifest. Throws Error with
   // what failed on this node; its part is then removed.
   void finish(std::span<const double> sums);
 
@@ -97,7 +97,7 @@ struct Matrix {
   std::span<float> row(uint32_t r) const { return {data.data() + size_t{r} * columns, columns}; }
 };
 
-// A saved model. All functions throw UserError, one sentence that names the file, if a file is
+// A saved model. All functions throw Error, one sentence that names the file, if a file is
 // missing, damaged or does not fit the others.
 class ModelReader {
  public:
@@ -109,7 +109,7 @@ class ModelReader {
   // The run's folder, which may hold other files about it.
   const std::string& run_folder() const { return run_folder_; }
 
-  // Throws UserError, which lists the tables that exist.
+  // Throws Error, which lists the tables that exist.
   const StoredTable& table(std::string_view name) const;
 
   // Rows in order of keys.

@@ -104,7 +104,7 @@ TEST(ModelStore, A_node_that_wakes_in_the_middle_of_saving_leaves_the_later_mode
       ModelSaver(folder.path("model"), about(), test_data(tables), *set).fence();
       save_model(folder.path("model"), about(), example_model(9), 2);
     }
-    EXPECT_THROW(sleeper.finish(sums), UserError);
+    EXPECT_THROW(sleeper.finish(sums), Error);
     const ModelReader model(folder.path(""));
     EXPECT_EQ(model.values(model.table("words")).rows, 9U);
   }

@@ -4,8 +4,8 @@
 #include <functional>
 
 #include "hemiola/core/check.h"
-#include "hemiola/data/files/publish.h"
-#include "hemiola/data/files/safetensors.h"
+#include "hemiola/io/publish.h"
+#include "hemiola/io/safetensors.h"
 #include "hemiola/storage/checkpoint_folder.h"
 
 namespace hemiola {
@@ -67,13 +67,13 @@ Dictionary read_names(const std::string& folder, const StoredTable& table) {
   for (size_t at = 0; at < text.size(); ++line) {
     const size_t end = std::min(text.find('\n', at), text.size());
     if (names.add(std::string_view(text).substr(at, end - at)) != line) {
-      throw UserError(path + ":" + std::to_string(line + 1) + ": this name occurs twice");
+      throw Error(path + ":" + std::to_string(line + 1) + ": this name occurs twice");
     }
     at = end + 1;
   }
   if (line != table.rows) {
-    throw UserError(path + " has " + std::to_string(line) + " names for the " +
-                    std::to_string(table.rows) + " rows of table `" + table.name + "`");
+    throw Error(path + " has " + std::to_string(line) + " names for the " +
+                std::to_string(table.rows) + " rows of table `" + table.name + "`");
   }
   return names;
 }

@@ -4,7 +4,7 @@
 #include <deque>
 
 #include "hemiola/core/check.h"
-#include "hemiola/data/files/safetensors.h"
+#include "hemiola/io/safetensors.h"
 #include "hemiola/storage/checkpoint_folder.h"
 #include "hemiola/storage/names_file.h"
 
@@ -29,7 +29,7 @@ std::vector<const std::byte*> freshest_rows(const std::deque<SafetensorsFile>& f
     const auto keys = tensor("keys.", DType::u32), fresh = tensor("freshness.", DType::u32);
     const auto rows = tensor("rows.", DType::f32);
     if (fresh.size() != keys.size() || rows.size() != keys.size() * spec.row_length) {
-      throw UserError("a survivor has rows of another shape");
+      throw Error("a survivor has rows of another shape");
     }
     for (size_t i = 0; i < keys.size() / sizeof(uint32_t); ++i) {
       const uint32_t key = number_at(keys, i);
@@ -99,17 +99,17 @@ std::string rescue(const std::string& folder, const std::vector<std::string>& fi
   for (const std::string& file : files) {
     nodes += std::stoul(remains.emplace_back(file).metadata().at("speaks_for"));
   }
-  if (nodes < manifest.nodes) throw UserError("some rows were only on lost nodes");
+  if (nodes < manifest.nodes) throw Error("some rows were only on lost nodes");
   const auto newest = newest_good(folder, [](const std::string&) {});
   if (newest && newest->manifest.data == manifest.data &&
-      newest->manifest.agenda.pass() > manifest.agenda.pass()) {
-    throw UserError("other nodes have gone on, and have written " + newest->path);
+      newest->manifest.progress_log.pass() > manifest.progress_log.pass()) {
+    throw Error("other nodes have gone on, and have written " + newest->path);
   }
   manifest.averages = false;
   manifest.sequence = next_sequence(folder);
   const std::string path = folder + "/" + checkpoint_name(manifest.sequence);
   if (const int error = disk().make_folder(path); error != 0) {
-    throw UserError("cannot make the folder " + path + ": " + error_text(error));
+    throw Error("cannot make the folder " + path + ": " + error_text(error));
   }
   for (size_t t = 0; t < data.tables.size(); ++t) {
     const TableSpec& spec = data.tables[t].spec;
@@ -117,7 +117,7 @@ std::string rescue(const std::string& folder, const std::vector<std::string>& fi
     manifest.tables[t].names = write_names(path, data.tables[t]);
   }
   if (const int error = disk().sync_folder(folder); error != 0) {
-    throw UserError("cannot sync " + folder + ": " + error_text(error));
+    throw Error("cannot sync " + folder + ": " + error_text(error));
   }
   const std::string text = to_json(manifest);
   Publisher file(path + "/" + std::string(kManifestFile));

@@ -25,11 +25,11 @@ struct Remains {
   uint32_t speaks_for = 1;  // nodes: all rows that they have changed are here
 };
 
-// Throws UserError.
+// Throws Error.
 void write_remains(const std::string& path, const Remains& remains);
 
 // Makes the next checkpoint in `folder` of these files, and returns its path. `manifest`: without
-// files and number. Rows that nobody holds have their initial values. Throws UserError if the files
+// files and number. Rows that nobody holds have their initial values. Throws Error if the files
 // do not speak for all manifest.nodes, or if the folder has a checkpoint of a later pass.
 std::string rescue(const std::string& folder, const std::vector<std::string>& files,
                    Manifest manifest, const JobData& data);

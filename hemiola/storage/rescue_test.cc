@@ -39,15 +39,15 @@ TEST_F(Rescue, Each_row_is_the_freshest_that_anybody_holds_or_else_the_initial_o
 
 TEST_F(Rescue, There_is_no_checkpoint_if_rows_were_only_on_lost_nodes) {
   manifest.nodes = 4;
-  EXPECT_THROW(run(), UserError);
+  EXPECT_THROW(run(), Error);
   EXPECT_TRUE(checkpoints_in(folder.path("")).empty());
 }
 
 TEST_F(Rescue, A_side_that_was_left_behind_does_not_hide_the_checkpoint_of_the_others) {
-  manifest.agenda.close(0, PassTotals{});
+  manifest.progress_log.close(0, PassTotals{});
   run();
-  manifest.agenda = {};
-  EXPECT_THROW(run(), UserError);
+  manifest.progress_log = {};
+  EXPECT_THROW(run(), Error);
   EXPECT_EQ(checkpoints_in(folder.path("")).size(), 1U);
 }
 

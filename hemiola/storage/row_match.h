@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/data/files/dictionary.h"
+#include "hemiola/io/dictionary.h"
 #include "hemiola/storage/row_names.h"
 
 namespace hemiola {

@@ -6,9 +6,9 @@
 
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/number_text.h"
-#include "hemiola/data/files/file_store.h"
-#include "hemiola/data/files/publish.h"
-#include "hemiola/data/files/untrusted.h"
+#include "hemiola/io/file_store.h"
+#include "hemiola/io/publish.h"
+#include "hemiola/io/untrusted.h"
 #include "hemiola/storage/checkpoint_folder.h"
 
 namespace hemiola {
@@ -37,7 +37,7 @@ Manifest manifest_in(const std::string& folder) {
   try {
     refuse_special_file(folder);
     return read_manifest(folder);
-  } catch (const UserError&) {
+  } catch (const Error&) {
     return {};
   }
 }
@@ -74,7 +74,7 @@ std::string mark_in(const std::string& lock_text, const std::string& path) {
   const std::string mark = lock_text.substr(0, lock_text.find('\n'));
   const bool fits = mark.size() == 8 && mark.find_first_not_of("0123456789abcdef") == mark.npos;
   if (fits || lock_text.empty()) return mark;
-  throw UserError(path + " is not from a run: name another folder with --out");
+  throw Error(path + " is not from a run: name another folder with --out");
 }
 
 bool write_job_of_run(const std::string& folder, const std::string& text) {
@@ -99,7 +99,7 @@ bool was_run_in(const std::string& folder) {
   const std::string lock = folder + "/lock";
   try {
     if (!mark_in(read_regular_file(lock), lock).empty()) return true;
-  } catch (const UserError&) {
+  } catch (const Error&) {
     return false;
   }
   return read_regular_file(folder + "/summary.json").find("\"ns_per_example\"") !=

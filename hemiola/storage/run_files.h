@@ -6,12 +6,12 @@
 
 namespace hemiola {
 
-// Throws UserError if a name that the program uses in the folder is a symbolic link, a pipe or a
+// Throws Error if a name that the program uses in the folder is a symbolic link, a pipe or a
 // device. After this check, writing and deleting the run's files cannot reach other places. The
 // user's own files in the folder may be of any kind.
 void check_run_folder(const std::string& folder);
 
-// The mark in the file `lock`: empty without one. Throws UserError for somebody else's file.
+// The mark in the file `lock`: empty without one. Throws Error for somebody else's file.
 std::string mark_in(const std::string& lock_text, const std::string& path);
 
 // The job of a run that a file of data has begun, as `job.toml` in its folder. False: there is one

@@ -15,9 +15,9 @@
 
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/number_text.h"
-#include "hemiola/data/files/file_store.h"
-#include "hemiola/data/files/publish.h"
-#include "hemiola/data/files/untrusted.h"
+#include "hemiola/io/file_store.h"
+#include "hemiola/io/publish.h"
+#include "hemiola/io/untrusted.h"
 #include "hemiola/storage/checkpoint_folder.h"
 #include "hemiola/storage/run_files.h"
 
@@ -62,7 +62,7 @@ std::string numbered(const std::string& runs, uint32_t number) {
 std::string new_mark() {
   uint32_t number = 0;
   if (::getrandom(&number, sizeof number, 0) != sizeof number) {
-    throw UserError("cannot draw a mark for the run: " + error_text(errno));
+    throw Error("cannot draw a mark for the run: " + error_text(errno));
   }
   char text[16];
   // It begins with a letter, so that checkpoints_of_run() can tell it from a date.
@@ -150,11 +150,11 @@ bool RunFolder::open(bool wait) {
   for (;;) {
     std::error_code error;
     made_ = fs::create_directories(path_, error) || made_;
-    if (error) throw UserError("cannot make the folder " + path_ + ": " + error.message());
+    if (error) throw Error("cannot make the folder " + path_ + ": " + error.message());
     const std::string file = lock_in(path_);
     lock_ = ::open(file.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0666);
     if (lock_ < 0 && errno == ENOENT) continue;  // somebody removes the folder
-    if (lock_ < 0) throw UserError("cannot write " + file + ": " + error_text(errno));
+    if (lock_ < 0) throw Error("cannot write " + file + ": " + error_text(errno));
     const bool alone = lock_alone(lock_);
     if (!alone && wait) lock(lock_, F_OFD_SETLKW, F_RDLCK);
     struct stat mine {};
@@ -165,7 +165,7 @@ bool RunFolder::open(bool wait) {
     const ssize_t size = ::pread(lock_, text, sizeof text, 0);
     try {
       mark_ = mark_in({text, static_cast<size_t>(std::max<ssize_t>(size, 0))}, file);
-    } catch (const UserError&) {
+    } catch (const Error&) {
       ::close(std::exchange(lock_, -1));  // so that the file stays
       throw;
     }
@@ -183,7 +183,7 @@ void RunFolder::settle(const std::string& mark) {
   const std::string text = mark + "\n";
   if (mark != mark_ && (::ftruncate(lock_, 0) != 0 ||
                         ::pwrite(lock_, text.data(), text.size(), 0) < 0 || ::fsync(lock_) != 0)) {
-    throw UserError("cannot write " + lock_in(path_) + ": " + error_text(errno));
+    throw Error("cannot write " + lock_in(path_) + ": " + error_text(errno));
   }
   mark_ = mark;
   lock(lock_, F_OFD_SETLK, F_RDLCK);
@@ -199,9 +199,9 @@ RunFolder RunFolder::next(const std::string& runs) {
 }
 
 RunFolder RunFolder::begin(const std::string& folder) {
-  if (has_run(folder) && !is_alive(folder)) throw UserError(occupied(folder));
+  if (has_run(folder) && !is_alive(folder)) throw Error(occupied(folder));
   RunFolder run(folder);
-  if (!run.open(false)) throw UserError(alive(folder));
+  if (!run.open(false)) throw Error(alive(folder));
   run.settle(new_mark());
   return run;
 }
@@ -209,7 +209,7 @@ RunFolder RunFolder::begin(const std::string& folder) {
 RunFolder RunFolder::resume(const std::string& folder) {
   RunFolder run(folder);
   for (int looks = 0; !run.open(false); ++looks) {
-    if (looks == kLooks) throw UserError(alive(folder));
+    if (looks == kLooks) throw Error(alive(folder));
     std::this_thread::sleep_for(kLook);
   }
   run.settle(run.mark_.empty() ? new_mark() : run.mark_);
@@ -227,15 +227,15 @@ RunFolder RunFolder::join(const std::string& folder, const std::string& mark) {
       if (number > 0) link_latest(folder_of(path));
       return run;
     }
-    if (number == 0) throw UserError(occupied(path));
+    if (number == 0) throw Error(occupied(path));
     path = numbered(folder_of(path), number + 1);
   }
 }
 
 void RunFolder::remove(const std::string& folder) {
-  if (!was_run_in(folder)) throw UserError("there is no run in " + folder);
+  if (!was_run_in(folder)) throw Error("there is no run in " + folder);
   RunFolder run(folder);
-  if (!run.open(false)) throw UserError(alive(folder));
+  if (!run.open(false)) throw Error(alive(folder));
   run.made_ = true;
   run.theirs_.clear();
   const std::string checkpoints = folder + "/checkpoints";
@@ -244,7 +244,7 @@ void RunFolder::remove(const std::string& folder) {
   if (is_link(checkpoints)) ::rmdir(fs::canonical(checkpoints, error).c_str());  // if empty
   for (const std::string& file : files_of_run(folder)) {
     fs::remove(file, error);
-    if (error) throw UserError("cannot delete " + file + ": " + error.message());
+    if (error) throw Error("cannot delete " + file + ": " + error.message());
   }
   for (const char* name : {"/model", "/export"}) fs::remove(folder + name, error);  // if empty
 }
@@ -295,8 +295,8 @@ std::vector<std::string> runs_in(const std::string& folder) {
   }
   // These names are ours, so the user has not chosen where such a link leads.
   if (!error && (fs::path(entry).filename() == "latest" || number_of(entry) > 0)) {
-    throw UserError(entry + " is a symbolic link to " + target.string() +
-                    ", outside of its job's folder; name that run directly if you mean it");
+    throw Error(entry + " is a symbolic link to " + target.string() +
+                ", outside of its job's folder; name that run directly if you mean it");
   }
   std::vector<std::string> runs;
   for (const uint32_t n : numbers_in(folder)) runs.push_back(numbered(folder, n));

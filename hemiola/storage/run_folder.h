@@ -17,7 +17,7 @@
 
 namespace hemiola {
 
-// A process's part in a run. All functions that make one throw UserError.
+// A process's part in a run. All functions that make one throw Error.
 class RunFolder {
  public:
   // Begins a run under the next number in `runs`. Two processes at once get two numbers.
@@ -59,7 +59,7 @@ bool is_alive(const std::string& folder);
 
 // Of a file, or of all files below a folder.
 uint64_t size_of(const std::string& path);
-// The size of all that remove() deletes. Throws UserError where check_run_folder() does.
+// The size of all that remove() deletes. Throws Error where check_run_folder() does.
 uint64_t size_of_run(const std::string& folder);
 
 // The runs in `folder`, the newest first: those with numbers, then the one that is the folder

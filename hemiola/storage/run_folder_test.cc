@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "hemiola/core/check.h"
-#include "hemiola/data/temp_folder.h"
+#include "hemiola/io/temp_folder.h"
 
 namespace hemiola {
 namespace {
@@ -31,7 +31,7 @@ template <class F>
 std::string refusal_of(F f) {
   try {
     f();
-  } catch (const UserError& error) {
+  } catch (const Error& error) {
     return error.what();
   }
   return "";

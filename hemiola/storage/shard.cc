@@ -7,7 +7,7 @@
 #include "hemiola/core/check.h"
 #include "hemiola/core/random.h"
 #include "hemiola/core/text/number_text.h"
-#include "hemiola/data/files/publish.h"
+#include "hemiola/io/publish.h"
 #include "hemiola/storage/checkpoint_folder.h"
 
 namespace hemiola {
@@ -53,7 +53,7 @@ double values_print(float* replica, const ReplicaLayout& layout) {
 ShardContent::ShardContent(const TableSet& tables, TableId table) {
   const Rows& rows = tables.rows(table);
   const TableSpec& spec = rows.options().model();
-  const bool by_key = !rows.adapts() && !tables.lent();
+  const bool by_key = !rows.adapts() && !tables.rotated();
   auto keys = std::make_shared<std::vector<Key>>();
   auto places = std::make_shared<std::vector<const float*>>();
   const auto note = [&](Key key, std::span<const float> row) {
@@ -174,7 +174,7 @@ void ShardFile::open(const std::vector<TensorInfo>& tensors, const TextPairs& me
   try {
     make_folders(folder_of(path_), store_);
     writer_ = std::make_unique<SafetensorsWriter>(path_, tensors, metadata, store_);
-  } catch (const UserError& error) {
+  } catch (const Error& error) {
     failure_ = error.what();
   }
 }
@@ -183,14 +183,14 @@ void ShardFile::write(std::span<const std::byte> bytes) {
   if (!failure_.empty()) return;
   try {
     writer_->write(bytes);
-  } catch (const UserError& error) {
+  } catch (const Error& error) {
     failure_ = error.what();
     writer_.reset();
   }
 }
 
 StoredFile ShardFile::finish() {
-  if (!failure_.empty()) throw UserError(failure_);
+  if (!failure_.empty()) throw Error(failure_);
   const std::unique_ptr<SafetensorsWriter> writer = std::move(writer_);
   writer->commit();
   return {std::filesystem::path(path_).filename(), writer->bytes(), writer->crc32()};

@@ -10,7 +10,7 @@
 
 #include "hemiola/average/replicas/replica.h"
 #include "hemiola/core/state_fields.h"
-#include "hemiola/data/files/safetensors.h"
+#include "hemiola/io/safetensors.h"
 #include "hemiola/storage/background.h"
 #include "hemiola/storage/manifest.h"
 #include "hemiola/table/rows/table_set.h"
@@ -89,7 +89,7 @@ class ShardFile {
                    Background& background);
 
   // Post this to the background after send(): syncs the file and renames it to `path`. Throws
-  // UserError with the first failure.
+  // Error with the first failure.
   StoredFile finish();
 
  private:

@@ -34,7 +34,7 @@ StoredRows::OpenShard StoredRows::open(const std::string& path, const Shard& sha
   const auto tensor = [&](const char* name, DType type, const std::vector<uint64_t>& shape) {
     const TensorInfo& info = open.file->tensor(name, type, shape.size());
     if (info.shape != shape) {
-      throw UserError(path + " does not fit the manifest: `" + name + "` has another shape");
+      throw Error(path + " does not fit the manifest: `" + name + "` has another shape");
     }
     return open.file->data(info);
   };
@@ -64,9 +64,9 @@ void StoredRows::index(const std::string& folder) {
     for (uint32_t i = 0; i < table_.shards[s].rows; ++i) {
       const uint32_t key = key_at(shards_[s].keys, i);
       if (key >= table_.rows || where_[key] != kNowhere) {
-        throw UserError(folder + "/" + table_.shards[s].file.name + " has the row " +
-                        std::to_string(key) +
-                        (key < table_.rows ? ", which occurs twice" : ", which is out of range"));
+        throw Error(folder + "/" + table_.shards[s].file.name + " has the row " +
+                    std::to_string(key) +
+                    (key < table_.rows ? ", which occurs twice" : ", which is out of range"));
       }
       where_[key] = s << 32 | i;
     }

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/data/files/safetensors.h"
+#include "hemiola/io/safetensors.h"
 #include "hemiola/storage/manifest.h"
 
 namespace hemiola {
@@ -16,7 +16,7 @@ namespace hemiola {
 // for each row.
 class StoredRows {
  public:
-  // REQUIRES: the files are verified. Throws UserError if they contradict the manifest.
+  // REQUIRES: the files are verified. Throws Error if they contradict the manifest.
   StoredRows(const std::string& folder, const StoredTable& table);
 
   // Copies the beginning of the row: its values, then the optimiser's state.

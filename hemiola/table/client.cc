@@ -58,14 +58,14 @@ Client::~Client() {
 
 void Client::check_keys(TableId table, std::span<const Key> keys) const {
   if (table.value >= tables_.size()) {
-    throw UserError("there is no table number " + std::to_string(table.value));
+    throw Error("there is no table number " + std::to_string(table.value));
   }
   const TableSpec& spec = tables_.rows(table).options().spec;
   uint32_t largest = 0;
   for (const Key key : keys) largest = std::max(largest, key.value);
   if (largest >= spec.rows) {
-    throw UserError("key " + std::to_string(largest) + " is out of range in table `" + spec.name +
-                    "`, which has " + std::to_string(spec.rows) + " rows");
+    throw Error("key " + std::to_string(largest) + " is out of range in table `" + spec.name +
+                "`, which has " + std::to_string(spec.rows) + " rows");
   }
 }
 
@@ -74,9 +74,9 @@ void Client::check(TableId table, std::span<const Key> keys, size_t floats,
   check_keys(table, keys);
   const TableSpec& spec = tables_.rows(table).options().spec;
   if (floats != keys.size() * spec.row_length) {
-    throw UserError(std::string(what) + " of " + std::to_string(floats) + " floats for " +
-                    std::to_string(keys.size()) + " rows of table `" + spec.name +
-                    "`: its rows have " + std::to_string(spec.row_length) + " floats each");
+    throw Error(std::string(what) + " of " + std::to_string(floats) + " floats for " +
+                std::to_string(keys.size()) + " rows of table `" + spec.name + "`: its rows have " +
+                std::to_string(spec.row_length) + " floats each");
   }
 }
 
@@ -118,7 +118,7 @@ void Client::take_dirty(std::vector<DirtyKeys>& into, bool all) {
 bool Client::waits_to_flush(TableId table) const {
   const Rows& rows = tables_.rows(table);
   const Dirty& dirty = dirty_[table.value];
-  if (!rows.adapts() || rows.options().staleness.bounded() || tables_.lent()) return false;
+  if (!rows.adapts() || rows.options().staleness.bounded() || tables_.rotated()) return false;
   return dirty.uses() < kUsesPerFlush * dirty.size() && dirty.ticks() < kTicksPerFlush;
 }
 
@@ -234,7 +234,8 @@ void Client::intend(TableId table, std::span<const Key> keys, Clock first, Clock
   check_keys(table, keys);
   const Rows& rows = tables_.rows(table);
   if (rows.direct() || last <= clock_ || keys.empty()) return;
-  if (tables_.lent() && std::ranges::all_of(keys, [&](Key key) { return rows.owns(key); })) return;
+  if (tables_.rotated() && std::ranges::all_of(keys, [&](Key key) { return rows.owns(key); }))
+    return;
   // Under static, bsp and ssp fetch rows of the present clock when they are read.
   const StalenessRule rule = rows.options().staleness;
   if (!rows.adapts() && !rule.push && (rule.bound == 0 || last == clock_ + 1)) return;
@@ -243,9 +244,10 @@ void Client::intend(TableId table, std::span<const Key> keys, Clock first, Clock
     std::vector<Key>& remote = intents_.back().keys;
     const bool for_good = tables_.place().nodes == 2;  // see Keeper::set_up
     std::erase_if(remote, [&](Key key) {
-      return rows.at_home(key) || (for_good && rows.shelf().lasts(key));
+      return rows.at_home(key) || (for_good && rows.backup_store().lasts(key));
     });
-    if (std::ranges::all_of(remote, [&](Key key) { return rows.shelf().lasts(key); })) return;
+    if (std::ranges::all_of(remote, [&](Key key) { return rows.backup_store().lasts(key); }))
+      return;
   }
   if (first > clock_ + 1) return;
   IntendCall& call = next_call(intends_, kIntendsOpen, table);

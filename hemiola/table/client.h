@@ -1,7 +1,7 @@
 // What a worker calls: to read rows, to add to them, and to end its clock.
 //
 // Thread safety: a Client belongs to one worker. Calls may block. They throw JobEnded when the job
-// is over, and UserError for an invalid key or length.
+// is over, and Error for an invalid key or length.
 #pragma once
 
 #include <deque>

@@ -35,7 +35,7 @@ class ClientAlone : public testing::Test {
   std::string mistake(F call) {
     try {
       call();
-    } catch (const UserError& error) {
+    } catch (const Error& error) {
       return error.what();
     }
     return "";

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "hemiola/table/leaver.h"
-#include "hemiola/table/machine.h"
+#include "hemiola/table/state_machine.h"
 
 namespace hemiola {
 
@@ -60,23 +60,24 @@ class GenerationsTest : public testing::Test {
   // join. All nodes are connected, and no message has arrived.
   void change(const std::vector<uint32_t>& stay, uint32_t newcomers = 0,
               RowSource* lost_rows = nullptr, const std::vector<uint32_t>& leave = {}) {
-    std::vector<TableSalvage> salvages;
+    std::vector<TableHandoverState> handover_states;
     std::vector<std::optional<NodeId>> now(parties());
     std::vector<uint32_t> names;
     const auto take = [&](uint32_t n) {
-      now[n] = NodeId{static_cast<uint32_t>(salvages.size())};
-      salvages.push_back(party(n).salvage());
+      now[n] = NodeId{static_cast<uint32_t>(handover_states.size())};
+      handover_states.push_back(party(n).handover_state());
     };
     for (const uint32_t n : stay) take(n), names.push_back(homes_.nodes[n]);
-    for (uint32_t n = 0; n < newcomers; ++n) salvages.emplace_back(), names.push_back(next_name_++);
+    for (uint32_t n = 0; n < newcomers; ++n)
+      handover_states.emplace_back(), names.push_back(next_name_++);
     for (const uint32_t n : leave) take(n);
     homes_.nodes = std::move(names);
     homes_.begun = true;
     lines_.clear();
     lost_rows_ = lost_rows;
     const auto leaving = static_cast<uint32_t>(leave.size());
-    const uint32_t nodes = static_cast<uint32_t>(salvages.size()) - leaving;
-    make(nodes, leaving, std::move(salvages), now);
+    const uint32_t nodes = static_cast<uint32_t>(handover_states.size()) - leaving;
+    make(nodes, leaving, std::move(handover_states), now);
     for (uint32_t n = 0; n < parties(); ++n) feed(n, Notice{Connected{}});
   }
   // The same, until workers run.
@@ -108,7 +109,7 @@ class GenerationsTest : public testing::Test {
     if (line.empty()) return false;
     const Outbox::Send next = line.front();
     line.pop_front();
-    feed(to, MessageArrived{{NodeId{from}, NodeId{to}, Epoch{1}, next.kind, next.body}});
+    feed(to, MessageArrived{{NodeId{from}, NodeId{to}, Generation{1}, next.kind, next.body}});
     return true;
   }
   void settle() {
@@ -223,13 +224,13 @@ class GenerationsTest : public testing::Test {
     const auto [node, when] = wakes_.front();
     wakes_.pop_front();
     now_ = std::max(now_, when);
-    if (node < machines_.size()) feed(node, TimerFired{MachineId::table, Backups::kTimer});
+    if (node < machines_.size()) feed(node, TimerFired{StateMachineId::table, Backups::kTimer});
     return true;
   }
 
   Job job_;
   std::vector<std::unique_ptr<TableSet>> sets_;
-  std::vector<std::unique_ptr<TableMachine>> machines_;
+  std::vector<std::unique_ptr<TableStateMachine>> machines_;
   std::vector<std::unique_ptr<TableLeaver>> leavers_;
   std::map<Line, std::deque<Outbox::Send>> lines_;
   std::deque<std::shared_ptr<TableCall>> calls_;  // shared, so that each is deleted as its own type
@@ -247,7 +248,7 @@ class GenerationsTest : public testing::Test {
     homes_ = {{}, job_.nodes};
     for (next_name_ = 0; next_name_ < job_.nodes; ++next_name_) homes_.nodes.push_back(next_name_);
   }
-  void make(uint32_t nodes, uint32_t leaving, std::vector<TableSalvage> salvages,
+  void make(uint32_t nodes, uint32_t leaving, std::vector<TableHandoverState> handover_states,
             const std::vector<std::optional<NodeId>>& now) {
     TableOptions table;
     table.spec = {"t", job_.rows, 2, 0, {}};
@@ -265,15 +266,15 @@ class GenerationsTest : public testing::Test {
     for (uint32_t n = 0; n < nodes + leaving; ++n) {
       sets_.push_back(std::make_unique<TableSet>(
           std::vector{table}, Place{NodeId{n}, nodes, 1, leaving}, Sampling{}, job_.copies, homes_,
-          salvages.empty() ? tables_of({}) : tables_of(salvages[n])));
+          handover_states.empty() ? tables_of({}) : tables_of(handover_states[n])));
       if (n >= nodes) {
         leavers_.push_back(std::make_unique<TableLeaver>(
-            *sets_[n], TableRestore{std::move(salvages[n]), now, lost_rows_}));
-      } else if (salvages.empty()) {
-        machines_.push_back(std::make_unique<TableMachine>(*sets_[n]));
+            *sets_[n], TableRestore{std::move(handover_states[n]), now, lost_rows_}));
+      } else if (handover_states.empty()) {
+        machines_.push_back(std::make_unique<TableStateMachine>(*sets_[n]));
       } else {
-        machines_.push_back(std::make_unique<TableMachine>(
-            *sets_[n], TableRestore{std::move(salvages[n]), now, lost_rows_}));
+        machines_.push_back(std::make_unique<TableStateMachine>(
+            *sets_[n], TableRestore{std::move(handover_states[n]), now, lost_rows_}));
       }
     }
   }

@@ -19,7 +19,7 @@ void TableLeaver::on(Event& event, Instant, Outbox& out) {
   const bool connected = notice && std::holds_alternative<Connected>(*notice);
   if (ready_ || !(restore_ ? restore_->ready() : connected)) return;
   ready_ = true;
-  out.tell(StateReady{MachineId::table});
+  out.tell(StateReady{StateMachineId::table});
 }
 
 }  // namespace hemiola

@@ -5,8 +5,8 @@
 #include <optional>
 
 #include "hemiola/table/rows/table_set.h"
+#include "hemiola/table/survival/handover_state.h"
 #include "hemiola/table/survival/restore.h"
-#include "hemiola/table/survival/salvage.h"
 
 namespace hemiola {
 
@@ -20,8 +20,8 @@ class TableLeaver : public TableSurvivor {
   // Tells StateReady when it has sent all that it was not asked for. It answers until it ends.
   void on(Event& event, Instant now, Outbox& out) override;
 
-  TableSalvage salvage() override {
-    return restore_ ? restore_->give_back(nullptr) : TableSalvage();
+  TableHandoverState handover_state() override {
+    return restore_ ? restore_->give_back(nullptr) : TableHandoverState();
   }
 
  private:

@@ -1,22 +1,23 @@
 // The table machine at the begin and the end of a generation, and its backups in between.
 #include "hemiola/core/check.h"
-#include "hemiola/table/machine.h"
+#include "hemiola/table/state_machine.h"
 
 namespace hemiola {
 
-TableMachine::TableMachine(TableSet& tables, TableRestore restore) : TableMachine(tables, false) {
+TableStateMachine::TableStateMachine(TableSet& tables, TableRestore restore)
+    : TableStateMachine(tables, false) {
   restore_ = std::make_unique<Restore>(tables, std::move(restore), &keeper_, &backups_);
   ready_ = false;
 }
 
-void TableMachine::rows_were_loaded() {
+void TableStateMachine::rows_were_loaded() {
   HEMIOLA_CHECK(!restore_ && !connected_);
   if (!backups_.on()) return;
   loaded_ = true;
   ready_ = vouches_ = false;
 }
 
-void TableMachine::on_notice(const Notice& notice, Instant now, Outbox& out) {
+void TableStateMachine::on_notice(const Notice& notice, Instant now, Outbox& out) {
   if (std::holds_alternative<Connected>(notice)) {
     connected_ = true;
     if (loaded_) {
@@ -27,7 +28,7 @@ void TableMachine::on_notice(const Notice& notice, Instant now, Outbox& out) {
       }
       backups_.round(now, true, out);
     } else if (!restore_) {
-      out.tell(StateReady{MachineId::table});
+      out.tell(StateReady{StateMachineId::table});
     }
   } else if (std::holds_alternative<JobStarted>(notice)) {
     begin_work(out);
@@ -35,7 +36,7 @@ void TableMachine::on_notice(const Notice& notice, Instant now, Outbox& out) {
 }
 
 // Workers run, here or on a node that has heard of the start sooner and may ask for rows.
-void TableMachine::begin_work(Outbox& out) {
+void TableStateMachine::begin_work(Outbox& out) {
   if (loaded_) vouches_ = true;
   if (!restore_ || restore_->begun()) return;
   HEMIOLA_CHECK(ready_);
@@ -43,7 +44,7 @@ void TableMachine::begin_work(Outbox& out) {
   keeper_.begin(out);
 }
 
-bool TableMachine::take_survival(const Envelope& envelope, Outbox& out) {
+bool TableStateMachine::take_survival(const Envelope& envelope, Outbox& out) {
   Reader reader(envelope.body);
   switch (envelope.kind) {
     case Kind::backup:
@@ -59,10 +60,10 @@ bool TableMachine::take_survival(const Envelope& envelope, Outbox& out) {
       const auto records = reader.get_all<SafeRecord>();
       return reader.finished() && keeper_.safe(records);
     }
-    case Kind::safe_gift: {
+    case Kind::safe_migration: {
       const auto head = reader.get<TableHead>();
       const auto records = reader.get_all<GoneRecord>();
-      return reader.finished() && keeper_.safe_gifts(head.table, records);
+      return reader.finished() && keeper_.safe_migrations(head.table, records);
     }
     default:
       return false;
@@ -70,7 +71,7 @@ bool TableMachine::take_survival(const Envelope& envelope, Outbox& out) {
 }
 
 // To the keeper a message that waits for due rows is one that the network has delayed.
-bool TableMachine::holds_back(const Envelope& envelope, Outbox& out) {
+bool TableStateMachine::holds_back(const Envelope& envelope, Outbox& out) {
   if (held_.empty() && !tables_.any_due()) return false;
   // An ask names a book of the keeper.
   const TableId table{Reader(envelope.body).get<TableHead>().table.value % tables_.size()};
@@ -90,7 +91,7 @@ bool TableMachine::holds_back(const Envelope& envelope, Outbox& out) {
   return true;
 }
 
-void TableMachine::restore_more(Outbox& out) {
+void TableStateMachine::restore_more(Outbox& out) {
   if (restore_) restore_->go_on(out);
   if (!held_.empty()) {
     for (auto& [from, held] : held_) {
@@ -106,10 +107,10 @@ void TableMachine::restore_more(Outbox& out) {
     return;
   ready_ = true;
   needs_leavers_ = restore_ && !restore_->whole() && tables_.place().leaving > 0;
-  out.tell(StateReady{MachineId::table, rows_recovered(), needs_leavers_});
+  out.tell(StateReady{StateMachineId::table, rows_recovered(), needs_leavers_});
 }
 
-TableSalvage TableMachine::salvage() {
+TableHandoverState TableStateMachine::handover_state() {
   auto own = std::make_unique<TableGeneration>();
   own->place = tables_.place();
   own->homes = tables_.homes();
@@ -122,7 +123,7 @@ TableSalvage TableMachine::salvage() {
     }
   }
   own->loose.unsafe = backups_.unsafe();
-  keeper_.salvage(own->loose);
+  keeper_.handover_state(own->loose);
   std::ranges::stable_sort(own->loose.unsafe, {}, &RowList::value_type::first);
   own->loose.logs = backups_.take_logs();
   own->tables = tables_.take_rows();
@@ -132,7 +133,7 @@ TableSalvage TableMachine::salvage() {
     if (!own->kept_by) rows->for_each_owned([&](Key key, auto) { rows->set_changed(key); });
   }
   if (restore_) return restore_->give_back(std::move(own));
-  TableSalvage all{{}, backups_.shelf(), 1};
+  TableHandoverState all{{}, backups_.backup_store(), 1};
   all.generations.push_back(std::move(own));
   return all;
 }

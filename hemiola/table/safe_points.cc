@@ -17,7 +17,7 @@ void SafePoints::settle() {
 }
 
 bool SafePoints::is_safe(const Point& point) const {
-  return backups_.sweeps() >= point.sweep && keeper_.gifts_safe(point.gift) &&
+  return backups_.sweeps() >= point.sweep && keeper_.migrations_safe(point.migration) &&
          (point.fixed == 0 || keeper_.journal().done_through(point.fixed));
 }
 
@@ -26,7 +26,7 @@ bool SafePoints::advance() {
     Point& point = points_[queued_ - safe_];
     if (!backups_.has_caught_up(point.catch_up)) break;
     point.sweep = backups_.sweep_of_now();
-    point.gift = keeper_.last_gift();
+    point.migration = keeper_.last_migration();
   }
   const uint64_t before = safe_;
   while (safe_ < queued_ && is_safe(points_.front())) {
@@ -46,7 +46,7 @@ std::string SafePoints::why() const {
   if (backups_.sweeps() < point.sweep) {
     return "node " + std::to_string(backups_.kept_by().value) + " has not stored its backups yet";
   }
-  if (!keeper_.gifts_safe(point.gift)) return "rows that it gave away have no backup yet";
+  if (!keeper_.migrations_safe(point.migration)) return "rows that it gave away have no backup yet";
   return "other owners have not backed up its updates yet";
 }
 

@@ -39,7 +39,7 @@ class SafePoints {
     uint32_t fixed = 0;     // Keeper::last_fixed()
     uint64_t catch_up = 0;  // set once all changes are in rows or with their owners
     uint64_t sweep = 0;     // set, with the next, once they are queued for their backups
-    uint64_t gift = 0;
+    uint64_t migration = 0;
   };
 
   bool is_safe(const Point& point) const;

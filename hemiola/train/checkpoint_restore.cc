@@ -50,9 +50,8 @@ std::string count(uint64_t n, const std::string& what) {
 
 void require_fits(const Manifest& manifest, const Job& job) {
   const auto refuse = [](const std::string& key, const std::string& then, const std::string& now) {
-    throw UserError("the checkpoint is of a run with " + key + " = " + then +
-                    ", but this job has " + now +
-                    "; resume with the same, or start without --resume");
+    throw Error("the checkpoint is of a run with " + key + " = " + then + ", but this job has " +
+                now + "; resume with the same, or start without --resume");
   };
   if (manifest.model != job.model_name) refuse("model.kind", manifest.model, job.model_name);
   // Before ranking had this setting, only its loss bpr had negatives.
@@ -79,9 +78,8 @@ void require_same_choices(const Manifest& manifest, const Job& job,
     needed += " " + key + "=" + then->second;
   }
   if (needed.empty()) return;
-  throw UserError(
-      "the checkpoint has other settings than those chosen for these data; resume with" + needed +
-      ", or start without --resume");
+  throw Error("the checkpoint has other settings than those chosen for these data; resume with" +
+              needed + ", or start without --resume");
 }
 
 ResumePlan resume_plan(const Manifest& manifest, const Job& job) {
@@ -132,17 +130,17 @@ void restore(const CheckpointReader& checkpoint, TableSet& tables) {
     }
     // Copies that were made in advance have initial values too, so restore them as well.
     for (uint32_t k = 0; k < rows.partition().rows(); ++k) {
-      const Copies::Found found = rows.shelf().look(Key{k});
+      const Copies::Found found = rows.backup_store().look(Key{k});
       if (found.slot == Copies::kNone) continue;
-      float* value = rows.shelf().value(found.slot);
+      float* value = rows.backup_store().value(found.slot);
       fill(Key{k}, value);
-      if (!found.owned) vec().copy(rows.shelf().base(found.slot), value, length);
+      if (!found.owned) vec().copy(rows.backup_store().base(found.slot), value, length);
     }
   }
 }
 
 void restore(const CheckpointReader& checkpoint, Resuming what, ReplicaSet& replicas,
-             AverageMachine& machine) {
+             AverageStateMachine& machine) {
   const ReplicaLayout& layout = replicas.layout();
   const Place& place = replicas.place();
   for (uint32_t t = 0; t < layout.tables().size(); ++t) {

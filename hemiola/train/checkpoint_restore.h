@@ -5,15 +5,15 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/average/machine.h"
-#include "hemiola/job/job.h"
-#include "hemiola/models/task.h"
+#include "hemiola/average/state_machine.h"
 #include "hemiola/storage/checkpoint_reader.h"
 #include "hemiola/table/rows/table_set.h"
+#include "job/job.h"
+#include "models/task.h"
 
 namespace hemiola {
 
-// Throws UserError, one sentence that names the setting, if the checkpoint's job had other data,
+// Throws Error, one sentence that names the setting, if the checkpoint's job had other data,
 // another model, or other settings of [train] than this one. The numbers of nodes, workers and
 // epochs may differ, and so may [sync].
 void require_fits(const Manifest& manifest, const Job& job);
@@ -39,6 +39,6 @@ ResumePlan resume_plan(const Manifest& manifest, const Job& job);
 // On each node, right after its table or average machine was made.
 void restore(const CheckpointReader& checkpoint, TableSet& tables);
 void restore(const CheckpointReader& checkpoint, Resuming what, ReplicaSet& replicas,
-             AverageMachine& machine);
+             AverageStateMachine& machine);
 
 }  // namespace hemiola

@@ -4,9 +4,9 @@
 
 #include <filesystem>
 
-#include "hemiola/job/job_text.h"
 #include "hemiola/storage/checkpoint_for_test.h"
-#include "hemiola/table/machine.h"
+#include "hemiola/table/state_machine.h"
+#include "job/job_text.h"
 
 namespace hemiola {
 namespace {
@@ -95,7 +95,7 @@ TEST(CheckpointRestore, Rows_that_had_moved_are_found_and_copies_hold_what_their
   for (const char* placement : {"static", "relocate", "replicate"}) {
     for (uint32_t n = 0; n < 3; ++n) {
       const auto set = moving(n, 3, placement);
-      const TableMachine machine(*set);
+      const TableStateMachine machine(*set);
       restore(checkpoint, *set);
       const Rows& rows = set->rows(TableId{0});
       uint32_t owned = 0, copies = 0;
@@ -104,11 +104,11 @@ TEST(CheckpointRestore, Rows_that_had_moved_are_found_and_copies_hold_what_their
         EXPECT_EQ(row[2], static_cast<float>(key.value));
       });
       for (uint32_t k = 0; rows.adapts() && k < 50; ++k) {
-        const auto found = rows.shelf().look(Key{k});
+        const auto found = rows.backup_store().look(Key{k});
         if (found.slot == Copies::kNone || found.owned) continue;
         ++copies;
-        EXPECT_EQ(rows.shelf().value(found.slot)[1], static_cast<float>(k));
-        EXPECT_EQ(rows.shelf().base(found.slot)[1], static_cast<float>(k));
+        EXPECT_EQ(rows.backup_store().value(found.slot)[1], static_cast<float>(k));
+        EXPECT_EQ(rows.backup_store().base(found.slot)[1], static_cast<float>(k));
       }
       uint32_t homes = 0;
       rows.partition().each_of(NodeId{n}, [&](Key) { ++homes; });
@@ -136,14 +136,17 @@ TEST(CheckpointRestore, A_row_that_is_there_twice_is_refused) {
 }
 
 TEST(CheckpointRestore, Another_model_is_refused_and_the_setting_is_named) {
-  const Manifest m = manifest_of(job_of({"model.factors=8", "train.rate=0.1"}));
-  require_fits(m, job_of({"model.factors=8", "train.rate=0.1"}));
+  const Manifest m = manifest_of(job_of({"model.factors=8", "train.learning_rate=0.1"}));
+  require_fits(m, job_of({"model.factors=8", "train.learning_rate=0.1"}));
   EXPECT_EQ(refusal_of([&] {
-              require_fits(m, job_of({"model.factors=8", "train.rate=0.2"}));
+              require_fits(m, job_of({"model.factors=8", "train.learning_rate=0.2"}));
             }),
-            "the checkpoint is of a run with train.rate = 0.1, but this job has 0.2; resume with "
+            "the checkpoint is of a run with train.learning_rate = 0.1, but this job has 0.2; "
+            "resume with "
             "the same, or start without --resume");
-  EXPECT_NE(refusal_of([&] { require_fits(m, job_of({"train.rate=0.1"})); }).find("model.factors"),
+  EXPECT_NE(refusal_of([&] {
+              require_fits(m, job_of({"train.learning_rate=0.1"}));
+            }).find("model.factors"),
             std::string::npos);
   EXPECT_NE(refusal_of([&] {
               require_fits(m, job_of({"data.generator=clicks", "model.kind=linear"}));

@@ -3,11 +3,11 @@
 #include <filesystem>
 #include <utility>
 
-#include "hemiola/cluster/dealer.h"
+#include "hemiola/cluster/block_scheduler.h"
 #include "hemiola/core/check.h"
-#include "hemiola/data/files/publish.h"
-#include "hemiola/data/files/untrusted.h"
-#include "hemiola/report/standing.h"
+#include "hemiola/io/publish.h"
+#include "hemiola/io/untrusted.h"
+#include "hemiola/report/early_stopping.h"
 #include "hemiola/train/report.h"
 #include "hemiola/train/run_settings.h"
 
@@ -30,8 +30,8 @@ bool is_saved_model(const std::string& folder) {
 ResumeFlags start_from_model(const Job& job, const std::string& folder, Progress& progress) {
   const Manifest manifest = read_manifest(folder);
   if (manifest.model != job.model_name) {
-    throw UserError(folder + " holds a model of kind " + manifest.model +
-                    ", from which one of kind " + job.model_name + " cannot start");
+    throw Error(folder + " holds a model of kind " + manifest.model + ", from which one of kind " +
+                job.model_name + " cannot start");
   }
   verify(folder, manifest);
   progress.text("starts from the model in " + folder + "\n");
@@ -89,12 +89,12 @@ ResumeFlags checkpoint_to_resume(const Job& job, const Flags& flags, const std::
   const auto good = newest_good(places, [&](const std::string& why) {
     progress.log(Level::warning, "a checkpoint is not used: " + why);
   });
-  if (!good) throw UserError("no checkpoint is whole, so the run cannot resume");
+  if (!good) throw Error("no checkpoint is whole, so the run cannot resume");
   const Manifest& manifest = good->manifest;
   require_fits(manifest, job);
   std::string text = "resumes from " + good->path + ", epoch " + std::to_string(manifest.epoch());
   if (job.train.epochs > 0) text += " of " + std::to_string(job.train.epochs);
-  if (const size_t blocks = manifest.agenda.done().size(); blocks > 0) {
+  if (const size_t blocks = manifest.progress_log.done().size(); blocks > 0) {
     text += " and " + std::to_string(blocks) + (blocks == 1 ? " block" : " blocks");
   }
   const ResumePlan plan = resume_plan(manifest, job);
@@ -119,18 +119,18 @@ std::unique_ptr<const Resumed> resumed_from(const Job& job, const Flags& flags,
   const bool other_data = good.manifest.data != loaded.digest;
   const RunSettings settings = run_settings(job, flags, loaded);
   const bool complete = good.manifest.epoch() >= settings.epochs ||
-                        (settings.open && standing_of(good.manifest.epochs).learnt);
+                        (settings.open && early_stopping_of(good.manifest.epochs).learnt);
   // What is best on other data is another question.
   const bool again = other_data && (complete || settings.open);
-  if (other_data) good.manifest.agenda.go_on_with_other_data(again ? 0 : 2 * settings.epochs);
+  if (other_data) good.manifest.progress_log.go_on_with_other_data(again ? 0 : 2 * settings.epochs);
   if (again) good.manifest.epochs.clear();
   const bool cut_anew =
-      !good.manifest.agenda.done().empty() &&
+      !good.manifest.progress_log.done().empty() &&
       good.manifest.cut != hash_of(loaded.task->plan(planned_workers(job, flags)));
   CheckpointReader checkpoint(std::move(good), data_of(loaded));
   if (checkpoint.finds_few()) {
-    throw UserError("these data lack most of what the model has learnt (" + checkpoint.changes() +
-                    "); train on the old and the new data together");
+    throw Error("these data lack most of what the model has learnt (" + checkpoint.changes() +
+                "); train on the old and the new data together");
   }
   if (!checkpoint.same_rows() && plan.what == Resuming::all) plan.what = Resuming::replicas;
   std::string text = checkpoint.changes();
@@ -202,7 +202,8 @@ std::unique_ptr<Checkpoints> checkpoints_for(const Job& job, const Flags& flags,
   JobData data = data_of(loaded);
   about.data = data.examples;
   about.tables = stored_tables(data);
-  const double elapsed = resumed ? resumed->checkpoint.manifest().agenda.elapsed().seconds() : 0;
+  const double elapsed =
+      resumed ? resumed->checkpoint.manifest().progress_log.elapsed().seconds() : 0;
   return std::make_unique<Checkpoints>(
       std::move(options), std::move(about), std::move(data), elapsed,
       [&progress](Level level, const std::string& line) { progress.log(level, line); }, store);

@@ -5,12 +5,12 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/job/flags.h"
-#include "hemiola/job/job.h"
+#include "hemiola/config/flags.h"
 #include "hemiola/report/progress.h"
 #include "hemiola/storage/checkpoint.h"
 #include "hemiola/storage/checkpoint_rows.h"
 #include "hemiola/train/checkpoint_restore.h"
+#include "job/job.h"
 
 namespace hemiola {
 
@@ -25,7 +25,7 @@ std::string checkpoint_folder(const Job& job, const Flags& flags);
 void link_checkpoints(const Job& job, const Flags& flags);
 
 // Finds the newest whole checkpoint in `from`, or if that is empty in this run's folder. Tells
-// people which one, and why newer ones are not used. Throws UserError if there is none, or if it
+// people which one, and why newer ones are not used. Throws Error if there is none, or if it
 // belongs to another job.
 ResumeFlags checkpoint_to_resume(const Job& job, const Flags& flags, const std::string& from,
                                  Progress& progress);
@@ -36,7 +36,7 @@ struct Resumed {
   std::string text;  // for people: what has changed in the data, and what follows; may be empty
   bool cut_anew = false;  // the blocks that are done of an unfinished epoch are others now
 };
-// nullptr: the run does not resume. Throws UserError if the checkpoint does not fit the data.
+// nullptr: the run does not resume. Throws Error if the checkpoint does not fit the data.
 std::unique_ptr<const Resumed> resumed_from(const Job& job, const Flags& flags,
                                             const LoadedTask& loaded);
 

@@ -4,9 +4,9 @@
 #include <system_error>
 #include <utility>
 
+#include "data/files/source.h"
 #include "hemiola/core/check.h"
-#include "hemiola/data/files/publish.h"
-#include "hemiola/data/files/source.h"
+#include "hemiola/io/publish.h"
 #include "hemiola/storage/checkpoint_folder.h"
 #include "hemiola/train/checkpoint_run.h"
 #include "hemiola/train/run_choice.h"
@@ -20,7 +20,7 @@ bool is_below(const std::string& name, const std::string& folder) {
   return name.starts_with(folder + "/");
 }
 
-// Throws UserError if the name leads out of the folder again. REQUIRES: is_below().
+// Throws Error if the name leads out of the folder again. REQUIRES: is_below().
 std::string place_below(const std::string& name, const std::string& folder) {
   return files_in(folder)(name.substr(folder.size() + 1));
 }
@@ -63,12 +63,12 @@ FilePlaces RunOffer::fetched(FilePlaces data) const {
 }
 
 FarRun ask_for_run(const Job& job, const Flags& flags, const Ask& ask) {
-  const FileCarrier carrier(ask, NodeId{0});
+  const FileTransfer carrier(ask, NodeId{0});
   FarRun run{flags, ""};
   std::string text;
   try {
     text = carrier.read(kOffer);
-  } catch (const UserError&) {
+  } catch (const Error&) {
     return run;
   }
   join_run(job, text, run.flags);

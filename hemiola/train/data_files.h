@@ -1,10 +1,10 @@
 // What travels between nodes that do not see the same folders: the job's data, and the run.
 #pragma once
 
-#include "hemiola/carry/carrier.h"
-#include "hemiola/data/options.h"
-#include "hemiola/job/flags.h"
-#include "hemiola/job/job.h"
+#include "data/options.h"
+#include "hemiola/config/flags.h"
+#include "hemiola/transfer/file_transfer.h"
+#include "job/job.h"
 
 namespace hemiola {
 

@@ -49,22 +49,22 @@ void refuse_divergence(const NodeShare& share, std::span<const PassTotals> passe
            record.loss > 2 * share.task.guessing();
   };
   if (std::isfinite(record.loss) && !useless()) return;
-  throw UserError("training diverged: the loss of epoch " + std::to_string(record.epoch) + " is " +
-                  std::to_string(record.loss) + ", that of epoch 1 was " + std::to_string(first) +
-                  "; lower train.rate, or take fewer workers");
+  throw Error("training diverged: the loss of epoch " + std::to_string(record.epoch) + " is " +
+              std::to_string(record.loss) + ", that of epoch 1 was " + std::to_string(first) +
+              "; lower train.learning_rate, or take fewer workers");
 }
 
 std::vector<uint32_t> parts_of(WorkerId worker, const NodeShare& share,
                                const Checkpoints::Sum& sum) {
   const Place& place = share.tables.place();
-  const bool lends = share.tables.lent();
+  const bool rotates = share.tables.rotated();
   std::vector<double> node(share.task.evaluation_parts());
   for (uint32_t part = 0; part < node.size(); ++part) {
-    const bool here = lends && share.tables.rows(TableId{0}).owns(share.task.piece_for(part));
-    node[part] = !lends ? part : here && worker == place.first_worker() ? place.self.value : 0;
+    const bool here = rotates && share.tables.rows(TableId{0}).owns(share.task.partition_for(part));
+    node[part] = !rotates ? part : here && worker == place.first_worker() ? place.self.value : 0;
   }
   // Also a piece that is on its way gets exactly one node.
-  if (lends) node = sum(std::move(node));
+  if (rotates) node = sum(std::move(node));
   std::vector<uint32_t> parts;
   uint32_t turn = worker.value - place.first_worker().value;
   for (uint32_t part = 0; part < share.task.evaluation_parts(); ++part) {
@@ -108,7 +108,7 @@ RunTotals totals_of_all(WorkerTotals spent, const NodeCounters& node, const Tabl
       std::span(sums).subspan(own_values - DelayHistogram::kPacked, DelayHistogram::kPacked));
   totals.tables = packing.unpack(std::span(sums).subspan(own_values));
   const TableStats job = totals.tables.total();
-  if (tables.lent()) totals.tables.tables = {job};
+  if (tables.rotated()) totals.tables.tables = {job};
   totals.time.wait_rows = job.wait_rows.seconds();
   totals.time.wait_clock = job.wait_clock.seconds();
   return totals;

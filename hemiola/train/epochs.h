@@ -16,7 +16,7 @@ EpochRecord record_of(const NodeShare& share, std::span<const PassTotals> passes
 // Of all whole epochs.
 std::vector<EpochRecord> records_of(const NodeShare& share, std::span<const PassTotals> passes);
 
-// Throws UserError if the loss of the last pass is no number. thorough: also if the run ends worse
+// Throws Error if the loss of the last pass is no number. thorough: also if the run ends worse
 // than it began, and than guessing; that reads all data.
 void refuse_divergence(const NodeShare& share, std::span<const PassTotals> passes, bool thorough);
 

@@ -1,1 +1,1 @@
-hemiola_folder(train job models storage report net sim cluster table average carry data core)
+hemiola_folder(train job models storage report net sim cluster table average transfer data core)

@@ -33,42 +33,43 @@ NodeLife::NodeLife(const Job& job, const LoadedTask& loaded, const RunSettings& 
 }
 
 void NodeLife::live_in(NodeCore& core) {
-  core.on_renew([this, &core](const View& view) { renew(core, view); });
+  core.on_renew([this, &core](const Membership& membership) { renew(core, membership); });
 }
 
-void NodeLife::make_tables(const Place& place, const View& view, const TableSalvage& before) {
+void NodeLife::make_tables(const Place& place, const Membership& membership,
+                           const TableHandoverState& before) {
   const uint32_t copies = replicas_ || place.nodes == 1 ? 1 : job_.sync.copies;
-  Homes homes{{}, job_.cluster.nodes, view.begun && !replicas_};
-  for (const Member& m : view.members) homes.nodes.push_back(m.node.value);
+  Homes homes{{}, job_.cluster.nodes, membership.begun && !replicas_};
+  for (const Member& m : membership.members) homes.nodes.push_back(m.node.value);
   auto options = table_options(job_, *loaded_.task);
   for (TableOptions& table : options) table.large_bytes = large_bytes;
   tables_ = std::make_unique<TableSet>(std::move(options), place, sampling_, copies,
                                        std::move(homes), tables_of(before));
 }
 
-void NodeLife::renew(NodeCore& core, const View& view) {
-  if (enters && view_.epoch == Epoch{0}) enters(view);
-  if (follows) follows(view.party(0));
-  const Place place{NodeId{*view.seat_of(self_)}, static_cast<uint32_t>(view.nodes()),
-                    job_.cluster.workers, static_cast<uint32_t>(view.leaving.size())};
+void NodeLife::renew(NodeCore& core, const Membership& membership) {
+  if (enters && membership_.generation == Generation{0}) enters(membership);
+  if (follows) follows(membership.party(0));
+  const Place place{NodeId{*membership.seat_of(self_)}, static_cast<uint32_t>(membership.nodes()),
+                    job_.cluster.workers, static_cast<uint32_t>(membership.leaving.size())};
   // Until workers have run, all nodes start from the same initial values, or from a checkpoint.
-  const bool first = !view.begun;
-  const bool untouched = view_.members.empty();
+  const bool first = !membership.begun;
+  const bool untouched = membership_.members.empty();
   if (!first && checkpoints) checkpoints->hurry();
   TableRestore restore;
-  auto* table = static_cast<TableSurvivor*>(core.machine(MachineId::table));
-  auto* average = dynamic_cast<AverageMachine*>(core.machine(MachineId::average));
-  if (table && !replicas_) restore.salvage = table->salvage();
+  auto* table = static_cast<TableSurvivor*>(core.machine(StateMachineId::table));
+  auto* average = dynamic_cast<AverageStateMachine*>(core.machine(StateMachineId::average));
+  if (table && !replicas_) restore.handover_state = table->handover_state();
   if (average) average->settle_replicas();
-  for (size_t i = 0; i < view_.parties(); ++i) {
-    const Member& m = view_.party(i);
-    const bool here = view.has(m.node, m.instance);
-    restore.now.push_back(here ? std::optional(NodeId{*view.seat_of(m.node)}) : std::nullopt);
+  for (size_t i = 0; i < membership_.parties(); ++i) {
+    const Member& m = membership_.party(i);
+    const bool here = membership.has(m.node, m.instance);
+    restore.now.push_back(here ? std::optional(NodeId{*membership.seat_of(m.node)}) : std::nullopt);
   }
-  core.replace(MachineId::table, nullptr);
+  core.replace(StateMachineId::table, nullptr);
   row_source_ = !first && !replicas_ && lost_rows ? lost_rows() : nullptr;
   restore.lost_rows = row_source_.get();
-  core.replace(MachineId::average, nullptr);
+  core.replace(StateMachineId::average, nullptr);
   if (share_) {
     concluded_ = share_->concluded;
     earlier_ = std::move(share_->earlier);
@@ -82,49 +83,51 @@ void NodeLife::renew(NodeCore& core, const View& view) {
   share_.reset();
   saver_.reset();
   bool usable = first && untouched && place.nodes == job_.cluster.nodes;
-  for (uint32_t n = 0; n < place.nodes; ++n) usable &= view.members[n].node == NodeId{n};
-  if (!usable) make_tables(place, view, restore.salvage);
-  if (place.leaves()) return leave(core, view, std::move(restore));
-  auto rows = first || replicas_ ? std::make_unique<TableMachine>(*tables_)
-                                 : std::make_unique<TableMachine>(*tables_, std::move(restore));
+  for (uint32_t n = 0; n < place.nodes; ++n) usable &= membership.members[n].node == NodeId{n};
+  if (!usable) make_tables(place, membership, restore.handover_state);
+  if (place.leaves()) return leave(core, membership, std::move(restore));
+  auto rows = first || replicas_
+                  ? std::make_unique<TableStateMachine>(*tables_)
+                  : std::make_unique<TableStateMachine>(*tables_, std::move(restore));
   if (first && resumed && !replicas_) {
     hemiola::restore(resumed->checkpoint, *tables_);
     rows->rows_were_loaded();
   }
-  core.replace(MachineId::table, std::move(rows));
+  core.replace(StateMachineId::table, std::move(rows));
   if (replicas_) {
     if (first && !untouched) {
       replicas_ = std::make_unique<ReplicaSet>(loaded_.task->tables(), place, replicas_->options());
     }
     replicas_->move_to(place);
     if (!first && untouched) replicas_->set_knows_nothing(true);
-    auto made = std::make_unique<AverageMachine>(*replicas_, !first);
+    auto made = std::make_unique<AverageStateMachine>(*replicas_, !first);
     if (first && resumed) {
       hemiola::restore(resumed->checkpoint, resumed->plan.what, *replicas_, *made);
     }
-    core.replace(MachineId::average, std::move(made));
+    core.replace(StateMachineId::average, std::move(made));
   }
-  view_ = view;
+  membership_ = membership;
   make_share(place.self == NodeId{0});
 }
 
 // This node leaves: no worker runs here any more.
-void NodeLife::leave(NodeCore& core, const View& view, TableRestore restore) {
+void NodeLife::leave(NodeCore& core, const Membership& membership, TableRestore restore) {
   if (replicas_) {
     replicas_->move_to(tables_->place());
-    core.replace(MachineId::table, std::make_unique<TableLeaver>(*tables_));
-    core.replace(MachineId::average, std::make_unique<AverageLeaver>(*replicas_));
+    core.replace(StateMachineId::table, std::make_unique<TableLeaver>(*tables_));
+    core.replace(StateMachineId::average, std::make_unique<AverageLeaver>(*replicas_));
   } else {
-    core.replace(MachineId::table, std::make_unique<TableLeaver>(*tables_, std::move(restore)));
+    core.replace(StateMachineId::table,
+                 std::make_unique<TableLeaver>(*tables_, std::move(restore)));
   }
-  view_ = view;
+  membership_ = membership;
 }
 
 void NodeLife::make_share(bool leads) {
   share_ = std::make_unique<NodeShare>(*loaded_.task, *tables_, settings_, planned_workers);
   if (!earlier_.empty()) share_->earlier = std::move(earlier_);
-  if (!view_.begun) {
-    share_->first_pass = resumed ? resumed->checkpoint.manifest().agenda.pass() : 0;
+  if (!membership_.begun) {
+    share_->first_pass = resumed ? resumed->checkpoint.manifest().progress_log.pass() : 0;
   }
   saver_ = saver_for(job_, out, loaded_, *tables_, *store);
   share_->was_read = loaded_.was_read;

@@ -8,16 +8,16 @@
 #include <vector>
 
 #include "hemiola/average/leaver.h"
-#include "hemiola/average/machine.h"
 #include "hemiola/average/replicas/replica.h"
+#include "hemiola/average/state_machine.h"
 #include "hemiola/core/node_core.h"
-#include "hemiola/job/job.h"
 #include "hemiola/storage/model_store.h"
 #include "hemiola/table/leaver.h"
-#include "hemiola/table/machine.h"
+#include "hemiola/table/state_machine.h"
 #include "hemiola/train/checkpoint_run.h"
 #include "hemiola/train/state_options.h"
 #include "hemiola/train/worker.h"
+#include "job/job.h"
 
 namespace hemiola {
 
@@ -44,7 +44,7 @@ class NodeLife {
 
   // Set these before the run, or in `enters`, which is called with the first membership that this
   // node is in. `listener` is called under each membership that this node leads.
-  std::function<void(const View&)> enters;
+  std::function<void(const Membership&)> enters;
   std::function<void(const Member& leader)> follows;  // called with each view
   std::string out;                                    // the model is saved in this folder
   const FileStore* store = &disk();                   // by this
@@ -60,9 +60,10 @@ class NodeLife {
   size_t large_bytes = TableOptions{}.large_bytes;
 
  private:
-  void renew(NodeCore& core, const View& view);
-  void leave(NodeCore& core, const View& view, TableRestore restore);
-  void make_tables(const Place& place, const View& view = {}, const TableSalvage& before = {});
+  void renew(NodeCore& core, const Membership& membership);
+  void leave(NodeCore& core, const Membership& membership, TableRestore restore);
+  void make_tables(const Place& place, const Membership& membership = {},
+                   const TableHandoverState& before = {});
   void make_share(bool leads);
 
   const Job& job_;
@@ -71,7 +72,7 @@ class NodeLife {
   const Sampling sampling_;
   const NodeId self_;
 
-  View view_;  // the machines work under this membership
+  Membership membership_;  // the machines work under this membership
   std::unique_ptr<TableSet> tables_;
   std::unique_ptr<ReplicaSet> replicas_;
   std::unique_ptr<RowSource> row_source_;

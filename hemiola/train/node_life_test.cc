@@ -2,15 +2,16 @@
 
 #include <gtest/gtest.h>
 
-#include "hemiola/job/job_text.h"
 #include "hemiola/train/run_settings.h"
+#include "job/job_text.h"
 
 namespace hemiola {
 namespace {
 
-class TellsViews : public Machine {
+class TellsMemberships : public StateMachine {
   void on(Event& event, Instant, Outbox& out) override {
-    if (const auto* stored = std::get_if<ViewStored>(&event)) out.tell(ViewChanged{stored->view});
+    if (const auto* stored = std::get_if<MembershipStored>(&event))
+      out.tell(MembershipChanged{stored->membership});
   }
 };
 
@@ -28,13 +29,13 @@ void expect_initial_rows(const std::string& placement,
   for (const uint32_t self : memberships.back()) {
     NodeLife life(job, loaded, run_settings(job, {}, loaded), {}, NodeId{self}, {});
     NodeCore core(NodeId{self});
-    core.add(MachineId::cluster, std::make_unique<TellsViews>());
+    core.add(StateMachineId::cluster, std::make_unique<TellsMemberships>());
     life.live_in(core);
     Outbox out;
     for (const auto& nodes : memberships) {
-      View view{Epoch{core.epoch().value + 1}, {}};
-      for (const uint32_t n : nodes) view.members.push_back({NodeId{n}, "", 1, {}, n + 1});
-      core.on(ViewStored{view}, {}, out);
+      Membership membership{Generation{core.generation().value + 1}, {}};
+      for (const uint32_t n : nodes) membership.members.push_back({NodeId{n}, "", 1, {}, n + 1});
+      core.on(MembershipStored{membership}, {}, out);
     }
     for (uint32_t k = 0; k < spec.rows; ++k) {
       const float* row = life.share()->tables.rows(TableId{0}).if_owned(Key{k});

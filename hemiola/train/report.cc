@@ -10,8 +10,8 @@
 #include <utility>
 
 #include "hemiola/core/text/human.h"
+#include "hemiola/report/early_stopping.h"
 #include "hemiola/report/json_text.h"
-#include "hemiola/report/standing.h"
 #include "hemiola/train/run_settings.h"
 
 namespace hemiola {
@@ -23,7 +23,8 @@ Report::Report(const Job& job, const LoadedTask& loaded, const Flags& flags, std
       progress_(progress),
       metrics_(flags.out),
       task_(*loaded.task),
-      has_rate_(std::ranges::any_of(job.values, [](auto& v) { return v.first == "train.rate"; })) {
+      has_rate_(std::ranges::any_of(job.values,
+                                    [](auto& v) { return v.first == "train.learning_rate"; })) {
   summary_.job = job.name;
   summary_.model = job.model_name;
   summary_.sync = sync_text(job);
@@ -33,10 +34,10 @@ Report::Report(const Job& job, const LoadedTask& loaded, const Flags& flags, std
   summary_.workers = job.cluster.nodes * job.cluster.workers;
   summary_.load_seconds = load_seconds;
   if (flags.resume) summary_.resumed = ResumedFrom{flags.resume.path, flags.resume.epoch};
-  summary_.measured_on = loaded.measured_on;
+  summary_.evaluated_on = loaded.evaluated_on;
   measured_without_validation_ = settings_.open && !loaded.solves
-                                     ? measured_and_chosen_on(job, loaded, "the best epoch")
-                                     : loaded.measured_on;
+                                     ? evaluated_and_chosen_on(job, loaded, "the best epoch")
+                                     : loaded.evaluated_on;
   for (const TableSpec& table : loaded.task->tables()) summary_.table_names.push_back(table.name);
   // About as much as model and summary need. A disk that cannot give it is no reason not to train.
   uint64_t bytes = (64 << 10) + 512 * std::min(settings_.epochs, 1000U);
@@ -70,7 +71,7 @@ void Report::done_before(const std::vector<EpochRecord>& records) {
 void Report::add(const EpochRecord& record) {
   summary_.epochs.push_back(record);
   if (!record.metrics.empty() && !deciding(record.metrics).name.starts_with("valid_")) {
-    summary_.measured_on = measured_without_validation_;
+    summary_.evaluated_on = measured_without_validation_;
   }
   const std::string error = metrics_.add(record);
   if (error.empty() || std::exchange(said_unwritten_, true)) return;
@@ -79,10 +80,11 @@ void Report::add(const EpochRecord& record) {
 
 void Report::finished(const RunTotals& totals, double seconds) {
   summary_.totals = totals;
-  summary_.view_changes = totals.view_changes;
+  summary_.membership_changes = totals.membership_changes;
   summary_.seconds = seconds;
   has_result_ = true;
-  if (settings_.open) summary_.kept = standing_of(summary_.epochs).best;  // until kept() says more
+  if (settings_.open)
+    summary_.kept = early_stopping_of(summary_.epochs).best;  // until kept() says more
   const EpochRecord* kept = summary_.result();
   if (totals.ended_early) return;
   if (settings_.open && kept && is_unsolved(*kept)) {
@@ -98,7 +100,7 @@ void Report::finished(const RunTotals& totals, double seconds) {
   std::snprintf(
       text, sizeof text,
       "the model has learnt nothing: its loss is %.4g, and guessing has %.4g; train longer%s", loss,
-      guessing, has_rate_ ? ", or try another train.rate" : "");
+      guessing, has_rate_ ? ", or try another train.learning_rate" : "");
   progress_.log(Level::warning, text);
 }
 
@@ -140,12 +142,12 @@ void Report::print_result() {
   }
 }
 
-std::string measured_and_chosen_on(const Job& job, const LoadedTask& loaded,
-                                   const std::string& chosen) {
+std::string evaluated_and_chosen_on(const Job& job, const LoadedTask& loaded,
+                                    const std::string& chosen) {
   constexpr std::string_view kHeldOut = "held-out";
   const std::string fold = job.text("data.test_fold");
   const bool has_test_data = !job.data.test.empty() || (!fold.empty() && fold != "0");
-  std::string text = loaded.measured_on;
+  std::string text = loaded.evaluated_on;
   const size_t at = text.find(kHeldOut);
   if (!has_test_data || at == text.npos) return text;
   return text.replace(at, kHeldOut.size(), "test") + " (optimistic: they also chose " + chosen +
@@ -158,7 +160,7 @@ std::string sharing_text(const Job& job, const LoadedTask& loaded, bool one_mach
   const SyncOptions& sync = job.sync;
   const bool merges = sync.averages() && sync.average.rule.merges();
   std::string text = sync.scheme->name() +
-                     (sync.lends()      ? ": rows travel to the node that works on them"
+                     (sync.rotates()    ? ": rows travel to the node that works on them"
                       : merges          ? ": nodes merge what they have changed now and then"
                       : sync.averages() ? ": nodes take the mean of their models now and then"
                                         : ": nodes share rows in tables") +
@@ -173,7 +175,7 @@ std::string sync_text(const Job& job) {
   const SyncOptions& sync = job.sync;
   std::string text = sync.scheme->name();
   for (const auto& [table, staleness] : sync.tables) text += " " + table + "=" + staleness.name();
-  if (sync.placement->adapts() && !sync.scheme->lend)
+  if (sync.placement->adapts() && !sync.scheme->rotate)
     text += " placement=" + sync.placement->name();
   for (const auto& [table, placement] : sync.placements) {
     text += " " + table + ".placement=" + placement.name();

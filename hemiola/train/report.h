@@ -3,19 +3,19 @@
 
 #include <string>
 
-#include "hemiola/job/flags.h"
-#include "hemiola/job/job.h"
+#include "hemiola/config/flags.h"
 #include "hemiola/report/progress.h"
 #include "hemiola/report/summary.h"
 #include "hemiola/train/run_node_activity.h"
 #include "hemiola/train/worker.h"
+#include "job/job.h"
 
 namespace hemiola {
 
 // Thread safety: worker 0 makes the RunListener calls; publish() is called by it or after it.
 class Report : public RunListener {
  public:
-  // `loaded` must outlive this. Makes the folder. Throws UserError if it cannot.
+  // `loaded` must outlive this. Makes the folder. Throws Error if it cannot.
   Report(const Job& job, const LoadedTask& loaded, const Flags& flags, std::string world,
          double load_seconds, Progress& progress);
 
@@ -53,7 +53,8 @@ class Report : public RunListener {
   Progress& progress_;
   MetricsFile metrics_;
   Summary summary_;
-  std::string measured_without_validation_;  // Summary::measured_on if no validation metric decides
+  std::string
+      measured_without_validation_;  // Summary::evaluated_on if no validation metric decides
   bool has_result_ = false;
   bool said_unwritten_ = false;
   const Task& task_;
@@ -63,10 +64,10 @@ class Report : public RunListener {
   int reserve_ = -1;  // a file without a name, so it goes with this process
 };
 
-// LoadedTask::measured_on for metrics that have also decided something, such as "the best epoch".
+// LoadedTask::evaluated_on for metrics that have also decided something, such as "the best epoch".
 // The user's test data are then no longer held out, and the text says so.
-std::string measured_and_chosen_on(const Job& job, const LoadedTask& loaded,
-                                   const std::string& chosen);
+std::string evaluated_and_chosen_on(const Job& job, const LoadedTask& loaded,
+                                    const std::string& chosen);
 
 // How the workers share what they learn, where the user left that open, and what steps they take.
 // one_machine: all nodes are on this one.

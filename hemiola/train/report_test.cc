@@ -5,7 +5,7 @@
 
 #include <filesystem>
 
-#include "hemiola/job/job_text.h"
+#include "job/job_text.h"
 
 namespace hemiola {
 namespace {

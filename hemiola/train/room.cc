@@ -32,7 +32,7 @@ uint64_t memory_of_machine() {
   return least;
 }
 
-void check_room(const Job& job, const Task& task, uint64_t memory) {
+void check_memory(const Job& job, const Task& task, uint64_t memory) {
   if (!job.sync.averages()) return;
   uint64_t model = 0;
   for (const TableSpec& table : task.tables()) {
@@ -43,10 +43,10 @@ void check_room(const Job& job, const Task& task, uint64_t memory) {
   const AverageRule& rule = job.sync.average.rule;
   const uint64_t times = rule.merges() ? 4 : 2 + uint64_t{job.cluster.workers};
   if (model * times <= memory) return;
-  throw UserError("under sync.scheme=" + rule.name() + " each node needs " +
-                  human_bytes(model * times) + " for a model of " + human_bytes(model) +
-                  ", and may use " + human_bytes(memory) +
-                  "; sync.scheme=essp(3) spreads the model over the nodes");
+  throw Error("under sync.scheme=" + rule.name() + " each node needs " +
+              human_bytes(model * times) + " for a model of " + human_bytes(model) +
+              ", and may use " + human_bytes(memory) +
+              "; sync.scheme=essp(3) spreads the model over the nodes");
 }
 
 }  // namespace hemiola

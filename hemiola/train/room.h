@@ -3,16 +3,16 @@
 
 #include <cstdint>
 
-#include "hemiola/job/job.h"
-#include "hemiola/models/task.h"
+#include "job/job.h"
+#include "models/task.h"
 
 namespace hemiola {
 
 // What this process may use, by its control group and the machine.
 uint64_t memory_of_machine();
 
-// Where replicas are averaged, each node has the whole model several times. Throws UserError if it
+// Where replicas are averaged, each node has the whole model several times. Throws Error if it
 // does not fit.
-void check_room(const Job& job, const Task& task, uint64_t memory);
+void check_memory(const Job& job, const Task& task, uint64_t memory);
 
 }  // namespace hemiola

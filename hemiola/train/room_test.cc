@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "hemiola/core/check.h"
-#include "hemiola/job/job_text.h"
+#include "job/job_text.h"
 
 namespace hemiola {
 namespace {
@@ -14,8 +14,8 @@ std::string error_with(const std::string& scheme, uint64_t memory) {
                         "model.factors=31", "cluster.nodes=2", "sync.scheme=" + scheme}));
   const LoadedTask loaded = load_task(job, in_order);
   try {
-    check_room(job, *loaded.task, memory);
-  } catch (const UserError& e) {
+    check_memory(job, *loaded.task, memory);
+  } catch (const Error& e) {
     return e.what();
   }
   return "";

@@ -18,8 +18,8 @@ std::string resumes_from(const Job& job, const std::string& said, const Flags& f
   const std::string from =
       flags.out.empty() ? run_meant("runs/" + job.name, has_checkpoint) : flags.out;
   if (!checkpoints_in(from + "/checkpoints").empty()) return from;
-  throw UserError("there is no checkpoint in " + from +
-                  " to resume from; start without --resume, or name another run behind it");
+  throw Error("there is no checkpoint in " + from +
+              " to resume from; start without --resume, or name another run behind it");
 }
 
 }  // namespace
@@ -30,7 +30,7 @@ RunFolder begin_run(const Job& job, const std::optional<std::string>& resume, Fl
   if (resume == kResumeIfAny) {
     const std::string run = named ? flags.out : run_meant("runs/" + job.name, has_checkpoint);
     // Then this node joins it, and need not wait for the folder.
-    if (job.in_etcd() && is_alive(run)) throw UserError("the run in " + run + " is alive");
+    if (job.in_etcd() && is_alive(run)) throw Error("the run in " + run + " is alive");
     if (has_checkpoint(run)) return begin_run(job, "", flags, progress);
     const bool died = named && has_run(run) && !is_there(run + "/summary.json");
     if (!died) return begin_run(job, std::nullopt, flags, progress);
@@ -78,9 +78,9 @@ bool read_run(const std::string& text, Flags& flags) {
 bool join_run(const Job& job, const std::string& text, Flags& flags) {
   Flags told = flags;
   if (!read_run(text, told)) {
-    throw UserError("what the first node tells about the run cannot be read");
+    throw Error("what the first node tells about the run cannot be read");
   }
-  if (!told.refusal.empty()) throw UserError(told.refusal);
+  if (!told.refusal.empty()) throw Error(told.refusal);
   if (told.mark == flags.mark) return false;
   if (flags.named_out) told.out = flags.out;
   ResumeFlags& r = told.resume;

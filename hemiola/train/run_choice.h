@@ -6,10 +6,10 @@
 #include <optional>
 #include <string>
 
-#include "hemiola/job/flags.h"
-#include "hemiola/job/job.h"
+#include "hemiola/config/flags.h"
 #include "hemiola/report/progress.h"
 #include "hemiola/storage/run_folder.h"
+#include "job/job.h"
 
 namespace hemiola {
 
@@ -21,7 +21,7 @@ inline constexpr const char* kResumeIfAny = "auto";
 //
 // With `resume` the run that it names goes on in its own folder; an empty text means the newest run
 // of this job that has a checkpoint. From a checkpoint that is named itself, or if flags.out is
-// another folder, a new run begins. Writes what it has decided into `flags`. Throws UserError.
+// another folder, a new run begins. Writes what it has decided into `flags`. Throws Error.
 RunFolder begin_run(const Job& job, const std::optional<std::string>& resume, Flags& flags,
                     Progress& progress);
 
@@ -30,7 +30,7 @@ std::string run_text(const Flags& flags);
 bool read_run(const std::string& text, Flags& flags);
 
 // This node enters a job whose first node has told `text`, as View::run. False: it knew the run.
-// Throws UserError with the reason if the run cannot begin.
+// Throws Error with the reason if the run cannot begin.
 bool join_run(const Job& job, const std::string& text, Flags& flags);
 
 }  // namespace hemiola

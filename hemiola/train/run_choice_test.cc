@@ -5,9 +5,9 @@
 #include <filesystem>
 
 #include "hemiola/core/check.h"
-#include "hemiola/data/temp_folder.h"
-#include "hemiola/job/job_text.h"
+#include "hemiola/io/temp_folder.h"
 #include "hemiola/train/checkpoint_run.h"
+#include "job/job_text.h"
 
 namespace hemiola {
 namespace {
@@ -33,7 +33,7 @@ TEST(RunChoice, A_node_that_joins_writes_where_it_is_told_unless_it_was_given_a_
   EXPECT_TRUE(join_run(job, told, own));
   EXPECT_EQ(own.out, "mine");
   EXPECT_EQ(own.resume.path, "mine/checkpoints/ckpt-000002");
-  EXPECT_THROW(join_run(job, told.substr(1), own), UserError);
+  EXPECT_THROW(join_run(job, told.substr(1), own), Error);
 }
 
 TEST(RunChoice, A_run_that_cannot_begin_is_refused_by_all_nodes_for_the_same_reason) {
@@ -42,7 +42,7 @@ TEST(RunChoice, A_run_that_cannot_begin_is_refused_by_all_nodes_for_the_same_rea
   try {
     join_run(make_job({}), run_text(first), flags);
     FAIL();
-  } catch (const UserError& error) {
+  } catch (const Error& error) {
     EXPECT_STREQ(error.what(), "there is a run already");
   }
 }
@@ -73,8 +73,8 @@ TEST_F(BeginRun, A_run_has_a_number_or_the_folder_that_was_named) {
   EXPECT_EQ(begin(), "runs/a/1");
   EXPECT_EQ(begin(), "runs/a/2");
   EXPECT_EQ(begin(std::nullopt, "mine"), "mine");
-  EXPECT_THROW(begin(std::nullopt, "mine"), UserError);
-  EXPECT_THROW(begin(""), UserError);  // there is no checkpoint
+  EXPECT_THROW(begin(std::nullopt, "mine"), Error);
+  EXPECT_THROW(begin(""), Error);  // there is no checkpoint
   EXPECT_FALSE(folder_.has("runs/a/3"));
 }
 

@@ -6,10 +6,10 @@
 #include <utility>
 #include <vector>
 
+#include "data/files/thread_runner.h"
 #include "hemiola/core/check.h"
 #include "hemiola/train/checkpoint_run.h"
 #include "hemiola/train/data_files.h"
-#include "hemiola/train/runner.h"
 
 namespace hemiola {
 

@@ -7,11 +7,11 @@
 #include <shared_mutex>
 #include <string>
 
-#include "hemiola/carry/copies.h"
-#include "hemiola/job/flags.h"
-#include "hemiola/job/job.h"
+#include "data/files/received_copies.h"
+#include "hemiola/config/flags.h"
 #include "hemiola/net/node.h"
 #include "hemiola/report/progress.h"
+#include "job/job.h"
 
 namespace hemiola {
 

@@ -13,14 +13,12 @@
 #include <string_view>
 #include <vector>
 
-#include "hemiola/carry/machine.h"
-#include "hemiola/carry/sending_store.h"
-#include "hemiola/cluster/machine.h"
+#include "hemiola/cluster/state_machine.h"
 #include "hemiola/core/random.h"
 #include "hemiola/net/handshake.h"
+#include "hemiola/net/membership/etcd_store.h"
+#include "hemiola/net/membership/membership_store.h"
 #include "hemiola/net/node.h"
-#include "hemiola/net/views/etcd_store.h"
-#include "hemiola/net/views/view_store.h"
 #include "hemiola/train/codec_speeds.h"
 #include "hemiola/train/data_files.h"
 #include "hemiola/train/loading.h"
@@ -33,6 +31,8 @@
 #include "hemiola/train/run_options.h"
 #include "hemiola/train/run_settings.h"
 #include "hemiola/train/state_options.h"
+#include "hemiola/transfer/sending_store.h"
+#include "hemiola/transfer/state_machine.h"
 
 namespace hemiola {
 namespace {
@@ -73,8 +73,8 @@ void require_file_descriptors(const Job& job) {
     opened.push_back(std::move(next));
   }
   if (opened.size() == needed) return;
-  throw UserError("a node of this job must open about " + std::to_string(needed) +
-                  " sockets and files, which exceeds the limit; raise `ulimit -n`");
+  throw Error("a node of this job must open about " + std::to_string(needed) +
+              " sockets and files, which exceeds the limit; raise `ulimit -n`");
 }
 
 }  // namespace
@@ -104,13 +104,13 @@ ClusterOptions cluster_options(const Job& job, const Flags& flags, const NodePla
   if (options.goes_on) options.on_silence = OnSilence::remove;
   options.most_nodes = job.most_nodes();
   const bool store = !place.views.empty() || job.in_etcd();
-  options.keeper = store ? ViewKeeper::store : ViewKeeper::leader;
+  options.keeper = store ? MembershipStorage::store : MembershipStorage::leader;
   options.state_machines = NodeLife::state_machines(job);
   options.reads = true;
   if (resumes(flags, place.comes_later) && is_there(flags.resume.path)) {
     Manifest manifest = read_manifest(flags.resume.path);
-    options.agenda = std::move(manifest.agenda);
-    options.agenda_data = manifest.data;
+    options.progress_log = std::move(manifest.progress_log);
+    options.resumed_data_digest = manifest.data;
     options.passes = 2 * job.train.epochs;
   }
   options.run = run_text(flags);
@@ -128,11 +128,11 @@ net::EtcdPlace etcd_place(const Job& job, const NodePlace& place) {
 }
 
 // Where the membership is stored outside of the nodes; nullptr: the leader stores it.
-std::unique_ptr<net::ViewStore> keeper_of_views(const Job& job, const NodePlace& place) {
-  if (!place.views.empty()) return net::view_service_at(place.views);
+std::unique_ptr<net::MembershipStore> membership_store_for(const Job& job, const NodePlace& place) {
+  if (!place.views.empty()) return net::membership_service_at(place.views);
   if (!job.in_etcd()) return nullptr;
   const net::EtcdPlace etcd = etcd_place(job, place);
-  auto store = net::views_in_etcd(etcd);
+  auto store = net::membership_in_etcd(etcd);
   // The nodes of a running job continue without etcd, so a node that joins later may wait for it.
   if (place.comes_later) return store;
   if (const auto error = net::wait_for_etcd(etcd, job.cluster.join_timeout.seconds())) {
@@ -195,10 +195,10 @@ class Workplace {
     if (!job.in_etcd()) enter_folder();
     if (far_) life.follows = [this](const Member& leader) { far_->follow(leader); };
     open(place.comes_later);
-    life.enters = [this, &cluster](const View& view) {
-      if (join_run(job_, view.run, flags_) || job_.in_etcd()) {
+    life.enters = [this, &cluster](const Membership& membership) {
+      if (join_run(job_, membership.run, flags_) || job_.in_etcd()) {
         enter_folder();
-        open(view.begun);
+        open(membership.begun);
       }
       if (resumed_ && resumed_->cut_anew) cluster.forget_resumed_blocks();
     };
@@ -231,7 +231,7 @@ class Workplace {
     try {
       final_report()->publish();
       report_->print_result();
-    } catch (const UserError&) {
+    } catch (const Error&) {
       if (over.ok) throw;  // else the job has its reason
     }
     return over;
@@ -333,16 +333,16 @@ JobOver run_node(const Job& job, const Flags& flags, const NodePlace& place, Pro
   const std::string address = reached_at(place, listener);
   const ClusterOptions cluster = cluster_options(job, flags, place, address);
   auto core = std::make_unique<NodeCore>(place.self);
-  core->add(MachineId::cluster, std::make_unique<WatchedCluster>(cluster, progress));
-  auto& watch = static_cast<WatchedCluster&>(*core->machine(MachineId::cluster));
-  core->add(MachineId::files, std::make_unique<FileMachine>(cluster.instance));
+  core->add(StateMachineId::cluster, std::make_unique<WatchedCluster>(cluster, progress));
+  auto& watch = static_cast<WatchedCluster&>(*core->machine(StateMachineId::cluster));
+  core->add(StateMachineId::files, std::make_unique<FileStateMachine>(cluster.instance));
   core->await_prepared();
 
   std::unique_ptr<Workplace> workplace;
   NodeCore& machines = *core;
   net::NodeOptions options = node_options(job, place, progress);
   watch.stranded = [&](Stranded is) { workplace->rescue(std::move(is), machines); };
-  std::unique_ptr<net::ViewStore> store = keeper_of_views(job, place);
+  std::unique_ptr<net::MembershipStore> store = membership_store_for(job, place);
   if (store) options.propose = [&](Outbox::Proposal p) { store->propose(std::move(p)); };
   const auto work = [&workplace](WorkerPort& port) { workplace->life.run(port); };
   net::Node node(std::move(options), std::move(listener), std::move(core),

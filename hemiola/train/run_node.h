@@ -4,14 +4,14 @@
 
 #include <string>
 
+#include "hemiola/config/flags.h"
 #include "hemiola/core/check.h"
 #include "hemiola/core/exit_status.h"
-#include "hemiola/core/machine.h"
-#include "hemiola/job/flags.h"
-#include "hemiola/job/job.h"
+#include "hemiola/core/state_machine.h"
 #include "hemiola/net/leave_requests.h"
 #include "hemiola/report/progress.h"
 #include "hemiola/train/worker.h"
+#include "job/job.h"
 
 namespace hemiola {
 
@@ -28,7 +28,7 @@ struct NodePlace {
 };
 
 // The job says how many nodes there are. `requests` ask this node to leave while it runs. Returns
-// how the job ended; throws UserError for errors before the node has joined.
+// how the job ended; throws Error for errors before the node has joined.
 JobOver run_node(const Job& job, const Flags& flags, const NodePlace& place, Progress& progress,
                  net::LeaveRequests* requests = nullptr);
 
@@ -37,8 +37,8 @@ JobOver run_node(const Job& job, const Flags& flags, const NodePlace& place, Pro
 JobOver outcome_of(JobOver over, Concluded concluded);
 
 // An error before the node has joined that ends it with kAgainStatus.
-class TryAgain : public UserError {
-  using UserError::UserError;
+class TryAgain : public Error {
+  using Error::Error;
 };
 
 // For a run that the node of --throw, if any, has finished without an exception.

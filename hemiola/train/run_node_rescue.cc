@@ -5,16 +5,16 @@
 #include <cstdio>
 #include <thread>
 
-#include "hemiola/cluster/dealer.h"
+#include "hemiola/cluster/block_scheduler.h"
 #include "hemiola/storage/rescue.h"
-#include "hemiola/table/machine.h"
+#include "hemiola/table/state_machine.h"
 #include "hemiola/train/epochs.h"
 
 namespace hemiola {
 namespace {
 
 // A row on its way between two nodes is still among the backups of the one that gave it.
-Remains remains_of(const TableSet& tables, const BackupShelf* backups, bool backs_lost) {
+Remains remains_of(const TableSet& tables, const BackupStore* backups, bool backs_lost) {
   Remains remains{std::vector<Remains::Table>(tables.in_model()), tables.any_due()        ? 0U
                                                                   : backs_lost && backups ? 2U
                                                                                           : 1U};
@@ -53,15 +53,16 @@ Remains remains_of(const ReplicaSet& replicas) {
   return remains;
 }
 
-Manifest manifest_at(Agenda agenda, const NodeShare& share) {
+Manifest manifest_at(ProgressLog progress_log, const NodeShare& share) {
   Manifest manifest = share.checkpoints->about();
   manifest.nodes = share.tables.place().nodes;
   manifest.workers = share.tables.place().workers_per_node;
   manifest.examples = share.examples_per_epoch;
-  manifest.epochs = records_of(share, agenda.totals());
+  manifest.epochs = records_of(share, progress_log.totals());
   // Only tables protect the blocks that count as done.
-  if (share.replicas || agenda.pass() % 2 == 1) agenda.go_on_with_other_data(UINT32_MAX);
-  manifest.agenda = std::move(agenda);
+  if (share.replicas || progress_log.pass() % 2 == 1)
+    progress_log.go_on_with_other_data(UINT32_MAX);
+  manifest.progress_log = std::move(progress_log);
   manifest.cut = hash_of(*share.plan);
   return manifest;
 }
@@ -70,7 +71,7 @@ void await_files(const std::vector<std::string>& files) {
   const auto until = std::chrono::steady_clock::now() + std::chrono::seconds(60);
   for (const std::string& file : files) {
     for (; !is_there(file); std::this_thread::sleep_for(std::chrono::milliseconds(20))) {
-      if (std::chrono::steady_clock::now() > until) throw UserError("no node has written " + file);
+      if (std::chrono::steady_clock::now() > until) throw Error("no node has written " + file);
     }
   }
 }
@@ -82,8 +83,8 @@ Background::Work rescue_work(Stranded stranded, NodeCore& core, const NodeShare&
   const Place& place = share.tables.place();
   const std::string folder = share.checkpoints->folder();
   const auto file_of = [&](uint32_t rank) {
-    return folder + "/rescue-" + std::to_string(stranded.view.members[rank].instance) + "-" +
-           std::to_string(stranded.view.epoch.value) + ".safetensors";
+    return folder + "/rescue-" + std::to_string(stranded.membership.members[rank].instance) + "-" +
+           std::to_string(stranded.membership.generation.value) + ".safetensors";
   };
   std::vector<std::string> files;
   for (uint32_t rank = 0; rank < place.nodes; ++rank) {
@@ -95,11 +96,11 @@ Background::Work rescue_work(Stranded stranded, NodeCore& core, const NodeShare&
     files.resize(1);
   }
   const bool backs_lost = stranded.lost[(place.self.value + place.nodes - 1) % place.nodes];
-  const auto* table = static_cast<TableMachine*>(core.machine(MachineId::table));
+  const auto* table = static_cast<TableStateMachine*>(core.machine(StateMachineId::table));
   Remains remains = share.replicas ? remains_of(*share.replicas)
                                    : remains_of(share.tables, table->whole_backups(), backs_lost);
   return [=, &progress, remains = std::move(remains),
-          manifest = manifest_at(std::move(stranded.agenda), share)](const auto&) {
+          manifest = manifest_at(std::move(stranded.progress_log), share)](const auto&) {
     try {
       write_remains(own, remains);
       if (own != files[0]) return;

@@ -2,7 +2,7 @@
 // it is, so the job goes on from memory if the membership store comes back.
 #pragma once
 
-#include "hemiola/cluster/machine.h"
+#include "hemiola/cluster/state_machine.h"
 #include "hemiola/core/node_core.h"
 #include "hemiola/train/worker.h"
 

@@ -7,8 +7,8 @@
 #include <fstream>
 #include <sstream>
 
-#include "hemiola/job/job_text.h"
 #include "hemiola/report/json_text.h"
+#include "job/job_text.h"
 
 namespace hemiola {
 namespace {

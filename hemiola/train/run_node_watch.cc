@@ -33,7 +33,7 @@ void WatchedCluster::run(WorkerPort& port, const std::function<void(WorkerPort&)
 
 void WatchedCluster::on(Event& event, Instant now, Outbox& out) {
   if (std::holds_alternative<TimerFired>(event)) look(now);
-  ClusterMachine::on(event, now, out);
+  ClusterStateMachine::on(event, now, out);
   if (auto is = take_stranded(); is && stranded) stranded(std::move(*is));
 }
 

@@ -6,17 +6,17 @@
 #include <functional>
 #include <vector>
 
-#include "hemiola/cluster/machine.h"
+#include "hemiola/cluster/state_machine.h"
 #include "hemiola/core/worker_port.h"
 #include "hemiola/report/progress.h"
 #include "hemiola/report/stalls.h"
 
 namespace hemiola {
 
-class WatchedCluster final : public ClusterMachine {
+class WatchedCluster final : public ClusterStateMachine {
  public:
   WatchedCluster(const ClusterOptions& options, Progress& progress)
-      : ClusterMachine(options),
+      : ClusterStateMachine(options),
         beat_(options.heartbeat),
         progress_(progress),
         waits_(options.workers) {}

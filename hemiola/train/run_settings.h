@@ -1,10 +1,10 @@
 // What the workers need to know of a job and its flags.
 #pragma once
 
+#include "hemiola/config/flags.h"
 #include "hemiola/core/random.h"
-#include "hemiola/job/flags.h"
-#include "hemiola/job/job.h"
 #include "hemiola/train/worker.h"
+#include "job/job.h"
 
 namespace hemiola {
 

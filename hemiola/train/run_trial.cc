@@ -4,10 +4,10 @@
 #include <memory>
 #include <utility>
 
-#include "hemiola/cluster/machine.h"
+#include "hemiola/cluster/state_machine.h"
 #include "hemiola/core/check.h"
 #include "hemiola/net/node.h"
-#include "hemiola/report/standing.h"
+#include "hemiola/report/early_stopping.h"
 #include "hemiola/train/node_life.h"
 #include "hemiola/train/run_settings.h"
 #include "hemiola/train/state_options.h"
@@ -53,7 +53,7 @@ class Watch final : public RunListener {
 
 std::optional<EpochRecord> result_of(const std::vector<EpochRecord>& epochs, bool keeps_best) {
   std::optional<EpochRecord> result;
-  const uint32_t best = keeps_best ? standing_of(epochs).best : 0;
+  const uint32_t best = keeps_best ? early_stopping_of(epochs).best : 0;
   for (const EpochRecord& e : epochs) {
     if (best > 0 ? e.epoch == best : !e.metrics.empty()) result = e;
   }
@@ -70,7 +70,7 @@ TrialRun run_trial(const Job& job, const LoadedTask& loaded, const GoesOn& goes_
   cluster.goes_on = false;
   cluster.state_machines = NodeLife::state_machines(job);
   auto core = std::make_unique<NodeCore>(cluster.self);
-  core->add(MachineId::cluster, std::make_unique<ClusterMachine>(cluster));
+  core->add(StateMachineId::cluster, std::make_unique<ClusterStateMachine>(cluster));
 
   Watch watch(goes_on, progress);
   const RunSettings settings = run_settings(job, {}, loaded);

@@ -8,9 +8,9 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/job/job.h"
 #include "hemiola/report/progress.h"
 #include "hemiola/report/summary.h"
+#include "job/job.h"
 
 namespace hemiola {
 

@@ -2,8 +2,8 @@
 
 #include <gtest/gtest.h>
 
-#include "hemiola/data/files/lines.h"
-#include "hemiola/job/job_for_test.h"
+#include "data/files/lines.h"
+#include "job/job_for_test.h"
 
 namespace hemiola {
 namespace {
@@ -38,7 +38,8 @@ TEST(RunTrial, It_ends_when_it_is_not_worth_going_on) {
 }
 
 TEST(RunTrial, A_failure_is_a_result_too) {
-  const TrialRun trial = run({"train.rate=1000", "train.optimizer=sgd"}, [](auto) { return true; });
+  const TrialRun trial =
+      run({"train.learning_rate=1000", "train.optimizer=sgd"}, [](auto) { return true; });
   EXPECT_NE(trial.failed.find("diverged"), std::string::npos) << trial.failed;
   EXPECT_FALSE(trial.result);
 }

@@ -5,7 +5,7 @@
 
 #include "hemiola/average/replicas/calls.h"
 #include "hemiola/core/finite.h"
-#include "hemiola/models/local_parameters.h"
+#include "hemiola/core/local_parameters.h"
 #include "hemiola/train/table_parameters.h"
 
 namespace hemiola {
@@ -25,19 +25,19 @@ class SharedTables final : public SharedState {
   Parameters& evaluation() override { return params_; }
   void begin() override {
     client_.barrier();
-    do_chores(Chore::When::start);
+    run_hooks(Hook::When::start);
   }
   void begin_pass(uint32_t pass) override { client_.begin_pass(pass); }
   void end_pass() override {
     client_.barrier();
-    do_chores(Chore::When::epoch);
+    run_hooks(Hook::When::epoch);
     gathered_ = false;
   }
   uint64_t secure(bool wait) override { return client_.secure(wait); }
   uint64_t secured() const override { return client_.safe_point(); }
   void gather() override {
     client_.await_rows();
-    if (!std::exchange(gathered_, true)) do_chores(Chore::When::save);
+    if (!std::exchange(gathered_, true)) run_hooks(Hook::When::save);
   }
   void hand_over() override { gather(); }
   void require_finite_model() override {
@@ -66,9 +66,9 @@ class SharedTables final : public SharedState {
   Duration stalled() const override { return params_.stalled(); }
 
  private:
-  void do_chores(Chore::When when) {
-    for (uint32_t round = 0; round < task_.chore_rounds(when); ++round) {
-      task_.do_chore({when, round, worker_.value, client_.tables().place().workers()}, params_);
+  void run_hooks(Hook::When when) {
+    for (uint32_t round = 0; round < task_.hook_rounds(when); ++round) {
+      task_.run_hook({when, round, worker_.value, client_.tables().place().workers()}, params_);
       client_.barrier();
     }
   }

@@ -13,9 +13,9 @@
 #include "hemiola/average/replicas/replica.h"
 #include "hemiola/core/stats.h"
 #include "hemiola/core/worker_port.h"
-#include "hemiola/models/task.h"
 #include "hemiola/table/rows/table_set.h"
 #include "hemiola/train/step_pace.h"
+#include "models/task.h"
 
 namespace hemiola {
 

@@ -8,7 +8,8 @@
 #include <set>
 #include <vector>
 
-#include "hemiola/cluster/machine.h"
+#include "data/files/thread_runner.h"
+#include "hemiola/cluster/state_machine.h"
 #include "hemiola/core/check.h"
 #include "hemiola/core/random.h"
 #include "hemiola/sim/world.h"
@@ -17,7 +18,6 @@
 #include "hemiola/train/report.h"
 #include "hemiola/train/run_node.h"
 #include "hemiola/train/run_settings.h"
-#include "hemiola/train/runner.h"
 #include "hemiola/train/state_options.h"
 
 namespace hemiola {
@@ -25,8 +25,8 @@ namespace {
 
 void require_node(const Job& job, uint32_t node, const std::string& flag) {
   if (node < job.cluster.nodes) return;
-  throw UserError(flag + " names node " + std::to_string(node) + ", but the nodes are 0 to " +
-                  std::to_string(job.cluster.nodes - 1));
+  throw Error(flag + " names node " + std::to_string(node) + ", but the nodes are 0 to " +
+              std::to_string(job.cluster.nodes - 1));
 }
 
 // A --kill or --restart of the command line.
@@ -52,9 +52,9 @@ void inject_faults(const Job& job, const Flags& flags, sim::World& world) {
   for (const NodeFault& fault : node_faults(flags)) {
     require_node(job, fault.node, fault.flag());
     if (alive[fault.node] != fault.kills) {
-      throw UserError(fault.flag() + " names node " + std::to_string(fault.node) +
-                      (fault.kills ? ", which is dead then; add --restart with an earlier time"
-                                   : ", which is alive then; add --kill with an earlier time"));
+      throw Error(fault.flag() + " names node " + std::to_string(fault.node) +
+                  (fault.kills ? ", which is dead then; add --restart with an earlier time"
+                               : ", which is alive then; add --kill with an earlier time"));
     }
     alive[fault.node] = !fault.kills;
     const Instant at = Instant{} + fault.time;
@@ -66,7 +66,7 @@ void inject_faults(const Job& job, const Flags& flags, sim::World& world) {
 // A job begins only when all its nodes have met. So one that dies before is started again, as the
 // launcher would do. Adds such nodes to `restarted`.
 void restart_unmet(sim::World& world, const Flags& flags, std::set<uint32_t>& restarted) {
-  if (world.stored_view().epoch > Epoch{0}) return;
+  if (world.membership_in_store().generation > Generation{0}) return;
   for (const auto& kill : flags.kills) {
     const NodeId node{kill.first};
     if (world.alive(node)) continue;
@@ -91,7 +91,8 @@ void warn_of_faults_without_effect(const Job& job, const Flags& flags, const sim
                                      " had no effect, because the job ended before, after " +
                                      std::to_string(outcome.end.ns / 1000) + "us");
   }
-  const bool stayed = !job.survives() || world.stored_view().has(NodeId{flags.throwing_node});
+  const bool stayed =
+      !job.survives() || world.membership_in_store().has(NodeId{flags.throwing_node});
   if (outcome.over.ok && stayed) warn_of_unreached_throw(flags, progress);
 }
 
@@ -102,13 +103,13 @@ sim::WorldOptions world_options(const Job& job, const Flags& flags, Progress& pr
   options.network.jitter = flags.jitter;
   options.network.nic_bytes_per_second = flags.bandwidth_bytes_per_second;
   // Packing rows, the socket, and merging them: as measured by bench/second_machine.py.
-  if (job.sync.lends() || job.sync.average.rule.merges()) options.loop_ns_per_byte = 1;
+  if (job.sync.rotates() || job.sync.average.rule.merges()) options.loop_ns_per_byte = 1;
   options.computer.spread = flags.spread;
   std::set<uint32_t> slowed;
   for (const auto& [node, times] : flags.slow_nodes) {
     require_node(job, node, "--slow-node");
     if (!slowed.insert(node).second) {
-      throw UserError("--slow-node names node " + std::to_string(node) + " twice; name it once");
+      throw Error("--slow-node names node " + std::to_string(node) + " twice; name it once");
     }
     auto& speeds = options.computer.speeds;
     speeds.resize(std::max<size_t>(speeds.size(), node + 1), 1.0);
@@ -154,7 +155,7 @@ ClusterOptions simulated_cluster(const Job& job, uint32_t self, uint64_t instanc
   options.instance = instance;
   options.goes_on = job.survives();
   options.on_silence = options.goes_on ? OnSilence::remove : OnSilence::wait;
-  options.keeper = options.goes_on ? ViewKeeper::store : ViewKeeper::leader;
+  options.keeper = options.goes_on ? MembershipStorage::store : MembershipStorage::leader;
   options.most_nodes = job.most_nodes();
   return options;
 }
@@ -172,7 +173,7 @@ JobOver simulate(const Job& job, const Flags& flags, Progress& progress) {
   const Sampling sampling = sampling_of(job, *loaded.task);
   std::vector<std::unique_ptr<NodeLife>> lives;
   sim::WorldOptions in_world = world_options(job, flags, progress);
-  in_world.view_store = job.survives();
+  in_world.membership_store = job.survives();
   std::optional<sim::World> world;
   const auto born = [&](NodeId node) {
     lives.push_back(
@@ -187,7 +188,7 @@ JobOver simulate(const Job& job, const Flags& flags, Progress& progress) {
     auto core = std::make_unique<NodeCore>(node);
     ClusterOptions cluster = simulated_cluster(job, node.value, lives.size());
     cluster.state_machines = NodeLife::state_machines(job);
-    core->add(MachineId::cluster, std::make_unique<ClusterMachine>(cluster));
+    core->add(StateMachineId::cluster, std::make_unique<ClusterStateMachine>(cluster));
     life.live_in(*core);
     return std::pair(std::move(core), [&life](WorkerPort& port) { life.run(port); });
   };

@@ -4,15 +4,15 @@
 
 #include <string>
 
-#include "hemiola/core/machine.h"
-#include "hemiola/job/flags.h"
-#include "hemiola/job/job.h"
+#include "hemiola/config/flags.h"
+#include "hemiola/core/state_machine.h"
 #include "hemiola/report/progress.h"
+#include "job/job.h"
 
 namespace hemiola {
 
 // An example costs a worker flags.ns_per_example of virtual time. REQUIRES: it is set. Returns how
-// the job ended; the same seed gives the same run, bit by bit. Throws UserError.
+// the job ended; the same seed gives the same run, bit by bit. Throws Error.
 JobOver simulate(const Job& job, const Flags& flags, Progress& progress);
 
 ClusterOptions simulated_cluster(const Job& job, uint32_t self, uint64_t instance);

@@ -2,14 +2,14 @@
 
 #include <deque>
 
-#include "hemiola/cluster/machine.h"
-#include "hemiola/data/temp_folder.h"
-#include "hemiola/job/job_text.h"
+#include "hemiola/cluster/state_machine.h"
+#include "hemiola/io/temp_folder.h"
 #include "hemiola/sim/world.h"
 #include "hemiola/train/node_life.h"
 #include "hemiola/train/run_settings.h"
 #include "hemiola/train/simulate.h"
 #include "hemiola/train/worker_files.h"
+#include "job/job_text.h"
 
 namespace hemiola {
 namespace {
@@ -36,7 +36,7 @@ TEST(WorkerFiles, A_leader_that_sleeps_over_the_summary_leaves_the_result_to_the
     CountsResults results;
     std::deque<NodeLife> lives;
     sim::WorldOptions options;
-    options.view_store = true;
+    options.membership_store = true;
     sim::World world(std::move(options));
     for (NodeId node{0}; node.value < 3; ++node.value) {
       NodeLife& life = lives.emplace_back(job, loaded, run_settings(job, {}, loaded), Sampling{},
@@ -45,7 +45,7 @@ TEST(WorkerFiles, A_leader_that_sleeps_over_the_summary_leaves_the_result_to_the
       ClusterOptions cluster = simulated_cluster(job, node.value, lives.size());
       cluster.state_machines = NodeLife::state_machines(job);
       auto core = std::make_unique<NodeCore>(node);
-      core->add(MachineId::cluster, std::make_unique<ClusterMachine>(cluster));
+      core->add(StateMachineId::cluster, std::make_unique<ClusterStateMachine>(cluster));
       life.live_in(*core);
       world.add_node(std::move(core), [&, &life = life, node](WorkerPort& port) {
         auto nap = [&, sleeps = node == NodeId{0}]() mutable {

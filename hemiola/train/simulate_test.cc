@@ -8,8 +8,8 @@
 #include <sstream>
 
 #include "hemiola/core/check.h"
-#include "hemiola/job/job_text.h"
 #include "hemiola/report/json_text.h"
+#include "job/job_text.h"
 
 namespace hemiola {
 namespace {
@@ -64,7 +64,7 @@ TEST(Simulate, Stragglers_cost_less_when_reads_may_be_stale) {
   flags.stall_chance = 0.1;
   flags.stall = milliseconds(50);
   const auto seconds = [&](const std::string& scheme) {
-    return simulated({"sync.scheme=" + scheme, "train.batch=500", "train.epochs=6"}, flags)
+    return simulated({"sync.scheme=" + scheme, "train.batch_size=500", "train.epochs=6"}, flags)
         .numbers.at("seconds");
   };
   const double bsp = seconds("bsp");
@@ -100,7 +100,7 @@ TEST(Simulate, A_slow_node_that_is_not_there_is_refused) {
   try {
     simulated({}, flags);
     FAIL();
-  } catch (const UserError& e) {
+  } catch (const Error& e) {
     EXPECT_STREQ(e.what(), "--slow-node names node 7, but the nodes are 0 to 2");
   }
 }

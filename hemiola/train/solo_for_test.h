@@ -6,11 +6,11 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/cluster/machine.h"
+#include "hemiola/cluster/state_machine.h"
 #include "hemiola/core/check.h"
 #include "hemiola/core/node_core.h"
 #include "hemiola/core/worker_port.h"
-#include "hemiola/table/machine.h"
+#include "hemiola/table/state_machine.h"
 
 namespace hemiola {
 
@@ -19,9 +19,9 @@ class SoloPort : public WorkerPort {
   explicit SoloPort(TableSet& tables) : core_(NodeId{0}) {
     ClusterOptions options;
     options.address = options.rendezvous = "none";
-    core_.add(MachineId::cluster, std::make_unique<ClusterMachine>(options));
-    core_.add(MachineId::table, std::make_unique<TableMachine>(tables));
-    handle(TimerFired{MachineId::cluster, 0});
+    core_.add(StateMachineId::cluster, std::make_unique<ClusterStateMachine>(options));
+    core_.add(StateMachineId::table, std::make_unique<TableStateMachine>(tables));
+    handle(TimerFired{StateMachineId::cluster, 0});
     HEMIOLA_CHECK(started);
   }
 
@@ -33,7 +33,7 @@ class SoloPort : public WorkerPort {
   void wait(Call& call) override {
     if (over && !call.done) throw JobEnded(over->reason);
     HEMIOLA_CHECK(call.done);
-    if (!call.error.empty()) throw UserError(call.error);
+    if (!call.error.empty()) throw Error(call.error);
   }
   Instant now() override { return time_; }
   void spend(Duration cost) override { time_ = time_ + cost; }

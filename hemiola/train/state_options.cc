@@ -21,8 +21,8 @@ void require_tables(const char* key, const std::map<std::string, T>& map,
     if (std::find(tables.begin(), tables.end(), name) != tables.end()) continue;
     std::string known;
     for (const auto& t : tables) known += (known.empty() ? "`" : ", `") + t + "`";
-    throw UserError("`" + std::string(key) + "` names `" + name + "`, but the tables of model " +
-                    model + " are: " + known);
+    throw Error("`" + std::string(key) + "` names `" + name + "`, but the tables of model " +
+                model + " are: " + known);
   }
 }
 
@@ -31,16 +31,17 @@ std::vector<Edge> edges_for(const std::string& topology) {
   const std::string path = topology.empty() ? "" : parse_topology(topology).path;
   if (path.empty()) return {};
   std::ifstream file(path);
-  if (!file) throw UserError("cannot read " + path + ", which sync.topology names");
+  if (!file) throw Error("cannot read " + path + ", which sync.topology names");
   const std::string text{std::istreambuf_iterator<char>(file), {}};
   return parse_edges(text, path);
 }
 
-std::vector<TableOptions> in_pieces(const TableOptions& whole, const std::vector<Pieces>& all) {
+std::vector<TableOptions> in_partitions(const TableOptions& whole,
+                                        const std::vector<RowPartitions>& all) {
   std::vector<TableOptions> tables;
-  for (const Pieces& pieces : all) {
+  for (const RowPartitions& pieces : all) {
     TableOptions& table = tables.emplace_back(whole);
-    table.lent = {whole.spec, pieces};
+    table.rotated = {whole.spec, pieces};
     table.spec = {pieces.name, pieces.count, pieces.rows_in(0) * whole.spec.row_length};
     table.pace = seconds(1);  // a backup is of the whole piece, however little has changed
   }
@@ -58,12 +59,12 @@ std::vector<TableOptions> table_options(const Job& job, const Task& task) {
   std::vector<std::string> names;
   // With more nodes another one wants a row sooner. Two nodes send 1.05 kB for a triple of WN18
   // with clings = 3, and 0.98 kB with 0; 16 nodes send a fourth of the bytes with 3.
-  const auto clings = static_cast<uint8_t>(std::min(job.cluster.nodes / 4, 3u));
+  const auto migration_hysteresis = static_cast<uint8_t>(std::min(job.cluster.nodes / 4, 3u));
   for (TableSpec& spec : task.tables()) {
     TableOptions options;
     options.staleness = sync.staleness_of(spec.name);
     options.placement = sync.placement_of(spec.name);
-    options.clings = clings;
+    options.migration_hysteresis = migration_hysteresis;
     options.exact = sync.updates == SyncOptions::Updates::exact;
     options.coding = sync.coding;
     names.push_back(spec.name);
@@ -72,13 +73,13 @@ std::vector<TableOptions> table_options(const Job& job, const Task& task) {
   }
   require_tables("sync.tables", sync.tables, names, job.model_name);
   require_tables("sync.placements", sync.placements, names, job.model_name);
-  return task.pieces().empty() ? tables : in_pieces(tables.at(0), task.pieces());
+  return task.pieces().empty() ? tables : in_partitions(tables.at(0), task.pieces());
 }
 
 std::unique_ptr<ReplicaSet> replicas_for(const Job& job, const Task& task, const Place& place,
                                          std::vector<CodecSpeed> speeds) {
   if (!job.sync.averages()) return nullptr;
-  check_room(job, task, memory_of_machine());
+  check_memory(job, task, memory_of_machine());
   AverageOptions options = job.sync.average;
   options.edges = edges_for(options.topology);
   options.seed = job.seed;

@@ -5,14 +5,14 @@
 #include <vector>
 
 #include "hemiola/average/replicas/replica.h"
-#include "hemiola/job/job.h"
-#include "hemiola/models/task.h"
 #include "hemiola/table/rows/options.h"
 #include "hemiola/table/rows/sampling.h"
+#include "job/job.h"
+#include "models/task.h"
 
 namespace hemiola {
 
-// The task's tables with the job's schemes and placements. Throws UserError for an unknown table.
+// The task's tables with the job's schemes and placements. Throws Error for an unknown table.
 std::vector<TableOptions> table_options(const Job& job, const Task& task);
 
 // The replicas of a node's workers; nullptr under schemes of tables. `speeds`: for codec "auto".

@@ -3,8 +3,8 @@
 #include <gtest/gtest.h>
 
 #include "hemiola/core/check.h"
-#include "hemiola/data/temp_folder.h"
-#include "hemiola/job/job_text.h"
+#include "hemiola/io/temp_folder.h"
+#include "job/job_text.h"
 
 namespace hemiola {
 namespace {
@@ -50,7 +50,7 @@ TEST(StateOptions, A_missing_file_is_named) {
   try {
     load_task(make_job({"data.train=/no/such"}), in_order);
     FAIL();
-  } catch (const UserError& e) {
+  } catch (const Error& e) {
     EXPECT_NE(std::string(e.what()).find("/no/such"), std::string::npos);
   }
 }
@@ -65,7 +65,7 @@ TEST(StateOptions, Tables_take_the_scheme_of_the_job_or_their_own) {
   try {
     table_options(made({"sync.scheme=ssp(3)", "sync.tables.itmes=bsp"}), *loaded.task);
     FAIL();
-  } catch (const UserError& e) {
+  } catch (const Error& e) {
     EXPECT_STREQ(e.what(),
                  "`sync.tables` names `itmes`, but the tables of model mf are: `factors`");
   }
@@ -85,7 +85,7 @@ TEST(StateOptions, Pieces_hold_each_row_once_with_its_initial_value) {
     };
     for (uint32_t node = 0; node < 3; ++node) {
       const TableSet set(table_options(job, *loaded.task), Place{NodeId{node}, 3, 1});
-      ASSERT_TRUE(set.lent());
+      ASSERT_TRUE(set.rotated());
       for (const auto& rows : set.holding(TableId{0})) {
         rows->for_each_owned(
             [&](Key key, const float* at) { rows->options().each_in(key, at, check); });
@@ -104,7 +104,7 @@ TEST(StateOptions, Tables_take_the_placement_of_the_job_or_their_own) {
   try {
     table_options(made({"sync.placements.x=intent"}), *loaded.task);
     FAIL();
-  } catch (const UserError& e) {
+  } catch (const Error& e) {
     EXPECT_STREQ(e.what(),
                  "`sync.placements` names `x`, but the tables of model mf are: `factors`");
   }

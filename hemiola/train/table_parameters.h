@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <functional>
 
-#include "hemiola/models/parameters.h"
+#include "hemiola/core/parameters.h"
 #include "hemiola/table/client.h"
 #include "hemiola/train/step_pace.h"
 

@@ -13,7 +13,7 @@
 #include "hemiola/core/check.h"
 #include "hemiola/core/random.h"
 #include "hemiola/core/text/failure_text.h"
-#include "hemiola/report/standing.h"
+#include "hemiola/report/early_stopping.h"
 #include "hemiola/train/epochs.h"
 #include "hemiola/train/worker_files.h"
 
@@ -93,7 +93,7 @@ class Worker {
     const bool early = totals_.size() / 2 < share_.settings.epochs && !has_learnt();
     // A death may have cost the checkpoint of the last epoch.
     if (early || (!fresh_ && !share_.first_pass)) files_.checkpoint_to_end();
-    const uint32_t best = share_.settings.open ? standing_of(records()).best : 0;
+    const uint32_t best = share_.settings.open ? early_stopping_of(records()).best : 0;
     const bool saves = !files_.has_model_of(best);
     // Rows may have been lost since the last measure.
     const bool stale = !fresh_ && begin_.history.rows.lost() > 0;
@@ -132,7 +132,7 @@ class Worker {
     return share_.earlier[port_.worker().value - share_.tables.place().first_worker().value];
   }
   uint32_t workers() const { return share_.tables.place().workers(); }
-  bool lends() const { return share_.tables.lent() && share_.tables.place().nodes > 1; }
+  bool rotates() const { return share_.tables.rotated() && share_.tables.place().nodes > 1; }
   double since(Instant start) { return (port_.now() - start).seconds(); }
 
   // A call to the cluster machine; its time counts as idle.
@@ -208,7 +208,7 @@ class Worker {
   bool train() {
     const Instant start = port_.now();
     ask_for(2 * epoch_, share_.plan);
-    const size_t ahead = lends() ? 2 : share_.task.looks_ahead() ? 1 : 0;
+    const size_t ahead = rotates() ? 2 : share_.task.looks_ahead() ? 1 : 0;
     std::deque<uint32_t> hand;
     for (size_t got = 1;; hand.pop_front()) {
       while (got > 0 && hand.size() < 1 + ahead) {
@@ -219,7 +219,7 @@ class Worker {
       }
       if (hand.empty()) break;
       const bool runs_out = got > 0 && !asks_ && hand.size() <= 1 + ahead + got / 2;
-      if (runs_out && (lends() || hurried_)) ask_for_block(hand.size(), at_once_);
+      if (runs_out && (rotates() || hurried_)) ask_for_block(hand.size(), at_once_);
       train(
           {hand[0], epoch_, hand.size() > 1 ? std::optional(hand[1]) : std::nullopt, hand.back()});
       next_pauses_ = is_first() && share_.checkpoints &&
@@ -306,7 +306,7 @@ class Worker {
     const Duration waited = blocked();
     const Duration idle = idle_;
     // Some parts may have been done under the last membership.
-    if (share_.settings.evaluates(epoch_) && lends() && totals_.size() > first_pass_) {
+    if (share_.settings.evaluates(epoch_) && rotates() && totals_.size() > first_pass_) {
       for (const uint32_t part : parts_here()) evaluate(part);
     } else if (share_.settings.evaluates(epoch_)) {
       for (auto part = next_blocks(); !part.empty(); part = next_blocks()) {
@@ -355,9 +355,9 @@ class Worker {
   void refuse_other_start() const {
     if (!share_.first_pass || *share_.first_pass == totals_.size()) return;
     const auto epoch = [](size_t pass) { return "epoch " + std::to_string(pass / 2); };
-    throw UserError("not all nodes resume from the same checkpoint: this one is at the end of " +
-                    epoch(*share_.first_pass) + ", another at that of " + epoch(totals_.size()) +
-                    "; start all with --resume or all without, and let all see the same folder");
+    throw Error("not all nodes resume from the same checkpoint: this one is at the end of " +
+                epoch(*share_.first_pass) + ", another at that of " + epoch(totals_.size()) +
+                "; start all with --resume or all without, and let all see the same folder");
   }
 
   // Where replicas must be the same bits, an error would show in no other result.
@@ -368,10 +368,10 @@ class Worker {
     prints[port_.worker().value] = static_cast<double>(*own >> 11);
     const auto unlike = first_unlike(sum(std::move(prints)));
     if (!unlike) return;
-    throw UserError("after epoch " + std::to_string(epoch_ + 1) +
-                    " the replicas of workers 0 and " + std::to_string(unlike->value) +
-                    " differ, although this scheme keeps them equal: this is a defect of the "
-                    "program or of a machine");
+    throw Error("after epoch " + std::to_string(epoch_ + 1) + " the replicas of workers 0 and " +
+                std::to_string(unlike->value) +
+                " differ, although this scheme keeps them equal: this is a defect of the "
+                "program or of a machine");
   }
 
   void after_step(size_t examples) {
@@ -403,7 +403,7 @@ class Worker {
     totals.ended_early = early;
     totals.beyond = beyond;
     for (const EpochRecord& record : records()) totals.samples += record.samples;
-    totals.view_changes = begin_.view_changes;
+    totals.membership_changes = begin_.membership_changes;
     totals.history = begin_.history;
     totals.ns_per_example = typical_cost();
     totals.compress = state_->codec_note();
@@ -413,11 +413,11 @@ class Worker {
   double trained_until() const { return totals_.empty() ? 0 : totals_.back().ended; }
 
   // Whether a run whose number of epochs is open ends here. The same for all workers.
-  bool has_learnt() const { return share_.settings.open && standing_of(records()).learnt; }
+  bool has_learnt() const { return share_.settings.open && early_stopping_of(records()).learnt; }
   // The model of the last whole epoch is to be kept.
   bool is_best() const {
     return share_.settings.open && !totals_.empty() &&
-           standing_of(records()).best == totals_.size() / 2;
+           early_stopping_of(records()).best == totals_.size() / 2;
   }
 
   WorkerPort& port_;
@@ -469,7 +469,7 @@ void run_worker(WorkerPort& port, NodeShare& share) {
     return;
   } catch (const JobEnded&) {
     return;
-  } catch (const UserError& e) {  // every worker would throw the same
+  } catch (const Error& e) {  // every worker would throw the same
     fail.text = e.what();
     fail.alone = false;
   } catch (const std::exception& e) {

@@ -10,13 +10,13 @@
 #include <span>
 
 #include "hemiola/core/worker_port.h"
-#include "hemiola/models/task.h"
 #include "hemiola/report/progress.h"
 #include "hemiola/report/summary.h"
 #include "hemiola/storage/checkpoint.h"
 #include "hemiola/storage/model_store.h"
 #include "hemiola/table/rows/table_set.h"
 #include "hemiola/train/shared_state.h"
+#include "models/task.h"
 
 namespace hemiola {
 
@@ -107,7 +107,7 @@ struct NodeShare {
 std::optional<WorkerId> first_unlike(std::span<const double> prints);
 
 // Returns when the job has ended in any way, or when the membership changes; then it is called
-// again. A UserError in here ends the job on all nodes. After another exception only this node
+// again. A Error in here ends the job on all nodes. After another exception only this node
 // leaves, if the others can continue.
 void run_worker(WorkerPort& port, NodeShare& share);
 

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "hemiola/cluster/dealer.h"
+#include "hemiola/cluster/block_scheduler.h"
 #include "hemiola/cluster/why.h"
 #include "hemiola/core/check.h"
 #include "hemiola/storage/checkpoint_folder.h"
@@ -17,7 +17,7 @@ constexpr Duration kSurelyLeads = seconds(1);
 std::string error_of(const std::function<void()>& attempt) {
   try {
     attempt();
-  } catch (const UserError& error) {
+  } catch (const Error& error) {
     return error.what();
   }
   return "";
@@ -128,7 +128,7 @@ bool WorkerFiles::insist(const std::function<std::string()>& attempt) {
     const bool full = any(says_full(error));
     if (full ? !waits && make_room() : !again) continue;
     if (!full || any(port_.now() >= until) || winds_up_) {
-      if (!error.empty()) throw UserError(error);
+      if (!error.empty()) throw Error(error);
       return false;
     }
     if (!std::exchange(waits, true)) {

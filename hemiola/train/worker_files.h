@@ -49,7 +49,7 @@ class WorkerFiles {
   // or if the run was resumed in another folder.
   bool has_model_of(uint32_t epoch);
 
-  // Saves the model if asked to, and publishes the summary. Throws UserError where that failed.
+  // Saves the model if asked to, and publishes the summary. Throws Error where that failed.
   void conclude(bool saves, Concluded how);
   // Under an earlier membership.
   bool was_concluded();

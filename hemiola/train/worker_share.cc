@@ -10,7 +10,7 @@ NodeShare::NodeShare(const Task& t, TableSet& set, const RunSettings& s, uint32_
   BlockPlan blocks = task.plan(planned_workers);
   blocks.stays = settings.blocks_stay;
   // After a death the dealer must not send the pieces of the living around.
-  if (set.lent() && set.homes().begun) {
+  if (set.rotated() && set.homes().begun) {
     const Partition& pieces = set.rows(TableId{0}).partition();
     for (Key k{0}; k.value < pieces.rows(); ++k.value)
       blocks.homes.push_back(pieces.owner(k).value);

@@ -153,7 +153,7 @@ TEST(Worker, The_live_state_tells_how_far_the_epoch_is) {
 TEST(Worker, What_is_thrown_in_a_task_ends_the_job_with_its_text) {
   Solo solo({.epochs = 3});
   solo.task.on_train = [](uint32_t, uint32_t epoch) {
-    if (epoch == 1) throw UserError("the glass is broken");
+    if (epoch == 1) throw Error("the glass is broken");
   };
   solo.run();
   ASSERT_TRUE(solo.port.over);
@@ -214,7 +214,7 @@ TEST(Worker, A_loss_that_is_no_number_ends_the_job_and_names_the_rate) {
   solo.run();
   ASSERT_TRUE(solo.port.over);
   EXPECT_FALSE(solo.port.over->ok);
-  EXPECT_NE(solo.port.over->reason.find("train.rate"), std::string::npos);
+  EXPECT_NE(solo.port.over->reason.find("train.learning_rate"), std::string::npos);
 }
 
 }  // namespace

@@ -105,8 +105,8 @@ nb::object cell(const Schema& type, const Array& a, int64_t row) {
     return nb::bytes(text.data(), text.size());
   }
   if (format != "+l" && format != "+L") {
-    throw UserError("the column `" + std::string(type.name ? type.name : "") +
-                    "` holds neither numbers nor text; leave it out, or cast it to text");
+    throw Error("the column `" + std::string(type.name ? type.name : "") +
+                "` holds neither numbers nor text; leave it out, or cast it to text");
   }
   nb::list list;
   for (int64_t at = a.begin(format == "+L", i); at < a.begin(format == "+L", i + 1); ++at) {
@@ -165,7 +165,7 @@ class ArrowRows {
   void check(int error) const {
     if (error == 0) return;
     const char* why = stream_->get_last_error(stream_);
-    throw UserError(std::string("cannot read the table: ") + (why ? why : std::strerror(error)));
+    throw Error(std::string("cannot read the table: ") + (why ? why : std::strerror(error)));
   }
 
   const nb::object capsule_;  // owns the stream

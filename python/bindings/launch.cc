@@ -1,6 +1,6 @@
 // The launcher's order to a node, for python/hemiola/_ray.py, which has the node run elsewhere.
-#include "hemiola/core/view.h"
-#include "hemiola/data/files/source.h"
+#include "data/files/source.h"
+#include "hemiola/core/membership.h"
 #include "hemiola/launch/process.h"
 #include "python/bindings/parts.h"
 
@@ -45,7 +45,7 @@ void bind_launch(nb::module_& m) {
       .def("files", files_of)
       .def("moved", moved);
   m.attr("left_status") = kLeftStatus;
-  const Bytes none = encode_view(View{});
+  const Bytes none = encode_membership(Membership{});
   m.attr("no_view") = nb::bytes(none.data(), none.size());
   m.def("read_order", [](const nb::bytes& text) {
     return decode_order(Bytes::copy_of(std::string_view(text.c_str(), text.size())));

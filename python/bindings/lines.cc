@@ -7,8 +7,8 @@
 #include <charconv>
 #include <cmath>
 
-#include "hemiola/data/memory_data.h"
-#include "hemiola/models/user_items.h"
+#include "data/memory_data.h"
+#include "models/user_items.h"
 #include "python/bindings/parts.h"
 
 namespace hemiola {
@@ -47,7 +47,7 @@ float rating_of(nb::handle rating) {
   const auto number = static_cast<float>(PyFloat_AsDouble(rating.ptr()));
   if (!std::isfinite(number) || (number == -1 && PyErr_Occurred())) {
     PyErr_Clear();
-    throw UserError(std::string("a rating must be a number, not ") + nb::repr(rating).c_str());
+    throw Error(std::string("a rating must be a number, not ") + nb::repr(rating).c_str());
   }
   return number;
 }
@@ -70,7 +70,7 @@ void for_cells(const Cells& columns, const nb::list& spell, size_t before, Numbe
   std::vector<const int64_t*> numbers;  // by column; nullptr: it is a list
   for (const nb::object& column : columns) {
     if (nb::len(column) != rows || columns.size() > spell.size())
-      throw UserError("a column is missing");
+      throw Error("a column is missing");
     numbers.push_back(
         PyList_Check(column.ptr()) ? nullptr : nb::cast<Numbers<int64_t>>(column, false).data());
   }
@@ -85,11 +85,11 @@ void for_cells(const Cells& columns, const nb::list& spell, size_t before, Numbe
         }
       }
     }
-  } catch (const UserError& error) {
-    throw UserError("row " + std::to_string(before + row) + ": " + error.what());
+  } catch (const Error& error) {
+    throw Error("row " + std::to_string(before + row) + ": " + error.what());
   } catch (const nb::python_error& error) {
     if (!error.matches(PyExc_ValueError)) throw;
-    throw UserError("row " + std::to_string(before + row) + ": " + nb::str(error.value()).c_str());
+    throw Error("row " + std::to_string(before + row) + ": " + nb::str(error.value()).c_str());
   }
 }
 
@@ -121,7 +121,7 @@ void add_events(MemoryData& data, const Cells& columns, const nb::list& spell) {
   while (to.size() < to.user.size()) to.value.push_back(INFINITY);  // clicks
 }
 
-std::vector<float> scores_of_pairs(const Answerer& model, const Cells& columns,
+std::vector<float> scores_of_pairs(const Predictor& model, const Cells& columns,
                                    const nb::list& spell, size_t before) {
   const auto& pairs = dynamic_cast<const UserItems&>(model);
   std::vector<float> scores;

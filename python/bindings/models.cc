@@ -4,15 +4,15 @@
 #include <nanobind/stl/tuple.h>
 #include <nanobind/stl/unique_ptr.h>
 
-#include "hemiola/data/look.h"
-#include "hemiola/data/triples.h"
-#include "hemiola/job/file_job.h"
-#include "hemiola/models/answers.h"
-#include "hemiola/models/exported.h"
-#include "hemiola/models/ranking/fold_in.h"
-#include "hemiola/models/user_items.h"
+#include "data/files/thread_runner.h"
+#include "data/format_detection.h"
+#include "data/triples.h"
 #include "hemiola/storage/run_folder.h"
-#include "hemiola/train/runner.h"
+#include "job/file_job.h"
+#include "models/exported.h"
+#include "models/predictor.h"
+#include "models/ranking/fold_in.h"
+#include "models/user_items.h"
 #include "python/bindings/parts.h"
 
 namespace hemiola {
@@ -39,12 +39,12 @@ nb::list labels(const ModelReader& model, const std::string& table) {
   return all;
 }
 
-std::unique_ptr<Answerer> answerer(const ModelReader& model, const std::string& given,
-                                   bool only_new) {
+std::unique_ptr<Predictor> predictor(const ModelReader& model, const std::string& given,
+                                     bool only_new) {
   PredictOptions o{.only_new = only_new};
   (given == "user" ? o.user : given == "head" ? o.head : given == "tail" ? o.tail : o.near) = "-";
   if (o.head || o.tail) o.relation = "-";
-  return answerer_for(o, model);
+  return predictor_for(o, model);
 }
 
 std::vector<std::string> texts_of(const std::vector<nb::bytes>& names) {
@@ -59,12 +59,12 @@ nb::list pairs_of(const std::vector<Answer>& answers) {
   return all;
 }
 
-// Both hold Python's lock: an Answerer is for one thread at a time.
-nb::list answer(Answerer& asked, const std::vector<nb::bytes>& names, uint32_t top) {
+// Both hold Python's lock: an Predictor is for one thread at a time.
+nb::list answer(Predictor& asked, const std::vector<nb::bytes>& names, uint32_t top) {
   return pairs_of(asked.answer(texts_of(names), top));
 }
 
-nb::list recommend(Answerer& asked, const std::vector<nb::bytes>& users, uint32_t top,
+nb::list recommend(Predictor& asked, const std::vector<nb::bytes>& users, uint32_t top,
                    const std::optional<std::vector<nb::bytes>>& candidates,
                    const std::vector<nb::bytes>& excluded) {
   ItemFilter filter{.excluded = texts_of(excluded)};
@@ -99,8 +99,8 @@ auto places_by_name(const std::vector<std::string>& names, bool triples) {
 
 // What `hemiola train` takes data for: "ratings", "clicks" or neither, and the name of a column of
 // numbers that it does not accept as ratings.
-nb::tuple events_in(const FileLook& look) {
-  using Holds = FileLook::Holds;
+nb::tuple events_in(const DetectedFormat& look) {
+  using Holds = DetectedFormat::Holds;
   const char* kind = look.holds == Holds::ratings  ? "ratings"
                      : look.holds == Holds::clicks ? "clicks"
                                                    : "";
@@ -119,7 +119,7 @@ void fold_file_in(const ModelReader& model, const std::string& path, const std::
 void bind_models(nb::module_& m) {
   const nb::call_guard<nb::gil_scoped_release> unlocked;
   nb::class_<Matrix>(m, "_Matrix");
-  nb::class_<Answerer>(m, "Answerer")
+  nb::class_<Predictor>(m, "Answerer")
       .def("answer", answer)
       .def("recommend", recommend, nb::arg(), nb::arg(), nb::arg().none(), nb::arg());
   nb::class_<ModelReader>(m, "Model")
@@ -129,15 +129,16 @@ void bind_models(nb::module_& m) {
       .def("values", values)
       .def("exported", exported)
       .def("labels", labels)
-      .def("answerer", answerer, nb::keep_alive<0, 1>())
+      .def("answerer", predictor, nb::keep_alive<0, 1>())
       .def("score", score, nb::arg("path"), nb::arg("threads"),
            nb::arg("known_facts") = std::vector<std::string>(), unlocked)
       .def("fold_in", fold_file_in, unlocked);
   m.def("places_by_name", places_by_name).def("names_no_ratings", names_no_ratings);
   m.def("events_in_file", [](const std::string& path) {
-    return events_in(is_job_file(path) ? FileLook() : look_at(path));
+    return events_in(is_job_file(path) ? DetectedFormat() : look_at(path));
   });
-  m.def("events_in_text", [](const std::string& text) { return events_in(look_at_text(text)); });
+  m.def("events_in_text",
+        [](const std::string& text) { return events_in(detect_text_format(text)); });
   m.def("runs_in", runs_in);
   m.def("run_meant", [](const std::string& said) { return run_meant(said, has_trained_model); });
 }

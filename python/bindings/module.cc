@@ -2,7 +2,7 @@
 
 NB_MODULE(_core, m) {
   nanobind::set_leak_warnings(false);  // a daemon thread may hold a model when Python ends
-  nanobind::exception<hemiola::UserError>(m, "Error", PyExc_ValueError);
+  nanobind::exception<hemiola::Error>(m, "Error", PyExc_ValueError);
   m.attr("version") = HEMIOLA_VERSION;
   hemiola::bind_arrow(m);
   hemiola::bind_lines(m);

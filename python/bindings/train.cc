@@ -4,12 +4,12 @@
 #include <cstdio>
 #include <mutex>
 
+#include "data/memory_data.h"
 #include "hemiola/core/text/failure_text.h"
-#include "hemiola/data/memory_data.h"
-#include "hemiola/job/catalogue.h"
-#include "hemiola/job/job_text.h"
 #include "hemiola/train/run_choice.h"
 #include "hemiola/train/run_node.h"
+#include "job/catalogue.h"
+#include "job/job_text.h"
 #include "python/bindings/parts.h"
 
 namespace hemiola {

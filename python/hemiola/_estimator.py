@@ -108,7 +108,7 @@ class Estimator:
     _KINDS: ClassVar[tuple[str, ...]]
     _ROLES: ClassVar[tuple[str, ...]]
     _KEYS: ClassVar[dict[str, str]] = {
-        "epochs": "train.epochs", "learning_rate": "train.rate", "nodes": "cluster.nodes",
+        "epochs": "train.epochs", "learning_rate": "train.learning_rate", "nodes": "cluster.nodes",
         "workers": "cluster.workers", "random_state": "job.seed"}
 
     def get_params(self, deep: bool = True) -> dict[str, Any]:

@@ -2,7 +2,7 @@
 
 The program saves with a model only the facts that it was given in that run. Filtered ranks and
 `new=True` must also leave out those of earlier fits, so they are merged into the new model's file.
-Its format is described in hemiola/models/kge/known_triples.h.
+Its format is described in apps/models/kge/known_triples.h.
 """
 
 import warnings

@@ -70,7 +70,7 @@ def pieces(array):
 
 
 def arrays_of(X):
-    """Those of hemiola/data/example_arrays.h, in the memory of X where its types allow it."""
+    """Those of apps/data/example_arrays.h, in the memory of X where its types allow it."""
     arrays = {}
     if hasattr(X, "indptr"):
         if X.shape[1] >= 2**31:
@@ -174,9 +174,9 @@ class LogisticRegression(Estimator):
         usual["train.epochs"] = int(np.clip(300_000 // (share * rows), 10, 200))
         if share < 1:
             # Uneven weights divide the variance of a step by `share`. The first factor is the
-            # program's own default, from hemiola/models/softmax/softmax.cc.
+            # program's own default, from apps/models/softmax/softmax.cc.
             entries = X.nnz / rows if hasattr(X, "nnz") else features
-            usual["train.rate"] = 5 / np.sqrt(1 + entries) * np.sqrt(share)
+            usual["train.learning_rate"] = 5 / np.sqrt(1 + entries) * np.sqrt(share)
         if features < 1000 or rows < 10_000:  # threads would only fight for the same weights
             usual["cluster.workers"] = 1
         about = {"classes": [[tagged(plain(c)) for c in classes], classes.dtype.str],

@@ -1,4 +1,4 @@
-"""The actor that keeps the membership. It speaks the frames of hemiola/net/views/view_store.cc.
+"""The actor that keeps the membership. It speaks the frames of hemiola/net/membership/membership_store.cc.
 
 The view that follows epoch 7 is the key 7 in Ray's own store, which only one can make. So a keeper
 that Ray starts again knows all, and two keepers cannot disagree. A job has two, since a start

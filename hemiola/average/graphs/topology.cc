@@ -31,9 +31,9 @@ uint32_t degree_of(Kind kind, std::string_view digits, std::string_view whole) {
   const uint32_t least = kind == Kind::random ? 2 : 3;
   uint32_t degree = 0;
   if (!parse_all(digits, degree) || degree < least || degree > kMaxDegree) {
-    throw UserError("the number of neighbours in " + quoted(whole) +
-                    " must be a whole number from " + std::to_string(least) + " to " +
-                    std::to_string(kMaxDegree) + ", as in `random(4)` or `expander(4)`");
+    throw Error("the number of neighbours in " + quoted(whole) + " must be a whole number from " +
+                std::to_string(least) + " to " + std::to_string(kMaxDegree) +
+                ", as in `random(4)` or `expander(4)`");
   }
   return degree;
 }
@@ -79,18 +79,17 @@ Graph file_graph(const Topology& topology, uint32_t n) {
   for (const Edge& e : topology.edges) {
     const uint32_t end = std::max(e.a, e.b);
     if (end >= n) {
-      throw UserError("the graph of " + topology.path + " names worker " + std::to_string(end) +
-                      ", but this job has workers 0 to " + std::to_string(n - 1) +
-                      ": take its edges out or start more workers");
+      throw Error("the graph of " + topology.path + " names worker " + std::to_string(end) +
+                  ", but this job has workers 0 to " + std::to_string(n - 1) +
+                  ": take its edges out or start more workers");
     }
   }
   Graph graph = graph_of_edges(n, topology.edges);
   const auto hops = hops_from(graph, 0);
   const auto lost = std::find(hops.begin(), hops.end(), kNoWay);
   if (lost != hops.end()) {
-    throw UserError("in the graph of " + topology.path +
-                    " there is no way from worker 0 to worker " +
-                    std::to_string(lost - hops.begin()) + ": add an edge between their parts");
+    throw Error("in the graph of " + topology.path + " there is no way from worker 0 to worker " +
+                std::to_string(lost - hops.begin()) + ": add an edge between their parts");
   }
   return graph;
 }
@@ -118,8 +117,8 @@ std::vector<Edge> heap_edges(uint32_t n, uint32_t children) {
 uint32_t number_in(std::string_view word, std::string_view name, size_t line) {
   uint32_t number = 0;
   if (!parse_all(word, number)) {
-    throw UserError(std::string(name) + ":" + std::to_string(line) + ": " + quoted(word) +
-                    " is not the number of a worker; a line has two, as in `0 1`");
+    throw Error(std::string(name) + ":" + std::to_string(line) + ": " + quoted(word) +
+                " is not the number of a worker; a line has two, as in `0 1`");
   }
   return number;
 }
@@ -161,9 +160,9 @@ Topology parse_topology(std::string_view text) {
     if (kind == Kind::file && !inner.empty()) return {.kind = kind, .path = std::string(inner)};
     if (kind != Kind::file && open == std::string_view::npos) return {.kind = kind};
   }
-  throw UserError("unknown topology " + quoted(text) +
-                  ": use ring, torus, exponential, one-peer, random(N), complete, star, tree, "
-                  "expander(N) or file(PATH)");
+  throw Error("unknown topology " + quoted(text) +
+              ": use ring, torus, exponential, one-peer, random(N), complete, star, tree, "
+              "expander(N) or file(PATH)");
 }
 
 std::vector<Edge> parse_edges(std::string_view text, std::string_view name) {
@@ -176,13 +175,13 @@ std::vector<Edge> parse_edges(std::string_view text, std::string_view name) {
     if (words.empty()) continue;
     const std::string where = std::string(name) + ":" + std::to_string(line) + ": ";
     if (words.size() != 2) {
-      throw UserError(where + "an edge is two numbers of workers, as in `0 1`, and here are " +
-                      std::to_string(words.size()) + " words");
+      throw Error(where + "an edge is two numbers of workers, as in `0 1`, and here are " +
+                  std::to_string(words.size()) + " words");
     }
     edges.push_back({number_in(words[0], name, line), number_in(words[1], name, line)});
     if (edges.back().a == edges.back().b) {
-      throw UserError(where + "worker " + std::to_string(edges.back().a) +
-                      " needs no edge to itself; take the line out");
+      throw Error(where + "worker " + std::to_string(edges.back().a) +
+                  " needs no edge to itself; take the line out");
     }
   }
   return edges;

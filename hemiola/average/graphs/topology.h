@@ -35,15 +35,15 @@ struct Topology {
   bool directed() const { return kind == Kind::exponential || kind == Kind::one_peer; }
 };
 
-// Throws UserError that names what is valid. Of file(PATH) only the path is read, not the file.
+// Throws Error that names what is valid. Of file(PATH) only the path is read, not the file.
 Topology parse_topology(std::string_view text);
 
 // Each line has two numbers of workers; blank lines and what follows a # are ignored. Throws
-// UserError with `name`, the line and what is wrong with it.
+// Error with `name`, the line and what is wrong with it.
 std::vector<Edge> parse_edges(std::string_view text, std::string_view name);
 
 // The graph of one round, of n workers. It is connected, except that of one-peer, whose rounds are
-// connected together. For random and expander see random_regular.h. Throws UserError if the edges
+// connected together. For random and expander see random_regular.h. Throws Error if the edges
 // of a file do not fit n workers or leave one out. REQUIRES: n > 0.
 Graph graph_of(const Topology& topology, uint32_t n, uint64_t round, uint64_t seed);
 

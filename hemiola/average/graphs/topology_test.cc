@@ -16,7 +16,7 @@ const char* const kTexts[] = {"ring",      "torus", "exponential", "one-peer", "
 std::string complaint(auto&& call) {
   try {
     call();
-  } catch (const UserError& error) {
+  } catch (const Error& error) {
     return error.what();
   }
   return "no complaint";

@@ -4,21 +4,21 @@
 
 namespace hemiola {
 
-GroupRounds::GroupRounds(Crew& crew)
-    : Strategy(crew), basis_(link_basis(crew)), post_(crew.place()) {
-  const AverageOptions& options = crew.options();
+GroupRounds::GroupRounds(ReplicaGroup& replica_group)
+    : Strategy(replica_group), basis_(link_basis(replica_group)), post_(replica_group.place()) {
+  const AverageOptions& options = replica_group.options();
   const auto plan =
-      std::make_shared<const GroupPlan>(first_plan(crew.size(), options.rule.members));
-  seats_.reserve(crew.local().size());
-  for (const WorkerId w : crew.local()) {
-    seats_.push_back({GroupMember(crew_, post_, w, plan, basis_.get()), {}, {}, 0, {}});
+      std::make_shared<const GroupPlan>(first_plan(replica_group.size(), options.rule.members));
+  seats_.reserve(replica_group.local().size());
+  for (const WorkerId w : replica_group.local()) {
+    seats_.push_back({GroupMember(replica_group_, post_, w, plan, basis_.get()), {}, {}, 0, {}});
     control(seats_.back());
   }
-  if (crew.here(WorkerId{0})) speeds_.emplace(*plan, options.rule.enough, options.seed);
+  if (replica_group.here(WorkerId{0})) speeds_.emplace(*plan, options.rule.enough, options.seed);
 }
 
 GroupSettings GroupRounds::settings() const {
-  const AverageOptions& options = crew_.options();
+  const AverageOptions& options = replica_group_.options();
   return {.enough = options.rule.enough,
           .trade_every = options.group_trade_every,
           .patience = seconds(options.group_patience_seconds),
@@ -109,10 +109,10 @@ void GroupRounds::after_control(LocalSeat& s, Instant now, Outbox& out) {
   GroupController& c = *s.controller;
   for (const std::string& reason : c.take_reasons()) decided(reason);
   if (const auto when = c.take_alarm()) {
-    out.wake_at(MachineId::average, *when, s.member.self().value + 1);
+    out.wake_at(StateMachineId::average, *when, s.member.self().value + 1);
   }
   // Not while gaps are bounded: two groups could each wait for members that the other holds.
-  const AverageOptions& options = crew_.options();
+  const AverageOptions& options = replica_group_.options();
   const uint32_t every = options.gap.most > 0 ? 0 : options.group_regroup_every;
   if (every > 0 && c.round() >= s.reported + every && s.member.plan().groups.size() > 1) {
     report(s, now);
@@ -168,7 +168,8 @@ GroupPlan GroupRounds::read_plan(const GroupMessage& message) const {
     plan.groups.push_back(reader.get_all<uint32_t>());
   }
   const bool fits = reader.finished() && plan.number == message.head.plan + 1;
-  if (!fits || !valid_plan(plan, crew_.size())) throw std::runtime_error("an invalid plan");
+  if (!fits || !valid_plan(plan, replica_group_.size()))
+    throw std::runtime_error("an invalid plan");
   return plan;
 }
 
@@ -180,7 +181,7 @@ void GroupRounds::enter(LocalSeat& s, GroupPlan plan, Instant now, Outbox& out) 
 
 std::string GroupRounds::waits_for(WorkerId worker) const {
   const WorkerId controller = seat(worker).member.controller();
-  if (crew_.here(controller) && seat(controller).controller) {
+  if (replica_group_.here(controller) && seat(controller).controller) {
     return seat(controller).controller->waits_for();
   }
   return "the group of worker " + std::to_string(controller.value);

@@ -33,7 +33,7 @@ namespace hemiola {
 
 class GroupRounds final : public Strategy {
  public:
-  explicit GroupRounds(Crew& crew);
+  explicit GroupRounds(ReplicaGroup& replica_group);
 
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
   void rested(WorkerId worker, Instant now, Outbox& out) override;
@@ -43,10 +43,10 @@ class GroupRounds final : public Strategy {
   bool settled(WorkerId worker) const override { return seat(worker).member.settled(); }
   std::string waits_for(WorkerId worker) const override;
 
-  WorkerId first() const { return crew_.local()[0]; }
+  WorkerId first() const { return replica_group_.local()[0]; }
   // REQUIRES below: the worker is on this node.
   const GroupPlan& plan(WorkerId worker) const { return seat(worker).member.plan(); }
-  std::span<const float> values(WorkerId worker) const { return crew_.values(worker); }
+  std::span<const float> values(WorkerId worker) const { return replica_group_.values(worker); }
   uint64_t stale() const { return stale_; }  // messages of older plans
 
  private:
@@ -58,8 +58,10 @@ class GroupRounds final : public Strategy {
     std::vector<GroupMessage> later;  // of plans that the worker has not entered yet
   };
 
-  LocalSeat& seat(WorkerId w) { return seats_[w.value - crew_.local()[0].value]; }
-  const LocalSeat& seat(WorkerId w) const { return seats_[w.value - crew_.local()[0].value]; }
+  LocalSeat& seat(WorkerId w) { return seats_[w.value - replica_group_.local()[0].value]; }
+  const LocalSeat& seat(WorkerId w) const {
+    return seats_[w.value - replica_group_.local()[0].value];
+  }
 
   GroupSettings settings() const;
   void control(LocalSeat& s);

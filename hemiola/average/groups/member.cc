@@ -23,9 +23,9 @@ bool rising(const std::vector<WorkerId>& workers) {
 
 }  // namespace
 
-GroupMember::GroupMember(Crew& crew, GroupPost& post, WorkerId self,
+GroupMember::GroupMember(ReplicaGroup& replica_group, GroupPost& post, WorkerId self,
                          std::shared_ptr<const GroupPlan> plan, LinkBasis* basis)
-    : crew_(crew), post_(post), self_(self) {
+    : replica_group_(replica_group), post_(post), self_(self) {
   if (basis) codec_.emplace(*basis, self);
   plan_ = std::move(plan);
   group_ = plan_->group_of(self_);
@@ -54,7 +54,7 @@ void GroupMember::enter(std::shared_ptr<const GroupPlan> plan) {
   group_ = plan_->group_of(self_);
   mean_ = {};
   if (codec_) codec_->forget();
-  if (crew_.waits(self_) || crew_.rests(self_)) say();
+  if (replica_group_.waits(self_) || replica_group_.rests(self_)) say();
 }
 
 void GroupMember::on_message(const GroupMessage& message, Outbox& out) {
@@ -113,7 +113,7 @@ void GroupMember::begin_fuse(Work& work, const GroupMessage& message) {
     refuse("a round without members");
   announce(work);
   if (work.index == kNobody) return take_early(work);
-  const auto values = crew_.values(self_);
+  const auto values = replica_group_.values(self_);
   work.parts.resize(work.owners.size());
   if (block(work.index, work.owners).count > 0) work.parts_left = work.owners.size();
   for (uint32_t b = 0; b < work.owners.size(); ++b) {
@@ -131,7 +131,7 @@ void GroupMember::begin_fuse(Work& work, const GroupMessage& message) {
 }
 
 void GroupMember::send_block(WorkerId to, const Block& of, const GroupHead& head) {
-  const auto values = crew_.values(self_).subspan(of.from, of.count);
+  const auto values = replica_group_.values(self_).subspan(of.from, of.count);
   if (!packed(to)) return post_.send(Kind::block, head_to(to, head), std::as_bytes(values));
   post_.send(Kind::block, head_to(to, head), codec_->tell(to, of, values));
 }
@@ -329,7 +329,7 @@ Bytes GroupMember::trade_delta(const Work& work, uint32_t owner,
 }
 
 void GroupMember::end(Work work, const GroupMessage& message, Outbox& out) {
-  const auto values = crew_.values(self_);
+  const auto values = replica_group_.values(self_);
   const bool overwritten = message.head.work == GroupWork::fuse && work.index == kNobody;
   for (uint32_t b = 0; b < work.owners.size(); ++b) {
     const Block of = block(b, work.owners);
@@ -337,14 +337,14 @@ void GroupMember::end(Work work, const GroupMessage& message, Outbox& out) {
     if (of.count == 0) continue;
     (overwritten ? vec().copy : vec().add)(&values[of.from], delta, of.count);
   }
-  crew_.others_changed(self_);
+  replica_group_.others_changed(self_);
   post_.send(Kind::ended, head_to(controller(), message.head));
   if (message.head.work == GroupWork::trade || overwritten) return;
   Reader reader(message.tail);
   if (reader.get<uint32_t>() > 0) {
     mean_ = {message.head.id, work.index, work.owners.size(), std::move(work.mean)};
   }
-  if (work.seat == said_.seat && crew_.waits(self_)) crew_.go_on(self_, out);
+  if (work.seat == said_.seat && replica_group_.waits(self_)) replica_group_.go_on(self_, out);
 }
 
 }  // namespace hemiola

@@ -21,8 +21,8 @@ class GroupMember {
   static constexpr uint32_t kTakesAll = UINT32_MAX;
 
   // `basis` outlives this; nullptr: values are not encoded.
-  GroupMember(Crew& crew, GroupPost& post, WorkerId self, std::shared_ptr<const GroupPlan> plan,
-              LinkBasis* basis);
+  GroupMember(ReplicaGroup& replica_group, GroupPost& post, WorkerId self,
+              std::shared_ptr<const GroupPlan> plan, LinkBasis* basis);
 
   // The worker has ended a step, or all its work of the pass.
   void say_ready(bool rests, uint32_t pass);
@@ -70,7 +70,7 @@ class GroupMember {
   };
 
   Block block(size_t index, const std::vector<WorkerId>& owners) const {
-    return block_of(crew_.values(), index, owners.size());
+    return block_of(replica_group_.values(), index, owners.size());
   }
   GroupHead head_to(WorkerId to, const GroupHead& of) const;
   void say();
@@ -81,7 +81,7 @@ class GroupMember {
   void on_part(Work& work, const GroupMessage& message);
   void on_delta(Work& work, const GroupMessage& message);
   // Whether messages from and to worker `peer` are encoded.
-  bool packed(WorkerId peer) const { return codec_ && !crew_.here(peer); }
+  bool packed(WorkerId peer) const { return codec_ && !replica_group_.here(peer); }
   void send_block(WorkerId to, const Block& of, const GroupHead& head);
   Bytes trade_delta(const Work& work, uint32_t owner, const GroupMessage& message) const;
   void average(Work& work, const GroupHead& head);
@@ -91,7 +91,7 @@ class GroupMember {
   void weigh_packed(Work& work, const GroupHead& head);
   void end(Work work, const GroupMessage& message, Outbox& out);
 
-  Crew& crew_;
+  ReplicaGroup& replica_group_;
   GroupPost& post_;
   const WorkerId self_;
   std::optional<GroupCodec> codec_;

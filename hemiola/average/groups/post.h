@@ -4,8 +4,8 @@
 #include <span>
 
 #include "hemiola/average/replicas/messages.h"
-#include "hemiola/core/machine.h"
 #include "hemiola/core/place.h"
+#include "hemiola/core/state_machine.h"
 
 namespace hemiola {
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/core/machine.h"
+#include "hemiola/core/state_machine.h"
 
 namespace hemiola {
 
@@ -15,7 +15,7 @@ class StateFields;
 enum class AverageOp : uint8_t { step, rest, mean, keep };
 
 struct AverageCall : Call {
-  explicit AverageCall(AverageOp o) : Call(MachineId::average), op(o) {}
+  explicit AverageCall(AverageOp o) : Call(StateMachineId::average), op(o) {}
   AverageOp op;
 };
 

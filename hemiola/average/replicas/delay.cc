@@ -54,9 +54,9 @@ DelayRule parse_delay(std::string_view text) {
     DelayRule rule{DelayRule::Kind::drop, 0};
     if (parse_all(oldest, rule.oldest) && rule.oldest > 0) return rule;
   }
-  throw UserError("train.delay = \"" + std::string(text) +
-                  "\" is none of fixed, adaptive and drop(R), where steps with a delay above R " +
-                  "(from 1) are thrown away");
+  throw Error("train.delay = \"" + std::string(text) +
+              "\" is none of fixed, adaptive and drop(R), where steps with a delay above R " +
+              "(from 1) are thrown away");
 }
 
 void DelayHistogram::add(uint32_t delay) {

@@ -30,7 +30,7 @@ struct DelayRule {
   friend bool operator==(const DelayRule&, const DelayRule&) = default;
 };
 
-// "fixed", "adaptive" or "drop(R)". Throws UserError.
+// "fixed", "adaptive" or "drop(R)". Throws Error.
 DelayRule parse_delay(std::string_view text);
 
 // Delays up to 15 are counted one by one, longer ones in ranges of an eighth of their size. So a

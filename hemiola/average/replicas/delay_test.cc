@@ -25,7 +25,7 @@ TEST(DelayRule, What_is_written_wrongly_is_refused) {
   }
   for (const char* text :
        {"", "Fixed", "drop", "drop()", "drop(0)", "drop(-1)", "drop(3", "drop(x)"})
-    EXPECT_THROW(parse_delay(text), UserError) << text;
+    EXPECT_THROW(parse_delay(text), Error) << text;
 }
 
 TEST(DelayHistogram, Quantiles_are_at_most_an_eighth_too_large) {

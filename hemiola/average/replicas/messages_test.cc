@@ -8,7 +8,7 @@ namespace {
 TEST(WorkerMessage, A_message_that_cannot_be_is_refused) {
   const auto read = [](uint32_t from, uint32_t to, size_t bytes = sizeof(PeerHead) + 4) {
     const Bytes body = with_floats(PeerHead{WorkerId{from}, WorkerId{to}}, std::vector{7.0f});
-    return PeerMessage::of({NodeId{0}, NodeId{1}, Epoch{1}, Kind::mix, body.slice(0, bytes)},
+    return PeerMessage::of({NodeId{0}, NodeId{1}, Generation{1}, Kind::mix, body.slice(0, bytes)},
                            Place{NodeId{1}, 2, 1});
   };
   EXPECT_EQ(floats_of(read(0, 1).tail)[0], 7);

@@ -108,7 +108,7 @@ bool carries_over(const AverageRule& rule) { return rule.kind == AverageRule::Ki
 
 ReplicaSet::ReplicaSet(std::vector<TableSpec> tables, Place place, AverageOptions options)
     : place_(place), options_(std::move(options)), layout_(tables, shared()) {
-  if (layout_.values() == 0) throw UserError("a model without numbers cannot be averaged");
+  if (layout_.values() == 0) throw Error("a model without numbers cannot be averaged");
   for (uint32_t w = 0; w < (shared() ? 1 : place_.workers_per_node); ++w) {
     replicas_.push_back(std::make_unique<Replica>(layout_, floats_under(options_.rule)));
   }

@@ -93,7 +93,7 @@ class Replica {
 // The replicas of one node's workers, and the mean over all workers of the job.
 class ReplicaSet {
  public:
-  // Throws UserError for a model that cannot be replicated.
+  // Throws Error for a model that cannot be replicated.
   ReplicaSet(std::vector<TableSpec> tables, Place place, AverageOptions options);
 
   const Place& place() const { return place_; }
@@ -112,7 +112,7 @@ class ReplicaSet {
     common_start_.assign(values.begin(), values.end());
   }
 
-  // As long as the values; see Crew::carried().
+  // As long as the values; see ReplicaGroup::carried().
   std::span<const float> carried() const { return carried_; }
   void set_carried(std::span<const float> values) { carried_.assign(values.begin(), values.end()); }
 

@@ -110,7 +110,7 @@ TEST(Replica, One_bit_anywhere_changes_the_fingerprint) {
 }
 
 TEST(ReplicaSet, A_model_without_numbers_is_refused) {
-  EXPECT_THROW(ReplicaSet({}, Place{}, {}), UserError);
+  EXPECT_THROW(ReplicaSet({}, Place{}, {}), Error);
 }
 
 }  // namespace

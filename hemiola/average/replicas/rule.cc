@@ -132,15 +132,15 @@ AverageRule parse_average(std::string_view text) {
   const Parts parts = cut(text);
   const Named* named = find(parts.word);
   if (!named) {
-    throw UserError("\"" + std::string(text) +
-                    "\" is no scheme of averaging; there are allreduce, local(H), outer(H), "
-                    "groups(M, S), gossip, pushsum, consensus and backup");
+    throw Error("\"" + std::string(text) +
+                "\" is no scheme of averaging; there are allreduce, local(H), outer(H), "
+                "groups(M, S), gossip, pushsum, consensus and backup");
   }
   AverageRule rule;
   rule.kind = named->kind;
   if (!parts.whole || !read_arguments(parts.arguments, rule)) {
-    throw UserError("\"" + std::string(text) + "\" is not how this scheme is written; write " +
-                    std::string(named->shape));
+    throw Error("\"" + std::string(text) + "\" is not how this scheme is written; write " +
+                std::string(named->shape));
   }
   return rule;
 }

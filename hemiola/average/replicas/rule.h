@@ -37,7 +37,7 @@ struct AverageRule {
 // Whether the first word is one of these schemes. If not, it is a scheme for tables.
 bool names_average(std::string_view scheme);
 
-// Throws UserError that lists the schemes and says what is wrong.
+// Throws Error that lists the schemes and says what is wrong.
 AverageRule parse_average(std::string_view text);
 
 }  // namespace hemiola

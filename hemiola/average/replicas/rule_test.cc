@@ -31,11 +31,11 @@ TEST(AverageRule, What_cannot_be_is_refused_with_what_would_be_right) {
     try {
       parse_average(text);
       FAIL() << text;
-    } catch (const UserError& e) {
+    } catch (const Error& e) {
       EXPECT_NE(std::string(e.what()).find("; write "), std::string::npos) << e.what();
     }
   }
-  EXPECT_THROW(parse_average("ssp(3)"), UserError);
+  EXPECT_THROW(parse_average("ssp(3)"), Error);
 }
 
 }  // namespace

@@ -24,8 +24,8 @@
 
 #include "hemiola/average/graphs/graph.h"
 #include "hemiola/average/replicas/gap.h"
-#include "hemiola/core/machine.h"
 #include "hemiola/core/place.h"
+#include "hemiola/core/state_machine.h"
 
 namespace hemiola {
 

@@ -41,7 +41,7 @@ struct Job {
   }
   void keep(uint32_t from, const Outbox& out) {
     for (const auto& send : out.sends) {
-      on_the_way.push_back({NodeId{from}, send.to, Epoch{1}, send.kind, send.body});
+      on_the_way.push_back({NodeId{from}, send.to, Generation{1}, send.kind, send.body});
     }
   }
   void deliver_all() {

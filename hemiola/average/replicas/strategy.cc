@@ -15,7 +15,7 @@
 
 namespace hemiola {
 
-Crew::Crew(ReplicaSet& replicas) : replicas_(replicas) {
+ReplicaGroup::ReplicaGroup(ReplicaSet& replicas) : replicas_(replicas) {
   for (uint32_t w = 0; w < place().workers_per_node; ++w) {
     local_.push_back(WorkerId{place().first_worker().value + w});
   }
@@ -26,7 +26,7 @@ Crew::Crew(ReplicaSet& replicas) : replicas_(replicas) {
                 options().sabotage == AverageSabotage::gap_ignored);
 }
 
-void Crew::go_on(WorkerId worker, Outbox& out, double mass) {
+void ReplicaGroup::go_on(WorkerId worker, Outbox& out, double mass) {
   State& s = state(worker);
   HEMIOLA_CHECK(s.step);
   StepCall& call = *std::exchange(s.step, nullptr);
@@ -37,25 +37,25 @@ void Crew::go_on(WorkerId worker, Outbox& out, double mass) {
   s.held = &call;
 }
 
-void Crew::go_on_alone(WorkerId worker, Outbox& out) {
+void ReplicaGroup::go_on_alone(WorkerId worker, Outbox& out) {
   HEMIOLA_CHECK(!gate_);
   out.complete(*std::exchange(state(worker).step, nullptr));
 }
 
-void Crew::give_out(WorkerId worker, double mass) {
+void ReplicaGroup::give_out(WorkerId worker, double mass) {
   const bool bare = options().sabotage == AverageSabotage::bare_quotient;
   const double whole = bare ? mass : std::max(mass, 1.0);
   replicas_.of(worker).give_out(static_cast<float>(1 / whole),
                                 static_cast<float>((whole - mass) / whole));
 }
 
-void Crew::release(WorkerId worker, StepCall& call, double mass, Outbox& out) {
+void ReplicaGroup::release(WorkerId worker, StepCall& call, double mass, Outbox& out) {
   give_out(worker, mass);
   state(worker).changes = 0;
   out.complete(call);
 }
 
-void Crew::release_held(Outbox& out) {
+void ReplicaGroup::release_held(Outbox& out) {
   for (const WorkerId w : local_) {
     State& s = state(w);
     if (s.held && gate_->may_go_on(w)) release(w, *std::exchange(s.held, nullptr), 1, out);
@@ -69,9 +69,8 @@ void require_gap_fits(const AverageRule& rule) {
       rule.kind == Rule::pushsum     ? "which lets no message be more than N steps late"
       : rule.kind == Rule::consensus ? "under which neighbours are never more than a step apart"
                                      : "under which all wait for all";
-  throw UserError(
-      "max_gap bounds how far workers are ahead under gossip, groups and backup, not \"" +
-      rule.name() + "\", " + bound + "; leave it out");
+  throw Error("max_gap bounds how far workers are ahead under gossip, groups and backup, not \"" +
+              rule.name() + "\", " + bound + "; leave it out");
 }
 
 void require_codec_fits(const AverageRule& rule, const CodecRule& codec) {
@@ -80,52 +79,51 @@ void require_codec_fits(const AverageRule& rule, const CodecRule& codec) {
       rule.kind == Rule::allreduce || rule.kind == Rule::local || rule.kind == Rule::outer;
   if (codec == CodecRule::Kind::none) return;
   if (rule.merges()) {
-    throw UserError("compress = \"" + codec.name() +
-                    "\" needs a number of steps between two means: sync.scheme = \"local(64)\"");
+    throw Error("compress = \"" + codec.name() +
+                "\" needs a number of steps between two means: sync.scheme = \"local(64)\"");
   }
   if (mean) return;
   if (codec == CodecRule::Kind::automatic) {
-    throw UserError("compress = \"auto\" times rounds of means of all, which \"" + rule.name() +
-                    "\" has not: name a codec, or take allreduce, local(H) or outer(H)");
+    throw Error("compress = \"auto\" times rounds of means of all, which \"" + rule.name() +
+                "\" has not: name a codec, or take allreduce, local(H) or outer(H)");
   }
   const bool fine = codec == CodecRule::Kind::bf16 ||
                     (codec.kind == CodecRule::Kind::quantise && codec.bits >= 4);
   if (rule.kind == Rule::groups && !fine) {
-    throw UserError("under \"" + rule.name() +
-                    "\" those who sent values get back what is missing " +
-                    "to their mean, and nobody remembers what \"" + codec.name() +
-                    "\" leaves out of " + "that; choose bf16, quantise(8) or quantise(4)");
+    throw Error("under \"" + rule.name() + "\" those who sent values get back what is missing " +
+                "to their mean, and nobody remembers what \"" + codec.name() + "\" leaves out of " +
+                "that; choose bf16, quantise(8) or quantise(4)");
   }
   if (codec == CodecRule::Kind::sign) {
-    throw UserError("under \"" + rule.name() + "\" replicas that differ in some values only come " +
-                    "together too slowly with \"sign\"; choose quantise(2) or topk(SHARE)");
+    throw Error("under \"" + rule.name() + "\" replicas that differ in some values only come " +
+                "together too slowly with \"sign\"; choose quantise(2) or topk(SHARE)");
   }
 }
 
-std::unique_ptr<Strategy> make_strategy(Crew& crew) {
-  require_codec_fits(crew.options().rule, crew.options().codec);
+std::unique_ptr<Strategy> make_strategy(ReplicaGroup& replica_group) {
+  require_codec_fits(replica_group.options().rule, replica_group.options().codec);
   using Rule = AverageRule::Kind;
-  switch (crew.options().rule.kind) {
+  switch (replica_group.options().rule.kind) {
     case Rule::local:
-      if (crew.options().rule.merges()) return std::make_unique<Merging>(crew);
-      return std::make_unique<MeanRounds>(crew);
+      if (replica_group.options().rule.merges()) return std::make_unique<Merging>(replica_group);
+      return std::make_unique<MeanRounds>(replica_group);
     case Rule::allreduce:
     case Rule::outer:
-      return std::make_unique<MeanRounds>(crew);
+      return std::make_unique<MeanRounds>(replica_group);
     case Rule::groups:
-      return std::make_unique<GroupRounds>(crew);
+      return std::make_unique<GroupRounds>(replica_group);
     case Rule::gossip:
-      return std::make_unique<Gossip>(crew);
+      return std::make_unique<Gossip>(replica_group);
     case Rule::pushsum:
-      return std::make_unique<PushSum>(crew);
+      return std::make_unique<PushSum>(replica_group);
     case Rule::consensus:
     case Rule::backup:
-      if (crew.options().sabotage == AverageSabotage::fastest_only) {
-        return std::make_unique<FastestOnly>(crew);
+      if (replica_group.options().sabotage == AverageSabotage::fastest_only) {
+        return std::make_unique<FastestOnly>(replica_group);
       }
-      return std::make_unique<NeighbourRounds>(crew);
+      return std::make_unique<NeighbourRounds>(replica_group);
     default:
-      throw UserError("\"" + crew.options().rule.name() + "\" is not there yet");
+      throw Error("\"" + replica_group.options().rule.name() + "\" is not there yet");
   }
 }
 

@@ -2,9 +2,9 @@
 // its own workers. It sends messages between workers, also between those of one node. Those
 // from one node to another arrive once and in order, even if links are lost.
 //
-// For each worker come stepped(), Crew::go_on(), stepped(), ..., and at the end of a pass rested().
-// A worker without work left still takes part in rounds, with unchanged values, so that nobody
-// waits for it. It never starts a round, so rounds stop when all workers are done.
+// For each worker come stepped(), ReplicaGroup::go_on(), stepped(), ..., and at the end of a pass
+// rested(). A worker without work left still takes part in rounds, with unchanged values, so that
+// nobody waits for it. It never starts a round, so rounds stop when all workers are done.
 #pragma once
 
 #include <map>
@@ -16,15 +16,15 @@
 #include "hemiola/average/replicas/calls.h"
 #include "hemiola/average/replicas/replica.h"
 #include "hemiola/average/replicas/step_gate.h"
-#include "hemiola/core/machine.h"
 #include "hemiola/core/state_fields.h"
+#include "hemiola/core/state_machine.h"
 
 namespace hemiola {
 
 // The workers of the job, as a strategy sees them.
-class Crew {
+class ReplicaGroup {
  public:
-  explicit Crew(ReplicaSet& replicas);
+  explicit ReplicaGroup(ReplicaSet& replicas);
 
   const Place& place() const { return replicas_.place(); }
   const AverageOptions& options() const { return replicas_.options(); }
@@ -65,7 +65,7 @@ class Crew {
   void go_on_alone(WorkerId worker, Outbox& out);
 
  private:
-  friend class AverageMachine;
+  friend class AverageStateMachine;
 
   struct State {
     StepCall* step = nullptr;
@@ -95,7 +95,7 @@ class Crew {
 
 class Strategy {
  public:
-  explicit Strategy(Crew& crew) : crew_(crew) {}
+  explicit Strategy(ReplicaGroup& replica_group) : replica_group_(replica_group) {}
   virtual ~Strategy() = default;
 
   // The worker has ended a step and waits. Its changes are in its values if floats_under() the
@@ -141,19 +141,19 @@ class Strategy {
  protected:
   void decided(const std::string& reason) { ++reasons_[reason]; }
 
-  Crew& crew_;
+  ReplicaGroup& replica_group_;
 
  private:
   std::map<std::string, uint64_t> reasons_;
 };
 
-// Throws UserError if workers cannot use this codec under the rule.
+// Throws Error if workers cannot use this codec under the rule.
 void require_codec_fits(const AverageRule& rule, const CodecRule& codec);
 
-// Throws UserError for a rule that bounds gaps itself.
+// Throws Error for a rule that bounds gaps itself.
 void require_gap_fits(const AverageRule& rule);
 
-// The strategy of the crew's rule. Throws UserError for options that do not fit.
-std::unique_ptr<Strategy> make_strategy(Crew& crew);
+// The strategy of the crew's rule. Throws Error for options that do not fit.
+std::unique_ptr<Strategy> make_strategy(ReplicaGroup& replica_group);
 
 }  // namespace hemiola

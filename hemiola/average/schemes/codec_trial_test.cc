@@ -29,14 +29,14 @@ struct Job {
         Outbox out;
         trials[n]->round_took(microseconds(static_cast<int64_t>(1000 * of(n))), out);
         for (auto& send : out.sends) {
-          queue.push_back({NodeId{n}, send.to, Epoch{1}, send.kind, send.body});
+          queue.push_back({NodeId{n}, send.to, Generation{1}, send.kind, send.body});
         }
       }
       for (; !queue.empty(); queue.pop_front()) {
         Outbox out;
         decided += trials[queue.front().to.value]->on_message(queue.front(), out);
         for (auto& send : out.sends) {
-          queue.push_back({queue.front().to, send.to, Epoch{1}, send.kind, send.body});
+          queue.push_back({queue.front().to, send.to, Generation{1}, send.kind, send.body});
         }
       }
     }

@@ -5,33 +5,34 @@
 
 namespace hemiola {
 
-FastestOnly::FastestOnly(Crew& crew) : Strategy(crew), graph_(mixing_graph(crew)) {}
+FastestOnly::FastestOnly(ReplicaGroup& replica_group)
+    : Strategy(replica_group), graph_(mixing_graph(replica_group)) {}
 
 void FastestOnly::send(WorkerId from, WorkerId to, bool is_answer, Outbox& out) {
   const PeerHead head{from, to, 0, is_answer};
-  out.send(crew_.node_of(to), Kind::mix, with_floats(head, crew_.values(from)));
+  out.send(replica_group_.node_of(to), Kind::mix, with_floats(head, replica_group_.values(from)));
 }
 
 void FastestOnly::stepped(WorkerId worker, Instant, Outbox& out) {
   for (const uint32_t to : graph_.near[worker.value]) send(worker, WorkerId{to}, false, out);
-  if (graph_.near[worker.value].empty()) crew_.go_on(worker, out);
+  if (graph_.near[worker.value].empty()) replica_group_.go_on(worker, out);
 }
 
 void FastestOnly::rested(WorkerId, Instant, Outbox&) {}
 
 void FastestOnly::on_message(const Envelope& message, Instant, Outbox& out) {
-  const auto [kind, head, tail] = PeerMessage::of(message, crew_.place());
-  if (tail.size() != crew_.values() * sizeof(float)) refuse("an invalid replica");
-  if (!crew_.waits(head.to)) {
+  const auto [kind, head, tail] = PeerMessage::of(message, replica_group_.place());
+  if (tail.size() != replica_group_.values() * sizeof(float)) refuse("an invalid replica");
+  if (!replica_group_.waits(head.to)) {
     // Otherwise two workers could wait for each other.
     if (head.extra == 0) send(head.to, head.from, true, out);
     return;
   }
   const auto theirs = floats_of(tail);
-  const auto own = crew_.values(head.to);
+  const auto own = replica_group_.values(head.to);
   for (size_t i = 0; i < own.size(); ++i) own[i] = (own[i] + theirs[i]) / 2;
   decided("the first neighbour was there");
-  crew_.go_on(head.to, out);
+  replica_group_.go_on(head.to, out);
 }
 
 }  // namespace hemiola

@@ -12,7 +12,7 @@ namespace hemiola {
 
 class FastestOnly final : public Strategy {
  public:
-  explicit FastestOnly(Crew& crew);
+  explicit FastestOnly(ReplicaGroup& replica_group);
 
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
   void rested(WorkerId worker, Instant now, Outbox& out) override;

@@ -13,12 +13,12 @@ constexpr uint32_t kMostDoublings = 4;  // after busy answers, ask again within 
 
 }  // namespace
 
-Gossip::Gossip(Crew& crew) : Strategy(crew), links_(crew) {
-  const AverageOptions& options = crew.options();
+Gossip::Gossip(ReplicaGroup& replica_group) : Strategy(replica_group), links_(replica_group) {
+  const AverageOptions& options = replica_group.options();
   Topology topology = parse_topology(options.topology.empty() ? "complete" : options.topology);
   topology.edges = options.edges;
-  const Graph graph = base_graph(topology, crew.size(), options.seed);
-  for (const WorkerId w : crew.local()) {
+  const Graph graph = base_graph(topology, replica_group.size(), options.seed);
+  for (const WorkerId w : replica_group.local()) {
     Member& m = members_.emplace_back();
     m.due = options.rule.every;
     m.draws = Random(mix(options.seed, w.value, kPartnerDraws));
@@ -29,10 +29,10 @@ Gossip::Gossip(Crew& crew) : Strategy(crew), links_(crew) {
 void Gossip::stepped(WorkerId worker, Instant, Outbox& out) {
   Member& m = member(worker);
   staleness_.add(static_cast<int32_t>(std::exchange(m.mixes, 0)));
-  crew_.go_on(worker, out);
+  replica_group_.go_on(worker, out);
   if (m.due > 0) --m.due;
   if (m.due > 0 || m.asked || m.partners.empty()) return;
-  m.due = crew_.options().rule.every;
+  m.due = replica_group_.options().rule.every;
   m.asked = draw_partner(m);
   m.sent = send_values(Kind::propose, worker, *m.asked, out);
 }
@@ -47,12 +47,12 @@ WorkerId Gossip::draw_partner(Member& m) {
 // Returns the values as they were sent.
 Bytes Gossip::send_values(Kind kind, WorkerId from, WorkerId to, Outbox& out) {
   const Bytes body = links_.message({from, to});
-  out.send(crew_.node_of(to), kind, body);
+  out.send(replica_group_.node_of(to), kind, body);
   return body.slice(sizeof(PeerHead), body.size() - sizeof(PeerHead));
 }
 
 void Gossip::on_message(const Envelope& envelope, Instant, Outbox& out) {
-  const PeerMessage message = PeerMessage::of(envelope, crew_.place());
+  const PeerMessage message = PeerMessage::of(envelope, replica_group_.place());
   const auto& [kind, head, tail] = message;
   Member& m = member(head.to);
   if (!std::binary_search(m.partners.begin(), m.partners.end(), head.from)) {
@@ -80,7 +80,7 @@ void Gossip::on_question(const PeerMessage& question, Outbox& out) {
   } else if (sabotage() == AverageSabotage::hold_and_wait) {
     m.held.push_back(question);
   } else {
-    out.send(crew_.node_of(asker), Kind::busy, with_floats(PeerHead{worker, asker}, {}));
+    out.send(replica_group_.node_of(asker), Kind::busy, with_floats(PeerHead{worker, asker}, {}));
   }
 }
 
@@ -105,14 +105,14 @@ void Gossip::on_busy(Member& m) {
 
 void Gossip::add_half(const PeerMessage& theirs, const Bytes& mine) {
   const WorkerId worker = theirs.head.to;
-  const std::span<float> values = crew_.values(worker);
+  const std::span<float> values = replica_group_.values(worker);
   const LinkCopies* copies = links_.of(worker, theirs.head.from);
   const auto a = copies ? copies->theirs() : floats_of(theirs.tail);
   const auto b = copies ? copies->mine() : floats_of(mine);
   const float weight = 0.5f * (copies ? copies->agreement() : 1);
   for (size_t i = 0; i < values.size(); ++i) values[i] += weight * (a[i] - b[i]);
   ++member(worker).mixes;
-  crew_.others_changed(worker);
+  replica_group_.others_changed(worker);
 }
 
 }  // namespace hemiola

@@ -29,7 +29,7 @@ namespace hemiola {
 
 class Gossip final : public Strategy {
  public:
-  explicit Gossip(Crew& crew);
+  explicit Gossip(ReplicaGroup& replica_group);
 
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
   void rested(WorkerId, Instant, Outbox&) override {}
@@ -37,7 +37,7 @@ class Gossip final : public Strategy {
   bool settled(WorkerId worker) const override { return !member(worker).asked; }
   std::string waits_for(WorkerId) const override { return "nobody"; }
   // After H steps: one exchange that the worker asked for, and one that it was asked for.
-  double usual_delay() const override { return 2.0 / crew_.options().rule.every; }
+  double usual_delay() const override { return 2.0 / replica_group_.options().rule.every; }
 
   // For each step, how many exchanges changed the worker's values while it computed.
   const StalenessHistogram& staleness() const { return staleness_; }
@@ -55,9 +55,13 @@ class Gossip final : public Strategy {
     std::vector<PeerMessage> held;  // for sabotage only: questions that wait
   };
 
-  Member& member(WorkerId worker) { return members_[worker.value - crew_.local()[0].value]; }
-  const Member& member(WorkerId w) const { return members_[w.value - crew_.local()[0].value]; }
-  AverageSabotage sabotage() const { return crew_.options().sabotage; }
+  Member& member(WorkerId worker) {
+    return members_[worker.value - replica_group_.local()[0].value];
+  }
+  const Member& member(WorkerId w) const {
+    return members_[w.value - replica_group_.local()[0].value];
+  }
+  AverageSabotage sabotage() const { return replica_group_.options().sabotage; }
 
   WorkerId draw_partner(Member& m);
   Bytes send_values(Kind kind, WorkerId from, WorkerId to, Outbox& out);
@@ -66,7 +70,7 @@ class Gossip final : public Strategy {
   void on_busy(Member& m);
   void add_half(const PeerMessage& theirs, const Bytes& mine);
 
-  CrewLinks links_;
+  ReplicaGroupLinks links_;
   std::vector<Member> members_;  // of the local workers
   StalenessHistogram staleness_;
 };

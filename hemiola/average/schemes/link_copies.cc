@@ -37,14 +37,14 @@ LinkHead fit_of(std::span<const float> change, std::span<const float> decoded) {
 
 }  // namespace
 
-std::unique_ptr<LinkBasis> link_basis(Crew& crew) {
-  const CodecRule& rule = crew.options().codec;
-  if (rule == CodecRule::Kind::none || crew.place().nodes == 1) return nullptr;
+std::unique_ptr<LinkBasis> link_basis(ReplicaGroup& replica_group) {
+  const CodecRule& rule = replica_group.options().codec;
+  if (rule == CodecRule::Kind::none || replica_group.place().nodes == 1) return nullptr;
   auto basis = std::make_unique<LinkBasis>();
   basis->codec = make_codec(rule);
-  const auto start = crew.common_start();
+  const auto start = replica_group.common_start();
   basis->start.assign(start.begin(), start.end());
-  basis->seed = crew.options().seed;
+  basis->seed = replica_group.options().seed;
   return basis;
 }
 
@@ -99,22 +99,23 @@ void LinkCopies::take() {
   held_.erase(held_.begin());
 }
 
-LinkCopies* CrewLinks::of(WorkerId own, WorkerId peer) {
-  if (!basis_ || crew_.here(peer)) return nullptr;
+LinkCopies* ReplicaGroupLinks::of(WorkerId own, WorkerId peer) {
+  if (!basis_ || replica_group_.here(peer)) return nullptr;
   return &links_.try_emplace({own, peer}, *basis_, own, peer).first->second;
 }
 
-Bytes CrewLinks::message(const PeerHead& head) {
+Bytes ReplicaGroupLinks::message(const PeerHead& head) {
   LinkCopies* copies = of(head.from, head.to);
-  if (!copies) return with_floats(head, crew_.values(head.from));
+  if (!copies) return with_floats(head, replica_group_.values(head.from));
   Writer body(sizeof head + copies->bytes_for_message());
-  copies->encode(crew_.values(head.from), body.put(head));
+  copies->encode(replica_group_.values(head.from), body.put(head));
   return std::move(body).take();
 }
 
-LinkCopies* CrewLinks::hold(WorkerId own, WorkerId peer, const Bytes& tail) {
+LinkCopies* ReplicaGroupLinks::hold(WorkerId own, WorkerId peer, const Bytes& tail) {
   LinkCopies* copies = of(own, peer);
-  if (!copies && tail.size() != crew_.values() * sizeof(float)) refuse("values of another size");
+  if (!copies && tail.size() != replica_group_.values() * sizeof(float))
+    refuse("values of another size");
   const Refusal refusal = copies ? copies->hold(tail.span()) : Refusal();
   if (!refusal.empty()) refuse("invalid values: " + std::string(refusal));
   return copies;

@@ -37,7 +37,7 @@ struct LinkBasis {
 };
 
 // For the crew's codec; nullptr if no values are encoded. REQUIRES: the run has not begun.
-std::unique_ptr<LinkBasis> link_basis(Crew& crew);
+std::unique_ptr<LinkBasis> link_basis(ReplicaGroup& replica_group);
 
 // One end of the link between two workers. Takes no memory before the first message.
 class LinkCopies {
@@ -82,9 +82,10 @@ class LinkCopies {
 
 // How the workers of a node send their values to others: encoded between nodes, if there is a
 // codec.
-class CrewLinks {
+class ReplicaGroupLinks {
  public:
-  explicit CrewLinks(Crew& crew) : crew_(crew), basis_(link_basis(crew)) {}
+  explicit ReplicaGroupLinks(ReplicaGroup& replica_group)
+      : replica_group_(replica_group), basis_(link_basis(replica_group)) {}
 
   LinkCopies* of(WorkerId own, WorkerId peer);  // nullptr: values travel as floats
   // The head, and behind it the values of `head.from`.
@@ -93,7 +94,7 @@ class CrewLinks {
   LinkCopies* hold(WorkerId own, WorkerId peer, const Bytes& tail);
 
  private:
-  Crew& crew_;
+  ReplicaGroup& replica_group_;
   const std::unique_ptr<LinkBasis> basis_;
   std::map<std::pair<WorkerId, WorkerId>, LinkCopies> links_;
 };

@@ -56,7 +56,7 @@ class MeanAtStartTest : public testing::Test {
       }
       if (n < nodes) streams[n].send_all(NodeId{n}, 0, out);
       for (auto& s : out.sends) {
-        queue.push_back({NodeId{n}, s.to, Epoch{2}, s.kind, s.body, s.stream});
+        queue.push_back({NodeId{n}, s.to, Generation{2}, s.kind, s.body, s.stream});
       }
     };
     for (uint32_t n = 0; n < sets_.size(); ++n) step(n, Notice{Connected{}});

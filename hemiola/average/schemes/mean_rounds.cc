@@ -13,37 +13,41 @@ namespace {
 
 using Codecs = CodecRule::Kind;
 
-std::unique_ptr<const Codec> codec_of(const Crew& crew) {
-  const CodecRule& rule = crew.options().codec;
+std::unique_ptr<const Codec> codec_of(const ReplicaGroup& replica_group) {
+  const CodecRule& rule = replica_group.options().codec;
   const bool named = rule != Codecs::none && rule != Codecs::automatic;
-  return named && crew.place().nodes > 1 ? make_codec(rule) : nullptr;
+  return named && replica_group.place().nodes > 1 ? make_codec(rule) : nullptr;
 }
 
 }  // namespace
 
-MeanRounds::MeanRounds(Crew& crew)
-    : Strategy(crew), codec_(codec_of(crew)), steps_(crew.local().size()) {
-  if (crew.options().codec == Codecs::automatic) {
-    trial_.emplace(crew.place(), crew.values(), crew.options().codec_speeds);
+MeanRounds::MeanRounds(ReplicaGroup& replica_group)
+    : Strategy(replica_group),
+      codec_(codec_of(replica_group)),
+      steps_(replica_group.local().size()) {
+  if (replica_group.options().codec == Codecs::automatic) {
+    trial_.emplace(replica_group.place(), replica_group.values(),
+                   replica_group.options().codec_speeds);
   }
-  reduction_.emplace(crew.place(), lane_, crew.values(), codec_.get(), crew.options().seed);
-  const bool outer = crew.options().rule.kind == AverageRule::Kind::outer;
-  if (outer) momentum_.assign(crew.carried().begin(), crew.carried().end());
-  if (outer) momentum_.resize(crew.values());
+  reduction_.emplace(replica_group.place(), lane_, replica_group.values(), codec_.get(),
+                     replica_group.options().seed);
+  const bool outer = replica_group.options().rule.kind == AverageRule::Kind::outer;
+  if (outer) momentum_.assign(replica_group.carried().begin(), replica_group.carried().end());
+  if (outer) momentum_.resize(replica_group.values());
   if (outer || codec_) {
-    const auto start = crew.values(crew.local()[0]);
+    const auto start = replica_group.values(replica_group.local()[0]);
     reference_.assign(start.begin(), start.end());
   }
-  if (crew.local().size() > 1 || !reference_.empty()) sum_.resize(crew.values());
+  if (replica_group.local().size() > 1 || !reference_.empty()) sum_.resize(replica_group.values());
 }
 
 void MeanRounds::stepped(WorkerId worker, Instant now, Outbox& out) {
-  if (++steps(worker) < crew_.options().rule.every) {
-    crew_.go_on_alone(worker, out);
+  if (++steps(worker) < replica_group_.options().rule.every) {
+    replica_group_.go_on_alone(worker, out);
     return;
   }
-  crew_.replica(worker).take_in();
-  require_finite(crew_.values(worker));
+  replica_group_.replica(worker).take_in();
+  require_finite(replica_group_.values(worker));
   due_.push_back(worker);
   try_round(now, out);
 }
@@ -58,7 +62,7 @@ void MeanRounds::on_message(const Envelope& message, Instant now, Outbox& out) {
   if (trial_ && lane == CodecTrial::kLane) {
     const CodecRule before = trial_->codec();
     if (trial_->on_message(message, out)) {
-      if (crew_.place().self.value == 0) {
+      if (replica_group_.place().self.value == 0) {
         out.say(Level::info, "sync.compress = auto: " + trial_->reason());
       }
       if (trial_->codec() != before) change_codec(now, out);
@@ -79,11 +83,12 @@ void MeanRounds::on_message(const Envelope& message, Instant now, Outbox& out) {
 void MeanRounds::change_codec(Instant now, Outbox& out) {
   lane_ = next_lane();
   codec_ = trial_->codec() == Codecs::none ? nullptr : make_codec(trial_->codec());
-  reduction_.emplace(crew_.place(), lane_, crew_.values(), codec_.get(), crew_.options().seed);
+  reduction_.emplace(replica_group_.place(), lane_, replica_group_.values(), codec_.get(),
+                     replica_group_.options().seed);
   if (momentum_.empty()) {
     reference_ = codec_ ? std::move(last_mean_) : std::vector<float>();
-    const bool summed = crew_.local().size() > 1 || codec_;
-    sum_ = std::vector<float>(summed ? crew_.values() : 0);
+    const bool summed = replica_group_.local().size() > 1 || codec_;
+    sum_ = std::vector<float>(summed ? replica_group_.values() : 0);
   }
   last_mean_ = {};
   for (const Envelope& message : std::exchange(early_, {})) {
@@ -92,7 +97,7 @@ void MeanRounds::change_codec(Instant now, Outbox& out) {
 }
 
 std::string MeanRounds::codec_note() const {
-  if (crew_.options().codec != Codecs::automatic) return {};
+  if (replica_group_.options().codec != Codecs::automatic) return {};
   return trial_->reason();
 }
 
@@ -100,13 +105,14 @@ std::string MeanRounds::codec_note() const {
 void MeanRounds::try_round(Instant now, Outbox& out) {
   if (reduction_->busy() || (trial_ && trial_->busy())) return;
   size_t resting = 0;
-  for (const WorkerId w : crew_.local()) resting += crew_.rests(w);
-  if (due_.size() + resting < crew_.local().size()) return;
+  for (const WorkerId w : replica_group_.local()) resting += replica_group_.rests(w);
+  if (due_.size() + resting < replica_group_.local().size()) return;
   if (due_.empty() && !reduction_->wanted()) return;
 
   std::vector<WorkerId> parts = due_;
-  for (const WorkerId w : crew_.local()) {
-    if (crew_.rests(w) && (steps(w) > 0 || crew_.options().rest_counts)) parts.push_back(w);
+  for (const WorkerId w : replica_group_.local()) {
+    if (replica_group_.rests(w) && (steps(w) > 0 || replica_group_.options().rest_counts))
+      parts.push_back(w);
   }
   std::sort(parts.begin(), parts.end());
   gather(parts);
@@ -117,13 +123,13 @@ void MeanRounds::try_round(Instant now, Outbox& out) {
 // This node's part of the mean: the sum of its workers' values, or of their changes.
 void MeanRounds::gather(std::span<const WorkerId> parts) {
   if (sum_.empty()) {
-    part_ = crew_.values(crew_.local()[0]);
+    part_ = replica_group_.values(replica_group_.local()[0]);
     return;
   }
   part_ = sum_;
   if (!reference_.empty()) std::fill(sum_.begin(), sum_.end(), 0.0f);
   for (size_t i = 0; i < parts.size(); ++i) {
-    const auto values = crew_.values(parts[i]);
+    const auto values = replica_group_.values(parts[i]);
     const bool first = i == 0 && reference_.empty();
     (first ? vec().copy : vec().add)(sum_.data(), values.data(), values.size());
     if (!reference_.empty()) vec().subtract(sum_.data(), reference_.data(), values.size());
@@ -133,22 +139,22 @@ void MeanRounds::gather(std::span<const WorkerId> parts) {
 void MeanRounds::end_round(Instant now, Outbox& out) {
   if (!reference_.empty()) step_outside(part_);
   if (trial_ && trial_->is_last_round()) last_mean_.assign(part_.begin(), part_.end());
-  for (const WorkerId w : crew_.local()) {
+  for (const WorkerId w : replica_group_.local()) {
     steps(w) = 0;
-    const auto values = crew_.values(w);
+    const auto values = replica_group_.values(w);
     if (values.data() != part_.data()) vec().copy(values.data(), part_.data(), part_.size());
   }
-  decided(reduction_->weight() == crew_.size() ? "all were ready"
-                                               : "all that had work left were ready");
+  decided(reduction_->weight() == replica_group_.size() ? "all were ready"
+                                                        : "all that had work left were ready");
   const std::vector<WorkerId> due = std::exchange(due_, {});
-  for (const WorkerId w : due) crew_.go_on(w, out);
+  for (const WorkerId w : due) replica_group_.go_on(w, out);
   if (trial_) trial_->round_took(now - began_, out);
 }
 
 // Turns the mean change into the next model.
 void MeanRounds::step_outside(std::span<float> change) {
-  const auto rate = static_cast<float>(crew_.options().outer_rate);
-  const auto keep = static_cast<float>(crew_.options().outer_momentum);
+  const auto rate = static_cast<float>(replica_group_.options().outer_rate);
+  const auto keep = static_cast<float>(replica_group_.options().outer_momentum);
   for (size_t i = 0; i < change.size(); ++i) {
     if (momentum_.empty()) {
       reference_[i] += change[i];
@@ -161,13 +167,13 @@ void MeanRounds::step_outside(std::span<float> change) {
 }
 
 void MeanRounds::settle() {
-  for (const WorkerId w : crew_.local()) crew_.replica(w).take_in();
-  if (!momentum_.empty()) crew_.carry(momentum_);
-  std::vector<float> owed(crew_.values());
+  for (const WorkerId w : replica_group_.local()) replica_group_.replica(w).take_in();
+  if (!momentum_.empty()) replica_group_.carry(momentum_);
+  std::vector<float> owed(replica_group_.values());
   if (!reduction_->take_back(owed)) return;
-  const float share = 1.0f / static_cast<float>(crew_.local().size());
-  for (const WorkerId w : crew_.local()) {
-    const auto values = crew_.values(w);
+  const float share = 1.0f / static_cast<float>(replica_group_.local().size());
+  for (const WorkerId w : replica_group_.local()) {
+    const auto values = replica_group_.values(w);
     for (size_t i = 0; i < owed.size(); ++i) values[i] += share * owed[i];
   }
 }
@@ -175,7 +181,7 @@ void MeanRounds::settle() {
 void MeanRounds::state(StateFields& fields) {
   // A trial starts again with floats. Its codecs leave nothing out that must be saved.
   if (!trial_) reduction_->state(fields);
-  for (const WorkerId w : crew_.local()) {
+  for (const WorkerId w : replica_group_.local()) {
     uint64_t done = steps(w);
     fields.number("steps." + std::to_string(w.value), done);
     steps(w) = static_cast<uint32_t>(done);
@@ -187,8 +193,9 @@ void MeanRounds::state(StateFields& fields) {
 
 std::string MeanRounds::waits_for(WorkerId) const {
   if (const auto node = reduction_->waits_for()) return "node " + std::to_string(node->value);
-  for (const WorkerId w : crew_.local()) {
-    if (!crew_.waits(w) && !crew_.rests(w)) return "worker " + std::to_string(w.value);
+  for (const WorkerId w : replica_group_.local()) {
+    if (!replica_group_.waits(w) && !replica_group_.rests(w))
+      return "worker " + std::to_string(w.value);
   }
   return "nobody";
 }

@@ -21,7 +21,7 @@ class MeanRounds final : public Strategy {
   static constexpr uint32_t kLane = 0;
   static constexpr uint32_t kFirstTriedLane = 8;  // and above: with codecs of the trial
 
-  explicit MeanRounds(Crew& crew);
+  explicit MeanRounds(ReplicaGroup& replica_group);
 
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
   void rested(WorkerId worker, Instant now, Outbox& out) override;
@@ -40,7 +40,9 @@ class MeanRounds final : public Strategy {
   static constexpr size_t kMostEarly = 1 << 20;
 
   uint32_t next_lane() const { return lane_ == kLane ? kFirstTriedLane : lane_ + 1; }
-  uint32_t& steps(WorkerId worker) { return steps_[worker.value - crew_.local()[0].value]; }
+  uint32_t& steps(WorkerId worker) {
+    return steps_[worker.value - replica_group_.local()[0].value];
+  }
   void try_round(Instant now, Outbox& out);
   void gather(std::span<const WorkerId> parts);
   void end_round(Instant now, Outbox& out);

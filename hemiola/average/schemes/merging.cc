@@ -28,20 +28,21 @@ double examples_of(const Bytes& part) { return Reader(part).get<PieceHead>().wei
 
 }  // namespace
 
-Merging::Merging(Crew& crew) : Strategy(crew), rule_(crew.options().merge) {
-  for (uint32_t times = crew.options().merge_rounds; times > 1; times /= 2) {
+Merging::Merging(ReplicaGroup& replica_group)
+    : Strategy(replica_group), rule_(replica_group.options().merge) {
+  for (uint32_t times = replica_group.options().merge_rounds; times > 1; times /= 2) {
     lists_.push_back(list_of(static_cast<float>(times) / std::numbers::sqrt2_v<float>));
   }
   lists_.push_back(list_of(0));
   last_ = lists_.back();
-  if (crew.values() * crew.place().nodes <= kPiece) last_.pieces = 1;
+  if (replica_group.values() * replica_group.place().nodes <= kPiece) last_.pieces = 1;
   plan_round();
 }
 
 // The rows that should be merged at least so often in an epoch.
 Merging::List Merging::list_of(float times) const {
-  const auto& wishes = crew_.options().merge.times;
-  const auto tables = crew_.layout().tables();
+  const auto& wishes = replica_group_.options().merge.times;
+  const auto tables = replica_group_.layout().tables();
   List list{.times = times};
   size_t floats = 0;
   for (size_t t = 0; t < tables.size(); ++t) {
@@ -53,14 +54,14 @@ Merging::List Merging::list_of(float times) const {
     floats += (keys ? keys->size() : tables[t].rows) * tables[t].row_length;
   }
   // Each node has a piece, perhaps an empty one: so it hears that a round has begun.
-  const uint32_t nodes = crew_.place().nodes;
+  const uint32_t nodes = replica_group_.place().nodes;
   list.pieces = static_cast<uint32_t>(floats / kPiece / nodes + 1) * nodes;
   return list;
 }
 
 // All nodes have seen the same rounds, so they plan the same one.
 void Merging::plan_round() {
-  const AverageOptions& o = crew_.options();
+  const AverageOptions& o = replica_group_.options();
   const bool settles = o.merge.rule == MergePlan::Rule::adagrad && !o.merge.times.empty();
   const double usual = 1.0 / o.merge_rounds;  // of a pass
   // A linear model has one minimum. Vectors drift apart: with 8, WordNet loses 2 % of its mrr.
@@ -97,8 +98,8 @@ std::vector<Merging::Slice> Merging::slices(const PieceHead& head) const {
   size_t at = sizeof head;
   for (uint32_t t = 0; t < all.keys.size(); ++t) {
     const auto& keys = all.keys[t];
-    const size_t rows = keys ? keys->size() : crew_.layout().tables()[t].rows;
-    const size_t width = crew_.layout().width(TableId{t}), most = kSlice / width + 1;
+    const size_t rows = keys ? keys->size() : replica_group_.layout().tables()[t].rows;
+    const size_t width = replica_group_.layout().width(TableId{t}), most = kSlice / width + 1;
     const size_t end = rows * (head.piece + 1) / all.pieces;
     for (size_t first = rows * head.piece / all.pieces; first < end; first += most) {
       slices.push_back({TableId{t}, keys ? keys->data() + first : nullptr, first,
@@ -115,30 +116,31 @@ size_t Merging::bytes_of(const PieceHead& head) const {
 }
 
 BasedRows Merging::rows_of(const Slice& slice) const {
-  const size_t stride = crew_.layout().stride(slice.table);
-  const size_t at = crew_.layout().table_at(slice.table) + (slice.keys ? 0 : slice.first * stride);
-  float* const own = crew_.replica(crew_.local()[0]).rows();
-  return {own + at, crew_.mean() + at, slice.keys, slice.rows, slice.width, stride};
+  const size_t stride = replica_group_.layout().stride(slice.table);
+  const size_t at =
+      replica_group_.layout().table_at(slice.table) + (slice.keys ? 0 : slice.first * stride);
+  float* const own = replica_group_.replica(replica_group_.local()[0]).rows();
+  return {own + at, replica_group_.mean() + at, slice.keys, slice.rows, slice.width, stride};
 }
 
 void Merging::stepped(WorkerId worker, Instant, Outbox& out) {
-  done_ += crew_.examples(worker);
+  done_ += replica_group_.examples(worker);
   if (done_ < share_ && due_.empty() && !wanted()) return go_on(worker, out);
   due_.push_back(worker);
   try_round(out);
 }
 
 void Merging::go_on(WorkerId worker, Outbox& out) {
-  crew_.may_skip(worker, (share_ - done_) / crew_.local().size() / 2);
-  crew_.go_on_alone(worker, out);
+  replica_group_.may_skip(worker, (share_ - done_) / replica_group_.local().size() / 2);
+  replica_group_.go_on_alone(worker, out);
 }
 
 // Nobody may change the rows while they are merged.
 void Merging::try_round(Outbox& out) {
   if (open_ > 0 || (due_.empty() && !wanted())) return;
   size_t resting = 0;
-  for (const WorkerId w : crew_.local()) resting += crew_.rests(w);
-  if (due_.size() + resting < crew_.local().size()) return;
+  for (const WorkerId w : replica_group_.local()) resting += replica_group_.rests(w);
+  if (due_.size() + resting < replica_group_.local().size()) return;
   decided("a node had done its share");
   begin_round(out);
 }
@@ -150,7 +152,7 @@ bool Merging::merge_all(Outbox& out) {
 }
 
 void Merging::begin_round(Outbox& out) {
-  const Place& place = crew_.place();
+  const Place& place = replica_group_.place();
   const uint32_t pieces = open_ = list(round_).pieces;
   // A node that is alone gets each answer at once, and sends nothing upon it.
   const uint32_t ahead = place.nodes == 1 ? pieces : std::min(pieces, kAhead * place.nodes);
@@ -179,16 +181,16 @@ void Merging::send_part(uint32_t piece, Outbox& out) {
     halves().changes_to_bf16(rows_of(slice), to);
   });
   require_finite_bf16(body.span().subspan(sizeof head));
-  const NodeId to{piece % crew_.place().nodes};
-  if (to == crew_.place().self) return take_part(to, head, std::move(body), out);
+  const NodeId to{piece % replica_group_.place().nodes};
+  if (to == replica_group_.place().self) return take_part(to, head, std::move(body), out);
   out.send(to, Kind::part, std::move(body));
 }
 
 void Merging::on_message(const Envelope& message, Instant, Outbox& out) {
   Reader reader(message.body);
   const auto head = reader.get<PieceHead>();
-  const NodeId merger{head.piece % crew_.place().nodes};
-  const bool part = message.kind == Kind::part && merger == crew_.place().self;
+  const NodeId merger{head.piece % replica_group_.place().nodes};
+  const bool part = message.kind == Kind::part && merger == replica_group_.place().self;
   const bool total =
       message.kind == Kind::total && merger == message.from && open_ > 0 && head.round == round_;
   if (!reader.ok() || !(part || total) || head.piece >= list(head.round).pieces ||
@@ -201,7 +203,7 @@ void Merging::on_message(const Envelope& message, Instant, Outbox& out) {
 
 // Of the examples since each row's last round.
 std::span<const float> Merging::curvature_of(const Slice& slice) {
-  const MergePlan& plan = crew_.options().merge;
+  const MergePlan& plan = replica_group_.options().merge;
   curvature_.resize(plan.curvature.empty() ? 0 : slice.rows);
   for (size_t k = 0; k < curvature_.size(); ++k) {
     auto first = lists_.begin();
@@ -226,7 +228,7 @@ const float* Merging::merge(const Slice& slice, const std::map<NodeId, Bytes>& p
     }
     before = before_;
   }
-  const std::vector<float>& example = crew_.options().merge.mean_example;
+  const std::vector<float>& example = replica_group_.options().merge.mean_example;
   example_.assign(example.empty() ? 0 : floats, 0);
   for (size_t k = 0; k < slice.rows && !example.empty(); ++k) {
     example_[k * slice.width] = example[slice.key(k)];
@@ -237,7 +239,7 @@ const float* Merging::merge(const Slice& slice, const std::map<NodeId, Bytes>& p
 
   double examples = 0;
   for (const auto& [node, part] : parts) examples += examples_of(part);
-  rule_.begin(crew_.layout().tables()[slice.table.value], before, curvature_of(slice));
+  rule_.begin(replica_group_.layout().tables()[slice.table.value], before, curvature_of(slice));
   changes_.resize(floats);
   for (const auto& [node, part] : parts) {
     halves().from_bf16(bytes_at(part, slice.at), floats, {changes_.data()});
@@ -251,7 +253,7 @@ const float* Merging::merge(const Slice& slice, const std::map<NodeId, Bytes>& p
 }
 
 void Merging::take_part(NodeId from, const PieceHead& head, Bytes body, Outbox& out) {
-  const Place& place = crew_.place();
+  const Place& place = replica_group_.place();
   auto& parts = parts_[{head.round, head.piece}];
   parts[from] = std::move(body);
   if (parts.size() < place.nodes) return;
@@ -272,11 +274,11 @@ void Merging::take_total(const PieceHead& head, const Bytes& body, Outbox& out) 
   }
   for_bias_[head.piece] = head.weight;
   if (--open_ > 0) {
-    const uint32_t nodes = crew_.place().nodes, next = head.piece + kAhead * nodes;
+    const uint32_t nodes = replica_group_.place().nodes, next = head.piece + kAhead * nodes;
     if (nodes > 1 && next < list(round_).pieces) send_part(next, out);
     return;
   }
-  if (const size_t rows = crew_.options().merge.mean_example.size(); rows > 0) {
+  if (const size_t rows = replica_group_.options().merge.mean_example.size(); rows > 0) {
     const auto more = static_cast<float>(std::accumulate(for_bias_.begin(), for_bias_.end(), 0.0));
     const BasedRows bias = rows_of({.first = rows - 1});
     *bias.values = *bias.base += more;
@@ -288,10 +290,11 @@ void Merging::take_total(const PieceHead& head, const Bytes& body, Outbox& out) 
 }
 
 std::string Merging::waits_for(WorkerId) const {
-  for (const WorkerId w : crew_.local()) {
-    if (!crew_.waits(w) && !crew_.rests(w)) return "worker " + std::to_string(w.value);
+  for (const WorkerId w : replica_group_.local()) {
+    if (!replica_group_.waits(w) && !replica_group_.rests(w))
+      return "worker " + std::to_string(w.value);
   }
-  for (uint32_t n = 0; n < crew_.place().nodes && !parts_.empty(); ++n) {
+  for (uint32_t n = 0; n < replica_group_.place().nodes && !parts_.empty(); ++n) {
     if (!parts_.begin()->second.contains(NodeId{n})) return "node " + std::to_string(n);
   }
   return "other nodes";

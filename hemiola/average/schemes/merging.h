@@ -32,7 +32,7 @@ namespace hemiola {
 class Merging final : public Strategy {
  public:
   // REQUIRES: when workers start, the replica equals ReplicaSet::mean().
-  explicit Merging(Crew& crew);
+  explicit Merging(ReplicaGroup& replica_group);
 
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
   void rested(WorkerId, Instant, Outbox& out) override { try_round(out); }
@@ -42,7 +42,7 @@ class Merging final : public Strategy {
   bool all_settled() const override { return open_ == 0 && !wanted(); }
   std::string waits_for(WorkerId worker) const override;
   // The next view begins with the mean of the nodes' models.
-  void settle() override { crew_.replica(crew_.local()[0]).take_in(); }
+  void settle() override { replica_group_.replica(replica_group_.local()[0]).take_in(); }
 
  private:
   // A round is named by its number in the pass, times kLists, plus the number of its list.
@@ -73,7 +73,7 @@ class Merging final : public Strategy {
   size_t bytes_of(const PieceHead& head) const;
   BasedRows rows_of(const Slice& slice) const;  // in the replica and in the mean
 
-  bool wanted() const { return parts_.contains({round_, crew_.place().self.value}); }
+  bool wanted() const { return parts_.contains({round_, replica_group_.place().self.value}); }
   void plan_round();
   void go_on(WorkerId worker, Outbox& out);
   void try_round(Outbox& out);

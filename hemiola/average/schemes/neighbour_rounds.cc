@@ -15,38 +15,38 @@ constexpr size_t kMixBlock = 2 << 10;  // floats; a block stays in the L1 cache 
 
 }  // namespace
 
-Graph mixing_graph(const Crew& crew) {
-  const std::string& name = crew.options().topology;
-  const uint32_t n = crew.size();
+Graph mixing_graph(const ReplicaGroup& replica_group) {
+  const std::string& name = replica_group.options().topology;
+  const uint32_t n = replica_group.size();
   Topology topology = parse_topology(!name.empty() ? name : n <= 4 ? "ring" : "random(4)");
-  topology.edges = crew.options().edges;
+  topology.edges = replica_group.options().edges;
   if (topology.directed()) {
-    throw UserError("\"" + crew.options().rule.name() + "\" mixes along edges that go both ways, " +
-                    "and those of \"" + topology.text() +
-                    "\" do not; choose ring, torus, random(4), expander(4) or complete");
+    throw Error("\"" + replica_group.options().rule.name() +
+                "\" mixes along edges that go both ways, " + "and those of \"" + topology.text() +
+                "\" do not; choose ring, torus, random(4), expander(4) or complete");
   }
-  return base_graph(topology, n, crew.options().seed);
+  return base_graph(topology, n, replica_group.options().seed);
 }
 
-NeighbourRounds::NeighbourRounds(Crew& crew)
-    : Strategy(crew),
-      backup_(crew.options().rule.kind == AverageRule::Kind::backup),
-      graph_(mixing_graph(crew)),
+NeighbourRounds::NeighbourRounds(ReplicaGroup& replica_group)
+    : Strategy(replica_group),
+      backup_(replica_group.options().rule.kind == AverageRule::Kind::backup),
+      graph_(mixing_graph(replica_group)),
       tree_(spanning_tree(graph_)),
-      links_(crew) {
-  for (const WorkerId w : crew.local()) {
+      links_(replica_group) {
+  for (const WorkerId w : replica_group.local()) {
     Member& m = members_.emplace_back();
     m.id = w;
     for (const uint32_t other : graph_.near[w.value]) m.near.push_back({WorkerId{other}});
     m.ends = std::make_unique<EndedRounds>(tree_, w.value);
     if (!backup_) continue;
-    if (crew.options().rule.search) {
+    if (replica_group.options().rule.search) {
       m.rule = std::make_unique<SearchRule>(graph_, w.value);
     } else {
       m.rule = std::make_unique<TreeRule>(graph_, tree_, w.value);
     }
   }
-  change_.resize(std::min(kMixBlock, crew.values()));
+  change_.resize(std::min(kMixBlock, replica_group.values()));
 }
 
 void NeighbourRounds::stepped(WorkerId worker, Instant, Outbox& out) {
@@ -66,13 +66,13 @@ bool NeighbourRounds::settled(WorkerId worker) const {
 }
 
 float NeighbourRounds::times(WorkerId worker) const {
-  const AverageOptions& options = crew_.options();
+  const AverageOptions& options = replica_group_.options();
   if (!options.correct_participation) return 1;
   return static_cast<float>(std::min(1.0 + member(worker).missed, options.correction_most));
 }
 
 void NeighbourRounds::on_message(const Envelope& message, Instant, Outbox& out) {
-  const PeerMessage taken = PeerMessage::of(message, crew_.place());
+  const PeerMessage taken = PeerMessage::of(message, replica_group_.place());
   const PeerHead& head = taken.head;
   if (message.kind != Kind::mix && !taken.tail.empty()) refuse("a note with extra bytes");
   Member& m = member(head.to);
@@ -153,8 +153,8 @@ void NeighbourRounds::advance(Member& m, Outbox& out) {
 
 // A worker at rest becomes ready only when another one asks, so workers at rest start no round.
 bool NeighbourRounds::becomes_ready(const Member& m) const {
-  if (crew_.waits(m.id)) return true;
-  if (!crew_.rests(m.id)) return false;
+  if (replica_group_.waits(m.id)) return true;
+  if (!replica_group_.rests(m.id)) return false;
   if (m.closed > m.round) return true;
   return std::any_of(m.near.begin(), m.near.end(), [&](const Neighbour& n) {
     const auto word = n.words.find(m.round);
@@ -189,7 +189,7 @@ void NeighbourRounds::ask_rule(Member& m, Outbox& out) {
 void NeighbourRounds::raise_closed(Member& m, uint32_t closed, WorkerId heard_from, Outbox& out) {
   if (closed <= m.closed) return;
   m.closed = closed;
-  if (m.round + 1 == closed && !m.ready && !crew_.rests(m.id)) return;
+  if (m.round + 1 == closed && !m.ready && !replica_group_.rests(m.id)) return;
   for (const Neighbour& n : m.near) {
     if (n.id != heard_from) tell(m, n.id, Kind::close, closed - 1, out);
   }
@@ -210,7 +210,7 @@ bool NeighbourRounds::exchange(Member& m, Outbox& out) {
     const Word& word = n.words[m.round];
     if (!n.sent && (word.done || !backup_)) {
       n.sent = true;
-      out.send(crew_.node_of(n.id), Kind::mix, links_.message({m.id, n.id, m.round}));
+      out.send(replica_group_.node_of(n.id), Kind::mix, links_.message({m.id, n.id, m.round}));
     }
     all = all && (word.skips || !word.mix.empty());
   }
@@ -229,12 +229,12 @@ void NeighbourRounds::mix_and_end(Member& m, Outbox& out) {
   ++m.part.taken;
   m.missed = 0;
   next_round(m);
-  if (crew_.waits(m.id)) crew_.go_on(m.id, out);
+  if (replica_group_.waits(m.id)) replica_group_.go_on(m.id, out);
 }
 
 // Adds weighted differences, so one end gains, to the bit, what the other loses.
 void NeighbourRounds::mix(Member& m, const MixRecord& record) {
-  const std::span<float> values = crew_.values(m.id);
+  const std::span<float> values = replica_group_.values(m.id);
   struct Used {
     const float *theirs, *own;
     float weight;
@@ -277,7 +277,7 @@ void NeighbourRounds::next_round(Member& m) {
 void NeighbourRounds::tell(const Member& m, WorkerId to, Kind kind, uint32_t round, Outbox& out,
                            uint32_t extra) {
   const PeerHead head{m.id, to, round, extra};
-  out.send(crew_.node_of(to), kind, std::move(Writer(sizeof head).put(head)).take());
+  out.send(replica_group_.node_of(to), kind, std::move(Writer(sizeof head).put(head)).take());
 }
 
 void NeighbourRounds::send_notes(Member& m, Outbox& out) {

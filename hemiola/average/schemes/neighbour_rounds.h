@@ -32,8 +32,8 @@
 namespace hemiola {
 
 // The graph of the options. Default: a ring for up to four workers, else a random graph with four
-// neighbours each. Throws UserError for a directed graph.
-Graph mixing_graph(const Crew& crew);
+// neighbours each. Throws Error for a directed graph.
+Graph mixing_graph(const ReplicaGroup& replica_group);
 
 // A round in which a worker took part, as this worker saw it.
 struct MixRecord {
@@ -51,7 +51,7 @@ class NeighbourRounds final : public Strategy {
     uint32_t longest_gap = 0;  // missed in a row
   };
 
-  explicit NeighbourRounds(Crew& crew);
+  explicit NeighbourRounds(ReplicaGroup& replica_group);
 
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
   void rested(WorkerId worker, Instant now, Outbox& out) override;
@@ -64,7 +64,7 @@ class NeighbourRounds final : public Strategy {
   const Graph& tree() const { return tree_; }
   // REQUIRES below: the worker is on this node.
   const Participation& participation(WorkerId worker) const { return member(worker).part; }
-  std::span<const float> values(WorkerId worker) const { return crew_.values(worker); }
+  std::span<const float> values(WorkerId worker) const { return replica_group_.values(worker); }
   uint32_t round(WorkerId worker) const { return member(worker).round; }
   // The last rounds of the worker, oldest first.
   const std::deque<MixRecord>& recent(WorkerId worker) const { return member(worker).recent; }
@@ -73,7 +73,7 @@ class NeighbourRounds final : public Strategy {
   static constexpr size_t kRecent = 8;
 
   // No worker gets further ahead: an epoch needs every worker, and at most two have open rounds.
-  uint32_t furthest() const { return 4 * crew_.size() + 64; }
+  uint32_t furthest() const { return 4 * replica_group_.size() + 64; }
 
   // What a neighbour has said about one round.
   struct Word {
@@ -102,8 +102,10 @@ class NeighbourRounds final : public Strategy {
     std::deque<MixRecord> recent;
   };
 
-  Member& member(WorkerId w) { return members_[w.value - crew_.local()[0].value]; }
-  const Member& member(WorkerId w) const { return members_[w.value - crew_.local()[0].value]; }
+  Member& member(WorkerId w) { return members_[w.value - replica_group_.local()[0].value]; }
+  const Member& member(WorkerId w) const {
+    return members_[w.value - replica_group_.local()[0].value];
+  }
 
   bool can_be(const Member& m, const Neighbour& from, Kind kind, uint32_t round) const;
   void hear(Member& m, Neighbour& from, Kind kind, uint32_t round, const Bytes& tail, Outbox& out);
@@ -123,7 +125,7 @@ class NeighbourRounds final : public Strategy {
 
   const bool backup_;
   Graph graph_, tree_;
-  CrewLinks links_;
+  ReplicaGroupLinks links_;
   std::vector<Member> members_;  // of the local workers
   std::vector<float> change_;    // of a block of values, while mixing
 };

@@ -4,8 +4,8 @@
 
 #include <gtest/gtest.h>
 
-#include "hemiola/average/machine.h"
 #include "hemiola/average/replicas/messages.h"
+#include "hemiola/average/state_machine.h"
 #include "hemiola/core/check.h"
 
 namespace hemiola {
@@ -13,7 +13,7 @@ namespace {
 
 struct One {
   ReplicaSet set;
-  AverageMachine machine;
+  AverageStateMachine machine;
   StepCall step;
   Outbox out;
   StreamHead stream;  // of the last message of the other
@@ -42,7 +42,8 @@ struct One {
   void hears(Kind kind, uint32_t round, std::vector<float> floats = {}, uint32_t from = 1) {
     const PeerHead head{WorkerId{from}, WorkerId{0}, round, 0};
     ++stream.number;
-    on(MessageArrived{{NodeId{1}, NodeId{0}, Epoch{}, kind, with_floats(head, floats), stream}});
+    on(MessageArrived{
+        {NodeId{1}, NodeId{0}, Generation{}, kind, with_floats(head, floats), stream}});
   }
   std::vector<Kind> sent() const {
     std::vector<Kind> kinds;
@@ -137,7 +138,7 @@ TEST(NeighbourRounds, Topologies_are_what_the_user_says_or_what_suits) {
   EXPECT_EQ(edges_of(graph(4, "")).size(), 4u);
   EXPECT_EQ(edges_of(graph(10, "")).size(), 20u);
   EXPECT_EQ(edges_of(graph(10, "star")).size(), 9u);
-  EXPECT_THROW(graph(10, "one-peer"), UserError);
+  EXPECT_THROW(graph(10, "one-peer"), Error);
 }
 
 }  // namespace

@@ -19,26 +19,26 @@ namespace {
 
 }  // namespace
 
-PushSum::PushSum(Crew& crew) : Strategy(crew), links_(crew) {
-  const AverageOptions& options = crew.options();
+PushSum::PushSum(ReplicaGroup& replica_group) : Strategy(replica_group), links_(replica_group) {
+  const AverageOptions& options = replica_group.options();
   Topology topology = parse_topology(options.topology.empty() ? "one-peer" : options.topology);
   topology.edges = options.edges;
-  for (uint32_t step = 0; step < period_of(topology, crew.size()); ++step) {
-    graphs_.push_back(graph_of(topology, crew.size(), step, options.seed));
+  for (uint32_t step = 0; step < period_of(topology, replica_group.size()); ++step) {
+    graphs_.push_back(graph_of(topology, replica_group.size(), step, options.seed));
     // The proof that nobody waits for ever needs this (pushsum.h).
     const auto in = in_lists(graphs_.back());
-    for (uint32_t w = 0; w < crew.size(); ++w) {
+    for (uint32_t w = 0; w < replica_group.size(); ++w) {
       HEMIOLA_CHECK(in[w].size() == graphs_.back().out[w].size());
     }
   }
   for (const Graph& g : graphs_) {
     for (const auto& to : g.out) usual_delay_ += static_cast<double>(to.size());
   }
-  usual_delay_ /= static_cast<double>(graphs_.size() * crew.size());
-  members_.resize(crew.local().size());
+  usual_delay_ /= static_cast<double>(graphs_.size() * replica_group.size());
+  members_.resize(replica_group.local().size());
   for (const Graph& g : graphs_) {
     const auto in = in_lists(g);
-    for (const WorkerId w : crew.local()) {
+    for (const WorkerId w : replica_group.local()) {
       for (const uint32_t from : in[w.value]) {
         member(w).next[WorkerId{from}] = next_step(WorkerId{from}, w, 0);
       }
@@ -58,7 +58,7 @@ uint32_t PushSum::next_step(WorkerId from, WorkerId to, uint32_t least) const {
 // A worker whose message must arrive before this worker's next step.
 std::optional<WorkerId> PushSum::late(WorkerId worker) const {
   const Member& m = member(worker);
-  const int64_t needed = int64_t{m.steps} - 1 - crew_.options().rule.late;
+  const int64_t needed = int64_t{m.steps} - 1 - replica_group_.options().rule.late;
   for (const auto& [from, next] : m.next) {
     if (next <= needed) return from;
   }
@@ -66,9 +66,9 @@ std::optional<WorkerId> PushSum::late(WorkerId worker) const {
 }
 
 void PushSum::stepped(WorkerId worker, Instant, Outbox& out) {
-  if (crew_.options().sabotage == AverageSabotage::restarted_mass) {
+  if (replica_group_.options().sabotage == AverageSabotage::restarted_mass) {
     const auto scale = static_cast<float>(1 / std::exchange(member(worker).mass, 1));
-    for (float& x : crew_.values(worker)) x *= scale;
+    for (float& x : replica_group_.values(worker)) x *= scale;
   }
   push(worker, out);
   if (late(worker)) return;
@@ -79,16 +79,18 @@ void PushSum::stepped(WorkerId worker, Instant, Outbox& out) {
 // Nothing is in flight when all rest, so steps may count from 0 again. Values are kept too: they
 // cannot be computed from the model, which is rounded.
 void PushSum::state(StateFields& fields) {
-  for (const WorkerId w : crew_.local()) {
+  for (const WorkerId w : replica_group_.local()) {
     const std::string name = std::to_string(w.value);
     fields.number("mass." + name, member(w).mass);
-    fields.floats("values." + name, crew_.values(w));
+    fields.floats("values." + name, replica_group_.values(w));
   }
 }
 
 void PushSum::rested(WorkerId worker, Instant, Outbox& out) { push_as_asked(worker, out); }
 
-void PushSum::go_on(WorkerId worker, Outbox& out) { crew_.go_on(worker, out, member(worker).mass); }
+void PushSum::go_on(WorkerId worker, Outbox& out) {
+  replica_group_.go_on(worker, out, member(worker).mass);
+}
 
 void PushSum::push(WorkerId worker, Outbox& out) {
   Member& m = member(worker);
@@ -106,7 +108,7 @@ void PushSum::push(WorkerId worker, Outbox& out) {
 // The worker keeps what it has not given, no computed share: the sum stays, up to the last bit.
 void PushSum::give_plain(WorkerId worker, std::span<const WorkerId> to, float part, double mass,
                          Outbox& out) {
-  const std::span<float> values = crew_.values(worker);
+  const std::span<float> values = replica_group_.values(worker);
   for (const WorkerId peer : to) {
     const Pushed head{worker, peer, member(worker).steps - 1, 0, mass};
     send(head,
@@ -123,7 +125,7 @@ void PushSum::give_plain(WorkerId worker, std::span<const WorkerId> to, float pa
 
 void PushSum::give_packed(WorkerId worker, std::span<const WorkerId> to, double mass, Outbox& out) {
   Member& m = member(worker);
-  const std::span<float> values = crew_.values(worker);
+  const std::span<float> values = replica_group_.values(worker);
   const auto scale = static_cast<float>(1 / m.mass);
   model_.resize(values.size());
   for (size_t i = 0; i < values.size(); ++i) model_[i] = scale * values[i];
@@ -142,7 +144,7 @@ void PushSum::give_packed(WorkerId worker, std::span<const WorkerId> to, double 
 }
 
 void PushSum::send(const Pushed& head, Bytes body, Outbox& out) {
-  out.send(crew_.node_of(head.to), Kind::push, std::move(body));
+  out.send(replica_group_.node_of(head.to), Kind::push, std::move(body));
   member(head.from).open.push_back(head);
 }
 
@@ -152,7 +154,7 @@ void PushSum::push_as_asked(WorkerId worker, Outbox& out) {
 }
 
 void PushSum::on_message(const Envelope& message, Instant, Outbox& out) {
-  const auto [kind, head, tail] = WorkerMessage<Pushed>::of(message, crew_.place());
+  const auto [kind, head, tail] = WorkerMessage<Pushed>::of(message, replica_group_.place());
   if (kind == Kind::push) return on_push(head, tail, out);
   if (kind != Kind::done || !tail.empty()) refuse("not a message of push-sum");
   on_ack(head, out);
@@ -169,12 +171,12 @@ void PushSum::on_push(const Pushed& head, const Bytes& tail, Outbox& out) {
   lateness_.add(static_cast<int32_t>(int64_t{m.steps} - 1 - head.step));
   next->second = next_step(head.from, worker, head.step + 1);
   m.asked = std::max<int64_t>(m.asked, head.step);
-  if (crew_.waits(worker) && !late(worker)) {
+  if (replica_group_.waits(worker) && !late(worker)) {
     decided("a missing message arrived");
     go_on(worker, out);
   }
   const bool idle = m.open.empty();
-  if (crew_.rests(worker)) push_as_asked(worker, out);
+  if (replica_group_.rests(worker)) push_as_asked(worker, out);
   if (idle && !m.open.empty()) {
     m.due = head;
   } else {
@@ -185,13 +187,13 @@ void PushSum::on_push(const Pushed& head, const Bytes& tail, Outbox& out) {
 void PushSum::take_in(const Pushed& head, const Bytes& tail) {
   LinkCopies* copies = links_.hold(head.to, head.from, tail);
   if (copies) copies->take();
-  const bool lost = crew_.options().sabotage == AverageSabotage::lost_shares &&
+  const bool lost = replica_group_.options().sabotage == AverageSabotage::lost_shares &&
                     mix(head.from.value, head.to.value, head.step) % 10 == 0;
   if (lost) return;
-  add_times(crew_.values(head.to), copies ? static_cast<float>(head.mass) : 1,
+  add_times(replica_group_.values(head.to), copies ? static_cast<float>(head.mass) : 1,
             copies ? copies->theirs() : floats_of(tail));
   member(head.to).mass += head.mass;
-  crew_.others_changed(head.to);
+  replica_group_.others_changed(head.to);
 }
 
 void PushSum::on_ack(const Pushed& head, Outbox& out) {
@@ -201,7 +203,7 @@ void PushSum::on_ack(const Pushed& head, Outbox& out) {
 }
 
 void PushSum::ack(const Pushed& head, Outbox& out) {
-  out.send(crew_.node_of(head.from), Kind::done,
+  out.send(replica_group_.node_of(head.from), Kind::done,
            with_floats(Pushed{head.to, head.from, head.step}, {}));
 }
 

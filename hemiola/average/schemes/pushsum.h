@@ -48,7 +48,7 @@ namespace hemiola {
 
 class PushSum final : public Strategy {
  public:
-  explicit PushSum(Crew& crew);
+  explicit PushSum(ReplicaGroup& replica_group);
 
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
   void rested(WorkerId worker, Instant now, Outbox& out) override;
@@ -86,8 +86,12 @@ class PushSum final : public Strategy {
     std::optional<Pushed> due;          // to be acknowledged when none is open
   };
 
-  Member& member(WorkerId worker) { return members_[worker.value - crew_.local()[0].value]; }
-  const Member& member(WorkerId w) const { return members_[w.value - crew_.local()[0].value]; }
+  Member& member(WorkerId worker) {
+    return members_[worker.value - replica_group_.local()[0].value];
+  }
+  const Member& member(WorkerId w) const {
+    return members_[w.value - replica_group_.local()[0].value];
+  }
   const Graph& graph(uint32_t step) const { return graphs_[step % graphs_.size()]; }
 
   uint32_t next_step(WorkerId from, WorkerId to, uint32_t least) const;
@@ -104,7 +108,7 @@ class PushSum final : public Strategy {
   void ack(const Pushed& head, Outbox& out);
   void go_on(WorkerId worker, Outbox& out);
 
-  CrewLinks links_;
+  ReplicaGroupLinks links_;
   std::vector<Graph> graphs_;    // for steps 0, 1, ..., then again from the first
   std::vector<Member> members_;  // of the local workers
   std::vector<float> model_;     // of the worker that pushes

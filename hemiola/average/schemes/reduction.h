@@ -21,8 +21,8 @@
 
 #include "hemiola/average/replicas/messages.h"
 #include "hemiola/codec/error_feedback.h"
-#include "hemiola/core/machine.h"
 #include "hemiola/core/place.h"
+#include "hemiola/core/state_machine.h"
 
 namespace hemiola {
 

@@ -34,7 +34,7 @@ struct World {
   }
   void transmit(uint32_t node, Outbox& out) {
     for (auto& send : out.sends) {
-      queue.push_back({NodeId{node}, send.to, Epoch{1}, send.kind, send.body, send.stream});
+      queue.push_back({NodeId{node}, send.to, Generation{1}, send.kind, send.body, send.stream});
       bytes += send.body.size();
     }
   }
@@ -169,8 +169,9 @@ TEST(Reduction, Messages_that_cannot_be_are_refused_and_change_nothing) {
   const auto refused = [&](Kind kind, const PieceHead& head, size_t floats) {
     Outbox out;
     const Bytes body = with_floats(head, std::vector<float>(floats, 1));
-    EXPECT_THROW(world.reductions[0]->on_message({NodeId{1}, NodeId{0}, Epoch{1}, kind, body}, out),
-                 std::runtime_error);
+    EXPECT_THROW(
+        world.reductions[0]->on_message({NodeId{1}, NodeId{0}, Generation{1}, kind, body}, out),
+        std::runtime_error);
     EXPECT_TRUE(out.sends.empty());
   };
   refused(Kind::part, {3, 0, 99, 0, 1}, 30'000);  // no such piece
@@ -183,7 +184,7 @@ TEST(Reduction, Messages_that_cannot_be_are_refused_and_change_nothing) {
   refused(Kind::total, {3, 1, 1, 0, 1}, 30'000);  // of a round to come
   Outbox out;
   EXPECT_THROW(world.reductions[0]->on_message(
-                   {NodeId{1}, NodeId{0}, Epoch{1}, Kind::part, Bytes::copy_of("short")}, out),
+                   {NodeId{1}, NodeId{0}, Generation{1}, Kind::part, Bytes::copy_of("short")}, out),
                std::runtime_error);
   // The refused messages have changed nothing.
   world.values[1].assign(60'000, 4);

@@ -37,4 +37,22 @@ std::string human_seconds(double seconds) {
   return format("%ld h %ld min", whole / 3600, whole / 60 % 60);
 }
 
+std::string shown(std::string_view piece) {
+  constexpr size_t kShown = 60;
+  constexpr char kHex[] = "0123456789abcdef";
+  std::string out = "`";
+  for (const char c : piece.substr(0, kShown)) {
+    const auto byte = static_cast<unsigned char>(c);
+    if (c == '\t') {
+      out += ' ';
+    } else if (byte >= 0x20 && byte < 0x7F) {
+      out += c;
+    } else {
+      out += {'\\', 'x', kHex[byte >> 4], kHex[byte & 15]};
+    }
+  }
+  if (piece.size() > kShown) out += "...";
+  return out + "`";
+}
+
 }  // namespace hemiola

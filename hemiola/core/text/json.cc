@@ -61,7 +61,7 @@ class Parser {
 
  private:
   [[noreturn]] void fail(const char* what) const {
-    throw UserError(place_ + ": " + what + ", at byte " + std::to_string(at_));
+    throw Error(place_ + ": " + what + ", at byte " + std::to_string(at_));
   }
 
   char peek() const { return at_ < text_.size() ? text_[at_] : '\0'; }

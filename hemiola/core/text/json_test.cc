@@ -13,7 +13,7 @@ namespace {
 std::string refusal(const std::string& text) {
   try {
     parse_json(text, "file");
-  } catch (const UserError& error) {
+  } catch (const Error& error) {
     return error.what();
   }
   return "no error";

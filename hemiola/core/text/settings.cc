@@ -29,8 +29,8 @@ std::vector<uint32_t> parse_sizes(const std::string& key, const std::string& lis
     const std::string item(part.substr(first, part.find_last_not_of(' ') + 1 - first));
     uint32_t size = 0;
     if (!parse_all(item, size) || size == 0 || size > 65'536) {
-      throw UserError("`" + key + "` is \"" + list +
-                      "\", but must be numbers from 1 to 65536 by commas, such as \"256, 128\"");
+      throw Error("`" + key + "` is \"" + list +
+                  "\", but must be numbers from 1 to 65536 by commas, such as \"256, 128\"");
     }
     sizes.push_back(size);
   }

@@ -86,7 +86,7 @@ TEST(Settings, What_cannot_be_is_not_allowed) {
   EXPECT_FALSE(allowed("a.colour", "green"));
   EXPECT_EQ(settings.find("a.count").setting->wanted(), "a whole number from 1 to 9");
   EXPECT_EQ(settings.find("a.colour").setting->wanted(), "\"red\" or \"blue\"");
-  EXPECT_THROW(set(settings, "a.sizes", "8;9"), UserError);
+  EXPECT_THROW(set(settings, "a.sizes", "8;9"), Error);
   EXPECT_EQ(settings.find("a.b").setting, nullptr);
 }
 

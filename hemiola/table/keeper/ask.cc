@@ -9,29 +9,31 @@ namespace hemiola {
 // Also takes back a copy that we are leaving.
 bool Keeper::has_come(Book& book, Key key, Clock needed) {
   if (book.rows->at_home(key)) return true;
-  if (book.shelf->find(key) == Copies::kNone && take_back(book, key)) {
+  if (book.backup_store->find(key) == Copies::kNone && take_back(book, key)) {
     book.unwanted.push_back(key);
   }
-  return tables_.is_fresh(*book.shelf, key, needed);
+  return tables_.is_fresh(*book.backup_store, key, needed);
 }
 
 // Takes back a copy that was unlinked but not released: its owner still keeps it fresh. REQUIRES:
 // find() does not find it.
 bool Keeper::take_back(Book& book, Key key) {
-  Copies& shelf = *book.shelf;
-  const uint32_t slot = shelf.find_unlinked(key);
-  if (slot == Copies::kNone || shelf.source(slot) == Copies::kNobody) return false;
-  shelf.publish(key, shelf.make(key), shelf.tag(slot), shelf.source(slot));
+  Copies& backup_store = *book.backup_store;
+  const uint32_t slot = backup_store.find_unlinked(key);
+  if (slot == Copies::kNone || backup_store.source(slot) == Copies::kNobody) return false;
+  backup_store.publish(key, backup_store.make(key), backup_store.tag(slot),
+                       backup_store.source(slot));
   return true;
 }
 
 void Keeper::want(TableId table, std::span<const Key> keys, Outbox& out) {
   Book& book = books_[table.value];
-  const Copies& shelf = *book.shelf;
+  const Copies& backup_store = *book.backup_store;
   std::vector<Key> missing;
   for (const Key key : keys) {
-    if (shelf.lasts(key) || (book.flags[key.value] & kAskedWant) != 0) continue;
-    if (book.rows->at_home(key) || (shelf.find(key) == Copies::kNone && take_back(book, key)))
+    if (backup_store.lasts(key) || (book.flags[key.value] & kAskedWant) != 0) continue;
+    if (book.rows->at_home(key) ||
+        (backup_store.find(key) == Copies::kNone && take_back(book, key)))
       continue;
     missing.push_back(key);
     book.flags[key.value] |= kAskedWant;
@@ -53,7 +55,7 @@ void Keeper::ask(TableId table, std::span<const Key> keys, bool want, Clock need
     }
     // A piece visits all nodes, so only its home knows a short way to it.
     const NodeId home = book.rows->partition().owner(key);
-    const bool by_home = book.rows->options().placement.lends() && home != place_.self;
+    const bool by_home = book.rows->options().placement.rotates() && home != place_.self;
     const NodeId to = by_home ? home : where(book, key);
     // The machine holds an ask for a due row back, also our own.
     HEMIOLA_CHECK(to != place_.self || book.strict || book.rows->due(key));
@@ -71,7 +73,7 @@ void Keeper::fetch(FetchCall& call, Outbox& out) {
   Waiting waiting{&call, book_of(call.table, call.worker), {}};
   Book& book = books_[waiting.book.value];
   for (size_t i = 0; i < call.keys.size(); ++i) {
-    book.shelf->prefetch(call.keys, i);
+    book.backup_store->prefetch(call.keys, i);
     const Key key = call.keys[i];
     if (!has_come(book, key, call.needed)) waiting.keys.push_back(key);
   }
@@ -93,7 +95,7 @@ void Keeper::recheck(Outbox& out) {
     std::erase_if(w.keys, [&](Key key) {
       if (book.fixed && comes(book, key)) return false;
       if (has_come(book, key, w.call->needed)) return true;
-      if (comes(book, key) || book.shelf->lasts(key)) return false;
+      if (comes(book, key) || book.backup_store->lasts(key)) return false;
       book.flags[key.value] |= keep ? kAskedWant | kInterest : kAsked;
       lacking.push_back(key);
       // Under static the copy stays, and serves reads while the bound allows it.
@@ -152,13 +154,14 @@ GiveKind Keeper::decide(Book& book, TableId table, Key key, uint32_t slot, NodeI
   if (!want) return GiveKind::passing;
   const TableOptions& options = book.rows->options();
   const By by = options.placement.kind;
-  if (by == By::relocate || by == By::lend) return GiveKind::owned;
+  if (by == By::relocate || by == By::rotate) return GiveKind::owned;
   if (by != By::nups && by != By::intent) return GiveKind::kept;
   uint8_t& flags = book.flags[key.value];
   bool shared = false;
   book.holders.each(slot, [&](NodeId node) { shared |= node != asker; });
   if (shared) {
-    flags = static_cast<uint8_t>((flags & ~kClings) | options.clings * kClingUnit);
+    flags = static_cast<uint8_t>((flags & ~kMigrationHysteresis) |
+                                 options.migration_hysteresis * kClingUnit);
     return GiveKind::kept;
   }
   const bool own = by == By::nups ? (flags & kHot) != 0 : of_interest(book, table, key);
@@ -168,7 +171,7 @@ GiveKind Keeper::decide(Book& book, TableId table, Key key, uint32_t slot, NodeI
 // True: the owner refuses once more to give the row away (TableOptions::clings).
 bool Keeper::cling(Book& book, Key key) {
   uint8_t& flags = book.flags[key.value];
-  if ((flags & kClings) == 0) return false;
+  if ((flags & kMigrationHysteresis) == 0) return false;
   flags = static_cast<uint8_t>(flags - kClingUnit);
   return true;
 }

@@ -254,7 +254,7 @@ TEST_F(KeeperAskTest, A_long_wait_says_for_whose_rows) {
   start({.scheme = "bsp"});
   fetch(1, 0);
   now_ = now_ + seconds(20);
-  feed(1, TimerFired{MachineId::table, 0});
+  feed(1, TimerFired{StateMachineId::table, 0});
   ASSERT_EQ(said_.size(), 1u);
   EXPECT_NE(said_[0].find("for rows of node 0"), std::string::npos) << said_[0];
 }

@@ -39,14 +39,14 @@ void Keeper::set_up(TableId table, bool initial) {
   const uint32_t keys = rows.partition().rows();
   const StalenessRule rule = rows.options().staleness;
   book.rows = &rows;
-  book.shelf = &rows.view(table.value / tables_.size());
+  book.backup_store = &rows.view(table.value / tables_.size());
   book.fixed = !rows.adapts();
   book.strict = rule.strict;
   book.flags = Arena<uint8_t>(keys, book.fixed);
   book.passing.resize(place_.workers_per_node);
   if (book.fixed && !rule.fetches_ahead()) return;
   const Placement placement = rows.options().placement;
-  for (Peer& peer : peers_) peer.keeps |= book.fixed ? rule.push : !placement.lends();
+  for (Peer& peer : peers_) peer.keeps |= book.fixed ? rule.push : !placement.rotates();
   pace_ = std::min(pace_, rule.bounded() || book.fixed ? Duration{} : rows.options().pace);
   book.holders = Holders(keys, place_.nodes);
   // Between two nodes a change is renewed at most once, so letting copies go does not pay. With a
@@ -56,7 +56,7 @@ void Keeper::set_up(TableId table, bool initial) {
   if (book.fixed) return;
   book.where = Arena<uint16_t>(keys);
   book.moves = Arena<uint32_t>(keys);
-  if (rows.options().clings > 0) {
+  if (rows.options().migration_hysteresis > 0) {
     rows.partition().each_of(place_.self, [&](Key key) { book.flags[key.value] = kClingUnit; });
   }
   if (placement.replicates() && placement.hot != Placement::kAll) {
@@ -70,23 +70,23 @@ void Keeper::set_up(TableId table, bool initial) {
 // Every node computes initial values itself. After a restore begin() asks for the rows instead.
 void Keeper::hold_all(TableId table, Book& book, bool initial) {
   const TableSpec& spec = book.rows->options().spec;
-  Copies& shelf = *book.shelf;
+  Copies& backup_store = *book.backup_store;
   for (uint32_t k = 0; k < spec.rows; ++k) {
     const Key key{k};
     if (!initial) {
       intents_.stand(table, key, true);
       continue;
     }
-    if (const auto found = shelf.look(key); found.owned) {
+    if (const auto found = backup_store.look(key); found.owned) {
       for (uint32_t n = 0; n < place_.nodes; ++n) {
         book.holders.set(found.slot, NodeId{n}, NodeId{n} != place_.self);
       }
       continue;
     }
-    const uint32_t slot = shelf.make(key);
-    initialise_row(spec, key, {shelf.value(slot), spec.row_length});
-    shelf.set_base(slot, shelf.value(slot));
-    shelf.publish(key, slot, Clock{0}, book.rows->partition().owner(key));
+    const uint32_t slot = backup_store.make(key);
+    initialise_row(spec, key, {backup_store.value(slot), spec.row_length});
+    backup_store.set_base(slot, backup_store.value(slot));
+    backup_store.publish(key, slot, Clock{0}, book.rows->partition().owner(key));
     intents_.stand(table, key, true);
   }
 }
@@ -106,7 +106,8 @@ void Keeper::begin(Outbox& out) {
 NodeId Keeper::where(const Book& book, Key key) const {
   const uint16_t known = book.fixed ? 0 : book.where[key.value];
   if (known != 0) return NodeId{known - 1U};
-  return !book.fixed && book.shelf->owns(key) ? place_.self : book.rows->partition().owner(key);
+  return !book.fixed && book.backup_store->owns(key) ? place_.self
+                                                     : book.rows->partition().owner(key);
 }
 
 void Keeper::learn(Book& book, Key key, NodeId owner, uint32_t moves) {
@@ -139,7 +140,7 @@ void Keeper::act_on(const Intents::Change& change, Outbox& out) {
 void Keeper::take_interest(Book& book, std::span<const Key> keys) {
   for (const Key key : keys) {
     uint8_t& flags = book.flags[key.value];
-    if ((flags & kBrief) != 0 && !book.shelf->lasts(key)) continue;
+    if ((flags & kBrief) != 0 && !book.backup_store->lasts(key)) continue;
     flags = static_cast<uint8_t>((flags & ~(kInterest | kBrief)) | book.interest);
   }
 }
@@ -165,13 +166,13 @@ void Keeper::lose_interest(Book& book, Key key) {
 // other node that keeps it.
 void Keeper::drop_unwanted(TableId table, std::span<const Key> keys, Outbox& out) {
   Book& book = books_[table.value];
-  const Copies& shelf = *book.shelf;
+  const Copies& backup_store = *book.backup_store;
   const bool follows = book.rows->options().placement.kind == Placement::Kind::intent;
   std::vector<Key> left;
   std::vector<std::pair<NodeId, Key>> given;
   for (const Key key : keys) {
     if (of_interest(book, table, key)) continue;
-    const Copies::Found found = shelf.look(key);
+    const Copies::Found found = backup_store.look(key);
     if (found.slot == Copies::kNone) continue;
     if (!found.owned) {
       if (found.kept) left.push_back(key);
@@ -216,11 +217,11 @@ void Keeper::clear_up(WorkerId worker, Outbox& out) {
 void Keeper::leave_passing(TableId table, WorkerId worker) {
   Book& book = books_[table.value];
   std::vector<Key> over = std::exchange(book.passing[local(worker)], {});
-  const Copies& shelf = *book.shelf;
+  const Copies& backup_store = *book.backup_store;
   std::erase_if(over, [&](Key key) {
-    const Copies::Found found = shelf.look(key);
+    const Copies::Found found = backup_store.look(key);
     return found.slot == Copies::kNone || found.owned ||
-           shelf.source(found.slot) != Copies::kNobody;
+           backup_store.source(found.slot) != Copies::kNobody;
   });
   leave(table, over);
 }

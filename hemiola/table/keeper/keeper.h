@@ -87,17 +87,17 @@ class Keeper {
   // An owner reports that these updates of ours are in their rows and the backups of those.
   bool safe(std::span<const SafeRecord> records);
   // A new owner reports that these rows, which we gave away, are safe there.
-  bool safe_gifts(TableId table, std::span<const GoneRecord> gifts);
+  bool safe_migrations(TableId table, std::span<const GoneRecord> migrations);
   const Journal& journal() const { return journal_; }
-  size_t gifts() const { return gifts_.size(); }
-  // A gift is a row given away. The last one; gifts_safe: all gifts through this one are safe.
-  uint64_t last_gift() const { return last_gift_; }
-  bool gifts_safe(uint64_t through) const {
-    return gift_numbers_.empty() || *gift_numbers_.begin() > through;
+  size_t migrations() const { return migrations_.size(); }
+  // A gift is a row given away. The last one; migrations_safe: all gifts through this one are safe.
+  uint64_t last_migration() const { return last_migration_; }
+  bool migrations_safe(uint64_t through) const {
+    return migration_numbers_.empty() || *migration_numbers_.begin() > through;
   }
   uint32_t moves_of(TableId table, Key key) const { return books_[table.value].moves[key.value]; }
   // Drops the copies; what they have not sent goes into the salvage.
-  void salvage(TableGeneration::Loose& into);
+  void handover_state(TableGeneration::Loose& into);
   // The last known owner of a row; found: one that has kept it from an earlier generation.
   NodeId where(TableId table, Key key) const { return where(books_[table.value], key); }
   void found(TableId table, Key key, NodeId owner) { learn(books_[table.value], key, owner, 0); }
@@ -122,7 +122,7 @@ class Keeper {
   static constexpr uint8_t kBrief = kHot;  // no row is hot under static
 
   // Counts down the refusals to give a shared row away (TableOptions::clings).
-  static constexpr uint8_t kClingUnit = 64, kClings = 3 * kClingUnit;
+  static constexpr uint8_t kClingUnit = 64, kMigrationHysteresis = 3 * kClingUnit;
 
   struct Held {  // an ask that waits until our updates of the row are settled
     bool for_now = false;
@@ -140,7 +140,7 @@ class Keeper {
   struct Book {
     Rows* rows = nullptr;  // nullptr: workers use the table directly
     TableId table;
-    Copies* shelf = nullptr;
+    Copies* backup_store = nullptr;
     bool fixed = false;  // static: an owned row is not on the shelf, and its slot is its key
     bool strict = false;
     uint8_t interest = 0;   // with which an announced copy begins
@@ -158,10 +158,10 @@ class Keeper {
     std::vector<Key> gathered;
 
     Copies::Found look(Key key) const {
-      return fixed && rows->owns(key) ? Copies::Found{key.value, true} : shelf->look(key);
+      return fixed && rows->owns(key) ? Copies::Found{key.value, true} : backup_store->look(key);
     }
     float* owned(uint32_t slot) const {
-      return fixed ? rows->owned(Key{slot}) : shelf->value(slot);
+      return fixed ? rows->owned(Key{slot}) : backup_store->value(slot);
     }
     // Inlined by force: GCC drops the call of a function that only prefetches.
     [[gnu::always_inline]] void prefetch_owned(Key key) const {
@@ -331,8 +331,8 @@ class Keeper {
   void index_unseen(NodeId from);
   bool on_taken(NodeId from, Reader& reader);
   void remember(const Giving& giving);
-  void forget_gift(TableId table, Key key);
-  void add_to_gift(NodeId taker, const ChangeHead& head, Key key, const float* delta);
+  void forget_migration(TableId table, Key key);
+  void add_to_migration(NodeId taker, const ChangeHead& head, Key key, const float* delta);
   bool on_leave(NodeId from, Reader& reader, Outbox& out);
   void leave(TableId table, std::span<const Key> keys);
   void pass(WorkerId worker, uint64_t unlinkings, Outbox& out);
@@ -365,10 +365,11 @@ class Keeper {
   Backups& backups_;
   const Place place_;
   Streams& streams_;
-  Journal journal_;                           // own batches that are not settled, or not safe
-  std::unordered_map<uint64_t, Gift> gifts_;  // by window(): rows given away and not safe yet
-  std::set<uint64_t> gift_numbers_;           // of gifts_
-  uint64_t last_gift_ = 0;
+  Journal journal_;  // own batches that are not settled, or not safe
+  std::unordered_map<uint64_t, Migration>
+      migrations_;                        // by window(): rows given away and not safe yet
+  std::set<uint64_t> migration_numbers_;  // of migrations_
+  uint64_t last_migration_ = 0;
   Intents intents_;
   std::vector<Book> books_;  // by table
   std::vector<Peer> peers_;

@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/table/machine.h"
+#include "hemiola/table/state_machine.h"
 
 namespace hemiola {
 
@@ -22,7 +22,7 @@ struct NodesForTest {
   const char* placement = "intent";
   const char* scheme = "async";
   uint32_t rows = 12;
-  uint8_t clings = 0;
+  uint8_t migration_hysteresis = 0;
   Duration pace;
 };
 
@@ -36,12 +36,12 @@ class KeeperTest : public testing::Test {
     table.spec = {"t", job.rows, 2, 0, {}};
     table.staleness = parse_staleness(job.scheme);
     table.placement = parse_placement(job.placement);
-    table.clings = job.clings;
+    table.migration_hysteresis = job.migration_hysteresis;
     table.pace = job.pace;
     for (uint32_t n = 0; n < job.nodes; ++n) {
       sets_.push_back(
           std::make_unique<TableSet>(std::vector{table}, Place{NodeId{n}, job.nodes, job.workers}));
-      machines_.push_back(std::make_unique<TableMachine>(*sets_.back()));
+      machines_.push_back(std::make_unique<TableStateMachine>(*sets_.back()));
     }
     clocks_.assign(job.nodes, std::vector<int>(job.workers));
   }
@@ -86,7 +86,7 @@ class KeeperTest : public testing::Test {
     FAIL() << "messages without end";
   }
   void deliver(uint32_t from, uint32_t to, Kind kind, Bytes body) {
-    feed(to, MessageArrived{{NodeId{from}, NodeId{to}, Epoch{1}, kind, std::move(body)}});
+    feed(to, MessageArrived{{NodeId{from}, NodeId{to}, Generation{1}, kind, std::move(body)}});
   }
   // Loses the messages in flight, and restores the link.
   void lose(uint32_t a, uint32_t b) {
@@ -141,21 +141,23 @@ class KeeperTest : public testing::Test {
   bool done(const Call& call) const { return call.done != 0; }
 
   // What stands where.
-  const Copies& shelf(uint32_t node) const { return sets_[node]->rows(kTable).shelf(); }
-  bool owns(uint32_t node, uint32_t key) const { return shelf(node).owns(Key{key}); }
+  const Copies& backup_store(uint32_t node) const {
+    return sets_[node]->rows(kTable).backup_store();
+  }
+  bool owns(uint32_t node, uint32_t key) const { return backup_store(node).owns(Key{key}); }
   bool finds(uint32_t node, uint32_t key) const {
-    return shelf(node).find(Key{key}) != Copies::kNone;
+    return backup_store(node).find(Key{key}) != Copies::kNone;
   }
   // The node has a copy that its owner keeps fresh.
   bool keeps(uint32_t node, uint32_t key) const {
-    const auto found = shelf(node).look(Key{key});
+    const auto found = backup_store(node).look(Key{key});
     return found.slot != Copies::kNone && !found.owned &&
-           shelf(node).source(found.slot) != Copies::kNobody;
+           backup_store(node).source(found.slot) != Copies::kNobody;
   }
   float* at(uint32_t node, uint32_t key) const {
-    const uint32_t slot = shelf(node).find(Key{key});
+    const uint32_t slot = backup_store(node).find(Key{key});
     EXPECT_NE(slot, Copies::kNone) << "node " << node << " has no row " << key;
-    return slot == Copies::kNone ? nullptr : shelf(node).value(slot);
+    return slot == Copies::kNone ? nullptr : backup_store(node).value(slot);
   }
   float value(uint32_t node, uint32_t key) const {
     const float* const row = at(node, key);
@@ -193,7 +195,7 @@ class KeeperTest : public testing::Test {
 
   NodesForTest job_;
   std::vector<std::unique_ptr<TableSet>> sets_;
-  std::vector<std::unique_ptr<TableMachine>> machines_;
+  std::vector<std::unique_ptr<TableStateMachine>> machines_;
   std::map<Line, std::deque<Outbox::Send>> lines_;
   std::vector<std::vector<int>> clocks_;
   std::deque<std::shared_ptr<TableCall>> calls_;  // shared, so that each is deleted as its own type

@@ -109,10 +109,10 @@ TEST(KeeperReplicateTest, A_row_that_everyone_keeps_needs_no_message_to_begin_wi
   table.staleness = parse_staleness("async");
   table.placement = parse_placement("replicate");
   TableSet one({table}, Place{NodeId{0}, 2, 1}), other({table}, Place{NodeId{1}, 2, 1});
-  const TableMachine first(one), second(other);
+  const TableStateMachine first(one), second(other);
   for (uint32_t k = 0; k < 12; ++k) {
-    const Copies& here = one.rows(TableId{0}).shelf();
-    const Copies& there = other.rows(TableId{0}).shelf();
+    const Copies& here = one.rows(TableId{0}).backup_store();
+    const Copies& there = other.rows(TableId{0}).backup_store();
     const auto a = here.look(Key{k}), b = there.look(Key{k});
     ASSERT_TRUE(a.slot != Copies::kNone && b.slot != Copies::kNone);
     EXPECT_EQ(a.owned, k % 2 == 0);
@@ -219,7 +219,7 @@ TEST(KeeperRefusals, Rows_do_not_move_where_their_order_counts) {
     table.placement = parse_placement("intent");
     try {
       const TableSet set({table}, Place{NodeId{0}, 2, 1});
-    } catch (const UserError& error) {
+    } catch (const Error& error) {
       return error.what();
     }
     return {};

@@ -82,7 +82,7 @@ TEST_F(KeeperPaceTest, Under_replicate_a_row_goes_out_after_a_change_for_each_co
 // ---- clings ---------------------------------------------------------------------------------
 
 TEST_F(KeeperPaceTest, A_home_that_clings_shares_a_row_first_and_gives_it_away_the_second_time) {
-  start({.nodes = 3, .clings = 3});
+  start({.nodes = 3, .migration_hysteresis = 3});
   want(1, 0, 1);
   settle();
   EXPECT_EQ(owner(0), 0u);
@@ -96,7 +96,7 @@ TEST_F(KeeperPaceTest, A_home_that_clings_shares_a_row_first_and_gives_it_away_t
 }
 
 TEST_F(KeeperPaceTest, A_row_that_several_wanted_at_once_stays_until_one_alone_wanted_it_often) {
-  start({.nodes = 3, .clings = 3});
+  start({.nodes = 3, .migration_hysteresis = 3});
   want(1, 0, 1), settle();
   want(2, 0, 1), settle();
   leave(1);  // for a while only node 2 wants it: the first refusal
@@ -111,7 +111,7 @@ TEST_F(KeeperPaceTest, A_row_that_several_wanted_at_once_stays_until_one_alone_w
 }
 
 TEST_F(KeeperPaceTest, The_next_owner_begins_without_clinging) {
-  start({.nodes = 3, .clings = 3});
+  start({.nodes = 3, .migration_hysteresis = 3});
   want(1, 0, 1), settle();
   tick(1), settle(), tick(1), settle();
   want(1, 0, 4), settle();
@@ -153,7 +153,7 @@ TEST_F(KeeperRoundTest, What_changes_within_the_pace_goes_once_when_it_is_over) 
   settle();
   EXPECT_EQ(value(1, 0), 1);
   pass(kPace);
-  feed(0, TimerFired{MachineId::table, Keeper::kPaceTimer});
+  feed(0, TimerFired{StateMachineId::table, Keeper::kPaceTimer});
   EXPECT_EQ(renewals(1), 1u);
   settle();
   EXPECT_EQ(value(1, 0), 6);
@@ -175,7 +175,7 @@ TEST_F(KeeperRoundTest, One_timer_is_set_for_when_the_pace_is_over) {
       lines_[{1, 0}].pop_front();
       Outbox out;
       now_ = now_ + microseconds(10);
-      Event event = MessageArrived{{NodeId{1}, NodeId{0}, Epoch{1}, next.kind, next.body}};
+      Event event = MessageArrived{{NodeId{1}, NodeId{0}, Generation{1}, next.kind, next.body}};
       machines_[0]->on(event, now_, out);
       wakes.insert(wakes.end(), out.wakes.begin(), out.wakes.end());
     }
@@ -192,7 +192,7 @@ TEST_F(KeeperRoundTest, A_timer_that_comes_too_early_sends_nothing) {
   settle();
   change_and_ask();
   pass(kPace - milliseconds(1));
-  feed(0, TimerFired{MachineId::table, Keeper::kPaceTimer});
+  feed(0, TimerFired{StateMachineId::table, Keeper::kPaceTimer});
   EXPECT_EQ(renewals(1), 0u);
 }
 

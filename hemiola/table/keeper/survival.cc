@@ -15,32 +15,32 @@ void Keeper::remember(const Giving& giving) {
   for (size_t i = 0; i < giving.gone.size(); ++i) {
     const Key key = giving.gone[i];
     const auto [record, values] = giving.gone_at[i];
-    book.shelf->set_base(book.shelf->find(key),
-                         reinterpret_cast<const float*>(message.data() + values), message);
-    forget_gift(giving.table, key);
-    gifts_[window(giving.table, key)] = {
-        giving.to, book.moves[key.value], ++last_gift_, message, record, {}, {}};
-    gift_numbers_.insert(last_gift_);
+    book.backup_store->set_base(book.backup_store->find(key),
+                                reinterpret_cast<const float*>(message.data() + values), message);
+    forget_migration(giving.table, key);
+    migrations_[window(giving.table, key)] = {
+        giving.to, book.moves[key.value], ++last_migration_, message, record, {}, {}};
+    migration_numbers_.insert(last_migration_);
   }
 }
 
-void Keeper::forget_gift(TableId table, Key key) {
-  const auto found = gifts_.find(window(table, key));
-  if (found == gifts_.end()) return;
-  gift_numbers_.erase(found->second.number);
-  gifts_.erase(found);
+void Keeper::forget_migration(TableId table, Key key) {
+  const auto found = migrations_.find(window(table, key));
+  if (found == migrations_.end()) return;
+  migration_numbers_.erase(found->second.number);
+  migrations_.erase(found);
 }
 
 // The new owner adds this update, which it made or forwarded, when the row arrives. The row that we
 // remember must have it too.
-void Keeper::add_to_gift(NodeId taker, const ChangeHead& head, Key key, const float* delta) {
-  const auto found = gifts_.find(window(head.table, key));
-  if (found == gifts_.end() || found->second.to != taker) return;
-  Gift& gift = found->second;
+void Keeper::add_to_migration(NodeId taker, const ChangeHead& head, Key key, const float* delta) {
+  const auto found = migrations_.find(window(head.table, key));
+  if (found == migrations_.end() || found->second.to != taker) return;
+  Migration& migration = found->second;
   const uint32_t length = books_[head.table.value].rows->row_length();
-  gift.more.resize(length);
-  vec().add(gift.more.data(), delta, length);
-  gift.more_units.push_back({head.origin.value, 0, 0, head.batch});
+  migration.more.resize(length);
+  vec().add(migration.more.data(), delta, length);
+  migration.more_units.push_back({head.origin.value, 0, 0, head.batch});
 }
 
 // This node owns the row again, so what it once gave away is outdated. Logs the units that came
@@ -49,7 +49,7 @@ void Keeper::take_units(const GiveHead& head, const GiveRecord& record,
                         std::vector<UnitRecord> units, NodeId from) {
   units.insert(units.end(), unseen_.begin(), unseen_.end());
   backups_.take(head.table, record.key, units, from, record.moves);
-  forget_gift(head.table, record.key);
+  forget_migration(head.table, record.key);
 }
 
 bool Keeper::safe(std::span<const SafeRecord> records) {
@@ -60,18 +60,18 @@ bool Keeper::safe(std::span<const SafeRecord> records) {
   return all;
 }
 
-bool Keeper::safe_gifts(TableId table, std::span<const GoneRecord> gifts) {
+bool Keeper::safe_migrations(TableId table, std::span<const GoneRecord> migrations) {
   if (book(table) == nullptr) return false;
-  for (const GoneRecord& record : gifts) {
-    const auto found = gifts_.find(window(table, record.key));
-    if (found == gifts_.end() || found->second.moves > record.moves) continue;
+  for (const GoneRecord& record : migrations) {
+    const auto found = migrations_.find(window(table, record.key));
+    if (found == migrations_.end() || found->second.moves > record.moves) continue;
     backups_.forget_backup(table, {record.key, found->second.moves});
-    forget_gift(table, record.key);
+    forget_migration(table, record.key);
   }
   return true;
 }
 
-void Keeper::salvage(TableGeneration::Loose& into) {
+void Keeper::handover_state(TableGeneration::Loose& into) {
   journal_.each([&](uint32_t, const Journal::Batch& batch) {
     into.sent.insert(into.sent.end(), batch.bodies.begin(), batch.bodies.end());
   });
@@ -82,11 +82,11 @@ void Keeper::salvage(TableGeneration::Loose& into) {
       if (book(Reader(sent.body).get<ChangeHead>().table)->fixed) into.sent.push_back(sent.body);
     }
   }
-  for (auto& [place, gift] : gifts_) {
+  for (auto& [place, migration] : migrations_) {
     const TableId table{static_cast<uint32_t>(place >> 32)};
-    into.given[{table, Key{static_cast<uint32_t>(place)}}] = std::move(gift);
+    into.given[{table, Key{static_cast<uint32_t>(place)}}] = std::move(migration);
   }
-  for (const auto& [row, gift] : into.given) into.unsafe.push_back(row);
+  for (const auto& [row, migration] : into.given) into.unsafe.push_back(row);
   for (Book& book : books_) {
     if (!book.rows) continue;
     const auto unsent = [&](Key key, const std::vector<float>& delta) {
@@ -96,17 +96,19 @@ void Keeper::salvage(TableGeneration::Loose& into) {
     // The salvage must not depend on the order of a hash table.
     for (const auto& [key, early] : std::map(book.early.begin(), book.early.end()))
       unsent(key, early.delta);
-    Copies& shelf = *book.shelf;
+    Copies& backup_store = *book.backup_store;
     delta_.resize(book.rows->row_length());
     // In the order of memory, since there may be millions.
-    for (uint32_t slot = 0; slot < shelf.slots(); ++slot) {
-      const Key key = shelf.key(slot);
-      const auto is_copy = [&] { return shelf.find_unlinked(key) == slot && !shelf.owns(key); };
+    for (uint32_t slot = 0; slot < backup_store.slots(); ++slot) {
+      const Key key = backup_store.key(slot);
+      const auto is_copy = [&] {
+        return backup_store.find_unlinked(key) == slot && !backup_store.owns(key);
+      };
       if (!book.fixed && !is_copy()) continue;
-      const bool differs =
-          vec().take_delta(shelf.value(slot), shelf.base(slot), delta_.data(), delta_.size());
+      const bool differs = vec().take_delta(backup_store.value(slot), backup_store.base(slot),
+                                            delta_.data(), delta_.size());
       if (differs && is_copy()) unsent(key, delta_);
-      if (!book.fixed) book.shelf->drop(key);
+      if (!book.fixed) book.backup_store->drop(key);
     }
   }
 }

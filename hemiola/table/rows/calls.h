@@ -5,8 +5,8 @@
 #include <span>
 #include <vector>
 
-#include "hemiola/core/machine.h"
 #include "hemiola/core/memory/bytes.h"
+#include "hemiola/core/state_machine.h"
 #include "hemiola/core/types.h"
 #include "hemiola/table/rows/intents.h"
 
@@ -15,7 +15,7 @@ namespace hemiola {
 enum class TableOp : uint8_t { fetch, push, intend, tick, barrier, secure, await_rows };
 
 struct TableCall : Call {
-  explicit TableCall(TableOp o) : Call(MachineId::table), op(o) {}
+  explicit TableCall(TableOp o) : Call(StateMachineId::table), op(o) {}
   TableOp op;
   // Out: the node whose answer ended the wait, the one that was waited for longest.
   NodeId waited_for{UINT32_MAX};

@@ -48,7 +48,7 @@ struct TableOptions {
   // For placements intent and nups: after two other nodes wanted a row at once, its owner refuses
   // to give it away this many times (0 to 3). Unless 0, each row starts with one refusal; otherwise
   // the node whose workers begin first would get all hot rows and send their changes to everybody.
-  uint8_t clings = 0;
+  uint8_t migration_hysteresis = 0;
 
   // Least time between rounds of changed rows from an owner to a node (0 with a staleness bound or
   // under static) or to its backup, so that changes by several nodes travel together. Keep it
@@ -63,24 +63,25 @@ struct TableOptions {
 
   // Each row is one of these pieces of the model's only table: its rows, one after the other. So a
   // piece is owned, moved, bounded and backed up by the code that does so for any row.
-  struct Lent {
+  struct Rotated {
     TableSpec of;
-    Pieces pieces;
+    RowPartitions pieces;
   };
-  std::optional<Lent> lent = {};
+  std::optional<Rotated> rotated = {};
 
   // The table of the model whose rows this one holds, and how many of them a row is.
-  const TableSpec& model() const { return lent ? lent->of : spec; }
-  TableId in_model(TableId self) const { return lent ? TableId{0} : self; }
-  uint32_t rows_in(Key key) const { return lent ? lent->pieces.rows_in(key.value) : 1; }
+  const TableSpec& model() const { return rotated ? rotated->of : spec; }
+  TableId in_model(TableId self) const { return rotated ? TableId{0} : self; }
+  uint32_t rows_in(Key key) const { return rotated ? rotated->pieces.rows_in(key.value) : 1; }
 
   // Calls f(key, span) for those rows.
   template <class Float, class F>
   void each_in(Key key, Float* row, F&& f) const {
-    if (!lent) return f(key, std::span(row, spec.row_length));
-    const uint32_t length = lent->of.row_length;
-    for (uint32_t k = key.value; k < lent->pieces.rows; k += lent->pieces.count, row += length) {
-      f(Key{lent->pieces.first + k}, std::span(row, length));
+    if (!rotated) return f(key, std::span(row, spec.row_length));
+    const uint32_t length = rotated->of.row_length;
+    for (uint32_t k = key.value; k < rotated->pieces.rows;
+         k += rotated->pieces.count, row += length) {
+      f(Key{rotated->pieces.first + k}, std::span(row, length));
     }
   }
   void initialise(Key key, float* row) const {

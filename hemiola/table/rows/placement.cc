@@ -16,8 +16,8 @@ std::optional<uint32_t> count_in(std::string_view text, std::string_view name) {
   uint32_t count = 0;
   if (!parse_all(text.substr(1, text.size() - 2), count) || count == 0 ||
       count == Placement::kAll) {
-    throw UserError("the number of rows in `" + std::string(name) + std::string(text) +
-                    "` must be a whole number from 1, as in `" + std::string(name) + "(1000)`");
+    throw Error("the number of rows in `" + std::string(name) + std::string(text) +
+                "` must be a whole number from 1, as in `" + std::string(name) + "(1000)`");
   }
   return count;
 }
@@ -39,7 +39,7 @@ std::string Placement::name() const {
       return counted("nups", kCounted);
     case Kind::intent:
       return "intent";
-    case Kind::lend:
+    case Kind::rotate:
       return "lend";
   }
   return {};
@@ -50,14 +50,13 @@ Placement parse_placement(std::string_view text) {
   if (text == "static") return {};
   if (text == "relocate") return {By::relocate};
   if (text == "replicate") return {By::replicate, Placement::kAll};
-  if (text == "lend") return {By::lend};
+  if (text == "lend") return {By::rotate};
   if (text == "nups") return {By::nups};
   if (text == "intent") return {By::intent};
   if (const auto n = count_in(text, "replicate")) return {By::replicate, *n};
   if (const auto n = count_in(text, "nups")) return {By::nups, *n};
-  throw UserError(
-      "unknown placement `" + std::string(text) +
-      "`: use lend, static, relocate, replicate, replicate(N), nups, nups(N) or intent");
+  throw Error("unknown placement `" + std::string(text) +
+              "`: use lend, static, relocate, replicate, replicate(N), nups, nups(N) or intent");
 }
 
 }  // namespace hemiola

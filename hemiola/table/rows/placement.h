@@ -22,7 +22,7 @@
 namespace hemiola {
 
 struct Placement {
-  enum class Kind : uint8_t { fixed, relocate, replicate, nups, intent, lend };
+  enum class Kind : uint8_t { fixed, relocate, replicate, nups, intent, rotate };
   static constexpr uint32_t kAll = UINT32_MAX;
   static constexpr uint32_t kCounted = 0;
 
@@ -32,7 +32,7 @@ struct Placement {
 
   // Rows may change their owner.
   bool moves() const { return adapts() && kind != Kind::replicate; }
-  bool lends() const { return kind == Kind::lend; }
+  bool rotates() const { return kind == Kind::rotate; }
   // Every node holds some of the rows.
   bool replicates() const { return kind == Kind::replicate || kind == Kind::nups; }
   // Anything but static.
@@ -43,7 +43,7 @@ struct Placement {
 };
 
 // Reads "static", "relocate", "replicate", "replicate(N)", "nups", "nups(N)", "intent", "lend";
-// throws UserError that lists them.
+// throws Error that lists them.
 Placement parse_placement(std::string_view text);
 
 }  // namespace hemiola

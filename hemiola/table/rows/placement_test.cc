@@ -17,7 +17,7 @@ TEST(PlacementTest, Every_name_is_read_back_as_it_was) {
 TEST(PlacementTest, What_is_no_placement_is_refused_with_the_list_of_them) {
   for (const char* text : {"", "dynamic", "nups()", "nups(0)", "nups(x)", "replicate(-1)",
                            "relocate(3)", "nups(99999999999)"}) {
-    EXPECT_THROW(parse_placement(text), UserError) << text;
+    EXPECT_THROW(parse_placement(text), Error) << text;
   }
 }
 

@@ -112,20 +112,20 @@ uint32_t view_count(const TableOptions& options, const Place& place) {
 void validate(const TableOptions& options) {
   const TableSpec& spec = options.spec;
   if (spec.rows == 0 || spec.row_length == 0) {
-    throw UserError("table `" + spec.name + "` needs at least one row and one column");
+    throw Error("table `" + spec.name + "` needs at least one row and one column");
   }
   if (options.placement.adapts() && options.staleness.strict) {
-    throw UserError("table `" + spec.name +
-                    "`: bsp strict needs placement static, since it adds "
-                    "updates in an order that is fixed by who owns a row; use bsp, or static");
+    throw Error("table `" + spec.name +
+                "`: bsp strict needs placement static, since it adds "
+                "updates in an order that is fixed by who owns a row; use bsp, or static");
   }
   if (spec.rows >= Copies::kMostRows && options.placement.adapts()) {
-    throw UserError("table `" + spec.name + "` has too many rows for placement " +
-                    options.placement.name() + ": at most " +
-                    std::to_string(Copies::kMostRows - 1) + "; use static");
+    throw Error("table `" + spec.name + "` has too many rows for placement " +
+                options.placement.name() + ": at most " + std::to_string(Copies::kMostRows - 1) +
+                "; use static");
   }
   if (spec.rows > UINT32_MAX - 2) {
-    throw UserError("table `" + spec.name + "` has too many rows: at most 4294967293 are possible");
+    throw Error("table `" + spec.name + "` has too many rows: at most 4294967293 are possible");
   }
 }
 
@@ -161,9 +161,9 @@ Rows::Rows(TableOptions options, const Place& place, const Homes& homes, const R
   }
   if (!adapts_ || homes.begun) return;
   partition_.each_of(self_, [&](Key key) {
-    const uint32_t slot = shelf().make(key);
-    if (!starts_as_zeros(options_.model())) options_.initialise(key, shelf().value(slot));
-    shelf().publish_owned(key, slot);
+    const uint32_t slot = backup_store().make(key);
+    if (!starts_as_zeros(options_.model())) options_.initialise(key, backup_store().value(slot));
+    backup_store().publish_owned(key, slot);
   });
 }
 

@@ -67,14 +67,14 @@ class Copies {
   // For loops over many keys: the caller keeps the pointers in registers and reads entries itself.
   static bool is_owned(uint32_t entry) { return (entry & kOwned) != 0; }
   static bool lasts(uint32_t entry) { return (entry & (kOwned | kKept)) != 0; }
-  struct View {
+  struct Membership {
     const std::atomic<uint32_t>* slots;
     float* rows;
     size_t stride;
     uint32_t entry(Key key) const { return slots[key.value].load(std::memory_order_acquire); }
     float* row(uint32_t entry) const { return rows + ((entry & kSlot) - 1) * stride; }
   };
-  View view() const { return {slots_.data(), rows_.row(0), rows_.stride()}; }
+  Membership view() const { return {slots_.data(), rows_.row(0), rows_.stride()}; }
   // The row is owned or kept. One bit per key, so that many look-ups stay in the nearest cache.
   bool lasts(Key key) const {
     const uint64_t word = lasting_[key.value / 64].load(std::memory_order_acquire);
@@ -189,12 +189,12 @@ class Rows {
   // The placement is not static and there are other nodes.
   bool adapts() const { return adapts_; }
   // The slots of a table that adapts, for owned rows and copies alike.
-  Copies& shelf() const { return *views_[0]; }
+  Copies& backup_store() const { return *views_[0]; }
   // The row if this node owns it and it is not due, else nullptr.
   float* if_owned(Key key) const {
     if (!adapts_) return owns(key) && !due(key) ? owned(key) : nullptr;
-    const Copies::Found found = shelf().look(key);
-    return found.owned ? shelf().value(found.slot) : nullptr;
+    const Copies::Found found = backup_store().look(key);
+    return found.owned ? backup_store().value(found.slot) : nullptr;
   }
   // REQUIRES: the table does not adapt. Then a row has the same place on all nodes.
   float* owned(Key key) const { return memory_->rows.data() + size_t{key.value} * stride_; }

@@ -60,8 +60,8 @@ TEST(Rows, One_node_needs_no_copies_and_one_writer_no_latches) {
 }
 
 TEST(Rows, An_empty_table_is_refused_by_name) {
-  EXPECT_THROW(Rows(table(0, 4), {NodeId{0}, 1, 1}), UserError);
-  EXPECT_THROW(Rows(table(4, 0), {NodeId{0}, 1, 1}), UserError);
+  EXPECT_THROW(Rows(table(0, 4), {NodeId{0}, 1, 1}), Error);
+  EXPECT_THROW(Rows(table(4, 0), {NodeId{0}, 1, 1}), Error);
 }
 
 TEST(Copies, A_copy_is_found_once_it_is_published_and_not_after_it_is_unlinked) {

@@ -34,17 +34,17 @@ SamplingRule parse_pool(std::string_view text) {
   bool read = take(rest, '(') && (reuse = take_number(rest)) && take(rest, ',');
   read = read && (group = take_number(rest)) && rest == ")";
   if (!read) {
-    throw UserError("cannot read the sampling `" + std::string(text) +
-                    "`: a pool is written pool(U, G), as in `pool(16, 250)`: groups of G draws, "
-                    "each used U times");
+    throw Error("cannot read the sampling `" + std::string(text) +
+                "`: a pool is written pool(U, G), as in `pool(16, 250)`: groups of G draws, "
+                "each used U times");
   }
   if (*reuse < 1 || *reuse > kReuseMax) {
-    throw UserError("`" + std::string(text) + "` would use a draw " + std::to_string(*reuse) +
-                    " times; it must be 1 to " + std::to_string(kReuseMax) + " times");
+    throw Error("`" + std::string(text) + "` would use a draw " + std::to_string(*reuse) +
+                " times; it must be 1 to " + std::to_string(kReuseMax) + " times");
   }
   if (*group < 1 || *group > kGroupMax) {
-    throw UserError("`" + std::string(text) + "` has groups of " + std::to_string(*group) +
-                    " draws; they must have 1 to " + std::to_string(kGroupMax));
+    throw Error("`" + std::string(text) + "` has groups of " + std::to_string(*group) +
+                " draws; they must have 1 to " + std::to_string(kGroupMax));
   }
   return {SamplingRule::Kind::pool, *reuse, *group};
 }
@@ -86,8 +86,8 @@ SamplingRule parse_sampling(std::string_view text) {
   if (text == "postponed") return {By::postponed};
   if (text == "local") return {By::local};
   if (text.starts_with("pool(")) return parse_pool(text);
-  throw UserError("unknown sampling `" + std::string(text) +
-                  "`: use independent, pool, pool(U, G), postponed or local");
+  throw Error("unknown sampling `" + std::string(text) +
+              "`: use independent, pool, pool(U, G), postponed or local");
 }
 
 Sampling::Sampling(const std::vector<SamplerSpec>& samplers, SamplingRule r, uint64_t s)

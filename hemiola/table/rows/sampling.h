@@ -33,7 +33,7 @@ struct SamplingRule {
   std::string_view preserves() const;  // "conforming", "bounded", "long-term", "none"
 };
 
-// Reads "independent", "pool", "pool(U, G)", "postponed", "local"; throws UserError.
+// Reads "independent", "pool", "pool(U, G)", "postponed", "local"; throws Error.
 SamplingRule parse_sampling(std::string_view text);
 
 // What a job draws from, and how. Distributions are immutable: all workers share them.
@@ -45,7 +45,7 @@ struct Sampling {
   };
 
   Sampling() = default;
-  // Throws UserError for an invalid sampler.
+  // Throws Error for an invalid sampler.
   Sampling(const std::vector<SamplerSpec>& samplers, SamplingRule rule, uint64_t seed);
 
   std::vector<Source> sources;

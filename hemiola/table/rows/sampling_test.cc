@@ -11,7 +11,7 @@ namespace {
 std::string mistake(std::string_view text) {
   try {
     parse_sampling(text);
-  } catch (const UserError& error) {
+  } catch (const Error& error) {
     return error.what();
   }
   return "";
@@ -58,7 +58,7 @@ std::string refusal(uint32_t table, uint32_t first, uint32_t count, SamplingRule
   const SamplerSpec spec{"negatives", TableId{table}, Key{first}, count, nullptr};
   try {
     TableSet(one_table("bsp", strict), {NodeId{0}, nodes, 1}, {{spec}, rule, 1});
-  } catch (const UserError& error) {
+  } catch (const Error& error) {
     return error.what();
   }
   return "";

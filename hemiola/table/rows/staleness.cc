@@ -10,8 +10,8 @@ namespace {
 int32_t bound_of(std::string_view digits, std::string_view whole) {
   int32_t bound = -1;
   if (!parse_all(digits, bound) || bound < 0 || bound > 1'000'000) {
-    throw UserError("the staleness in `" + std::string(whole) +
-                    "` must be a whole number from 0 to 1000000, as in `ssp(3)`");
+    throw Error("the staleness in `" + std::string(whole) +
+                "` must be a whole number from 0 to 1000000, as in `ssp(3)`");
   }
   return bound;
 }
@@ -38,8 +38,8 @@ StalenessRule parse_staleness(std::string_view text) {
       return {.bound = bound_of(digits, text), .push = eager};
     }
   }
-  throw UserError("unknown scheme `" + std::string(text) +
-                  "`: use shared, bsp, bsp strict, ssp(N), essp(N) or async");
+  throw Error("unknown scheme `" + std::string(text) +
+              "`: use shared, bsp, bsp strict, ssp(N), essp(N) or async");
 }
 
 }  // namespace hemiola

@@ -43,7 +43,7 @@ struct StalenessRule {
   std::string name() const;  // "bsp", "bsp strict", "ssp(3)", "essp(3)", "async"
 };
 
-// Reads "shared", "bsp", "bsp strict", "ssp(3)", "essp(3)", "async"; throws UserError that lists
+// Reads "shared", "bsp", "bsp strict", "ssp(3)", "essp(3)", "async"; throws Error that lists
 // them. "shared" is async on one node.
 StalenessRule parse_staleness(std::string_view text);
 

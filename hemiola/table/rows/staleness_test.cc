@@ -18,7 +18,7 @@ TEST(Staleness, Each_scheme_is_read_and_written_by_its_name) {
 TEST(Staleness, An_unknown_scheme_is_answered_with_those_that_exist) {
   for (const char* wrong :
        {"", "sync", "ssp", "ssp()", "ssp(-1)", "ssp(x)", "essp(1", "ssp(1.5)"}) {
-    EXPECT_THROW(parse_staleness(wrong), UserError) << wrong;
+    EXPECT_THROW(parse_staleness(wrong), Error) << wrong;
   }
 }
 

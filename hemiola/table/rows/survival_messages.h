@@ -6,7 +6,7 @@
 //   backup_gone  owner -> backup   these rows have moved and are safe with their new owners
 //   backup_end   owner -> backup   end of a round: acknowledge it at once
 //   safe         owner -> origin   N updates of your batch are in their rows and the backups
-//   safe_gift    owner -> giver    rows that you gave away are safe here
+//   safe_migration    owner -> giver    rows that you gave away are safe here
 //
 //   survivor     all -> all        the generations of which I have something
 //   seek         home -> all       what have you of these rows?
@@ -23,7 +23,7 @@ namespace hemiola {
 // A unit (table/rows/units.h) as it travels with its row.
 struct UnitRecord {
   uint32_t origin : 30;
-  uint32_t gift : 1;
+  uint32_t migration : 1;
   uint32_t told : 1;
   uint32_t batch = 0;
 };

@@ -15,7 +15,7 @@ TableSet::TableSet(std::vector<TableOptions> tables, Place place, Sampling sampl
       copies_(std::min(copies, place.nodes)),
       rounds_(place.nodes) {
   if (copies != 1 && copies != 2) {
-    throw UserError("tables can be kept in 1 copy or in 2, not in " + std::to_string(copies));
+    throw Error("tables can be kept in 1 copy or in 2, not in " + std::to_string(copies));
   }
   unreported.resize(place.workers_per_node);
   gate_.bound = StalenessRule::kUnbounded;
@@ -23,7 +23,7 @@ TableSet::TableSet(std::vector<TableOptions> tables, Place place, Sampling sampl
     const StalenessRule rule = options.staleness;
     const bool lax = options.sabotage == Sabotage::bound_off_by_one;
     if (rule.bounded()) gate_.bound = std::min(gate_.bound, rule.bound + (lax ? 1 : 0));
-    ticks_unheard_ &= !rule.bounded() && options.placement.lends();
+    ticks_unheard_ &= !rule.bounded() && options.placement.rotates();
     const Rows* const then = before.empty() ? nullptr : before[tables_.size()].get();
     tables_.push_back(std::make_unique<Rows>(std::move(options), place_, homes_, then));
     moves_.push_back(std::make_unique<Moves>());
@@ -35,26 +35,26 @@ TableSet::TableSet(std::vector<TableOptions> tables, Place place, Sampling sampl
 
 void TableSet::check(const Sampling::Source& source) const {
   if (source.table.value >= size()) {
-    throw UserError("sampler `" + source.name + "` draws from table number " +
-                    std::to_string(source.table.value) + ", but there are " +
-                    std::to_string(size()) + " tables");
+    throw Error("sampler `" + source.name + "` draws from table number " +
+                std::to_string(source.table.value) + ", but there are " + std::to_string(size()) +
+                " tables");
   }
   const TableSpec& spec = rows(source.table).options().spec;
   const uint64_t end = uint64_t{source.distribution->first().value} + source.distribution->count();
   if (end > spec.rows) {
-    throw UserError("sampler `" + source.name + "` draws keys up to " + std::to_string(end - 1) +
-                    " from table `" + spec.name + "`, which has " + std::to_string(spec.rows) +
-                    " rows");
+    throw Error("sampler `" + source.name + "` draws keys up to " + std::to_string(end - 1) +
+                " from table `" + spec.name + "`, which has " + std::to_string(spec.rows) +
+                " rows");
   }
   using By = SamplingRule::Kind;
   const By kind = sampling_.rule.kind;
   const bool by_what_came = kind == By::postponed || kind == By::local;
   if (by_what_came && rows(source.table).options().staleness.strict &&
       !rows(source.table).direct()) {
-    throw UserError("table `" + spec.name +
-                    "` is strict: its results are the same each time. Sampling `" +
-                    sampling_.rule.name() +
-                    "` goes by which rows have come, which is not; use independent or pool");
+    throw Error("table `" + spec.name +
+                "` is strict: its results are the same each time. Sampling `" +
+                sampling_.rule.name() +
+                "` goes by which rows have come, which is not; use independent or pool");
   }
 }
 
@@ -62,7 +62,7 @@ TableId TableSet::find(std::string_view name) const {
   for (uint32_t t = 0; t < size(); ++t) {
     if (tables_[t]->options().spec.name == name) return TableId{t};
   }
-  throw UserError("there is no table `" + std::string(name) + "` in this job");
+  throw Error("there is no table `" + std::string(name) + "` in this job");
 }
 
 }  // namespace hemiola

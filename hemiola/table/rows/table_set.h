@@ -15,7 +15,7 @@ namespace hemiola {
 
 class TableSet {
  public:
-  // Throws UserError for invalid options. copies: on how many nodes each row is stored, 1 or 2, but
+  // Throws Error for invalid options. copies: on how many nodes each row is stored, 1 or 2, but
   // not more than there are nodes. before: the tables of this node under the last membership.
   TableSet(std::vector<TableOptions> tables, Place place, Sampling sampling = {},
            uint32_t copies = 1, Homes homes = {},
@@ -33,11 +33,11 @@ class TableSet {
     return std::ranges::any_of(tables_, [](const auto& rows) { return rows->any_due(); });
   }
   // The tables hold pieces of the model's only table.
-  bool lent() const { return size() > 0 && tables_[0]->options().lent; }
-  uint32_t in_model() const { return lent() ? 1 : size(); }
+  bool rotated() const { return size() > 0 && tables_[0]->options().rotated; }
+  uint32_t in_model() const { return rotated() ? 1 : size(); }
   // The tables that hold this one of the model.
   std::span<const std::unique_ptr<Rows>> holding(TableId table) const {
-    return lent() ? tables_ : std::span(tables_).subspan(table.value, 1);
+    return rotated() ? tables_ : std::span(tables_).subspan(table.value, 1);
   }
   TableId find(std::string_view name) const;
 

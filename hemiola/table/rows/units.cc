@@ -2,8 +2,8 @@
 
 namespace hemiola {
 
-void UnitLog::add(Key key, Unit unit, bool gift, bool told) {
-  entries_.push_back({key, last_[key.value], unit, gift, told});
+void UnitLog::add(Key key, Unit unit, bool migration, bool told) {
+  entries_.push_back({key, last_[key.value], unit, migration, told});
   last_[key.value] = static_cast<uint32_t>(end());
 }
 
@@ -16,7 +16,7 @@ void UnitLog::prune(const std::vector<uint32_t>& low) {
   while (!entries_.empty()) {
     const Entry& entry = entries_.front();
     const bool over =
-        entry.gift ? entry.told : is_later(low[entry.unit.origin.value], entry.unit.batch);
+        entry.migration ? entry.told : is_later(low[entry.unit.origin.value], entry.unit.batch);
     if (!over) return;
     entries_.pop_front();
     ++first_;

@@ -33,13 +33,13 @@ class UnitLog {
     Key key;
     uint32_t before = 0;  // place + 1 of the key's previous entry
     Unit unit;
-    bool gift = false;  // not an update: `origin` gave the row away and remembers it
-    bool told = false;  // the origin knows that it is safe, or another node will tell it
+    bool migration = false;  // not an update: `origin` gave the row away and remembers it
+    bool told = false;       // the origin knows that it is safe, or another node will tell it
   };
 
   explicit UnitLog(uint32_t keys) : last_(keys) {}
 
-  void add(Key key, Unit unit, bool gift = false, bool told = false);
+  void add(Key key, Unit unit, bool migration = false, bool told = false);
 
   // Calls f(entry) for the units in the row, the latest first.
   template <class F>

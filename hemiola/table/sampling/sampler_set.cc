@@ -47,13 +47,13 @@ void SamplerSet::begin_pass(uint32_t pass) {
 
 uint32_t SamplerSet::prepare(uint32_t sampler, uint32_t n, Clock first, Clock last) {
   if (sampler >= samplers_.size()) {
-    throw UserError("there is no sampler number " + std::to_string(sampler) + ": this job has " +
-                    std::to_string(samplers_.size()));
+    throw Error("there is no sampler number " + std::to_string(sampler) + ": this job has " +
+                std::to_string(samplers_.size()));
   }
   if (free_.empty()) {
     if (slots_.size() == kOpenMax) {
-      throw UserError("more than " + std::to_string(kOpenMax) +
-                      " announcements of samples are open: draw each to its end");
+      throw Error("more than " + std::to_string(kOpenMax) +
+                  " announcements of samples are open: draw each to its end");
     }
     free_.push_back(static_cast<uint32_t>(slots_.size()));
     slots_.emplace_back();
@@ -76,9 +76,9 @@ void SamplerSet::draw(uint32_t ticket, std::span<Key> keys) {
   const bool known = place < slots_.size() && slots_[place].generation == ticket >> kSlotBits;
   const uint32_t left = known ? slots_[place].announcement.left : 0;
   if (left < keys.size()) {
-    throw UserError("a sample of " + draws(keys.size()) + " from an announcement that has " +
-                    (left == 0 ? "none" : draws(left)) +
-                    " left: announce with prepare_sample() as many as will be drawn");
+    throw Error("a sample of " + draws(keys.size()) + " from an announcement that has " +
+                (left == 0 ? "none" : draws(left)) +
+                " left: announce with prepare_sample() as many as will be drawn");
   }
   Slot& slot = slots_[place];
   samplers_[slot.sampler]->draw(slot.announcement, keys);

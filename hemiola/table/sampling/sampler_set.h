@@ -22,12 +22,12 @@ class SamplerSet {
   // before. So a run that resumes at a pass repeats its draws.
   void begin_pass(uint32_t pass);
 
-  // Announces n draws for clocks in [first, last); returns a ticket. Throws UserError if there is
+  // Announces n draws for clocks in [first, last); returns a ticket. Throws Error if there is
   // no such sampler, or if more than kOpenMax announcements are open.
   uint32_t prepare(uint32_t sampler, uint32_t n, Clock first, Clock last);
 
   // The next keys.size() draws of an announcement, which is forgotten with its last draw. Throws
-  // UserError when fewer are left, and for a ticket that is not open.
+  // Error when fewer are left, and for a ticket that is not open.
   void draw(uint32_t ticket, std::span<Key> keys);
 
   // Announcements with draws left.

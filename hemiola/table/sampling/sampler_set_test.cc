@@ -19,7 +19,7 @@ template <class F>
 std::string mistake(F call) {
   try {
     call();
-  } catch (const UserError& error) {
+  } catch (const Error& error) {
     return error.what();
   }
   return "";

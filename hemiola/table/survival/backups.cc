@@ -25,13 +25,13 @@ Backups::Backups(TableSet& tables, Streams& streams)
     if ((on_ || rows.adapts()) && logs) logs_[t] = std::make_unique<UnitLog>(keys);
     queued_.emplace_back(on_ ? (size_t{keys} + 63) / 64 : 0);
   }
-  if (on_ && !tables.homes().begun) shelf_ = std::make_shared<BackupShelf>(tables);
+  if (on_ && !tables.homes().begun) backup_store_ = std::make_shared<BackupStore>(tables);
 }
 
 void Backups::changed(TableId table, Key key, bool may_wait) {
   if (!on_) return;
   tables_.rows(table).set_changed(key);
-  if (may_wait && tables_.rows(table).options().placement.lends())
+  if (may_wait && tables_.rows(table).options().placement.rotates())
     return void(waiting_.emplace(table, key));
   uint64_t& word = queued_[table.value][key.value / 64];
   const uint64_t bit = uint64_t{1} << (key.value % 64);
@@ -64,7 +64,7 @@ void Backups::units(TableId table, Key key, std::vector<UnitRecord>& into) const
   into.clear();
   if (!logs_[table.value]) return;
   logs_[table.value]->each(key, [&](const UnitLog::Entry& entry) {
-    into.push_back({entry.unit.origin.value, entry.gift, entry.told, entry.unit.batch});
+    into.push_back({entry.unit.origin.value, entry.migration, entry.told, entry.unit.batch});
   });
 }
 
@@ -75,7 +75,7 @@ RowList Backups::unsafe() const {
     for (const Queued& q : round.rows) rows.emplace_back(q.table, q.key);
   }
   std::erase_if(rows,
-                [&](auto row) { return tables_.rows(row.first).options().placement.lends(); });
+                [&](auto row) { return tables_.rows(row.first).options().placement.rotates(); });
   return rows;
 }
 
@@ -102,8 +102,8 @@ void Backups::take(TableId table, Key key, std::span<const UnitRecord> units, No
   for (size_t i = units.size(); i > 0; --i) {
     const UnitRecord& unit = units[i - 1];
     const bool told =
-        unit.told != 0 || (unit.gift != 0 && unit.origin == tables_.place().self.value);
-    log.add(key, {NodeId{unit.origin}, unit.batch}, unit.gift != 0, told);
+        unit.told != 0 || (unit.migration != 0 && unit.origin == tables_.place().self.value);
+    log.add(key, {NodeId{unit.origin}, unit.batch}, unit.migration != 0, told);
   }
   if (on_) log.add(key, {giver, moves}, true);
 }
@@ -116,7 +116,7 @@ void Backups::forget_backup(TableId table, GoneRecord gone) {
 void Backups::keeps_from(NodeId origin, uint32_t low) {
   if (!is_later(low, low_[origin.value])) return;
   low_[origin.value] = low;
-  if (shelf_) shelf_->prune(low_);
+  if (backup_store_) backup_store_->prune(low_);
   for (const auto& log : logs_) {
     if (log) log->prune(low_);
   }
@@ -126,7 +126,7 @@ void Backups::round(Instant now, bool hurry, Outbox& out) {
   if (!on_ || (queue_.empty() && gone_.empty() && !changed_since_)) return;
   if (rounds_.size() >= kRoundsOpen) return;
   if (now < next_round_ && !hurry && !sweep_ && taken_bytes_ < kTakenBytes) {
-    if (!timer_set_) out.wake_at(MachineId::table, next_round_, kTimer);
+    if (!timer_set_) out.wake_at(StateMachineId::table, next_round_, kTimer);
     timer_set_ = true;
     return;
   }
@@ -140,7 +140,7 @@ bool Backups::put_row(Writer& writer, TableId table, Key key) {
   if (row == nullptr || rows.options().sabotage == Sabotage::backup_skipped) return false;
   units(table, key, units_);
   std::erase_if(units_, [&](const UnitRecord& unit) {
-    return unit.gift != 0 || is_later(low_[unit.origin], unit.batch);
+    return unit.migration != 0 || is_later(low_[unit.origin], unit.batch);
   });
   if (writer.size() == 0) {
     const size_t each =
@@ -221,12 +221,12 @@ void Backups::collect(Outbox& out) {
 
 void Backups::report_units(UnitLog& log, uint64_t from, uint64_t end,
                            std::vector<std::vector<SafeRecord>>& safe,
-                           std::vector<std::vector<GoneRecord>>& gifts) const {
+                           std::vector<std::vector<GoneRecord>>& migrations) const {
   for (uint64_t place = std::max(from, log.first()); place < end; ++place) {
     UnitLog::Entry& entry = log.at(place);
     if (std::exchange(entry.told, true)) continue;
-    if (entry.gift) {
-      gifts[entry.unit.origin.value].push_back({entry.key, entry.unit.batch});
+    if (entry.migration) {
+      migrations[entry.unit.origin.value].push_back({entry.key, entry.unit.batch});
       continue;
     }
     auto& records = safe[entry.unit.origin.value];
@@ -241,10 +241,10 @@ void Backups::report(const std::vector<uint64_t>& covers, Outbox& out) {
   std::vector<std::vector<SafeRecord>> safe(tables_.place().nodes);
   for (uint32_t t = 0; t < logs_.size(); ++t) {
     if (!logs_[t]) continue;
-    std::vector<std::vector<GoneRecord>> gifts(safe.size());
-    report_units(*logs_[t], reported_[t], covers[t], safe, gifts);
+    std::vector<std::vector<GoneRecord>> migrations(safe.size());
+    report_units(*logs_[t], reported_[t], covers[t], safe, migrations);
     reported_[t] = covers[t];
-    tell_each(streams_, Kind::safe_gift, out, TableHead{{}, TableId{t}}, gifts);
+    tell_each(streams_, Kind::safe_migration, out, TableHead{{}, TableId{t}}, migrations);
   }
   const auto own = std::exchange(safe[tables_.place().self.value], {});
   own_safe_.insert(own_safe_.end(), own.begin(), own.end());
@@ -252,16 +252,16 @@ void Backups::report(const std::vector<uint64_t>& covers, Outbox& out) {
 }
 
 bool Backups::on_backup(const Bytes& message) {
-  if (on_ && !shelf_) early_.push_back(message);
-  return shelf_ ? shelf_->put(message) : on_;
+  if (on_ && !backup_store_) early_.push_back(message);
+  return backup_store_ ? backup_store_->put(message) : on_;
 }
 
 bool Backups::on_gone(Reader& reader) {
   const auto head = reader.get<TableHead>();
   const auto records = reader.get_all<GoneRecord>();
-  if (!reader.finished() || !shelf_ || head.table.value >= tables_.size()) return false;
+  if (!reader.finished() || !backup_store_ || head.table.value >= tables_.size()) return false;
   return std::all_of(records.begin(), records.end(),
-                     [&](const GoneRecord& r) { return shelf_->gone(head.table, r); });
+                     [&](const GoneRecord& r) { return backup_store_->gone(head.table, r); });
 }
 
 }  // namespace hemiola

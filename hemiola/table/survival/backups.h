@@ -21,7 +21,7 @@
 #include <set>
 #include <vector>
 
-#include "hemiola/core/machine.h"
+#include "hemiola/core/state_machine.h"
 #include "hemiola/table/survival/generation.h"
 
 namespace hemiola {
@@ -96,8 +96,10 @@ class Backups {
 
   // A later generation has no shelf until workers start. Backups that come before wait here.
   std::vector<Bytes> take_early() { return std::exchange(early_, {}); }
-  void set_shelf(std::shared_ptr<BackupShelf> shelf) { shelf_ = std::move(shelf); }
-  const std::shared_ptr<BackupShelf>& shelf() const { return shelf_; }
+  void set_shelf(std::shared_ptr<BackupStore> backup_store) {
+    backup_store_ = std::move(backup_store);
+  }
+  const std::shared_ptr<BackupStore>& backup_store() const { return backup_store_; }
   // Rows whose last change may not have reached the backup. Lent pieces are left out: the old
   // backup has all that counted as done, and the next generation renews them in slices.
   RowList unsafe() const;
@@ -131,7 +133,7 @@ class Backups {
   void report(const std::vector<uint64_t>& covers, Outbox& out);
   void report_units(UnitLog& log, uint64_t from, uint64_t end,
                     std::vector<std::vector<SafeRecord>>& safe,
-                    std::vector<std::vector<GoneRecord>>& gifts) const;
+                    std::vector<std::vector<GoneRecord>>& migrations) const;
 
   TableSet& tables_;
   bool on_;
@@ -160,7 +162,7 @@ class Backups {
   Instant next_round_;
   bool timer_set_ = false;
   std::vector<Bytes> early_;
-  std::shared_ptr<BackupShelf> shelf_;
+  std::shared_ptr<BackupStore> backup_store_;
 };
 
 }  // namespace hemiola

@@ -102,7 +102,7 @@ TEST_F(BackupsTest, The_backup_of_a_row_that_went_away_for_good_is_given_up) {
   want(2, 0);
   settle();
   ASSERT_NE(owned(2, 0), nullptr);
-  EXPECT_EQ(machines_[0]->remembered().gifts, 0u);
+  EXPECT_EQ(machines_[0]->remembered().migrations, 0u);
   change_and_start({1, 2});
   EXPECT_EQ(value(0), 5);
 }

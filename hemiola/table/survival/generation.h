@@ -8,14 +8,14 @@
 
 #include "hemiola/core/place.h"
 #include "hemiola/table/rows/rows.h"
-#include "hemiola/table/survival/backup_shelf.h"
+#include "hemiola/table/survival/backup_store.h"
 #include "hemiola/table/survival/journal.h"
 
 namespace hemiola {
 
 // A row that was given away and may be nowhere else yet: where it is in a `give` message, and
 // updates that the new owner has sent since, and added itself when it took the row.
-struct Gift {
+struct Migration {
   NodeId to;
   uint32_t moves = 0;   // including this one
   uint64_t number = 0;  // in the giver's count
@@ -60,7 +60,7 @@ struct TableGeneration {
     RowList unsent;
     std::vector<float> deltas;  // of those
     RowList unsafe;             // own and given rows whose last change may lack a backup
-    std::map<std::pair<TableId, Key>, Gift> given;
+    std::map<std::pair<TableId, Key>, Migration> given;
     std::vector<std::unique_ptr<UnitLog>> logs;  // by table, where units were logged
   } loose;
 
@@ -69,7 +69,7 @@ struct TableGeneration {
   void each_unit(TableId table, Key key, F&& f) const {
     if (!loose.logs[table.value]) return;
     loose.logs[table.value]->each(key, [&](const UnitLog::Entry& entry) {
-      if (!entry.gift) f(entry.unit);
+      if (!entry.migration) f(entry.unit);
     });
   }
   NodeId backed() const { return NodeId{(place.self.value + place.nodes - 1) % place.nodes}; }

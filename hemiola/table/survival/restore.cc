@@ -15,11 +15,12 @@ Restore::Restore(TableSet& tables, TableRestore from, Keeper* keeper, Backups* b
       peers_(tables.place().parties()),
       to_add_(tables.place().nodes) {
   HEMIOLA_CHECK(tables.homes().begun);
-  for (auto& generation : from_.salvage.generations) {
+  for (auto& generation : from_.handover_state.generations) {
     auto& now = generation->kept_by;
     if (now) now = now->value < from_.now.size() ? from_.now[now->value] : std::nullopt;
   }
-  if (!from_.salvage.backups) from_.salvage.backups = std::make_shared<BackupShelf>(tables);
+  if (!from_.handover_state.backups)
+    from_.handover_state.backups = std::make_shared<BackupStore>(tables);
 }
 
 bool Restore::on(const Event& event, Outbox& out) {
@@ -124,12 +125,12 @@ void Restore::move_slices(Outbox& out) {
     }
     if (backups_->sweeps() < *slice.sweep) continue;
     // A row may have been given away before its backup went.
-    if (!slice.gift) slice.gift = keeper_->last_gift();
-    if (s == steps - kPassedOn && keeper_->gifts_safe(*slice.gift)) step(out);
+    if (!slice.migration) slice.migration = keeper_->last_migration();
+    if (s == steps - kPassedOn && keeper_->migrations_safe(*slice.migration)) step(out);
   }
   if (whole()) say_lost(out);
   for (; begun_ && freed_ < std::min(opened_, slices_done()); ++freed_) free(slices_[freed_]);
-  if (freed_ == slices_.size()) from_.salvage.generations.clear();
+  if (freed_ == slices_.size()) from_.handover_state.generations.clear();
 }
 
 void Restore::open(Slice& slice, Outbox& out) {
@@ -154,9 +155,9 @@ void Restore::free(const Slice& slice) {
   const bool keeps = backups_->on() && !rows.adapts();
   for (Key key{slice.begin}; key.value < slice.end; ++key.value) {
     if (keeps && rows.partition().owner(key) == backed) continue;
-    from_.salvage.backups->gone(slice.table, {key, 0});
+    from_.handover_state.backups->gone(slice.table, {key, 0});
   }
-  for (const auto& generation : from_.salvage.generations) {
+  for (const auto& generation : from_.handover_state.generations) {
     Rows& then = *generation->tables[slice.table.value];
     for (Key key{slice.begin}; !then.adapts() && key.value < slice.end; ++key.value) {
       const Key first = key;
@@ -170,22 +171,22 @@ void Restore::free(const Slice& slice) {
 
 void Restore::begin_work() {
   begun_ = true;
-  from_.salvage.valid = number_;
-  from_.salvage.backups->begin(number_, backups_->take_early());
-  backups_->set_shelf(from_.salvage.backups);
+  from_.handover_state.valid = number_;
+  from_.handover_state.backups->begin(number_, backups_->take_early());
+  backups_->set_shelf(from_.handover_state.backups);
   undo_ = {};
   if (old_) std::exchange(old_, nullptr)->loose = {};
 }
 
-TableSalvage Restore::give_back(std::unique_ptr<TableGeneration> own) {
+TableHandoverState Restore::give_back(std::unique_ptr<TableGeneration> own) {
   if (own && number_ != 0) {
     own->number = number_;
     own->before = whole() ? 0 : pasts_.front().number;
     own->undo = std::move(undo_);
     own->early_backups = backups_->take_early();
-    from_.salvage.generations.push_back(std::move(own));
+    from_.handover_state.generations.push_back(std::move(own));
   }
-  return std::move(from_.salvage);
+  return std::move(from_.handover_state);
 }
 
 }  // namespace hemiola

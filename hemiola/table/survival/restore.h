@@ -28,7 +28,7 @@
 #include <vector>
 
 #include "hemiola/table/keeper/keeper.h"
-#include "hemiola/table/survival/salvage.h"
+#include "hemiola/table/survival/handover_state.h"
 
 namespace hemiola {
 
@@ -56,7 +56,7 @@ class Restore {
 
   const RowsRecovered& recovered() const { return recovered_; }
   // The salvage for the next generation. own: what this one leaves; nullptr on a node that leaves.
-  TableSalvage give_back(std::unique_ptr<TableGeneration> own);
+  TableHandoverState give_back(std::unique_ptr<TableGeneration> own);
 
  private:
   static constexpr size_t kChunkBytes = size_t{1} << 20;
@@ -110,7 +110,7 @@ class Restore {
     TableId table;
     uint32_t begin = 0, end = 0;
     uint64_t seeks = 0;
-    std::optional<uint64_t> sweep, gift;  // it is done when these are safe
+    std::optional<uint64_t> sweep, migration;  // it is done when these are safe
   };
 
   static uint64_t place_of(TableId table, Key key) {
@@ -143,7 +143,7 @@ class Restore {
   void post_seeks(Outbox& out);
   void answer(const Seek& seek, Outbox& out);
   Offer offer(TableId table, Key key);
-  Offer offer_gift(const Gift& gift, uint32_t length);
+  Offer offer_migration(const Migration& migration, uint32_t length);
   void take_offers(const Seek& seek);
   void install(TableId table, Key key, const Offer& best);
   bool is_lost(TableId table, Key key, uint32_t generation) const;

@@ -8,10 +8,11 @@ namespace hemiola {
 
 void Restore::meet(Outbox& out) {
   if (peers_[self().value].survivor) return;
-  const SurvivorHead head{{}, from_.salvage.valid, from_.lost_rows ? from_.lost_rows->newest() : 0};
+  const SurvivorHead head{
+      {}, from_.handover_state.valid, from_.lost_rows ? from_.lost_rows->newest() : 0};
   for (NodeId n{0}; n.value < parties(); ++n.value) {
     Writer writer = written(head);
-    for (const auto& g : from_.salvage.generations) {
+    for (const auto& g : from_.handover_state.generations) {
       writer.put(AccountHead{g->number, g->before, g->place.nodes, g->place.self.value,
                              g->homes.first, g->kept_by.has_value(), g->vouches});
       writer.put_all<uint32_t>(g->homes.nodes).put_all<uint32_t>(g->loose.received);
@@ -47,7 +48,7 @@ void Restore::choose() {
     number = add_past(number);
     least = std::min(least, std::ranges::min(pasts_.back().covers));
   }
-  for (const auto& generation : from_.salvage.generations) {
+  for (const auto& generation : from_.handover_state.generations) {
     same_keeper_ &= backups_ && generation->kept_by == backups_->kept_by();
     const auto past = std::ranges::find(pasts_, generation->number, &Past::number);
     inherits_ |= past != pasts_.end() && past->covers[generation->backed().value] < Cover::itself;
@@ -62,29 +63,30 @@ void Restore::choose() {
   if (behind_ && old_ && pasts_.front().covers[old_->backed().value] == Cover::backup) {
     for (TableId table{0}; table.value < tables_.size(); ++table.value) {
       recovered_.from_backups +=
-          from_.salvage.backups->held(table) * tables_.rows(table).options().rows_in(Key{0});
+          from_.handover_state.backups->held(table) * tables_.rows(table).options().rows_in(Key{0});
     }
   }
 }
 
 // A node that was not in that generation is new, unless it is still leaving.
 void Restore::resume_from(uint32_t valid) {
-  TableSalvage& salvage = from_.salvage;
-  auto& all = salvage.generations;
+  TableHandoverState& handover_state = from_.handover_state;
+  auto& all = handover_state.generations;
   if (!all.empty() && all.back()->number > valid) {
     all.back()->undo.apply(all.back()->tables);
     all.pop_back();
   }
   if (!all.empty() && all.back()->number == valid) {
     old_ = all.back().get();
-    if (salvage.valid != valid) salvage.backups->begin(valid, old_->early_backups);
+    if (handover_state.valid != valid) handover_state.backups->begin(valid, old_->early_backups);
   } else if (!all.empty() && keeper_) {
     for (const auto& rows : all.back()->tables) {
-      if (rows->adapts()) rows->for_each_owned([&](Key key, auto) { rows->shelf().drop(key); });
+      if (rows->adapts())
+        rows->for_each_owned([&](Key key, auto) { rows->backup_store().drop(key); });
     }
-    salvage = {{}, std::make_shared<BackupShelf>(tables_)};
+    handover_state = {{}, std::make_shared<BackupStore>(tables_)};
   }
-  salvage.valid = valid;
+  handover_state.valid = valid;
 }
 
 // Returns the generation from which rows were still coming when this one ended; 0: none.

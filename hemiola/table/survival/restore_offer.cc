@@ -67,7 +67,7 @@ Restore::Offer Restore::offer(TableId table, Key key) {
   if (rows.adapts() && rows.owns(key)) return {{number_, 0, Version::kept}};
   Offer best;
   offered_units_.clear();
-  for (const auto& generation : from_.salvage.generations) {
+  for (const auto& generation : from_.handover_state.generations) {
     const Rows& then = *generation->tables[table.value];
     const float* const row = then.adapts() || then.was_changed(key) ? then.if_owned(key) : nullptr;
     if (row) best = {{generation->number, UINT32_MAX, Version::own}, {}, nullptr, row};
@@ -77,26 +77,27 @@ Restore::Offer Restore::offer(TableId table, Key key) {
       offered_units_.push_back({unit.origin.value, 0, 0, unit.batch});
     });
   } else if (old_ && old_->loose.given.contains({table, key})) {
-    best = offer_gift(old_->loose.given.at({table, key}), rows.row_length());
+    best = offer_migration(old_->loose.given.at({table, key}), rows.row_length());
   }
   if (!inherits_) return best;
-  auto found = from_.salvage.backups->find(table, key);
+  auto found = from_.handover_state.backups->find(table, key);
   const OfferRecord record{found.generation, found.moves, Version::backup};
   if (!found.row || !is_newer(record, best.record)) return best;
   offered_units_ = std::move(found.units);
   return {record, {}, nullptr, found.row};
 }
 
-Restore::Offer Restore::offer_gift(const Gift& gift, uint32_t length) {
-  Reader reader(gift.message.span().subspan(gift.at));
-  offered_units_ = gift.more_units;
+Restore::Offer Restore::offer_migration(const Migration& migration, uint32_t length) {
+  Reader reader(migration.message.span().subspan(migration.at));
+  offered_units_ = migration.more_units;
   for (uint32_t u = reader.get<GiveRecord>().units; u > 0; --u) {
-    if (const auto unit = reader.get<UnitRecord>(); unit.gift == 0) offered_units_.push_back(unit);
+    if (const auto unit = reader.get<UnitRecord>(); unit.migration == 0)
+      offered_units_.push_back(unit);
   }
   const auto* sent = reinterpret_cast<const float*>(reader.skip(length * sizeof(float)));
   scratch_.assign(sent, sent + length);
-  if (!gift.more.empty()) vec().add(scratch_.data(), gift.more.data(), length);
-  return {{old_->number, gift.moves, Version::given_away}, {}, nullptr, scratch_.data()};
+  if (!migration.more.empty()) vec().add(scratch_.data(), migration.more.data(), length);
+  return {{old_->number, migration.moves, Version::given_away}, {}, nullptr, scratch_.data()};
 }
 
 void Restore::take_offers(const Seek& seek) {
@@ -124,14 +125,14 @@ void Restore::install(TableId table, Key key, const Offer& best) {
     keeper_->found(table, key, best.from);
     return rows.set_due(key, false);
   }
-  const uint32_t slot = rows.adapts() ? rows.shelf().make(key) : 0;
-  const std::span row(rows.adapts() ? rows.shelf().value(slot) : rows.owned(key),
+  const uint32_t slot = rows.adapts() ? rows.backup_store().make(key) : 0;
+  const std::span row(rows.adapts() ? rows.backup_store().value(slot) : rows.owned(key),
                       rows.row_length());
   const auto had = [&](const auto& then) {
     return then->tables[table.value]->if_owned(key) == row.data();
   };
   if (!begun_ && rows.adapts()) undo_.made.emplace_back(table, key);
-  if (!begun_ && std::ranges::any_of(from_.salvage.generations, had)) undo_.save(row);
+  if (!begun_ && std::ranges::any_of(from_.handover_state.generations, had)) undo_.save(row);
   const bool lost = is_lost(table, key, best.record.generation);
   const uint32_t count = rows.options().rows_in(key);
   Fate fate = kOlderCopy;
@@ -160,7 +161,7 @@ void Restore::install(TableId table, Key key, const Offer& best) {
   if (lost) unsaid_[{table, fate}] += count;
   if (lost) (fate == kInitial ? recovered_.initial : recovered_.from_checkpoint) += count;
   if (lost || best.record.generation != 0) backups_->changed(table, key, true);
-  if (rows.adapts()) rows.shelf().publish_owned(key, slot);
+  if (rows.adapts()) rows.backup_store().publish_owned(key, slot);
   rows.set_due(key, false);
 }
 

@@ -371,7 +371,8 @@ TEST_F(RestoreTest, Messages_that_cannot_be_read_are_said_and_change_nothing) {
   change({0, 1});
   Writer writer;
   writer.put(StreamHead{1, 0}).put(TableId{9});
-  feed(0, MessageArrived{{NodeId{1}, NodeId{0}, Epoch{1}, Kind::offer, std::move(writer).take()}});
+  feed(0, MessageArrived{
+              {NodeId{1}, NodeId{0}, Generation{1}, Kind::offer, std::move(writer).take()}});
   ASSERT_FALSE(said_.empty());
   EXPECT_NE(said_.back().find("unreadable"), std::string::npos);
 }

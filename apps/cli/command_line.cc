@@ -1,0 +1,384 @@
+#include "cli/command_line.h"
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <iterator>
+#include <span>
+#include <sstream>
+#include <tuple>
+
+#include "hemiola/core/check.h"
+#include "hemiola/core/text/nearest.h"
+#include "job/catalogue.h"
+#include "job/job_text.h"
+
+namespace hemiola {
+namespace {
+
+// Texts as typed. They are converted after parsing, so that errors are in our words.
+struct Raw {
+  std::optional<uint32_t> nodes, workers, min_nodes, max_nodes;
+  std::optional<uint64_t> seed;
+  std::string rendezvous, hosts;
+  std::string stall, latency, jitter, bandwidth, cost, time;
+  std::vector<std::string> slow_nodes, kills, restarts;
+  std::string throws;
+  std::optional<std::string> resume;
+};
+
+void add_run_options(CLI::App& app, Command& command, Raw& raw) {
+  app.add_option("job", command.job_file, "the job file (TOML), or a file of data to learn from")
+      ->required()
+      ->type_name("FILE");
+  app.add_option("settings", command.overrides, "settings that override the job file's")
+      ->type_name("key=value");
+  app.add_option("--nodes", raw.nodes, "node processes (cluster.nodes)")->type_name("N");
+  app.add_option("--workers", raw.workers, "worker threads per node (cluster.workers)")
+      ->type_name("W");
+  app.add_option("--seed", raw.seed, "seed of everything random (job.seed)")->type_name("S");
+  app.add_flag("--json", command.flags.json,
+               "print the summary's JSON, and nothing else, on stdout");
+  app.add_flag("-q,--quiet", command.flags.quiet, "print only warnings and errors");
+  app.add_flag("-v,--verbose", command.flags.verbose, "also print the log of the nodes");
+}
+
+void add_out(CLI::App& app, Command& command, const char* usual) {
+  app.add_option("--out", command.flags.out, std::string("folder of the run; else ") + usual)
+      ->type_name("DIR");
+}
+
+void add_launching(CLI::App& app, Command& command, Raw& raw) {
+  app.add_option("--resume", raw.resume,
+                 "continue this run from its newest checkpoint; else the job's newest run; auto: "
+                 "the same, but begin if there is no checkpoint; RUN/model: start from that model")
+      ->expected(0, 1)
+      ->type_name("[RUN]");
+  app.add_option("--rendezvous", raw.rendezvous,
+                 "address of node 0, if no launcher gives it (cluster.rendezvous)")
+      ->type_name("tcp:HOST:PORT");
+  app.add_option("--min-nodes", raw.min_nodes,
+                 "the job ends if fewer nodes are left; else 1 (cluster.min_nodes)")
+      ->type_name("N");
+  app.add_option("--max-nodes", raw.max_nodes,
+                 "most nodes at a time, if more join; else --nodes (cluster.max_nodes)")
+      ->type_name("N");
+  app.add_option("--hosts", raw.hosts, "start the nodes on these machines, over ssh, in turn")
+      ->type_name("A,B,C");
+  app.add_option("--ssh", command.launching.ssh,
+                 "starts a command on a host; else `ssh -o BatchMode=yes`")
+      ->type_name("COMMAND");
+  // The command that pip installs takes --on itself, and names a program that stands in for nodes.
+  app.add_option("--on", "start the nodes on a Ray cluster")
+      ->type_name("ray")
+      ->check([](const std::string&) {
+        return "it takes `ray`, and needs the `hemiola` that pip installs (docs/python/ray.md)";
+      });
+  app.add_option("--node-program", command.launching.program)->group("");
+}
+
+// For commands about a running job, which is found by its name or folder.
+void add_running(CLI::App& app, Command& command, const char* which) {
+  app.add_option("job", command.job_file, "the job file (TOML)")->required()->type_name("JOB.toml");
+  app.add_option("settings", command.overrides, "settings that override the job file's")
+      ->type_name("key=value");
+  add_out(app, command, "the newest run of the job that is alive");
+  app.add_option("--nodes", command.nodes.count, "how many; else 1")
+      ->check(CLI::Range(1U, 4096U))
+      ->type_name("N");
+  app.add_option("--node", command.nodes.nodes, which)->type_name("K")->allow_extra_args(false);
+}
+
+void add_stalls(CLI::App& app, Command& command, Raw& raw) {
+  app.add_option("--stall-chance", command.flags.stall_chance,
+                 "probability that a step stalls, to see the effect of stragglers")
+      ->check(CLI::Range(0.0, 1.0))
+      ->type_name("P");
+  app.add_option("--stall", raw.stall, "how long it stalls; else 50ms")->type_name("TIME");
+  app.add_option("--throw", raw.throws, "workers of this node throw an exception in this step")
+      ->type_name("NODE:STEP");
+}
+
+void add_inspect(CLI::App& app, InspectOptions& options) {
+  app.add_option("folder", options.folder,
+                 "a run: NAME, NAME/7 or its folder; or the folder of checkpoints or of a model")
+      ->required()
+      ->type_name("RUN");
+  app.add_flag("--fast", options.fast, "do not read the files to verify their checksums");
+}
+
+void add_time(CLI::App& app, Raw& raw) {
+  app.add_option("--time", raw.time, "ends after this time, if not before; else 10m")
+      ->type_name("TIME");
+}
+
+void add_world(CLI::App& app, Command& command, Raw& raw) {
+  app.add_option("--latency", raw.latency, "of a message, one way; else 50us")->type_name("TIME");
+  app.add_option("--jitter", raw.jitter, "random extra latency, at most; else 10us")
+      ->type_name("TIME");
+  app.add_option("--bandwidth", raw.bandwidth, "of each node and direction; else 10Gbit")
+      ->type_name("RATE");
+  app.add_option("--slow-node", raw.slow_nodes, "this node computes this many times slower")
+      ->type_name("NODE:TIMESx")
+      ->allow_extra_args(false);  // the next word is a setting, not another node
+  app.add_option("--kill", raw.kills, "this node dies at this time")
+      ->type_name("NODE:TIME")
+      ->allow_extra_args(false);
+  app.add_option("--restart", raw.restarts, "a node that was killed joins again at this time")
+      ->type_name("NODE:TIME")
+      ->allow_extra_args(false);
+  app.add_option("--spread", command.flags.spread,
+                 "a step takes up to this share longer or shorter; else 0")
+      ->type_name("SHARE")
+      ->check(CLI::Range(0.0, 0.99));
+  app.add_option("--cost-per-example", raw.cost, "time to compute an example; else as calibrated")
+      ->type_name("TIME");
+  app.add_option("--calibration", command.calibration, "file of `hemiola calibrate`")
+      ->type_name("FILE");
+}
+
+void add_data(CLI::App& app, DataSetOptions& options) {
+  app.add_option("name", options.name, "which one; else lists them")->type_name("NAME");
+  app.add_option("--out", options.out, "folder; else runs/ and the name")->type_name("DIR");
+  app.add_option("--seed", options.seed, "seed of random choices; else 1")->type_name("S");
+  app.add_option("--examples", options.examples, "of ratings and clicks; else 1e6")->type_name("N");
+}
+
+void add_run(CLI::App& app, std::string& run) {
+  app.add_option("run", run, "the run: NAME, NAME/7 or its folder")->required()->type_name("RUN");
+}
+
+void add_export(CLI::App& app, ExportOptions& options) {
+  add_run(app, options.folder);
+  app.add_option("--to", options.format, "npy, csv, word2vec, word2vec-binary or safetensors")
+      ->required()
+      ->type_name("FORMAT");
+  app.add_option("--table", options.table, "only this table")->type_name("NAME");
+  app.add_option("--out", options.out, "the file, or the folder; else export in the run's folder")
+      ->type_name("PATH");
+}
+
+void add_predict(CLI::App& app, PredictOptions& options) {
+  add_run(app, options.folder);
+  const auto part = [&](const char* flag, std::optional<std::string>& text, const char* what,
+                        const char* type = "NAME") {
+    app.add_option(flag, text, what)->type_name(type);
+  };
+  part("--near", options.near, "the rows that are most like this one");
+  part("--analogy", options.analogy, "what is to C as B is to A", "\"A B C\"");
+  part("--head", options.head, "with --relation: the best tails");
+  part("--relation", options.relation, "with --head or --tail: the best other ends");
+  part("--tail", options.tail, "with --relation: the best heads");
+  part("--user", options.user, "the best items for this user", "ID");
+  part("--item", options.item, "with --user: the rating of this one", "ID");
+  part("--topic", options.topic, "the likeliest words of this topic; all: of each", "NUMBER");
+  app.add_option("--input", options.input,
+                 "score each example of this file, which is like the training data; -: of the "
+                 "standard input")
+      ->type_name("FILE");
+  app.add_flag("--new", options.only_new, "leave out known facts");
+  app.add_option("--facts", options.facts,
+                 "file of known triples; with --new: instead of the training data; with --input: "
+                 "further facts that ranks leave out, such as the validation set")
+      ->type_name("FILE");
+  app.add_option("--table", options.table, "rows of this table; else of the first")
+      ->type_name("NAME");
+  app.add_option("--top", options.top, "how many answers; else 10")
+      ->check(CLI::Range(1U, 1'000'000U))
+      ->type_name("N");
+  app.add_flag("--json", options.json, "answers as JSON, an object for each question");
+  app.footer(
+      "A name of - is read from standard input, one question per line; several, separated by "
+      "tabs.");
+}
+
+// The word after --resume may be a setting instead of a folder.
+void take_resume(Command& command, const std::string& word) {
+  const std::string_view key = std::string_view(word).substr(0, word.find('='));
+  if (key.size() < word.size() && find_known(key)) {
+    command.overrides.insert(command.overrides.begin(), word);
+    command.resume = "";
+  } else {
+    command.resume = word;
+  }
+}
+
+std::vector<std::string> parse_hosts(const std::string& list,
+                                     const std::optional<uint32_t>& nodes) {
+  std::vector<std::string> hosts;
+  std::istringstream in(list);
+  for (std::string host; std::getline(in, host, ',');) {
+    // ssh would take a name that begins with a dash for an option.
+    if (host.empty() || host[0] == '-' || host.find_first_of(" \t'\"") != host.npos) {
+      throw Error("`" + list + "` is no value for --hosts; write for example a,b,c");
+    }
+    hosts.push_back(host);
+  }
+  if (nodes && hosts.size() > *nodes) {
+    throw Error("--hosts names " + std::to_string(hosts.size()) + " machines and --nodes says " +
+                std::to_string(*nodes) + ": leave one of them out");
+  }
+  return hosts;
+}
+
+void finish(Command& command, const Raw& raw) {
+  if (raw.resume) take_resume(command, *raw.resume);
+  const auto override_with = [&](const char* key, const auto& value) {
+    if (value) command.overrides.push_back(key + ("=" + std::to_string(*value)));
+  };
+  override_with("cluster.nodes", raw.nodes);
+  override_with("cluster.workers", raw.workers);
+  override_with("cluster.min_nodes", raw.min_nodes);
+  override_with("cluster.max_nodes", raw.max_nodes);
+  override_with("job.seed", raw.seed);
+  if (!raw.rendezvous.empty()) command.overrides.push_back("cluster.rendezvous=" + raw.rendezvous);
+  command.launching.hosts = parse_hosts(raw.hosts, raw.nodes);
+  if (!raw.nodes && !command.launching.hosts.empty()) {
+    command.overrides.push_back("cluster.nodes=" + std::to_string(command.launching.hosts.size()));
+  }
+  Flags& flags = command.flags;
+  flags.named_out = !flags.out.empty();
+  if (!raw.stall.empty()) flags.stall = parse_duration(raw.stall, "--stall");
+  if (!raw.stall.empty() && flags.stall_chance == 0) {
+    throw Error("--stall has no effect unless steps stall; add for example --stall-chance 0.1");
+  }
+  if (!raw.throws.empty()) {
+    std::tie(flags.throwing_node, flags.throwing_step) = parse_throw(raw.throws, "--throw");
+  }
+  if (!raw.latency.empty()) flags.latency = parse_duration(raw.latency, "--latency");
+  if (!raw.jitter.empty()) flags.jitter = parse_duration(raw.jitter, "--jitter");
+  if (!raw.bandwidth.empty()) {
+    flags.bandwidth_bytes_per_second = parse_bandwidth(raw.bandwidth, "--bandwidth");
+  }
+  for (const auto& s : raw.slow_nodes)
+    flags.slow_nodes.push_back(parse_slow_node(s, "--slow-node"));
+  for (const auto& s : raw.kills) flags.kills.push_back(parse_node_time(s, "--kill"));
+  for (const auto& s : raw.restarts) flags.restarts.push_back(parse_node_time(s, "--restart"));
+  if (!raw.time.empty()) command.tuning_time = parse_wait(raw.time, "--time");
+  if (!raw.cost.empty()) flags.ns_per_example = parse_nanoseconds(raw.cost, "--cost-per-example");
+}
+
+std::optional<std::string> unknown_command(std::string_view word) {
+  static constexpr std::string_view kCommands[] = {
+      "train", "run",    "tune",    "join",    "leave", "sim",  "calibrate", "options",
+      "data",  "export", "predict", "inspect", "runs",  "node", "keep-views"};
+  if (word.starts_with("-") ||
+      std::find(std::begin(kCommands), std::end(kCommands), word) != std::end(kCommands)) {
+    return std::nullopt;
+  }
+  std::string text = "hemiola: unknown command `" + std::string(word) + "`";
+  if (const auto near = nearest_name(word, std::span(kCommands).first(13))) {
+    return text + ": did you mean `" + *near + "`?\n";
+  }
+  return text +
+         "; there are train, run, tune, join, leave, sim, calibrate, options, data, export, "
+         "predict, inspect and runs\n";
+}
+
+CLI::App* add_run(CLI::App& app, Command& command) {
+  CLI::App* run = app.add_subcommand("run", "start a program of your own: run -n 4 ./mine ...");
+  run->add_option("-n,--nodes", command.nodes.count, "processes on this machine")
+      ->check(CLI::Range(1, 1024));
+  return run->prefix_command();
+}
+
+std::variant<Command, Stop> with_words(Command command, std::vector<std::string> words) {
+  if (words.empty() || words[0].starts_with("-") || words[0].ends_with(".toml")) {
+    return Stop{2,
+                "hemiola: `run` starts a program, as in `hemiola run -n 4 ./mine`; for a job file "
+                "write `hemiola train`\n"};
+  }
+  command.verb = Verb::run;
+  command.words = std::move(words);
+  return command;
+}
+
+// Help that was asked for, or a mistake.
+Stop stop_with(const CLI::App& app, const CLI::ParseError& error) {
+  std::ostringstream out, wrong;
+  app.exit(error, out, wrong);
+  if (error.get_exit_code() == 0) return {0, out.str()};
+  const auto commands = app.get_subcommands();
+  const std::string hint = (commands.empty() ? "" : commands.front()->get_name() + " ") + "--help";
+  return {2, "hemiola: " + std::string(error.what()) + "; see `hemiola " + hint + "`\n"};
+}
+
+}  // namespace
+
+std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv) {
+  Command command;
+  Raw raw;
+  CLI::App app("Hemiola trains one model on many machines that do not keep the same beat.",
+               "hemiola");
+  app.set_version_flag("--version", std::string("hemiola " HEMIOLA_VERSION));
+  app.require_subcommand(1);
+  CLI::App* train = app.add_subcommand("train", "train the job's model on this machine or cluster");
+  CLI::App* run = add_run(app, command);
+  CLI::App* tune = app.add_subcommand("tune", "find settings with which it learns better");
+  CLI::App* join = app.add_subcommand("join", "add nodes to a running job");
+  CLI::App* leave = app.add_subcommand("leave", "remove nodes from a running job");
+  CLI::App* sim = app.add_subcommand("sim", "train it in the simulator, in virtual time");
+  CLI::App* calibrate =
+      app.add_subcommand("calibrate", "measure this machine's speed for the simulator");
+  CLI::App* options = app.add_subcommand("options", "list all settings of a job");
+  CLI::App* data = app.add_subcommand("data", "make a data set from files of this machine");
+  CLI::App* exported = app.add_subcommand("export", "convert a run's model to another format");
+  CLI::App* predicted = app.add_subcommand("predict", "ask a run's model");
+  CLI::App* inspected =
+      app.add_subcommand("inspect", "verify and describe a run's checkpoints and model");
+  CLI::App* listed = app.add_subcommand("runs", "list all runs, or delete some");
+  CLI::App* node = app.add_subcommand("node", "")->group("");
+  CLI::App* serve_membership = app.add_subcommand("keep-views", "")->group("");
+  for (CLI::App* a : {train, tune, sim, calibrate}) add_run_options(*a, command, raw);
+  add_out(*train, command, "runs/NAME/7, the next number");
+  add_out(*sim, command, "runs/NAME/sim/7, the next number");
+  for (CLI::App* a : {train, sim}) add_stalls(*a, command, raw);
+  add_launching(*train, command, raw);
+  add_time(*tune, raw);
+  add_running(*join, command,
+              "run this node here; for jobs with etcd that another launcher has started");
+  add_running(*leave, command, "this node; else those that joined last");
+  add_world(*sim, command, raw);
+  options->add_option("model", command.model, "only settings for this model")->type_name("MODEL");
+  add_data(*data, command.data);
+  add_export(*exported, command.exporting);
+  add_predict(*predicted, command.predicting);
+  add_inspect(*inspected, command.inspecting);
+  listed->add_option("--delete", command.listing.remove, "delete these runs and their checkpoints")
+      ->type_name("NAME/7");
+  calibrate->add_option("--calibration", command.calibration, "the file to write")
+      ->type_name("FILE");
+  node->add_option("fd", command.control_fd)->required();
+  serve_membership->add_option("path", command.views)->required();
+  if (argc == 1) return Stop{2, app.help()};
+  if (const auto unknown = unknown_command(argv[1])) return Stop{2, *unknown};
+  try {
+    app.parse(argc, argv);
+  } catch (const CLI::ParseError& error) {
+    return stop_with(app, error);
+  }
+  command.verb = train->parsed()              ? Verb::train
+                 : tune->parsed()             ? Verb::tune
+                 : join->parsed()             ? Verb::join
+                 : leave->parsed()            ? Verb::leave
+                 : sim->parsed()              ? Verb::sim
+                 : calibrate->parsed()        ? Verb::calibrate
+                 : options->parsed()          ? Verb::options
+                 : data->parsed()             ? Verb::data
+                 : exported->parsed()         ? Verb::export_model
+                 : predicted->parsed()        ? Verb::predict
+                 : inspected->parsed()        ? Verb::inspect
+                 : listed->parsed()           ? Verb::runs
+                 : serve_membership->parsed() ? Verb::serve_membership
+                                              : Verb::node;
+  if (run->parsed()) return with_words(std::move(command), run->remaining());
+  finish(command, raw);
+  return command;
+}
+
+JobText job_of(const Command& command) {
+  JobText job = read_job_file(command.job_file);
+  for (const std::string& o : command.overrides) job.set(o);
+  return job;
+}
+
+}  // namespace hemiola

@@ -1,0 +1,78 @@
+// The parsed command line: which command, for which job, with which changes.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "cli/data_sets.h"
+#include "cli/export.h"
+#include "cli/inspect.h"
+#include "cli/predict.h"
+#include "cli/runs.h"
+#include "hemiola/config/flags.h"
+#include "hemiola/launch/launch.h"
+#include "job/job_text.h"
+
+namespace hemiola {
+
+enum class Verb : uint8_t {
+  train,
+  run,
+  sim,
+  calibrate,
+  tune,
+  options,
+  data,
+  export_model,
+  predict,
+  join,
+  leave,
+  node,
+  serve_membership,
+  inspect,
+  runs
+};
+
+// For Verb::join and Verb::leave: a number of nodes, or which ones.
+struct NodesOptions {
+  uint32_t count = 1;
+  std::vector<uint32_t> nodes;
+};
+
+struct Command {
+  Verb verb{};
+  std::string job_file;
+  std::string model;                   // for Verb::options; empty: all models
+  std::vector<std::string> overrides;  // "key=value"
+  Flags flags;                         // `out` is empty if not given
+  std::string calibration = "runs/calibration.json";
+  Duration tuning_time = seconds(600);
+  LaunchOptions launching;  // without `program`
+  NodesOptions nodes;
+  std::vector<std::string> words;  // what Verb::run starts
+  DataSetOptions data;
+  ExportOptions exporting;
+  PredictOptions predicting;
+  std::optional<std::string> resume;  // what --resume names; an empty text: the newest run
+  InspectOptions inspecting;
+  RunsOptions listing;
+  // For Verb::node and Verb::serve_membership, which only the launcher uses.
+  int control_fd = -1;
+  std::string views;
+};
+
+// Nothing is left to do: the user asked for help or the version, or made a mistake.
+struct Stop {
+  int status = 0;  // 2: usage
+  std::string text;
+};
+
+// Throws Error for a value that a flag cannot have.
+std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv);
+
+// The job file's settings, then the overrides. Throws Error.
+JobText job_of(const Command& command);
+
+}  // namespace hemiola

@@ -1,0 +1,128 @@
+#include "cli/data_sets.h"
+
+#include <algorithm>
+#include <array>
+#include <filesystem>
+#include <string_view>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "data/files/thread_runner.h"
+#include "data/generated/fashion_mnist.h"
+#include "data/generated/synthetic.h"
+#include "data/generated/wordnet.h"
+#include "data/generated/write.h"
+#include "hemiola/core/check.h"
+#include "hemiola/core/text/nearest.h"
+
+namespace hemiola {
+namespace {
+
+std::string make_wordnet(const std::string& folder, const DataSetOptions& asked) {
+  WordnetOptions options;
+  options.seed = asked.seed;
+  const Wordnet wordnet = read_wordnet(options);
+  write_wordnet(folder, wordnet);
+  const TripleData& data = wordnet.data;
+  return std::to_string(data.train.size()) + " triples to train on, " +
+         std::to_string(data.valid.size()) + " to try settings, " +
+         std::to_string(data.test.size()) + " to test; " + std::to_string(data.entities.size()) +
+         " entities, " + std::to_string(data.relations.size()) + " relations\n" + folder +
+         "/train.txt, valid.txt, test.txt: triples\n" + folder +
+         "/synsets.tsv: what the entities are\n";
+}
+
+std::string make_fashion_mnist(const std::string& folder, const DataSetOptions&) {
+  const FashionMnist data = read_fashion_mnist();
+  write_fashion_mnist(folder, data);
+  return std::to_string(data.train.size()) + " images to train on, " +
+         std::to_string(data.test.size()) + " to test; " + std::to_string(data.train.classes) +
+         " classes\n" + folder + "/train-images-idx3-ubyte, t10k-images-idx3-ubyte: images\n" +
+         folder + "/train-labels-idx1-ubyte, t10k-labels-idx1-ubyte: their labels\n";
+}
+
+// Makes rows in parts, so that memory does not bound their number. `make(first, rows)` returns the
+// part's rows to train on, and those to test on.
+template <class Make>
+std::string write_parts(const std::string& folder, double examples, const Make& make) {
+  constexpr uint64_t kPart = 128 * 8192;
+  if (!(examples >= 100 && examples <= 1e12)) {
+    throw Error("--examples must be a number from 100 to 1e12");
+  }
+  std::filesystem::create_directories(folder);
+  TextFile train(folder + "/train.txt"), test(folder + "/test.txt");
+  const auto rows = static_cast<uint64_t>(examples);
+  for (uint64_t first = 0; first < rows; first += kPart) {
+    const auto made = make(first, std::min(kPart, rows - first));
+    train.add(made.first);
+    test.add(made.second);
+  }
+  train.commit();
+  test.commit();
+  return std::to_string(rows) + " examples in " + folder + "/train.txt and test.txt\n";
+}
+
+std::string make_rating_files(const std::string& folder, const DataSetOptions& o) {
+  const Runner run = thread_runner(std::thread::hardware_concurrency());
+  SyntheticRatings settings{.seed = o.seed};
+  settings.users = static_cast<uint32_t>(std::clamp(o.examples / 100, 100.0, 1e7));
+  settings.items = settings.users / 4;
+  return write_parts(folder, o.examples, [&](uint64_t first, uint64_t rows) {
+    settings.first = first, settings.ratings = rows;
+    RatingsSplit split = make_ratings(settings, run).split;
+    return std::pair(std::move(split.train), std::move(split.test));
+  });
+}
+
+std::string make_click_files(const std::string& folder, const DataSetOptions& o) {
+  const Runner run = thread_runner(std::thread::hardware_concurrency());
+  SyntheticClicks settings{.seed = o.seed};
+  return write_parts(folder, o.examples, [&](uint64_t first, uint64_t rows) {
+    settings.first = first, settings.rows = rows;
+    MadeExamples made = make_clicks(settings, run);
+    return std::pair(std::move(made.train), std::move(made.test));
+  });
+}
+
+struct DataSet {
+  std::string_view name;
+  std::string_view about;
+  std::string (*make)(const std::string& folder, const DataSetOptions& options);
+};
+
+constexpr std::array<DataSet, 4> kDataSets = {
+    {{"wordnet", "knowledge graph of English words, of Debian's package wordnet-base",
+      make_wordnet},
+     {"fashion-mnist", "pictures of clothes, of Debian's package dataset-fashion-mnist",
+      make_fashion_mnist},
+     {"ratings", "ratings drawn from a known model, as many as --examples says", make_rating_files},
+     {"clicks",
+      "advertisements of 39 features that were clicked or not, as many as --examples says",
+      make_click_files}}};
+
+}  // namespace
+
+std::string data_sets_help() {
+  std::string text;
+  for (const DataSet& set : kDataSets) {
+    text.append("  ").append(set.name).append("  ").append(set.about).append("\n");
+  }
+  return text;
+}
+
+std::string make_data_set(const DataSetOptions& options) {
+  const std::string& name = options.name;
+  std::vector<std::string_view> known;
+  for (const DataSet& set : kDataSets) {
+    if (set.name == name) {
+      return set.make(options.out.empty() ? "runs/" + name : options.out, options);
+    }
+    known.push_back(set.name);
+  }
+  const auto near = nearest_name(name, known);
+  throw Error("unknown data set `" + name + "`" +
+              (near ? ": did you mean `" + *near + "`?" : "; `hemiola data` lists them"));
+}
+
+}  // namespace hemiola

@@ -1,0 +1,23 @@
+// Data sets that `hemiola data NAME` makes, some from files of this machine.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+namespace hemiola {
+
+// One line for each data set: its name and what it contains.
+std::string data_sets_help();
+
+struct DataSetOptions {
+  std::string name;  // empty: list the data sets
+  std::string out;   // the folder; empty: runs/NAME
+  uint64_t seed = 1;
+  double examples = 1e6;  // of sets that are drawn
+};
+
+// Writes the data set to its folder and returns a description. Throws Error for an unknown name
+// (with the nearest one), or if this machine lacks the files.
+std::string make_data_set(const DataSetOptions& options);
+
+}  // namespace hemiola

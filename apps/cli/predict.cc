@@ -1,0 +1,245 @@
+#include "cli/predict.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cstdio>
+#include <string_view>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "data/columns.h"
+#include "data/files/lines.h"
+#include "data/files/thread_runner.h"
+#include "hemiola/core/check.h"
+#include "hemiola/core/text/human.h"
+#include "hemiola/core/text/json.h"
+#include "hemiola/report/progress.h"
+
+namespace hemiola {
+namespace {
+
+constexpr std::string_view kFromLine = "-";
+constexpr const char* kRankScore = "rank_score";
+
+std::vector<std::string> split(const std::string& text, char by) {
+  std::vector<std::string> pieces;
+  for (size_t at = 0; at <= text.size();) {
+    const size_t end = std::min(text.find(by, at), text.size());
+    // Several blanks separate like one, but between two tabs there is an empty name.
+    if (end > at || by == '\t') pieces.push_back(text.substr(at, end - at));
+    at = end + 1;
+  }
+  return pieces;
+}
+
+// Scores are floats: print as many digits as a float needs.
+Json number(double score) {
+  char text[32];
+  const char* end = std::to_chars(text, text + sizeof text, static_cast<float>(score)).ptr;
+  double shown = score;
+  std::from_chars(text, end, shown);
+  return shown;
+}
+
+// Right-aligned, with the space before the next column.
+std::string column(const std::string& text) {
+  constexpr size_t kWidth = 10;
+  return std::string(kWidth - std::min(kWidth, text.size()), ' ') + text + "  ";
+}
+
+std::string column(double score) {
+  char text[48];
+  std::snprintf(text, sizeof text, "%.4f", score);
+  return column(text);
+}
+
+// A part of a question: the option and its text.
+struct Part {
+  std::string option;
+  std::string text;
+};
+
+std::vector<Part> parts_of(const PredictOptions& o) {
+  std::vector<Part> parts;
+  const auto add = [&](const char* option, const std::optional<std::string>& text) {
+    if (text) parts.push_back({option, *text});
+  };
+  add("near", o.near);
+  add("analogy", o.analogy);
+  add("head", o.head);
+  add("relation", o.relation);
+  add("tail", o.tail);
+  add("user", o.user);
+  add("item", o.item);
+  add("topic", o.topic);
+  return parts;
+}
+
+// True facts that the filter does not know count as wrong answers in a graph's ranks.
+bool lacks_validation_facts(const ModelReader& model) {
+  const auto& settings = model.manifest().settings;
+  const auto valid = settings.find("data.valid");
+  return model.manifest().model == "kge" && (valid == settings.end() || valid->second.empty());
+}
+
+class Dialogue {
+ public:
+  Dialogue(const PredictOptions& options, std::istream& in, std::ostream& out, std::ostream& wrong)
+      : options_(options), in_(in), out_(out), wrong_(wrong), parts_(parts_of(options)) {}
+
+  int run() {
+    check(options_);
+    const ModelReader model(options_.folder);
+    if (!options_.input.empty()) return score_input(model);
+    const auto predictor = predictor_for(options_, model);
+    const auto asks_lines = [](const Part& p) { return p.text == kFromLine; };
+    fields_ = static_cast<size_t>(std::count_if(parts_.begin(), parts_.end(), asks_lines));
+    if (fields_ > 0) return answer_lines(*predictor);
+    say(parts_, answer(*predictor, parts_), predictor->measure());
+    return 0;
+  }
+
+ private:
+  // The scores go to the output, and what they are worth to the errors.
+  int score_input(const ModelReader& model) {
+    const bool is_stream = options_.input == kFromLine;
+    const ScoredFile scored = scores_of(model, is_stream ? "/dev/stdin" : options_.input);
+    if (!out_.flush()) throw Error("cannot write the scores: the output is full or closed");
+    const std::string source = is_stream ? " of standard input" : " of " + options_.input;
+    if (!scored.quality.empty()) {
+      wrong_ << human_count(static_cast<double>(scored.measured)) << " " << scored.examples
+             << source << ":" << metrics_text(scored.quality) << "\n";
+    }
+    if (scored.unlabelled > 0) {
+      wrong_ << "not measured: " << human_count(static_cast<double>(scored.unlabelled))
+             << (scored.unlabelled == 1 ? " line" : " lines") << source << ", with labels that are "
+             << (scored.label.empty() ? "missing or " : "") << "none of the model's"
+             << (scored.label.empty() ? "" : ": " + scored.label) << "\n";
+    }
+    if (scored.unscored > 0) {
+      // Only models of users and items have a baseline prediction (models/user_items.h).
+      const bool has_baseline = scored.examples == "ratings" || scored.examples == "clicks";
+      wrong_ << (has_baseline ? "the baseline prediction for " : "no score for ")
+             << human_count(static_cast<double>(scored.unscored))
+             << (scored.unscored == 1 ? " line" : " lines") << source
+             << "; the first: " << scored.why << "\n";
+    }
+    if (!scored.note.empty()) wrong_ << scored.note << "\n";
+    if (!scored.quality.empty() && options_.facts.empty() && lacks_validation_facts(model)) {
+      wrong_
+          << "the ranks leave out only the facts of this input and those that the model was "
+             "given; if there is a validation set, name it with --facts, or the MRR is too low\n";
+    }
+    return 0;
+  }
+
+  ScoredFile scores_of(const ModelReader& model, const std::string& path) {
+    const uint32_t threads = std::max(1U, std::thread::hardware_concurrency());
+    std::vector<std::string> known_facts;
+    if (!options_.facts.empty()) known_facts.push_back(options_.facts);
+    try {
+      return score_file(model, {.path = path,
+                                .json = options_.json,
+                                .run = thread_runner(threads),
+                                .write = [&](std::string_view lines) { out_ << lines; },
+                                .known_facts = known_facts});
+    } catch (const Error& error) {
+      std::string text = error.what();
+      // Each line is to have a score, so none can be skipped.
+      if (text.ends_with(kSkipBad)) text.resize(text.size() - kSkipBad.size());
+      throw Error(text);
+    }
+  }
+
+  std::vector<Answer> answer(Predictor& predictor, const std::vector<Part>& parts) const {
+    std::vector<std::string> texts;
+    for (const Part& p : parts) texts.push_back(p.text);
+    return predictor.answer(texts, options_.top);
+  }
+
+  int answer_lines(Predictor& predictor) {
+    int status = 0;
+    std::string line;
+    for (uint64_t number = 1; std::getline(in_, line); ++number) {
+      if (line.ends_with('\r')) line.pop_back();
+      if (line.empty()) continue;
+      try {
+        const auto parts = with_fields_of(line);
+        say(parts, answer(predictor, parts), predictor.measure());
+      } catch (const Error& error) {
+        wrong_ << "hemiola: line " << number << ": " << error.what() << "\n";
+        if (options_.json) say_error(line, error.what());
+        status = 1;
+      }
+      out_.flush();
+    }
+    return status;
+  }
+
+  std::vector<Part> with_fields_of(const std::string& line) const {
+    const char by = line.find('\t') != line.npos ? '\t' : ' ';
+    const auto fields = fields_ == 1 ? std::vector{line} : split(line, by);
+    std::vector<Part> parts = parts_;
+    std::string wanted;
+    size_t next = 0;
+    for (Part& p : parts) {
+      if (p.text != kFromLine) continue;
+      if (next < fields.size()) p.text = fields[next];
+      ++next;
+      wanted += (wanted.empty() ? "" : " and ") + p.option;
+    }
+    if (next != fields.size()) {
+      throw Error("expected " + wanted + ", separated by a tab, found " + shown(line));
+    }
+    return parts;
+  }
+
+  void say(const std::vector<Part>& parts, const std::vector<Answer>& answers,
+           const std::string& measure) {
+    if (options_.json) {
+      Json::Object json;
+      for (const Part& p : parts) json.emplace_back(p.option, p.text);
+      Json::Array list;
+      for (const Answer& a : answers) {
+        Json::Object entry{{"name", a.name}, {measure, number(a.score)}};
+        if (a.rank_score) entry.emplace_back(kRankScore, number(*a.rank_score));
+        list.push_back(std::move(entry));
+      }
+      json.emplace_back("answers", std::move(list));
+      out_ << to_text(std::move(json), fields_ > 0 ? 0 : 2) << "\n";
+      return;
+    }
+    if (fields_ > 0) {
+      for (size_t i = 0; i < parts.size(); ++i) out_ << (i > 0 ? "\t" : "") << parts[i].text;
+      out_ << "\n";
+    } else if (!options_.item && !answers.empty()) {
+      if (answers[0].rank_score) out_ << column(kRankScore);
+      out_ << column(measure) << "name\n";
+    }
+    for (const Answer& a : answers) {
+      if (a.rank_score) out_ << column(*a.rank_score);
+      out_ << column(a.score) << a.name << "\n";
+    }
+  }
+
+  void say_error(const std::string& line, const std::string& error) {
+    out_ << to_text(Json::Object{{"line", line}, {"error", error}}) << "\n";
+  }
+
+  const PredictOptions& options_;
+  std::istream& in_;
+  std::ostream& out_;
+  std::ostream& wrong_;
+  const std::vector<Part> parts_;
+  size_t fields_ = 0;  // in a line of the input; 0: no input is read
+};
+
+}  // namespace
+
+int predict(const PredictOptions& options, std::istream& in, std::ostream& out,
+            std::ostream& wrong) {
+  return Dialogue(options, in, out, wrong).run();
+}
+
+}  // namespace hemiola

@@ -1,0 +1,17 @@
+// `hemiola predict`: asks a saved model for similar rows, analogies, missing ends of facts, or
+// ratings.
+#pragma once
+
+#include <istream>
+#include <ostream>
+
+#include "models/predictor.h"
+
+namespace hemiola {
+
+// Returns the exit status: 1 if some lines of the input could not be answered. Those are reported
+// to `wrong`, the others are answered. Throws Error for all other mistakes.
+int predict(const PredictOptions& options, std::istream& in, std::ostream& out,
+            std::ostream& wrong);
+
+}  // namespace hemiola

@@ -1,0 +1,66 @@
+#include "data/files/gaps.h"
+
+#include <algorithm>
+
+#include "data/columns.h"
+
+namespace hemiola {
+namespace {
+
+// Calls use(line) for each line, without its end.
+template <class Use>
+void for_lines(std::string_view text, Use use) {
+  for (size_t at = 0; at < text.size();) {
+    const size_t end = std::min(text.find('\n', at), text.size());
+    use(text.substr(at, end - at));
+    at = end + 1;
+  }
+}
+
+bool may_be_gap(std::string_view line) {
+  return line.empty() || std::string_view(" \t\r#%").find(line[0]) != line.npos;
+}
+
+bool has_no_example(std::string_view line) {
+  const size_t first = line.find_first_not_of(" \t\r");
+  return first == line.npos || line[first] == '#';
+}
+
+}  // namespace
+
+void Gaps::add(const Gaps& next) {
+  for (const uint64_t before : next.at) at.push_back(records + before);
+  records += next.records;
+}
+
+Gaps gaps_in(std::string_view text, const std::optional<RecordForm>& form, bool comments) {
+  Gaps gaps;
+  const bool quoted = form && form->quotes && text.find('"') != text.npos;
+  bool has_any = quoted;
+  uint64_t lines = 0;
+  for_lines(text, [&](std::string_view line) {
+    ++lines;
+    has_any = has_any || may_be_gap(line);
+  });
+  if (!has_any) return {{}, lines};
+  if (!form) {
+    for_lines(text, [&](std::string_view line) {
+      if (has_no_example(line)) {
+        gaps.at.push_back(gaps.records);
+      } else {
+        ++gaps.records;
+      }
+    });
+    return gaps;
+  }
+  RecordReader reader(text, *form);
+  for (uint64_t before = 0;; before = reader.lines()) {
+    const bool found = comments ? next_record(reader) : reader.next();
+    const uint64_t end = found ? reader.line() - 1 : reader.lines();
+    gaps.at.insert(gaps.at.end(), end - before, gaps.records);
+    if (!found) return gaps;
+    ++gaps.records;
+  }
+}
+
+}  // namespace hemiola

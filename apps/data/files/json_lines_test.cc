@@ -1,0 +1,48 @@
+#include "data/files/json_lines.h"
+
+#include <gtest/gtest.h>
+
+#include "data/files/lines.h"
+#include "hemiola/io/test_files.h"
+
+namespace hemiola {
+namespace {
+
+// What readers of lines see of a file.
+std::string seen(const std::string& text) {
+  const test::TempFolder folder;
+  Chunks chunks(folder.write("file", text), 64);
+  TextBuffer chunk;
+  std::string all;
+  while (chunks.next(chunk)) all += chunk.text();
+  return all;
+}
+
+TEST(JsonLines, Objects_are_records_below_a_heading_of_their_keys) {
+  EXPECT_EQ(seen("{\"user\": \"ann\", \"n\": 4.5}\n{\"n\": null, \"user\": \"b, \\\"c\\\"\\n\"}\n"
+                 "{\"user\": 17, \"tags\": [1, 2]}"),
+            "user,n\nann,4.5\n\"b, \"\"c\"\" \",\n17,\n");
+  EXPECT_EQ(seen("{\"a\": 1}\n\n{\"a\" 2}\n{\"a\": true, \"b\": -3}\n"),
+            "a,b\n1,\n\n\"{\"\"a\"\" 2}\"\ntrue,-3\n");
+}
+
+TEST(JsonLines, Files_that_have_none_stay_as_they_are) {
+  for (const std::string text : {"{\n \"a\": 1\n}\n", "[1, 2]\n", "{x} 1\n", "{", ""}) {
+    EXPECT_EQ(seen(text), text);
+  }
+}
+
+TEST(JsonLines, Any_number_of_lines_comes_through) {
+  std::string text, want = "a,b\n";
+  for (int i = 0; i < 50'000; ++i) {
+    const std::string n = std::to_string(i);
+    text += "{\"a\":" + n + ",\"b\":\"x" + n + "\"}\n";
+    want += n + ",x" + n + "\n";
+  }
+  EXPECT_TRUE(seen(text) == want);
+  text.pop_back();
+  EXPECT_TRUE(seen(test::gzip(text)) == want);
+}
+
+}  // namespace
+}  // namespace hemiola

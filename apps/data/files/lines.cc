@@ -1,0 +1,167 @@
+#include "data/files/lines.h"
+
+#include <algorithm>
+#include <cstring>
+
+#include "data/files/json_lines.h"
+#include "hemiola/core/check.h"
+#include "hemiola/core/text/human.h"
+
+namespace hemiola {
+namespace {
+
+// Two formats that people expect to work are told by their first bytes.
+void refuse_other_formats(const std::string& path, std::string_view head) {
+  // The byte behind the magic number begins Parquet's first header. Text may begin with PAR1 too.
+  if (head.starts_with("PAR1\x15")) {
+    throw Error(path +
+                " is a Parquet file, which this program does not read; convert it to CSV, or "
+                "use the `hemiola` command of the Python package (`pip install . pyarrow`)");
+  }
+  if (head.starts_with("\xFF\xFE") || head.starts_with("\xFE\xFF")) {
+    throw Error(path +
+                " is UTF-16 text; convert it to UTF-8, for example with `iconv -f UTF-16 -t "
+                "UTF-8`");
+  }
+}
+
+}  // namespace
+
+void in_order(size_t count, const std::function<void(size_t)>& task) {
+  for (size_t i = 0; i < count; ++i) task(i);
+}
+
+std::string shown_line(std::string_view text, const char* at) {
+  const size_t here = static_cast<size_t>(at - text.data());
+  const size_t before = here == 0 ? std::string_view::npos : text.rfind('\n', here - 1);
+  const size_t begin = before == std::string_view::npos ? 0 : before + 1;
+  std::string_view line = text.substr(begin, text.find('\n', here) - begin);
+  if (line.ends_with('\r')) line.remove_suffix(1);
+  return shown(line);
+}
+
+std::string line_error_text(const std::string& path, uint64_t lines_before,
+                            const LineError& error) {
+  return path + ":" + std::to_string(lines_before + error.line) + ": " + error.text;
+}
+
+void throw_line_error(const std::string& path, uint64_t lines_before, const LineError& error) {
+  throw Error(line_error_text(path, lines_before, error));
+}
+
+bool PartLines::skip(LineError wrong, bool skips_bad) {
+  if (!skips_bad) {
+    wrong.text += kSkipBad;
+    error = std::move(wrong);
+  } else if (skipped++ == 0) {
+    first_skipped = std::move(wrong);
+  }
+  return skips_bad;
+}
+
+void SkippedLines::add(const std::string& path, const PartLines& part) {
+  if (count == 0 && part.first_skipped) {
+    first = line_error_text(path, part.before, *part.first_skipped);
+  }
+  count += part.skipped;
+  if (gaps) gaps->add(part.gaps);
+}
+
+std::string SkippedLines::text() const {
+  if (count == 0) return "";
+  return "; skipped " + human_count(static_cast<double>(count)) +
+         (count == 1 ? " line: " : " lines, first ") + first;
+}
+
+void TextBuffer::reserve(size_t size) {
+  if (size <= capacity_) return;
+  auto larger = std::make_unique_for_overwrite<char[]>(size);
+  if (size_ > 0) std::memcpy(larger.get(), data_.get(), size_);
+  data_ = std::move(larger);
+  capacity_ = size;
+}
+
+Chunks::Chunks(std::string path, size_t chunk_bytes, Cut cut)
+    : path_(std::move(path)), chunk_bytes_(chunk_bytes), cut_(cut), source_(open_source(path_)) {
+  refuse_other_formats(path_, head(5));
+  if (cut == Cut::words || !head(1).starts_with('{')) return;
+  head();
+  if (auto csv = json_lines(rest_, source_)) source_ = std::move(csv), added_lines_ = 1;
+}
+
+std::string_view Chunks::head(size_t bytes) {
+  size_t got = rest_.size();
+  if (got >= bytes) return rest_;
+  rest_.resize(bytes);
+  for (size_t more = 1; more > 0 && got < bytes; got += more) {
+    more = source_->read(rest_.data() + got, bytes - got);
+  }
+  rest_.resize(got);
+  return rest_;
+}
+
+size_t Chunks::read(char* to, size_t bytes) {
+  if (at_ == rest_.size()) return source_->read(to, bytes);
+  const size_t got = std::min(bytes, rest_.size() - at_);
+  std::memcpy(to, rest_.data() + at_, got);
+  at_ += got;
+  return got;
+}
+
+// `tail`: the last bytes that were read.
+void Chunks::put_back(std::string_view tail) {
+  if (at_ >= tail.size() && at_ < rest_.size()) {
+    at_ -= tail.size();
+  } else {
+    rest_ = std::string(tail) + rest_.substr(at_);
+    at_ = 0;
+  }
+}
+
+// The length of what is whole; the first `searched` bytes have no end of a line or word.
+size_t Chunks::whole(std::string_view text, size_t searched) const {
+  if (records_ && records_->quotes) return whole_records(text, *records_);
+  const std::string_view fresh = text.substr(searched);
+  const size_t last = cut_ == Cut::lines ? fresh.rfind('\n') : fresh.find_last_of(" \t\n\r");
+  return last == fresh.npos ? 0 : searched + last + 1;
+}
+
+bool Chunks::next(TextBuffer& chunk) {
+  size_t wanted = chunk_bytes_;
+  chunk.reserve(wanted);
+  chunk.resize(0);
+  size_t searched = 0;  // no newline before this place
+  for (;;) {
+    while (chunk.size() < wanted) {
+      const size_t got = read(chunk.end(), wanted - chunk.size());
+      if (got == 0) return chunk.size() > 0;
+      chunk.resize(chunk.size() + got);
+    }
+    const std::string_view text = chunk.text();
+    if (const size_t end = whole(text, searched); end > 0) {
+      put_back(text.substr(end));
+      chunk.resize(end);
+      return true;
+    }
+    if (text.size() >= kLongestLine) {
+      throw Error(path_ + (cut_ == Cut::lines ? " has a line of over " : " has a word of over ") +
+                  std::to_string(kLongestLine >> 20) + " MB: is it a text file? It begins with " +
+                  shown(text.substr(0, 20)));
+    }
+    searched = text.size();
+    wanted = 2 * wanted;
+    chunk.reserve(wanted);
+  }
+}
+
+void Wave::read_from(Chunks& from) noexcept {
+  filled = 0;
+  failure = nullptr;
+  try {
+    while (filled < chunks.size() && from.next(chunks[filled])) ++filled;
+  } catch (...) {
+    failure = std::current_exception();
+  }
+}
+
+}  // namespace hemiola

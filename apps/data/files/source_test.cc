@@ -1,0 +1,140 @@
+#include "data/files/source.h"
+
+#include <gtest/gtest.h>
+#include <sys/stat.h>
+
+#include <thread>
+
+#include "hemiola/core/random.h"
+#include "hemiola/io/test_files.h"
+
+namespace hemiola {
+namespace {
+
+using test::error_of;
+
+std::string slurp(const std::string& path, size_t step = 1 << 16) {
+  const auto source = open_source(path);
+  std::string all, piece(step, '\0');
+  while (const size_t n = source->read(piece.data(), step)) all.append(piece, 0, n);
+  return all;
+}
+
+std::string long_text() {
+  Random random(7);
+  std::string text;
+  while (text.size() < 3'000'000) text += std::to_string(random.below(1000)) + "\n";
+  return text;
+}
+
+class DataCacheTest : public testing::TestWithParam<const char*> {
+ protected:
+  std::string pack(const std::string& text) const {
+    const std::string kind = GetParam();
+    return kind == "gzip"   ? test::gzip(text)
+           : kind == "zstd" ? test::zstd(text)
+                            : test::bzip2(text);
+  }
+  test::TempFolder folder_;
+};
+
+TEST_P(DataCacheTest, A_packed_file_is_read_as_its_text_whatever_its_name) {
+  const std::string text = long_text();
+  const std::string path = folder_.write("ratings.txt", pack(text));
+  EXPECT_TRUE(slurp(path) == text);
+  EXPECT_TRUE(slurp(path, 777) == text);
+}
+
+TEST_P(DataCacheTest, Streams_one_after_the_other_are_one_file) {
+  EXPECT_EQ(slurp(folder_.write("two", pack("one\n") + pack("two\n"))), "one\ntwo\n");
+  EXPECT_EQ(slurp(folder_.write("none", pack("") + pack("two\n"))), "two\n");
+}
+
+TEST_P(DataCacheTest, An_empty_text_packed_is_empty) {
+  EXPECT_EQ(slurp(folder_.write("empty", pack(""))), "");
+}
+
+TEST_P(DataCacheTest, A_file_cut_off_anywhere_is_told) {
+  const std::string whole = pack(long_text().substr(0, 20'000));
+  const size_t step = whole.size() / 97;
+  for (size_t size = 8; size < whole.size(); size += step) {
+    const std::string path = folder_.write("cut.gz", whole.substr(0, size));
+    EXPECT_EQ(error_of([&] { slurp(path); }), path + " ends in the middle of the compressed data");
+  }
+  const std::string path = folder_.write("cut.gz", whole.substr(0, whole.size() - 1));
+  EXPECT_EQ(error_of([&] { slurp(path); }), path + " ends in the middle of the compressed data");
+}
+
+TEST_P(DataCacheTest, A_flipped_bit_is_told) {
+  std::string whole = pack(long_text().substr(0, 200'000));
+  whole[whole.size() / 2] = static_cast<char>(whole[whole.size() / 2] ^ 0x10);
+  const std::string path = folder_.write("bent", whole);
+  const std::string error = error_of([&] { slurp(path); });
+  // Without a checksum, zstd may not notice the damage and give a wrong text.
+  if (std::string("zstd") == GetParam() && error == "no error") return;
+  EXPECT_TRUE(error.starts_with(path + " is damaged: ") || error.find(" ends in") < 999) << error;
+}
+
+TEST_P(DataCacheTest, Rubbish_behind_the_packed_data_is_told) {
+  const std::string path = folder_.write("tail", pack("one\n") + "rubbish that is not packed");
+  EXPECT_TRUE(error_of([&] { slurp(path); }).starts_with(path + " is damaged: "));
+}
+
+INSTANTIATE_TEST_SUITE_P(All, DataCacheTest, testing::Values("gzip", "zstd", "bzip2"),
+                         [](const auto& kind) { return std::string(kind.param); });
+
+TEST(SourceTest, A_plain_file_is_read_as_it_is) {
+  const test::TempFolder folder;
+  const std::string text = long_text();
+  EXPECT_TRUE(slurp(folder.write("plain.gz", text)) == text);
+  EXPECT_TRUE(slurp(folder.write("plain", text), 5) == text);
+  EXPECT_EQ(slurp(folder.write("short", "1")), "1");
+  EXPECT_EQ(slurp(folder.write("empty", "")), "");
+}
+
+TEST(SourceTest, A_pipe_is_read_too) {
+  const test::TempFolder folder;
+  const std::string path = folder.path("pipe");
+  ASSERT_EQ(mkfifo(path.c_str(), 0600), 0);
+  const std::string text = long_text();
+  std::thread writer([&] { std::ofstream(path, std::ios::binary) << test::gzip(text); });
+  EXPECT_TRUE(slurp(path) == text);
+  writer.join();
+}
+
+TEST(SourceTest, A_missing_file_and_a_directory_are_told) {
+  const test::TempFolder folder;
+  const std::string missing = folder.path("missing");
+  EXPECT_EQ(error_of([&] { open_source(missing); }),
+            "cannot open " + missing + ": No such file or directory");
+  EXPECT_EQ(error_of([&] { open_source(folder.path("")); }),
+            folder.path("") + " is a directory; a file is wanted");
+}
+
+TEST(SourceTest, A_list_names_files_and_patterns) {
+  const test::TempFolder folder;
+  const std::string b = folder.write("b.txt", "b"), a = folder.write("a.txt", "a");
+  folder.write("empty.txt", "");
+  EXPECT_EQ(listed_files("x, " + folder.path("*.txt") + " ,,y"),
+            (std::vector<std::string>{"x", a, b, "y"}));
+  const std::string comma = folder.write("b,a.txt", "x");
+  EXPECT_EQ(listed_files(comma), (std::vector<std::string>{comma}));
+  std::filesystem::remove(comma);
+  EXPECT_EQ(listed_files(folder.path("")), (std::vector<std::string>{a, b}));
+  EXPECT_EQ(error_of([&] { listed_files(folder.path("*.gz")); }),
+            "no file matches " + folder.path("*.gz"));
+  EXPECT_EQ(error_of([&] { listed_files(" ,"); }), "` ,` names no file");
+}
+
+TEST(SourceTest, A_packing_that_is_not_known_is_named) {
+  const test::TempFolder folder;
+  const std::string xz = folder.write("a.xz", std::string("\xFD"
+                                                          "7zXZ\0\0",
+                                                          7));
+  EXPECT_EQ(error_of([&] { open_source(xz); }),
+            xz + " is packed with xz (unpack it with `xz -d`); plain text, .gz, .zst and .bz2 are "
+                 "read as they are");
+}
+
+}  // namespace
+}  // namespace hemiola

@@ -1,0 +1,13 @@
+// Runs independent pieces of work on several threads, to read or make data before training.
+#pragma once
+
+#include <cstdint>
+
+#include "data/files/lines.h"
+
+namespace hemiola {
+
+// The calling thread is one of `threads`.
+Runner thread_runner(uint32_t threads);
+
+}  // namespace hemiola

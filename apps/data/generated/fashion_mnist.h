@@ -1,0 +1,30 @@
+// Fashion-MNIST from Debian's package dataset-fashion-mnist: 60,000 + 10,000 grey images of
+// clothes, 28 x 28, in ten classes.
+//
+// Source: Xiao, Rasul, Vollgraf: Fashion-MNIST, 2017. Its licence is MIT.
+#pragma once
+
+#include <string>
+
+#include "data/images.h"
+
+namespace hemiola {
+
+struct FashionMnist {
+  Images train, test;
+};
+
+// The files with the images; their labels are in files beside them.
+std::string fashion_mnist_train();
+std::string fashion_mnist_test();
+
+// Throws Error, which names the package, if the file is missing.
+void require_fashion_mnist(const std::string& images);
+
+// Throws like require_fashion_mnist() and read_images().
+FashionMnist read_fashion_mnist();
+
+// Writes unpacked IDX files with their published names. Creates the folder if missing.
+void write_fashion_mnist(const std::string& folder, const FashionMnist& data);
+
+}  // namespace hemiola

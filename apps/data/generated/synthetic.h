@@ -1,0 +1,108 @@
+// Generated data sets: pure functions of their settings. A planted model generates them, so it is
+// known how good a learner can become.
+//
+// Rows are independent; the last ones are the test set. The Runner affects only the speed.
+// Logarithms and exponentials come from the C library, and another one may give other last bits.
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "data/files/lines.h"
+#include "data/libsvm.h"
+#include "data/ratings.h"
+#include "hemiola/core/text/settings.h"
+
+namespace hemiola {
+
+// rating = 3.5 + user's bias + item's bias + user's factors . item's factors + noise. All parts are
+// normal; the product of factors has standard deviation `signal`, each bias `bias`. No learner can
+// have a lower expected RMSE than `noise`.
+struct SyntheticRatings {
+  uint32_t users = 20'000;
+  uint32_t items = 5'000;
+  uint64_t ratings = 1'000'000;
+  uint32_t rank = 8;
+  float noise = 0.75F;  // standard deviation
+  float signal = 0.7F;
+  float bias = 0.3F;
+  double user_skew = 0.6;  // exponents of the power laws for drawing users and items
+  double item_skew = 0.9;
+  double test_share = 0.1;
+  uint64_t seed = 1;
+  uint64_t first = 0;  // row that the data begin with; a multiple of 8192
+};
+
+struct MadeRatings {
+  RatingsSplit split;
+  double floor = 0;  // RMSE of the planted model on the test set; close to `noise`
+};
+
+MadeRatings make_ratings(const SyntheticRatings& settings, const Runner& run = in_order);
+
+// Rows of `nonzeros` different features with value 1, drawn by a power law. The label is +1 with
+// the logistic probability of bias + the sum of the row's planted weights, which are normal with
+// standard deviation `signal`. Then a share `noise` of the labels is inverted.
+struct SyntheticLogistic {
+  uint64_t rows = 1'000'000;  // train and test together
+  uint32_t features = 1'000'000;
+  uint32_t nonzeros = 20;
+  double skew = 1.1;
+  double signal = 0.7;
+  double bias = -1;
+  double noise = 0;
+  double test_share = 0.1;
+  uint64_t seed = 1;
+};
+
+// A click log like the well-known advertising sets: `fields` one-hot fields, whose sizes grow
+// geometrically from 2 to a quarter of all features; values within a field follow a power law.
+// Otherwise like SyntheticLogistic. With the defaults the floor is 0.3655, but most features are
+// too rare to learn: LIBLINEAR (-s 0 -c 0.1) reaches log-loss 0.4344, AUC 0.831.
+struct SyntheticClicks {
+  uint64_t rows = 1'000'000;
+  uint32_t features = 880'520;
+  uint32_t fields = 39;
+  double skew = 0.6;
+  double signal = 0.37;
+  double bias = -1.83;
+  double test_share = 0.1;
+  uint64_t seed = 1;
+  uint64_t first = 0;  // row that the data begin with
+};
+
+// Least squares for the Lasso: features drawn uniformly, normal values, and label = row . weights +
+// noise. Only `true_weights` of the weights are not 0: these have absolute values from 0.5 to 1.5.
+struct SyntheticRegression {
+  uint64_t rows = 100'000;
+  uint32_t features = 100'000;
+  uint32_t nonzeros = 25;
+  uint32_t true_weights = 1'000;
+  double noise = 0.1;
+  double test_share = 0.1;
+  uint64_t seed = 1;
+};
+
+struct MadeExamples : SparseSplit {  // both with the same `features`
+  std::vector<float> weights;        // the planted ones
+  double floor = 0;  // log-loss, or mean squared error, of the planted model on the test set
+};
+
+// Throw Error that names the invalid setting.
+MadeExamples make_logistic(const SyntheticLogistic& settings, const Runner& run = in_order);
+MadeExamples make_clicks(const SyntheticClicks& settings, const Runner& run = in_order);
+MadeExamples make_regression(const SyntheticRegression& settings, const Runner& run = in_order);
+
+// [data] of a job; the seed is the job's.
+void declare(Settings& s, SyntheticRatings& o);
+void declare(Settings& s, SyntheticLogistic& o);
+void declare(Settings& s, SyntheticClicks& o);
+void declare(Settings& s, SyntheticRegression& o);
+
+// "; the planted model's rmse is 0.75": what no learner can be better than.
+std::string floor_text(const char* measure, double floor);
+
+// The sizes of the fields of make_clicks; they add up to `features`.
+std::vector<uint32_t> field_sizes(uint32_t fields, uint32_t features);
+
+}  // namespace hemiola

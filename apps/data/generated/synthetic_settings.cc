@@ -1,0 +1,79 @@
+#include <cstdio>
+
+#include "data/generated/synthetic.h"
+
+namespace hemiola {
+namespace {
+
+// The settings of one generator.
+struct Made {
+  Settings& s;
+  const char* only;
+
+  template <class T>
+  Setting& add(const char* key, T& place, const char* effect) {
+    return s.add(key, place, effect).only(only);
+  }
+  template <class Options>
+  void sizes(uint64_t& examples, Options& o) {
+    add("data.examples", examples, "number of examples, training and test together").from(10, 4e9);
+    add("data.test_share", o.test_share, "share of the examples that is held out").from(0.001, 0.9);
+  }
+  template <class Options>
+  void features(Options& o) {
+    sizes(o.rows, o);
+    add("data.features", o.features, "number of features").from(1, 4e9);
+  }
+  void nonzeros(uint32_t& count) {
+    add("data.nonzeros", count, "features per example").from(1, 100'000);
+  }
+  template <class Number>
+  void law(double& skew, Number& signal) {
+    add("data.skew", skew, "exponent of the power law by which features or items are drawn")
+        .from(0, 4);
+    add("data.signal", signal, "standard deviation of the planted weights").from(0, 1e6);
+  }
+};
+
+}  // namespace
+
+void declare(Settings& s, SyntheticRatings& o) {
+  Made made{s, "data.kind=synthetic data.generator=ratings"};
+  made.sizes(o.ratings, o);
+  made.add("data.users", o.users, "number of users").from(1);
+  made.add("data.items", o.items, "number of items").from(1);
+  made.add("data.rank", o.rank, "rank of the planted model").from(1, 1024);
+  made.law(o.item_skew, o.signal);
+  made.add("data.noise", o.noise, "standard deviation of the noise").from(0, 1e6);
+}
+
+void declare(Settings& s, SyntheticLogistic& o) {
+  Made made{s, "data.kind=synthetic data.generator=sparse"};
+  made.features(o);
+  made.nonzeros(o.nonzeros);
+  made.law(o.skew, o.signal);
+  made.add("data.noise", o.noise, "share of flipped labels").from(0, 1);
+}
+
+void declare(Settings& s, SyntheticClicks& o) {
+  Made made{s, "data.kind=synthetic data.generator=clicks"};
+  made.features(o);
+  made.add("data.fields", o.fields, "one-hot fields per example").from(1, 10'000);
+  made.law(o.skew, o.signal);
+}
+
+void declare(Settings& s, SyntheticRegression& o) {
+  Made made{s, "data.kind=synthetic data.generator=lasso"};
+  made.features(o);
+  made.nonzeros(o.nonzeros);
+  made.add("data.true_weights", o.true_weights, "nonzero weights of the planted model").from(1);
+  made.add("data.noise", o.noise, "standard deviation of the noise").from(0, 1e6);
+}
+
+std::string floor_text(const char* measure, double floor) {
+  char text[64];
+  std::snprintf(text, sizeof text, "; the planted model's %s is %.4g", measure, floor);
+  return text;
+}
+
+}  // namespace hemiola

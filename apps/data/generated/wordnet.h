@@ -1,0 +1,46 @@
+// Makes a knowledge graph from WordNet's files, as in Debian's package wordnet-base.
+//
+// Entities are synsets: groups of words with one meaning. Relations are those of WN18RR (Dettmers
+// et al., "Convolutional 2D Knowledge Graph Embeddings", AAAI 2018). These are the 18 of WN18
+// (Bordes et al., "Translating Embeddings for Modeling Multi-relational Data", NIPS 2013) without
+// one of each inverse pair such as hypernym and hyponym. As in WN18RR, a symmetric relation
+// (derivationally_related_form, also_see, verb_group) has both directions, and the mirror of a test
+// triple may be in train.
+//
+// WN18 chose its 40,943 synsets by texts that are not available. Here the synsets with the most
+// facts are kept, ties by seed, which gives a similar graph. Satellite adjectives are left out,
+// because WN18 has hardly any, and so is similar_to, the relation that leads to them.
+// The files have the format of the manual page wndb(5).
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "data/triples.h"
+
+namespace hemiola {
+
+struct WordnetOptions {
+  std::string folder = "/usr/share/wordnet";
+  uint32_t synsets = 40'943;  // at most this many are kept
+  uint32_t valid = 3'034;     // triples, as in WN18RR; fewer when the graph is small
+  uint32_t test = 3'134;
+  uint64_t seed = 1;
+};
+
+struct Wordnet {
+  // An entity is named after its first word, its kind (n, v, a, r) and the number of the word's
+  // meaning: "dog.n.01". All entities of valid and test occur in train.
+  TripleData data;
+  std::vector<std::string> about;  // by entity: "02084071-n TAB dog, domestic dog TAB a member of"
+};
+
+// Throws Error if the files are missing (it names the package) or not WordNet's.
+Wordnet read_wordnet(const WordnetOptions& options = {});
+
+// Writes train.txt, valid.txt, test.txt and synsets.tsv (a name and its description) into a folder,
+// which is created if missing; each file appears whole. Throws Error.
+void write_wordnet(const std::string& folder, const Wordnet& wordnet);
+
+}  // namespace hemiola

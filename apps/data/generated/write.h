@@ -1,0 +1,37 @@
+// Writes data sets as text. ratings.h and libsvm.h read back the same values.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "data/libsvm.h"
+#include "data/ratings.h"
+#include "hemiola/io/publish.h"
+
+namespace hemiola {
+
+// The file appears whole or not at all. All functions throw Error if it cannot be written.
+class TextFile {
+ public:
+  explicit TextFile(const std::string& path);
+
+  void add(const Ratings& ratings);
+  // Indices count from 1; classes are written as -1 and 1.
+  void add(const SparseExamples& examples);
+  void commit();
+
+ private:
+  template <class Number>
+  TextFile& number(Number value);
+  TextFile& character(char c);
+  void flush();
+
+  Publisher file_;
+  std::vector<char> buffer_;
+  size_t at_ = 0;
+};
+
+void write_ratings(const std::string& path, const Ratings& ratings);
+void write_libsvm(const std::string& path, const SparseExamples& examples);
+
+}  // namespace hemiola

@@ -1,0 +1,25 @@
+// Training data that a program has in memory, for a job of one node in that program's process.
+// It fills the member that its model learns from. Loading takes that member, so it serves once.
+#pragma once
+
+#include "data/example_arrays.h"
+#include "data/ids.h"
+#include "data/ratings.h"
+#include "data/text.h"
+
+namespace hemiola {
+
+struct MemoryData {
+  MemoryData() = default;
+  MemoryData(const MemoryData&) = delete;
+
+  // For mf and ranking: all are in ratings.train, with the rows that `users` and `items` give.
+  RatingsSplit ratings;
+  IdColumn users{ratings.train.user, ratings.test.user, ratings.user_names};
+  IdColumn items{ratings.train.item, ratings.test.item, ratings.item_names};
+
+  Corpus text;             // for word2vec, by add_sentence()
+  ExampleArrays examples;  // for softmax; they must not change until the job is over
+};
+
+}  // namespace hemiola

@@ -1,0 +1,106 @@
+#include "data/options.h"
+
+#include <optional>
+
+namespace hemiola {
+namespace {
+
+using From = DataOptions::Kind;
+using Generator = DataOptions::Generator;
+
+struct Supply {
+  const char* name;
+  From file;
+  std::optional<Generator> generator;  // the usual one
+};
+
+const Supply& source_of(DataForm form) {
+  static constexpr Supply kSupplies[] = {{"ratings", From::ratings, Generator::ratings},
+                                         {"sparse examples", From::libsvm, Generator::sparse},
+                                         {"triples", From::triples, {}},
+                                         {"text", From::text, {}},
+                                         {"images", From::images, {}},
+                                         {"numbers", From::synthetic, Generator::numbers},
+                                         {"documents (data.kind = \"bow\")", From::bow, {}}};
+  return kSupplies[static_cast<size_t>(form)];
+}
+
+ColumnName column_name(std::string_view text) { return {std::string(text)}; }
+
+}  // namespace
+
+void declare(Settings& s, DataOptions& o) {
+  s.add("data.kind", o.kind,
+        {{"synthetic", From::synthetic},
+         {"ratings", From::ratings},
+         {"libsvm", From::libsvm},
+         {"table", From::table},
+         {"triples", From::triples},
+         {"text", From::text},
+         {"bow", From::bow},
+         {"images", From::images}},
+        "what the data are; else what model.kind learns from");
+  s.add("data.train", o.train,
+        "file to train on, plain or packed (.gz, .zst, .bz2); or several, separated by commas, a "
+        "folder, or a pattern")
+      .only("data.kind=ratings|libsvm|table|triples|text|bow|images")
+      .path(true);
+  s.add("data.valid", o.valid, "held-out file for choosing settings")
+      .only("data.kind=triples")
+      .path(true);
+  s.add("data.test", o.test,
+        "held-out file to evaluate on; without it a share of the training data is")
+      .only("data.kind=ratings|libsvm|table|triples|bow|images")
+      .path(true);
+  s.add("data.source", o.source, "where to get the files; told when one is missing")
+      .only("data.kind=ratings|libsvm|table|triples|text|bow|images");
+  s.add("data.hold_out", o.hold_out,
+        "without data.test: share of the training data that is held out at random to evaluate on")
+      .from(0, 0.9)
+      .only("data.kind=ratings|libsvm|table|triples|text|bow|images");
+  s.add("data.columns", o.columns, column_name,
+        "names or numbers of the columns for user, item, rating; head, relation, tail; label, and "
+        "those to ignore; else those that look like it")
+      .unit("{ user = \"user_id\", item = \"isbn\" }")
+      .only("data.kind=ratings|triples|table");
+  s.add("data.skip_bad", o.skip_bad, "skip and count lines that cannot be read")
+      .only("data.kind=ratings|triples|table|libsvm");
+  s.add(
+       "data.packed", o.packed,
+       "folder for packed copies of files over 64 MB, which later runs need not parse; empty: none")
+      .only("data.kind=ratings|libsvm|table|triples|text|bow|images");
+  s.add("data.memory_mb", o.memory_mb,
+        "most memory for packed copies in each node; 0: as much as the system has to spare")
+      .only("data.kind=ratings|libsvm|table|triples|text");
+  s.add("data.generator", o.generator,
+        {{"ratings", Generator::ratings},
+         {"clicks", Generator::clicks},
+         {"sparse", Generator::sparse},
+         {"lasso", Generator::lasso},
+         {"numbers", Generator::numbers}},
+        "which synthetic data are made")
+      .only("data.kind=synthetic");
+}
+
+const char* name_of(DataForm form) { return source_of(form).name; }
+
+bool has_form(const DataOptions& o, DataForm form) {
+  const Supply& source = source_of(form);
+  if (o.kind == From::table) return form == DataForm::examples;
+  if (o.kind != From::synthetic) return o.kind == source.file;
+  if (form == DataForm::examples) {
+    return o.generator != Generator::ratings && o.generator != Generator::numbers;
+  }
+  return source.generator == o.generator;
+}
+
+bool can_be_made(DataForm form) { return source_of(form).generator.has_value(); }
+
+void choose_source(DataOptions& o, DataForm form, bool kind_is_named, bool generator_is_named) {
+  const Supply& source = source_of(form);
+  const bool made = o.train.empty() && source.generator;
+  if (!kind_is_named) o.kind = made ? From::synthetic : source.file;
+  if (!generator_is_named && source.generator) o.generator = *source.generator;
+}
+
+}  // namespace hemiola

@@ -1,0 +1,35 @@
+// Tests for word vectors: analogies and similarities of words.
+//
+// A word is looked up as written, then in lower case. Lines with a word that has no vector are
+// skipped and counted.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "hemiola/io/dictionary.h"
+
+namespace hemiola {
+
+struct Analogies {
+  std::vector<std::array<uint32_t, 4>> semantic;
+  std::vector<std::array<uint32_t, 4>> syntactic;  // from sections whose names begin with "gram"
+  uint64_t unknown = 0;                            // skipped questions
+};
+
+// Lines `a b c d`, in sections after a line `: name`. Throws Error with file and line.
+Analogies read_analogies(const std::string& path, const Dictionary& words);
+
+struct Similarities {
+  std::string name;  // of the file, shortened: "ws353" for "EN-WS-353-ALL.txt"
+  std::vector<std::array<uint32_t, 2>> pairs;
+  std::vector<float> scores;  // by pair
+  uint64_t unknown = 0;       // skipped pairs
+};
+
+// Reads lines `word word score` with blanks or tabs. Throws Error with file and line.
+Similarities read_similarities(const std::string& path, const Dictionary& words);
+
+}  // namespace hemiola

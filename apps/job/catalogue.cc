@@ -1,0 +1,158 @@
+#include "job/catalogue.h"
+
+#include <algorithm>
+#include <cstdio>
+#include <map>
+#include <utility>
+
+#include "hemiola/core/check.h"
+#include "job/file_job.h"
+#include "job/job.h"
+#include "models/list.h"
+
+namespace hemiola {
+namespace {
+
+std::string section_of(const Setting& s) { return s.key().substr(0, s.key().find('.')); }
+
+ptrdiff_t place_of(const Setting& s) {
+  return std::find(kSections.begin(), kSections.end(), section_of(s)) - kSections.begin();
+}
+
+std::string usual_text(const Setting& s) {
+  std::string text;
+  for (const auto& [key, value] : s.values()) {
+    if (s.kind() != Setting::Kind::table) return value;
+    text += (text.empty() ? " " : ", ") + key.substr(s.key().size() + 1) + " = \"" + value + "\"";
+  }
+  return "{" + text + (text.empty() ? "}" : " }");
+}
+
+void merge(std::vector<KnownSetting>& all, const Setting& setting, const std::string& model) {
+  const std::string usual = usual_text(setting);
+  const auto known = std::find_if(all.begin(), all.end(), [&](const KnownSetting& k) {
+    return k.setting.key() == setting.key() && k.setting.effect() == setting.effect() &&
+           k.setting.only() == setting.only() &&
+           (k.usual == usual || setting.key() == "data.kind" || setting.key() == "data.generator");
+  });
+  if (known == all.end()) {
+    all.push_back({setting, usual, {model}});
+  } else if (known->models.back() != model) {
+    known->models.push_back(model);
+  }
+}
+
+// All kinds of data, and all generators.
+std::vector<DataOptions> sources() {
+  using Kind = DataOptions::Kind;
+  using Generator = DataOptions::Generator;
+  std::vector<DataOptions> all;
+  for (const Generator g : {Generator::ratings, Generator::clicks, Generator::sparse,
+                            Generator::lasso, Generator::numbers}) {
+    all.push_back({.generator = g});
+  }
+  for (const Kind k :
+       {Kind::ratings, Kind::libsvm, Kind::triples, Kind::text, Kind::images, Kind::bow}) {
+    all.push_back({.kind = k});
+  }
+  return all;
+}
+
+std::vector<KnownSetting> collect() {
+  std::vector<KnownSetting> all;
+  for (const std::string& name : model_names()) {
+    for (const DataOptions& source : sources()) {
+      const auto model = make_model(name);
+      if (!model->learns_from(source)) continue;
+      Job job;
+      job.data = source;
+      job.train.evaluate_every = model->usual_evaluate_every();
+      Settings settings = settings_of(job, *model);
+      for (const Setting& s : settings.all()) merge(all, s, name);
+    }
+  }
+  // Sorted by section; settings with the same key stay together.
+  std::map<std::string, size_t> first;
+  for (size_t i = 0; i < all.size(); ++i) first.emplace(all[i].setting.key(), i);
+  const auto place = [&](const KnownSetting& k) {
+    return std::pair(place_of(k.setting), first.at(k.setting.key()));
+  };
+  std::stable_sort(all.begin(), all.end(),
+                   [&](const auto& a, const auto& b) { return place(a) < place(b); });
+  return all;
+}
+
+}  // namespace
+
+std::span<const KnownSetting> known_settings() {
+  static const std::vector<KnownSetting> all = collect();
+  return all;
+}
+
+const KnownSetting* find_known(std::string_view key) {
+  for (const KnownSetting& k : known_settings()) {
+    if (k.setting.entry_of(key)) return &k;
+  }
+  return nullptr;
+}
+
+std::string in_force_text(Settings& settings, const std::function<bool(const Setting&)>& shown) {
+  std::vector<const Setting*> all;
+  for (const Setting& s : settings.all()) {
+    if (shown(s)) all.push_back(&s);
+  }
+  std::stable_sort(all.begin(), all.end(),
+                   [](auto* a, auto* b) { return place_of(*a) < place_of(*b); });
+  std::string text, section;
+  for (const Setting* s : all) {
+    const std::string value = s->written(usual_text(*s));
+    if (!settings.unmet(*s).empty() || value == "\"\"" || value == "{}") continue;
+    if (section_of(*s) != section) {
+      section = section_of(*s);
+      text += (text.empty() ? "[" : "\n[") + section + "]";
+      text.append(10 - std::min<size_t>(9, section.size() + 2), ' ');
+    } else {
+      text += "  ";
+    }
+    text += s->key().substr(section.size() + 1) + " = " + value;
+  }
+  return text.empty() ? text : text + "\n";
+}
+
+std::string settings_help(const std::string& model) {
+  if (!model.empty() && !make_model(model)) {
+    throw Error("there is no model.kind \"" + model + "\"; use " + words_text(model_names()));
+  }
+  std::string text, section;
+  for (const KnownSetting& known : known_settings()) {
+    const Setting& s = known.setting;
+    const auto& models = known.models;
+    if (!model.empty() && std::find(models.begin(), models.end(), model) == models.end()) continue;
+    if (section_of(s) != section) {
+      section = section_of(s);
+      text += (text.empty() ? "[" : "\n[") + section + "]\n";
+    }
+    char line[64];
+    std::snprintf(line, sizeof line, "  %-16s %-12s ", s.key().substr(section.size() + 1).c_str(),
+                  s.written(known.usual).c_str());
+    text += line + s.effect();
+    if (!s.unit().empty()) text += " (" + s.unit() + ")";
+    if (!s.words().empty()) text += ": " + words_text(s.words());
+    for (const std::string& m : models) {
+      const std::string preset = model.empty() || m == model ? preset_for_files(m, s.key()) : "";
+      if (preset.empty() || preset == known.usual) continue;
+      text += "; without a job file the default" + (model.empty() ? " of " + m : "") + " is " +
+              s.written(preset);
+    }
+    std::string only;
+    if (model.empty() && section != "data" && models.size() < model_names().size()) {
+      for (const std::string& m : models) only += (only.empty() ? "model.kind=" : "|") + m;
+    }
+    if (!s.only().empty()) only += (only.empty() ? "" : " ") + s.only();
+    if (!only.empty()) text += " [with " + only + "]";
+    text += "\n";
+  }
+  return text;
+}
+
+}  // namespace hemiola

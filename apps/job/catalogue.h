@@ -1,0 +1,37 @@
+// Every setting that some job may have.
+#pragma once
+
+#include <array>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "hemiola/core/text/settings.h"
+
+namespace hemiola {
+
+// Of a job file, in the order in which people read them.
+inline constexpr std::array<std::string_view, 7> kSections = {
+    "job", "data", "model", "train", "sync", "cluster", "checkpoint"};
+
+// Two models may give the same key other defaults or another meaning: then it is here twice.
+struct KnownSetting {
+  Setting setting;                  // has no value
+  std::string usual;                // its default
+  std::vector<std::string> models;  // models that have the setting
+};
+
+std::span<const KnownSetting> known_settings();
+
+// The setting that `key` belongs to: sync.tables for "sync.tables.items". nullptr: there is none.
+const KnownSetting* find_known(std::string_view key);
+
+// One line for each section, with the settings that have an effect in this job and are `shown`.
+std::string in_force_text(Settings& settings, const std::function<bool(const Setting&)>& shown);
+
+// For people: all settings, or those of `model`, with defaults, units and effects. Throws Error
+// for an unknown model.
+std::string settings_help(const std::string& model = "");
+
+}  // namespace hemiola

@@ -1,0 +1,41 @@
+#include "job/catalogue.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <set>
+
+#include "models/list.h"
+
+namespace hemiola {
+namespace {
+
+TEST(Catalogue, Every_key_is_in_one_of_the_sections_and_in_the_help) {
+  const std::set<std::string> sections = {"job",  "data",    "model",     "train",
+                                          "sync", "cluster", "checkpoint"};
+  const std::string help = settings_help();
+  for (const KnownSetting& known : known_settings()) {
+    const std::string& key = known.setting.key();
+    const size_t dot = key.find('.');
+    EXPECT_TRUE(sections.contains(key.substr(0, dot))) << key;
+    EXPECT_FALSE(known.setting.effect().empty()) << key;
+    EXPECT_NE(help.find(key.substr(dot + 1)), std::string::npos) << key;
+  }
+}
+
+TEST(Catalogue, A_model_has_a_setting_once) {
+  for (const std::string& model : model_names()) {
+    std::set<std::string> keys;
+    for (const KnownSetting& known : known_settings()) {
+      const std::string& key = known.setting.key();
+      const auto& models = known.models;
+      if (key.starts_with("data.") ||
+          std::find(models.begin(), models.end(), model) == models.end())
+        continue;
+      EXPECT_TRUE(keys.insert(key).second) << model << ": " << key;
+    }
+  }
+}
+
+}  // namespace
+}  // namespace hemiola

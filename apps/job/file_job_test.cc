@@ -1,0 +1,161 @@
+#include "job/file_job.h"
+
+#include <gtest/gtest.h>
+
+#include <fstream>
+
+#include "hemiola/core/check.h"
+#include "hemiola/io/temp_folder.h"
+
+namespace hemiola {
+namespace {
+
+class FileJobTest : public testing::Test {
+ protected:
+  FileJob job_for(const std::string& text, const std::vector<std::string>& overrides = {}) {
+    return job_for_file(folder_.write("a b.csv", text), overrides);
+  }
+  std::string refused(const std::string& text, const std::vector<std::string>& overrides = {}) {
+    try {
+      make_job(job_for(text, overrides).text);
+    } catch (const Error& e) {
+      std::string what = e.what();
+      const size_t at = what.find(path_);
+      return at == what.npos ? what : what.replace(at, path_.size(), "FILE");
+    }
+    return "";
+  }
+
+  const test::TempFolder folder_;
+  const std::string path_ = folder_.path("a b.csv");
+  const std::string ratings_ = "isbn,user_id,stars\n034545104X,ann lee,5\n";
+};
+
+TEST_F(FileJobTest, What_a_file_holds_chooses_model_and_settings) {
+  const FileJob ratings = job_for(ratings_);
+  EXPECT_EQ(ratings.said, path_ + " holds ratings: user_id, isbn, stars\n");
+  EXPECT_EQ(ratings.question, "--user 'ann lee'");
+  const Job job = make_job(ratings.text);
+  EXPECT_EQ(job.name, "a b");
+  EXPECT_EQ(job.model_name, "mf");
+  EXPECT_EQ(job.data.train, path_);
+  EXPECT_EQ(job.text("data.hold_out"), "0.1");
+
+  const FileJob clicks = job_for("user_id,item_id,timestamp\nann,dune,99\n");
+  EXPECT_EQ(clicks.said, path_ + " holds clicks: user_id, item_id\n");
+  EXPECT_EQ(clicks.question, "--user ann");
+  EXPECT_EQ(make_job(clicks.text).model_name, "ranking");
+  EXPECT_EQ(make_job(job_for(ratings_, {"model.kind=ranking"}).text).model_name, "ranking");
+
+  EXPECT_EQ(make_job(job_for("a\tr\tb\n").text).model_name, "kge");
+  EXPECT_EQ(job_for("a\tr\tb\n").question, "--head a --relation r");
+  EXPECT_EQ(make_job(job_for("1 2:1\n-1 3:1\n").text).text("model.loss"), "logistic");
+  EXPECT_EQ(make_job(job_for("1 2:1\n7 3:1\n").text).text("model.loss"), "squared");
+  const FileJob table = job_for("age,rooms,bought\n41,8,no\n17,2,yes\n30,1,no\n");
+  EXPECT_EQ(table.said, path_ +
+                            " holds a table; learns bought from the other 2 columns; "
+                            "data.columns.label names another column\n");
+  EXPECT_TRUE(job_for("a,b,c\n1,2,3\n2,3,4\n")
+                  .said.ends_with("another column, data.kind=ratings reads it otherwise\n"));
+  EXPECT_EQ(make_job(table.text).text("model.loss"), "logistic");
+  EXPECT_EQ(make_job(job_for("a,b\n1.5,2\n2.5,4\n3.5,6\n").text).text("model.loss"), "squared");
+  const std::string fish = "1.5,7,a\n2.5,8,b\n4.5,9,c\n";
+  const Job kinds = make_job(job_for("size,weight,kind\n" + fish + fish).text);
+  EXPECT_EQ(kinds.model_name, "dense");
+  EXPECT_EQ(kinds.text("train.optimizer"), "adam");
+  const Job text = make_job(job_for("What is this, if it is no text at all?\nIt is one.\n").text);
+  EXPECT_EQ(text.model_name, "word2vec");
+  EXPECT_EQ(text.text("data.words"), "plain");
+}
+
+TEST_F(FileJobTest, Overrides_count_and_say_how_to_read) {
+  EXPECT_EQ(make_job(job_for(ratings_, {"model.factors=4"}).text).text("model.factors"), "4");
+  const std::string numbers = "1 2 3\n4 5 6\n";
+  EXPECT_EQ(job_for(numbers).said,
+            path_ + " holds ratings: user, item, rating; data.kind=triples reads it otherwise\n");
+  for (const char* asked : {"data.kind=triples", "model.kind=kge", "data.columns.tail=2"}) {
+    EXPECT_EQ(make_job(job_for(numbers, {asked}).text).model_name, "kge") << asked;
+  }
+}
+
+TEST_F(FileJobTest, A_run_that_goes_on_keeps_what_was_guessed_but_not_what_is_named) {
+  const std::string run = folder_.write("job.toml", "[model]\nkind = \"mf\"\nfactors = 9\n");
+  FileJob job = job_for(ratings_);
+  EXPECT_NE(make_job(job.text).text("model.factors"), "9");
+  keep_guesses(run, job.text);
+  EXPECT_EQ(make_job(job.text).text("model.factors"), "9");
+  FileJob named = job_for(ratings_, {"model.factors=16"});
+  keep_guesses(run, named.text);
+  EXPECT_EQ(make_job(named.text).text("model.factors"), "16");
+}
+
+TEST_F(FileJobTest, Clicks_and_ratings_can_be_asked_for) {
+  const std::string plays = "user_id,item_id,plays\nann,dune,2500\nbob,it,3\n";
+  EXPECT_EQ(job_for(plays).said,
+            path_ +
+                " holds clicks: user_id, item_id; plays does not look like ratings, "
+                "data.columns.rating=plays reads it as ratings\n");
+  const auto model = [&](const std::string& text, const std::vector<std::string>& asked) {
+    return make_job(job_for(text, asked).text).model_name;
+  };
+  EXPECT_EQ(model(plays, {}), "ranking");
+  EXPECT_EQ(model(plays, {"data.columns.rating=plays"}), "mf");
+  EXPECT_EQ(model(plays, {"data.kind=ratings"}), "mf");
+  EXPECT_EQ(model(ratings_, {"data.kind=clicks"}), "ranking");
+  EXPECT_EQ(model("1 2 3\n4 5 6\n", {"data.kind=clicks"}), "ranking");
+
+  const std::string log = "when,who,what,event\n2024-01-01,ann,dune,view\n2024-01-02,bob,it,buy\n";
+  EXPECT_EQ(model(log, {"data.columns.user=who", "data.columns.item=what"}), "ranking");
+  const std::vector<std::string> turned = {"data.columns.user=2", "data.columns.item=1"};
+  const Job job = make_job(job_for("dune,ann,5\nit,bob,4\n", turned).text);
+  EXPECT_EQ(job.model_name, "mf");
+  EXPECT_EQ(job.data.columns.at("rating").text, "3");
+}
+
+TEST_F(FileJobTest, Columns_that_no_reader_would_find_are_named) {
+  const Job job =
+      make_job(job_for("1997-09-20 03:05:10,ann,dune\n1997-09-20 03:06:10,bob,it\n").text);
+  EXPECT_EQ(job.model_name, "ranking");
+  EXPECT_EQ(job.data.columns, (ColumnNames{{"user", {"2"}}, {"item", {"3"}}}));
+}
+
+TEST_F(FileJobTest, It_is_said_which_columns_are_taken) {
+  EXPECT_EQ(
+      job_for("1997-09-20 03:05:10,ann,dune\n1997-09-20 03:06:10,bob,it\n").said,
+      path_ + " holds clicks: user in column 2, item in column 3; data.columns names others\n");
+}
+
+TEST_F(FileJobTest, What_nothing_learns_from_is_refused_with_what_it_is) {
+  EXPECT_EQ(refused("3430\n6906\n353160\n"),
+            "FILE holds neither ratings, triples, a table, libsvm nor text, as far as its first "
+            "lines tell; if it does, say so with data.kind and data.columns");
+  EXPECT_EQ(refused("a,b,c,d,e,f\n1,2,3,4,5,x\n1,2,3,4,5,y\n1,2,3,4,5,z\n"),
+            "no column of FILE looks like a label; a label is a number or one of up to 256 words; "
+            "name it with data.columns.label");
+  EXPECT_EQ(refused(ratings_, {"data.kind=images"}).substr(0, 33),
+            "data.kind=images needs a job file");
+}
+
+TEST_F(FileJobTest, The_job_file_that_is_written_makes_the_same_job) {
+  const Job job =
+      make_job(job_for(ratings_, {"data.test=x.csv", "train.learning_rate=auto", "job.name=a \"b\"",
+                                  "data.columns.item=isbn", "data.columns.user=2",
+                                  "sync.scheme=ssp(3)", "cluster.nodes=2"})
+                   .text);
+  const std::string path = folder_.path("runs/x") + "/job.toml";
+  write_job_file(path, job);
+  EXPECT_TRUE(is_job_file(path));
+  const Job again = make_job(read_job_file(path));
+  EXPECT_EQ(again.values, job.values);
+  EXPECT_TRUE(again.data.test.ends_with("/x.csv") && again.data.test.starts_with("/"));
+}
+
+TEST_F(FileJobTest, A_job_file_is_known_by_its_name_or_its_first_line) {
+  EXPECT_TRUE(is_job_file("missing.toml"));
+  EXPECT_TRUE(is_job_file(folder_.write("job", "# mine\n\n[data]\ntrain = 1\n")));
+  EXPECT_FALSE(is_job_file(folder_.write("data", "# mine\n1 2 3\n")));
+  EXPECT_FALSE(is_job_file(folder_.write("empty", "")));
+}
+
+}  // namespace
+}  // namespace hemiola

@@ -1,0 +1,1 @@
+hemiola_folder(job config models storage report table average cluster net data codec core)

@@ -1,0 +1,24 @@
+// For tests: makes jobs from key=value, and returns the errors of impossible ones.
+#pragma once
+
+#include <initializer_list>
+#include <string>
+
+#include "hemiola/core/check.h"
+#include "job/job.h"
+#include "job/job_text.h"
+
+namespace hemiola {
+
+inline Job made(std::initializer_list<std::string> settings) { return make_job(settings); }
+
+inline std::string error_of(std::initializer_list<std::string> settings) {
+  try {
+    made(settings);
+  } catch (const Error& e) {
+    return e.what();
+  }
+  return "";
+}
+
+}  // namespace hemiola

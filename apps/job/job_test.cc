@@ -1,0 +1,188 @@
+#include "job/job.h"
+
+#include <gtest/gtest.h>
+
+#include "job/job_for_test.h"
+#include "models/list.h"
+
+namespace hemiola {
+namespace {
+
+TEST(Job, The_defaults_make_a_job) {
+  const Job job = made({});
+  EXPECT_EQ(job.text("sync.scheme"), "shared");
+  EXPECT_EQ(job.text("sync.updates"), "lockfree");
+  EXPECT_EQ(job.text("data.examples"), "1000000");
+}
+
+TEST(Job, A_span_between_checkpoints_is_read_before_the_run_begins) {
+  EXPECT_EQ(made({"checkpoint.every=3 epochs"}).text("checkpoint.every"), "3 epochs");
+  EXPECT_NE(error_of({"checkpoint.every=often"}).find("\"10 min\""), std::string::npos);
+}
+
+TEST(Job, Model_and_data_must_go_together) {
+  EXPECT_EQ(error_of({"model.kind=linear"}), "");
+  EXPECT_EQ(error_of({"model.kind=linear", "data.generator=ratings"}),
+            "model.kind = \"linear\" learns from sparse examples, but data.generator is "
+            "\"ratings\"");
+  EXPECT_EQ(error_of({"model.kind=kge"}),
+            "`data.train` is missing: data.kind is \"triples\", so it names the file to train on");
+  EXPECT_EQ(error_of({"model.kind=kge", "data.kind=synthetic"}),
+            "model.kind = \"kge\" learns from triples, but data.kind is \"synthetic\"");
+  EXPECT_EQ(made({"model.kind=linear", "data.train=x"}).text("data.kind"), "libsvm");
+  EXPECT_EQ(error_of({"model.kind=word2vec", "data.kind=triples", "data.train=x"}),
+            "model.kind = \"word2vec\" learns from text, but data.kind is \"triples\"");
+  EXPECT_EQ(error_of({"data.kind=text", "data.train=x"}),
+            "model.kind = \"mf\" learns from ratings, but data.kind is \"text\"");
+  EXPECT_EQ(error_of({"model.kind=linear", "data.generator=lasso"}),
+            "data.generator = \"lasso\" needs model.loss = \"squared\"");
+  EXPECT_EQ(error_of({"model.kind=linear", "data.generator=lasso", "model.loss=squared"}), "");
+}
+
+TEST(Job, Words_of_other_models_are_refused) {
+  EXPECT_EQ(error_of({"model.kind=linear", "model.loss=softmax"}),
+            "`model.loss` in the command line is the text \"softmax\", but must be \"logistic\" or "
+            "\"squared\"");
+  EXPECT_NE(error_of({"model.kind=kge", "data.train=x", "model.sharing=window"}), "");
+  EXPECT_NE(error_of({"model.kind=word2vec", "data.train=x", "model.sharing=shared"}), "");
+}
+
+TEST(Job, What_the_model_or_the_scheme_cannot_honour_is_refused) {
+  EXPECT_EQ(error_of({"model.kind=dense", "model.n3=0.5"}),
+            "`model.n3` in the command line is only for model.kind = \"kge\", but that is "
+            "\"dense\"; leave it out");
+  EXPECT_EQ(
+      error_of({"model.kind=dense", "train.momentum=0.9", "train.optimizer=adagrad"}),
+      "`train.momentum` in the command line is only for train.optimizer = \"sgd\", but that is "
+      "\"adagrad\"; leave it out");
+  EXPECT_EQ(
+      error_of({"cluster.nodes=2", "sync.scheme=gossip", "sync.outer_rate=1"}),
+      "`sync.outer_rate` in the command line is only for sync.scheme = \"outer\", but that is "
+      "\"gossip\"; leave it out");
+  // Default values are accepted, also where they have no effect.
+  EXPECT_EQ(error_of({"model.kind=dense", "model.margin=9", "train.learning_rate=auto"}), "");
+}
+
+TEST(Job, What_the_command_line_chooses_outdates_settings_of_the_job_file) {
+  JobText text = parse_job("[data]\nusers = 50\n", "a.toml");
+  text.set("data.train=x");
+  EXPECT_EQ(make_job(text).text("data.kind"), "ratings");
+  text = parse_job("[model]\nfactors = 9\n[sync]\nplacement = \"intent\"\n", "a.toml");
+  text.set("cluster.nodes=2");
+  make_job(text);
+  text.set("model.kind=linear");
+  text.set("sync.scheme=gossip");
+  EXPECT_EQ(make_job(text).text("model.factors"), "");
+}
+
+TEST(Job, Vectors_have_the_defaults_of_their_model) {
+  const Job kge = made({"model.kind=kge", "data.kind=triples", "data.train=x", "data.valid=y"});
+  EXPECT_EQ(kge.text("model.loss"), "softmax");
+  EXPECT_EQ(kge.text("model.sharing"), "shared");
+  EXPECT_EQ(kge.text("train.evaluate_on"), "valid");
+  EXPECT_EQ(kge.text("model.negatives"), "auto");
+  const Job words = made({"model.kind=word2vec", "data.kind=text", "data.train=x"});
+  EXPECT_EQ(words.text("model.negatives"), "5");
+  EXPECT_EQ(words.text("model.sharing"), "own");
+}
+
+TEST(Job, What_is_measured_needs_its_file) {
+  EXPECT_EQ(error_of({"model.kind=kge", "data.kind=triples", "data.train=x", "data.valid=y",
+                      "train.evaluate_on=both", "data.hold_out=0"}),
+            "train.evaluate_on = \"both\" needs `data.test`, which is missing");
+  const Job held = made({"model.kind=kge", "data.kind=triples", "data.train=x"});
+  EXPECT_EQ(held.text("train.evaluate_on"), "test");
+  EXPECT_EQ(held.text("data.hold_out"), "0.1");
+  const Job none = made({"model.kind=kge", "data.kind=triples", "data.train=x", "data.hold_out=0"});
+  EXPECT_EQ(none.text("train.evaluate_on"), "none");
+}
+
+TEST(Job, A_file_that_is_not_named_is_asked_for) {
+  EXPECT_EQ(error_of({"data.kind=ratings"}),
+            "`data.train` is missing: data.kind is \"ratings\", so it names the file to train on");
+  EXPECT_NE(error_of({"data.kind=ratings", "data.train=x", "data.fold_column=4"}), "");
+}
+
+std::string error_in_file(const std::string& key, const Written& value) {
+  JobText text;
+  text.add({key, value, true, "job.toml:12", ""});
+  try {
+    make_job(text);
+  } catch (const Error& e) {
+    return e.what();
+  }
+  return "";
+}
+
+TEST(Job, An_unknown_key_names_the_nearest_known_one_and_its_place) {
+  EXPECT_EQ(error_in_file("sync.schem", "bsp"),
+            "unknown key `sync.schem` in job.toml:12: did you mean `sync.scheme`?");
+  EXPECT_EQ(error_in_file("job.colour", "blue"),
+            "unknown key `job.colour` in job.toml:12; `hemiola options` lists all keys");
+}
+
+TEST(Job, A_wrong_type_says_what_would_be_right) {
+  EXPECT_EQ(error_in_file("train.epochs", "three"),
+            "`train.epochs` in job.toml:12 is the text \"three\", but must be a whole number from "
+            "0 to 1e+06");
+  EXPECT_EQ(error_in_file("train.epochs", 2.5),
+            "`train.epochs` in job.toml:12 is 2.5, but must be a whole number from 0 to 1e+06");
+  EXPECT_EQ(error_in_file("job.name", true),
+            "`job.name` in job.toml:12 is true, but must be a text");
+  EXPECT_EQ(error_in_file("model.kind", "forest"),
+            "`model.kind` in job.toml:12 is the text \"forest\", but must be " +
+                words_text(model_names()));
+}
+
+TEST(Job, A_name_that_leads_out_of_the_folder_of_runs_is_refused) {
+  for (const char* name : {"", ".", "..", "a/../..", "../x"}) {
+    EXPECT_NE(error_in_file("job.name", name).find("does not name a folder in runs/"),
+              std::string::npos)
+        << name;
+  }
+  EXPECT_EQ(error_in_file("job.name", "tries/one"), "");
+}
+
+TEST(Job, Numbers_out_of_range_are_refused) {
+  EXPECT_NE(error_in_file("train.epochs", int64_t{-1}), "");
+  EXPECT_NE(error_in_file("cluster.nodes", int64_t{-1}), "");
+  EXPECT_NE(error_in_file("train.learning_rate", -0.5), "");
+  EXPECT_EQ(error_in_file("train.learning_rate", int64_t{1}), "");
+}
+
+TEST(Job, Overrides_take_the_type_of_their_setting) {
+  const Job job = made({"sync.scheme=ssp(3)", "job.name=7", "data.examples=1e6",
+                        "train.learning_rate=0.25", "sync.tables.factors=ssp(2)"});
+  EXPECT_EQ(job.sync.scheme->name(), "ssp(3)");
+  EXPECT_EQ(job.name, "7");
+  EXPECT_EQ(job.text("data.examples"), "1000000");
+  EXPECT_EQ(job.text("train.learning_rate"), "0.25");
+  EXPECT_EQ(job.text("sync.tables.factors"), "ssp(2)");
+  EXPECT_EQ(
+      made({"train.learning_rate=0.25", "train.learning_rate=auto"}).text("train.learning_rate"),
+      "auto");
+}
+
+TEST(Job, An_override_without_equals_sign_is_refused) {
+  EXPECT_EQ(error_of({"bsp"}), "`bsp` is no setting; write key=value, such as sync.scheme=async");
+  EXPECT_NE(error_of({"train.epochs=many"}), "");
+}
+
+TEST(Job, What_was_named_makes_the_same_job_again) {
+  const Job job = made({"sync.scheme=ssp(3)", "train.learning_rate=0.1", "sync.tables.factors=bsp",
+                        "job.name=true", "cluster.nodes=2"});
+  JobText again;
+  for (const Job::Named& n : job.named) again.add({n.key, n.text, false, n.where, ""});
+  EXPECT_EQ(make_job(again).values, job.values);
+  EXPECT_TRUE(job.has_named("train.learning_rate"));
+  EXPECT_FALSE(job.has_named("train.epochs"));
+}
+
+TEST(Job, A_run_prints_only_what_has_an_effect) {
+  const std::string text = made({"model.kind=linear", "data.generator=sparse"}).in_force;
+  EXPECT_NE(text.find("loss = \"logistic\""), std::string::npos) << text;
+  EXPECT_EQ(text.find("factors"), std::string::npos) << text;
+}
+
+}  // namespace
+}  // namespace hemiola

@@ -1,0 +1,47 @@
+// A job as somebody wrote it: a list of settings from a job file and from key=value overrides. If a
+// setting occurs more than once, the last one counts.
+#pragma once
+
+#include <initializer_list>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "hemiola/core/text/settings.h"
+
+namespace hemiola {
+
+class JobText {
+ public:
+  struct Entry {
+    std::string key;
+    Written value;
+    bool typed = false;    // true: from a job file; false: text that the setting still has to parse
+    std::string where;     // "job.toml:12", "the command line"
+    std::string folder;    // where relative paths begin; empty: the working directory
+    bool guessed = false;  // by the program: the user has not named the setting
+  };
+
+  JobText() = default;
+  JobText(std::initializer_list<std::string> assignments);
+  explicit JobText(const std::vector<std::string>& assignments);
+
+  // "key=value", as on the command line. Throws Error for a text without `=`.
+  void set(std::string_view assignment);
+  void add(Entry entry) { entries_.push_back(std::move(entry)); }
+
+  // The text of the last setting with this key; empty: there is none.
+  std::string last(std::string_view key) const;
+
+  const std::vector<Entry>& entries() const { return entries_; }
+
+ private:
+  std::vector<Entry> entries_;
+};
+
+// `path` is named in errors ("job.toml:12: ..."), and relative paths to data begin at its folder.
+// Throws Error.
+JobText parse_job(std::string_view text, const std::string& path);
+JobText read_job_file(const std::string& path);
+
+}  // namespace hemiola

@@ -1,0 +1,117 @@
+#include "job/job_text.h"
+
+#include <gtest/gtest.h>
+
+#include "hemiola/core/check.h"
+#include "job/job.h"
+
+namespace hemiola {
+namespace {
+
+Job job_in(std::string_view text, const std::string& path) {
+  return make_job(parse_job(text, path));
+}
+
+std::string error_in(std::string_view text) {
+  try {
+    make_job(parse_job(text, "job.toml"));
+  } catch (const Error& e) {
+    return e.what();
+  }
+  return "";
+}
+
+TEST(JobText, Sections_keys_and_defaults_come_together) {
+  const Job job = job_in(R"toml(
+[job]
+seed = 7
+[data]
+kind = "libsvm"
+train = "a9a.gz"
+[model]
+kind = "linear"
+[train]
+rate = 1
+[sync]
+scheme = "ssp(3)"
+tables = { items = "ssp(2)" }
+)toml",
+                         "jobs/clicks.toml");
+  EXPECT_EQ(job.name, "clicks");
+  EXPECT_EQ(job.seed, 7u);
+  EXPECT_EQ(job.data.train, "jobs/a9a.gz");
+  EXPECT_EQ(job.data.test, "");
+  EXPECT_EQ(job.text("train.learning_rate"), "1");
+  EXPECT_EQ(job.text("sync.scheme"), "ssp(3)");
+  EXPECT_EQ(job.text("sync.tables.items"), "ssp(2)");
+  EXPECT_EQ(job.train.epochs, 0u);
+}
+
+TEST(JobText, Absolute_paths_stay) {
+  EXPECT_EQ(job_in("[data]\nkind = \"ratings\"\ntrain = \"/data/x\"", "jobs/a.toml").data.train,
+            "/data/x");
+}
+
+TEST(JobText, Each_file_of_a_list_is_relative_to_the_job) {
+  const Job text = job_in(R"toml(
+[model]
+kind = "word2vec"
+[data]
+kind = "text"
+train = "a.txt.gz, b*.txt,/c.txt"
+similarity = "x.txt,y.txt"
+analogies = "q.txt"
+)toml",
+                          "jobs/a.toml");
+  EXPECT_EQ(text.text("data.train"), "jobs/a.txt.gz,jobs/b*.txt,/c.txt");
+  EXPECT_EQ(text.text("data.similarity"), "jobs/x.txt,jobs/y.txt");
+  EXPECT_EQ(text.text("data.analogies"), "jobs/q.txt");
+  const Job triples =
+      job_in("[model]\nkind = \"kge\"\n[data]\nkind = \"triples\"\ntrain = \"a,b\"\nvalid = \"v\"",
+             "j/a.toml");
+  EXPECT_EQ(triples.data.train, "j/a,j/b");
+  EXPECT_EQ(triples.data.valid, "j/v");
+}
+
+TEST(JobText, An_unknown_key_is_named_with_its_line_and_the_nearest) {
+  EXPECT_EQ(error_in("[sync]\n\nschem = \"bsp\"\n"),
+            "unknown key `sync.schem` in job.toml:3: did you mean `sync.scheme`?");
+  EXPECT_EQ(error_in("epochs = 3\n"),
+            "unknown key `epochs` in job.toml:1: did you mean `train.epochs`?");
+  EXPECT_EQ(error_in("[sync.table]\nitems = \"bsp\"\n"),
+            "unknown key `sync.table` in job.toml:1: did you mean `sync.tables`?");
+}
+
+TEST(JobText, An_unknown_section_is_named_with_the_nearest) {
+  EXPECT_EQ(error_in("[synk]\n"), "unknown section [synk] in job.toml:1: did you mean [sync]?");
+  EXPECT_EQ(error_in("[colours]\n"),
+            "unknown section [colours] in job.toml:1; there are [job], [data], [model], [train], "
+            "[sync], [cluster] and [checkpoint]");
+  EXPECT_EQ(error_in("data = 3\n"), "`data` in job.toml:1 must be a section: write [data]");
+}
+
+TEST(JobText, A_wrong_type_is_named_with_its_line) {
+  EXPECT_EQ(error_in("[train]\nrate = \"fast\"\n"),
+            "`train.learning_rate` in job.toml:2 is the text \"fast\", but must be a number from "
+            "1e-12 to "
+            "1e+06");
+  EXPECT_EQ(error_in("[train]\nepochs = [1]\n"),
+            "`train.epochs` in job.toml:2 is a list, but must be a single value; `hemiola options` "
+            "says which");
+}
+
+TEST(JobText, Broken_TOML_is_told_with_its_line) {
+  EXPECT_EQ(error_in("[train]\nepochs = \n").substr(0, 27), "job.toml:2 is not TOML: Err");
+}
+
+TEST(JobText, A_missing_file_is_named) {
+  try {
+    read_job_file("no/such.toml");
+    FAIL();
+  } catch (const Error& e) {
+    EXPECT_STREQ(e.what(), "the job file no/such.toml cannot be read: No such file or directory");
+  }
+}
+
+}  // namespace
+}  // namespace hemiola

@@ -1,0 +1,120 @@
+#include <gtest/gtest.h>
+
+#include "data/generated/fashion_mnist.h"
+#include "data/idx.h"
+#include "hemiola/core/check.h"
+#include "hemiola/io/temp_folder.h"
+#include "job/job.h"
+#include "job/job_text.h"
+#include "models/dense/dense.h"
+
+namespace hemiola {
+namespace {
+
+class LoadImages : public testing::Test {
+ protected:
+  // 40 images of 4 x 4 for training and 20 for tests, in three classes.
+  LoadImages() {
+    for (const bool train : {true, false}) {
+      Images set;
+      set.height = set.width = 4;
+      set.channels = 1;
+      for (uint8_t i = 0; i < (train ? 40 : 20); ++i) {
+        set.labels.push_back(i % 3);
+        for (uint8_t p = 0; p < 16; ++p) set.pixels.push_back(static_cast<uint8_t>(i * p));
+      }
+      const std::string name = train ? "train" : "test";
+      write_idx(set, folder_.path(name + "-images-idx3"), folder_.path(name + "-labels-idx1"));
+    }
+  }
+
+  Job job(std::initializer_list<std::string> overrides) const {
+    JobText text({"data.kind=images", "model.kind=dense",
+                  "data.train=" + folder_.path("train-images-idx3"),
+                  "data.test=" + folder_.path("test-images-idx3")});
+    for (const auto& o : overrides) text.set(o);
+    return make_job(text);
+  }
+
+  std::string error(std::initializer_list<std::string> overrides) const {
+    try {
+      load_task(job(overrides), in_order);
+    } catch (const Error& e) {
+      return e.what();
+    }
+    return "no error";
+  }
+
+  const test::TempFolder folder_;
+};
+
+TEST_F(LoadImages, Settings_become_layers_of_a_net) {
+  const LoadedTask loaded =
+      load_task(job({"model.filters=3", "model.hidden=8, 5", "train.momentum=0.9"}), in_order);
+  EXPECT_EQ(loaded.description, "40 images to train on, 20 to test; 4 x 4 pixels, grey, 3 classes");
+  const auto tables = loaded.task->tables();
+  ASSERT_EQ(tables.size(), 4u);
+  EXPECT_EQ(tables[0].name, "conv1");
+  EXPECT_EQ(tables[2].name, "full2");
+  EXPECT_EQ(tables[2].values(), 5u);
+  EXPECT_EQ(tables[2].row_length, 10u);
+  EXPECT_EQ(tables[3].rows, 6u);
+}
+
+TEST_F(LoadImages, Plain_steps_of_64_are_the_default_and_a_test_set_is_not_needed) {
+  const Job plain = job({"data.test="});
+  EXPECT_EQ(plain.text("train.optimizer"), "sgd");
+  EXPECT_EQ(plain.text("train.batch_size"), "64");
+  const LoadedTask loaded = load_task(plain, in_order);
+  EXPECT_EQ(loaded.task->tables()[0].row_length, 3u);
+  EXPECT_EQ(loaded.task->evaluation_parts(), 1u);
+}
+
+TEST_F(LoadImages, A_job_that_names_no_images_takes_fashion_mnist) {
+  const Job job_ = job({"data.train=", "data.test="});
+  EXPECT_EQ(job_.data.train, fashion_mnist_train());
+  EXPECT_EQ(job_.data.test, fashion_mnist_test());
+}
+
+TEST_F(LoadImages, What_does_not_fit_is_told_before_training) {
+  EXPECT_EQ(error({"model.hidden=256;128"}),
+            "`model.hidden` is \"256;128\", but must be numbers from 1 to 65536 by commas, such as "
+            "\"256, 128\"");
+  EXPECT_NE(error({"model.filters=0"}).find("`model.filters` is \"0\""), std::string::npos);
+  EXPECT_NE(error({"model.filters=5,,5"}).find("`model.filters` is"), std::string::npos);
+  EXPECT_NE(error({"model.filters=5,5,5"}).find("too small"), std::string::npos);
+  EXPECT_EQ(error({"model.kind=mf"}),
+            "model.kind = \"mf\" learns from ratings, but data.kind is \"images\"");
+  EXPECT_EQ(error({"data.kind=text"}),
+            "model.kind = \"dense\" learns from images, but data.kind is \"text\"");
+  EXPECT_NE(
+      error({"data.train_labels=" + folder_.path("test-labels-idx1")}).find("has 20 labels, but"),
+      std::string::npos);
+}
+
+TEST_F(LoadImages, The_rate_may_fall_by_a_factor_or_along_a_curve) {
+  EXPECT_EQ(job({"train.decay=0.5"}).text("train.decay"), "0.5");
+  EXPECT_EQ(job({"train.decay=cosine"}).text("train.decay"), "cosine");
+  EXPECT_NE(error({"train.decay=2"}).find("`train.decay` is \"2\", but must be a factor"),
+            std::string::npos);
+}
+
+TEST_F(LoadImages, Optimisers_with_a_momentum_of_their_own_need_replicas) {
+  for (const char* way : {"train.momentum=0.9", "train.optimizer=adam"}) {
+    EXPECT_NE(error({way, "cluster.nodes=2", "sync.scheme=bsp"})
+                  .find("does not fit to tables that several nodes share"),
+              std::string::npos);
+    EXPECT_EQ(error({way, "cluster.nodes=2", "sync.scheme=gossip"}), "no error");
+    EXPECT_EQ(error({way, "cluster.nodes=1", "cluster.workers=2"}), "no error");
+  }
+}
+
+TEST_F(LoadImages, A_missing_file_is_told_with_where_to_get_it) {
+  const std::string missing = "cannot open /no/such-images-idx3: No such file or directory";
+  EXPECT_EQ(error({"data.test=/no/such-images-idx3"}), missing);
+  EXPECT_EQ(error({"data.test=/no/such-images-idx3", "data.source=https://images.org"}),
+            missing + "; get it from https://images.org");
+}
+
+}  // namespace
+}  // namespace hemiola

@@ -1,0 +1,47 @@
+// Counts its examples: the result is known, so it shows whether a cluster loses anything. Each
+// example adds 1 to its own row, and to one of kHot rows that all share.
+//
+// Floats are exact for whole numbers up to 2^24. If a node dies within a block, the block is done
+// again and part of it is counted twice; nothing may be missing.
+#pragma once
+
+#include "models/task.h"
+
+namespace hemiola {
+
+struct CountOptions {
+  uint32_t examples = 100'000;
+  uint32_t epochs = 1;  // each example is counted once in each
+  uint32_t batch = 64;
+  uint32_t block = 1000;  // examples
+};
+
+class CountTask final : public Task {
+ public:
+  static constexpr TableId kOwn{0}, kShared{1};
+  static constexpr uint32_t kHot = 64;
+
+  // Throws Error for more examples than can be counted exactly.
+  explicit CountTask(const CountOptions& options);
+
+  std::vector<TableSpec> tables() const override;
+  BlockPlan plan(uint32_t workers) const override;
+  LossSum train(const Work& work, Parameters& params) const override;
+
+  // Metrics: how far the counts of both tables are below, and above, epochs x examples.
+  uint32_t evaluation_parts() const override { return kParts; }
+  size_t metric_sums() const override { return 2; }
+  void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
+  std::vector<Metric> metrics(std::span<const double> sums) const override;
+
+ private:
+  static constexpr uint32_t kParts = 16;
+
+  void compare(TableId table, std::span<const Key> keys, Parameters& params,
+               std::span<double> sums) const;
+  double expected(TableId table, Key key) const;
+
+  CountOptions options_;
+};
+
+}  // namespace hemiola

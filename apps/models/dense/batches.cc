@@ -1,0 +1,109 @@
+#include "models/dense/batches.h"
+
+#include <algorithm>
+#include <array>
+#include <cmath>
+
+#include "hemiola/core/check.h"
+#include "hemiola/core/random.h"
+#include "hemiola/kernels/vec.h"
+
+namespace hemiola {
+
+DenseScale DenseScale::of(std::span<const uint8_t> pixels, uint32_t channels) {
+  HEMIOLA_CHECK(channels > 0 && pixels.size() % channels == 0);
+  // Sums for each place in a line of pixels, which the compiler adds up side by side.
+  constexpr size_t kWide = 64, kLines = 4096;  // so many squares fit into 32 bits
+  const size_t line = kWide * channels, whole = pixels.size() / line * line;
+  std::vector<uint64_t> firsts(channels), seconds(channels);
+  for (size_t begin = 0; begin < whole; begin += kLines * line) {
+    for (size_t part = 0; part < line; part += kWide) {
+      uint32_t first[kWide] = {}, second[kWide] = {};
+      for (size_t at = begin + part; at < std::min(whole, begin + kLines * line); at += line) {
+        for (size_t i = 0; i < kWide; ++i) {
+          const uint16_t x = pixels[at + i];
+          first[i] += x, second[i] += static_cast<uint16_t>(x * x);
+        }
+      }
+      for (size_t i = 0; i < kWide; ++i) {
+        firsts[(part + i) % channels] += first[i], seconds[(part + i) % channels] += second[i];
+      }
+    }
+  }
+  DenseScale scale;
+  for (uint32_t c = 0; c < channels; ++c) {
+    uint64_t first = firsts[c], second = seconds[c];
+    for (size_t i = whole + c; i < pixels.size(); i += channels) {
+      first += pixels[i], second += uint64_t{pixels[i]} * pixels[i];
+    }
+    const auto sum = static_cast<double>(first), squares = static_cast<double>(second);
+    const double n = std::max(1.0, static_cast<double>(pixels.size() / channels));
+    const double deviation = std::sqrt(std::max(0.0, squares / n - sum / n * (sum / n)));
+    scale.mean.push_back(static_cast<float>(sum / n));
+    scale.deviation.push_back(deviation > 0 ? static_cast<float>(deviation) : 1);
+  }
+  return scale;
+}
+
+DenseBatches::DenseBatches(const DenseImages& images, const DenseImageShape& shape,
+                           const DenseScale& scale, const DenseChange& change)
+    : DenseExamples(images.labels),
+      images_(images),
+      shape_(shape),
+      change_(change),
+      kernels_(kernels_for<DenseKernels>()) {
+  HEMIOLA_CHECK(images.pixels.size() == images.size() * shape.values());
+  for (uint32_t i = 0; i < shape.width * shape.channels; ++i) {
+    mean_.push_back(scale.mean[i % shape.channels]);
+    scale_.push_back(1 / scale.deviation[i % shape.channels]);
+  }
+}
+
+DenseBatches::Moved DenseBatches::moved_by(uint64_t chance) const {
+  if (change_.shift == 0 && !change_.flip) return {};
+  Random random(chance);
+  const auto most = static_cast<int32_t>(change_.shift);
+  const auto draw = [&] {
+    return static_cast<int32_t>(random.below(2 * change_.shift + 1)) - most;
+  };
+  Moved moved;
+  moved.right = draw();
+  moved.down = draw();
+  moved.flip = change_.flip && random.chance(0.5);
+  return moved;
+}
+
+void DenseBatches::put(size_t image, std::optional<uint64_t> chance, size_t i,
+                       const DensePlanes& to) const {
+  const Moved moved = chance ? moved_by(*chance) : Moved();
+  const auto height = static_cast<int32_t>(shape_.height);
+  const auto width = static_cast<int32_t>(shape_.width);
+  const size_t channels = shape_.channels, values = shape_.width * channels;
+  const auto first = static_cast<size_t>(std::clamp(moved.right, 0, width));
+  const auto last = static_cast<size_t>(std::clamp(width + moved.right, 0, width));
+  const uint8_t* pixels = images_.pixels.data() + image * shape_.values();
+  for (size_t at = 0; at < shape_.values(); at += 64) __builtin_prefetch(pixels + at);
+  std::vector<uint8_t> turned(moved.flip ? values : 0);
+  for (int32_t y = 0; y < height; ++y) {
+    float* row = to.row(i, static_cast<size_t>(y));
+    const int32_t source = y - moved.down;
+    if (source < 0 || source >= height || first >= last) {
+      std::fill(row, row + values, 0.f);
+      continue;
+    }
+    const uint8_t* from = pixels + static_cast<size_t>(source) * values;
+    if (moved.flip) {
+      for (size_t x = 0; x < shape_.width; ++x) {
+        std::copy_n(from + (shape_.width - 1 - x) * channels, channels, &turned[x * channels]);
+      }
+      from = turned.data();
+    }
+    std::fill(row, row + first * channels, 0.f);
+    std::fill(row + last * channels, row + values, 0.f);
+    from += (static_cast<int32_t>(first) - moved.right) * static_cast<int32_t>(channels);
+    kernels_.normalise(from, mean_.data(), scale_.data(), (last - first) * channels,
+                       row + first * channels);
+  }
+}
+
+}  // namespace hemiola

@@ -1,0 +1,55 @@
+// Images for a net: normalised, and optionally shifted and flipped at random.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <vector>
+
+#include "models/dense/examples.h"
+
+namespace hemiola {
+
+// Image after image, row after row; the channels of a pixel are together.
+struct DenseImages {
+  std::span<const uint8_t> pixels;
+  std::span<const uint8_t> labels;
+
+  size_t size() const { return labels.size(); }
+};
+
+// Normalises bytes to mean 0 and deviation 1, separately for each channel of a data set.
+struct DenseScale {
+  std::vector<float> mean, deviation;  // by channel; deviations are never 0
+
+  static DenseScale of(std::span<const uint8_t> pixels, uint32_t channels);
+};
+
+// What an epoch may do to images.
+struct DenseChange {
+  uint32_t shift = 0;  // an image moves up to this many pixels in each direction
+  bool flip = false;   // mirrors half of the images
+};
+
+class DenseBatches final : public DenseExamples {
+ public:
+  // The images must outlive this.
+  DenseBatches(const DenseImages& images, const DenseImageShape& shape, const DenseScale& scale,
+               const DenseChange& change = {});
+
+ private:
+  struct Moved {
+    int32_t right = 0, down = 0;
+    bool flip = false;
+  };
+  Moved moved_by(uint64_t chance) const;
+  void put(size_t image, std::optional<uint64_t> chance, size_t i,
+           const DensePlanes& to) const override;
+
+  DenseImages images_;
+  DenseImageShape shape_;
+  DenseChange change_;
+  std::vector<float> mean_, scale_;  // for one row of pixels
+  const DenseKernels& kernels_;
+};
+
+}  // namespace hemiola

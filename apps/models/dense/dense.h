@@ -1,0 +1,106 @@
+// Neural nets that tell classes: softmax regression, fully connected nets, and for images small
+// convolutional nets.
+//
+// One table for each layer: "conv1", "conv2", ..., "full1", ..., "output"; shape.h describes its
+// rows. Behind a row's values is the optimiser's state, see dense_state().
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "models/dense/batches.h"
+#include "models/dense/rows.h"
+#include "models/optimizer.h"
+#include "models/schedule.h"
+#include "models/step_scaling.h"
+#include "models/task.h"
+
+namespace hemiola {
+
+struct DenseOptions {
+  std::vector<uint32_t> filters;  // of the convolutions
+  std::vector<uint32_t> hidden;   // outputs of the full layers except the last
+  Optimizer optimizer = Optimizer::sgd;
+  float momentum = 0;  // for sgd
+  bool nesterov = false;
+  float rate = 0;  // 0: usual_rate()
+  RateSchedule schedule;
+  float l2 = 0;       // weight decay, also for biases
+  float clip = 0;     // longest gradient of a step; 0: any
+  float dropout = 0;  // share of the outputs of hidden layers that a step leaves out
+  uint32_t batch = 64;
+  DenseChange change;    // of training images
+  uint32_t workers = 1;  // this many blocks can be trained at the same time
+  Parallelism parallelism;
+  uint64_t seed = 1;
+
+  float usual_rate() const {
+    if (optimizer == Optimizer::adam) return 0.001f;
+    return optimizer == Optimizer::adagrad ? 0.01f : momentum > 0 ? 0.02f : 0.1f;
+  }
+};
+
+struct DenseData {
+  DenseImages train, test;  // must outlive the task
+  DenseImageShape shape;
+  uint32_t classes = 0;
+};
+
+// What a net learns from, whatever it was.
+struct DenseInput {
+  std::unique_ptr<const DenseExamples> train, test;
+  DenseImageShape shape;  // of a table: a pixel with many channels
+  uint32_t classes = 0;
+  // How an example becomes an input: predictions need it.
+  std::map<std::string, double> facts;
+  std::string known;
+  std::vector<RowKind> rows;  // of the first table; empty: they do not depend on the data
+};
+
+// accuracy (share of examples whose class has the highest score) and log_loss, from the number of
+// right ones, the sum of losses, and the number of examples; none without examples.
+std::vector<Metric> dense_metrics(std::span<const double> sums);
+
+class DenseTask : public Task {
+ public:
+  // Throws Error for impossible data or settings.
+  DenseTask(const DenseData& images, const DenseOptions& options);
+  DenseTask(DenseInput input, const DenseOptions& options);
+
+  std::vector<TableSpec> tables() const override;
+  // height, width, channels, classes, convolutions; of images mean_C and deviation_C, which
+  // normalise the bytes of channel C.
+  std::map<std::string, double> facts() const override;
+  void known(const std::function<void(std::string_view)>& write) const override {
+    if (!input_.known.empty()) write(input_.known);
+  }
+  std::vector<std::vector<RowKind>> row_kinds() const override { return {input_.rows}; }
+  // Depends on DenseOptions::workers, not on the argument.
+  BlockPlan plan(uint32_t workers) const override;
+  // The loss is the cross-entropy. Throws Error if it is no longer finite.
+  LossSum train(const Work& work, Parameters& params) const override;
+
+  double guessing() const override;
+  MergePlan merge_plan() const override;
+
+  uint32_t evaluation_parts() const override;
+  size_t metric_sums() const override { return 3; }
+  void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
+  std::vector<Metric> metrics(std::span<const double> sums) const override {
+    return dense_metrics(sums);
+  }
+
+  const std::vector<DenseLayer>& layers() const { return layers_; }
+
+ private:
+  // The first example of a block, which is that of a batch.
+  size_t begin_of(size_t block) const;
+
+  DenseOptions options_;
+  DenseInput input_;
+  std::vector<DenseLayer> layers_;
+  size_t blocks_;
+};
+
+}  // namespace hemiola

@@ -1,0 +1,38 @@
+// Examples for a net, batch by batch: as they are stored, or shuffled. A batch is a pure function
+// of seed, epoch and position, so any worker can make it.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+
+#include "models/dense/layer.h"
+
+namespace hemiola {
+
+class DenseExamples {
+ public:
+  // The labels must outlive this.
+  explicit DenseExamples(std::span<const uint8_t> labels) : labels_(labels) {}
+  virtual ~DenseExamples() = default;
+
+  size_t size() const { return labels_.size(); }
+
+  // Examples first .. first + labels.size() - 1, in stored order.
+  void fill(size_t first, std::span<uint8_t> labels, const DensePlanes& to) const;
+
+  // The same in the epoch's order, with random changes.
+  void fill_shuffled(uint64_t seed, uint32_t epoch, size_t first, std::span<uint8_t> labels,
+                     const DensePlanes& to) const;
+
+ protected:
+  // Writes an example as number i of the batch. `chance`: the seed of random changes; none: as it
+  // is.
+  virtual void put(size_t example, std::optional<uint64_t> chance, size_t i,
+                   const DensePlanes& to) const = 0;
+
+ private:
+  std::span<const uint8_t> labels_;
+};
+
+}  // namespace hemiola

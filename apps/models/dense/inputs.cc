@@ -1,0 +1,23 @@
+#include "models/dense/inputs.h"
+
+#include <algorithm>
+
+#include "hemiola/storage/model_labels.h"
+#include "models/dense/table.h"
+
+namespace hemiola {
+
+std::vector<NetInput> net_inputs(const ModelReader& model) {
+  if (model.manifest().model != "dense") return {};
+  const std::string about = model.known();
+  if (about.empty()) return {};
+  const DenseColumns columns(about);
+  const RowLabels labels(model, model.manifest().tables[0]);
+  std::vector<NetInput> inputs;
+  for (uint32_t i = 0; i < std::min<size_t>(columns.mean.size(), labels.rows()); ++i) {
+    inputs.push_back({labels.label(i), columns.mean[i], columns.deviation[i]});
+  }
+  return inputs;
+}
+
+}  // namespace hemiola

@@ -1,0 +1,79 @@
+// Computes one layer for a batch: its output, and the gradients of its weights and input.
+//
+// Thread safety: belongs to one worker. The constructors allocate all memory.
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "hemiola/core/memory/arena.h"
+#include "models/dense/kernels.h"
+#include "models/dense/shape.h"
+
+namespace hemiola {
+
+// A batch of images between two layers. Each is surrounded by `around` pixels of zeros.
+class DensePlanes {
+ public:
+  DensePlanes() = default;
+  DensePlanes(const DenseImageShape& shape, uint32_t around, size_t batch)
+      : shape_(shape),
+        around_(around),
+        batch_(batch),
+        image_((shape.height + 2 * around) * pitch()),
+        values_(image_ * batch) {}
+
+  const DenseImageShape& shape() const { return shape_; }
+  uint32_t around() const { return around_; }
+  // Floats from one row of pixels to the next.
+  size_t pitch() const { return (shape_.width + 2 * around_) * size_t{shape_.channels}; }
+  size_t image() const { return image_; }
+  size_t capacity() const { return batch_; }
+  // Where an image begins, with its zeros; and where a row of its pixels begins.
+  float* begin(size_t i) const { return values_.data() + i * image_; }
+  float* row(size_t i, size_t y) const {
+    return begin(i) + (y + around_) * pitch() + size_t{around_} * shape_.channels;
+  }
+
+ private:
+  DenseImageShape shape_;
+  uint32_t around_ = 0;
+  size_t batch_ = 0;
+  size_t image_ = 0;
+  Arena<float> values_;
+};
+
+class DenseWork {
+ public:
+  virtual ~DenseWork() = default;
+
+  // `weights` are the layer's rows, with the bias last. `in` has around_of(layer) pixels of zeros.
+  virtual void forward(const RowPlaces& weights, const DensePlanes& in, const DensePlanes& out,
+                       size_t n) = 0;
+
+  // After forward() with the same arguments. d_out is the gradient of `out`, without surrounding
+  // zeros, and is overwritten. d_in receives the gradient of `in`, unless it is null; gradient()
+  // then returns that of the weights, times `scale`.
+  virtual void backward(const RowPlaces& weights, const DensePlanes& in, const DensePlanes& out,
+                        float* d_out, float* d_in, size_t n, float scale) = 0;
+
+  // In rows of `outputs` floats, like the weights.
+  virtual float* gradient() = 0;
+
+  // Like backward(), but adds the gradient to the weights. Returns false and does nothing if the
+  // layer cannot; full layers can.
+  virtual bool backward_in_place(const RowPlaces&, const DensePlanes&, const DensePlanes&, float*,
+                                 float*, size_t, float) {
+    return false;
+  }
+};
+
+std::unique_ptr<DenseWork> make_dense_work(const DenseLayer& layer, const DenseKernels& kernels,
+                                           size_t batch);
+
+// How many pixels of zeros a layer needs around its input.
+inline uint32_t around_of(const DenseLayer& layer) {
+  return layer.kind == DenseLayer::Kind::conv ? DenseLayer::kAround : 0;
+}
+
+}  // namespace hemiola

@@ -1,0 +1,188 @@
+// model.kind = "dense": its settings and its data.
+#include "data/generated/fashion_mnist.h"
+#include "data/hold_out.h"
+#include "data/images.h"
+#include "hemiola/core/check.h"
+#include "hemiola/core/text/human.h"
+#include "models/dense/dense.h"
+#include "models/dense/scores.h"
+#include "models/dense/table.h"
+#include "models/descent.h"
+#include "models/list.h"
+
+namespace hemiola {
+namespace {
+
+DenseImages spans(const Images& images) { return {images.pixels, images.labels}; }
+
+struct ImageSets {
+  Images train, test;
+
+  void fields(DataFields& f) { f("train", train), f("test", test); }
+  std::string description() const {
+    return human_count(train.size()) + " images to train on, " + human_count(test.size()) +
+           " to test; " + std::to_string(train.height) + " x " + std::to_string(train.width) +
+           " pixels, " +
+           (train.channels == 1 ? "grey" : std::to_string(train.channels) + " colours") + ", " +
+           std::to_string(train.classes) + " classes";
+  }
+};
+
+class DenseModel final : public Model {
+ public:
+  DataForm form() const override { return DataForm::images; }
+  bool learns_from(const DataOptions& data) const override {
+    return data.kind == Kind::table || data.kind == Kind::libsvm || has_form(data, form());
+  }
+
+  void declare(Settings& s, const DataOptions& data) override {
+    if (data.kind == Kind::libsvm) hemiola::declare(s, libsvm_);
+    const char* const images = "data.kind=images";
+    s.add("data.train_labels", train_labels_,
+          "labels of data.train; else the file beside it, labels-idx1 for images-idx3")
+        .only(images)
+        .path();
+    s.add("data.test_labels", test_labels_, "labels of data.test, likewise").only(images).path();
+    s.add("data.shift", options_.change.shift,
+          "augmentation: move each training image by up to this many pixels")
+        .from(0, 1000)
+        .only(images);
+    s.add("data.flip", options_.change.flip, "augmentation: mirror training images at random")
+        .only(images);
+    declare_l2(s, options_.l2,
+               "weight of the L2 penalty; with train.optimizer=adam the decoupled weight decay of "
+               "AdamW");
+    s.add("model.filters", options_.filters,
+          "convolution layers (5 x 5, then 2 x 2 pooling): filters of each, such as \"32, 64\"");
+    s.add("model.hidden", options_.hidden, "hidden layers: outputs of each, such as \"256, 128\"");
+    s.add("model.dropout", options_.dropout,
+          "share of the outputs of hidden layers that each training step leaves out")
+        .from(0, 0.99);
+    declare_descent(s, options_, {{"adam", Optimizer::adam}});
+    declare_batch(s, options_.batch);
+    s.add("train.momentum", options_.momentum, "momentum")
+        .from(0, 0.9999)
+        .only("train.optimizer=sgd");
+    s.add("train.nesterov", options_.nesterov, "Nesterov's kind of momentum")
+        .only("train.optimizer=sgd");
+    s.add("train.clip", options_.clip,
+          "length of the whole model's gradient to which longer ones are shortened; 0: any length")
+        .from(0, 1e6);
+  }
+
+  bool is_dense() const override { return true; }
+  std::vector<SearchRange> searched() const override {
+    return {rates_around(options_.usual_rate()), {"model.l2", 1e-6, 1e-2}};
+  }
+
+  void check(const Parallelism& parallelism) const override {
+    if (parallelism.workers == 1 || parallelism.averages) return;
+    const std::string reason =
+        " does not fit to tables that several nodes share: each worker would let the same momentum "
+        "decay; take sync.scheme = \"local(8)\", or ";
+    if (options_.optimizer == Optimizer::adam) {
+      throw Error("train.optimizer = \"adam\"" + reason + "train.optimizer = \"adagrad\"");
+    }
+    if (options_.momentum > 0) {
+      throw Error("train.momentum" + reason + "leave train.momentum out");
+    }
+  }
+
+  // The default data: images from a Debian package.
+  void complete(DataOptions& data) override {
+    if (data.kind != Kind::images || !data.train.empty() || !data.test.empty()) return;
+    data.train = fashion_mnist_train();
+    data.test = fashion_mnist_test();
+  }
+
+  LoadedTask load(const DataOptions& data, const RunShape& shape,
+                  const Runner& run) const override {
+    DenseOptions options = options_;
+    options.workers = shape.workers;
+    options.parallelism = shape.parallelism;
+    options.seed = shape.seed;
+    options.schedule.set_epochs(shape.epochs);
+    return data.kind == Kind::images ? load_images(data, options, shape, run)
+                                     : load_table(data, options, shape, run);
+  }
+
+  std::unique_ptr<Predictor> predictor(const DataOptions&, const PredictOptions&,
+                                       const ModelReader& model) const override {
+    throw Error(model.folder() +
+                " holds a model of kind dense, whose rows are weights of its layers: it answers "
+                "no questions, but --input gives the classes of a file of examples");
+  }
+
+  ScoredFile score(const DataOptions& data, const ModelReader& model,
+                   const ScoreRequest& wanted) const override {
+    const bool sparse = data.kind == Kind::libsvm;
+    return sparse || data.kind == Kind::table
+               ? dense_table_scores(options_, sparse ? &libsvm_ : nullptr, model, wanted)
+               : dense_scores(options_, model, wanted);
+  }
+
+ private:
+  using Kind = DataOptions::Kind;
+
+  LoadedTask load_images(const DataOptions& data, const DenseOptions& options,
+                         const RunShape& shape, const Runner& run) const {
+    auto sets = std::make_shared<ImageSets>();
+    const uint64_t digest = read_cached(shape.packed, from(data), run, *sets,
+                                        [&](ImageSets& into, const Runner&) { read(data, into); });
+    const Images& like = sets->train;
+    const DenseData images{spans(like),
+                           spans(sets->test.size() > 0 ? sets->test : like),
+                           {like.height, like.width, like.channels},
+                           like.classes};
+    return {sets, std::make_unique<DenseTask>(images, options), sets->description(),
+            {},   measured_text(sets->test.size(), "images"),   digest};
+  }
+
+  LoadedTask load_table(const DataOptions& data, const DenseOptions& options, const RunShape& shape,
+                        const Runner& run) const {
+    auto table = std::make_shared<DenseTable>();
+    const uint64_t digest = read_cached(
+        shape.packed, packed_from(data), run, *table,
+        [&](DenseTable& into, const Runner& r) { read_dense_table(data, libsvm_, r, into); });
+    const SparseExamples &train = table->train, &test = table->test;
+    LoadedTask loaded{table, std::make_unique<DenseTask>(input_of(*table), options)};
+    loaded.description = human_count(train.rows()) + " examples to train on, " +
+                         human_count(test.rows()) + " to test; " + human_count(train.features) +
+                         " inputs, " + std::to_string(table->classes.size()) + " classes" +
+                         table->about + table->skipped.text();
+    if (table->names.size() > 0) loaded.names = {names_of(table->names)};
+    loaded.evaluated_on = measured_text(test.rows(), "examples");
+    loaded.digest = digest;
+    return loaded;
+  }
+
+  CacheSource from(const DataOptions& data) const {
+    std::vector<std::string> files = files_of_images(data.train, train_labels_);
+    if (!data.test.empty()) {
+      for (const std::string& file : files_of_images(data.test, test_labels_))
+        files.push_back(file);
+    }
+    return cache_source_of_files(files);
+  }
+
+  void read(const DataOptions& data, ImageSets& into) const {
+    if (data.train == fashion_mnist_train()) require_fashion_mnist(data.train);
+    into.train = read_images(data.train, train_labels_);
+    if (data.test.empty()) {
+      into.test = hold_out(into.train, data.hold_out);
+    } else {
+      into.test = read_images(data.test, test_labels_);
+      check_same_kind(into.train, data.train, into.test, data.test);
+    }
+  }
+
+  DenseOptions options_;
+  std::string train_labels_, test_labels_;
+  LibsvmOptions libsvm_;
+};
+
+}  // namespace
+
+std::unique_ptr<Model> dense_model() { return std::make_unique<DenseModel>(); }
+
+}  // namespace hemiola

@@ -1,0 +1,67 @@
+// Computes a net for a batch: class scores, the loss (softmax and cross-entropy), and the gradients
+// of all weights.
+//
+// Thread safety: belongs to one worker. The constructor and the first use allocate all memory.
+#pragma once
+
+#include <memory>
+#include <span>
+#include <vector>
+
+#include "models/dense/layer.h"
+
+namespace hemiola {
+
+// Hidden full layers leave out this share of their outputs, and the others grow by as much. Which
+// ones is a pure function of the seed and the example's place.
+struct DenseDropout {
+  float share = 0;
+  uint64_t seed = 0;
+  size_t first = 0;  // the place of the batch's first example
+};
+
+class DenseNet {
+ public:
+  DenseNet(const std::vector<DenseLayer>& layers, const DenseKernels& kernels, size_t batch);
+
+  // Put the batch's images here, row by row.
+  const DensePlanes& input() const { return planes_.front(); }
+
+  // Computes the scores of n examples. weights: the rows of each layer. The way back knows the
+  // dropout.
+  void forward(std::span<const RowPlaces> weights, size_t n, const DenseDropout& dropout = {});
+  std::span<const float> scores(size_t i) const {
+    return {planes_.back().begin(i), planes_.back().image()};
+  }
+
+  struct Outcome {
+    double loss = 0;
+    double right = 0;  // images whose label has the highest score
+  };
+  Outcome outcome(std::span<const uint8_t> labels) const;
+
+  // After forward() with these examples: outcome(), and the gradients of the mean loss.
+  Outcome backward(std::span<const RowPlaces> weights, std::span<const uint8_t> labels);
+  // The same, but layers that can (moved[l] is then true) change their weights by `rate` at once.
+  // REQUIRES: every weights[l].at is null.
+  Outcome backward_in_place(std::span<const RowPlaces> weights, std::span<const uint8_t> labels,
+                            float rate, std::vector<bool>& moved);
+
+  // In rows like those of layer l.
+  const float* gradient(size_t l) const { return works_[l]->gradient(); }
+  // The length of the gradient of all layers, after backward().
+  float gradient_length() const;
+
+ private:
+  Outcome begin_backward(std::span<const uint8_t> labels);
+  // x: what layer l has put out for n examples, or its gradient.
+  void drop(size_t l, float* x, size_t n) const;
+
+  std::vector<DenseLayer> layers_;
+  DenseDropout dropout_;  // of the last forward()
+  std::vector<std::unique_ptr<DenseWork>> works_;
+  std::vector<DensePlanes> planes_;  // the input, what is between layers, and the output
+  std::vector<Arena<float>> d_;      // gradients of all but the first; allocated by backward()
+};
+
+}  // namespace hemiola

@@ -1,0 +1,45 @@
+// The rows of all layers, wherever they are stored, and their updates.
+#pragma once
+
+#include <span>
+#include <vector>
+
+#include "hemiola/core/parameters.h"
+#include "models/dense/kernels.h"
+#include "models/dense/shape.h"
+
+namespace hemiola {
+
+// Layer l is table l. Thread safety: belongs to one worker.
+class DenseRows {
+ public:
+  DenseRows(const std::vector<DenseLayer>& layers, Parameters& params);
+
+  // Announces that the next steps need all rows.
+  void intend(uint32_t steps);
+
+  // The rows for one step.
+  std::span<const RowPlaces> fetch(Access access);
+
+  // All rows are on this node, and changes need no latches: a matrix product may change them.
+  bool plain() const { return plain_; }
+
+  // Updates layer l by its gradient, which has rows of `outputs` floats.
+  void update(size_t l, const float* gradient, const DenseKernels& kernels,
+              const DenseStep& step) const;
+
+ private:
+  struct Fetched {
+    TableId table;
+    std::vector<Key> keys;
+    std::vector<float*> at;
+  };
+
+  const std::vector<DenseLayer>& layers_;
+  Parameters& params_;
+  std::vector<RowPlaces> places_;
+  std::vector<Fetched> fetched_;  // for tables without direct()
+  bool plain_ = true;
+};
+
+}  // namespace hemiola

@@ -1,0 +1,64 @@
+// A worker's way through a block of triples, and what it announces ahead of time.
+#pragma once
+
+#include <algorithm>
+#include <span>
+#include <vector>
+
+#include "hemiola/core/parameters.h"
+#include "models/kge/shape.h"
+#include "models/shuffled_order.h"
+#include "models/task.h"
+
+namespace hemiola {
+
+// Block b begins at triple b * triples() of the epoch's order, and is cut into batches.
+struct KgeCut {
+  uint64_t triples_in_all = 0;
+  uint32_t batch = 0;  // triples
+  uint32_t batches_in_block = 0;
+
+  uint64_t triples() const { return uint64_t{batch} * batches_in_block; }
+  uint32_t blocks() const {
+    return static_cast<uint32_t>((triples_in_all + triples() - 1) / triples());
+  }
+  uint32_t triples_of(uint32_t block) const {
+    return static_cast<uint32_t>(std::min(triples(), triples_in_all - block * triples()));
+  }
+  uint32_t batches_of(uint32_t block) const { return (triples_of(block) + batch - 1) / batch; }
+};
+
+class KgeBatchCursor {
+ public:
+  KgeBatchCursor(const KgeCut& cut, const TripleSpans& train, const KgeShape& shape,
+                 const KgeOptions& options, const Work& work, Parameters& params);
+  // Stores in `params` what was announced for the next block.
+  ~KgeBatchCursor();
+  KgeBatchCursor(const KgeBatchCursor&) = delete;
+  KgeBatchCursor& operator=(const KgeBatchCursor&) = delete;
+
+  uint32_t batches() const { return own_batches_; }
+  std::span<const KgeTriple> batch(uint32_t number) const;
+
+  // Call it before training on batch `number`. Draws that batch's negatives, and announces rows and
+  // negatives of later batches within the lookahead.
+  std::span<const Key> begin(uint32_t number);
+
+ private:
+  void take_over(const Work& work);
+  void announce(uint32_t number, uint32_t distance);
+  uint32_t draws(uint32_t triples) const;
+
+  const KgeCut cut_;
+  const KgeShape& shape_;
+  const KgeOptions& options_;
+  const Work work_;
+  Parameters& params_;
+  std::vector<KgeTriple> triples_;  // the block's, then those of the next block's first batches
+  uint32_t own_batches_;
+  std::vector<size_t> ends_;                    // where each batch ends in triples_
+  std::vector<Parameters::Samples> announced_;  // by batch
+  std::vector<Key> negatives_, keys_;
+};
+
+}  // namespace hemiola

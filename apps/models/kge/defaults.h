@@ -1,0 +1,56 @@
+// The settings of a knowledge graph that the user has left on "auto".
+//
+// No single set of values suits all graphs. A sparse graph, which says little about each entity,
+// overfits unless it is regularised strongly, while a dense one has many plausible answers to each
+// question and needs more negative samples to tell them apart. So these settings follow the number
+// of entities and the density, which is the number of triples per entity. docs/kge.md has the
+// formulas and the measurements behind them.
+//
+// A value that the user has set always wins. After that comes the value of the run that is resumed,
+// so that a graph may grow without changing the shape of its model.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "hemiola/core/text/number_text.h"
+#include "hemiola/core/text/settings.h"
+#include "models/kge/kge.h"
+
+namespace hemiola {
+
+struct GraphSize {
+  uint64_t triples = 0;  // of the training data, including the part that is held out of them
+  uint64_t entities = 0;
+};
+
+class KgeDefaults {
+ public:
+  using Values = std::map<std::string, std::string>;  // by key, as `key=value` would set them
+
+  // A setting for which 0 is a value of its own, and so cannot stand for "auto".
+  template <class Number>
+  struct Explicit {
+    Number value;
+    std::string name() const { return number_text(value); }
+  };
+
+  // Declares model.negatives, model.n3 and model.dropout. The other two settings, model.dim and
+  // train.learning_rate, are "auto" while they are 0 in KgeOptions.
+  void declare(Settings& settings);
+
+  static bool covers(std::string_view key);
+
+  // Completes `options`, and returns the values of the settings that were "auto". `resumed` has the
+  // settings of the run that is resumed, if any. Throws Error if one of them is invalid.
+  Values choose(const GraphSize& graph, const Values& resumed, KgeOptions& options) const;
+
+ private:
+  std::optional<Explicit<uint32_t>> negatives_;
+  std::optional<Explicit<float>> n3_, dropout_;
+};
+
+}  // namespace hemiola

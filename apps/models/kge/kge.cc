@@ -1,0 +1,262 @@
+#include "models/kge/kge.h"
+
+#include <algorithm>
+#include <cmath>
+#include <string>
+
+#include "hemiola/core/check.h"
+#include "hemiola/kernels/vec.h"
+#include "models/kge/batch_cursor.h"
+#include "models/kge/known_triples.h"
+#include "models/kge/own.h"
+#include "models/kge/rank.h"
+#include "models/kge/shared.h"
+
+namespace hemiola {
+namespace {
+
+constexpr uint32_t kTestPart = 256;  // triples
+
+void check_ids(const char* set, const char* what, std::span<const uint32_t> ids, size_t triples,
+               uint32_t count) {
+  HEMIOLA_CHECK(ids.size() == triples);
+  for (const uint32_t id : ids) {
+    if (id >= count) {
+      throw Error(std::string("kge: ") + what + " " + std::to_string(id) + " of the " + set +
+                  " set is out of range: there are " + std::to_string(count));
+    }
+  }
+}
+
+void check_data(const KgeData& data) {
+  if (data.train.size() == 0) throw Error("kge: there are no triples to train on");
+  if (data.train.size() >= UINT32_MAX) throw Error("kge: more than 4 billion triples");
+  const auto check = [&](const char* set, const TripleSpans& spans) {
+    check_ids(set, "head", spans.head, spans.size(), data.entities);
+    check_ids(set, "relation", spans.relation, spans.size(), data.relations);
+    check_ids(set, "tail", spans.tail, spans.size(), data.entities);
+  };
+  check("training", data.train);
+  check("validation", data.valid);
+  check("test", data.test);
+}
+
+void check_options(const KgeOptions& o) {
+  const uint32_t most = o.scorer == KgeScorer::rescal ? 1024 : 8192;
+  if (o.dim == 0 || o.dim > most) {
+    throw Error("kge: model.dim must be between 1 and " + std::to_string(most) + ", not " +
+                std::to_string(o.dim));
+  }
+  if (o.norm != 1 && o.norm != 2) throw Error("kge: model.norm must be 1 or 2");
+  if (o.batch == 0) throw Error("kge: train.batch_size must be at least 1");
+  if (o.negatives == 0 && o.sharing == KgeSharing::own) {
+    throw Error(
+        "kge: all entities as negatives are the same for every question, so "
+        "model.sharing must be \"shared\"");
+  }
+  if (!(o.dropout >= 0 && o.dropout < 1)) {
+    throw Error("kge: model.dropout must be at least 0 and below 1");
+  }
+  if (!(o.rate >= 0)) throw Error("kge: train.learning_rate must not be negative");
+  if (!(o.n3 >= 0) || !(o.l2 >= 0) || !(o.temperature >= 0) || !(o.init_scale >= 0)) {
+    throw Error("kge: model.n3, l2, temperature and init_scale must not be negative");
+  }
+}
+
+// Distances of a few units at first: a sum of `dim` moduli, or the length of a vector. With much
+// larger ones the first steps would only shrink rows.
+float init_scale(const KgeOptions& o) {
+  const auto dim = static_cast<float>(o.dim);
+  if (o.scorer != KgeScorer::transe && o.scorer != KgeScorer::rotate) return 0.1f;
+  return o.norm == 1 ? 4 / dim : 1 / std::sqrt(dim);
+}
+
+// With fewer triples in a step, its negatives cost more than they teach.
+constexpr uint32_t kLeastShare = 64;
+
+KgeOptions with_defaults(KgeOptions o, size_t triples, std::string& pace) {
+  if (o.rate == 0) o.rate = o.usual_rate();
+  if (o.init_scale == 0) o.init_scale = init_scale(o);
+  if (o.batch > 0) {
+    const bool adagrad = o.optimizer == Optimizer::adagrad;
+    StepScaling own = step_scaling_for_rows(o.parallelism, o.batch, adagrad, triples);
+    // The negatives of a step are everywhere, so replicas share the batch out.
+    if (o.parallelism.merges && adagrad) {
+      const uint32_t share = std::max(kLeastShare, o.batch / o.parallelism.workers);
+      own.batch = o.parallelism.scales ? std::min(o.batch, share) : o.batch;
+    } else if (o.parallelism.averages) {
+      own = step_scaling_for_means(o.parallelism, o.batch, adagrad);
+    }
+    pace = apply_step_scaling(o, own);
+  }
+  return o;
+}
+
+// Many blocks, so that workers share them evenly. But not too many: a worker may learn late what
+// the first steps of its next block need.
+uint32_t batches_for(const KgeData& data, const KgeOptions& o) {
+  if (o.block > 0) return o.block;
+  const size_t batches = (data.train.size() + o.batch - 1) / o.batch;
+  return static_cast<uint32_t>(std::clamp<size_t>(batches / 64, 4, 16));
+}
+
+TableSpec table_of(const char* name, uint32_t rows, size_t values, const KgeOptions& o) {
+  TableSpec spec;
+  spec.name = name;
+  spec.rows = rows;
+  spec.value_columns = static_cast<uint32_t>(values);
+  spec.row_length = spec.value_columns;
+  if (o.optimizer == Optimizer::adagrad) {
+    spec.row_length += o.state == KgeState::row ? 1 : spec.value_columns;
+  }
+  spec.init.kind = Initialiser::Kind::normal;
+  spec.init.b = o.init_scale;
+  spec.init.seed = o.seed;
+  return spec;
+}
+
+}  // namespace
+
+KgeTask::KgeTask(const KgeData& data, const KgeOptions& options)
+    : data_(data),
+      options_(with_defaults(options, data.train.size(), pace_)),
+      kernels_(kernels_for<KgeKernels>()) {
+  check_data(data);
+  check_options(options_);
+  options_.block = batches_for(data, options_);
+  options_.lookahead = std::min(options_.lookahead, options_.block);
+  shape_ = std::make_unique<KgeShape>(options_, data.entities, data.relations);
+  std::vector<TripleSpans> asked;
+  if (options_.evaluate_test) asked.push_back(data.test);
+  if (options_.evaluate_valid) asked.push_back(data.valid);
+  filter_ = std::make_unique<KgeFilter>(data, asked);
+}
+
+KgeTask::~KgeTask() = default;
+
+void KgeTask::known(const std::function<void(std::string_view)>& write) const {
+  write_known_triples(data_, write);
+}
+
+std::vector<TableSpec> KgeTask::tables() const {
+  TableSpec entities = table_of("entities", data_.entities, shape_->values, options_);
+  TableSpec relations =
+      table_of("relations", shape_->relation_rows(), shape_->relation_values, options_);
+  if (options_.scorer == KgeScorer::rotate) {
+    relations.init.kind = Initialiser::Kind::uniform;
+    relations.init.a = -3.14159265f;
+    relations.init.b = 3.14159265f;
+  }
+  return {entities, relations};
+}
+
+std::vector<std::vector<RowKind>> KgeTask::row_kinds() const {
+  std::vector<RowKind> relations = {{"relation", data_.relations}};
+  if (options_.reciprocal) relations.push_back({"", data_.relations});  // their inverses
+  return {{{"entity", data_.entities}}, relations};
+}
+
+std::vector<SamplerSpec> KgeTask::samplers() const {
+  if (options_.negatives == 0) return {};
+  return {{"negatives", kKgeEntities, Key{0}, data_.entities, nullptr}};
+}
+
+MergePlan KgeTask::merge_plan() const {
+  if (options_.optimizer != Optimizer::adagrad) return {};
+  // More nodes drift apart sooner, so they merge more often.
+  const uint32_t nodes = std::clamp(options_.parallelism.workers, 2U, 16U);
+  const float once = 1 / std::sqrt(static_cast<float>(nodes));
+  // Negatives are uses too, but more than 8 merges for their sake teach little.
+  const float drawn = options_.negatives == 0 ? 1
+                                              : static_cast<float>(options_.negatives) /
+                                                    static_cast<float>(data_.entities);
+  const size_t draws =
+      data_.train.size() / (options_.sharing == KgeSharing::own ? 1 : options_.batch);
+  std::vector<float> entities(data_.entities, std::min(64.0F, drawn * static_cast<float>(draws))),
+      relations(shape_->relation_rows());
+  for (size_t i = 0; i < data_.train.size(); ++i) {
+    ++entities[data_.train.head[i]], ++entities[data_.train.tail[i]];
+    ++relations[data_.train.relation[i]];
+    if (options_.reciprocal) ++relations[data_.relations + data_.train.relation[i]];
+  }
+  return {.rule = MergePlan::Rule::adagrad,
+          .rate = 0.4F * options_.rate,
+          .examples = uint64_t{std::min(4U, 32 / nodes)} * options_.batch,
+          .times = {merges_for(std::move(entities), once), merges_for(std::move(relations), once)}};
+}
+
+KgeCut KgeTask::cut() const { return {data_.train.size(), options_.batch, options_.block}; }
+
+BlockPlan KgeTask::plan(uint32_t) const {
+  BlockPlan plan;
+  for (uint32_t b = 0; b < cut().blocks(); ++b) plan.blocks.push_back({cut().triples_of(b)});
+  plan.in_order = options_.schedule.rises();
+  return plan;
+}
+
+LossSum KgeTask::train(const Work& work, Parameters& params) const {
+  HEMIOLA_CHECK(work.block < cut().blocks());
+  // Fresh memory for 2,000 negatives costs as much as a step.
+  auto trainer = std::static_pointer_cast<KgeTrainer>(params.worked_out);
+  if (!trainer && options_.sharing == KgeSharing::own) {
+    trainer = std::make_shared<KgeOwn>(*shape_, options_, kernels_);
+  } else if (!trainer) {
+    trainer = std::make_shared<KgeShared>(*shape_, options_, kernels_);
+  }
+  params.worked_out = trainer;
+  KgeBatchCursor course(cut(), data_.train, *shape_, options_, work, params);
+  const float rate =
+      options_.rate * options_.schedule.at(work.epoch, (work.block + 1.0) / cut().blocks());
+  LossSum loss;
+  for (uint32_t i = 0; i < course.batches(); ++i) {
+    KgeBatch batch;
+    batch.triples = course.batch(i);
+    batch.negatives = course.begin(i);
+    batch.rate = rate;
+    batch.seed = mix(mix(options_.seed, work.epoch), work.block, i);
+    loss.sum += trainer->train(batch, params);
+    params.step(batch.triples.size());
+    loss.examples += static_cast<double>(batch.triples.size());
+  }
+  if (!std::isfinite(loss.sum)) {
+    throw Error("kge: the loss is not a finite number in epoch " + std::to_string(work.epoch + 1) +
+                ": training diverged; lower train.learning_rate (it is " +
+                std::to_string(options_.rate) + ")");
+  }
+  return loss;
+}
+
+uint32_t KgeTask::parts_of(const TripleSpans& spans) const {
+  return static_cast<uint32_t>((spans.size() + kTestPart - 1) / kTestPart);
+}
+
+uint32_t KgeTask::evaluation_parts() const {
+  return (options_.evaluate_test ? parts_of(data_.test) : 0) +
+         (options_.evaluate_valid ? parts_of(data_.valid) : 0);
+}
+
+// First those for test, then those for valid.
+size_t KgeTask::metric_sums() const { return 2 * KgeQuality::kSums; }
+
+void KgeTask::evaluate(uint32_t part, Parameters& params, std::span<double> sums) const {
+  const uint32_t tests = options_.evaluate_test ? parts_of(data_.test) : 0;
+  const bool valid = part >= tests;
+  const TripleSpans& spans = valid ? data_.valid : data_.test;
+  const size_t begin = size_t{valid ? part - tests : part} * kTestPart;
+  std::vector<KgeTriple> triples;
+  for (size_t i = begin; i < std::min(begin + kTestPart, spans.size()); ++i) {
+    triples.push_back({spans.head[i], spans.relation[i], spans.tail[i]});
+  }
+  if (valid) sums = sums.subspan(KgeQuality::kSums);
+  KgeRanking ranking(*shape_, kernels_, *filter_);
+  for (const double rank : ranking.ranks(triples, params)) KgeQuality::add(sums, rank);
+}
+
+std::vector<Metric> KgeTask::metrics(std::span<const double> sums) const {
+  std::vector<Metric> metrics = KgeQuality::metrics(sums);
+  const auto valid = KgeQuality::metrics(sums.subspan(KgeQuality::kSums), "valid_");
+  metrics.insert(metrics.end(), valid.begin(), valid.end());
+  return metrics;
+}
+
+}  // namespace hemiola

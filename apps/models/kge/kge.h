@@ -1,0 +1,132 @@
+// Knowledge-graph embeddings: triples (head, relation, tail) are ranked by a score of their rows.
+//
+// With q(h, r) a row made of head and relation, and q'(r, t) one made of relation and tail:
+//   complex   Re <h, r, conj t>     Trouillon et al., Complex Embeddings (ICML 2016)
+//   distmult  <h, r, t>             Yang et al., Embedding Entities and Relations (ICLR 2015)
+//   rescal    h' R t                Nickel et al., A Three-Way Model (ICML 2011)
+//   transe    -|h + r - t|          Bordes et al., Translating Embeddings (NIPS 2013)
+//   rotate    -|h o r - t|, |r| = 1 Sun et al., RotatE (ICLR 2019)
+//
+// Table 0, "entities", and table 1, "relations": a row has its values, then the optimiser's state.
+// There is one sampler, which draws entities uniformly.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <span>
+
+#include "models/optimizer.h"
+#include "models/schedule.h"
+#include "models/step_scaling.h"
+#include "models/task.h"
+
+namespace hemiola {
+
+class KgeFilter;
+struct KgeCut;
+struct KgeKernels;
+struct KgeShape;
+
+struct TripleSpans {
+  std::span<const uint32_t> head, relation, tail;
+
+  size_t size() const { return head.size(); }
+};
+
+struct KgeData {
+  TripleSpans train, valid, test;  // must outlive the task
+  uint32_t entities = 0;
+  uint32_t relations = 0;
+  bool test_is_from_train = false;  // `test` was held out of the training file
+};
+
+enum class KgeScorer : uint8_t { complex, distmult, transe, rotate, rescal };
+
+enum class KgeLoss : uint8_t {
+  softmax,          // -log of the softmax of the true answer among the negatives and itself
+  logistic,         // log(1 + exp(-score)), and the mean of log(1 + exp(score)) of the negatives
+  self_adversarial  // logistic with a margin; hard negatives weigh more (Sun et al. 2019, eq. 5)
+};
+
+// Besides the drawn negatives a question has one more: the entity that it starts from. It would
+// often score best, but is hardly ever the answer.
+enum class KgeSharing : uint8_t {
+  shared,  // one set of negatives for all questions of a batch: allows matrix products
+  own      // a set for each question
+};
+
+// AdaGrad stores a sum of squared gradients for each value, or their mean for each row, which needs
+// half the memory and traffic.
+enum class KgeState : uint8_t { value, row };
+
+struct KgeOptions {
+  KgeScorer scorer = KgeScorer::complex;
+  uint32_t dim = 128;       // floats in a row; for complex and rotate complex numbers, of 2 floats.
+                            // A relation of rescal has dim * dim
+  uint32_t norm = 1;        // for transe and rotate: 1 (rotate: the sum of moduli) or 2
+  bool reciprocal = false;  // questions about heads have relations of their own
+
+  KgeLoss loss = KgeLoss::softmax;
+  float margin = 9;           // self_adversarial: added to every score
+  float temperature = 1;      // self_adversarial: 0 makes all negatives weigh the same
+  uint32_t negatives = 1000;  // for each of the two questions of a triple; 0: all entities
+  KgeSharing sharing = KgeSharing::shared;
+
+  float n3 = 0;       // penalty on the cubed moduli of a triple's three rows
+  float l2 = 0;       // penalty on the squares of their values
+  float dropout = 0;  // probability that a value of a question is left out
+
+  Optimizer optimizer = Optimizer::adagrad;
+  KgeState state = KgeState::value;
+  float rate = 0;  // 0: usual_rate()
+  RateSchedule schedule;
+  uint32_t batch = 512;    // triples in a step
+  uint32_t block = 0;      // steps in a block; 0: at most 16, fewer for small data
+  float init_scale = 0;    // deviation of the normal initial values; 0: depends on the scorer
+  uint32_t lookahead = 4;  // rows and negatives are announced this many steps ahead
+  Parallelism parallelism;
+  uint64_t seed = 1;
+
+  bool evaluate_test = true;    // metrics mrr, hits1, hits3, hits10
+  bool evaluate_valid = false;  // metrics valid_mrr, valid_hits1, ...
+
+  float usual_rate() const { return optimizer == Optimizer::adagrad ? 0.1f : 0.01f; }
+};
+
+class KgeTask : public Task {
+ public:
+  // Throws Error for an id out of range or an impossible setting.
+  KgeTask(const KgeData& data, const KgeOptions& options);
+  ~KgeTask() override;
+
+  std::vector<TableSpec> tables() const override;
+  std::vector<std::vector<RowKind>> row_kinds() const override;
+  std::vector<SamplerSpec> samplers() const override;
+  void known(const std::function<void(std::string_view)>& write) const override;
+  bool looks_ahead() const override { return true; }
+  MergePlan merge_plan() const override;
+  // Blocks are slices of a shuffle, a pure function of seed and epoch. The argument is not used.
+  BlockPlan plan(uint32_t workers) const override;
+  // The loss is that of a triple's two questions, without penalties. Throws Error if it is no
+  // longer finite.
+  LossSum train(const Work& work, Parameters& params) const override;
+
+  // Ranks the answers to (h, r, ?) and (?, r, t) among all entities, without other known answers
+  // from train, valid and test. Entities with equal scores share their mean rank.
+  uint32_t evaluation_parts() const override;
+  size_t metric_sums() const override;
+  void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
+  std::vector<Metric> metrics(std::span<const double> sums) const override;
+
+ private:
+  KgeCut cut() const;
+  uint32_t parts_of(const TripleSpans& spans) const;
+
+  KgeData data_;
+  KgeOptions options_;
+  std::unique_ptr<const KgeShape> shape_;
+  std::unique_ptr<const KgeFilter> filter_;
+  const KgeKernels& kernels_;
+};
+
+}  // namespace hemiola

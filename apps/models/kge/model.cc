@@ -1,0 +1,193 @@
+// model.kind = "kge": its settings, its data, and its answers.
+#include "data/hold_out.h"
+#include "data/keep_names.h"
+#include "data/triples.h"
+#include "hemiola/core/check.h"
+#include "hemiola/core/text/human.h"
+#include "models/descent.h"
+#include "models/kge/defaults.h"
+#include "models/kge/kge.h"
+#include "models/kge/predictor.h"
+#include "models/kge/scores.h"
+#include "models/list.h"
+
+namespace hemiola {
+namespace {
+
+TripleSpans spans(const Triples& t) { return {t.head, t.relation, t.tail}; }
+
+std::string description(const TripleData& data) {
+  std::string text = human_count(data.train.size()) + " triples to train on, " +
+                     human_count(data.valid.size()) + " to try settings, " +
+                     human_count(data.test.size()) + " to test; " +
+                     human_count(data.entities.size()) + " entities, " +
+                     human_count(data.relations.size()) + " relations";
+  const uint32_t unseen = data.entities.size() - data.trained_entities;
+  if (unseen > 0) text += "; " + human_count(unseen) + " entities are not in the training set";
+  return text + data.skipped.text();
+}
+
+std::string choice_text(const KgeDefaults::Values& chosen) {
+  std::string text;
+  for (const auto& [key, value] : chosen) text += " " + key + "=" + value;
+  return text.empty() ? text : "\nchosen for this graph:" + text;
+}
+
+class KgeModel final : public Model {
+ public:
+  DataForm form() const override { return DataForm::triples; }
+
+  void declare(Settings& s, const DataOptions&) override {
+    KgeOptions& o = options_;
+    s.add("model.loss", o.loss,
+          {{"softmax", KgeLoss::softmax},
+           {"logistic", KgeLoss::logistic},
+           {"self_adversarial", KgeLoss::self_adversarial}},
+          "loss of a true triple against negative samples");
+    declare_l2(s, o.l2);
+    s.add("model.scorer", o.scorer,
+          {{"complex", KgeScorer::complex},
+           {"distmult", KgeScorer::distmult},
+           {"transe", KgeScorer::transe},
+           {"rotate", KgeScorer::rotate},
+           {"rescal", KgeScorer::rescal}},
+          "score of a triple");
+    s.add(
+         "model.dim", o.dim,
+         "length of a vector; complex and rotate: in complex numbers; auto: more for many entities")
+        .from(1, 65'536)
+        .automatic();
+    s.add("model.norm", o.norm, "norm of the distance")
+        .from(1, 2)
+        .only("model.scorer=transe|rotate");
+    s.add("model.reciprocal", o.reciprocal,
+          "learn a second vector per relation, for questions about the head");
+    defaults_.declare(s);
+    s.add("model.sharing", o.sharing, {{"shared", KgeSharing::shared}, {"own", KgeSharing::own}},
+          "negative samples are shared by a batch, or drawn for each triple");
+    s.add("model.margin", o.margin, "distance at which a triple is as likely as not")
+        .from(0, 1e6)
+        .only("model.loss=self_adversarial");
+    s.add("model.temperature", o.temperature,
+          "how much more hard negatives weigh; 0: all weigh the same")
+        .from(0, 1e6)
+        .only("model.loss=self_adversarial");
+    s.add("model.init_scale", o.init_scale, "standard deviation of the initial values")
+        .from(0, 1e6)
+        .automatic();
+    declare_descent(s, o);
+    s.add("train.state", o.state, {{"value", KgeState::value}, {"row", KgeState::row}},
+          "AdaGrad keeps squared gradients per value, or their mean per row")
+        .only("train.optimizer=adagrad");
+    declare_batch(s, o.batch);
+    declare_lookahead(s, o.lookahead);
+    s.add("train.evaluate_on", measured_,
+          {{"test", Measured::test},
+           {"valid", Measured::valid},
+           {"both", Measured::both},
+           {"none", Measured::none}},
+          "which held-out file is evaluated")
+        .only("data.kind=triples");
+  }
+
+  bool chooses_from_data(std::string_view key) const override { return KgeDefaults::covers(key); }
+
+  std::vector<SearchRange> searched() const override {
+    const bool has_margin = options_.loss == KgeLoss::self_adversarial;
+    return {rates_around(options_.usual_rate()),
+            has_margin ? SearchRange{"model.margin", 2, 40} : SearchRange{"model.n3", 0.01, 1}};
+  }
+
+  void complete(DataOptions& data) override {
+    const bool has_test = !data.test.empty() || data.hold_out > 0;
+    left_open_ = measured_ == Measured::chosen;
+    if (left_open_) {
+      measured_ = !data.test.empty()    ? Measured::test
+                  : !data.valid.empty() ? Measured::valid
+                  : has_test            ? Measured::test
+                                        : Measured::none;
+    }
+    if (!wants(Measured::test)) data.hold_out = 0;
+    const bool no_valid = wants(Measured::valid) && data.valid.empty();
+    const bool no_test = wants(Measured::test) && !has_test;
+    if (!no_valid && !no_test) return;
+    const std::string on = measured_ == Measured::both ? "both" : no_valid ? "valid" : "test";
+    throw Error("train.evaluate_on = \"" + on + "\" needs `data." + (no_valid ? "valid" : "test") +
+                "`, which is missing");
+  }
+
+  LoadedTask load(const DataOptions& data, const RunShape& shape,
+                  const Runner& run) const override {
+    KgeOptions options = options_;
+    options.seed = shape.seed;
+    options.parallelism = shape.parallelism;
+    options.schedule.set_epochs(shape.epochs);
+    auto triples = std::make_shared<TripleData>();
+    const TripleOptions how{.columns = data.columns, .skip_bad = data.skip_bad};
+    uint64_t digest = read_cached(shape.packed, packed_from(data), run, *triples,
+                                  [&](TripleData& into, const Runner& r) {
+                                    read_triples(data.train, data.valid, data.test, r, how, into);
+                                    if (data.test.empty()) hold_out(into, data.hold_out);
+                                  });
+    keep_names(shape.learnt.rows(0), "", triples->entities, digest);
+    keep_names(shape.learnt.rows(1), "", triples->relations, digest);
+    // Holding a part out does not change the choice, so a final fit on all data makes the same one.
+    const GraphSize size{triples->train.size() + (data.test.empty() ? triples->test.size() : 0),
+                         triples->trained_entities};
+    auto chosen = defaults_.choose(size, shape.learnt.settings, options);
+    std::string said = description(*triples) + choice_text(chosen);
+    if (wants(Measured::test) && !data.test.empty() && data.valid.empty()) {
+      said +=
+          "\nif there is a validation set, name it with data.valid: ranks count its facts as wrong "
+          "answers otherwise";
+    }
+    options.evaluate_test = wants(Measured::test);
+    // Where the run ends by itself, the test data shall not decide when.
+    options.evaluate_valid =
+        wants(Measured::valid) || (left_open_ && shape.epochs == 0 && triples->valid.size() > 0);
+    const uint64_t measured = (options.evaluate_test ? triples->test.size() : 0) +
+                              (options.evaluate_valid ? triples->valid.size() : 0);
+    const KgeData facts{spans(triples->train),    spans(triples->valid),     spans(triples->test),
+                        triples->entities.size(), triples->relations.size(), data.test.empty()};
+    LoadedTask loaded{
+        triples,
+        std::make_unique<KgeTask>(facts, options),
+        std::move(said),
+        {names_of(triples->entities), names_of(triples->relations)},
+        measured_text(measured, "triples"),
+        digest,
+        memory_limit(
+            shape.packed, [set = triples.get()](DataFields& f) { set->train.fields(f); },
+            triples->train.size())};
+    loaded.chosen_settings = std::move(chosen);
+    return loaded;
+  }
+
+  std::unique_ptr<Predictor> predictor(const DataOptions& data, const PredictOptions& question,
+                                       const ModelReader& model) const override {
+    return question.head || question.relation || question.tail
+               ? link_answers(options_, data, question, model)
+               : Model::predictor(data, question, model);
+  }
+
+  ScoredFile score(const DataOptions& data, const ModelReader& model,
+                   const ScoreRequest& wanted) const override {
+    return link_scores(options_, data, model, wanted);
+  }
+
+ private:
+  enum class Measured : uint8_t { chosen, test, valid, both, none };
+
+  bool wants(Measured set) const { return measured_ == set || measured_ == Measured::both; }
+
+  KgeOptions options_{.dim = 0};  // 0 stands for "auto"
+  KgeDefaults defaults_;
+  Measured measured_ = Measured::chosen;
+  bool left_open_ = false;  // what is measured
+};
+
+}  // namespace
+
+std::unique_ptr<Model> kge_model() { return std::make_unique<KgeModel>(); }
+
+}  // namespace hemiola

@@ -1,0 +1,36 @@
+// Makes a question from two rows of a triple, and computes their gradients from the question's.
+#pragma once
+
+#include "models/kge/kernels.h"
+#include "models/kge/shape.h"
+
+namespace hemiola {
+
+// All relations here are in spread form (see KgeShape::spread), which spread() makes.
+class KgeQuestions {
+ public:
+  KgeQuestions(const KgeShape& shape, const KgeKernels& kernels)
+      : shape_(shape), kernels_(kernels) {}
+
+  // `from`: the head for a question about the tail, else the tail.
+  void ask(KgeSide side, const float* from, const float* relation, float* q) const;
+  // Adds to the gradients of `from` and of the spread relation.
+  void go_back(KgeSide side, const float* from, const float* relation, const float* dq,
+               float* d_from, float* d_relation) const;
+
+  bool spreads() const { return shape_.scorer == KgeScorer::rotate; }
+  void spread(const float* row, float* relation) const;
+  // Computes the gradient of a relation's row; d_row may be d_relation.
+  void gather(const float* relation, const float* d_relation, float* d_row) const;
+
+ private:
+  // With reciprocal relations, questions about heads are asked like those about tails.
+  bool forward(KgeSide side) const { return side == KgeSide::tail || shape_.reciprocal; }
+  void rescal_back(bool forward, const float* from, const float* relation, const float* dq,
+                   float* d_from, float* d_relation) const;
+
+  const KgeShape& shape_;
+  const KgeKernels& kernels_;
+};
+
+}  // namespace hemiola

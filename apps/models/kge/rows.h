@@ -1,0 +1,58 @@
+// The rows of a batch; each is fetched once.
+#pragma once
+
+#include <span>
+#include <vector>
+
+#include "hemiola/core/parameters.h"
+#include "hemiola/core/types.h"
+
+namespace hemiola {
+
+// Keys get slots 0, 1, 2 ... in the order in which they are first seen.
+class KgeRows {
+ public:
+  explicit KgeRows(TableId table) : table_(table) {}
+
+  void clear();
+  // A new key gets the next slot.
+  uint32_t slot(Key key);
+  // Also counts how often the key is in a triple of the batch.
+  uint32_t use(Key key) {
+    const uint32_t at = slot(key);
+    ++uses_[at];
+    return at;
+  }
+
+  size_t size() const { return keys_.size(); }
+  std::span<const Key> keys() const { return keys_; }
+  uint32_t uses(size_t slot) const { return uses_[slot]; }
+
+  // Fetches the rows; pointers are valid until the next step.
+  void fetch(Parameters& params, Access access);
+  float* operator[](size_t slot) const { return rows_[slot]; }
+  float* const* at() const { return rows_.data(); }
+
+ private:
+  // Open addressing; a place is in use if its round is the current one.
+  struct Place {
+    uint32_t key = 0;
+    uint32_t slot = 0;
+    uint64_t round = 0;
+  };
+
+  void grow();
+
+  TableId table_;
+  uint64_t round_ = 1;
+  std::vector<Place> places_ = std::vector<Place>(1024);
+  std::vector<Key> keys_;
+  std::vector<uint32_t> uses_;
+  std::vector<float*> rows_;
+};
+
+// Writes a pointer to each row to `out`.
+void kge_fetch(TableId table, std::span<const Key> keys, Access access, Parameters& params,
+               std::span<float*> out);
+
+}  // namespace hemiola

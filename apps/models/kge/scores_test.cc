@@ -1,0 +1,52 @@
+#include "models/kge/scores.h"
+
+#include <gtest/gtest.h>
+
+#include <filesystem>
+
+#include "models/scores_for_test.h"
+
+namespace hemiola {
+namespace {
+
+// With distmult and one value a row the score of (h, r, t) is the product of three numbers.
+class KgeScores : public ScoresTest {
+ protected:
+  KgeScores() {
+    Manifest about;
+    about.model = "kge";
+    about.settings = {{"model.scorer", "distmult"},
+                      {"model.dim", "1"},
+                      {"model.norm", "1"},
+                      {"model.reciprocal", "false"},
+                      {"data.train", folder_.path("train.txt")}};
+    save_model(folder_.path("model"), about,
+               {{"entities", {{1}, {2}, {3}, {4}}, {"one", "two", "three", "four"}},
+                {"relations", {{1}, {-1}}, {"likes", "hates"}}});
+    folder_.write("train.txt", "one\tlikes\tfour\n");
+  }
+};
+
+TEST_F(KgeScores, A_triple_gets_its_score_and_the_ranks_of_its_ends_among_unknown_facts) {
+  const ScoredFile scored = score("one\tlikes\ttwo\none\tlikes\tnobody\ntwo\thates\ttwo\n");
+  // For (one likes ?) three is better than two, and so is four; but that is known.
+  EXPECT_EQ(written_, "2\t2\t4\nnan\tnan\tnan\n-4\t2\t2\n");
+  EXPECT_EQ(scored.unscored, 1U);
+  EXPECT_EQ(scored.why, "no `nobody` in the training data");
+  EXPECT_EQ(scored.measured, 2U);
+  EXPECT_EQ(scored.quality.size(), 4U);
+  EXPECT_EQ(scored.quality[0].name, "mrr");
+  EXPECT_DOUBLE_EQ(scored.quality[0].value, (0.5 + 0.25 + 0.5 + 0.5) / 4);
+  EXPECT_TRUE(scored.note.empty());
+}
+
+TEST_F(KgeScores, Without_the_training_data_their_facts_count_as_rivals) {
+  std::filesystem::remove(folder_.path("train.txt"));
+  const ScoredFile scored = score("one\tlikes\ttwo\n");
+  EXPECT_EQ(written_, "2\t3\t4\n");
+  EXPECT_EQ(scored.note,
+            folder_.path("train.txt") + " is not there, so its facts are rivals in the ranks");
+}
+
+}  // namespace
+}  // namespace hemiola

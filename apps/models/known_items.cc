@@ -1,0 +1,84 @@
+#include "models/known_items.h"
+
+#include <charconv>
+#include <numeric>
+#include <utility>
+
+#include "data/files/number.h"
+
+namespace hemiola {
+
+// By one digit after the other, the last one first.
+void sort_pairs(std::vector<UserItem>& pairs) {
+  std::vector<UserItem> sorted(pairs.size());
+  for (const auto id : {&UserItem::item, &UserItem::user}) {
+    uint64_t bits = 0;
+    for (const UserItem& pair : pairs) bits |= pair.*id;
+    for (int shift = 0; bits >> shift != 0; shift += 8, pairs.swap(sorted)) {
+      size_t place[257] = {};
+      for (const UserItem& pair : pairs) ++place[(pair.*id >> shift & 255) + 1];
+      std::partial_sum(place, place + 257, place);
+      for (const UserItem& pair : pairs) sorted[place[pair.*id >> shift & 255]++] = pair;
+    }
+  }
+}
+
+std::string KnownItems::line(uint32_t user, std::span<const uint32_t> items) {
+  std::string text = std::to_string(user) + ":";
+  const size_t head = text.size();
+  text.resize(head + 11 * items.size() + 1, ' ');
+  char* at = &text[head];
+  for (const uint32_t item : items) at = std::to_chars(at + 1, at + 11, item).ptr;
+  *at++ = '\n';
+  text.resize(static_cast<size_t>(at - text.data()));
+  return text;
+}
+
+KnownItems::KnownItems(std::string text, uint32_t users, uint32_t items)
+    : text_(std::move(text)), items_(items) {
+  const char *at = text_.data(), *const end = at + text_.size();
+  // Older models have a line for each user, in order, without its number.
+  for (uint32_t line = 0; at != end; ++line) {
+    uint64_t user = line;
+    if (const char* behind = number::parse_uint(at, end, user); behind && *behind == ':') {
+      at = behind + 1;
+    } else {
+      user = line;
+    }
+    if (user >= users) {
+      at = for_items(at, [](uint32_t) {});
+      continue;
+    }
+    if (user >= begin_.size()) begin_.resize(user + 1, kNone);
+    const char* const begin = at;
+    at = for_items(at, [&](uint32_t item) {
+      begin_[user] = static_cast<size_t>(begin - text_.data());
+      if (item >= takers_.size()) takers_.resize(item + size_t{1});
+      ++takers_[item];
+      ++pairs_;
+    });
+  }
+}
+
+// Returns the place behind the line.
+template <class Use>
+const char* KnownItems::for_items(const char* at, Use use) const {
+  const char* const end = text_.data() + text_.size();
+  while (at != end && *at != '\n') {
+    uint64_t item = 0;
+    const char* behind = number::parse_uint(at, end, item);
+    if (behind && item < items_) use(static_cast<uint32_t>(item));
+    at = behind ? behind : at + 1;
+  }
+  return at == end ? end : at + 1;
+}
+
+std::vector<uint32_t> KnownItems::of(uint32_t user) const {
+  std::vector<uint32_t> items;
+  if (has_user(user)) {
+    for_items(text_.data() + begin_[user], [&](uint32_t item) { items.push_back(item); });
+  }
+  return items;
+}
+
+}  // namespace hemiola

@@ -1,0 +1,59 @@
+// The training set by features, as coordinate descent reads it.
+#pragma once
+
+#include <cstdint>
+#include <span>
+
+#include "data/libsvm.h"
+
+namespace hemiola {
+
+// A column that at least half of the examples have is dense: it has a value for each, and no list
+// of examples.
+struct FeatureColumns {
+  uint32_t examples = 0;
+  BigArray<uint64_t> first_value, first_example;  // by feature, and one more
+  BigArray<float> value;
+  BigArray<uint32_t> example;
+  BigArray<double> mean, variance;  // by feature; the variance of a constant is exactly 0
+  BigArray<double> with_label;      // covariance
+
+  // Fills empty columns. Throws Error for 2^32 examples or more.
+  void fill(const SparseExamples& rows, const Runner& run = in_order);
+
+  uint32_t features() const { return static_cast<uint32_t>(mean.size()); }
+
+  // Calls use(example, value), in order.
+  template <class Use>
+  void each(uint32_t feature, Use use) const {
+    const float* x = value.data() + first_value[feature];
+    const uint32_t* at = example.data() + first_example[feature];
+    const size_t n = length(feature);
+    if (n == examples) {
+      for (size_t i = 0; i < n; ++i) use(i, double{x[i]});
+    } else {
+      for (size_t i = 0; i < n; ++i) use(size_t{at[i]}, double{x[i]});
+    }
+  }
+
+  // dot() and add() measure values from here, so that a column far from 0 loses no digits.
+  double centre(uint32_t feature) const { return length(feature) == examples ? mean[feature] : 0; }
+  double centred_mean(uint32_t feature) const { return mean[feature] - centre(feature); }
+
+  // The vectors have a number for each example. Results do not depend on the instruction set.
+  double dot(uint32_t feature, std::span<const double> with) const;
+  void add(uint32_t feature, double times, std::span<double> to) const;
+
+  template <class Fields>  // DataFields (data/data_cache.h)
+  void fields(Fields& f) {
+    f("examples", examples), f("first_value", first_value), f("first_example", first_example);
+    f("value", value), f("example", example);
+    f("mean", mean), f("variance", variance), f("with_label", with_label);
+  }
+
+ private:
+  size_t length(uint32_t feature) const { return first_value[feature + 1] - first_value[feature]; }
+  void measure(const BigArray<float>& labels, const Runner& run);
+};
+
+}  // namespace hemiola

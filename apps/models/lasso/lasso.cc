@@ -1,0 +1,235 @@
+#include "models/lasso/lasso.h"
+
+#include <algorithm>
+#include <cmath>
+#include <numeric>
+
+#include "hemiola/core/check.h"
+#include "models/lasso/blocks.h"
+
+namespace hemiola {
+namespace {
+
+constexpr TableId kWeights{0};
+constexpr uint32_t kLeastBatch = 256, kBlocksOfWorker = 2;
+constexpr double kPathFactor = 3, kLongestPath = 12;
+// A step goes over its weights that are not 0 until a sweep gains this share of what the first did.
+constexpr double kSettled = 1e-3;
+constexpr int kMostSweeps = 50;
+
+enum Sum : size_t { kSquaredErrors, kNonzeros, kObjective, kGain, kSums };
+
+// Floats that travel as differences cannot be set more exactly than this.
+bool is_rounding(double from, double to) { return std::abs(to - from) <= 2e-7 * std::abs(from); }
+
+}  // namespace
+
+// What one worker has worked out from the weights.
+struct LassoTask::Fit {
+  struct Objective {
+    double smooth = INFINITY, absolutes = 0;
+    double at(double l1) const { return smooth + l1 * absolutes; }
+  };
+
+  std::vector<double> weights;
+  std::vector<double> residuals;  // label - features . weights - offset, always
+  double offset = 0;              // keeps the residuals near 0
+  double mean = 0;                // of the residuals
+  float bias = 0;                 // in the table
+  std::vector<float*> rows;
+
+  std::optional<uint32_t> epoch;  // of this worker's last step
+  Objective at_first;             // before its first step in that epoch
+  // A worker takes it that others move the scores the same way, all together this many times as far
+  // as it does (CoCoA+, Ma et al. 2015). The number of blocks is always enough.
+  double caution = 1;
+
+  double best_bias() const { return offset + mean; }
+
+  void set(const FeatureColumns& columns, uint32_t feature, double weight) {
+    const double less = weights[feature] - weight;
+    if (less == 0) return;
+    columns.add(feature, less, residuals);
+    mean += less * columns.centred_mean(feature);
+    offset += less * columns.centre(feature);
+    weights[feature] = weight;
+  }
+
+  Objective objective(double l2) const {
+    Objective sum{0, 0};
+    for (const double r : residuals) sum.smooth += (r - mean) * (r - mean);
+    sum.smooth /= 2 * static_cast<double>(residuals.size());
+    for (const double w : weights) sum.smooth += l2 / 2 * w * w, sum.absolutes += std::abs(w);
+    return sum;
+  }
+};
+
+LassoTask::LassoTask(const NamedExamples& data, FeatureColumns columns, const LassoOptions& options)
+    : data_(data), columns_(std::move(columns)), options_(options) {
+  for (const double c : columns_.with_label) l1_for_none_ = std::max(l1_for_none_, std::abs(c));
+  if (options_.l1 == 0) options_.l1 = l1_for_none_ / 100;
+  const uint32_t blocks = options.workers == 1 ? 1 : kBlocksOfWorker * options.workers;
+  if (options.batch == 0) options_.batch = std::max(kLeastBatch, columns_.features() / blocks + 1);
+  blocks_ = feature_blocks(columns_, options_.batch);
+  for (uint32_t j = 0; j <= columns_.features(); ++j) keys_.push_back(Key{j});
+}
+
+std::vector<TableSpec> LassoTask::tables() const {
+  return {{.name = "weights", .rows = columns_.features() + 1, .row_length = 1}};
+}
+
+BlockPlan LassoTask::plan(uint32_t) const {
+  BlockPlan plan;
+  for (const auto& block : blocks_) plan.blocks.push_back({static_cast<uint32_t>(block.size())});
+  return plan;
+}
+
+double LassoTask::l1_in(uint32_t epoch) const {
+  if (l1() >= l1_for_none_) return l1();
+  const double ratio = l1_for_none_ / l1();
+  double path = std::min(std::ceil(std::log(ratio) / std::log(kPathFactor)), kLongestPath);
+  if (options_.epochs > 0) path = std::min<double>(path, options_.epochs / 2);
+  return epoch + 1 >= path ? l1() : l1() * std::pow(ratio, 1 - (epoch + 1) / path);
+}
+
+// Brings the worker's residuals up to the table. Each epoch begins anew, so that no rounding adds
+// up.
+LassoTask::Fit& LassoTask::fit_of(Parameters& params, std::optional<uint32_t> epoch) const {
+  if (!params.worked_out) params.worked_out = std::make_shared<Fit>();
+  Fit& fit = *static_cast<Fit*>(params.worked_out.get());
+  if (fit.weights.empty() || (epoch && epoch != fit.epoch)) {
+    fit.weights.assign(columns_.features(), 0);
+    fit.residuals.assign(data_.train.label.begin(), data_.train.label.end());
+    fit.offset = data_.mean;
+    fit.mean = std::accumulate(fit.residuals.begin(), fit.residuals.end(), 0.0) / columns_.examples;
+    fit.rows.resize(keys_.size());
+  }
+  params.rows(kWeights, keys_, Access::read, fit.rows);
+  fit.bias = *fit.rows.back();
+  for (uint32_t j = 0; j < columns_.features(); ++j) fit.set(columns_, j, *fit.rows[j]);
+  return fit;
+}
+
+// Features count as centred, so the bias is at its best after each move.
+LassoTask::Move LassoTask::best_move(const Fit& fit, uint32_t feature, float from, double l1,
+                                     double caution) const {
+  const double curve = caution * columns_.variance[feature] + options_.l2;
+  if (columns_.variance[feature] == 0) return {0, l1 * std::abs(from)};
+  const double pull = columns_.dot(feature, fit.residuals) / columns_.examples -
+                      columns_.centred_mean(feature) * fit.mean - options_.l2 * from;
+  const double free = curve * from + pull;
+  const double to = std::abs(free) <= l1 ? 0 : (free - std::copysign(l1, free)) / curve;
+  if (is_rounding(from, to)) return {from, 0};
+  const double by = to - from;
+  return {static_cast<float>(to),
+          by * (pull - curve * by / 2) - l1 * (std::abs(to) - std::abs(from))};
+}
+
+void LassoTask::descend(Fit& fit, std::span<const Key> block, double l1,
+                        std::span<float> weights) const {
+  const double caution = options_.rate > 0 ? 1 / options_.rate : fit.caution;
+  double first_gain = 0;
+  for (int sweep = 0; sweep < kMostSweeps; ++sweep) {
+    double gain = 0;
+    for (size_t i = 0; i < block.size(); ++i) {
+      if (sweep > 0 && weights[i] == 0) continue;
+      const uint32_t j = block[i].value;
+      const Move move = best_move(fit, j, weights[i], l1, caution);
+      fit.set(columns_, j, fit.weights[j] + caution * (double{move.to} - weights[i]));
+      weights[i] = move.to;
+      gain += move.gain;
+    }
+    if (sweep == 0) first_gain = gain;
+    if (!(gain > kSettled * first_gain)) break;
+  }
+}
+
+LossSum LassoTask::train(const Work& work, Parameters& params) const {
+  const std::vector<Key>& block = blocks_[work.block];
+  std::vector<Key> keys = block;
+  keys.push_back(keys_.back());
+  std::vector<float*> rows(keys.size());
+  Fit& fit = fit_of(params, work.epoch);
+  params.rows(kWeights, keys, Access::write, rows);
+
+  const double penalty = l1_in(work.epoch);
+  const Fit::Objective before = fit.objective(options_.l2);
+  if (std::exchange(fit.epoch, work.epoch) != work.epoch) {
+    const bool rose = before.at(penalty) > (1 + 1e-12) * fit.at_first.at(penalty);
+    fit.caution =
+        std::clamp(fit.caution * (rose ? 2 : 0.95), 1.0, static_cast<double>(blocks_.size()));
+    fit.at_first = before;
+  }
+  // Each block adds to the bias what its own moves ask for. One also mends what was wrong before.
+  double bias = work.block == 0 ? fit.best_bias() - fit.bias : 0;
+  std::vector<float> weights;
+  for (const Key j : block) weights.push_back(static_cast<float>(fit.weights[j.value]));
+  descend(fit, block, penalty, weights);
+
+  Latches& latches = params.latches(kWeights);
+  for (size_t i = 0; i < block.size(); ++i) {
+    const LatchGuard guard(latches, rows[i]);
+    bias += (double{*rows[i]} - weights[i]) * columns_.mean[block[i].value];
+    *rows[i] = weights[i];
+  }
+  {
+    const LatchGuard guard(latches, rows.back());
+    *rows.back() += static_cast<float>(bias);
+  }
+  params.step(block.size());
+  const auto features = static_cast<double>(block.size());
+  return {before.at(l1()) * features, features};
+}
+
+uint32_t LassoTask::evaluation_parts() const {
+  return std::min(options_.workers, static_cast<uint32_t>(blocks_.size()));
+}
+
+size_t LassoTask::metric_sums() const { return kSums; }
+
+void LassoTask::evaluate(uint32_t part, Parameters& params, std::span<double> sums) const {
+  const Fit& fit = fit_of(params, std::nullopt);
+  const size_t parts = evaluation_parts();
+  for (size_t b = part; b < blocks_.size(); b += parts) {
+    for (const Key j : blocks_[b]) {
+      const auto weight = static_cast<float>(fit.weights[j.value]);
+      sums[kNonzeros] += weight != 0;
+      sums[kGain] += best_move(fit, j.value, weight, l1(), 1).gain;
+    }
+  }
+  if (part == 0) {
+    const double of_bias = (fit.best_bias() - fit.bias) * (fit.best_bias() - fit.bias) / 2;
+    sums[kObjective] += fit.objective(options_.l2).at(l1()) + of_bias;
+    if (!std::isfinite(sums[kObjective])) {
+      throw Error(
+          "training diverged: the weights are no longer finite; leave train.learning_rate out, or "
+          "take "
+          "fewer workers");
+    }
+    if (!is_rounding(fit.bias, fit.best_bias())) sums[kGain] += of_bias;
+  }
+  const SparseExamples& test = data_.test;
+  const size_t all = measured().rows();
+  const SparseExamples::Rows rows{all * part / parts, all * (part + 1) / parts};
+  if (test.rows() > 0 && test.on_disk()) test.check({&rows, 1});
+  const auto residual_of = [&](size_t e) {
+    if (test.rows() == 0) return fit.residuals[e] + fit.offset;
+    double rest = test.label[e] + data_.mean;
+    for (uint64_t i = test.offset[e]; i < test.offset[e + 1]; ++i) {
+      rest -= fit.weights[test.index[i]] * (test.value.empty() ? 1 : test.value[i]);
+    }
+    return rest;
+  };
+  for (size_t e = rows.begin; e < rows.end; ++e) {
+    sums[kSquaredErrors] += std::pow(residual_of(e) - fit.bias, 2);
+  }
+}
+
+std::vector<Metric> LassoTask::metrics(std::span<const double> sums) const {
+  return {{"rmse", std::sqrt(sums[kSquaredErrors] / static_cast<double>(measured().rows()))},
+          {"nonzeros", sums[kNonzeros]},
+          {"objective", sums[kObjective]},
+          {"to_gain", sums[kGain] <= 0 ? 0 : sums[kGain] / sums[kObjective]}};
+}
+
+}  // namespace hemiola

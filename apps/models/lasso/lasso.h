@@ -1,0 +1,75 @@
+// The Lasso by coordinate descent along a path of penalties (Friedman, Hastie and Tibshirani 2010).
+// Minimises mean (score - label)^2 / 2 + l1 |w| + l2 / 2 |w|^2, without penalties for the bias.
+//
+// One table, "weights": a row for each feature, then one for the bias. Each worker works out the
+// residuals from the weights that it sees, so no death or stale read can make the two disagree.
+// A block is some features and one step. Where other tasks count examples, this one counts
+// features.
+#pragma once
+
+#include "data/examples.h"
+#include "models/lasso/columns.h"
+#include "models/task.h"
+
+namespace hemiola {
+
+struct LassoOptions {
+  double l1 = 0;  // 0: a hundredth of the smallest penalty that leaves no weight
+  double l2 = 0;
+  double rate =
+      0;  // share of the best move that is taken; 0: all, but less when the objective rises
+  uint32_t batch = 0;  // features in a block; 0: depends on `workers`
+  uint32_t workers = 1;
+  uint32_t epochs = 0;  // of the run; 0: as many as it takes
+};
+
+class LassoTask : public Task {
+ public:
+  // `data` must outlive the task; `columns` are those of its training set.
+  LassoTask(const NamedExamples& data, FeatureColumns columns, const LassoOptions& options);
+
+  std::vector<TableSpec> tables() const override;
+  std::vector<std::vector<RowKind>> row_kinds() const override {
+    return {{{"feature", columns_.features()}, {"bias", 1}}};
+  }
+  void known(const std::function<void(std::string_view)>& write) const override {
+    write(data_.form);
+  }
+  BlockPlan plan(uint32_t workers) const override;
+  LossSum train(const Work& work, Parameters& params) const override;
+
+  // rmse; nonzeros; objective; to_gain: by which share of itself the objective would fall if one
+  // weight took its best value, summed over all. It is 0 only at the solution.
+  uint32_t evaluation_parts() const override;
+  size_t metric_sums() const override;
+  void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
+  std::vector<Metric> metrics(std::span<const double> sums) const override;
+
+  double l1() const { return options_.l1; }
+  double l1_for_none() const { return l1_for_none_; }
+  // Falls from l1_for_none() to l1(), in at most half of the run.
+  double l1_in(uint32_t epoch) const;
+
+ private:
+  struct Fit;
+  struct Move {
+    float to = 0;
+    double gain = 0;
+  };
+
+  Fit& fit_of(Parameters& params, std::optional<uint32_t> epoch) const;
+  Move best_move(const Fit& fit, uint32_t feature, float from, double l1, double caution) const;
+  void descend(Fit& fit, std::span<const Key> block, double l1, std::span<float> weights) const;
+  const SparseExamples& measured() const {
+    return data_.test.rows() > 0 ? data_.test : data_.train;
+  }
+
+  const NamedExamples& data_;
+  const FeatureColumns columns_;
+  LassoOptions options_;
+  double l1_for_none_ = 0;
+  std::vector<std::vector<Key>> blocks_;
+  std::vector<Key> keys_;  // of all rows
+};
+
+}  // namespace hemiola

@@ -1,0 +1,78 @@
+// model.kind = "lasso": its settings and its data.
+#include <cstdio>
+
+#include "hemiola/core/check.h"
+#include "models/descent.h"
+#include "models/lasso/lasso.h"
+#include "models/linear/scores.h"
+#include "models/linear/source.h"
+#include "models/list.h"
+
+namespace hemiola {
+namespace {
+
+class LassoModel final : public Model {
+ public:
+  DataForm form() const override { return DataForm::examples; }
+  // In a mean of replicas a weight is 0 only if it is in all.
+  bool can_average() const override { return false; }
+
+  void declare(Settings& s, const DataOptions& data) override {
+    source_.declare(s, data);
+    s.add("model.l1", options_.l1,
+          "weight of the L1 penalty; else a hundredth of the one that leaves no weight")
+        .from(1e-30, 1e300)
+        .automatic();
+    declare_l2(s, options_.l2);
+    s.add("train.learning_rate", options_.rate,
+          "share of its best move that a weight takes; else all, but less when the objective rises")
+        .from(1e-6, 1)
+        .automatic();
+    s.add("train.batch_size", options_.batch,
+          "features in a step of a worker; its clock then ticks")
+        .from(1, 1e9)
+        .automatic();
+  }
+
+  std::vector<SearchRange> searched() const override { return {{"model.l1", 1e-5, 10}}; }
+
+  LoadedTask load(const DataOptions& data, const RunShape& shape,
+                  const Runner& run) const override {
+    const LoadedExamples from = source_.load(data, LinearLoss::squared, shape, run);
+    const SparseExamples& train = from.set->train;
+    train.label.check(0, train.rows());
+    FeatureColumns columns;
+    read_cached(shape.packed, from.worked_out("columns"), run, columns,
+                [&](FeatureColumns& into, const Runner& r) { into.fill(train, r); });
+    auto facts = from.facts;
+    facts.erase("mean");  // it is in the bias
+    for (uint32_t j = 0; j < from.plain_numbers; ++j) facts[mean_fact(j)] = columns.mean[j];
+    LassoOptions options = options_;
+    options.workers = shape.workers;
+    options.epochs = shape.epochs;
+    auto task = std::make_unique<LassoTask>(*from.set, std::move(columns), options);
+    char penalty[96];
+    std::snprintf(penalty, sizeof penalty, "; model.l1 is %.3g, and from %.3g on no weight is left",
+                  task->l1(), task->l1_for_none());
+    LoadedTask loaded = from.with(std::move(task));
+    loaded.description += penalty;
+    loaded.facts = std::move(facts);
+    loaded.solves = true;
+    return loaded;
+  }
+
+  ScoredFile score(const DataOptions& data, const ModelReader& model,
+                   const ScoreRequest& wanted) const override {
+    return source_.score(data, LinearLoss::squared, model, wanted);
+  }
+
+ private:
+  LassoOptions options_;
+  ExampleSource source_{TableUse::plain};
+};
+
+}  // namespace
+
+std::unique_ptr<Model> lasso_model() { return std::make_unique<LassoModel>(); }
+
+}  // namespace hemiola

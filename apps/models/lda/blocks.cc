@@ -1,0 +1,64 @@
+#include "models/lda/blocks.h"
+
+#include <algorithm>
+
+namespace hemiola {
+namespace {
+
+// Each block moves the rows of its words, so there are few. But the counts of its documents should
+// stay in the caches.
+constexpr uint64_t kBlockTokens = 1 << 21, kBlockCounts = 1 << 21;
+static_assert(LdaLayout::kTotalled + 2 * kBlockTokens + Documents::kLongest < 1 << 24);
+// A worker asks for two blocks at once if they are short, so there must be two for each.
+constexpr uint64_t kShortTokens = 1 << 19;
+
+// `earlier`: by word; gains the block's tokens.
+void sort_by_word(LdaBlock& block, const Documents& documents, std::span<const uint32_t> order,
+                  size_t first_word, std::vector<uint32_t>& earlier) {
+  const uint64_t begin = block.begin.front(), end = block.begin.back();
+  std::vector<uint32_t> next(order.size());
+  for (uint64_t i = begin; i < end; ++i) ++next[documents.tokens[i]];
+  for (size_t i = 0; i < order.size(); ++i) {
+    const uint32_t w = order[(first_word + i) % order.size()];
+    const uint32_t count = std::exchange(next[w], block.first.back());
+    if (count == 0) continue;
+    block.words.push_back(w);
+    block.first.push_back(next[w] + count);
+    block.earlier.push_back(std::exchange(earlier[w], earlier[w] + count));
+  }
+  block.tokens.resize(end - begin);
+  for (uint32_t d = 0; d + 1 < block.begin.size(); ++d) {
+    for (uint64_t i = block.begin[d]; i < block.begin[d + 1]; ++i) {
+      block.tokens[next[documents.tokens[i]]++] = {d, static_cast<uint32_t>(i - begin)};
+    }
+  }
+}
+
+}  // namespace
+
+std::vector<LdaBlock> cut_documents(const Documents& documents, const LdaLayout& layout,
+                                    uint32_t workers, uint32_t batch) {
+  const uint64_t least =
+      std::max(layout.tokens() / kBlockTokens, documents.size() * layout.topics() / kBlockCounts);
+  const uint64_t for_each = layout.tokens() / workers < kShortTokens ? 2 : 1;
+  const uint64_t wanted = std::max(for_each, least / workers + 1) * workers;
+  const uint64_t each = (layout.tokens() + wanted - 1) / wanted;
+  std::vector<LdaBlock> blocks;
+  std::vector<uint32_t> earlier(layout.words());
+  for (size_t from = 0, to = 1; to <= documents.size(); ++to) {
+    const uint64_t part = documents.begin[from] / each;
+    const bool crowded = (to - from) * layout.topics() > 8 * kBlockCounts;
+    if (to < documents.size() && documents.begin[to] / each == part && !crowded) continue;
+    LdaBlock& block = blocks.emplace_back();
+    block.begin = {&documents.begin[from], to - from + 1};
+    sort_by_word(block, documents, layout.order(), part * layout.words() / wanted, earlier);
+    for (uint32_t i = 1; i <= block.words.size(); ++i) {
+      const bool full = block.first[i] / batch > block.first[i - 1] / batch;
+      if (full || i == block.words.size()) block.steps.push_back(i);
+    }
+    from = to;
+  }
+  return blocks;
+}
+
+}  // namespace hemiola

@@ -1,0 +1,33 @@
+// A block is a range of documents, with its tokens sorted by word: it needs the row of a word in
+// one step only. Blocks begin at different words, so workers seldom use the same rows at once.
+#pragma once
+
+#include <span>
+#include <vector>
+
+#include "models/lda/layout.h"
+#include "models/lda/sampler.h"
+
+namespace hemiola {
+
+struct LdaBlock {
+  std::span<const uint64_t> begin;  // of its documents, and the end, among all tokens
+  std::vector<LdaToken> tokens;
+  std::vector<uint32_t> words;
+  std::vector<uint32_t> first = {0};  // of each word in `tokens`, and the end
+  std::vector<uint32_t> earlier;      // tokens of each word in the blocks before
+  std::vector<uint32_t> steps = {0};  // where each begins in `words`, and the end
+
+  std::span<const LdaToken> tokens_of(size_t i) const {
+    return {tokens.data() + first[i], tokens.data() + first[i + 1]};
+  }
+  std::span<const uint32_t> words_of(size_t step) const {
+    return {words.data() + steps[step], words.data() + steps[step + 1]};
+  }
+};
+
+// A step has whole words, and about `batch` tokens. `documents` must outlive the blocks.
+std::vector<LdaBlock> cut_documents(const Documents& documents, const LdaLayout& layout,
+                                    uint32_t workers, uint32_t batch);
+
+}  // namespace hemiola

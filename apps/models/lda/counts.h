@@ -1,0 +1,63 @@
+// One worker reads and changes the tables of layout.h.
+//
+// Between two barriers only one worker changes the topic of a token. So however stale a row is, it
+// has this worker's tokens as they are, and no count in it is negative.
+#pragma once
+
+#include <span>
+#include <vector>
+
+#include "hemiola/core/parameters.h"
+#include "models/lda/layout.h"
+#include "models/lda/priors.h"
+
+namespace hemiola {
+
+class LdaCounts {
+ public:
+  LdaCounts(const LdaLayout& layout, Parameters& params) : layout_(layout), params_(params) {}
+
+  // Of any table, without a latch held.
+  std::vector<float*> rows(TableId table, std::span<const Key> keys, Access access);
+  void copy(TableId table, const float* row, std::span<float> into);
+  void add(TableId table, float* row, std::span<const float> change);
+  // REQUIRES: nobody else changes the row.
+  void set(TableId table, float* row, std::span<const float> values);
+
+  // Of tokens begin .. end - 1.
+  std::vector<uint16_t> topics(uint64_t begin, uint64_t end);
+  void change_topics(uint64_t begin, std::span<const uint16_t> from, std::span<const uint16_t> to);
+
+  std::vector<double> totals();
+  // For the block that begins with this token.
+  void add_totals(uint64_t begin, std::span<const float> change);
+
+  LdaPriors priors();
+  std::vector<float> evidence();
+  void add_evidence(std::span<const float> sums);
+  void set_priors(const LdaPriors& priors);  // and forgets the evidence
+
+  // These words and the totals will be used so many steps from now.
+  void intend(std::span<const uint32_t> words, uint32_t step);
+  // The row of each word, in whichever table, until the next step.
+  std::vector<float*> rows_of(std::span<const uint32_t> words, Access access);
+  // Both hold until the next call. list() is for rare words.
+  std::span<const float> counts(uint32_t word, const float* row);
+  std::span<const uint16_t> list(uint32_t word, const float* row);
+  // From token `first` of the word on. `from` may be empty: they had no topics.
+  void change_list(uint32_t word, float* row, uint32_t first, std::span<const uint16_t> from,
+                   std::span<const uint16_t> to);
+
+ private:
+  uint64_t in_row() const { return uint64_t{LdaLayout::kTokenRow} * layout_.digits().in_float(); }
+  std::vector<float*> rows(TableId table, uint64_t begin, uint64_t end, Access access);
+  std::vector<Key> keys_of(std::span<const uint32_t> words, bool rare) const;
+  std::vector<float> row_of_priors();
+
+  const LdaLayout& layout_;
+  Parameters& params_;
+  std::vector<float> counts_ = std::vector<float>(layout_.topics()), floats_ = counts_;
+  std::vector<uint16_t> list_ = std::vector<uint16_t>(layout_.topics());
+};
+
+}  // namespace hemiola

@@ -1,0 +1,295 @@
+#include "models/lda/lda.h"
+
+#include <algorithm>
+#include <bit>
+#include <cmath>
+
+#include "hemiola/kernels/vec.h"
+#include "models/lda/shares.h"
+
+namespace hemiola {
+namespace {
+
+// Draws a new topic for each token of a block.
+class LdaSweep {
+ public:
+  LdaSweep(const LdaBlock& block, const LdaLayout& layout, LdaCounts& counts, uint64_t seed,
+           bool learns_priors)
+      : block_(block),
+        layout_(layout),
+        counts_(counts),
+        priors_(counts.priors()),
+        before_(counts.topics(block.begin.front(), block.begin.back())),
+        topics_(before_),
+        sampler_(block.begin, topics_, priors_, layout.words(), seed, kernels_for<LdaKernels>()),
+        measured_(std::bit_floor(std::clamp<uint64_t>(layout.tokens() >> 14, 1, 1024))),
+        change_(layout.topics()) {
+    if (learns_priors) evidence_.emplace(priors_);
+  }
+
+  void step(size_t step) {
+    const auto rows = counts_.rows_of(block_.words_of(step), Access::write);
+    const std::vector<double> totals = counts_.totals();
+    sampler_.set_totals(totals);
+    for (size_t i = 0; i < rows.size(); ++i) {
+      const size_t at = block_.steps[step] + i;
+      if (i + 1 < rows.size()) {
+        __builtin_prefetch(&layout_.word(block_.words[at + 1]));
+        const auto next = block_.tokens_of(at + 1);
+        for (size_t t = 0; t < std::min(next.size(), LdaSampler::kAhead); ++t)
+          sampler_.expect(next[t]);
+      }
+      layout_.is_rare(block_.words[at]) ? rare_word(at, rows[i]) : common_word(at, rows[i]);
+    }
+    for (size_t k = 0; k < totals.size(); ++k)
+      change_[k] = static_cast<float>(sampler_.totals()[k] - totals[k]);
+    counts_.add_totals(block_.begin.front(), change_);
+  }
+
+  void finish() {
+    const auto begin = block_.begin;
+    counts_.change_topics(begin[0], before_, topics_);
+    if (!evidence_) return;
+    for (size_t d = 0; d + 1 < begin.size(); ++d) {
+      evidence_->add_document({&topics_[begin[d] - begin[0]], begin[d + 1] - begin[d]});
+    }
+    counts_.add_evidence(evidence_->sums());
+  }
+
+  double loss() const { return loss_ * static_cast<double>(measured_); }
+
+ private:
+  void common_word(size_t at, float* row) {
+    const auto before = counts_.counts(block_.words[at], row);
+    sampler_.set_word(before);
+    sample(block_.tokens_of(at));
+    std::ranges::copy(sampler_.word(), change_.begin());
+    vec().subtract(change_.data(), before.data(), before.size());
+    counts_.add(LdaLayout::kWords, row, change_);
+  }
+
+  void rare_word(size_t at, float* row) {
+    const auto before = counts_.list(block_.words[at], row);
+    sampler_.set_word(before);
+    sample(block_.tokens_of(at));
+    drawn_.clear();
+    for (const LdaToken token : block_.tokens_of(at)) drawn_.push_back(topics_[token.place]);
+    const uint32_t first = block_.earlier[at];
+    counts_.change_list(block_.words[at], row, first, before.subspan(first, drawn_.size()), drawn_);
+  }
+
+  void sample(std::span<const LdaToken> tokens) {
+    const uint64_t first = block_.begin.front();
+    for (const LdaToken token : tokens) {
+      if (((first + token.place) & (measured_ - 1)) == 0)
+        loss_ -= std::log(sampler_.likelihood(token));
+    }
+    sampler_.sample(tokens);
+    if (!evidence_) return;
+    for (const LdaToken token : tokens) evidence_->add_token(sampler_.word()[topics_[token.place]]);
+  }
+
+  const LdaBlock& block_;
+  const LdaLayout& layout_;
+  LdaCounts& counts_;
+  const LdaPriors priors_;
+  const std::vector<uint16_t> before_;
+  std::vector<uint16_t> topics_, drawn_;
+  LdaSampler sampler_;
+  std::optional<LdaEvidence> evidence_;
+  const uint64_t measured_;  // the loss is of one token in so many
+  double loss_ = 0;
+  std::vector<float> change_;
+};
+
+std::vector<Key> keys_for(const Hook& hook, uint64_t rows) {
+  std::vector<Key> keys;
+  for (uint32_t k = hook.worker; k < rows; k += hook.workers) keys.push_back(Key{k});
+  return keys;
+}
+
+}  // namespace
+
+LdaTask::LdaTask(const DocumentSet& data, const LdaOptions& options)
+    : data_(data),
+      options_(options),
+      layout_(data.train, data.vocabulary.words, options.topics),
+      blocks_(cut_documents(data.train, layout_, options.workers, options.batch)) {}
+
+std::vector<std::vector<RowKind>> LdaTask::row_kinds() const {
+  return {{{"word", layout_.words()}}, {}, {}, {}, {}};
+}
+
+BlockPlan LdaTask::plan(uint32_t) const {
+  BlockPlan plan;
+  for (const LdaBlock& block : blocks_) plan.blocks.push_back({block.first.back()});
+  return plan;
+}
+
+double LdaTask::guessing() const { return std::log(layout_.words()); }
+
+LossSum LdaTask::train(const Work& work, Parameters& params) const {
+  const LdaBlock& block = blocks_[work.block];
+  const auto steps = static_cast<uint32_t>(block.steps.size() - 1);
+  const uint32_t ahead = options_.lookahead;
+  LdaCounts counts(layout_, params);
+  for (uint32_t s = 0; s < std::min(ahead, steps); ++s) counts.intend(block.words_of(s), s);
+  LdaSweep sweep(block, layout_, counts, mix(options_.seed, work.epoch, work.block),
+                 learns_priors() && work.epoch >= kBurnIn);
+  for (uint32_t s = 0; s < steps; ++s) {
+    if (s + ahead < steps) counts.intend(block.words_of(s + ahead), ahead);
+    sweep.step(s);
+    if (s + 1 == steps) sweep.finish();
+    params.step(block.first[block.steps[s + 1]] - block.first[block.steps[s]]);
+  }
+  return {sweep.loss(), static_cast<double>(block.tokens.size())};
+}
+
+uint32_t LdaTask::hook_rounds(Hook::When when) const {
+  if (when == Hook::When::epoch) return learns_priors() ? 1 : 0;
+  return when == Hook::When::start ? 2 : 1;
+}
+
+void LdaTask::run_hook(const Hook& hook, Parameters& params) const {
+  LdaCounts counts(layout_, params);
+  if (hook.when == Hook::When::save) {
+    count_rare_words(hook, counts);
+  } else if (hook.when == Hook::When::epoch) {
+    if (hook.worker == 0) learn_priors(counts);
+  } else if (hook.round == 0) {
+    if (hook.worker == 0) mend_priors(counts);
+    mend_topics(hook, counts);
+    clear_counts(hook, counts);
+  } else {
+    for (const Key block : keys_for(hook, blocks_.size()))
+      count_block(blocks_[block.value], counts);
+  }
+}
+
+// The row is new, or was lost.
+void LdaTask::mend_priors(LdaCounts& counts) const {
+  const LdaPriors priors = counts.priors();
+  if (priors.beta > 0 && std::ranges::min(priors.alpha) > 0) return;
+  const float alpha = std::min(0.1F, 10 / static_cast<float>(layout_.topics()));
+  counts.set_priors({std::vector(layout_.topics(), options_.alpha > 0 ? options_.alpha : alpha),
+                     options_.beta > 0 ? options_.beta : 0.01F});
+}
+
+// Tokens get their first topics, and so do those whose row was lost.
+void LdaTask::mend_topics(const Hook& hook, LdaCounts& counts) const {
+  const auto keys = keys_for(hook, tables()[LdaLayout::kTokens.value].rows);
+  const auto rows = counts.rows(LdaLayout::kTokens, keys, Access::write);
+  std::vector<float> row(LdaLayout::kTokenRow);
+  std::vector<uint16_t> topics(row.size() * layout_.digits().in_float());
+  for (size_t r = 0; r < rows.size(); ++r) {
+    counts.copy(LdaLayout::kTokens, rows[r], row);
+    layout_.digits().read(row.data(), topics);
+    Random random(mix(options_.seed, keys[r].value));
+    for (uint16_t& topic : topics) {
+      if (topic >= layout_.topics()) topic = static_cast<uint16_t>(random.below(layout_.topics()));
+    }
+    std::fill(row.begin(), row.end(), 0.0F);
+    layout_.digits().add(row.data(), 0, topics, 1);
+    counts.set(LdaLayout::kTokens, rows[r], row);
+  }
+}
+
+void LdaTask::clear_counts(const Hook& hook, LdaCounts& counts) const {
+  for (const TableId table : {LdaLayout::kWords, LdaLayout::kTotals, LdaLayout::kRare}) {
+    const TableSpec spec = tables()[table.value];
+    std::vector<Key> keys = keys_for(hook, spec.rows);
+    if (table == LdaLayout::kWords)
+      std::erase_if(keys, [&](Key w) { return layout_.is_rare(w.value); });
+    const std::vector<float> zeros(spec.row_length);
+    for (float* row : counts.rows(table, keys, Access::write)) counts.set(table, row, zeros);
+  }
+}
+
+void LdaTask::count_block(const LdaBlock& block, LdaCounts& counts) const {
+  const auto counted = [&](std::span<const uint16_t> topics) {
+    std::vector<float> in_topic(layout_.topics());
+    for (const uint16_t k : topics) ++in_topic[k];
+    return in_topic;
+  };
+  const auto topics = counts.topics(block.begin.front(), block.begin.back());
+  counts.add_totals(block.begin.front(), counted(topics));
+  const auto rows = counts.rows_of(block.words, Access::write);
+  std::vector<uint16_t> of_word;
+  for (size_t i = 0; i < rows.size(); ++i) {
+    of_word.clear();
+    for (const LdaToken token : block.tokens_of(i)) of_word.push_back(topics[token.place]);
+    if (layout_.is_rare(block.words[i])) {
+      counts.change_list(block.words[i], rows[i], block.earlier[i], {}, of_word);
+    } else {
+      counts.add(LdaLayout::kWords, rows[i], counted(of_word));
+    }
+  }
+}
+
+void LdaTask::learn_priors(LdaCounts& counts) const {
+  const LdaPriors old = counts.priors();
+  const LdaPriors better = better_priors(old, counts.evidence(), counts.totals(), layout_.words());
+  counts.set_priors(
+      {(options_.alpha > 0 ? old : better).alpha, (options_.beta > 0 ? old : better).beta});
+}
+
+void LdaTask::count_rare_words(const Hook& hook, LdaCounts& counts) const {
+  std::vector<Key> keys = keys_for(hook, layout_.words());
+  std::erase_if(keys, [&](Key w) { return !layout_.is_rare(w.value); });
+  std::vector<uint32_t> words;
+  for (const Key w : keys) words.push_back(w.value);
+  const auto lists = counts.rows_of(words, Access::read);
+  const auto rows = counts.rows(LdaLayout::kWords, keys, Access::write);
+  for (size_t i = 0; i < words.size(); ++i)
+    counts.set(LdaLayout::kWords, rows[i], counts.counts(words[i], lists[i]));
+}
+
+double LdaTask::miscounted(LdaCounts& counts) const {
+  const auto words = layout_.order();
+  const auto rows = counts.rows_of(words, Access::read);
+  std::vector<double> left = counts.totals();
+  double off = 0;
+  for (size_t i = 0; i < words.size(); ++i) {
+    if (layout_.is_rare(words[i])) {
+      for (const uint16_t k : counts.list(words[i], rows[i])) --left[k];
+      continue;
+    }
+    const auto word = counts.counts(words[i], rows[i]);
+    double tokens = 0;
+    for (size_t k = 0; k < word.size(); ++k) tokens += std::abs(word[k]), left[k] -= word[k];
+    off += std::abs(tokens - layout_.word(words[i]).tokens);
+  }
+  for (const double tokens : left) off += std::abs(tokens);
+  return off;
+}
+
+void LdaTask::evaluate(uint32_t part, Parameters& params, std::span<double> sums) const {
+  LdaCounts counts(layout_, params);
+  // All in one part: between two parts a death may change the topics.
+  if (part == 0) sums[2] += miscounted(counts);
+  // Where nothing is held out, a thousand documents will do.
+  const bool held = data_.test.size() > 0;
+  const Documents& documents = held ? data_.test : data_.train;
+  const size_t apart = held ? 1 : documents.size() / 1000 + 1;
+  std::vector<uint32_t> words, place(layout_.words());  // in `words`, from 1
+  for (size_t d = part * apart; d < documents.size(); d += kParts * apart) {
+    for (const uint32_t w : documents[d]) {
+      if (place[w] == 0) words.push_back(w), place[w] = static_cast<uint32_t>(words.size());
+    }
+  }
+  const auto rows = counts.rows_of(words, Access::read);
+  const TopicShares shares(counts.priors(), counts.totals(), layout_.words(),
+                           [&](uint32_t w) { return counts.counts(w, rows[place[w] - 1]); });
+  for (size_t d = part * apart; d < documents.size(); d += kParts * apart) {
+    const LossSum loss = shares.complete(documents[d]);
+    sums[0] += loss.sum, sums[1] += loss.examples;
+  }
+}
+
+std::vector<Metric> LdaTask::metrics(std::span<const double> sums) const {
+  std::vector<Metric> metrics = TopicShares::quality({sums[0], sums[1]});
+  metrics.push_back({"miscounted", sums[2]});
+  return metrics;
+}
+
+}  // namespace hemiola

@@ -1,0 +1,66 @@
+// Latent Dirichlet allocation (Blei, Ng and Jordan, JMLR 2003) on tables. An example is a token.
+//
+// A death may leave any part of a block's changes in the tables. So at each start the workers count
+// anew from the topics of the tokens, of which any mixture of old and new ones is a valid state.
+#pragma once
+
+#include "data/documents.h"
+#include "models/lda/blocks.h"
+#include "models/lda/counts.h"
+#include "models/task.h"
+
+namespace hemiola {
+
+struct LdaOptions {
+  uint32_t topics = 100;
+  float alpha = 0, beta = 0;  // 0: learnt
+  uint32_t batch = 131'072;
+  uint32_t lookahead = 2;
+  uint32_t workers = 1;
+  uint64_t seed = 1;
+};
+
+class LdaTask final : public Task {
+ public:
+  // Priors are learnt after so many epochs: topics that are still random speak for large ones.
+  static constexpr uint32_t kBurnIn = 10;
+
+  // `data` must outlive it.
+  LdaTask(const DocumentSet& data, const LdaOptions& options);
+
+  std::vector<TableSpec> tables() const override { return layout_.tables(); }
+  std::vector<std::vector<RowKind>> row_kinds() const override;
+  BlockPlan plan(uint32_t) const override;
+  // The loss is -log of a token's likelihood given all others, estimated from some of them.
+  LossSum train(const Work& work, Parameters& params) const override;
+  double guessing() const override;
+
+  uint32_t hook_rounds(Hook::When when) const override;
+  void run_hook(const Hook& hook, Parameters& params) const override;
+
+  // perplexity and log_loss (shares.h). miscounted: by how many tokens the counts of the words
+  // differ from the corpus and from the totals.
+  uint32_t evaluation_parts() const override { return kParts; }
+  size_t metric_sums() const override { return 3; }
+  void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
+  std::vector<Metric> metrics(std::span<const double> sums) const override;
+
+ private:
+  static constexpr uint32_t kParts = 16;
+
+  bool learns_priors() const { return options_.alpha == 0 || options_.beta == 0; }
+  void mend_priors(LdaCounts& counts) const;
+  void mend_topics(const Hook& hook, LdaCounts& counts) const;
+  void clear_counts(const Hook& hook, LdaCounts& counts) const;
+  void count_block(const LdaBlock& block, LdaCounts& counts) const;
+  void learn_priors(LdaCounts& counts) const;
+  void count_rare_words(const Hook& hook, LdaCounts& counts) const;
+  double miscounted(LdaCounts& counts) const;
+
+  const DocumentSet& data_;
+  const LdaOptions options_;
+  const LdaLayout layout_;
+  const std::vector<LdaBlock> blocks_;
+};
+
+}  // namespace hemiola

@@ -1,0 +1,111 @@
+// model.kind = "lda": its settings and its data.
+#include "hemiola/core/text/human.h"
+#include "models/descent.h"
+#include "models/lda/lda.h"
+#include "models/lda/predictor.h"
+#include "models/list.h"
+
+namespace hemiola {
+namespace {
+
+std::string description_of(const DocumentSet& set) {
+  const auto count = [](size_t n) { return human_count(static_cast<double>(n)); };
+  return count(set.train.size()) + " documents with " + count(set.train.tokens.size()) +
+         " tokens to train on, " + count(set.test.size()) + " to test; " +
+         count(set.vocabulary.words.size()) + " different words";
+}
+
+class LdaModel final : public Model {
+ public:
+  DataForm form() const override { return DataForm::documents; }
+  bool can_average() const override { return false; }
+  bool is_exact() const override { return true; }
+  void complete(DataOptions& data) override { blind_ = data.test.empty() && data.hold_out == 0; }
+  uint32_t usual_epochs() const override { return blind_ ? 300 : 0; }
+  // An evaluation takes as long as an epoch, and one epoch changes little.
+  uint32_t usual_evaluate_every() const override { return 20; }
+
+  void declare(Settings& s, const DataOptions&) override {
+    const char* const bow = "data.kind=bow";
+    s.add("data.vocab", reading_.vocab,
+          "file with a word on each line: names the numbered words, or chooses those of a text")
+        .only(bow)
+        .path();
+    s.add("data.min_count", reading_.min_count, "rarer words of a text are dropped")
+        .from(1)
+        .only(bow);
+    s.add("data.drop_common", reading_.drop_common,
+          "so many of the commonest words of a text are dropped")
+        .only(bow);
+    s.add("model.topics", options_.topics, "number of topics").from(1, LdaLayout::kMostTopics);
+    s.add("model.alpha", options_.alpha, "prior of a topic in a document; else learnt for each")
+        .from(1e-6, LdaPriors::kMost)
+        .automatic();
+    s.add("model.beta", options_.beta, "prior of a word in a topic; else learnt")
+        .from(1e-6, LdaPriors::kMost)
+        .automatic();
+    declare_batch(s, options_.batch);
+    declare_lookahead(s, options_.lookahead);
+  }
+
+  std::vector<SearchRange> searched() const override {
+    return {{"model.beta", 0.001, 0.1}, {"model.alpha", 0.01, 1}};
+  }
+
+  LoadedTask load(const DataOptions& data, const RunShape& shape,
+                  const Runner& run) const override {
+    auto set = std::make_shared<DocumentSet>();
+    DataOptions files = data;
+    files.valid = reading_.vocab;  // a packed copy is out of date when this file changes too
+    const uint64_t digest = read_cached(
+        shape.packed, packed_from(files), run, *set,
+        [&](DocumentSet& into, const Runner& r) { read_documents(data, reading_, r, into); });
+    if (set->train.tokens.size() == set->train.size()) {
+      throw Error("no document of " + data.train +
+                  " has two words, but topics are words that occur together; write a document "
+                  "on each line");
+    }
+    const Vocabulary& vocabulary = set->vocabulary;
+    uint64_t hash = vocabulary.words.size();
+    for (const uint32_t w : set->train.tokens) hash = hash * 0x9e3779b97f4a7c15 + w + 1;
+    const auto corpus = static_cast<double>(mix(hash) >> 24);
+    const auto before = shape.learnt.facts.find("corpus");
+    if (before != shape.learnt.facts.end() && before->second != corpus) {
+      throw Error("the checkpoint has the topics of other tokens than those of " + data.train +
+                  "; resume with the same documents, or start without --resume");
+    }
+    LdaOptions options = options_;
+    options.seed = shape.seed;
+    options.workers = shape.workers;
+    return {.data = set,
+            .task = std::make_unique<LdaTask>(*set, options),
+            .description = description_of(*set),
+            .names = {names_of(vocabulary.words)},
+            .evaluated_on = measured_text(set->test.size(), "documents"),
+            .digest = digest,
+            .facts = {{"corpus", corpus},
+                      {"numbered", vocabulary.numbered},
+                      {"first_word", vocabulary.first}}};
+  }
+
+  std::unique_ptr<Predictor> predictor(const DataOptions& data, const PredictOptions& question,
+                                       const ModelReader& model) const override {
+    return question.topic ? topic_answers(model) : Model::predictor(data, question, model);
+  }
+
+  ScoredFile score(const DataOptions&, const ModelReader& model,
+                   const ScoreRequest& wanted) const override {
+    return score_documents(model, wanted);
+  }
+
+ private:
+  LdaOptions options_;
+  DocumentOptions reading_;
+  bool blind_ = false;  // nothing tells when to stop
+};
+
+}  // namespace
+
+std::unique_ptr<Model> lda_model() { return std::make_unique<LdaModel>(); }
+
+}  // namespace hemiola

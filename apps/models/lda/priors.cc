@@ -1,0 +1,64 @@
+#include "models/lda/priors.h"
+
+#include <algorithm>
+#include <cmath>
+#include <numeric>
+
+namespace hemiola {
+
+double LdaPriors::alpha_sum() const { return std::accumulate(alpha.begin(), alpha.end(), 0.0); }
+
+double reciprocals(double x, double n) {
+  double sum = 0;
+  for (; n > 0 && x < 8; --n, ++x) sum += 1 / x;
+  if (n <= 0) return sum;
+  const auto beside_log = [](double y) { return (0.5 + 1 / (12 * y)) / y; };
+  return sum + std::log1p(n / x) + beside_log(x) - beside_log(x + n);
+}
+
+LdaEvidence::LdaEvidence(const LdaPriors& priors)
+    : priors_(priors),
+      alpha_sum_(priors.alpha_sum()),
+      topics_(priors.alpha.size()),
+      seen_(priors.alpha.size()),
+      per_token_(4096) {
+  for (size_t n = 1; n < per_token_.size(); ++n) {
+    most_ += 1 / (priors.beta + static_cast<float>(n - 1));
+    per_token_[n] = most_ / static_cast<float>(n);
+  }
+}
+
+void LdaEvidence::add_document(std::span<const uint16_t> topics) {
+  for (const uint16_t k : topics) topics_[k] += 1 / (priors_.alpha[k] + seen_[k]++);
+  for (const uint16_t k : topics) seen_[k] = 0;
+  documents_ += reciprocals(alpha_sum_, static_cast<double>(topics.size()));
+  tokens_ += static_cast<double>(topics.size());
+}
+
+std::vector<float> LdaEvidence::sums() const {
+  std::vector<float> sums(topics_.begin(), topics_.end());
+  for (const double sum : {documents_, words_, tokens_}) sums.push_back(static_cast<float>(sum));
+  return sums;
+}
+
+LdaPriors better_priors(LdaPriors priors, std::span<const float> evidence,
+                        std::span<const double> totals, uint32_t words) {
+  const size_t topics = priors.alpha.size();
+  const double of_documents = evidence[topics], of_words = evidence[topics + 1];
+  const double seen = evidence[topics + 2];
+  const double tokens = std::accumulate(totals.begin(), totals.end(), 0.0);
+  // A few documents would speak against all topics that they do not have.
+  if (seen < tokens / 2 || of_documents <= 0) return priors;
+  const auto scale = [](float& prior, double by) {
+    prior = std::clamp(static_cast<float>(prior * by), LdaPriors::kLeast, LdaPriors::kMost);
+  };
+  double of_topics = 0;
+  for (size_t k = 0; k < topics; ++k) {
+    scale(priors.alpha[k], evidence[k] / of_documents);
+    of_topics += words * reciprocals(double{priors.beta} * words, totals[k]);
+  }
+  scale(priors.beta, of_words * (tokens / seen) / of_topics);
+  return priors;
+}
+
+}  // namespace hemiola

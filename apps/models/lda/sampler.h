@@ -1,0 +1,92 @@
+// Collapsed Gibbs sampling (Griffiths and Steyvers, "Finding scientific topics", PNAS 2004) on some
+// documents, word by word. Without the token itself in the counts, topic k has the mass
+//
+//   (document[k] + alpha[k]) * (word[k] + beta) / (total[k] + words * beta).
+//
+// Two samplers draw from exactly that. `dense` sums up all topics. `sparse` sums up those that the
+// word has, without beta, as do Yao et al., "Efficient Methods for Topic Model Inference on
+// Streaming Document Collections" (KDD 2009). It draws from beta's part by rejection: it proposes
+// as if all topics were as small as the smallest one.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <vector>
+
+#include "hemiola/core/random.h"
+#include "models/lda/kernels.h"
+#include "models/lda/priors.h"
+
+namespace hemiola {
+
+// Both count from the first of the sampler's documents.
+struct LdaToken {
+  uint32_t document = 0;
+  uint32_t place = 0;
+};
+
+// Thread safety: belongs to one worker.
+class LdaSampler {
+ public:
+  enum class Way : uint8_t { fastest, dense, sparse };
+
+  // `begin`: of each document and the end, among all tokens. `topics`: of these documents' tokens;
+  // sample() changes them. Both must outlive it.
+  LdaSampler(std::span<const uint64_t> begin, std::span<uint16_t> topics, const LdaPriors& priors,
+             uint32_t words, uint64_t seed, const LdaKernels& kernels);
+
+  // Counts are those of the whole corpus. Set the totals first, and then a word.
+  void set_totals(std::span<const double> totals);
+  void set_word(std::span<const float> counts);
+  void set_word(std::span<const uint16_t> topics_of_its_tokens);
+  std::span<const double> totals() const { return totals_; }
+  std::span<const float> word() const { return {word_.data(), count_}; }
+
+  // Draws new topics for these tokens of the word. Then the next word must be set.
+  void sample(std::span<const LdaToken> tokens, Way way = Way::fastest);
+  // Of this token of the word, given all other tokens.
+  double likelihood(LdaToken token);
+  // Asks the caches for what a token needs. sample() does so for all but its first kAhead ones.
+  static constexpr size_t kAhead = 4;
+  [[gnu::always_inline]] void expect(LdaToken token) {
+    __builtin_prefetch(&topics_[token.place]);
+    for (size_t k = 0; stride_ <= 256 && k < stride_; k += 16)
+      __builtin_prefetch(counts_of(token) + k);
+  }
+
+ private:
+  float* counts_of(LdaToken token) { return &documents_[token.document * stride_]; }
+  uint32_t others_in(uint32_t d) const {
+    return static_cast<uint32_t>(begin_[d + 1] - begin_[d] - 1);
+  }
+  float uniform() { return static_cast<float>(static_cast<int32_t>(random_() >> 40)) * 0x1p-24F; }
+  void count(float* document, uint32_t topic, float by);
+  void weigh_all();
+  uint32_t draw_dense(const float* document, uint32_t old);
+  uint32_t draw_sparse(LdaToken token);
+  uint32_t propose(LdaToken token);
+  void list(uint32_t topic);
+  void sample_dense(std::span<const LdaToken> tokens);
+  void sample_sparse(std::span<const LdaToken> tokens);
+
+  const LdaKernels& kernels_;
+  const std::span<const uint64_t> begin_;
+  const std::span<uint16_t> topics_;
+  const size_t count_, stride_;  // of topics; padded
+  const float beta_, all_beta_;
+  Random random_;
+  std::vector<float> documents_;  // a row of counts for each
+
+  // By topic.
+  std::vector<double> totals_;
+  std::vector<float> alpha_, alpha_through_, word_, weight_, scratch_;
+  std::vector<float> per_token_;  // 1 / (total + words * beta)
+  float most_per_token_ = 0;      // none of them is larger
+
+  // The topics of the word. Weights behind the last entry are 0.
+  uint32_t listed_ = 0;
+  std::vector<uint32_t> list_, entry_of_;
+  std::vector<float> list_alpha_, list_weight_;
+};
+
+}  // namespace hemiola

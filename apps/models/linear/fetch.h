@@ -1,0 +1,62 @@
+// Fetches the rows for a batch of sparse examples, where a table is not all on this node. Each key
+// is fetched once; each entry of the batch knows the place of its key.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <vector>
+
+#include "data/libsvm.h"
+#include "hemiola/core/parameters.h"
+
+namespace hemiola {
+
+// Example r has entries offset[r] .. offset[r + 1] - 1, in ascending order of index.
+struct SparseSpans {
+  std::span<const uint64_t> offset;
+  std::span<const uint32_t> index;
+  std::span<const float> value;  // empty: all values are 1
+  std::span<const float> label;
+  // Set if the examples lie in a packed copy: its rows are fetched and checked before they are
+  // read.
+  const SparseExamples* on_disk = nullptr;
+
+  size_t rows() const { return label.size(); }
+};
+
+class LinearFetch {
+ public:
+  LinearFetch(TableId table, Key bias) : table_(table), bias_(bias) {}
+
+  // Collects the keys of these examples. Costs a look-up in a small hash table for each entry.
+  void find(const SparseSpans& data, std::span<const uint32_t> examples);
+  std::span<const Key> keys() const { return keys_; }
+
+  // Fetches the rows from find(). Pointers and places are valid until the next step, also after
+  // find() for the next batch.
+  void fetch(Parameters& params, Access access);
+
+  // For each entry of example i of the batch: the index of its row in at().
+  const uint32_t* places(size_t i) const { return places_.data() + starts_[i]; }
+  float* const* at() const { return rows_.data(); }
+  float* bias() const { return rows_.back(); }
+
+ private:
+  struct Slot {
+    uint32_t key_plus_1 = 0;
+    uint32_t place = 0;
+  };
+
+  uint32_t place_of(uint32_t key);
+
+  TableId table_;
+  Key bias_;
+  std::vector<Slot> slots_;  // open addressing, at most half full
+  uint32_t shift_ = 0;
+  std::vector<Key> keys_;
+  std::vector<uint32_t> found_, found_starts_;  // by the last find()
+  std::vector<uint32_t> places_, starts_;       // by the last fetch()
+  std::vector<float*> rows_;
+};
+
+}  // namespace hemiola

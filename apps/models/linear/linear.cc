@@ -1,0 +1,296 @@
+#include "models/linear/linear.h"
+
+#include <algorithm>
+#include <cmath>
+#include <string>
+#include <utility>
+
+#include "hemiola/core/check.h"
+#include "hemiola/core/random.h"
+#include "hemiola/kernels/vec.h"
+#include "models/linear/pass.h"
+#include "models/linear/quality.h"
+#include "models/linear/together.h"
+
+namespace hemiola {
+namespace {
+
+// AdaGrad's initial sum of squared gradients. It shortens the first steps, whose gradients are
+// large.
+constexpr float kFirstSquares = 1;
+
+// Runs from all over the data make a block: so data that are sorted by label do no harm, and runs
+// are read fast, also from a disk if there are many.
+size_t run_for(size_t rows, size_t block_examples) {
+  constexpr size_t kMany = 1 << 19;
+  return std::clamp<size_t>(std::min(rows, block_examples) / (rows < kMany ? 256 : 32), 16, 4096);
+}
+
+void check_row(const char* which, const SparseSpans& data, size_t row, uint32_t features,
+               bool classes) {
+  const auto fail = [&](const std::string& what) {
+    throw Error("linear: " + std::string(which) + " example " + std::to_string(row) + what);
+  };
+  const uint64_t begin = data.offset[row], end = data.offset[row + 1];
+  HEMIOLA_CHECK(begin <= end && end <= data.index.size());
+  for (uint64_t i = begin; i < end; ++i) {
+    if (data.index[i] >= features) {
+      fail(" has feature " + std::to_string(data.index[i]) + ", but there are " +
+           std::to_string(features));
+    }
+    if (i > begin && data.index[i] <= data.index[i - 1]) fail(": its features must ascend");
+  }
+  if (classes && data.label[row] != 1 && data.label[row] != -1) {
+    fail(" has the label " + std::to_string(data.label[row]) +
+         "; the logistic loss needs -1 or 1 (model.loss = \"squared\" takes any)");
+  }
+}
+
+LinearOptions with_defaults(LinearOptions o, size_t rows, std::string& pace) {
+  if (!(o.rate >= 0)) throw Error("linear: train.learning_rate must not be negative");
+  if (!(o.l1 >= 0)) throw Error("linear: model.l1 must not be negative");
+  if (o.rate == 0) o.rate = o.usual_rate();
+  if (!(o.l2 >= 0)) o.l2 = o.loss == LinearLoss::logistic ? 3e-6f : 0;
+  // With long steps, workers that train on the same weights at the same time overshoot together.
+  if (o.batch == 0) o.batch = static_cast<uint32_t>(std::clamp<size_t>(rows / 2048, 64, 512));
+  if (o.block_examples == 0) {
+    o.block_examples = static_cast<uint32_t>(std::clamp<size_t>(rows / 256, 1024, 1 << 20));
+  }
+  pace = apply_step_scaling(
+      o, step_scaling_for_rows(o.parallelism, o.batch, o.optimizer == Optimizer::adagrad, rows));
+  return o;
+}
+
+}  // namespace
+
+// Goes through the data once: they may be larger than the memory.
+void count(const LinearData& data, const LinearOptions& options, LinearCounts& counts) {
+  constexpr size_t kAtOnce = 8192;
+  const bool classes = options.loss == LinearLoss::logistic;
+  counts.uses.resize(data.features);
+  for (const SparseSpans* d : {&data.train, &data.test}) {
+    const size_t rows = d->rows();
+    const bool trains = d == &data.train;
+    HEMIOLA_CHECK(rows == 0 || d->offset.size() == rows + 1);
+    HEMIOLA_CHECK(d->value.empty() || d->value.size() == d->index.size());
+    for (size_t r = 0; r < rows; ++r) {
+      if (d->on_disk && r % kAtOnce == 0) {
+        const SparseExamples::Rows next[] = {{r, std::min(rows, r + kAtOnce)}};
+        d->on_disk->check(next);
+      }
+      check_row(trains ? "training" : "test", *d, r, data.features, classes);
+      const uint64_t begin = d->offset[r], end = d->offset[r + 1];
+      counts.longest = std::max(counts.longest, end - begin);
+      for (uint64_t i = begin; trains && i < end; ++i) ++counts.uses[d->index[i]];
+    }
+  }
+}
+
+LinearTask::LinearTask(const LinearData& data, const LinearOptions& options,
+                       const LinearCounts& counts)
+    : options_(with_defaults(options, data.train.rows(), pace_)),
+      data_(data),
+      run_(run_for(data.train.rows(), options_.block_examples)),
+      kernels_(kernels_for<LinearKernels>()),
+      longest_(counts.longest) {
+  if (data.train.rows() == 0) throw Error("linear: there are no examples to train on");
+  for (const SparseSpans* set : {&data.train, &data.test}) {
+    if (set->on_disk) set->on_disk->only_fetched();
+  }
+  const size_t runs = (data.train.rows() + run_ - 1) / run_;
+  blocks_ = static_cast<uint32_t>(
+      std::clamp<size_t>(data.train.rows() / options_.block_examples, 1, runs));
+  if (options_.parallelism.merges) uses_.assign(counts.uses.begin(), counts.uses.end());
+  if (options_.l1 == 0 && options_.l2 == 0) return;
+  const auto rows = static_cast<float>(data.train.rows());
+  for (const uint32_t uses : counts.uses) {
+    penalty_.push_back(uses > 0 ? rows / static_cast<float>(uses) : 0);
+  }
+}
+
+LinearTask::LinearTask(const LinearData& data, const LinearOptions& options)
+    : LinearTask(data, options, [&] {
+        LinearCounts counts;
+        count(data, options, counts);
+        return counts;
+      }()) {}
+
+std::vector<TableSpec> LinearTask::tables() const {
+  TableSpec spec;
+  spec.name = "weights";
+  spec.rows = data_.features + 1;
+  spec.row_length = options_.optimizer == Optimizer::adagrad ? 2 : 1;
+  spec.value_columns = 1;
+  spec.init.state = kFirstSquares * data_.unit * data_.unit * first_squares(options_.parallelism);
+  return {spec};
+}
+
+MergePlan LinearTask::merge_plan() const {
+  constexpr float kUses = 5;         // with 50, 16 nodes learn 3 % worse
+  constexpr size_t kSample = 16384;  // examples
+  if (options_.optimizer != Optimizer::adagrad) return {};
+  const SparseSpans& data = data_.train;
+  std::vector<uint32_t> sample;
+  for (uint32_t block = 0; block < blocks_ && sample.size() < kSample; ++block) {
+    if (data.on_disk) data.on_disk->fetch(runs_of(block)), data.on_disk->check(runs_of(block));
+    const std::vector<uint32_t> more = examples_of(block, 0);
+    sample.insert(sample.end(), more.begin(), more.end());
+  }
+  sample.resize(std::min(sample.size(), kSample));
+  const auto examples = static_cast<float>(data.rows());
+  const float in_example = static_cast<float>(data.index.size()) / examples;
+  float alike = std::max(in_example / 6, 2 * features_alike(data, sample, data_.features));
+  std::vector<float> uses(uses_.begin(), uses_.end());
+  std::vector<float> mean = mean_example(data, sample, data_.features);
+  uses.resize(data_.features + 1, examples), mean.push_back(1);  // the bias
+  std::vector<float> curvature;
+  if (options_.loss == LinearLoss::squared) {
+    curvature = mean_squares(data, sample, data_.features + 1);
+    curvature.back() = 1;
+    for (size_t k = 0; k < uses.size(); ++k) curvature[k] *= uses[k];
+    // These gradients have no bound, so many nodes swing unless they keep nearer to their mean.
+    alike *=
+        std::clamp(std::sqrt(static_cast<float>(options_.parallelism.workers) / 4), 1.0F, 2.5F);
+  }
+  return {.rule = MergePlan::Rule::adagrad,
+          .rate = options_.rate * data_.unit * alike,
+          .examples = 32768,
+          .times = {merges_for(std::move(uses), kUses)},
+          .mean_example = std::move(mean),
+          .curvature = std::move(curvature)};
+}
+
+double LinearTask::guessing() const {
+  const auto labels = data_.train.label;
+  double sum = 0, squares = 0;
+  for (const float label : labels) sum += label, squares += double{label} * label;
+  const auto n = static_cast<double>(labels.size());
+  if (options_.loss == LinearLoss::squared) return (squares - sum * sum / n) / n / 2;
+  const double share = std::clamp((1 + sum / n) / 2, 1e-9, 1 - 1e-9);
+  return -share * std::log(share) - (1 - share) * std::log(1 - share);
+}
+
+BlockPlan LinearTask::plan(uint32_t) const {
+  BlockPlan plan;
+  const size_t rows = data_.train.rows(), runs = (rows + run_ - 1) / run_;
+  for (uint32_t b = 0; b < blocks_; ++b) {
+    size_t examples = (runs - b + blocks_ - 1) / blocks_ * run_;
+    if ((runs - 1) % blocks_ == b) examples -= runs * run_ - rows;
+    plan.blocks.push_back({static_cast<uint32_t>(examples)});
+  }
+  plan.in_order = options_.schedule.rises();
+  return plan;
+}
+
+std::vector<SparseExamples::Rows> LinearTask::runs_of(uint32_t block) const {
+  const size_t rows = data_.train.rows();
+  std::vector<SparseExamples::Rows> runs;
+  for (size_t begin = block * run_; begin < rows; begin += blocks_ * run_) {
+    runs.push_back({begin, std::min(rows, begin + run_)});
+  }
+  return runs;
+}
+
+std::vector<uint32_t> LinearTask::examples_of(uint32_t block, uint32_t epoch) const {
+  std::vector<SparseExamples::Rows> runs = runs_of(block);
+  Random random(mix(options_.seed, epoch, block));
+  shuffle(runs, random);
+  std::vector<uint32_t> examples;
+  examples.reserve(runs.size() * run_);
+  for (const auto& [begin, end] : runs) {
+    for (size_t e = begin; e < end; ++e) examples.push_back(static_cast<uint32_t>(e));
+  }
+  return examples;
+}
+
+LinearStep LinearTask::step_for(const Work& work) const {
+  const bool adagrad = options_.optimizer == Optimizer::adagrad;
+  const float rate = options_.rate * options_.schedule.at(work.epoch, (work.block + 1.0) / blocks_);
+  return {adagrad, adagrad ? rate * data_.unit : rate, options_.l1, options_.l2};
+}
+
+LossSum LinearTask::train(const Work& work, Parameters& params) const {
+  const auto [block, epoch, next, last] = work;
+  HEMIOLA_CHECK(block < blocks_);
+  if (const SparseExamples* on_disk = data_.train.on_disk) {
+    const auto runs = runs_of(block);
+    on_disk->fetch(runs);
+    if (next) on_disk->fetch(runs_of(*next));
+    on_disk->check(runs);
+  }
+  const auto examples = examples_of(block, epoch);
+  const double sum = train_batches(examples, step_for(work), params);
+  if (!std::isfinite(sum)) {
+    throw Error("linear: the loss is not a finite number in epoch " + std::to_string(epoch + 1) +
+                ": training diverged; lower train.learning_rate (it is " +
+                std::to_string(options_.rate) + ") or scale the values of the data down");
+  }
+  return {sum, static_cast<double>(examples.size())};
+}
+
+// Trains on the first `count` examples, and prefetches for the others too.
+template <class Numbers>
+double LinearTask::train_batch(std::span<const uint32_t> batch, size_t count,
+                               const LinearPass::Rows& rows, Numbers numbers, Latches& latches,
+                               LinearPass& pass) const {
+  const size_t ahead = pass.ahead();
+  double sum = 0, product = 1;
+  for (size_t i = 0; i < count; ++i) {
+    // First where the example is, then the numbers of its rows, then the rows.
+    if (i % 8 == 0 && i + 6 * ahead + 8 < batch.size()) {
+      __builtin_prefetch(&data_.train.offset[batch[i + 6 * ahead + 8]]);
+      __builtin_prefetch(&data_.train.label[batch[i + 6 * ahead + 8]]);
+    }
+    if (i + 3 * ahead < batch.size()) __builtin_prefetch(numbers(i + 3 * ahead));
+    if (i + ahead < batch.size()) pass.prefetch(batch[i + ahead], numbers(i + ahead), rows);
+    const ExampleLoss loss =
+        loss_of(options_.loss, pass.score(batch[i], numbers(i), rows), data_.train.label[batch[i]]);
+    pass.learn(loss.slope, rows, latches);
+    sum += loss.plain;
+    product *= loss.factor;
+    if (product > 1e200) sum += std::log(std::exchange(product, 1));
+  }
+  return sum + std::log(product);
+}
+
+double LinearTask::train_batches(std::span<const uint32_t> left, const LinearStep& step,
+                                 Parameters& params) const {
+  const SparseSpans& data = data_.train;
+  LinearPass pass(kernels_, step, data, penalty_, longest_);
+  Latches& latches = params.latches(kLinearWeights);
+  const auto next_batch = [&] {
+    const auto batch = left.first(std::min<size_t>(options_.batch, left.size()));
+    left = left.subspan(batch.size());
+    return batch;
+  };
+  double sum = 0;
+  if (const auto all = params.direct(kLinearWeights)) {
+    const LinearPass::Rows rows{{nullptr, all->base, all->stride},
+                                all->base + data_.features * all->stride};
+    while (!left.empty()) {
+      const auto rest = left, batch = next_batch();
+      const auto numbers = [&](size_t i) { return data.index.data() + data.offset[rest[i]]; };
+      sum += train_batch(rest, batch.size(), rows, numbers, latches, pass);
+      params.step(batch.size());
+    }
+    return sum;
+  }
+  LinearFetch fetch(kLinearWeights, Key{data_.features});
+  auto batch = next_batch();
+  fetch.find(data, batch);
+  while (!batch.empty()) {
+    fetch.fetch(params, Access::write);
+    const auto later = next_batch();
+    if (!later.empty()) {
+      fetch.find(data, later);
+      params.intend(kLinearWeights, fetch.keys(), 1, 2);
+    }
+    const auto numbers = [&](size_t i) { return fetch.places(i); };
+    sum += train_batch(batch, batch.size(), {{fetch.at()}, fetch.bias()}, numbers, latches, pass);
+    params.step(batch.size());
+    batch = later;
+  }
+  return sum;
+}
+
+}  // namespace hemiola

@@ -1,0 +1,127 @@
+// Linear models on sparse examples: logistic regression, and least squares.
+//
+// One table, "weights": a row for each feature, then one for the bias. Columns: the weight, and
+// with AdaGrad the sum of its squared gradients.
+// Minimises mean loss + l1 |w| + l2 / 2 |w|^2, without penalties for the bias. An example pays
+// penalties only for its own features, times examples / examples with that feature. So each weight
+// pays its full share in an epoch.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "hemiola/io/big_array.h"
+#include "models/linear/fetch.h"
+#include "models/linear/pass.h"
+#include "models/optimizer.h"
+#include "models/schedule.h"
+#include "models/step_scaling.h"
+#include "models/task.h"
+
+namespace hemiola {
+
+enum class LinearLoss : uint8_t {
+  logistic,  // log(1 + exp(-label * score)); labels are -1 and +1
+  squared    // (score - label)^2 / 2
+};
+
+constexpr TableId kLinearWeights{0};
+
+struct LinearOptions {
+  LinearLoss loss = LinearLoss::logistic;
+  Optimizer optimizer = Optimizer::adagrad;
+  float rate = 0;  // 0: usual_rate()
+  RateSchedule schedule;
+  float l1 = 0;
+  float l2 = -1;                // negative: 3e-6 for the logistic loss, 0 for the squared one
+  uint32_t batch = 0;           // examples in a step; 0: 64 to 512, depending on the data
+  uint32_t block_examples = 0;  // 0: depends on the number of examples
+  Parallelism parallelism;
+  uint64_t seed = 1;
+
+  float usual_rate() const { return optimizer == Optimizer::adagrad ? 0.1f : 0.02f; }
+};
+
+struct LinearData {
+  SparseSpans train;  // must outlive the task, like `test`
+  SparseSpans test;
+  uint32_t features = 0;
+  std::map<std::string, double> facts;  // what those need to know who use the model
+  std::string form;                     // ExamplesForm::text()
+  float unit = 1;  // about how far labels are from 0; AdaGrad's steps are of this size
+};
+
+// What a pass over the data tells a task.
+struct LinearCounts {
+  BigArray<uint32_t> uses;  // by feature: training examples that have it
+  uint64_t longest = 0;     // entries in the longest example
+
+  template <class Fields>  // DataFields (data/data_cache.h)
+  void fields(Fields& f) {
+    f("uses", uses), f("longest", longest);
+  }
+};
+
+// Throws Error if the data do not fit the settings.
+void count(const LinearData& data, const LinearOptions& options, LinearCounts& counts);
+
+class LinearTask : public Task {
+ public:
+  // Throws Error for impossible settings, and if there are no examples.
+  LinearTask(const LinearData& data, const LinearOptions& options, const LinearCounts& counts);
+  // Counts by itself.
+  LinearTask(const LinearData& data, const LinearOptions& options);
+
+  std::vector<TableSpec> tables() const override;
+  std::vector<std::vector<RowKind>> row_kinds() const override {
+    return {{{"feature", data_.features}, {"bias", 1}}};
+  }
+  std::map<std::string, double> facts() const override { return data_.facts; }
+  MergePlan merge_plan() const override;
+  void known(const std::function<void(std::string_view)>& write) const override {
+    write(data_.form);
+  }
+  // The same for any number of workers.
+  BlockPlan plan(uint32_t workers) const override;
+  bool looks_ahead() const override { return data_.train.on_disk != nullptr; }
+  // Throws Error if the loss is no longer finite.
+  LossSum train(const Work& work, Parameters& params) const override;
+
+  // Those of LinearQuality; with l1 also nonzeros, the number of weights that are not 0.
+  double guessing() const override;
+
+  uint32_t evaluation_parts() const override;
+  size_t metric_sums() const override;
+  void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
+  std::vector<Metric> metrics(std::span<const double> sums) const override;
+
+  // The minimised sum (see above), over the training data.
+  double objective(Parameters& params) const;
+
+ private:
+  LinearStep step_for(const Work& work) const;
+  std::vector<SparseExamples::Rows> runs_of(uint32_t block) const;
+  std::vector<uint32_t> examples_of(uint32_t block, uint32_t epoch) const;
+  double train_batches(std::span<const uint32_t> examples, const LinearStep& step,
+                       Parameters& params) const;
+  template <class Numbers>
+  double train_batch(std::span<const uint32_t> batch, size_t count, const LinearPass::Rows& rows,
+                     Numbers numbers, Latches& latches, LinearPass& pass) const;
+  template <class Use>
+  void for_scores(const SparseSpans& data, size_t begin, size_t end, Parameters& params,
+                  Use use) const;
+  template <class Use>
+  void for_weights(size_t begin, size_t end, Parameters& params, Use use) const;
+
+  LinearOptions options_;
+  LinearData data_;
+  size_t run_;  // blocks are made of runs of so many consecutive examples
+  uint32_t blocks_;
+  const LinearKernels& kernels_;
+  size_t longest_;              // entries in the longest example
+  std::vector<uint32_t> uses_;  // by feature, where nodes merge: examples with it
+  std::vector<float> penalty_;  // by feature: examples / examples with it; empty: not needed
+};
+
+}  // namespace hemiola

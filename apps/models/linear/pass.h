@@ -1,0 +1,50 @@
+// How one worker computes the scores of sparse examples, and updates their weights.
+#pragma once
+
+#include <span>
+#include <vector>
+
+#include "hemiola/core/memory/latches.h"
+#include "models/linear/fetch.h"
+#include "models/linear/kernels.h"
+
+namespace hemiola {
+
+class LinearPass {
+ public:
+  // longest: entries in the longest example. penalty: by feature, or empty.
+  LinearPass(const LinearKernels& kernels, const LinearStep& step, const SparseSpans& data,
+             std::span<const float> penalty, size_t longest);
+
+  struct Rows {
+    RowPlaces places;
+    float* bias = nullptr;
+  };
+
+  // `numbers`: which of `rows` the example's entries have.
+  void prefetch(uint32_t example, const uint32_t* numbers, const Rows& rows) const;
+  float score(uint32_t example, const uint32_t* numbers, const Rows& rows);
+  // Updates the weights for the example last scored. Changes by other threads are not lost if the
+  // latches are in use.
+  void learn(float slope, const Rows& rows, Latches& latches);
+
+  // How many examples ahead to prefetch rows.
+  size_t ahead() const { return ahead_; }
+
+ private:
+  size_t entries(uint32_t example) const {
+    return data_.offset[example + 1] - data_.offset[example];
+  }
+
+  const LinearKernels& kernels_;
+  LinearStep step_;
+  const SparseSpans& data_;
+  std::span<const float> penalty_;
+  size_t ahead_;
+  std::vector<float> buffer_;
+  LinearEntries at_;  // parts of buffer_
+  std::vector<float> example_penalty_;
+  LinearExample example_;
+};
+
+}  // namespace hemiola

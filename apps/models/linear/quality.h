@@ -1,0 +1,48 @@
+// How good scores of sparse examples are: the loss of one, and what is measured over many.
+#pragma once
+
+#include <algorithm>
+#include <cmath>
+#include <span>
+#include <vector>
+
+#include "hemiola/core/metric.h"
+#include "models/linear/linear.h"
+
+namespace hemiola {
+
+// The loss of one example is plain + log(factor), so that many examples share one logarithm.
+struct ExampleLoss {
+  double plain = 0;
+  double factor = 1;  // 1 .. 2
+  float slope = 0;    // derivative of the loss by the score
+
+  double value() const { return plain + std::log(factor); }
+};
+
+inline ExampleLoss loss_of(LinearLoss loss, float score, float label) {
+  if (loss == LinearLoss::squared) {
+    const double e = static_cast<double>(score) - label;
+    return {e * e / 2, 1, score - label};
+  }
+  const float margin = score * label;
+  const float small = std::exp(-std::abs(margin));  // never overflows
+  const float wrong = margin > 0 ? small / (1 + small) : 1 / (1 + small);
+  return {std::max(0.0f, -margin), 1.0 + small, -label * wrong};
+}
+
+// logistic: log_loss, auc (if both classes occur), accuracy. squared: rmse.
+class LinearQuality {
+ public:
+  explicit LinearQuality(LinearLoss loss) : loss_(loss) {}
+
+  size_t sums() const;  // how many numbers add() needs; they start at zero
+  void add(std::span<double> sums, float score, float label) const;
+  // Empty without examples.
+  std::vector<Metric> metrics(std::span<const double> sums) const;
+
+ private:
+  const LinearLoss loss_;
+};
+
+}  // namespace hemiola

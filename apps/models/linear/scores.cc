@@ -1,0 +1,172 @@
+#include "models/linear/scores.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cmath>
+#include <cstdlib>
+#include <limits>
+
+#include "data/table.h"
+#include "hemiola/core/text/number_text.h"
+#include "models/linear/quality.h"
+#include "models/predictor.h"
+
+namespace hemiola {
+namespace {
+
+constexpr size_t kRowsInPart = 1 << 14;
+
+class LinearScorer {
+ public:
+  LinearScorer(LinearLoss loss, const ModelReader& model, bool json)
+      : quality(loss),
+        lines({loss == LinearLoss::logistic ? "probability" : "score"}, json),
+        classes_(loss == LinearLoss::logistic),
+        weights_(model.values(model.table("weights"))),
+        mean_(fact_or(model, "mean", 0)) {}
+
+  uint32_t features() const { return weights_.rows - 1; }
+  float weight(uint32_t feature) const { return weights_.data[feature]; }
+
+  // `sum`: of the weights times values. `label`: NaN if there is none, else -1 or +1 for a class.
+  void add(double sum, float label, std::string& text, std::span<double> measured) const {
+    sum += weight(features()) + mean_;
+    const auto score = static_cast<float>(sum);
+    lines.add(text, {classes_ ? static_cast<float>(1 / (1 + std::exp(-sum))) : score});
+    if (!std::isnan(label)) quality.add(measured, score, label);
+  }
+
+  ScoredFile scored(std::span<const double> measured) const {
+    return {.examples = "examples",
+            .quality = quality.metrics(measured),
+            .measured = static_cast<uint64_t>(measured[0])};
+  }
+
+  const LinearQuality quality;
+  const ScoreLines lines;
+
+ private:
+  const bool classes_;
+  const Matrix weights_;
+  const double mean_;  // of the labels, which were trained without it
+};
+
+// The rows of features that have names: their numbers in the file, ascending.
+std::vector<uint32_t> named_features(const Dictionary& names, uint32_t first_index) {
+  std::vector<uint32_t> numbers;
+  for (uint32_t row = 0; row + 1 < names.size(); ++row) {
+    const std::string_view name = names.name(row);
+    uint32_t number = 0;
+    std::from_chars(name.data(), name.data() + name.size(), number);
+    numbers.push_back(number - first_index);
+  }
+  return numbers;
+}
+
+}  // namespace
+
+ScoredFile sparse_scores(LinearLoss loss, LibsvmOptions options, const ModelReader& model,
+                         const ScoreRequest& request) {
+  struct Part : LibsvmPart {
+    std::string text;
+    std::vector<double> measured;
+    uint64_t unlabelled = 0;
+    float label_unknown = 0;  // of the first of these
+  };
+  SkippedLines skipped;
+  skipped.gaps.emplace();
+  const ScoreRequest wanted = with_gaps(request, *skipped.gaps);
+  options.classify = false;
+  const LinearScorer scorer(loss, model, wanted.json);
+  const ExamplesForm form(model.known());
+  const float negative = std::strtof(form.negative.c_str(), nullptr),
+              positive = std::strtof(form.positive.c_str(), nullptr);
+  const auto numbers = named_features(model.names(model.table("weights")), options.first_index);
+  const auto weight = [&](uint32_t feature) {
+    if (!numbers.empty()) {
+      const auto at = std::lower_bound(numbers.begin(), numbers.end(), feature);
+      if (at == numbers.end() || *at != feature) return 0.0F;
+      feature = static_cast<uint32_t>(at - numbers.begin());
+    }
+    return feature < scorer.features() ? scorer.weight(feature) : 0;
+  };
+  const auto label_of = [&](float label) {
+    if (loss == LinearLoss::squared) return label;
+    return label == positive ? 1 : label == negative ? -1 : std::numeric_limits<float>::quiet_NaN();
+  };
+  std::vector<double> measured(scorer.quality.sums());
+  uint64_t unlabelled = 0;
+  float first_label = 0;
+  Chunks file(wanted.path);
+  parse_lines<Part>(
+      file, wanted.run,
+      [&](std::string_view text, bool, Part& part) {
+        parse_libsvm(text, options, part);
+        part.text.clear();
+        part.measured.assign(measured.size(), 0);
+        part.unlabelled = 0;
+        size_t at = 0;
+        for (size_t example = 0; example < part.label.size(); ++example) {
+          double sum = 0;
+          for (const size_t end = at + part.lengths[example]; at < end; ++at) {
+            sum += static_cast<double>(part.value[at]) * weight(part.index[at]);
+          }
+          const float label = label_of(part.label[example]);
+          scorer.add(sum, label, part.text, part.measured);
+          // 0 may stand for a label that nobody knows.
+          if (std::isnan(label) && part.label[example] != 0 && part.unlabelled++ == 0) {
+            part.label_unknown = part.label[example];
+          }
+        }
+      },
+      [&](const Part& part) {
+        wanted.write(part.text);
+        for (size_t i = 0; i < measured.size(); ++i) measured[i] += part.measured[i];
+        if (unlabelled == 0) first_label = part.label_unknown;
+        unlabelled += part.unlabelled;
+      },
+      &skipped);
+  ScoredFile scored = scorer.scored(measured);
+  scored.unlabelled = unlabelled;
+  if (unlabelled > 0) scored.label = number_text(first_label);
+  return scored;
+}
+
+ScoredFile table_scores(LinearLoss loss, const ModelReader& model, const ScoreRequest& request) {
+  const LinearScorer scorer(loss, model, request.json);
+  NamedExamples file;
+  file.skipped.gaps.emplace();
+  const ScoreRequest wanted = with_gaps(request, *file.skipped.gaps);
+  file.names = model.names(model.table("weights"));
+  file.form = model.known();
+  std::vector<float> means;
+  for (double mean; !std::isnan(mean = fact_or(model, mean_fact(means.size()).c_str(), NAN));) {
+    means.push_back(static_cast<float>(mean));
+  }
+  const TableUse use = means.empty() ? TableUse::linear : TableUse::plain;
+  if (read_table_to_score(wanted.path, wanted.run, file, {}, use)) {
+    wanted.write(scorer.lines.heading());
+  }
+  for (size_t i = 0; i < file.test.value.size(); ++i) {
+    const uint32_t j = file.test.index[i];
+    if (j < means.size() && std::isnan(file.test.value[i])) file.test.value[i] = means[j];
+  }
+  const SparseExamples& rows = file.test;
+  ScoredFile scored = scorer.scored(
+      write_scores(rows.rows(), kRowsInPart, scorer.quality.sums(), wanted,
+                   [&](size_t row, size_t end, std::string& text, std::span<double> measured) {
+                     for (; row < end; ++row) {
+                       double sum = 0;
+                       for (uint64_t i = rows.offset[row]; i < rows.offset[row + 1]; ++i) {
+                         const double value = rows.value.empty() ? 1 : rows.value[i];
+                         sum += scorer.weight(rows.index[i]) * value;
+                       }
+                       scorer.add(sum, rows.label[row], text, measured);
+                     }
+                   }));
+  if (scored.measured > 0) scored.unlabelled = rows.rows() - scored.measured;
+  scored.note = file.about;
+  return scored;
+}
+
+}  // namespace hemiola

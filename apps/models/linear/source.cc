@@ -1,0 +1,154 @@
+#include "models/linear/source.h"
+
+#include <algorithm>
+#include <cmath>
+
+#include "data/table.h"
+#include "hemiola/core/check.h"
+#include "hemiola/core/text/human.h"
+#include "models/linear/scores.h"
+
+namespace hemiola {
+namespace {
+
+RowNames row_names(const Dictionary& names) {
+  if (names.size() == 0) return {};
+  return [&names](uint32_t row) { return row < names.size() ? names.name(row) : "bias"; };
+}
+
+std::string form_with(const Classes& classes) {
+  ExamplesForm form;
+  form.negative = std::to_string(static_cast<int>(classes.negative));
+  form.positive = std::to_string(static_cast<int>(classes.positive));
+  return form.text();
+}
+
+// A run that goes on on more data reads numbers as it did before, so it has a copy of its own.
+CacheSource packed_like(const DataOptions& data, const Dictionary& before, TableUse use) {
+  CacheSource from = packed_from(data);
+  if (data.kind != DataOptions::Kind::table) return from;
+  if (use == TableUse::plain) from.name += "-plain";
+  if (use == TableUse::plain || before.size() == 0) return from;
+  uint64_t digest = before.size();
+  for (uint32_t f = 0; f < before.size(); ++f) digest = mix(digest, hash_of(before.name(f)));
+  from.name += "-" + std::to_string(digest);
+  return from;
+}
+
+// A missing number becomes the mean of those in the training set.
+void fill_missing(NamedExamples& all) {
+  std::vector<double> sum(all.train.features), count(sum.size());
+  for (size_t i = 0; i < all.train.value.size(); ++i) {
+    if (std::isnan(all.train.value[i])) continue;
+    sum[all.train.index[i]] += all.train.value[i], ++count[all.train.index[i]];
+  }
+  for (SparseExamples* set : {&all.train, &all.test}) {
+    for (size_t i = 0; i < set->value.size(); ++i) {
+      if (!std::isnan(set->value[i])) continue;
+      const uint32_t j = set->index[i];
+      set->value[i] = static_cast<float>(sum[j] / std::max(count[j], 1.0));
+    }
+  }
+}
+
+}  // namespace
+
+CacheSource LoadedExamples::worked_out(const std::string& name) const {
+  return cache_source_of_set(name, digest,
+                             from_file ? set->train.nonzeros() * sizeof(uint32_t) : 0);
+}
+
+LoadedTask LoadedExamples::with(std::unique_ptr<const Task> task) const {
+  const SparseExamples &train = set->train, &test = set->test;
+  return {set,
+          std::move(task),
+          human_count(train.rows()) + " examples to train on, " + human_count(test.rows()) +
+              " to test; " + human_count(train.features) + " features, " +
+              human_count(train.nonzeros()) + " values" + set->about + set->skipped.text(),
+          {row_names(set->names)},
+          measured_text(test.rows(), "examples"),
+          digest};
+}
+
+void ExampleSource::declare(Settings& s, const DataOptions& data) {
+  if (data.kind == DataOptions::Kind::libsvm) {
+    hemiola::declare(s, file_);
+  } else if (data.generator == Generator::clicks) {
+    hemiola::declare(s, clicks_);
+  } else if (data.generator == Generator::lasso) {
+    hemiola::declare(s, lasso_);
+  } else {
+    hemiola::declare(s, sparse_);
+  }
+}
+
+LoadedExamples ExampleSource::load(const DataOptions& data, LinearLoss loss, const RunShape& shape,
+                                   const Runner& run) const {
+  const auto loaded = std::make_shared<NamedExamples>();
+  uint64_t digest = 0;
+  const bool from_file = data.kind != DataOptions::Kind::synthetic;
+  if (from_file) {
+    const Dictionary& before = shape.learnt.rows(0);
+    digest = read_cached(
+        shape.packed, packed_like(data, before, use_), run, *loaded,
+        [&](NamedExamples& into, const Runner& r) { read(data, loss, before, r, into); });
+  } else {
+    MadeExamples made = make(data.generator, shape.seed, run);
+    loaded->about = data.generator == Generator::lasso ? floor_text("rmse", std::sqrt(made.floor))
+                                                       : floor_text("log_loss", made.floor);
+    static_cast<SparseSplit&>(*loaded) = std::move(made);
+    loaded->form = form_with({-1, 1});
+  }
+  SparseExamples &train = loaded->train, &test = loaded->test;
+  train.features = test.features = std::max(train.features, test.features);
+  if (train.features == 0) {
+    throw Error("the examples of " + data.train +
+                " have no features, so there is nothing to learn from");
+  }
+  std::map<std::string, double> facts;
+  if (from_file && loss == LinearLoss::squared) facts["mean"] = loaded->mean;
+  if (data.kind != DataOptions::Kind::table) facts["first_index"] = file_.first_index;
+  const bool plain = data.kind == DataOptions::Kind::table && use_ == TableUse::plain;
+  return {loaded, from_file, digest, std::move(facts),
+          plain ? planned_before(ExamplesForm(loaded->form), loaded->names, use_).numbers : 0};
+}
+
+ScoredFile ExampleSource::score(const DataOptions& data, LinearLoss loss, const ModelReader& model,
+                                const ScoreRequest& wanted) const {
+  return data.kind == DataOptions::Kind::table ? table_scores(loss, model, wanted)
+                                               : sparse_scores(loss, file_, model, wanted);
+}
+
+void ExampleSource::read(const DataOptions& data, LinearLoss loss, const Dictionary& before,
+                         const Runner& run, NamedExamples& into) const {
+  const bool classify = loss == LinearLoss::logistic;
+  if (data.kind == DataOptions::Kind::table) {
+    read_table(data.train, data.test,
+               {.columns = data.columns,
+                .skip_bad = data.skip_bad,
+                .use = use_,
+                .classify = classify,
+                .hold_out = data.hold_out,
+                .before = use_ == TableUse::linear && before.size() > 0 ? &before : nullptr},
+               run, into);
+    if (use_ == TableUse::plain) fill_missing(into);
+  } else {
+    LibsvmOptions options = file_;
+    options.classify = classify;
+    options.hold_out = data.hold_out;
+    options.skip_bad = data.skip_bad;
+    const auto classes = read_libsvm(data.train, data.test, options, run, into);
+    if (classes) into.form = form_with(*classes);
+    name_sparse_features(into, options.first_index);
+  }
+  if (!classify) centre_labels(into);
+}
+
+MadeExamples ExampleSource::make(Generator generator, uint64_t seed, const Runner& run) const {
+  const auto seeded = [seed](auto settings) { return settings.seed = seed, settings; };
+  if (generator == Generator::clicks) return make_clicks(seeded(clicks_), run);
+  if (generator == Generator::sparse) return make_logistic(seeded(sparse_), run);
+  return make_regression(seeded(lasso_), run);
+}
+
+}  // namespace hemiola

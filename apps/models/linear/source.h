@@ -1,0 +1,51 @@
+// Where linear models get their examples: from a file in LIBSVM's format, a table or a generator.
+#pragma once
+
+#include "data/examples.h"
+#include "data/generated/synthetic.h"
+#include "data/table_plan.h"
+#include "models/linear/linear.h"
+#include "models/model.h"
+
+namespace hemiola {
+
+struct LoadedExamples {
+  std::shared_ptr<NamedExamples> set;
+  bool from_file = false;
+  uint64_t digest = 0;
+  std::map<std::string, double> facts;  // what ExampleSource::score needs of the saved model
+
+  uint32_t plain_numbers = 0;  // the first features: numbers of a table, as they are
+
+  // For a packed copy of what a pass over the training set gives.
+  CacheSource worked_out(const std::string& name) const;
+  // The task's first table has a row for each feature, then one for the bias.
+  LoadedTask with(std::unique_ptr<const Task> task) const;
+};
+
+class ExampleSource {
+ public:
+  explicit ExampleSource(TableUse use = TableUse::linear) : use_(use) {}
+
+  void declare(Settings& s, const DataOptions& data);
+  // Throws Error with file and line.
+  LoadedExamples load(const DataOptions& data, LinearLoss loss, const RunShape& shape,
+                      const Runner& run) const;
+  ScoredFile score(const DataOptions& data, LinearLoss loss, const ModelReader& model,
+                   const ScoreRequest& wanted) const;
+
+ private:
+  using Generator = DataOptions::Generator;
+
+  void read(const DataOptions& data, LinearLoss loss, const Dictionary& before, const Runner& run,
+            NamedExamples& into) const;
+  MadeExamples make(Generator generator, uint64_t seed, const Runner& run) const;
+
+  TableUse use_;
+  LibsvmOptions file_;
+  SyntheticClicks clicks_{.skew = 1.1, .signal = 0.5};
+  SyntheticLogistic sparse_;
+  SyntheticRegression lasso_;
+};
+
+}  // namespace hemiola

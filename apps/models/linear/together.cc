@@ -1,0 +1,122 @@
+#include "models/linear/together.h"
+
+#include <algorithm>
+#include <cmath>
+
+#include "hemiola/core/random.h"
+
+namespace hemiola {
+namespace {
+
+// Calls f(feature, value).
+template <class F>
+void each_feature(const SparseSpans& data, uint32_t example, F&& f) {
+  for (uint64_t i = data.offset[example]; i < data.offset[example + 1]; ++i) {
+    f(data.index[i], data.value.empty() ? 1 : data.value[i]);
+  }
+}
+
+// Rarer features are correlated by chance.
+constexpr uint32_t kFrequent = 16;
+
+std::vector<uint32_t> uses_in(const SparseSpans& data, std::span<const uint32_t> examples,
+                              uint32_t features) {
+  std::vector<uint32_t> uses(features);
+  for (const uint32_t e : examples) each_feature(data, e, [&](uint32_t k, float) { ++uses[k]; });
+  return uses;
+}
+
+// The largest eigenvalue of their correlations, by power iteration. Each feature is scaled by the
+// root of its squares, as AdaGrad does. `number`: the uses of each.
+float frequent_alike(const SparseSpans& data, std::span<const uint32_t> examples,
+                     std::vector<uint32_t> number) {
+  constexpr int kIterations = 6;
+  struct Feature {
+    double sum = 0, squares = 0, weight = 0, next = 0;
+  };
+  uint32_t count = 0;
+  for (uint32_t& n : number) n = n >= kFrequent ? ++count : 0;
+  std::vector<Feature> all(count + 1);
+  const auto each = [&](uint32_t example, auto&& f) {
+    each_feature(data, example, [&](uint32_t k, double x) { f(all[number[k]], x); });
+  };
+  for (const uint32_t e : examples)
+    each(e, [](Feature& f, double x) { f.sum += x, f.squares += x * x; });
+  all[0].squares = 0;
+  Random random(1);
+  for (Feature& f : all) f.next = (random.uniform() - 0.5) * std::sqrt(f.squares);
+  for (int i = 0;; ++i) {
+    double length = 0, mean = 0;
+    for (Feature& f : all) {
+      f.weight = f.squares > 0 ? f.next / f.squares : 0;
+      length += f.weight * f.next;
+      mean += f.weight * f.sum / static_cast<double>(examples.size());
+      f.next = 0;
+    }
+    length = std::sqrt(length);
+    if (i == kIterations || length == 0) return static_cast<float>(length);
+    for (const uint32_t e : examples) {
+      double score = -mean;
+      each(e, [&](Feature& f, double x) { score += f.weight * x; });
+      score /= length;
+      each(e, [&](Feature& f, double x) { f.next += score * x; });
+    }
+  }
+}
+
+// How many rare features two examples have in common, if they have one. 0 if hardly any do.
+float rare_alike(const SparseSpans& data, std::span<const uint32_t> examples,
+                 const std::vector<uint32_t>& uses) {
+  constexpr uint32_t kNone = UINT32_MAX;
+  std::vector<uint32_t> last(uses.size(), kNone), earlier;  // by feature: the example that had it
+  double pairs = 0, common = 0;
+  for (const uint32_t e : examples) {
+    earlier.clear();
+    each_feature(data, e, [&](uint32_t k, float) {
+      if (uses[k] < kFrequent && last[k] != kNone) earlier.push_back(last[k]);
+      last[k] = e;
+    });
+    std::sort(earlier.begin(), earlier.end());
+    for (auto at = earlier.begin(); at != earlier.end();) {
+      const auto end = std::upper_bound(at, earlier.end(), *at);
+      const auto shared = static_cast<double>(end - at);
+      pairs += shared, common += shared * shared;
+      at = end;
+    }
+  }
+  return pairs < 100 ? 0 : static_cast<float>(common / pairs);
+}
+
+}  // namespace
+
+std::vector<float> mean_example(const SparseSpans& data, std::span<const uint32_t> examples,
+                                uint32_t features) {
+  std::vector<float> mean(features);
+  for (const uint32_t e : examples)
+    each_feature(data, e, [&](uint32_t k, float x) { mean[k] += x; });
+  for (float& sum : mean) sum /= static_cast<float>(examples.size());
+  return mean;
+}
+
+std::vector<float> mean_squares(const SparseSpans& data, std::span<const uint32_t> examples,
+                                uint32_t features) {
+  const std::vector<uint32_t> uses = uses_in(data, examples, features);
+  std::vector<float> squares(features);
+  double all = 1, count = 1;
+  for (const uint32_t e : examples) {
+    each_feature(data, e, [&](uint32_t k, float x) { squares[k] += x * x, all += x * x, ++count; });
+  }
+  for (uint32_t k = 0; k < features; ++k) {
+    squares[k] =
+        uses[k] > 0 ? squares[k] / static_cast<float>(uses[k]) : static_cast<float>(all / count);
+  }
+  return squares;
+}
+
+float features_alike(const SparseSpans& data, std::span<const uint32_t> examples,
+                     uint32_t features) {
+  const std::vector<uint32_t> uses = uses_in(data, examples, features);
+  return std::max({1.0F, frequent_alike(data, examples, uses), rare_alike(data, examples, uses)});
+}
+
+}  // namespace hemiola

@@ -1,0 +1,37 @@
+#include "models/linear/together.h"
+
+#include <gtest/gtest.h>
+
+#include "hemiola/core/random.h"
+
+namespace hemiola {
+namespace {
+
+// Of 30 features with other scales and signs, the first `copies` are one.
+float alike_with(uint32_t copies) {
+  std::vector<uint64_t> offset = {0};
+  std::vector<uint32_t> index, examples;
+  std::vector<float> value;
+  Random random(3);
+  for (uint32_t e = 0; e < 4000; ++e) {
+    const double common = random.uniform() - 0.5;
+    for (uint32_t k = 0; k < 30; ++k) {
+      index.push_back(k);
+      value.push_back(
+          static_cast<float>((k < copies ? common : random.uniform() - 0.5) * (k - 7.5)));
+    }
+    offset.push_back(index.size());
+    examples.push_back(e);
+  }
+  SparseSpans data;
+  data.offset = offset, data.index = index, data.value = value;
+  return features_alike(data, examples, 40);
+}
+
+TEST(LinearTogether, Copies_of_a_feature_are_counted_whatever_their_scale) {
+  EXPECT_NEAR(alike_with(0), 1, 0.2);
+  EXPECT_NEAR(alike_with(12), 12, 0.2);
+}
+
+}  // namespace
+}  // namespace hemiola

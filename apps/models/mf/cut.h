@@ -1,0 +1,63 @@
+// Cuts ratings into a grid of blocks: groups of users times groups of items.
+//
+// Blocks with different users and different items share no rows. Of n groups, row r is in group
+// r mod n. So rows with near numbers, which are often similarly popular, are in different groups,
+// and a row's key follows from its number within the group.
+#pragma once
+
+#include <cstdint>
+#include <span>
+
+#include "hemiola/io/big_array.h"
+#include "models/mf/kernels.h"
+
+namespace hemiola {
+
+// Entry i of the three spans is one rating.
+struct RatingSpans {
+  std::span<const uint32_t> users;
+  std::span<const uint32_t> items;
+  std::span<const float> values;
+
+  size_t size() const { return values.size(); }
+};
+
+class MfCut {
+ public:
+  // The order of ratings within a block depends on the seed. REQUIRES: it has no blocks yet.
+  void cut(const RatingSpans& ratings, uint32_t user_groups, uint32_t item_groups, uint64_t seed);
+
+  template <class Fields>  // DataFields (data/data_cache.h)
+  void fields(Fields& f) {
+    f("user_groups", user_groups_), f("item_groups", item_groups_), f("mean", mean_);
+    f("deviation", deviation_), f("lowest", lowest_), f("highest", highest_);
+    f("ratings", ratings_), f("offset", offset_);
+  }
+
+  uint32_t user_groups() const { return user_groups_; }
+  uint32_t item_groups() const { return item_groups_; }
+  float mean() const { return mean_; }  // of all ratings
+  float deviation() const { return deviation_; }
+  float lowest() const { return lowest_; }
+  float highest() const { return highest_; }
+  uint32_t blocks() const { return user_groups_ * item_groups_; }
+  uint32_t user_group(uint32_t block) const { return block / item_groups_; }
+  uint32_t item_group(uint32_t block) const { return block % item_groups_; }
+
+  // User and item are numbers within their groups; their ids are number * groups + group.
+  std::span<const MfRating> block(uint32_t block) const {
+    return {ratings_.data() + offset_[block], offset_[block + 1] - offset_[block]};
+  }
+
+ private:
+  uint32_t user_groups_ = 0;
+  uint32_t item_groups_ = 0;
+  float mean_ = 0;
+  float deviation_ = 0;
+  float lowest_ = 0;
+  float highest_ = 0;
+  BigArray<MfRating> ratings_;  // block after block
+  BigArray<uint64_t> offset_;   // where each block begins, then the end
+};
+
+}  // namespace hemiola

@@ -1,0 +1,48 @@
+// Fetches the rows of a block batch by batch, where a table is not all on this node.
+#pragma once
+
+#include <span>
+#include <vector>
+
+#include "hemiola/core/parameters.h"
+#include "models/mf/kernels.h"
+
+namespace hemiola {
+
+// The keys of a group's rows: row i has first + i * apart.
+struct MfGroup {
+  uint32_t first = 0;
+  uint32_t apart = 1;
+  uint32_t rows = 0;
+
+  Key key(uint32_t number) const { return Key{first + number * apart}; }
+};
+
+// Uses 12 bytes for each row of the two groups.
+class MfFetch {
+ public:
+  MfFetch(TableId table, const MfGroup& users, const MfGroup& items);
+
+  // Finds the rows of a batch, each once.
+  void find(std::span<const MfRating> batch);
+  // The keys from find().
+  std::span<const Key> keys() const { return keys_; }
+
+  // Fetches the rows from find(). Pointers are valid until the next step, also after find().
+  void fetch(Parameters& params);
+  RowPlaces users() const { return {user_at_.data()}; }
+  RowPlaces items() const { return {item_at_.data()}; }
+
+ private:
+  TableId table_;
+  MfGroup users_;
+  MfGroup items_;
+  uint32_t batches_ = 0;
+  size_t users_found_ = 0;                   // users in keys_; the rest are items
+  std::vector<uint32_t> user_in_, item_in_;  // by row: the last batch that used it, counted from 1
+  std::vector<float*> user_at_, item_at_;
+  std::vector<Key> keys_;
+  std::vector<float*> rows_;
+};
+
+}  // namespace hemiola

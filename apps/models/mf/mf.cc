@@ -1,0 +1,423 @@
+#include "models/mf/mf.h"
+
+#include <algorithm>
+#include <array>
+#include <cmath>
+#include <string>
+#include <utility>
+
+#include "hemiola/core/check.h"
+#include "hemiola/kernels/vec.h"
+#include "models/user_items.h"
+
+namespace hemiola {
+namespace {
+
+constexpr TableId kFactors{0};
+constexpr TableId kStaying{0}, kTravelling{1};  // under lend
+constexpr size_t kTestRatingsInPart = 8192;
+constexpr double kBlockRatings = 20'000;  // beside so many, dealing a block costs little
+constexpr double kCacheBytes = 512 << 10;
+
+void check_ids(const char* what, std::span<const uint32_t> ids, uint32_t count) {
+  for (const uint32_t id : ids) {
+    if (id >= count) {
+      throw Error(std::string("mf: ") + what + " " + std::to_string(id) +
+                  " is out of range: there are " + std::to_string(count));
+    }
+  }
+}
+
+void check(const MfOptions& o) {
+  if (o.factors == 0 || o.factors > 4096) {
+    throw Error("mf: model.factors must be between 1 and 4096, not " + std::to_string(o.factors));
+  }
+  if (!(o.rate >= 0) || !(o.bias_l2 >= 0))
+    throw Error("mf: train.learning_rate must not be negative");
+}
+
+// With few groups, a block has enough work. With many, each worker finds a free block, progress is
+// visible, and the rows of two groups fit into a core's cache.
+uint32_t most_groups(const MfData& data, const MfOptions& o) {
+  if (o.groups > 0) return o.groups;
+  const double row_bytes = 4.0 * (o.factors + 2);
+  const double rows = static_cast<double>(data.users) + data.items;
+  const double wanted = std::max(2.0 * o.workers + 1, std::ceil(rows * row_bytes / kCacheBytes));
+  const double most = std::sqrt(static_cast<double>(data.train.size()) / kBlockRatings);
+  const double least = o.workers > 1 ? 2.0 * o.workers + 1 : 1;
+  // An odd number spreads the rows of a group over all sets of a cache.
+  return static_cast<uint32_t>(std::clamp(wanted, least, std::max(least, most))) | 1U;
+}
+
+// The same under lend, for the side that stays and the one that travels. A node goes through all
+// its rows for each piece that comes, so few pieces travel: a worker has one and awaits the next.
+std::pair<uint32_t, uint32_t> partitions_for(const MfData& data, const MfOptions& o) {
+  const double blocks = static_cast<double>(data.train.size()) / kBlockRatings;
+  const uint32_t homes = o.parallelism.homes;
+  const double row_bytes = 4.0 * (o.factors + 2);
+  // A piece is one message. A node holds a dozen of them, which should be little beside its rows.
+  const double largest =
+      std::clamp((0.0 + data.users + data.items) * row_bytes / homes / 128, 2e6, 16e6);
+  const auto count = [&](double rows, double least, double most) {
+    const double cached = std::ceil(rows * row_bytes / (kCacheBytes / 2));
+    const double pieces = std::max({least, std::min(cached, most), rows * row_bytes / largest});
+    return o.groups > 0 ? o.groups : static_cast<uint32_t>(pieces);
+  };
+  const uint32_t travel =
+      count(std::min(data.users, data.items), 3 * o.workers + 1, std::sqrt(blocks));
+  const uint32_t stay =
+      count(std::max(data.users, data.items), std::max(8U, 3 * o.workers - homes), blocks / travel);
+  return {(stay + homes - 1) / homes * homes, travel};
+}
+
+// Takes the next `batch` ratings off `left`; 0: all of them.
+std::span<const MfRating> next_batch(std::span<const MfRating>& left, size_t batch) {
+  const auto part = left.first(batch > 0 ? std::min(batch, left.size()) : left.size());
+  left = left.subspan(part.size());
+  return part;
+}
+
+RowPlaces places(const Parameters::Direct& rows, const MfGroup& group) {
+  return {nullptr, rows.base + group.first * rows.stride, group.apart * rows.stride};
+}
+
+// With one request to each node.
+void fetch_all(TableId table, uint32_t rows, Parameters& params) {
+  std::vector<Key> keys(rows);
+  std::vector<float*> at(rows);
+  for (uint32_t k = 0; k < rows; ++k) keys[k] = Key{k};
+  params.rows(table, keys, Access::read, at);
+}
+
+uint32_t row_length(const MfOptions& o) {
+  return o.factors + (o.biases ? 1 : 0) + (o.optimizer == Optimizer::adagrad ? 1 : 0);
+}
+
+MfOptions with_defaults(MfOptions o, size_t ratings, std::string& pace) {
+  if (o.rate == 0) o.rate = o.usual_rate();
+  if (!(o.l2 >= 0)) o.l2 = 0.05f;
+  if (o.batch == 0 && o.workers > 1 && o.parallelism.homes == 1) {
+    o.batch = static_cast<uint32_t>(std::max<size_t>(256, ratings / 100 / o.workers));
+  }
+  pace = apply_step_scaling(
+      o, step_scaling_for_rows(o.parallelism, o.batch, o.optimizer == Optimizer::adagrad, ratings));
+  return o;
+}
+
+MfScale scale_of(const MfCut& cut) {
+  const float deviation = cut.deviation();
+  return {cut.mean(), deviation > 0 ? std::exp2(std::round(std::log2(deviation))) : 1};
+}
+
+}  // namespace
+
+bool items_stay(const MfData& data, const MfOptions& options) {
+  return options.parallelism.homes > 1 && data.items > data.users;
+}
+
+std::pair<uint32_t, uint32_t> groups_for(const MfData& data, const MfOptions& options) {
+  const uint32_t groups = most_groups(data, options);
+  auto [users, items] =
+      options.parallelism.homes > 1 ? partitions_for(data, options) : std::pair(groups, groups);
+  if (items_stay(data, options)) std::swap(users, items);
+  return {std::min(users, data.users), std::min(items, data.items)};
+}
+
+void cut_for(const MfData& data, const MfOptions& options, MfCut& cut) {
+  check(options);
+  if (data.train.size() == 0) throw Error("mf: there are no ratings to train on");
+  for (const RatingSpans* r : {&data.train, &data.test}) {
+    HEMIOLA_CHECK(r->users.size() == r->size() && r->items.size() == r->size());
+    check_ids("user", r->users, data.users);
+    check_ids("item", r->items, data.items);
+  }
+  const auto [users, items] = groups_for(data, options);
+  cut.cut(data.train, users, items, options.seed);
+}
+
+void cut_test_for(const MfData& data, const MfOptions& options, MfCut& cut) {
+  const bool other = data.test.users.data() != data.train.users.data();
+  auto [users, items] = groups_for(data, options);
+  if (options.parallelism.homes == 1) items = 1;
+  if (other) cut.cut(data.test, users, items, options.seed);
+}
+
+MfTask::MfTask(const MfData& data, const MfOptions& options, MfCut cut, MfCut test)
+    : options_(with_defaults(options, data.train.size(), pace_)),
+      cut_(std::move(cut)),
+      test_cut_(std::move(test)),
+      items_stay_(items_stay(data, options)),
+      scale_(options.scale ? *options.scale : scale_of(cut_)),
+      test_(data.test),
+      knows_test_(data.knows_test),
+      known_(data.known),
+      users_(data.users),
+      items_(data.items),
+      kernels_(kernels_for<MfKernels>()) {
+  check(options_);
+  const size_t in_group = test_.size() / staying_groups();
+  if (!rotates()) parts_of_group_ = static_cast<uint32_t>(in_group / kTestRatingsInPart) + 1;
+}
+
+MfTask::MfTask(const MfData& data, const MfOptions& options)
+    : MfTask(
+          data, options,
+          [&] {
+            MfCut cut;
+            cut_for(data, options, cut);
+            return cut;
+          }(),
+          [&] {
+            MfCut cut;
+            cut_test_for(data, options, cut);
+            return cut;
+          }()) {}
+
+std::vector<TableSpec> MfTask::tables() const {
+  TableSpec spec;
+  spec.name = "factors";
+  spec.rows = users_ + items_;
+  spec.value_columns = options_.factors + (options_.biases ? 1 : 0);
+  spec.row_length = row_length(options_);
+  spec.init.kind = Initialiser::Kind::uniform;
+  spec.init.a = -options_.init_scale;
+  spec.init.b = options_.init_scale;
+  spec.init.seed = options_.seed;
+  return {spec};
+}
+
+std::map<std::string, double> MfTask::facts() const {
+  return {{"users", users_},
+          {"items", items_},
+          {"factors", options_.factors},
+          {"biases", options_.biases ? 1 : 0},
+          {"mean", scale_.mean},
+          {"unit", scale_.unit}};
+}
+
+void MfTask::known(const std::function<void(std::string_view)>& write) const {
+  std::vector<UserItem> rated;
+  std::vector<std::vector<UserItem>> others(cut_.user_groups());  // by group of users
+  const auto add = [&](UserItem pair) { others[pair.user % cut_.user_groups()].push_back(pair); };
+  for (size_t i = 0; knows_test_ && i < test_.size(); ++i) add({test_.users[i], test_.items[i]});
+  for (const UserItem& pair : known_) add(pair);
+  for (uint32_t b = 0; b < cut_.blocks(); ++b) {
+    const MfGroup users = user_group(cut_.user_group(b)), items = item_group(cut_.item_group(b));
+    for (const MfRating& r : cut_.block(b)) {
+      rated.push_back(
+          {users.first + r.user * users.apart, items.first + r.item * items.apart - users_});
+    }
+    // All blocks with these users are one after the other.
+    if (cut_.item_group(b) + 1 < cut_.item_groups()) continue;
+    const auto& more = others[cut_.user_group(b)];
+    rated.insert(rated.end(), more.begin(), more.end());
+    sort_pairs(rated);
+    rated.erase(std::unique(rated.begin(), rated.end()), rated.end());
+    std::vector<uint32_t> of_user;
+    for (size_t i = 0; i < rated.size(); ++i) {
+      of_user.push_back(rated[i].item);
+      if (i + 1 < rated.size() && rated[i + 1].user == rated[i].user) continue;
+      write(KnownItems::line(rated[i].user, of_user));
+      of_user.clear();
+    }
+    rated.clear();
+  }
+}
+
+BlockPlan MfTask::plan(uint32_t) const {
+  BlockPlan plan;
+  for (uint32_t b = 0; b < cut_.blocks(); ++b) {
+    plan.blocks.push_back({static_cast<uint32_t>(cut_.block(b).size()), cut_.user_group(b),
+                           cut_.user_groups() + cut_.item_group(b)});
+    if (items_stay_) std::swap(plan.blocks.back().row_group, plan.blocks.back().column_group);
+  }
+  if (rotates()) plan.least_to_move = 4 * pieces()[0].rows_in(0);
+  plan.in_order = options_.schedule.rises();
+  return plan;
+}
+
+MfStep MfTask::step_for(float rate) const {
+  MfStep step;
+  step.factors = options_.factors;
+  step.biases = options_.biases;
+  step.adagrad = options_.optimizer == Optimizer::adagrad;
+  step.rate = rate;
+  step.first = first_squares(options_.parallelism);
+  step.l2 = options_.l2;
+  step.bias_l2 = options_.bias_l2;
+  step.mean = scale_.mean;
+  step.per_unit = 1 / scale_.unit;
+  return step;
+}
+
+MfGroup MfTask::user_group(uint32_t group, uint32_t groups) const {
+  return {group, groups, (users_ - group + groups - 1) / groups};
+}
+
+MfGroup MfTask::item_group(uint32_t group, uint32_t groups) const {
+  return {users_ + group, groups, (items_ - group + groups - 1) / groups};
+}
+
+std::vector<RowPartitions> MfTask::pieces() const {
+  if (!rotates()) return {};
+  std::vector<RowPartitions> both = {{"users", 0, users_, cut_.user_groups()},
+                                     {"items", users_, items_, cut_.item_groups()}};
+  if (items_stay_) std::swap(both[0], both[1]);
+  return both;
+}
+
+std::array<Key, 2> MfTask::pieces_of(uint32_t block) const {
+  const Key users{cut_.user_group(block)}, items{cut_.item_group(block)};
+  return items_stay_ ? std::array{items, users} : std::array{users, items};
+}
+
+// The users and the items of a block, until the next step.
+std::pair<RowPlaces, RowPlaces> MfTask::borrow(uint32_t block, Access access,
+                                               Parameters& params) const {
+  const auto keys = pieces_of(block);
+  float* at[2];
+  for (const uint32_t t : {0, 1}) params.rows(TableId{t}, {&keys[t], 1}, access, {&at[t], 1});
+  const size_t length = row_length(options_);
+  return {{nullptr, at[items_stay_], length}, {nullptr, at[!items_stay_], length}};
+}
+
+double MfTask::train_rotating(const Work& work, const MfStep& step, Parameters& params) const {
+  constexpr size_t kLatched = 1024;  // ratings, after which others get their turn
+  const auto now = pieces_of(work.block), later = pieces_of(work.last_known.value_or(work.block));
+  for (const uint32_t t : {0, 1}) params.intend(TableId{t}, std::array{now[t], later[t]}, 0, 1);
+  double sum = 0;
+  for (auto left = cut_.block(work.block); !left.empty();) {
+    const auto batch = next_batch(left, options_.batch);
+    const auto [users, items] = borrow(work.block, Access::write, params);
+    for (auto rest = batch; !rest.empty();) {
+      const auto part = next_batch(rest, kLatched);
+      const LatchGuard stays(params.latches(kStaying), (items_stay_ ? items : users).base);
+      const LatchGuard travels(params.latches(kTravelling), (items_stay_ ? users : items).base);
+      sum += kernels_.train(part.data(), part.size(), users, items, step);
+    }
+    params.step(batch.size());
+  }
+  return sum;
+}
+
+LossSum MfTask::train(const Work& work, Parameters& params) const {
+  const uint32_t block = work.block, epoch = work.epoch;
+  HEMIOLA_CHECK(block < cut_.blocks());
+  const MfStep step =
+      step_for(options_.rate * options_.schedule.at(epoch, (block + 1.0) / cut_.blocks()));
+  const auto direct = params.direct(kFactors);
+  const double sum = rotates() ? train_rotating(work, step, params)
+                     : direct  ? train_direct(block, step, *direct, params)
+                               : train_fetched(block, step, params);
+  if (!std::isfinite(sum)) {
+    throw Error("mf: the loss is not a finite number in epoch " + std::to_string(epoch + 1) +
+                ": training diverged; lower train.learning_rate (it is " +
+                std::to_string(options_.rate) + ")");
+  }
+  return {squared_units(sum), static_cast<double>(cut_.block(block).size())};
+}
+
+double MfTask::train_part(std::span<const MfRating> part, const RowPlaces& users,
+                          const RowPlaces& items, const MfStep& step, Latches& latches) const {
+  if (!latches.needed()) return kernels_.train(part.data(), part.size(), users, items, step);
+  constexpr size_t kAhead = 4;
+  double sum = 0;
+  for (size_t i = 0; i < part.size(); ++i) {
+    const MfRating& later = part[std::min(i + kAhead, part.size() - 1)];
+    __builtin_prefetch(users[later.user], 1);
+    __builtin_prefetch(items[later.item], 1);
+    LatchGuard guard(latches, users[part[i].user], items[part[i].item]);
+    sum += kernels_.train(&part[i], 1, users, items, step);
+  }
+  return sum;
+}
+
+double MfTask::train_direct(uint32_t block, const MfStep& step, Parameters::Direct rows,
+                            Parameters& params) const {
+  const RowPlaces users = places(rows, user_group(cut_.user_group(block))),
+                  items = places(rows, item_group(cut_.item_group(block)));
+  double sum = 0;
+  for (auto left = cut_.block(block); !left.empty();) {
+    const auto part = next_batch(left, options_.batch);
+    sum += train_part(part, users, items, step, params.latches(kFactors));
+    params.step(part.size());
+  }
+  return sum;
+}
+
+double MfTask::train_fetched(uint32_t block, const MfStep& step, Parameters& params) const {
+  MfFetch fetch(kFactors, user_group(cut_.user_group(block)), item_group(cut_.item_group(block)));
+  auto left = cut_.block(block);
+  auto part = next_batch(left, options_.batch);
+  fetch.find(part);
+  double sum = 0;
+  while (!part.empty()) {
+    fetch.fetch(params);
+    const auto later = next_batch(left, options_.batch);
+    if (!later.empty()) {
+      fetch.find(later);
+      params.intend(kFactors, fetch.keys(), 1, 2);
+    }
+    sum += train_part(part, fetch.users(), fetch.items(), step, params.latches(kFactors));
+    params.step(part.size());
+    part = later;
+  }
+  return sum;
+}
+
+double MfTask::guessing() const {
+  double sum = 0, ratings = 0;
+  for (uint32_t b = 0; b < cut_.blocks(); ++b) {
+    for (const MfRating& r : cut_.block(b)) sum += std::pow(r.value - scale_.mean, 2);
+    ratings += static_cast<double>(cut_.block(b).size());
+  }
+  return sum / ratings;
+}
+
+void MfTask::evaluate(uint32_t part, Parameters& params, std::span<double> sums) const {
+  const MfCut& cut = test_cut_.blocks() > 0 ? test_cut_ : cut_;
+  const uint32_t group = part / parts_of_group_, at = part % parts_of_group_;
+  const uint32_t others = cut.blocks() / staying_groups();
+  if (rotates()) fetch_all(kTravelling, others, params);
+  for (uint32_t other = 0; other < others && test_.size() > 0; ++other) {
+    const uint32_t u = items_stay_ ? other : group, i = items_stay_ ? group : other;
+    const auto all = cut.block(u * cut.item_groups() + i);
+    const size_t begin = all.size() * at / parts_of_group_;
+    const auto ratings = all.subspan(begin, all.size() * (at + 1) / parts_of_group_ - begin);
+    if (rotates()) {
+      const auto [users, items] = borrow(u * cut.item_groups() + i, Access::read, params);
+      sums[0] += squared_units(
+          kernels_.squared_error(ratings.data(), ratings.size(), users, items, step_for(0)));
+    } else {
+      sums[0] += squared_units(squared_error(ratings, user_group(u, cut.user_groups()),
+                                             item_group(i, cut.item_groups()), params));
+    }
+    sums[1] += static_cast<double>(ratings.size());
+  }
+}
+
+double MfTask::squared_error(std::span<const MfRating> ratings, const MfGroup& users,
+                             const MfGroup& items, Parameters& params) const {
+  const size_t n = ratings.size();
+  if (const auto direct = params.direct(kFactors)) {
+    return kernels_.squared_error(ratings.data(), n, places(*direct, users), places(*direct, items),
+                                  step_for(0));
+  }
+  std::vector<Key> keys(2 * n);
+  std::vector<float*> rows(2 * n);
+  std::vector<MfRating> numbered(n);
+  for (uint32_t i = 0; i < n; ++i) {
+    keys[i] = users.key(ratings[i].user);
+    keys[n + i] = items.key(ratings[i].item);
+    numbered[i] = {i, i, ratings[i].value};
+  }
+  params.rows(kFactors, keys, Access::read, rows);
+  return kernels_.squared_error(numbered.data(), n, {rows.data()}, {rows.data() + n}, step_for(0));
+}
+
+std::vector<Metric> MfTask::metrics(std::span<const double> sums) const {
+  if (sums[1] == 0) return {};
+  return {{"rmse", std::sqrt(sums[0] / sums[1])}};
+}
+
+}  // namespace hemiola

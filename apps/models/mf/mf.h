@@ -1,0 +1,140 @@
+// Matrix factorisation: rating = mean + unit * (user's bias + item's bias + user's row . item's
+// row).
+//
+// One table, "factors": a row for each user, then one for each item. Columns: the factors, the
+// bias, and with AdaGrad the sum of the row's squared gradients (the kernels name the paper).
+#pragma once
+
+#include <array>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "models/mf/cut.h"
+#include "models/mf/fetch.h"
+#include "models/optimizer.h"
+#include "models/schedule.h"
+#include "models/step_scaling.h"
+#include "models/task.h"
+#include "models/user_items.h"
+
+namespace hemiola {
+
+// So that stars from 1 to 5 and points up to 100 need the same settings.
+struct MfScale {
+  float mean = 0;
+  float unit = 1;  // a power of two near the ratings' deviation
+};
+
+struct MfOptions {
+  uint32_t factors = 16;
+  bool biases = true;
+  Optimizer optimizer = Optimizer::adagrad;
+  float rate = 0;  // 0: usual_rate()
+  RateSchedule schedule;
+  float l2 = 0.05f;          // each rating adds this penalty for its two rows
+  float bias_l2 = 0.02f;     // the same for their biases
+  float init_scale = 0.03f;  // range of initial factors; larger: faster at first, worse in the end
+  std::optional<MfScale> scale;  // of the run that is resumed; none: that of the ratings
+  uint32_t batch = 0;    // ratings in a step; 0: a block, or with several workers about 1 % of a
+                         // worker's ratings, so that stale rows do no harm
+  uint32_t groups = 0;   // of users, and of items; 0: depends on `workers` and the data
+  uint32_t workers = 1;  // for groups = 0: this many blocks can be trained at the same time
+  Parallelism parallelism;
+  uint64_t seed = 1;
+
+  float usual_rate() const { return optimizer == Optimizer::adagrad ? 0.05f : 0.01f; }
+};
+
+struct MfData {
+  RatingSpans train;  // not used after cut_for()
+  RatingSpans test;   // must outlive the task
+  uint32_t users = 0;
+  uint32_t items = 0;
+  bool knows_test = false;           // users know the items of `test` too
+  std::vector<UserItem> known = {};  // which they know besides
+};
+
+// Between nodes that lend, the larger side stays and the other one travels. Mostly users stay.
+bool items_stay(const MfData& data, const MfOptions& options);
+// The numbers of groups of users and of items.
+std::pair<uint32_t, uint32_t> groups_for(const MfData& data, const MfOptions& options);
+// Cut the ratings for a task, those to train on and those to test on, each in one pass. Throw
+// Error for an id out of range.
+void cut_for(const MfData& data, const MfOptions& options, MfCut& cut);
+void cut_test_for(const MfData& data, const MfOptions& options, MfCut& cut);
+
+class MfTask : public Task {
+ public:
+  // `cut` and `test` are what cut_for() and cut_test_for() have made of the same data; without them
+  // the task cuts them itself. Throws Error for an impossible setting.
+  MfTask(const MfData& data, const MfOptions& options, MfCut cut, MfCut test);
+  MfTask(const MfData& data, const MfOptions& options);
+
+  std::vector<TableSpec> tables() const override;
+  std::vector<std::vector<RowKind>> row_kinds() const override {
+    return {{{"user", users_}, {"item", items_}}};
+  }
+  std::vector<RowPartitions> pieces() const override;
+  // users, items, factors, biases (0 or 1), mean, unit.
+  std::map<std::string, double> facts() const override;
+  // As KnownItems reads it.
+  void known(const std::function<void(std::string_view)>& write) const override;
+  // Depends on MfOptions::workers, not on the argument.
+  BlockPlan plan(uint32_t workers) const override;
+  // The loss is the squared error. Throws Error if it is no longer finite.
+  LossSum train(const Work& work, Parameters& params) const override;
+
+  double guessing() const override;
+  MergePlan merge_plan() const override {
+    if (options_.optimizer != Optimizer::adagrad) return {};
+    return {MergePlan::Rule::adagrad, 2 * options_.rate, 1};
+  }
+
+  // Parts of each group that stays.
+  uint32_t evaluation_parts() const override { return staying_groups() * parts_of_group_; }
+  Key partition_for(uint32_t part) const override { return Key{part / parts_of_group_}; }
+  size_t metric_sums() const override { return 2; }
+  void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
+  std::vector<Metric> metrics(std::span<const double> sums) const override;
+
+  const MfScale& scale() const { return scale_; }
+  MfCut& cut() { return cut_; }
+
+ private:
+  MfStep step_for(float rate) const;
+  double squared_units(double sum) const { return sum * scale_.unit * scale_.unit; }
+  uint32_t staying_groups() const { return items_stay_ ? cut_.item_groups() : cut_.user_groups(); }
+  MfGroup user_group(uint32_t group, uint32_t groups) const;
+  MfGroup user_group(uint32_t group) const { return user_group(group, cut_.user_groups()); }
+  MfGroup item_group(uint32_t group, uint32_t groups) const;
+  MfGroup item_group(uint32_t group) const { return item_group(group, cut_.item_groups()); }
+  double train_direct(uint32_t block, const MfStep& step, Parameters::Direct rows,
+                      Parameters& params) const;
+  bool rotates() const { return options_.parallelism.homes > 1; }
+  std::array<Key, 2> pieces_of(uint32_t block) const;  // by table
+  std::pair<RowPlaces, RowPlaces> borrow(uint32_t block, Access access, Parameters& params) const;
+  double train_rotating(const Work& work, const MfStep& step, Parameters& params) const;
+  double train_fetched(uint32_t block, const MfStep& step, Parameters& params) const;
+  double squared_error(std::span<const MfRating> ratings, const MfGroup& users,
+                       const MfGroup& items, Parameters& params) const;
+  double train_part(std::span<const MfRating> part, const RowPlaces& users, const RowPlaces& items,
+                    const MfStep& step, Latches& latches) const;
+
+  MfOptions options_;
+  MfCut cut_;
+  MfCut test_cut_;  // empty: the task is measured on the training data
+  bool items_stay_;
+  uint32_t parts_of_group_ = 1;
+  MfScale scale_;
+  RatingSpans test_;
+  bool knows_test_;
+  std::vector<UserItem> known_;
+  uint32_t users_;
+  uint32_t items_;
+  const MfKernels& kernels_;
+};
+
+}  // namespace hemiola

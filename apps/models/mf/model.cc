@@ -1,0 +1,121 @@
+// model.kind = "mf": its settings, its data, and its answers.
+#include <algorithm>
+
+#include "data/ratings_source.h"
+#include "models/descent.h"
+#include "models/list.h"
+#include "models/mf/mf.h"
+#include "models/mf/predictor.h"
+
+namespace hemiola {
+namespace {
+
+RatingSpans spans(const Ratings& r) { return {r.user, r.item, r.value}; }
+
+// The range of all ratings that the model has learnt from, to which its predictions are clipped. It
+// is unknown if the run resumes a checkpoint of an earlier version.
+void add_rating_range(const MfCut& cut, const Learnt& learnt,
+                      std::map<std::string, double>& facts) {
+  double lowest = cut.lowest(), highest = cut.highest();
+  if (!learnt.facts.empty()) {
+    if (!learnt.facts.contains(kLowestRating) || !learnt.facts.contains(kHighestRating)) return;
+    lowest = std::min(lowest, learnt.facts.at(kLowestRating));
+    highest = std::max(highest, learnt.facts.at(kHighestRating));
+  }
+  facts[kLowestRating] = lowest;
+  facts[kHighestRating] = highest;
+}
+
+class MfModel final : public Model {
+ public:
+  DataForm form() const override { return DataForm::ratings; }
+
+  void declare(Settings& s, const DataOptions& data) override {
+    hemiola::declare(s, source_, data);
+    s.add("model.factors", options_.factors, "length of the vector of a user or item")
+        .from(1, 4096);
+    s.add("model.bias", options_.biases, "learn a bias for each user and item");
+    declare_l2(s, options_.l2);
+    declare_descent(s, options_);
+    declare_batch(s, options_.batch).automatic();
+  }
+  bool rotates() const override { return true; }
+  void complete(DataOptions& data) override { hemiola::check(source_, data); }
+  std::vector<SearchRange> searched() const override {
+    return {
+        rates_around(options_.usual_rate()), {"model.l2", 0.005, 0.5}, {"model.factors", 8, 128}};
+  }
+
+  LoadedTask load(const DataOptions& data, const RunShape& shape,
+                  const Runner& run) const override {
+    MfOptions options = options_;
+    options.workers = shape.workers;
+    options.seed = shape.seed;
+    options.parallelism = shape.parallelism;
+    options.schedule.set_epochs(shape.epochs);
+    if (const auto& facts = shape.learnt.facts; facts.contains("mean")) {
+      const auto unit = facts.find("unit");
+      options.scale = {static_cast<float>(facts.at("mean")),
+                       unit == facts.end() ? 1 : static_cast<float>(unit->second)};
+    }
+    SourcedRatings loaded =
+        load_ratings(source_, data, shape.seed, shape.packed, shape.learnt.rows(0), run);
+    auto ratings = std::make_shared<RatingsSplit>(std::move(loaded.split));
+    const Ratings& train = ratings->train;
+    const bool measured = ratings->test.size() > 0;
+    const MfData spans_of{spans(train),    spans(measured ? ratings->test : train),
+                          train.users,     train.items,
+                          loaded.held_out, known_to(shape.learnt.model, *ratings)};
+    const auto [users, items] = groups_for(spans_of, options);
+    const std::string cut_name = "cut-" + std::to_string(users) + "x" + std::to_string(items) +
+                                 "-" + std::to_string(options.seed);
+    const uint64_t bytes = loaded.digest != 0 ? train.size() * sizeof(MfRating) : 0;
+    MfCut cut;
+    read_cached(shape.packed, cache_source_of_set(cut_name, loaded.digest, bytes), run, cut,
+                [&](MfCut& into, const Runner&) { cut_for(spans_of, options, into); });
+    add_rating_range(cut, shape.learnt, loaded.facts);
+    MfCut test;
+    if (measured) {
+      const uint64_t test_bytes = loaded.digest != 0 ? ratings->test.size() * sizeof(MfRating) : 0;
+      const char* by = options.parallelism.homes > 1 ? "test-in-pieces-" : "test-";
+      read_cached(shape.packed, cache_source_of_set(by + cut_name, loaded.digest, test_bytes), run,
+                  test, [&](MfCut& into, const Runner&) { cut_test_for(spans_of, options, into); });
+    }
+    auto task = std::make_unique<MfTask>(spans_of, options, std::move(cut), std::move(test));
+    const auto was_read = memory_limit(
+        shape.packed, [cut = &task->cut()](DataFields& f) { cut->fields(f); }, train.size());
+    // The task has the ratings in another order. If it is measured on them, it needs their number.
+    ratings->train.user = {}, ratings->train.item = {}, ratings->train.value = {};
+    return {ratings,
+            std::move(task),
+            std::move(loaded.description),
+            {row_names(*ratings)},
+            std::move(loaded.evaluated_on),
+            loaded.digest,
+            was_read,
+            std::move(loaded.facts)};
+  }
+
+  std::unique_ptr<Predictor> predictor(const DataOptions& data, const PredictOptions& question,
+                                       const ModelReader& model) const override {
+    if (!question.user && !question.item) return Model::predictor(data, question, model);
+    return rating_answers(model);
+  }
+
+  ScoredFile score(const DataOptions& data, const ModelReader& model,
+                   const ScoreRequest& wanted) const override {
+    ScoredFile scored;
+    rating_answers(model)->score(data.columns, wanted, scored);
+    return scored;
+  }
+
+ private:
+  MfOptions options_;
+  RatingsSource source_;
+};
+
+}  // namespace
+
+std::unique_ptr<Model> mf_model() { return std::make_unique<MfModel>(); }
+
+}  // namespace hemiola

@@ -1,0 +1,18 @@
+#include "models/mf/predictor.h"
+
+namespace hemiola {
+
+std::unique_ptr<UserItems> rating_answers(const ModelReader& model) {
+  const double mean = fact(model, "mean"), unit = fact_or(model, "unit", 1);
+  const auto factors = static_cast<uint32_t>(fact(model, "factors"));
+  const bool biases = fact(model, "biases") != 0;
+  if (factors + (biases ? 1 : 0) != model.table("factors").columns) {
+    manifest_contradicts(model, "its table is not of the size that its facts ask for");
+  }
+  UserItems::Stars stars{mean, unit, biases};
+  stars.lowest = static_cast<float>(fact_or(model, kLowestRating, stars.lowest));
+  stars.highest = static_cast<float>(fact_or(model, kHighestRating, stars.highest));
+  return std::make_unique<UserItems>(model, stars);
+}
+
+}  // namespace hemiola

@@ -1,0 +1,12 @@
+// Ratings by a saved model.
+#pragma once
+
+#include <memory>
+
+#include "models/user_items.h"
+
+namespace hemiola {
+
+std::unique_ptr<UserItems> rating_answers(const ModelReader& model);
+
+}  // namespace hemiola

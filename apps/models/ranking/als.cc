@@ -1,0 +1,108 @@
+#include "models/ranking/als.h"
+
+#include <cmath>
+
+#include "hemiola/kernels/vec.h"
+
+namespace hemiola {
+namespace {
+
+constexpr size_t kConjugateSteps = 3;
+
+double root_of_mean(const Clicks& clicks) {
+  double active = 0;
+  for (uint32_t user = 0; user < clicks.users(); ++user) active += !clicks.of(user).empty();
+  return std::sqrt(static_cast<double>(clicks.size()) / active);
+}
+
+}  // namespace
+
+AlsTask::AlsTask(Clicks clicks, std::optional<Clicks> tested, const RankingOptions& options)
+    : RankingTask(std::move(clicks), std::move(tested), options), by_item_(clicks_.turned()) {
+  Ratings old{.users = users_, .items = items_};
+  for (const auto [user, item] : options.known) {
+    if (clicks_.has(user, item) || test().has(user, item)) continue;
+    old.user.push_back(user), old.item.push_back(item), old.value.push_back(0);
+  }
+  if (old.size() > 0) earlier_ = Clicks(old, 0), earlier_by_item_ = earlier_.turned();
+  penalty_ = options.l2 * static_cast<float>(root_of_mean(clicks_) + root_of_mean(by_item_)) / 2;
+}
+
+std::map<std::string, double> AlsTask::facts() const {
+  return {{"users", users_}, {"items", items_}, {"penalty", penalty_}};
+}
+
+BlockPlan AlsTask::plan(uint32_t) const {
+  BlockPlan plan;
+  for (uint32_t b = 0; b < blocks_; ++b) {
+    plan.blocks.push_back({static_cast<uint32_t>(begin_of(b + 1) - begin_of(b))});
+  }
+  return plan;
+}
+
+// It has the rows that stand still in this epoch, but for those without clicks.
+LeastSquares& AlsTask::squares_for(uint32_t epoch, Parameters& params) const {
+  struct OfEpoch : LeastSquares {
+    using LeastSquares::LeastSquares;
+    uint32_t epoch = 0;
+  };
+  const auto kept = static_cast<OfEpoch*>(params.worked_out.get());
+  if (kept && kept->epoch == epoch) return *kept;
+  const auto squares = std::make_shared<OfEpoch>(options_.factors, options_.unclicked, penalty_);
+  const bool fits_users = epoch % 2 == 0;
+  const Clicks& still = fits_users ? by_item_ : clicks_;
+  const Clicks& earlier = fits_users ? earlier_by_item_ : earlier_;
+  std::vector<Key> keys;
+  std::vector<float*> rows;
+  for (uint32_t r = 0; r < still.users(); keys.clear()) {
+    for (; r < still.users() && keys.size() < 4096; ++r) {
+      if (still.of(r).empty() && earlier.of(r).empty()) continue;
+      keys.push_back(fits_users ? item_key(r) : Key{r});
+    }
+    find_rows(keys, Access::read, params, rows);
+    squares->add_others(rows);
+  }
+  squares->epoch = epoch;
+  params.worked_out = squares;
+  return *squares;
+}
+
+LossSum AlsTask::train(const Work& work, Parameters& params) const {
+  const bool fits_users = work.epoch % 2 == 0;
+  const Clicks& clicks = fits_users ? clicks_ : by_item_;
+  const Clicks& earlier = fits_users ? earlier_ : earlier_by_item_;
+  const uint32_t first_own = fits_users ? 0 : users_, first_other = users_ - first_own;
+  const size_t begin = begin_of(work.block), end = begin_of(work.block + 1);
+  LossSum loss{0, static_cast<double>(end - begin)};
+  std::vector<Key> own, others;
+  std::vector<float*> rows, clicked;
+  LeastSquares& squares = squares_for(work.epoch, params);
+  for (size_t at = begin; at < end; at += options_.batch) {
+    const size_t batch = std::min<size_t>(options_.batch, end - at);
+    own.clear(), others.clear();
+    for (uint32_t r = clicks.user_from(at), last = clicks.user_from(at + batch); r < last; ++r) {
+      if (clicks.of(r).empty()) continue;
+      own.push_back(Key{first_own + r});
+      for (const auto of_row : {clicks.of(r), earlier.of(r)}) {
+        others.resize(others.size() + of_row.size());
+        std::ranges::transform(of_row, others.end() - std::ssize(of_row),
+                               [=](uint32_t other) { return Key{first_other + other}; });
+      }
+    }
+    find_rows(others, Access::read, params, clicked);
+    find_rows(own, Access::write, params, rows);
+    for (size_t i = 0, used = 0; i < own.size(); ++i) {
+      const uint32_t r = own[i].value - first_own;
+      const size_t n = clicks.of(r).size() + earlier.of(r).size();
+      const auto way =
+          squares.way_down(rows[i], {&clicked[used], n}, kConjugateSteps, clicks.weights_of(r));
+      used += n, loss.sum += way.loss;
+      LatchGuard guard(params.latches(kFactors), rows[i]);
+      vec().axpy(rows[i], options_.rate, way.change.data(), options_.factors);
+    }
+    params.step(batch);
+  }
+  return finite(loss, work);
+}
+
+}  // namespace hemiola

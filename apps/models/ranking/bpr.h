@@ -1,0 +1,27 @@
+// Ranking by a loss on pairs. Each click is set against a wrong item, and
+// -log sigmoid(score of the clicked one - score of the wrong one) is minimised:
+// Rendle et al., BPR: Bayesian Personalized Ranking from Implicit Feedback (UAI 2009).
+// Of several drawn items the one that scores highest is the wrong one: Zhang et al., Optimizing
+// Top-N Collaborative Filtering via Dynamic Negative Item Sampling (SIGIR 2013).
+//
+// Behind its factors a row has AdaGrad's sum of squared gradients.
+#pragma once
+
+#include "models/ranking/ranking.h"
+
+namespace hemiola {
+
+class BprTask final : public RankingTask {
+ public:
+  using RankingTask::RankingTask;
+  static RankingOptions usual() { return {.l2 = 0.03f, .rate = 0.2f, .batch = 512}; }
+
+  std::vector<TableSpec> tables() const override;
+  std::vector<SamplerSpec> samplers() const override;
+  MergePlan merge_plan() const override { return {MergePlan::Rule::adagrad, 3 * options_.rate, 1}; }
+  // Each block has all clicks of its users, so no other worker changes their rows.
+  BlockPlan plan(uint32_t workers) const override;
+  LossSum train(const Work& work, Parameters& params) const override;
+};
+
+}  // namespace hemiola

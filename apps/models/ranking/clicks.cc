@@ -1,0 +1,71 @@
+#include "models/ranking/clicks.h"
+
+#include <cmath>
+#include <numeric>
+
+#include "hemiola/core/check.h"
+#include "hemiola/core/text/number_text.h"
+
+namespace hemiola {
+
+// Sorts by counting, so that it needs no memory beside its own.
+template <class EachClick>
+void Clicks::fill(uint32_t users, uint32_t items, const EachClick& each_click) {
+  item_count_ = items;
+  first_.resize(users + size_t{2});
+  each_click([&](size_t user, uint32_t) { ++first_[user + 2]; });
+  std::partial_sum(first_.begin(), first_.end(), first_.begin());
+  items_.resize(first_.back());
+  each_click([&](size_t user, uint32_t item) { items_[first_[user + 1]++] = item; });
+  first_.pop_back();
+}
+
+Clicks Clicks::turned() const {
+  Clicks other;
+  other.fill(items(), users(), [&](auto&& use) {
+    for (uint32_t user = 0; user < users(); ++user) {
+      for (const uint32_t item : of(user)) use(item, user);
+    }
+  });
+  other.weights_.resize(weights_.size());
+  for (uint32_t user = 0; user < users() && !weights_.empty(); ++user) {
+    for (size_t at = first_[user]; at < first_[user + 1]; ++at) {
+      other.weights_[other.place_of(items_[at], user)] = weights_[at];
+    }
+  }
+  return other;
+}
+
+Clicks Clicks::with_weights(const Ratings& ratings, float least) {
+  Clicks clicks(ratings, least);
+  clicks.weights_.resize(clicks.size());
+  for (size_t i = 0; i < ratings.size(); ++i) {
+    const float weight = ratings.value[i];
+    if (weight < 0 || !std::isfinite(weight)) {
+      throw Error("each click needs a weight of 0 or more, but one has " +
+                  (weight < 0 ? number_text(weight) : "none"));
+    }
+    if (weight < least) continue;
+    clicks.weights_[clicks.place_of(ratings.user[i], ratings.item[i])] += weight;
+  }
+  return clicks;
+}
+
+Clicks::Clicks(const Ratings& ratings, float least, const Clicks& others) {
+  fill(ratings.users, ratings.items, [&](auto&& use) {
+    for (size_t i = 0; i < ratings.size(); ++i) {
+      const uint32_t user = ratings.user[i], item = ratings.item[i];
+      if (ratings.value[i] >= least && !others.has(user, item)) use(user, item);
+    }
+  });
+  size_t kept = 0;
+  for (uint32_t user = 0; user < ratings.users; ++user) {
+    uint32_t *at = items_.data() + first_[user], *end = items_.data() + first_[user + 1];
+    if (!std::is_sorted(at, end)) std::sort(at, end);
+    first_[user] = kept;
+    for (end = std::unique(at, end); at != end; ++at) items_[kept++] = *at;
+  }
+  items_.resize(first_.back() = kept);
+}
+
+}  // namespace hemiola

@@ -1,0 +1,260 @@
+#include "models/ranking/fold_in.h"
+
+#include <algorithm>
+#include <cmath>
+#include <numeric>
+#include <set>
+#include <utility>
+
+#include "hemiola/core/check.h"
+#include "hemiola/core/random.h"
+#include "hemiola/kernels/vec.h"
+#include "models/ranking/least_squares.h"
+#include "models/user_items.h"
+
+namespace hemiola {
+namespace {
+
+class GrownModel {
+ public:
+  GrownModel(const ModelReader& model, const RatingsSplit& events)
+      : model_(model),
+        clicks_(model.manifest().model == "ranking"),
+        bpr_(clicks_ && !model.manifest().facts.contains("penalty")),
+        l2_(setting("model.l2")),
+        negatives_(bpr_ ? static_cast<uint32_t>(setting("model.negatives")) : 0),
+        old_users_(users_of(model)),
+        old_items_(model.table("factors").rows - old_users_) {
+    const RowLabels labels(model, model.table("factors"));
+    const auto add = [&](uint32_t begin, uint32_t end, std::string kind, const Dictionary& more) {
+      for (uint32_t row = begin; row < end; ++row) names_.add(labels.label(row));
+      std::vector<uint32_t> rows;
+      for (uint32_t i = 0; i < more.size(); ++i)
+        rows.push_back(names_.add(kind + std::string(more.name(i))));
+      return rows;
+    };
+    const auto users = add(0, old_users_, "user ", events.user_names);
+    users_ = names_.size();
+    const auto items = add(old_users_, labels.rows(), "item ", events.item_names);
+    take_old();
+    const float least = clicks_ ? setting("model.min_rating") : kLeftOut;
+    std::set<uint32_t> again;  // old users with a new click on an old item
+    for (size_t i = 0; i < events.train.size(); ++i) {
+      const uint32_t user = users[events.train.user[i]], item = items[events.train.item[i]];
+      const float value = events.train.value[i];
+      if (!clicks_ && !std::isfinite(value)) {
+        throw Error("this model has learnt ratings, so new events need a rating too");
+      }
+      if (value < least) continue;
+      lowest_ = std::min<double>(lowest_, value), highest_ = std::max<double>(highest_, value);
+      const bool both_old = learnt_[user] && learnt_[item];
+      if (clicks_ && both_old && !std::ranges::count(seen_[user], item - users_))
+        again.insert(user);
+      seen_[user].push_back(item - users_);
+      if (!learnt_[user]) events_[user].push_back({item, value});
+      if (!learnt_[item]) events_[item].push_back({user, value});
+    }
+    for (auto& seen : seen_) {
+      std::ranges::sort(seen);
+      seen.erase(std::unique(seen.begin(), seen.end()), seen.end());
+    }
+    for (const uint32_t user : again) forget(user);
+  }
+
+  // Users, then items, then users who know only new items.
+  void learn() {
+    for (int round = 0; round < 2; ++round) {
+      for (auto [row, events] : events_) {
+        std::erase_if(events, [&](const Event& e) { return !learnt_[e.other]; });
+        if (learnt_[row] || events.empty()) continue;
+        bpr_      ? learn_pairs(row, events)
+        : clicks_ ? learn_squares(row, events)
+                  : learn_ratings(row, events);
+        learnt_[row] = true;
+      }
+    }
+  }
+
+  void write(const std::string& folder) const {
+    Manifest manifest = model_.manifest();
+    const uint32_t rows = rows_.rows, items = rows - users_;
+    manifest.facts["users"] = users_, manifest.facts["items"] = items;
+    manifest.facts["kept_users"] += users_ - old_users_;
+    manifest.facts["kept_items"] += items - old_items_;
+    if (manifest.facts.contains(kLowestRating)) {
+      manifest.facts[kLowestRating] = lowest_, manifest.facts[kHighestRating] = highest_;
+    }
+    StoredTable& table = manifest.tables[0];
+    table.rows = rows, table.state_columns = 0, table.kinds = {{"user", users_}, {"item", items}};
+    JobTable named{.names = [&](uint32_t row) { return names_.name(row); }};
+    named.spec.name = table.name, named.spec.rows = rows;
+    table.names = write_names(folder, named);
+    std::vector<uint32_t> keys(rows);
+    std::iota(keys.begin(), keys.end(), 0U);
+    const std::string name = shard_name(table.name, 0);
+    SafetensorsWriter shard(folder + "/" + name, {{"keys", DType::u32, {rows}},
+                                                  {"values", DType::f32, {rows, table.columns}}});
+    shard.write(keys);
+    for (const uint32_t row : keys) shard.write(rows_.row(row));
+    shard.commit();
+    table.shards = {{{name, shard.bytes(), shard.crc32()}, rows}};
+    const auto publish = [&](std::string_view as, const std::string& text) {
+      Publisher file(folder + "/" + std::string(as));
+      file.write(text.data(), text.size());
+      file.commit();
+      return StoredFile{std::string(as), text.size(), crc32(std::as_bytes(std::span(text)))};
+    };
+    std::string known;
+    for (uint32_t user = 0; user < users_; ++user) known += KnownItems::line(user, seen_[user]);
+    manifest.known = publish(kKnownFile, known);
+    publish(kManifestFile, to_json(manifest));
+  }
+
+ private:
+  struct Event {
+    uint32_t other;  // a row
+    float value;
+  };
+
+  float setting(const std::string& key) const {
+    const auto& all = model_.manifest().settings;
+    if (!all.contains(key)) manifest_contradicts(model_, "`" + key + "` is missing");
+    return std::stof(all.at(key));
+  }
+
+  void take_old() {
+    const Matrix old = model_.values(model_.table("factors"));
+    rows_ = Matrix(names_.size(), old.columns);
+    std::fill_n(rows_.data.data(), size_t{rows_.rows} * rows_.columns, 0.0F);
+    learnt_.resize(rows_.rows), seen_.resize(users_);
+    for (uint32_t r = 0; r < old.rows; ++r) {
+      const uint32_t row = r < old_users_ ? r : r - old_users_ + users_;
+      std::ranges::copy(old.row(r), rows_.row(row).begin());
+      learnt_[row] = std::ranges::any_of(old.row(r), [](float v) { return v != 0; });
+    }
+    const KnownItems known = known_items_of(model_);
+    for (uint32_t user = 0; user < old_users_; ++user) {
+      seen_[user] = known.of(user);
+      if (bpr_) clickers_.insert(clickers_.end(), seen_[user].size(), user);
+    }
+  }
+
+  // The model has all clicks of a user, so it can learn the row anew.
+  void forget(uint32_t user) {
+    learnt_[user] = false;
+    std::ranges::fill(rows_.row(user), 0.0F);
+    for (const uint32_t item : seen_[user]) events_[user].push_back({users_ + item, 1});
+  }
+
+  // Ridge regression, one column after the other.
+  void learn_ratings(uint32_t row, std::span<const Event> events) {
+    constexpr float kPrior = 5;  // a row with few ratings stays near 0, as it does in training
+    constexpr int kSweeps = 20;
+    const auto factors = static_cast<uint32_t>(fact(model_, "factors"));
+    const double mean = fact(model_, "mean"), unit = fact_or(model_, "unit", 1);
+    std::vector<double> error;
+    for (const auto [other, value] : events) {
+      error.push_back((value - mean) / unit - (factors < rows_.columns ? at(other)[factors] : 0));
+    }
+    for (uint32_t turn = 0; turn < kSweeps * rows_.columns; ++turn) {
+      const uint32_t c = (factors + turn) % rows_.columns;
+      const auto x = [&](size_t i) { return c < factors ? at(events[i].other)[c] : 1; };
+      double curve = kPrior + (c < factors ? l2_ * static_cast<double>(events.size()) : 0);
+      double pull = -curve * at(row)[c];
+      for (size_t i = 0; i < events.size(); ++i) pull += error[i] * x(i), curve += x(i) * x(i);
+      at(row)[c] += static_cast<float>(pull / curve);
+      for (size_t i = 0; i < events.size(); ++i) error[i] -= pull / curve * x(i);
+    }
+  }
+
+  void learn_squares(uint32_t row, std::span<const Event> events) {
+    const bool is_user = row < users_;
+    std::vector<float*> others;
+    if (!squares_ || fits_users_ != is_user) {
+      fits_users_ = is_user;
+      squares_.emplace(rows_.columns, setting("model.unclicked"), fact(model_, "penalty"));
+      for (uint32_t r = 0; r < rows_.rows; ++r) {
+        if ((r < users_) != is_user && learnt_[r]) others.push_back(at(r));
+      }
+      squares_->add_others(std::exchange(others, {}));
+    }
+    for (const Event& event : events) others.push_back(at(event.other));
+    std::ranges::sort(others);
+    others.erase(std::unique(others.begin(), others.end()), others.end());
+    std::ranges::copy(squares_->way_down(at(row), others, rows_.columns).change, at(row));
+  }
+
+  // The steps of bpr.h, on this row only. An item is also drawn against the clicks on others,
+  // as often as in training: else it would come first for everybody.
+  void learn_pairs(uint32_t row, std::span<const Event> events) {
+    constexpr size_t kEpochs = 20;
+    const bool is_user = row < users_;
+    const size_t in_epoch =
+        events.size() + (is_user ? 0 : clickers_.size() * negatives_ / old_items_);
+    const size_t steps = kEpochs * in_epoch;
+    for (size_t step = 0; step < steps; ++step) {
+      const size_t drawn = draw(in_epoch);
+      uint32_t user = row, clicked = row;
+      if (drawn < events.size()) {
+        (is_user ? clicked : user) = events[drawn].other;
+      } else {
+        user = clickers_[draw(clickers_.size())];
+        clicked = users_ + seen_[user][draw(seen_[user].size())];
+      }
+      const uint32_t wrong =
+          wrong_item(user, drawn < events.size() ? users_ + draw(old_items_) : row);
+      if (wrong == Dictionary::kNone || (drawn >= events.size() && wrong != row)) continue;
+      const float pull = 1 / (1 + std::exp(score(user, clicked) - score(user, wrong)));
+      const float rate = 0.1F * static_cast<float>(steps - step) / static_cast<float>(steps);
+      for (uint32_t c = 0; c < rows_.columns; ++c) {
+        const float way = is_user        ? at(clicked)[c] - at(wrong)[c]
+                          : wrong == row ? -at(user)[c]
+                                         : at(user)[c];
+        at(row)[c] += rate * (pull * way - l2_ * at(row)[c]);
+      }
+    }
+  }
+
+  // Of this row and some drawn ones the best that the user has not seen, or Dictionary::kNone.
+  uint32_t wrong_item(uint32_t user, uint32_t item) {
+    uint32_t wrong = Dictionary::kNone;
+    float most = kLeftOut;
+    for (uint32_t n = 0; n < negatives_; ++n, item = users_ + draw(old_items_)) {
+      const float own = score(user, item);
+      if (own <= most || std::ranges::binary_search(seen_[user], item - users_)) continue;
+      most = own, wrong = item;
+    }
+    return wrong;
+  }
+
+  uint32_t draw(size_t below) { return static_cast<uint32_t>(random_.below(below)); }
+  float* at(uint32_t row) const { return rows_.row(row).data(); }
+  float score(uint32_t a, uint32_t b) const { return vec().dot(at(a), at(b), rows_.columns); }
+
+  const ModelReader& model_;
+  const bool clicks_, bpr_;
+  const float l2_;
+  const uint32_t negatives_, old_users_, old_items_;
+  double lowest_ = fact_or(model_, kLowestRating, 0);  // of old and new ratings
+  double highest_ = fact_or(model_, kHighestRating, 0);
+  uint32_t users_ = 0;
+  Dictionary names_;  // of rows: old users, new users, old items, new items
+  Matrix rows_;
+  std::vector<bool> learnt_;                       // by row
+  std::vector<std::vector<uint32_t>> seen_;        // by user: items, rising
+  std::map<uint32_t, std::vector<Event>> events_;  // of new rows
+  std::optional<LeastSquares> squares_;
+  bool fits_users_ = false;         // with squares_
+  std::vector<uint32_t> clickers_;  // for bpr: the user of each old click
+  Random random_{1};
+};
+
+}  // namespace
+
+void fold_in(const ModelReader& model, const RatingsSplit& events, const std::string& folder) {
+  GrownModel grown(model, events);
+  grown.learn();
+  grown.write(folder);
+}
+
+}  // namespace hemiola

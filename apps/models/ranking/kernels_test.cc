@@ -1,0 +1,54 @@
+#include "models/ranking/kernels.h"
+
+#include <cmath>
+
+#include "hemiola/kernels/simd_for_test.h"
+
+namespace hemiola {
+namespace {
+
+TEST(RankingKernels, Each_instruction_set_scores_adds_and_steps_like_the_plain_one) {
+  const auto after = [](const RankingKernels& kernels, size_t factors) {
+    std::vector<float> all(12 * (factors + 1) + 11);
+    for (size_t i = 0; i < all.size(); ++i) all[i] = std::sin(static_cast<float>(i * i));
+    float* rows[13];
+    for (size_t r = 0; r < 13; ++r) rows[r] = &all[r * (factors + 1)];
+    kernels.score(rows[0], rows + 1, 11, factors, rows[12]);
+    kernels.add(rows[12], rows + 1, 11, factors, rows[0]);
+    kernels.step(rows + 1, 0.3F, {factors, 0.2F, 0.1F, 2}, rows + 1);
+    kernels.step(rows + 1, 0.6F, {factors, 0.2F, 0.1F, 2}, rows + 4);
+    return all;
+  };
+  for (const RankingKernels* kernels : test::all_kernels<RankingKernels>()) {
+    for (const size_t factors : {1, 7, 8, 45}) {
+      const auto ours = after(*kernels, factors), plain = after(RankingKernels::plain, factors);
+      for (size_t i = 0; i < ours.size(); ++i) ASSERT_NEAR(ours[i], plain[i], 1e-4) << factors;
+    }
+  }
+}
+
+TEST(RankingKernels, Many_users_meet_many_items_as_in_the_plain_twin_wherever_they_stand) {
+  for (const RankingKernels* kernels : test::all_kernels<RankingKernels>()) {
+    for (const size_t factors : {1, 16, 45}) {
+      std::vector<float> all(99 * factors), room(kRankedAtOnce * factors);
+      for (size_t i = 0; i < all.size(); ++i) all[i] = std::sin(static_cast<float>(i * i));
+      std::vector<float*> rows;
+      for (size_t r = 0; r < 99; ++r) rows.push_back(&all[r * factors]);
+      const auto scores = [&](const RankingKernels& by, size_t user, size_t item) {
+        std::vector<float> out(11 * kRankedAtOnce);
+        by.score_all(&rows[user], 11 - user, &rows[item], 99 - item, factors, room.data(),
+                     out.data());
+        return out;
+      };
+      const auto ours = scores(*kernels, 0, 0), plain = scores(RankingKernels::plain, 0, 0);
+      for (size_t i = 0; i < ours.size(); ++i) ASSERT_NEAR(ours[i], plain[i], 1e-4) << factors;
+      EXPECT_EQ(scores(*kernels, 10, 98)[0], ours[10 * kRankedAtOnce + 98]);
+      EXPECT_EQ(scores(*kernels, 1, 40)[0], ours[kRankedAtOnce + 40]);
+      EXPECT_EQ(kernels->count(ours.data(), 99, ours[7]),
+                RankingKernels::plain.count(ours.data(), 99, ours[7]));
+    }
+  }
+}
+
+}  // namespace
+}  // namespace hemiola

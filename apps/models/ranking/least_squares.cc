@@ -1,0 +1,76 @@
+#include "models/ranking/least_squares.h"
+
+#include <algorithm>
+#include <numeric>
+
+#include "hemiola/kernels/vec.h"
+#include "models/ranking/kernels.h"
+
+namespace hemiola {
+namespace {
+
+constexpr size_t kAtOnce = 128;  // rows, which stay in the nearest cache
+constexpr float kFlat = 1e-12F;  // a squared slope that is not worth a step
+
+}  // namespace
+
+LeastSquares::LeastSquares(size_t factors, float unclicked, float penalty)
+    : factors_(factors), unclicked_(unclicked), penalty_(penalty), square_(factors * factors) {
+  for (size_t c = 0; c < factors; ++c) lines_.emplace_back(&square_[c * factors])[c] = penalty;
+}
+
+void LeastSquares::add_others(Rows others) {
+  float column[kAtOnce];
+  for (size_t at = 0; at < others.size(); at += kAtOnce) {
+    const size_t n = std::min(kAtOnce, others.size() - at);
+    for (size_t c = 0; c < factors_; ++c) {
+      for (size_t i = 0; i < n; ++i) column[i] = unclicked_ * others[at + i][c];
+      kernels_for<RankingKernels>().add(column, &others[at], n, factors_, lines_[c]);
+    }
+  }
+}
+
+// Half the gradient, if clicks shall score `wanted`. Returns the weighted sum of their scores.
+float LeastSquares::slope_at(const float* row, Rows clicked, std::span<const float> weights,
+                             float wanted, std::vector<float>& slope) const {
+  const RankingKernels& kernels = kernels_for<RankingKernels>();
+  slope.assign(factors_, 0);
+  kernels.add(row, lines_.data(), factors_, factors_, slope.data());
+  float scores[kAtOnce], sum = 0;
+  for (size_t at = 0; at < clicked.size(); at += kAtOnce) {
+    const size_t n = std::min(kAtOnce, clicked.size() - at);
+    kernels.score(row, &clicked[at], n, factors_, scores);
+    for (size_t i = 0; i < n; ++i) {
+      const float weight = at + i < weights.size() ? weights[at + i] : 1;
+      sum += weight * scores[i];
+      scores[i] = (weight - unclicked_) * scores[i] - weight * wanted;
+    }
+    kernels.add(scores, &clicked[at], n, factors_, slope.data());
+  }
+  return sum;
+}
+
+LeastSquares::Way LeastSquares::way_down(const float* row, Rows clicked, size_t steps,
+                                         std::span<const float> weights) {
+  const VecKernels& v = vec();
+  const size_t n = factors_;
+  const float total_weight = std::accumulate(weights.begin(), weights.end(),
+                                             static_cast<float>(clicked.size() - weights.size()));
+  const float missing = total_weight - slope_at(row, clicked, weights, 1, slope_);
+  const float loss = missing + v.dot(row, slope_.data(), n) - penalty_ * v.dot(row, row, n);
+  change_.assign(n, 0), direction_.assign(n, 0);
+  // The direction is kept divided by the squared slope, which saves scaling it in each step.
+  for (size_t step = 0; step < steps; ++step) {
+    const float steep = v.dot(slope_.data(), slope_.data(), n);
+    if (steep < kFlat) break;
+    v.axpy(direction_.data(), -1 / steep, slope_.data(), n);
+    slope_at(direction_.data(), clicked, weights, 0, bend_);
+    const float curve = v.dot(direction_.data(), bend_.data(), n);
+    if (curve <= 0) break;
+    v.axpy(change_.data(), 1 / curve, direction_.data(), n);
+    v.axpy(slope_.data(), 1 / curve, bend_.data(), n);
+  }
+  return {change_, loss};
+}
+
+}  // namespace hemiola

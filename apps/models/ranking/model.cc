@@ -1,0 +1,220 @@
+// model.kind = "ranking": its settings, its data, and what a finished one recommends.
+#include <algorithm>
+#include <cmath>
+
+#include "data/hold_out.h"
+#include "data/ratings_source.h"
+#include "hemiola/core/local_parameters.h"
+#include "hemiola/core/text/human.h"
+#include "hemiola/core/text/number_text.h"
+#include "models/descent.h"
+#include "models/list.h"
+#include "models/ranking/als.h"
+#include "models/ranking/bpr.h"
+#include "models/user_items.h"
+
+namespace hemiola {
+namespace {
+
+enum class RankingLoss : uint8_t { squared, bpr };
+
+// model.l2, whose default depends on the loss. 0 is a value like others.
+struct L2Weight {
+  float value = 0;
+
+  std::string name() const { return number_text(value); }
+  static L2Weight parse(std::string_view text) {
+    L2Weight l2;
+    if (parse_all(text, l2.value) && std::isfinite(l2.value) && l2.value >= 0) return l2;
+    throw Error("`model.l2` is " + std::string(text) + ", but must be a number of at least 0");
+  }
+};
+
+// Earlier versions had only bpr, and their job files have values of another scale.
+std::string advice_on(const RankingOptions& options) {
+  if (options.l2 >= 0.1F && options.rate >= 0.5F) return "";
+  return "; model.l2 or train.learning_rate is low for least squares: if they are from an earlier "
+         "version, "
+         "add model.loss=bpr";
+}
+
+// Empties the ratings as early as it can.
+std::unique_ptr<RankingTask> task_of(RatingsSplit& ratings, bool bpr,
+                                     const RankingOptions& options) {
+  Clicks clicks = options.weighted ? Clicks::with_weights(ratings.train, options.min_rating)
+                                   : Clicks(ratings.train, options.min_rating);
+  std::optional<Clicks> test;
+  if (ratings.test.size() > 0) test.emplace(ratings.test, options.min_rating, clicks);
+  ratings.train = Ratings{}, ratings.test = Ratings{};
+  if (bpr) return std::make_unique<BprTask>(std::move(clicks), std::move(test), options);
+  return std::make_unique<AlsTask>(std::move(clicks), std::move(test), options);
+}
+
+// The model's rows, extended so that products of rows also rank unknown users and items as
+// UserItems::recommend does. One more column multiplies an unknown user with the popularity of an
+// item, and another one multiplies each user with the score of an unknown item.
+Matrix rows_with_baselines(const UserItems& model, uint32_t users, uint32_t items) {
+  const uint32_t factors = model.rows().columns, popularity = factors, unknown = factors + 1;
+  Matrix rows(users + items, factors + 2);
+  std::fill_n(rows.data.data(), size_t{rows.rows} * rows.columns, 0.0F);
+  for (uint32_t user = 0; user < users; ++user) {
+    const std::span row = rows.row(user);
+    if (user < model.users()) std::ranges::copy(model.rows().row(user), row.begin());
+    row[popularity] = user < model.users() ? 0 : 1;
+    row[unknown] = 1;
+  }
+  for (uint32_t item = 0; item < items; ++item) {
+    const std::span row = rows.row(users + item);
+    if (item < model.items())
+      std::ranges::copy(model.rows().row(model.users() + item), row.begin());
+    row[popularity] = model.popularity(item);
+    row[unknown] = item < model.items() ? 0 : kUnknownItemScore;
+  }
+  return rows;
+}
+
+// The quality of a file's clicks, measured like that of a test set in training.
+std::vector<Metric> quality_of(const Ratings& clicks, const UserItems& model,
+                               RankingOptions options, const Runner& run) {
+  if (!model.known().there()) return {};
+  RatingsSplit ratings;
+  const auto add = [](Ratings& to, uint32_t user, uint32_t item, float value) {
+    to.user.push_back(user), to.item.push_back(item), to.value.push_back(value);
+  };
+  for (uint32_t user = 0; user < model.users(); ++user) {
+    for (const uint32_t item : model.known().of(user)) {
+      add(ratings.train, user, item, options.min_rating);
+    }
+  }
+  for (size_t i = 0; i < clicks.size(); ++i) {
+    add(ratings.test, clicks.user[i], clicks.item[i], clicks.value[i]);
+  }
+  if (ratings.test.size() == 0) return {};
+  ratings.train.users = ratings.test.users = clicks.users;
+  ratings.train.items = ratings.test.items = clicks.items;
+  const Matrix extended = rows_with_baselines(model, clicks.users, clicks.items);
+  options.factors = extended.columns;
+  const auto task = task_of(ratings, false, options);
+  const auto tables = task->tables();
+  const Parameters::Direct rows{extended.data.data(), extended.columns};
+  LocalTables local(tables, std::span(&rows, 1));
+  std::vector<std::vector<double>> parts(task->evaluation_parts(),
+                                         std::vector<double>(task->metric_sums()));
+  run(parts.size(), [&](size_t part) {
+    LocalParameters params(local);
+    task->evaluate(static_cast<uint32_t>(part), params, parts[part]);
+  });
+  std::vector<double> sums(task->metric_sums());
+  for (const auto& part : parts) {
+    for (size_t i = 0; i < sums.size(); ++i) sums[i] += part[i];
+  }
+  return task->metrics(sums);
+}
+
+class RankingModel final : public Model {
+ public:
+  RankingModel() { source_.file.clicks = true; }
+
+  DataForm form() const override { return DataForm::ratings; }
+
+  void declare(Settings& s, const DataOptions& data) override {
+    hemiola::declare(s, source_, data);
+    s.add("model.loss", loss_, {{"squared", RankingLoss::squared}, {"bpr", RankingLoss::bpr}},
+          "squared: clicks shall score 1, all else 0; bpr: they shall rank above drawn items");
+    s.add("model.factors", options_.factors, "floats per user and per item").from(1, 4096);
+    s.add("model.unclicked", options_.unclicked, "weight of a pair without a click; a click has 1")
+        .from(1e-6, 1)
+        .only("model.loss=squared");
+    s.add("model.negatives", options_.negatives, "drawn items; the best is set against a click")
+        .from(1, 1e6)
+        .only("model.loss=bpr");
+    s.add("model.min_rating", options_.min_rating, "a rating below it is no click")
+        .from(-1e30, 1e30);
+    s.add("model.weighted", options_.weighted, "the column of ratings holds the weights of clicks");
+    s.add("model.l2", l2_, L2Weight::parse, "weight of the L2 penalty").or_number();
+    declare_rate(s, options_.rate).automatic();
+    declare_batch(s, options_.batch).automatic();
+  }
+  void complete(DataOptions& data) override {
+    hemiola::check(source_, data);
+    const RankingOptions usual = bpr() ? BprTask::usual() : RankingOptions();
+    if (!l2_) l2_ = {usual.l2};
+    options_.l2 = l2_->value;
+    if (options_.rate == 0) options_.rate = usual.rate;
+    if (options_.batch == 0) options_.batch = usual.batch;
+    if (bpr() || options_.rate <= 1.9F) return;
+    throw Error("`train.learning_rate` must be at most 1.9, unless model.loss = \"bpr\"");
+  }
+  std::vector<SearchRange> searched() const override {
+    if (bpr())
+      return {
+          {"train.learning_rate", 0.02, 2}, {"model.l2", 0.003, 0.3}, {"model.factors", 8, 128}};
+    return {{"model.unclicked", 0.003, 0.5}, {"model.l2", 0.1, 2}, {"model.factors", 8, 128}};
+  }
+
+  LoadedTask load(const DataOptions& data, const RunShape& shape,
+                  const Runner& run) const override {
+    RankingOptions options = options_;
+    options.seed = shape.seed;
+    options.parallelism = shape.parallelism;
+    SourcedRatings source =
+        load_ratings(source_, data, shape.seed, shape.packed, shape.learnt.rows(0), run);
+    options.knows_test = source.held_out;
+    const auto loaded = std::make_shared<RatingsSplit>(std::move(source.split));
+    RatingsSplit& ratings = *loaded;
+    options.known = known_to(shape.learnt.model, ratings);
+    const auto low =
+        static_cast<size_t>(std::count_if(ratings.train.value.begin(), ratings.train.value.end(),
+                                          [&](float value) { return value < options.min_rating; }));
+    const RowNames names = row_names(ratings);
+    const bool has_test = ratings.test.size() > 0;
+    auto task = task_of(ratings, bpr(), options);
+    const size_t tested = has_test ? task->test().size() : 0;
+    const std::string text =
+        human_count(task->clicks().size()) + " clicks to train on, " + human_count(tested) +
+        " to test; " + human_count(task->clicks().users()) + " users, " +
+        human_count(task->clicks().items()) + " items" +
+        (low == 0 ? ""
+                  : "; " + human_count(low) + " ratings are below model.min_rating: no clicks") +
+        ratings.skipped.text() + (bpr() ? "" : advice_on(options));
+    return {loaded,
+            std::move(task),
+            text,
+            {names},
+            measured_text(tested, "clicks"),
+            source.digest,
+            {},
+            std::move(source.facts)};
+  }
+
+  std::unique_ptr<Predictor> predictor(const DataOptions& data, const PredictOptions& question,
+                                       const ModelReader& model) const override {
+    if (!question.user && !question.item) return Model::predictor(data, question, model);
+    return std::make_unique<UserItems>(model);
+  }
+
+  ScoredFile score(const DataOptions& data, const ModelReader& model,
+                   const ScoreRequest& wanted) const override {
+    const UserItems answers(model);
+    ScoredFile scored;
+    const Ratings clicks = answers.score(data.columns, wanted, scored);
+    scored.examples = "clicks";
+    scored.measured = clicks.size();
+    scored.quality = quality_of(clicks, answers, {.min_rating = options_.min_rating}, wanted.run);
+    return scored;
+  }
+
+ private:
+  bool bpr() const { return loss_ == RankingLoss::bpr; }
+
+  RankingLoss loss_ = RankingLoss::squared;
+  std::optional<L2Weight> l2_;
+  RankingOptions options_{.rate = 0, .batch = 0};
+  RatingsSource source_;
+};
+
+}  // namespace
+
+std::unique_ptr<Model> ranking_model() { return std::make_unique<RankingModel>(); }
+
+}  // namespace hemiola

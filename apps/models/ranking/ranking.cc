@@ -1,0 +1,198 @@
+#include "models/ranking/ranking.h"
+
+#include <algorithm>
+#include <cmath>
+#include <limits>
+
+#include "hemiola/core/check.h"
+#include "hemiola/core/memory/arena.h"
+#include "models/ranking/kernels.h"
+#include "models/shuffled_order.h"
+#include "models/user_items.h"
+
+namespace hemiola {
+namespace {
+
+constexpr uint32_t kUsersInPart = 256;
+// Users: each is compared with all items. With many items fewer are enough.
+uint32_t most_measured(uint32_t items) {
+  return static_cast<uint32_t>(std::clamp(2e8 / (items + 1.0), 1000.0, 10'000.0));
+}
+constexpr uint32_t kFirstOnes = 10;
+constexpr float kNoScore = -std::numeric_limits<float>::infinity();
+
+enum Sum : size_t { kUsers, kAuc, kHit, kNdcg, kSums };
+
+// How high a user's wanted items rank: below others of the same score.
+class Ranks {
+ public:
+  explicit Ranks(std::vector<float> wanted) : wanted_(std::move(wanted)), better_(wanted_.size()) {
+    std::ranges::sort(wanted_, std::greater());
+  }
+
+  // Scores of other items; those that are kNoScore are left out.
+  void meet(std::span<const float> others, const RankingKernels& kernels) {
+    const auto count = [&](float least) {
+      return kernels.count(others.data(), others.size(), least);
+    };
+    others_ += count(std::numeric_limits<float>::lowest());
+    for (size_t i = 0; i < wanted_.size(); ++i) better_[i] += count(wanted_[i]);
+  }
+
+  void add_to(std::span<double> sums) const {
+    double wrong_pairs = 0, gain = 0, most = 0;
+    for (size_t i = 0; i < wanted_.size(); ++i) {
+      wrong_pairs += static_cast<double>(better_[i]);
+      const auto rank = static_cast<double>(better_[i] + i);
+      if (rank < kFirstOnes && wanted_[i] > kUnknownItemScore) gain += 1 / std::log2(rank + 2);
+      if (i < kFirstOnes) most += 1 / std::log2(static_cast<double>(i) + 2);
+    }
+    sums[kUsers] += 1;
+    sums[kAuc] +=
+        others_ == 0 ? 1 : 1 - wrong_pairs / static_cast<double>(others_ * wanted_.size());
+    sums[kHit] += gain > 0;
+    sums[kNdcg] += gain / most;
+  }
+
+ private:
+  std::vector<float> wanted_;   // their scores, the best first
+  std::vector<size_t> better_;  // for each: others that are at least as good
+  size_t others_ = 0;
+};
+
+// `items` rise. `scores` are those of the items from `first` on.
+void leave_out(std::span<const uint32_t> items, uint32_t first, std::span<float> scores) {
+  auto at = std::ranges::lower_bound(items, first);
+  for (; at != items.end() && *at - first < scores.size(); ++at) scores[*at - first] = kNoScore;
+}
+
+}  // namespace
+
+RankingTask::RankingTask(Clicks clicks, std::optional<Clicks> tested, const RankingOptions& options)
+    : options_(options),
+      users_(clicks.users()),
+      items_(clicks.items()),
+      clicks_(std::move(clicks)),
+      test_(std::move(tested)),
+      offered_(items_) {
+  if (clicks_.size() == 0) {
+    throw Error("ranking: there are no clicks to train on; lower model.min_rating");
+  }
+  for (uint32_t user = 0; user < users_; ++user) {
+    for (const uint32_t item : clicks_.of(user)) offered_[item] = true;
+  }
+  pace_ = apply_step_scaling(
+      options_, step_scaling_for_rows(options_.parallelism, options_.batch, true, clicks_.size()));
+  // Enough blocks that workers share them evenly, with 16 steps in each where the data allow it.
+  const size_t blocks = std::max<size_t>(64, clicks_.size() / (size_t{16} * options_.batch));
+  blocks_ = static_cast<uint32_t>(std::min({size_t{users_}, clicks_.size(), blocks}));
+  const ShuffledOrder order(users_, options.seed, 0);
+  // How training clicks rank only shows that something was learnt, so few users are enough.
+  const uint32_t most = test_ ? most_measured(items_) : kUsersInPart;
+  for (uint32_t i = 0; i < users_ && measured_.size() < most; ++i) {
+    const auto user = static_cast<uint32_t>(order[i]);
+    if (!test().of(user).empty()) measured_.push_back(user);
+  }
+}
+
+std::vector<TableSpec> RankingTask::tables() const {
+  TableSpec spec;
+  spec.name = "factors";
+  spec.rows = users_ + items_;
+  spec.row_length = options_.factors;
+  spec.init = {Initialiser::Kind::uniform, -0.1f, 0.1f, 0, options_.seed};
+  return {spec};
+}
+
+std::map<std::string, double> RankingTask::facts() const {
+  return {{"users", users_}, {"items", items_}};
+}
+
+void RankingTask::known(const std::function<void(std::string_view)>& write) const {
+  auto more = options_.known.begin();
+  for (uint32_t user = 0; user < users_; ++user) {
+    const auto clicked = clicks_.of(user), tested = test().of(user);
+    std::vector<uint32_t> items(clicked.begin(), clicked.end());
+    if (options_.knows_test) items.insert(items.end(), tested.begin(), tested.end());
+    for (; more != options_.known.end() && more->user == user; ++more) items.push_back(more->item);
+    if (items.size() > clicked.size()) std::sort(items.begin(), items.end());
+    items.erase(std::unique(items.begin(), items.end()), items.end());
+    if (!items.empty()) write(KnownItems::line(user, items));
+  }
+}
+
+void RankingTask::find_rows(std::span<const Key> keys, Access access, Parameters& params,
+                            std::vector<float*>& out) {
+  out.resize(keys.size());
+  if (const auto direct = params.direct(kFactors)) {
+    for (size_t i = 0; i < keys.size(); ++i) {
+      out[i] = direct->base + size_t{keys[i].value} * direct->stride;
+    }
+  } else {
+    params.rows(kFactors, keys, access, out);
+  }
+}
+
+LossSum RankingTask::finite(LossSum loss, const Work& work) {
+  if (!std::isfinite(loss.sum)) {
+    throw Error("ranking: the loss is not a finite number in epoch " +
+                std::to_string(work.epoch + 1) + ": training diverged; lower train.learning_rate");
+  }
+  return loss;
+}
+
+uint32_t RankingTask::evaluation_parts() const {
+  return static_cast<uint32_t>((measured_.size() + kUsersInPart - 1) / kUsersInPart);
+}
+
+size_t RankingTask::metric_sums() const { return kSums; }
+
+void RankingTask::evaluate(uint32_t part, Parameters& params, std::span<double> sums) const {
+  std::vector<Key> keys;
+  std::vector<uint32_t> unoffered;
+  for (uint32_t item = 0; item < items_; ++item) {
+    keys.push_back(item_key(item));
+    if (!offered_[item]) unoffered.push_back(item);
+  }
+  const auto users = std::span(measured_).subspan(size_t{part} * kUsersInPart);
+  for (const uint32_t user : users.first(std::min<size_t>(users.size(), kUsersInPart))) {
+    keys.push_back(Key{user});
+  }
+  std::vector<float*> rows;
+  find_rows(keys, Access::read, params, rows);
+  const RankingKernels& kernels = kernels_for<RankingKernels>();
+  const size_t m = keys.size() - items_, factors = options_.factors;
+  const Arena<float> room(kRankedAtOnce * factors), scores(kRankedAtOnce * m);
+  std::vector<Ranks> ranks;
+  for (size_t u = items_; u < keys.size(); ++u) {
+    std::vector<float*> items;
+    for (const uint32_t item : test().of(keys[u].value)) items.push_back(rows[item]);
+    std::vector<float> wanted(items.size());
+    for (size_t i = 0; i < items.size(); i += kRankedAtOnce) {
+      kernels.score_all(&rows[u], 1, &items[i], std::min(kRankedAtOnce, items.size() - i), factors,
+                        room.data(), &wanted[i]);
+    }
+    ranks.emplace_back(std::move(wanted));
+  }
+  for (uint32_t first = 0; first < items_; first += kRankedAtOnce) {
+    const size_t n = std::min<size_t>(kRankedAtOnce, items_ - first);
+    kernels.score_all(&rows[items_], m, &rows[first], n, factors, room.data(), scores.data());
+    for (size_t u = 0; u < m; ++u) {
+      const std::span own(&scores[u * kRankedAtOnce], n);
+      leave_out(unoffered, first, own);
+      leave_out(test().of(keys[items_ + u].value), first, own);
+      leave_out(clicks_.of(keys[items_ + u].value), first, own);
+      ranks[u].meet(own, kernels);
+    }
+  }
+  for (const Ranks& of_user : ranks) of_user.add_to(sums);
+}
+
+std::vector<Metric> RankingTask::metrics(std::span<const double> sums) const {
+  if (sums[kUsers] == 0) return {};
+  return {{"auc", sums[kAuc] / sums[kUsers]},
+          {"hit10", sums[kHit] / sums[kUsers]},
+          {"ndcg10", sums[kNdcg] / sums[kUsers]}};
+}
+
+}  // namespace hemiola

@@ -1,0 +1,82 @@
+// Recommendations from clicks: an item's score for a user is the product of their rows, and
+// clicked items shall score higher. als.h and bpr.h are two ways to learn that.
+//
+// One table, "factors": first a row for each user, then one for each item.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "models/ranking/clicks.h"
+#include "models/step_scaling.h"
+#include "models/task.h"
+#include "models/user_items.h"
+
+namespace hemiola {
+
+// The defaults are those of als.h.
+struct RankingOptions {
+  uint32_t factors = 32;
+  float min_rating = 0;         // a rating below it is no click
+  bool weighted = false;        // a rating is the weight of its click
+  float unclicked = 0.1f;       // als: the weight of a pair without a click
+  uint32_t negatives = 8;       // bpr: drawn for each click
+  float l2 = 0.7f;              // see AlsTask::penalty_; bpr: for each click's three rows
+  float rate = 1;               // als: the part of the way to a row's best values
+  uint32_t batch = 4096;        // clicks in a step
+  bool knows_test = false;      // users know the items of their test clicks too
+  std::vector<UserItem> known;  // in order: which they know besides
+  Parallelism parallelism;
+  uint64_t seed = 1;
+};
+
+// The score of an item that cannot be recommended. A test click on it is a miss, even if there are
+// too few other items to fill the list.
+inline constexpr float kUnknownItemScore = -1e30F;
+
+class RankingTask : public Task {
+ public:
+  // Throws Error when there is nothing to learn. Without `test` the training clicks are ranked.
+  RankingTask(Clicks clicks, std::optional<Clicks> test, const RankingOptions& options);
+
+  std::vector<TableSpec> tables() const override;
+  std::vector<std::vector<RowKind>> row_kinds() const override {
+    return {{{"user", users_}, {"item", items_}}};
+  }
+  std::map<std::string, double> facts() const override;
+  // As KnownItems reads it.
+  void known(const std::function<void(std::string_view)>& write) const override;
+
+  // The items that a user clicked in the test set are ranked among those that others clicked in the
+  // training set, and not the user. At most 10,000 users are measured.
+
+  uint32_t evaluation_parts() const override;
+  size_t metric_sums() const override;
+  void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
+  // auc; hit10: the share of users with such an item among their first ten; ndcg10.
+  std::vector<Metric> metrics(std::span<const double> sums) const override;
+
+  const Clicks& clicks() const { return clicks_; }
+  const Clicks& test() const { return test_ ? *test_ : clicks_; }
+
+ protected:
+  static constexpr TableId kFactors{0};
+
+  Key item_key(uint32_t item) const { return Key{users_ + item}; }
+  static void find_rows(std::span<const Key> keys, Access access, Parameters& params,
+                        std::vector<float*>& out);
+  static LossSum finite(LossSum loss, const Work& work);  // throws Error if it is not
+
+  RankingOptions options_;
+  const uint32_t users_, items_;
+  Clicks clicks_;
+  uint32_t blocks_ = 1;
+
+ private:
+  std::optional<Clicks> test_;
+  std::vector<bool> offered_;       // by item: somebody clicked it in the training set
+  std::vector<uint32_t> measured_;  // users
+};
+
+}  // namespace hemiola

@@ -1,0 +1,76 @@
+// Clicks to learn from, and a worker that learns them.
+#pragma once
+
+#include <gtest/gtest.h>
+
+#include <cmath>
+#include <numeric>
+
+#include "hemiola/core/local_parameters.h"
+#include "models/ranking/als.h"
+
+namespace hemiola {
+namespace {
+
+constexpr TableId kTable{0};
+
+inline void add(Ratings& to, uint32_t user, uint32_t item) {
+  to.user.push_back(user), to.item.push_back(item), to.value.push_back(1);
+}
+
+// Users and items are of five circles; nine clicks of ten stay in the user's own.
+inline RatingsSplit circles(uint32_t users, uint32_t items, uint32_t clicks) {
+  RatingsSplit split;
+  Random random(7);
+  for (uint32_t i = 0; i < users * clicks; ++i) {
+    const uint32_t user = i % users, any = static_cast<uint32_t>(random.below(items / 5)) * 5;
+    const auto circle = random.chance(0.9) ? user % 5 : static_cast<uint32_t>(random.below(5));
+    add(i < users * clicks / 5 ? split.test : split.train, user, any + circle);
+  }
+  for (Ratings* r : {&split.train, &split.test}) r->users = users, r->items = items;
+  return split;
+}
+
+template <class Kind = AlsTask>
+Kind ranking_of(const RatingsSplit& split, const RankingOptions& options) {
+  const Clicks clicks(split.train, options.min_rating);
+  return {clicks, Clicks(split.test, options.min_rating, clicks), options};
+}
+
+struct Learner {
+  explicit Learner(const RankingTask& of, bool by_pointer = false)
+      : task(of),
+        tables(task.tables(), by_pointer),
+        params(tables, task.samplers(), 3, by_pointer) {}
+
+  LossSum epoch(uint32_t number) {
+    LossSum sum;
+    for (uint32_t b = 0; b < task.plan(1).blocks.size(); ++b) {
+      const LossSum part = task.train({b, number, {}}, params);
+      sum.sum += part.sum, sum.examples += part.examples;
+    }
+    return sum;
+  }
+  std::map<std::string, double> measured() {
+    std::vector<double> sums(task.metric_sums());
+    for (uint32_t p = 0; p < task.evaluation_parts(); ++p) task.evaluate(p, params, sums);
+    std::map<std::string, double> all;
+    for (const Metric& m : task.metrics(sums)) all[m.name] = m.value;
+    return all;
+  }
+  std::vector<double> row(uint32_t key) {
+    const auto row = tables.row(kTable, Key{key});
+    return {row.begin(), row.end() - (task.tables()[0].value_columns > 0)};
+  }
+
+  const RankingTask& task;
+  LocalTables tables;
+  LocalParameters params;
+};
+
+inline double score(const std::vector<double>& user, const std::vector<double>& item) {
+  return std::inner_product(user.begin(), user.end(), item.begin(), 0.0);
+}
+
+}  // namespace
+}  // namespace hemiola

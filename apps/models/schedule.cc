@@ -1,0 +1,59 @@
+#include "models/schedule.h"
+
+#include <algorithm>
+#include <cmath>
+#include <numbers>
+
+#include "hemiola/core/check.h"
+#include "hemiola/core/text/number_text.h"
+
+namespace hemiola {
+namespace {
+
+bool read_factor(std::string_view text, float& factor) {
+  while (text.starts_with(' ')) text.remove_prefix(1);
+  return parse_all(text, factor) && factor > 0 && factor <= 1;
+}
+
+}  // namespace
+
+std::string Decay::name() const {
+  if (cosine) return "cosine";
+  if (every == 1) return number_text(factor);
+  return "step(" + number_text(every) + ", " + number_text(factor) + ")";
+}
+
+Decay parse_decay(std::string_view text) {
+  Decay decay;
+  if (text == "cosine") return {.cosine = true};
+  if (read_factor(text, decay.factor)) return decay;
+  if (text.starts_with("step(") && text.ends_with(")")) {
+    const std::string_view both = text.substr(5, text.size() - 6);
+    const size_t comma = std::min(both.find(','), both.size());
+    if (parse_all(both.substr(0, comma), decay.every) && decay.every > 0 &&
+        read_factor(both.substr(std::min(comma + 1, both.size())), decay.factor)) {
+      return decay;
+    }
+  }
+  throw Error("`train.decay` is \"" + std::string(text) +
+              "\", but must be a factor above 0 and at most 1, such as 0.9, or \"cosine\", or "
+              "a factor for every so many epochs, such as \"step(30, 0.1)\"");
+}
+
+void RateSchedule::set_epochs(uint32_t of_the_run) {
+  epochs = of_the_run;
+  if (!decay.cosine || epochs > 0) return;
+  throw Error(
+      "train.decay = \"cosine\" needs train.epochs: the learning rate is 0 after the last of them");
+}
+
+float RateSchedule::at(uint32_t epoch, double done) const {
+  const double rise = rises() ? std::min(1.0, (epoch + done) / static_cast<double>(warmup)) : 1;
+  if (decay.cosine) {
+    const double part = std::min(1.0, static_cast<double>(epoch) / epochs);
+    return static_cast<float>(rise * (1 + std::cos(std::numbers::pi * part)) / 2);
+  }
+  return static_cast<float>(rise) * std::pow(decay.factor, static_cast<float>(epoch / decay.every));
+}
+
+}  // namespace hemiola

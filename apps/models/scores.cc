@@ -1,0 +1,89 @@
+#include "models/scores.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cmath>
+
+#include "hemiola/core/check.h"
+#include "hemiola/core/text/json.h"
+
+namespace hemiola {
+
+ScoreRequest with_gaps(const ScoreRequest& wanted, const Gaps& gaps) {
+  ScoreRequest spaced = wanted;
+  if (wanted.json) return spaced;
+  spaced.write = [write = wanted.write, &gaps, lines = uint64_t{0},
+                  next = size_t{0}](std::string_view text) mutable {
+    for (size_t at = 0;; ++next) {
+      const uint64_t gap = next < gaps.at.size() ? gaps.at[next] : UINT64_MAX;
+      const size_t begin = at;
+      for (; lines < gap && at < text.size(); ++lines) at = text.find('\n', at) + 1;
+      write(text.substr(begin, at - begin));
+      if (lines < gap) return;
+      write("\n");
+    }
+  };
+  return spaced;
+}
+
+std::string ScoreLines::heading() const {
+  std::string text;
+  for (const std::string& column : columns_) text += (text.empty() ? "" : "\t") + column;
+  return json_ ? "" : text + "\n";
+}
+
+void ScoreLines::begin(size_t column, std::string& to) const {
+  if (json_) {
+    to += (column == 0 ? "{\"" : ", \"") + columns_[column] + "\": ";
+  } else if (column > 0) {
+    to += '\t';
+  }
+}
+
+void ScoreLines::add(std::string& to, std::initializer_list<float> scores) const {
+  add_from(0, to, scores);
+}
+
+void ScoreLines::add(std::string& to, std::string_view word,
+                     std::initializer_list<float> scores) const {
+  begin(0, to);
+  to += json_ ? to_text(Json(word)) : std::string(word);
+  add_from(1, to, scores);
+}
+
+void ScoreLines::add_from(size_t column, std::string& to,
+                          std::initializer_list<float> scores) const {
+  HEMIOLA_CHECK(column + scores.size() == columns_.size());
+  for (const float score : scores) {
+    begin(column++, to);
+    char text[32];
+    if (std::isfinite(score)) {
+      to.append(text, std::to_chars(text, text + sizeof text, score).ptr);
+    } else {
+      to += json_ ? "null" : "nan";
+    }
+  }
+  to += json_ ? "}\n" : "\n";
+}
+
+std::vector<double> write_scores(size_t count, size_t in_part, size_t sums,
+                                 const ScoreRequest& wanted, const ScorePart& score) {
+  constexpr size_t kPartsAtOnce = 64;
+  std::vector<double> all(sums);
+  for (size_t first = 0; first < count; first += kPartsAtOnce * in_part) {
+    const size_t parts = std::min(kPartsAtOnce, (count - first + in_part - 1) / in_part);
+    std::vector<std::string> lines(parts);
+    std::vector<std::vector<double>> measured(parts, std::vector<double>(sums));
+    wanted.run(parts, [&](size_t part) {
+      const size_t begin = first + part * in_part;
+      score(begin, std::min(count, begin + in_part), lines[part], measured[part]);
+    });
+    for (size_t part = 0; part < parts; ++part) {
+      wanted.write(lines[part]);
+      for (size_t i = 0; i < sums; ++i) all[i] += measured[part][i];
+    }
+  }
+  return all;
+}
+
+}  // namespace hemiola

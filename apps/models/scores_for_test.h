@@ -1,0 +1,32 @@
+// For tests: a saved model that scores files.
+#pragma once
+
+#include <gtest/gtest.h>
+
+#include <string>
+#include <string_view>
+
+#include "hemiola/storage/model_for_test.h"
+#include "models/predictor.h"
+
+namespace hemiola {
+
+// Derived classes save the model in `folder_`.
+class ScoresTest : public testing::Test {
+ protected:
+  // Scores a file with this content. `written_` has the lines.
+  ScoredFile score(const std::string& content, bool json = false) {
+    return score_at(folder_.write("new.txt", content), json);
+  }
+  ScoredFile score_at(const std::string& path, bool json = false) {
+    written_.clear();
+    return score_file(
+        ModelReader(folder_.path("")),
+        {.path = path, .json = json, .write = [&](std::string_view lines) { written_ += lines; }});
+  }
+
+  test::TempFolder folder_;
+  std::string written_;
+};
+
+}  // namespace hemiola

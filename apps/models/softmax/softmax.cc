@@ -1,0 +1,282 @@
+#include "models/softmax/softmax.h"
+
+#include <algorithm>
+#include <cmath>
+#include <numeric>
+#include <sstream>
+
+#include "hemiola/core/check.h"
+#include "hemiola/core/random.h"
+
+namespace hemiola {
+namespace {
+
+constexpr TableId kWeights{0};
+constexpr size_t kMostClasses = 4096;
+constexpr size_t kInPart = 2048;  // examples that are evaluated together
+constexpr size_t kRun = 8;        // a block has runs of so many examples, from all over the data
+
+float log_loss(float chance) { return -std::log(std::max(chance, 1e-30F)); }
+
+// row = keep * row + by * slopes.
+inline void move_row(float* row, float keep, float by, std::span<const float> slopes) {
+  using Four = float __attribute__((vector_size(16), aligned(4), may_alias));
+  size_t c = 0;
+  for (; c + 4 <= slopes.size(); c += 4) {
+    Four* const four = reinterpret_cast<Four*>(row + c);
+    *four = keep * *four + by * *reinterpret_cast<const Four*>(&slopes[c]);
+  }
+  for (; c < slopes.size(); ++c) row[c] = keep * row[c] + by * slopes[c];
+}
+
+}  // namespace
+
+SoftmaxForm SoftmaxForm::parse(const std::string& text, uint32_t features) {
+  SoftmaxForm form{{}, std::vector<float>(features)};
+  const size_t end = std::min(text.find('\n'), text.size());
+  std::istringstream first(text.substr(0, end)), rest(text.substr(end));
+  for (float label; first >> label;) form.classes.push_back(label);
+  for (uint32_t feature; rest >> feature && feature < features;) rest >> form.centre[feature];
+  return form;
+}
+
+std::string SoftmaxForm::text() const {
+  std::ostringstream out;
+  out.precision(9);
+  for (size_t c = 0; c < classes.size(); ++c) out << (c > 0 ? " " : "") << classes[c];
+  out << '\n';
+  for (size_t f = 0; f < centre.size(); ++f) {
+    if (centre[f] != 0) out << f << ' ' << centre[f] << '\n';
+  }
+  return out.str();
+}
+
+size_t SoftmaxForm::class_of(float label) const {
+  size_t below = 0;
+  for (const float other : classes) below += other < label;
+  return below < classes.size() && classes[below] == label ? below : classes.size();
+}
+
+void to_chances(std::span<float> scores) {
+  const float most = std::ranges::max(scores);
+  float sum = 0;
+  // Smaller numbers than these make processors slow.
+  for (float& score : scores) sum += score = std::exp(std::max(score - most, -30.0F));
+  for (float& score : scores) score /= sum;
+}
+
+void SoftmaxQuality::add(std::span<double> sums, std::span<const float> chances, size_t right) {
+  if (right >= chances.size()) return;
+  sums[0] += 1;
+  sums[1] += log_loss(chances[right]);
+  sums[2] += &*std::ranges::max_element(chances) == &chances[right];
+}
+
+std::vector<Metric> SoftmaxQuality::metrics(std::span<const double> sums) {
+  if (sums[0] == 0) return {};
+  return {{"log_loss", sums[1] / sums[0]}, {"accuracy", sums[2] / sums[0]}};
+}
+
+SoftmaxTask::SoftmaxTask(ExampleRows train, ExampleRows test, const SoftmaxOptions& options)
+    : train_(std::move(train)),
+      test_(std::move(test)),
+      options_(options),
+      features_(std::max(train_.features(), test_.features())),
+      blocks_(static_cast<uint32_t>(std::clamp<size_t>(train_.rows() / 1024, 1, 1024))),
+      in_example_(1 + static_cast<float>(train_.entries()) /
+                          static_cast<float>(std::max<size_t>(1, train_.rows()))) {
+  find_classes();
+  if (!train_.weights().empty()) {
+    mean_weight_ =
+        static_cast<float>(std::accumulate(train_.weights().begin(), train_.weights().end(), 0.0) /
+                           static_cast<double>(train_.weights().size()));
+    if (mean_weight_ == 0) throw Error("softmax: all examples have the weight zero");
+  }
+  measure_features();
+  if (options_.rate == 0) options_.rate = 5 / std::sqrt(in_example_);
+  pace_ = apply_step_scaling(
+      options_, step_scaling_for_rows(options.parallelism, options.batch, true, train_.rows()));
+}
+
+void SoftmaxTask::find_classes() {
+  std::vector<float>& classes = form_.classes;
+  for (const float label : train_.labels()) {
+    const auto at = std::ranges::lower_bound(classes, label);
+    if (at == classes.end() || *at != label) classes.insert(at, label);
+    if (classes.size() <= kMostClasses) continue;
+    throw Error("softmax: there are over 4096 different labels; model.kind=linear learns numbers");
+  }
+  if (classes.size() < 2) throw Error("softmax: the examples must be of two classes or more");
+}
+
+void SoftmaxTask::measure_features() {
+  const ExampleRows& set = train_;
+  struct Sums {
+    double uses = 0, values = 0, squares = 0;
+  };
+  std::vector<Sums> all(features_);
+  for (size_t e = 0; e < set.rows(); ++e) {
+    set.for_entries(e, [&](uint32_t f, double x) {
+      all[f].uses += 1, all[f].values += x, all[f].squares += x * x;
+    });
+  }
+  form_.centre.resize(features_), about_.resize(features_ + size_t{1});
+  about_.back().uses = static_cast<float>(set.rows());
+  for (uint32_t f = 0; f < features_; ++f) {
+    const auto [uses, values, squares] = all[f];
+    if (uses == 0) continue;
+    const double centre = uses == static_cast<double>(set.rows()) ? values / uses : 0;
+    const double variance = squares / uses - centre * centre;
+    const double size2 = std::max({variance, 1e-12 * centre * centre, 1e-16});
+    form_.centre[f] = static_cast<float>(centre);
+    if (form_.centre[f] != 0) centred_.push_back(Key{f});
+    about_[f] = {static_cast<float>(1 / std::sqrt(size2)),
+                 static_cast<float>(1 / (uses * size2 * options_.c * mean_weight_)),
+                 static_cast<float>(uses)};
+  }
+}
+
+std::vector<TableSpec> SoftmaxTask::tables() const {
+  TableSpec spec;
+  spec.name = "weights";
+  spec.rows = features_ + 1;
+  spec.value_columns = static_cast<uint32_t>(form_.columns());
+  spec.row_length = spec.value_columns + 1;
+  spec.init.state = first_squares(options_.parallelism);
+  return {spec};
+}
+
+MergePlan SoftmaxTask::merge_plan() const {
+  std::vector<float> uses;
+  for (const Feature& feature : about_) uses.push_back(feature.uses);
+  return {.rule = MergePlan::Rule::adagrad,
+          .rate = options_.rate * in_example_ / static_cast<float>(form_.columns()),
+          .examples = 32768,
+          .times = {merges_for(std::move(uses), 5)}};
+}
+
+std::vector<uint32_t> SoftmaxTask::examples_of(uint32_t block) const {
+  std::vector<uint32_t> examples;
+  const size_t rows = train_.rows();
+  for (size_t begin = block * kRun; begin < rows; begin += blocks_ * kRun) {
+    for (size_t e = begin; e < std::min(rows, begin + kRun); ++e) {
+      examples.push_back(static_cast<uint32_t>(e));
+    }
+  }
+  return examples;
+}
+
+BlockPlan SoftmaxTask::plan(uint32_t) const {
+  BlockPlan plan;
+  for (uint32_t b = 0; b < blocks_; ++b) {
+    plan.blocks.push_back({static_cast<uint32_t>(examples_of(b).size())});
+  }
+  plan.in_order = true;  // the rate falls from block to block
+  return plan;
+}
+
+// Calls use(example, its entries and the bias, probabilities by class).
+template <class Use>
+void SoftmaxTask::for_chances(const ExampleRows& set, std::span<const uint32_t> examples,
+                              Access access, Parameters& params, Use use) const {
+  const auto direct = params.direct(kWeights);
+  const bool may_lack = &set != &train_;  // a feature that has a centre
+  const auto each_entry = [&](uint32_t e, auto&& take) {
+    const float* const centre = may_lack || centred_.empty() ? nullptr : form_.centre.data();
+    set.for_entries(e, [&](uint32_t f, float x) { take(f, centre ? x - centre[f] : x); });
+    if (may_lack) {
+      for (const Key f : centred_) take(f.value, -form_.centre[f.value]);
+    }
+    take(features_, 1.0F);
+  };
+  std::vector<float*> rows;
+  if (!direct) {
+    std::vector<Key> keys;
+    for (const uint32_t e : examples)
+      each_entry(e, [&](uint32_t f, float) { keys.push_back(Key{f}); });
+    rows.resize(keys.size());
+    params.rows(kWeights, keys, access, rows);
+  }
+  auto fetched = rows.begin();
+  std::vector<Entry> room;
+  std::vector<float> scores(form_.classes.size());
+  for (const uint32_t e : examples) {
+    room.resize(std::max(room.size(), set.most_entries(e) + centred_.size() + 1));
+    Entry* end = room.data();
+    float first = 0;  // the score in the first column
+    each_entry(e, [&](uint32_t f, float x) {
+      float* const row = direct ? direct->base + f * direct->stride : *fetched++;
+      first += x * row[0];
+      *end++ = {row, x, f};
+    });
+    const std::span<const Entry> entries(room.data(), end);
+    if (scores.size() == 2) {
+      scores[0] = 0, scores[1] = first;
+    } else {
+      std::ranges::fill(scores, 0.0F);
+      for (const Entry& at : entries) move_row(scores.data(), 1, at.value, {at.row, scores.size()});
+    }
+    to_chances(scores);
+    use(e, entries, std::span(scores));
+  }
+}
+
+void SoftmaxTask::learn(std::span<const Entry> entries, std::span<const float> slopes, float rate,
+                        Latches& latches) const {
+  const float length2 = std::inner_product(slopes.begin(), slopes.end(), slopes.begin(), 0.0F);
+  const auto move = [&](const Entry& at, std::span<const float> by) __attribute__((always_inline)) {
+    const Feature about = about_[at.feature];
+    const float x = at.value * about.per_size;
+    const float root = std::sqrt(at.row[by.size()] += x * x * length2);
+    const float per = 1 / (root + rate * about.penalty);
+    move_row(at.row, 1 - rate * about.penalty * per, -rate * x * about.per_size * per, by);
+  };
+  // Two classes have one column. Knowing that, the compiler makes a loop of half the time.
+  if (const float slope = slopes[0]; slopes.size() == 1 && !latches.needed()) {
+    for (const Entry& at : entries) move(at, {&slope, 1});
+    return;
+  }
+  for (const Entry& at : entries) {
+    LatchGuard guard(latches, at.row);
+    move(at, slopes);
+  }
+}
+
+LossSum SoftmaxTask::train(const Work& work, Parameters& params) const {
+  std::vector<uint32_t> examples = examples_of(work.block);
+  Random random(mix(options_.seed, work.epoch, work.block));
+  shuffle(examples, random);
+  const double done = (work.epoch + (work.block + 0.5) / blocks_) / options_.epochs;
+  const auto rate = static_cast<float>(options_.rate * std::max(1e-4, 1 - done));
+  Latches& latches = params.latches(kWeights);
+  LossSum loss{0, static_cast<double>(examples.size())};
+  const auto step = [&](uint32_t e, std::span<const Entry> entries, std::span<float> chances) {
+    const size_t right = form_.class_of(train_.labels()[e]);
+    const float weight = train_.weights().empty() ? 1 : train_.weights()[e] / mean_weight_;
+    loss.sum += weight * log_loss(chances[right]);
+    chances[right] -= 1;
+    for (float& slope : chances) slope *= weight;
+    learn(entries, chances.last(form_.columns()), rate, latches);
+  };
+  for (std::span<const uint32_t> left = examples; !left.empty();) {
+    const size_t batch = std::min<size_t>(left.size(), options_.batch);
+    for_chances(train_, left.first(batch), Access::write, params, step);
+    params.step(batch);
+    left = left.subspan(batch);
+  }
+  return loss;
+}
+
+uint32_t SoftmaxTask::evaluation_parts() const {
+  return static_cast<uint32_t>((tested().rows() + kInPart - 1) / kInPart);
+}
+
+void SoftmaxTask::evaluate(uint32_t part, Parameters& params, std::span<double> sums) const {
+  std::vector<uint32_t> examples(std::min(kInPart, tested().rows() - part * kInPart));
+  std::iota(examples.begin(), examples.end(), part * kInPart);
+  for_chances(tested(), examples, Access::read, params, [&](uint32_t e, auto, auto chances) {
+    SoftmaxQuality::add(sums, chances, form_.class_of(tested().labels()[e]));
+  });
+}
+
+}  // namespace hemiola

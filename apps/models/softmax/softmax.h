@@ -1,0 +1,113 @@
+// Logistic regression on sparse examples with weights, for two classes or many. It minimises
+// c * (sum of weight * log loss) + |w|^2 / 2, without a penalty for the bias, by AdaGrad (Duchi,
+// Hazan, Singer: Adaptive Subgradient Methods, JMLR 2011) with a rate that falls to 0.
+//
+// One table, "weights": a row for each feature, then one for the bias. Columns: a weight for each
+// class (of two classes only for the second), and the sum of the row's squared gradients.
+//
+// Nobody has to scale features: steps are measured in each one's usual size, and one that all
+// examples have counts from its mean. Neither changes the minimum.
+#pragma once
+
+#include <span>
+#include <string>
+#include <vector>
+
+#include "data/example_arrays.h"
+#include "models/step_scaling.h"
+#include "models/task.h"
+
+namespace hemiola {
+
+struct SoftmaxOptions {
+  float c = 1;
+  float rate = 0;        // 0: depends on how many features an example has
+  uint32_t batch = 256;  // examples in a step
+  uint32_t epochs = 1;
+  Parallelism parallelism;
+  uint64_t seed = 1;
+};
+
+// What one needs to know beside the weights. As text: a line of classes, then "FEATURE CENTRE" for
+// each centre that is not 0.
+struct SoftmaxForm {
+  std::vector<float> classes;  // labels, rising
+  std::vector<float> centre;   // by feature: what is taken off its values
+
+  static SoftmaxForm parse(const std::string& text, uint32_t features);
+  std::string text() const;
+  size_t columns() const { return classes.size() == 2 ? 1 : classes.size(); }
+  size_t class_of(float label) const;  // classes.size(): none
+};
+
+// Scores by class become probabilities.
+void to_chances(std::span<float> scores);
+
+// The quality of probabilities: log_loss and accuracy.
+struct SoftmaxQuality {
+  static constexpr size_t kSums = 3;  // the first counts the examples
+  static void add(std::span<double> sums, std::span<const float> chances, size_t right);
+  static std::vector<Metric> metrics(std::span<const double> sums);
+};
+
+class SoftmaxTask : public Task {
+ public:
+  // The examples must outlive it. Throws Error if the labels are no classes.
+  SoftmaxTask(ExampleRows train, ExampleRows test, const SoftmaxOptions& options);
+  SoftmaxTask(const WeightedExamples& data, const SoftmaxOptions& options)
+      : SoftmaxTask(ExampleRows(data.train, data.weight), ExampleRows(data.test), options) {}
+
+  std::vector<TableSpec> tables() const override;
+  std::vector<std::vector<RowKind>> row_kinds() const override {
+    return {{{"feature", features_}, {"bias", 1}}};
+  }
+  void known(const std::function<void(std::string_view)>& write) const override {
+    write(form_.text());
+  }
+  MergePlan merge_plan() const override;
+  BlockPlan plan(uint32_t workers) const override;
+  LossSum train(const Work& work, Parameters& params) const override;
+
+  uint32_t evaluation_parts() const override;
+  size_t metric_sums() const override { return SoftmaxQuality::kSums; }
+  void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
+  std::vector<Metric> metrics(std::span<const double> sums) const override {
+    return SoftmaxQuality::metrics(sums);
+  }
+
+  const SoftmaxForm& form() const { return form_; }
+  const ExampleRows& examples() const { return train_; }
+
+ private:
+  struct Feature {
+    float per_size = 1;  // 1 / the usual distance of its values from their centre
+    float penalty = 0;   // the share that one example pays, for the weight times that distance
+    float uses = 0;
+  };
+  struct Entry {
+    float* row;
+    float value;
+    uint32_t feature;
+  };
+
+  void find_classes();
+  void measure_features();
+  std::vector<uint32_t> examples_of(uint32_t block) const;
+  const ExampleRows& tested() const { return test_.rows() > 0 ? test_ : train_; }
+  template <class Use>
+  void for_chances(const ExampleRows& set, std::span<const uint32_t> examples, Access access,
+                   Parameters& params, Use use) const;
+  void learn(std::span<const Entry> entries, std::span<const float> slopes, float rate,
+             Latches& latches) const;
+
+  const ExampleRows train_, test_;
+  SoftmaxOptions options_;
+  const uint32_t features_, blocks_;
+  const float in_example_;  // entries, with the bias
+  float mean_weight_ = 1;
+  SoftmaxForm form_;
+  std::vector<Feature> about_;  // by row
+  std::vector<Key> centred_;    // features whose centre is not 0
+};
+
+}  // namespace hemiola

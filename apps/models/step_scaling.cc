@@ -1,0 +1,65 @@
+#include "models/step_scaling.h"
+
+#include <algorithm>
+#include <cmath>
+#include <cstdio>
+
+namespace hemiola {
+namespace {
+
+// With fewer examples in a step, a core spends its time on reading weights.
+constexpr uint32_t kLeastBatch = 16;
+
+// A worker hears of others between its steps. With fewer steps an epoch it learns from old rows.
+constexpr uint64_t kStepsInEpoch = 64;
+
+// The mean has only a part of what each replica learnt, so each must learn more.
+bool grows(const Parallelism& parallelism) {
+  return parallelism.averages && !parallelism.outer && parallelism.scales;
+}
+
+}  // namespace
+
+float first_squares(const Parallelism& parallelism) {
+  if (!grows(parallelism) || parallelism.merges) return 1;
+  const auto workers = static_cast<float>(parallelism.workers);
+  return std::min(1.0F, std::max(1 / workers, workers / 16));
+}
+
+StepScaling step_scaling_for_means(const Parallelism& parallelism, uint32_t batch, bool adaptive) {
+  if (!parallelism.averages || !parallelism.scales) return {batch};
+  const uint32_t share = std::max(std::min(batch, kLeastBatch), batch / parallelism.workers);
+  // More than a batch stands behind each change, so there are fewer changes, which must be larger.
+  const auto more =
+      static_cast<float>(uint64_t{share} * parallelism.workers) / static_cast<float>(batch);
+  return {share, more <= 1 ? 1 : adaptive ? std::sqrt(more) : more};
+}
+
+StepScaling step_scaling_for_rows(const Parallelism& parallelism, uint32_t batch, bool adagrad,
+                                  uint64_t examples) {
+  if (parallelism.workers == 1 || !parallelism.scales) return {batch};
+  const uint64_t few = examples / parallelism.workers / kStepsInEpoch;
+  const auto share =
+      static_cast<uint32_t>(std::clamp<uint64_t>(few, std::min(batch, kLeastBatch), batch));
+  if (!grows(parallelism) || (parallelism.merges && adagrad)) return {share};
+  // The sums of AdaGrad are means too, which makes up for the other half.
+  const auto workers = static_cast<float>(parallelism.workers);
+  return {share, adagrad ? std::sqrt(workers) : workers};
+}
+
+std::vector<float> merges_for(std::vector<float> uses, float once) {
+  for (float& of_row : uses) of_row = std::sqrt(of_row / once);
+  return uses;
+}
+
+std::string pace_text(const Parallelism& parallelism, uint32_t set, const StepScaling& pace) {
+  if (pace.batch == set && pace.rate == 1) return "";
+  char times[64] = "";
+  if (pace.rate != 1) {
+    std::snprintf(times, sizeof times, " at %.3g times the rate", static_cast<double>(pace.rate));
+  }
+  return "each of " + std::to_string(parallelism.workers) + " workers takes steps of " +
+         std::to_string(pace.batch) + " examples" + times;
+}
+
+}  // namespace hemiola

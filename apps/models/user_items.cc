@@ -1,0 +1,296 @@
+#include "models/user_items.h"
+
+#include <algorithm>
+#include <cmath>
+#include <utility>
+
+#include "data/files/number.h"
+#include "hemiola/core/check.h"
+#include "hemiola/core/memory/arena.h"
+#include "hemiola/kernels/vec.h"
+#include "models/ranking/kernels.h"
+
+namespace hemiola {
+namespace {
+
+constexpr size_t kPairsInPart = 1 << 16;
+constexpr size_t kMostScores = 1 << 23;  // of users who are served together
+
+// What a rating that is better by its deviation adds to the logarithm of the chance that an item is
+// taken. docs/ranking.md has what it does.
+constexpr double kLiking = 0.5;
+
+std::string unknown(const char* what, const std::string& name) {
+  return std::string("no ") + what + " " + name + " in the training data";
+}
+
+}  // namespace
+
+uint32_t users_of(const ModelReader& model) {
+  const double users = fact(model, "users");
+  if (!(users >= 1 && users < model.table("factors").rows)) {
+    manifest_contradicts(model, "its table is not of the size that its facts ask for");
+  }
+  return static_cast<uint32_t>(users);
+}
+
+KnownItems known_items_of(const ModelReader& model) {
+  const uint32_t users = users_of(model);
+  return KnownItems(model.known(), users, model.table("factors").rows - users);
+}
+
+std::vector<UserItem> known_to(const std::string& model, const RatingsSplit& ratings) {
+  std::vector<UserItem> pairs;
+  if (model.empty() || !is_there(model + "/" + std::string(kManifestFile))) return pairs;
+  const ModelReader reader(model);
+  const KnownItems known = known_items_of(reader);
+  const RowLabels labels(reader, reader.table("factors"));
+  const auto users = users_of(reader);
+  const auto number = [&](uint32_t row, const Dictionary& names) {
+    const std::string label = labels.label(row);
+    return names.find(std::string_view(label).substr(label.find(' ') + 1));
+  };
+  for (uint32_t user = 0; user < users; ++user) {
+    if (!known.has_user(user)) continue;
+    const uint32_t now = number(user, ratings.user_names);
+    for (const uint32_t item : known.of(user)) {
+      const UserItem pair{now, number(users + item, ratings.item_names)};
+      if (now != Dictionary::kNone && pair.item != Dictionary::kNone) pairs.push_back(pair);
+    }
+  }
+  std::sort(pairs.begin(), pairs.end());
+  return pairs;
+}
+
+UserItems::UserItems(const ModelReader& model, std::optional<Stars> stars)
+    : stars_(stars),
+      labels_(model, model.table("factors")),
+      rows_(model.values(model.table("factors"))),
+      known_(known_items_of(model)),
+      users_(users_of(model)) {
+  const auto kept = [&](const char* name) {
+    return static_cast<uint32_t>(fact_or(model, name, 0));
+  };
+  kept_users_ = users_ - kept("kept_users");
+  kept_items_ = rows_.rows - users_ - kept("kept_items");
+  for (uint32_t i = 0; i < rows_.rows - users_; ++i) {
+    if (!knows_item(i)) unknown_items_.push_back(i);
+  }
+}
+
+float UserItems::popularity(uint32_t item) const {
+  return static_cast<float>(known_.takers(item)) / static_cast<float>(std::max(1U, users_));
+}
+
+float UserItems::score_of(uint32_t who, uint32_t what) const {
+  if (who >= users_ || what >= items()) {
+    return stars_ ? stars_->clipped(rating_of(who, what, 0)) : popularity(what);
+  }
+  const float product =
+      vec().dot(rows_.row(who).data(), rows_.row(users_ + what).data(), factors());
+  return stars_ ? stars_->clipped(rating_of(who, what, product)) : product;
+}
+
+float UserItems::rating_of(uint32_t who, uint32_t what, float product) const {
+  double both = 0;
+  if (stars_->biases && who < users_) both += rows_.row(who).back();
+  if (stars_->biases && what < items()) both += rows_.row(users_ + what).back();
+  return static_cast<float>(stars_->mean + stars_->unit * (both + product));
+}
+
+uint32_t UserItems::user(const std::string& name) const {
+  const uint32_t row = labels_.row_of("user " + name);
+  return row < users_ && knows_user(row) ? row : Dictionary::kNone;
+}
+
+uint32_t UserItems::item(const std::string& name) const {
+  const uint32_t row = labels_.row_of("item " + name), item = row - users_;
+  if (row == Dictionary::kNone || row < users_) return Dictionary::kNone;
+  return knows_item(item) ? item : Dictionary::kNone;
+}
+
+// Near names help, near numbers do not. A row may be there all the same: of a user who is only in
+// the test set.
+std::string UserItems::near(const std::string& kind, const std::string& name) const {
+  const bool there = labels_.row_of(kind + name) != Dictionary::kNone;
+  return there || is_number(name) ? "" : labels_.near(kind + name);
+}
+
+uint32_t UserItems::known_user(const std::string& name) const {
+  const uint32_t who = user(name);
+  if (who == Dictionary::kNone) throw Error(unknown("user", name) + near("user ", name));
+  return who;
+}
+
+std::vector<Answer> UserItems::answer(std::span<const std::string> parts, uint32_t top) {
+  const uint32_t who = known_user(parts[0]);
+  if (parts.size() == 1) return recommend(parts, top)[0];
+  const uint32_t what = item(parts[1]);
+  if (what == Dictionary::kNone) throw Error(unknown("item", parts[1]) + near("item ", parts[1]));
+  return {{labels_.label(users_ + what), score_of(who, what)}};
+}
+
+float UserItems::score(const std::string& user_name, const std::string& item_name) const {
+  return score_of(user(user_name), item(item_name));
+}
+
+std::vector<uint32_t> UserItems::items_left_out(const ItemFilter& filter) const {
+  std::vector<uint32_t> left_out = unknown_items_;
+  for (const std::string& name : filter.excluded) {
+    if (const uint32_t i = item(name); i != Dictionary::kNone) left_out.push_back(i);
+  }
+  if (!filter.candidates) return left_out;
+  std::vector<bool> is_candidate(items());
+  for (const std::string& name : *filter.candidates) {
+    if (const uint32_t i = item(name); i != Dictionary::kNone) is_candidate[i] = true;
+  }
+  for (uint32_t i = 0; i < items(); ++i) {
+    if (!is_candidate[i]) left_out.push_back(i);
+  }
+  return left_out;
+}
+
+std::vector<std::vector<Answer>> UserItems::recommend(std::span<const std::string> names,
+                                                      uint32_t top, const ItemFilter& filter) {
+  const std::vector<uint32_t> left_out = items_left_out(filter);
+  std::vector<float> no_factors(factors());  // the row of an unknown user
+  const size_t items = rows_.rows - users_;
+  const size_t at_once = std::min(names.size(), std::clamp<size_t>(kMostScores / items, 1, 24));
+  std::vector<float> scores(at_once * items);
+  std::vector<std::vector<Answer>> all;
+  while (all.size() < names.size()) {
+    const auto some = names.subspan(all.size(), std::min(at_once, names.size() - all.size()));
+    std::vector<float*> users;
+    for (const std::string& name : some) {
+      const uint32_t who = user(name);
+      users.push_back(who == Dictionary::kNone ? no_factors.data() : rows_.row(who).data());
+    }
+    products(users, scores);
+    for (size_t u = 0; u < some.size(); ++u) {
+      all.push_back(best(some[u], std::span(scores).subspan(u * items, items), top, left_out));
+    }
+  }
+  return all;
+}
+
+// With all items, user after user.
+void UserItems::products(std::span<float* const> users, std::span<float> out) const {
+  const size_t items = rows_.rows - users_;
+  const Arena<float> room(kRankedAtOnce * factors()), part(kRankedAtOnce * users.size());
+  float* at[kRankedAtOnce];
+  for (uint32_t first = 0; first < items; first += kRankedAtOnce) {
+    const size_t n = std::min(kRankedAtOnce, items - first);
+    for (uint32_t i = 0; i < n; ++i) at[i] = rows_.row(users_ + first + i).data();
+    kernels_for<RankingKernels>().score_all(users.data(), users.size(), at, n, factors(),
+                                            room.data(), part.data());
+    for (size_t u = 0; u < users.size(); ++u) {
+      std::copy_n(&part[u * kRankedAtOnce], n, &out[u * items + first]);
+    }
+  }
+}
+
+std::vector<Answer> UserItems::best(const std::string& name, std::span<float> scores, uint32_t top,
+                                    std::span<const uint32_t> left_out) {
+  const uint32_t who = user(name);
+  if (!stars_ && who == Dictionary::kNone) {
+    for (uint32_t i = 0; i < scores.size(); ++i) scores[i] = popularity(i);
+  }
+  for (uint32_t i = 0; stars_ && i < scores.size(); ++i) scores[i] = rating_of(who, i, scores[i]);
+  for (const uint32_t i : left_out) scores[i] = kLeftOut;
+  const std::vector<uint32_t> taken = known_.of(who);
+  for (const uint32_t i : taken) {
+    if (i < scores.size()) scores[i] = kLeftOut;
+  }
+  const uint32_t same = item(name);
+  if (same != Dictionary::kNone && is_same(name)) scores[same] = kLeftOut;
+  if (!stars_) return best_rows(scores, users_, top, labels_);
+  const auto clipped = [&](std::vector<Answer> answers) {
+    for (Answer& a : answers) a.score = stars_->clipped(static_cast<float>(a.score));
+    return answers;
+  };
+  if (!known_.there()) return clipped(best_rows(scores, users_, top, labels_));
+  if (!takers_) takers_.emplace(known_, static_cast<uint32_t>(scores.size()));
+  std::vector<float> order = takers_->log_chances(who, taken);
+  const auto liking = static_cast<float>(kLiking / stars_->unit);
+  for (size_t i = 0; i < order.size(); ++i) order[i] += liking * scores[i];
+  return clipped(best_rows(order, users_, top, labels_, scores));
+}
+
+// Whether the item of a user's name is this user. Words are no coincidence.
+bool UserItems::is_same(const std::string& name) {
+  if (!is_number(name)) return true;
+  if (!users_are_items_) users_are_items_ = users_are_items();
+  return *users_are_items_;
+}
+
+// If film 7 has nothing to do with user 7, some users have taken the item of their own number.
+bool UserItems::users_are_items() const {
+  constexpr uint32_t kAsked = 10'000;
+  double taken = 0, by_chance = 0;
+  for (uint32_t user = 0; user < std::min({kAsked, users_, known_.users()}); ++user) {
+    const uint32_t same = item(labels_.label(user).substr(std::string_view("user ").size()));
+    if (same == Dictionary::kNone) continue;
+    const std::vector<uint32_t> items = known_.of(user);
+    taken += std::find(items.begin(), items.end(), same) != items.end() ? 1 : 0;
+    by_chance += static_cast<double>(items.size()) * known_.takers(same) /
+                 static_cast<double>(std::max<uint64_t>(1, known_.pairs()));
+  }
+  return by_chance > 5 && taken < by_chance / 10;
+}
+
+Ratings UserItems::read(RatingsSplit file, ScoredFile& scored) const {
+  const auto name = [](const Dictionary& names, uint32_t id) {
+    return std::string(names.name(id));
+  };
+  Ratings pairs = std::move(file.train);
+  std::vector<uint32_t> user_numbers(pairs.users), item_numbers(pairs.items);
+  pairs.users = users(), pairs.items = items();
+  for (uint32_t u = 0; u < user_numbers.size(); ++u) {
+    const uint32_t number = user(name(file.user_names, u));
+    user_numbers[u] = number == Dictionary::kNone ? pairs.users++ : number;
+  }
+  for (uint32_t i = 0; i < item_numbers.size(); ++i) {
+    const uint32_t number = item(name(file.item_names, i));
+    item_numbers[i] = number == Dictionary::kNone ? pairs.items++ : number;
+  }
+  for (size_t i = 0; i < pairs.size(); ++i) {
+    uint32_t &who = pairs.user[i], &what = pairs.item[i];
+    const bool no_user = user_numbers[who] >= users();
+    if ((no_user || item_numbers[what] >= items()) && scored.unscored++ == 0) {
+      scored.why = no_user ? unknown("user", name(file.user_names, who))
+                           : unknown("item", name(file.item_names, what));
+    }
+    who = user_numbers[who], what = item_numbers[what];
+  }
+  return pairs;
+}
+
+Ratings UserItems::score(const ColumnNames& columns, const ScoreRequest& request,
+                         ScoredFile& scored) const {
+  RatingsSplit file = read_ratings(
+      request.path, {.columns = columns, .clicks = true, .to_score = true}, request.run);
+  const Gaps gaps = std::move(*file.skipped.gaps);
+  const ScoreRequest wanted = with_gaps(request, gaps);
+  const ScoreLines lines({measure()}, wanted.json);
+  if (file.heading) wanted.write(lines.heading());
+  Ratings pairs = read(std::move(file), scored);
+  const auto sums =
+      write_scores(pairs.size(), kPairsInPart, 2, wanted,
+                   [&](size_t i, size_t end, std::string& text, std::span<double> measured) {
+                     for (; i < end; ++i) {
+                       const uint32_t who = pairs.user[i], what = pairs.item[i];
+                       const float score = score_of(who, what);
+                       lines.add(text, {score});
+                       if (!std::isfinite(pairs.value[i])) continue;
+                       const double error = static_cast<double>(score) - pairs.value[i];
+                       measured[0] += error * error;
+                       measured[1] += 1;
+                     }
+                   });
+  scored.examples = "ratings";
+  scored.measured = static_cast<uint64_t>(sums[1]);
+  if (sums[1] > 0) scored.quality = {{"rmse", std::sqrt(sums[0] / sums[1])}};
+  return pairs;
+}
+
+}  // namespace hemiola

@@ -1,0 +1,119 @@
+// What finished models of users and items answer. Their table "factors" has a row for each user,
+// then one for each item, and a score follows from two rows.
+//
+// A user or an item that the training data did not have gets the baseline prediction. For ratings
+// that is the mean rating plus the bias of whichever of the two is known. For clicks it is the
+// item's popularity, which is 0 for an unknown item.
+#pragma once
+
+#include <limits>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "data/ratings.h"
+#include "models/known_items.h"
+#include "models/predictor.h"
+#include "models/scores.h"
+#include "models/takers.h"
+
+namespace hemiola {
+
+// The facts of a model of ratings that give the range of its training ratings.
+inline constexpr const char* kLowestRating = "lowest_rating";
+inline constexpr const char* kHighestRating = "highest_rating";
+
+// Both throw Error if the model's number of users does not fit its table.
+uint32_t users_of(const ModelReader& model);
+KnownItems known_items_of(const ModelReader& model);
+
+// What users knew in the training of an earlier model, as these ratings number them; nothing if the
+// folder has no such model. New ratings may lack all of it.
+std::vector<UserItem> known_to(const std::string& model, const RatingsSplit& ratings);
+
+// Restricts the items that are recommended. Names that the model does not know are ignored.
+struct ItemFilter {
+  std::optional<std::vector<std::string>> candidates;  // only these; without a list, all items
+  std::vector<std::string> excluded;
+};
+
+class UserItems : public Predictor {
+ public:
+  // rating = mean + unit * (the product of two rows + their biases, which are their last values).
+  // A rating does not say whether people take an item at all, so the order of the best items
+  // depends on both.
+  struct Stars {
+    double mean = 0, unit = 1;
+    bool biases = false;
+    // Predictions are clipped to this range, but items are ranked by the unclipped ones.
+    float lowest = -std::numeric_limits<float>::infinity();
+    float highest = std::numeric_limits<float>::infinity();
+
+    float clipped(float rating) const {
+      return rating < lowest ? lowest : rating > highest ? highest : rating;
+    }
+  };
+
+  // Without `stars` a score is the product.
+  explicit UserItems(const ModelReader& model, std::optional<Stars> stars = {});
+
+  const char* measure() const override { return stars_ ? "rating" : "score"; }
+  // A user: the best items, without those that the user is known to have rated or clicked, and
+  // without the user: items may be users too, such as friends. A user and an item: their score.
+  // An unknown name is an error here, because a person who asks one question has probably mistyped.
+  std::vector<Answer> answer(std::span<const std::string> parts, uint32_t top) override;
+
+  // The best items of each user; several times faster than one by one. An unknown user gets the
+  // popular items.
+  std::vector<std::vector<Answer>> recommend(std::span<const std::string> users, uint32_t top,
+                                             const ItemFilter& filter = {});
+  float score(const std::string& user, const std::string& item) const;
+
+  // Writes the score of each line of a file. The quality is that of the scores as guesses of the
+  // ratings. `columns`: those of the training data. Returns the users and items as they are
+  // numbered here; unknown ones get the numbers from users() and items() on.
+  Ratings score(const ColumnNames& columns, const ScoreRequest& wanted, ScoredFile& scored) const;
+
+  const KnownItems& known() const { return known_; }
+  const Matrix& rows() const { return rows_; }
+  uint32_t users() const { return users_; }
+  uint32_t items() const { return rows_.rows - users_; }
+  // The share of the users who rated or clicked the item.
+  float popularity(uint32_t item) const;
+
+ private:
+  // Whether anything was learnt about it: in this training, or in one that was resumed.
+  bool knows_user(uint32_t user) const {
+    return !known_.there() || known_.has_user(user) || user >= kept_users_;
+  }
+  bool knows_item(uint32_t item) const {
+    return !known_.there() || known_.has_item(item) || item >= kept_items_;
+  }
+  Ratings read(RatingsSplit file, ScoredFile& scored) const;
+  uint32_t user(const std::string& name) const;
+  uint32_t item(const std::string& name) const;
+  std::string near(const std::string& kind, const std::string& name) const;
+  uint32_t known_user(const std::string& name) const;  // throws Error
+  void products(std::span<float* const> users, std::span<float> out) const;
+  std::vector<Answer> best(const std::string& name, std::span<float> scores, uint32_t top,
+                           std::span<const uint32_t> left_out);
+  std::vector<uint32_t> items_left_out(const ItemFilter& filter) const;
+  bool is_same(const std::string& name);
+  bool users_are_items() const;
+  size_t factors() const { return rows_.columns - (stars_ && stars_->biases); }
+  float score_of(uint32_t user, uint32_t item) const;
+  float rating_of(uint32_t user, uint32_t item, float product) const;
+
+  const std::optional<Stars> stars_;
+  const RowLabels labels_;
+  const Matrix rows_;
+  const KnownItems known_;
+  const uint32_t users_;
+  uint32_t kept_users_, kept_items_;  // the first that only earlier data had
+  std::vector<uint32_t> unknown_items_;
+  std::optional<Takers> takers_;  // made when they are first needed, as is the next
+  std::optional<bool> users_are_items_;
+};
+
+}  // namespace hemiola

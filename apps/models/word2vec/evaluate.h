@@ -1,0 +1,72 @@
+// Evaluates word vectors by analogies, and by similarities that people judged.
+//
+// The analogy "a is to b as c is to d" is answered correctly if, of all words except a, b and c,
+// d has the largest cosine with b - a + c. All vectors have length 1 (3CosAdd: Mikolov, Yih, Zweig:
+// "Linguistic Regularities in Continuous Space Word Representations", NAACL 2013). Each part counts
+// how many of its words are better than d, and the counts are added up.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "models/task.h"
+#include "models/word2vec/kernels.h"
+
+namespace hemiola {
+
+// Pairs of words with scores that people gave them.
+struct SimilaritySet {
+  std::string name;  // the metric's name: "ws353"
+  std::span<const std::array<uint32_t, 2>> pairs;
+  std::span<const float> scores;  // by pair
+};
+
+// The data must outlive the WordEvaluation.
+struct WordQuestions {
+  std::span<const std::array<uint32_t, 4>> semantic;  // a, b, c, d
+  std::span<const std::array<uint32_t, 4>> syntactic;
+  std::vector<SimilaritySet> similarity;
+};
+
+class WordEvaluation {
+ public:
+  // Only words below `analogy_words` can be answers, and analogies with other words are left out.
+  // Throws Error for a word that is not below `words`.
+  WordEvaluation(const WordQuestions& questions, TableId table, uint32_t dim, uint32_t words,
+                 uint32_t analogy_words, const Word2VecKernels& kernels);
+
+  uint32_t parts() const;
+  size_t sums() const { return analogies_.size() + pairs_.size(); }
+  void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const;
+  std::vector<Metric> metrics(std::span<const double> sums) const;
+
+  size_t analogies() const { return analogies_.size(); }
+
+ private:
+  using Four = std::array<uint32_t, 4>;
+  struct Asked;  // the analogies' vectors
+
+  void find_places();
+  void ask(Parameters& params, Asked& asked) const;
+  void rank(uint32_t first, uint32_t last, Parameters& params, std::span<double> sums) const;
+  void compare(Parameters& params, std::span<double> sums) const;
+
+  TableId table_;
+  uint32_t dim_;
+  uint32_t answers_;             // words 0 .. answers_ - 1
+  std::vector<Four> analogies_;  // first the semantic ones
+  size_t semantic_ = 0;
+  std::vector<Key> asked_;                      // the words of all analogies, each once
+  std::vector<Four> places_;                    // by analogy: where its words are in asked_
+  std::vector<std::array<uint32_t, 2>> pairs_;  // of all sets
+  std::vector<SimilaritySet> sets_;
+  const Word2VecKernels& kernels_;
+};
+
+// Spearman's rank correlation. Equal values share their mean rank; 0 if a list is constant.
+double spearman(std::span<const double> a, std::span<const double> b);
+
+}  // namespace hemiola

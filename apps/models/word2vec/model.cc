@@ -1,0 +1,166 @@
+// model.kind = "word2vec": its settings and its data.
+#include "data/keep_names.h"
+#include "data/memory_data.h"
+#include "data/text.h"
+#include "data/word_eval.h"
+#include "hemiola/core/text/human.h"
+#include "models/descent.h"
+#include "models/list.h"
+#include "models/word2vec/word2vec.h"
+
+namespace hemiola {
+namespace {
+
+// A text, and the questions that evaluate its word vectors.
+struct LoadedText {
+  Corpus corpus;
+  Analogies analogies;
+  std::vector<Similarities> similarities;
+  uint32_t kept = 0;  // words of before that are not in the text
+
+  std::string description() const {
+    std::string text = human_count(corpus.words_read) + " words to train on, " +
+                       human_count(corpus.tokens.size()) + " of them common enough; " +
+                       human_count(corpus.words.size()) + " different ones" +
+                       kept_text(kept, "words", "sentence");
+    const size_t questions = analogies.semantic.size() + analogies.syntactic.size();
+    uint64_t unknown = analogies.unknown;
+    if (questions + unknown > 0) text += ", " + human_count(questions) + " analogies";
+    for (const Similarities& s : similarities) {
+      text += ", " + human_count(s.scores.size()) + " pairs of " + s.name;
+      unknown += s.unknown;
+    }
+    return unknown == 0 ? text
+                        : text + "; " + human_count(unknown) + " with unknown words are left out";
+  }
+
+  Word2VecData data() const {
+    Word2VecData data{corpus.tokens, corpus.sentence_ends, corpus.counts, {}};
+    data.held_tokens = corpus.held_tokens, data.held_ends = corpus.held_ends;
+    data.questions.semantic = analogies.semantic;
+    data.questions.syntactic = analogies.syntactic;
+    for (const Similarities& s : similarities) {
+      data.questions.similarity.push_back({s.name, s.pairs, s.scores});
+    }
+    return data;
+  }
+};
+
+// Answers questions about plain words, however they are written.
+class PlainAnswers final : public Predictor {
+ public:
+  explicit PlainAnswers(std::unique_ptr<Predictor> words) : words_(std::move(words)) {}
+
+  const char* measure() const override { return words_->measure(); }
+  std::vector<Answer> answer(std::span<const std::string> parts, uint32_t top) override {
+    std::vector<std::string> plain(parts.begin(), parts.end());
+    for (std::string& part : plain) {
+      if (std::string words = plain_words(part); !words.empty()) part = std::move(words);
+    }
+    return words_->answer(plain, top);
+  }
+
+ private:
+  const std::unique_ptr<Predictor> words_;
+};
+
+class Word2VecModel final : public Model {
+ public:
+  DataForm form() const override { return DataForm::text; }
+
+  void declare(Settings& s, const DataOptions&) override {
+    using Sharing = Word2VecOptions::Sharing;
+    Word2VecOptions& o = options_;
+    const char* const text = "data.kind=text";
+    s.add("data.min_count", text_.min_count, "rarer words are dropped").from(1).only(text);
+    s.add("data.words", text_.spelling, {{"as_is", Spelling::as_is}, {"plain", Spelling::plain}},
+          "plain: in lower case, without punctuation before and behind them")
+        .only(text);
+    s.add("data.analogies", analogies_, "file of analogies `a b c d`: a is to b as c is to d")
+        .only(text)
+        .path();
+    s.add("data.similarity", similarity_,
+          "files of `word word score`: several by commas, or a pattern")
+        .only(text)
+        .path(true);
+    s.add("model.dim", o.dim, "length of a word vector").from(1, 65'536);
+    s.add("model.negatives", o.negatives, "negative samples per pair of words").from(0, 1e6);
+    s.add("model.sharing", o.sharing, {{"own", Sharing::own}, {"window", Sharing::window}},
+          "negative samples are drawn for each pair, or shared by a window");
+    s.add("model.window", o.window, "most words on each side that count as context").from(1, 1000);
+    s.add("model.power", o.power, "a word is drawn as a negative by its count to this power")
+        .from(0, 4);
+    s.add("model.subsample", o.subsample,
+          "words with a larger share of the text are subsampled; 0: none")
+        .from(0, 1);
+    s.add("model.analogy_words", o.analogy_words,
+          "analogies are evaluated among this many of the commonest words")
+        .from(4);
+    declare_batch(s, o.batch);
+    declare_rate(s, o.rate);
+    s.add("train.rate_end", o.rate_end, "the rate falls linearly to this share of itself")
+        .from(0, 1);
+    declare_lookahead(s, o.lookahead);
+  }
+
+  std::vector<SearchRange> searched() const override {
+    return {{"train.learning_rate", 0.0025, 0.25}};
+  }
+
+  // The rate falls to its end over all epochs, so that their number must be known.
+  uint32_t usual_epochs() const override { return 5; }
+
+  LoadedTask load(const DataOptions& data, const RunShape& shape,
+                  const Runner& run) const override {
+    auto text = std::make_shared<LoadedText>();
+    const TextOptions how{text_.min_count, data.hold_out, text_.spelling};
+    uint64_t digest = read_cached(shape.packed, packed_from(data), run, text->corpus,
+                                  [&](Corpus& corpus, const Runner& r) {
+                                    if (!data.memory)
+                                      return read_text(listed_files(data.train), how, r, corpus);
+                                    corpus = std::move(data.memory->text);
+                                    read_text({}, how, r, corpus);
+                                  });
+    text->kept = keep_names(shape.learnt.rows(0), "", text->corpus.words, digest);
+    text->corpus.counts.resize(text->corpus.words.size());
+    const Dictionary& words = text->corpus.words;
+    if (!analogies_.empty()) text->analogies = read_analogies(analogies_, words);
+    if (!similarity_.empty()) {
+      for (const std::string& path : listed_files(similarity_)) {
+        text->similarities.push_back(read_similarities(path, words));
+      }
+    }
+    Word2VecOptions options = options_;
+    options.seed = shape.seed;
+    options.parallelism = shape.parallelism;
+    options.workers = shape.workers;
+    options.epochs = shape.epochs;
+    return {text,
+            std::make_unique<Word2VecTask>(text->data(), options),
+            text->description(),
+            {names_of(words), names_of(words)},
+            {},
+            digest,
+            memory_limit(
+                shape.packed, [set = &text->corpus](DataFields& f) { f("tokens", set->tokens); },
+                text->corpus.tokens.size())};
+  }
+
+  std::unique_ptr<Predictor> predictor(const DataOptions& data, const PredictOptions& question,
+                                       const ModelReader& model) const override {
+    auto answers = Model::predictor(data, question, model);
+    if (text_.spelling == Spelling::as_is) return answers;
+    return std::make_unique<PlainAnswers>(std::move(answers));
+  }
+
+ private:
+  Word2VecOptions options_;
+  TextOptions text_;
+  std::string analogies_, similarity_;
+};
+
+}  // namespace
+
+std::unique_ptr<Model> word2vec_model() { return std::make_unique<Word2VecModel>(); }
+
+}  // namespace hemiola

@@ -1,0 +1,200 @@
+#include "models/word2vec/word2vec.h"
+
+#include <algorithm>
+#include <cmath>
+#include <string>
+
+#include "hemiola/core/check.h"
+#include "hemiola/kernels/vec.h"
+#include "models/word2vec/pass.h"
+
+namespace hemiola {
+namespace {
+
+constexpr uint32_t kLargestBlock = 65'536;
+
+void check_range(const char* setting, uint32_t value, uint32_t least, uint32_t most) {
+  if (value >= least && value <= most) return;
+  throw Error(std::string("word2vec: ") + setting + " must be between " + std::to_string(least) +
+              " and " + std::to_string(most) + ", not " + std::to_string(value));
+}
+
+void check_options(const Word2VecOptions& o) {
+  check_range("model.dim", o.dim, 1, 4096);
+  check_range("model.window", o.window, 1, UINT8_MAX);
+  check_range("model.negatives", o.negatives, 1, kWord2VecWidest - 1);
+  check_range("train.epochs", o.epochs, 1, UINT32_MAX);
+  check_range("train.batch_size", o.batch, 1, 1U << 24);
+  check_range("train.lookahead", o.lookahead, 0, 1U << 16);
+  if (!(o.rate > 0) || !(o.rate_end >= 0 && o.rate_end <= 1)) {
+    throw Error(
+        "word2vec: train.learning_rate must be above 0, and train.rate_end between 0 and 1");
+  }
+  if (!(o.init_scale > 0)) throw Error("word2vec: model.init_scale must be above 0");
+  if (!(o.subsample >= 0) || !std::isfinite(o.power)) {
+    throw Error("word2vec: model.subsample must not be negative, and model.power a number");
+  }
+}
+
+void check_text(const Word2VecData& data) {
+  if (data.tokens.empty()) throw Error("word2vec: there are no words to train on");
+  for (const uint32_t token : data.tokens) {
+    if (token >= data.counts.size()) {
+      throw Error("word2vec: word " + std::to_string(token) + " is out of range: there are " +
+                  std::to_string(data.counts.size()) + " words");
+    }
+  }
+  const auto& ends = data.sentence_ends;
+  HEMIOLA_CHECK(std::is_sorted(ends.begin(), ends.end()));
+  HEMIOLA_CHECK(ends.empty() || ends.back() <= data.tokens.size());
+}
+
+const Word2VecData& checked(const Word2VecData& data, const Word2VecOptions& options) {
+  check_options(options);
+  check_text(data);
+  return data;
+}
+
+Word2VecOptions with_defaults(Word2VecOptions o, size_t tokens, std::string& pace) {
+  StepScaling own = step_scaling_for_rows(o.parallelism, o.batch, false, tokens);
+  // Merged changes add up, but long ones are cut: 4 nodes take 1.26 times the rate, 16 take 1.59.
+  if (o.parallelism.merges) own.rate = std::pow(own.rate, 1.0F / 6);
+  pace = apply_step_scaling(o, own);
+  if (o.block == 0) {
+    const size_t share = tokens / 16 / std::max(o.workers, 1U);
+    o.block = std::max(o.batch, static_cast<uint32_t>(std::min<size_t>(share, kLargestBlock)));
+  }
+  return o;
+}
+
+// In a small text each word is a large share of it, but none is too common.
+double subsample_for(const Word2VecOptions& o, size_t tokens) {
+  constexpr double kWords = 100;
+  return o.subsample > 0 ? std::max<double>(o.subsample, kWords / static_cast<double>(tokens)) : 0;
+}
+
+}  // namespace
+
+Word2VecTask::Word2VecTask(const Word2VecData& data, const Word2VecOptions& options)
+    : options_(with_defaults(options, checked(data, options).tokens.size(), pace_)),
+      windows_(data.tokens, data.sentence_ends, data.counts,
+               subsample_for(options, data.tokens.size()), options.window, options.seed),
+      evaluation_(data.questions, kInput, options.dim, static_cast<uint32_t>(data.counts.size()),
+                  options.analogy_words, kernels_for<Word2VecKernels>()),
+      kernels_(kernels_for<Word2VecKernels>()) {
+  std::vector<float> weights;
+  for (const uint64_t count : data.counts) {
+    weights.push_back(std::pow(static_cast<float>(count), options_.power));
+  }
+  for (uint32_t w = 0; w < data.counts.size(); ++w) {
+    uses_.push_back(
+        static_cast<float>(static_cast<double>(data.counts[w]) * windows_.keep_chance(w)));
+  }
+  weights_ = std::make_shared<const std::vector<float>>(std::move(weights));
+  if (data.held_tokens.empty()) return;
+  // So that a word is as often left out as in training.
+  const double share =
+      static_cast<double>(data.tokens.size()) / static_cast<double>(data.held_tokens.size());
+  held_out_.emplace(Word2VecWindows(data.held_tokens, data.held_ends, data.counts,
+                                    subsample_for(options, data.tokens.size()) * share,
+                                    options.window, options.seed),
+                    samplers()[0], options.negatives, options.dim, options.seed, kernels_);
+}
+
+std::vector<TableSpec> Word2VecTask::tables() const {
+  TableSpec input, output;
+  input.name = "input";
+  output.name = "output";
+  input.rows = output.rows = static_cast<uint32_t>(weights_->size());
+  input.row_length = output.row_length = options_.dim;
+  input.init.kind = Initialiser::Kind::uniform;
+  input.init.a = -options_.init_scale / static_cast<float>(options_.dim);
+  input.init.b = options_.init_scale / static_cast<float>(options_.dim);
+  input.init.seed = options_.seed;
+  return {input, output};
+}
+
+std::vector<std::vector<RowKind>> Word2VecTask::row_kinds() const {
+  const std::vector<RowKind> words = {{"word", static_cast<uint32_t>(weights_->size())}};
+  return {words, words};
+}
+
+std::vector<SamplerSpec> Word2VecTask::samplers() const {
+  SamplerSpec negatives;
+  negatives.name = "negatives";
+  negatives.table = kOutput;
+  negatives.count = static_cast<uint32_t>(weights_->size());
+  negatives.weights = weights_;
+  return {negatives};
+}
+
+MergePlan Word2VecTask::merge_plan() const {
+  constexpr float kUses = 2;
+  constexpr uint64_t kLeastRounds = 32;  // the most common words swing with fewer
+  const std::vector<float> times = merges_for(uses_, kUses);
+  return {.rule = MergePlan::Rule::short_sum,
+          .examples = std::min(uint64_t{8} * options_.batch,
+                               windows_.size() / options_.parallelism.workers / kLeastRounds),
+          .times = {times, times}};
+}
+
+BlockPlan Word2VecTask::plan(uint32_t) const {
+  BlockPlan plan;
+  plan.in_order = true;  // the rate falls from block to block
+  for (uint64_t begin = 0; begin < windows_.size(); begin += options_.block) {
+    const uint64_t words = std::min<uint64_t>(options_.block, windows_.size() - begin);
+    plan.blocks.push_back({static_cast<uint32_t>(words)});
+  }
+  return plan;
+}
+
+float Word2VecTask::rate_at(uint32_t epoch, uint64_t place) const {
+  const double size = static_cast<double>(windows_.size());
+  const double done = (epoch + static_cast<double>(place) / size) / options_.epochs;
+  const double end = options_.rate_end;
+  return static_cast<float>(options_.rate * std::max(end, 1 - (1 - end) * done));
+}
+
+LossSum Word2VecTask::train(const Work& work, Parameters& params) const {
+  const uint64_t begin = uint64_t{work.block} * options_.block;
+  HEMIOLA_CHECK(begin < windows_.size());
+  const uint64_t end = std::min(windows_.size(), begin + options_.block);
+  Word2VecWindows::Block block, next;
+  windows_.fill(block, work.epoch, begin, end, options_.batch);
+  const uint64_t after = work.next ? uint64_t{*work.next} * options_.block : 0;
+  const uint64_t seen = work.next ? uint64_t{options_.lookahead} * options_.batch : 0;
+  windows_.fill(next, work.epoch, after,
+                std::min({windows_.size(), after + options_.block, after + seen}), options_.batch);
+
+  const Word2VecShape shape{
+      static_cast<uint32_t>(weights_->size()), options_.dim, options_.negatives,
+      options_.sharing == Word2VecOptions::Sharing::window, options_.lookahead};
+  Word2VecPass pass(shape, kernels_, block, next, params);
+  double loss = 0;
+  for (uint64_t place = begin; place < end; place += options_.batch) {
+    loss += pass.train(rate_at(work.epoch, place));
+    params.step(std::min<uint64_t>(options_.batch, end - place));
+  }
+  if (!std::isfinite(loss)) {
+    throw Error("word2vec: the loss is not a finite number in epoch " +
+                std::to_string(work.epoch + 1) +
+                ": training diverged; lower train.learning_rate (it is " +
+                std::to_string(options_.rate) + ")");
+  }
+  return {loss, static_cast<double>(end - begin)};
+}
+
+void Word2VecTask::evaluate(uint32_t part, Parameters& params, std::span<double> sums) const {
+  const size_t others = evaluation_.sums();
+  if (part < evaluation_.parts()) return evaluation_.evaluate(part, params, sums.first(others));
+  held_out_->evaluate(part - evaluation_.parts(), params, sums.subspan(others));
+}
+
+std::vector<Metric> Word2VecTask::metrics(std::span<const double> sums) const {
+  const auto held_out = sums.last(HeldOutText::kSums);
+  auto metrics = evaluation_.metrics(sums.first(evaluation_.sums()));
+  if (held_out[1] > 0) metrics.push_back({"held_out_loss", held_out[0] / held_out[1]});
+  return metrics;
+}
+
+}  // namespace hemiola

@@ -1,0 +1,107 @@
+// Word vectors: skip-gram with negative sampling.
+//
+// Tables "input" (TableId 0), whose rows are the resulting vectors, and "output" (TableId 1) have a
+// row for each word. For two words that are near each other, a step increases input row . output
+// row. It decreases the products with the output rows of a few words drawn at random.
+//
+// Source: Mikolov, Sutskever, Chen, Corrado, Dean: "Distributed Representations of Words and
+// Phrases and their Compositionality", NIPS 2013, sections 2.2 (negative sampling) and 2.3
+// (subsampling).
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "models/step_scaling.h"
+#include "models/task.h"
+#include "models/word2vec/evaluate.h"
+#include "models/word2vec/held_out.h"
+#include "models/word2vec/kernels.h"
+#include "models/word2vec/windows.h"
+
+namespace hemiola {
+
+struct Word2VecOptions {
+  // Which pairs of words share negatives. own: none, as published. window: all pairs of a centre
+  // word, which needs a fifth of the rows.
+  enum class Sharing : uint8_t { own, window };
+
+  uint32_t dim = 100;
+  uint32_t window = 5;  // at most, on each side; a centre word draws a size from 1 .. window
+  uint32_t negatives = 5;
+  Sharing sharing = Sharing::own;
+  float power = 0.75f;      // words are drawn as negatives in proportion to count ^ power
+  float subsample = 1e-4f;  // words with a larger share of the text are thinned out, but none with
+                            // less than some 100 occurrences; 0: none
+  float init_scale = 4;     // input rows begin within +- init_scale / dim. The published program
+                            // has 0.5, gensim 1; docs/word2vec.md compares them
+  float rate = 0.025f;      // at the start
+  float rate_end = 1e-4f;   // `rate` falls linearly to this share of itself over all epochs
+  uint32_t epochs = 5;      // the rate depends on it
+  uint32_t batch = 2048;    // words of the text in a step
+  uint32_t lookahead = 8;   // rows and negatives are announced this many steps ahead
+  uint32_t block = 0;       // words in a block; 0: depends on `workers` and the text
+  uint32_t workers = 1;     // for block = 0
+  uint32_t analogy_words = 30'000;  // analogies are limited to the most frequent words
+  Parallelism parallelism;
+  uint64_t seed = 1;
+};
+
+// The data must outlive the task. Words are numbered by frequency; 0 is the most frequent.
+struct Word2VecData {
+  std::span<const uint32_t> tokens;         // the text
+  std::span<const uint64_t> sentence_ends;  // places in `tokens`, ascending. Windows do not cross
+                                            // them. Empty: there is one sentence
+  std::span<const uint64_t> counts;         // by word: how often it is in the text; not rising
+  WordQuestions questions;
+  std::span<const uint32_t> held_tokens = {};  // sentences that are only measured
+  std::span<const uint64_t> held_ends = {};
+};
+
+class Word2VecTask : public Task {
+ public:
+  static constexpr TableId kInput{0};
+  static constexpr TableId kOutput{1};
+
+  // Throws Error for an impossible setting or a word out of range.
+  Word2VecTask(const Word2VecData& data, const Word2VecOptions& options);
+
+  std::vector<TableSpec> tables() const override;
+  std::vector<std::vector<RowKind>> row_kinds() const override;
+  std::vector<SamplerSpec> samplers() const override;
+  MergePlan merge_plan() const override;
+  bool looks_ahead() const override { return true; }
+  // Depends on Word2VecOptions::workers, not on the argument.
+  BlockPlan plan(uint32_t workers) const override;
+
+  // Examples are words of the text, kept or not. The loss is the sum over all pairs of words.
+  // Throws Error if it is no longer finite.
+  LossSum train(const Work& work, Parameters& params) const override;
+
+  // analogy, semantic, syntactic: shares of analogies answered correctly. Then a rank correlation
+  // for each similarity set. held_out_loss: as in training, but of sentences that are held out.
+  // Metrics without questions or sentences are left out.
+  uint32_t evaluation_parts() const override {
+    return evaluation_.parts() + (held_out_ ? held_out_->parts() : 0);
+  }
+  size_t metric_sums() const override { return evaluation_.sums() + HeldOutText::kSums; }
+  void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
+  std::vector<Metric> metrics(std::span<const double> sums) const override;
+
+  // The rate of the step that begins at `place` in the text, whichever worker does it.
+  float rate_at(uint32_t epoch, uint64_t place) const;
+
+ private:
+  Word2VecOptions options_;
+  Word2VecWindows windows_;
+  WordEvaluation evaluation_;
+  std::vector<float> uses_;                            // by word, in an epoch
+  std::shared_ptr<const std::vector<float>> weights_;  // of the sampler
+  std::optional<const HeldOutText> held_out_;
+  const Word2VecKernels& kernels_;
+};
+
+}  // namespace hemiola

@@ -1,0 +1,238 @@
+#include "tune/tune.h"
+
+#include <algorithm>
+#include <cmath>
+#include <cstdio>
+#include <cstdlib>
+#include <map>
+#include <span>
+
+#include "data/files/thread_runner.h"
+#include "hemiola/core/check.h"
+#include "hemiola/core/text/human.h"
+#include "hemiola/core/text/json.h"
+#include "hemiola/core/text/number_text.h"
+#include "hemiola/report/early_stopping.h"
+#include "hemiola/train/report.h"
+#include "hemiola/train/run_trial.h"
+#include "job/catalogue.h"
+#include "tune/search.h"
+
+namespace hemiola {
+namespace {
+
+// Where the time is short, all trials end after as many epochs as the first one had in this part of
+// it.
+constexpr double kPartForFirst = 1.0 / 8;
+// With fewer than these a trial only shows what learns fastest at first.
+constexpr size_t kFewestEpochs = 3;
+
+bool is_named(const JobText& text, const std::string& key) {
+  const auto& all = text.entries();
+  return std::any_of(all.begin(), all.end(),
+                     [&](const auto& entry) { return entry.key == key && !entry.guessed; });
+}
+
+// Settings describe the learning, not the machines, so one process is enough to try them.
+JobText trial_text(const JobText& text, const Job& job) {
+  JobText trial;
+  for (const JobText::Entry& entry : text.entries()) {
+    const bool machines = entry.key.starts_with("sync.") || entry.key.starts_with("checkpoint.") ||
+                          entry.key.starts_with("cluster.");
+    if (!machines || entry.key == "cluster.workers") trial.add(entry);
+  }
+  trial.set("train.save=false");
+  if (!is_named(text, "train.evaluate_every")) trial.set("train.evaluate_every=1");
+  // Test data are for the end.
+  if (!job.data.valid.empty()) trial.set("train.evaluate_on=valid");
+  return trial;
+}
+
+std::string list_of(const std::vector<std::string>& words, const char* between) {
+  std::string text;
+  for (const std::string& word : words) text += (text.empty() ? "" : between) + word;
+  return text;
+}
+
+// As "key=value", with two digits.
+std::string setting_text(const SearchRange& range, double at) {
+  char digits[32];
+  std::snprintf(digits, sizeof digits, "%.1e", range.low * std::pow(range.high / range.low, at));
+  const double value = std::strtod(digits, nullptr);
+  const bool whole = find_known(range.key)->setting.kind() == Setting::Kind::whole;
+  return range.key + "=" + number_text(whole ? std::round(value) : value);
+}
+
+double least_error(std::span<const EpochRecord> epochs) {
+  double least = kNoValue;
+  for (const EpochRecord& e : epochs) {
+    if (!e.metrics.empty()) least = std::min(least, error_of(deciding(e.metrics)));
+  }
+  return least;
+}
+
+class Trials {
+ public:
+  Trials(const JobText& text, const TimePassed& passed, Progress& progress)
+      : passed_(passed), progress_(progress) {
+    const Job job = make_job(text);
+    text_ = trial_text(text, job);
+    std::vector<std::string> named;
+    for (const SearchRange& range : job.model->searched()) {
+      if (is_named(text, range.key)) {
+        named.push_back(range.key);
+        continue;
+      }
+      ranges_.push_back(range);
+      const double value = std::strtod(job.text(range.key).c_str(), nullptr);
+      const double at = std::log(value / range.low) / std::log(range.high / range.low);
+      start_.push_back(value > 0 ? std::clamp(at, 0.0, 1.0) : 0.5);
+    }
+    if (!ranges_.empty()) return;
+    throw Error(named.empty() ? "a model of kind " + job.model_name + " has nothing to tune"
+                              : "there is nothing to tune, because the job sets " +
+                                    list_of(named, " and ") + "; leave out what to search");
+  }
+
+  Tuned run() {
+    search(start_, [this](const Point& at) { return error(at); });
+    if (!failed_.empty() && least_ == kNoValue) throw Error(failed_);
+    if (least_ == kNoValue) {
+      throw Error("the search was over before the first epoch; give it more time with --time");
+    }
+    return std::move(tuned_);
+  }
+
+ private:
+  double error(const Point& at) {
+    std::vector<std::string> settings;
+    for (size_t i = 0; i < ranges_.size(); ++i) {
+      if (at[i] != start_[i]) settings.push_back(setting_text(ranges_[i], at[i]));
+    }
+    if (passed_() >= 1) return kNoValue;
+    const auto [known, is_new] = errors_.emplace(settings, kNoValue);
+    if (is_new) known->second = try_out(settings);
+    return known->second;
+  }
+
+  double try_out(const std::vector<std::string>& settings) {
+    JobText text = text_;
+    for (const std::string& s : settings) text.set(s);
+    const Job job = make_job(text);
+    const auto tell = [this](const std::string& line) { progress_.text(line + "\n"); };
+    const LoadedTask loaded = load_task(job, thread_runner(job.cluster.workers), {.say = tell});
+    if (tuned_.trials++ == 0) begin(loaded);
+    const double begun = passed_();
+    TrialRun run = run_trial(
+        job, loaded, [&](auto epochs) { return goes_on(epochs, passed_() - begun); }, progress_);
+    if (!run.failed.empty() && failed_.empty()) failed_ = run.failed;
+    if (!run.result) return kNoValue;
+    const Tuned::Trial trial{settings, deciding(run.result->metrics)};
+    if (settings.empty()) tuned_.first = trial;
+    const double error = error_of(trial.quality);
+    if (!is_less(error, least_)) return error;
+    least_ = error;
+    best_epochs_ = std::move(run.epochs);
+    tuned_.best = trial;
+    say(trial);
+    return error;
+  }
+
+  void begin(const LoadedTask& loaded) {
+    if (!loaded.holds_out()) {
+      throw Error(
+          "nothing is held out to judge settings by; set data.hold_out, or name a file with "
+          "data.test");
+    }
+    const Job job = make_job(text_);
+    tuned_.evaluated_on = job.data.valid.empty()
+                              ? evaluated_and_chosen_on(job, loaded, "the settings")
+                              : loaded.evaluated_on;
+    std::vector<std::string> keys;
+    for (const SearchRange& range : ranges_) keys.push_back(range.key);
+    progress_.text(loaded.description + "\ntries " + list_of(keys, ", ") + "\n");
+  }
+
+  void say(const Tuned::Trial& trial) const {
+    char line[128];
+    std::snprintf(line, sizeof line, "trial %-3u %s %-8.5g %8s  ", tuned_.trials,
+                  trial.quality.name.c_str(), trial.quality.value,
+                  human_seconds(best_epochs_.back().elapsed).c_str());
+    const std::string settings = list_of(trial.settings, " ");
+    progress_.text(line + (settings.empty() ? "the job as it is" : settings) + "\n");
+  }
+
+  // `taken`: the part of the time that this trial has had.
+  bool goes_on(std::span<const EpochRecord> epochs, double taken) {
+    if (passed_() >= 1) return false;
+    if (epochs.size() < kFewestEpochs) return true;
+    const bool first = best_epochs_.empty();
+    if (first && taken > kPartForFirst && least_error(epochs) < kNoValue) {
+      tuned_.epochs = static_cast<uint32_t>(epochs.size());
+    }
+    return (tuned_.epochs == 0 || epochs.size() < tuned_.epochs) && !is_behind(epochs);
+  }
+
+  // It is worse than the best trial was at half its age, and will hardly overtake that.
+  bool is_behind(std::span<const EpochRecord> epochs) const {
+    const std::span best(best_epochs_);
+    return least_error(epochs) > least_error(best.first(std::min(best.size(), epochs.size() / 2)));
+  }
+
+  const TimePassed& passed_;
+  Progress& progress_;
+  JobText text_;
+  std::vector<SearchRange> ranges_;
+  Point start_;
+
+  std::map<std::vector<std::string>, double> errors_;  // by settings
+  double least_ = kNoValue;
+  std::vector<EpochRecord> best_epochs_;
+  std::string failed_;  // why the first trial failed that did
+  Tuned tuned_;
+};
+
+}  // namespace
+
+Tuned tune(const JobText& text, const TimePassed& passed, Progress& progress) {
+  return Trials(text, passed, progress).run();
+}
+
+std::string result_text(const Tuned& tuned) {
+  const Tuned::Trial &first = tuned.first, &best = tuned.best;
+  const auto quality = [](const Tuned::Trial& t) { return metrics_text({t.quality}).substr(2); };
+  std::string text = "result:  " + quality(best);
+  if (!tuned.evaluated_on.empty()) text += " on " + tuned.evaluated_on;
+  if (tuned.trials == 1) return text + "; there was no time for a second trial\n";
+  text += " after " + std::to_string(tuned.trials) + " trials";
+  if (tuned.epochs > 0) text += " of " + std::to_string(tuned.epochs) + " epochs";
+  if (best.settings.empty()) return text + "; no other settings were better\n";
+  return text + "; before: " + (first.quality.name.empty() ? "none" : quality(first)) + "\n";
+}
+
+std::string to_json(const Tuned& tuned, const std::string& job_file) {
+  const auto quality = [](const Metric& m) {
+    return m.name.empty() ? Json() : Json(Json::Object{{m.name, m.value}});
+  };
+  Json::Array settings(tuned.best.settings.begin(), tuned.best.settings.end());
+  return to_text(Json::Object{{"job_file", job_file},
+                              {"settings", std::move(settings)},
+                              {"quality", quality(tuned.best.quality)},
+                              {"quality_before", quality(tuned.first.quality)},
+                              {"trials", tuned.trials}},
+                 1) +
+         "\n";
+}
+
+Job tuned_job(JobText text, const Tuned& tuned) {
+  for (const std::string& setting : tuned.best.settings) text.set(setting);
+  const Job job = make_job(text);
+  if (job.data.valid.empty() || job.data.test.empty() || job.has_named("train.evaluate_on")) {
+    return job;
+  }
+  // Training then ends by the data that the settings were chosen by, and test data stay new to it.
+  text.set("train.evaluate_on=both");
+  return make_job(text);
+}
+
+}  // namespace hemiola

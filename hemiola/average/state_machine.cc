@@ -1,0 +1,290 @@
+#include "hemiola/average/state_machine.h"
+
+#include <algorithm>
+#include <cstdio>
+#include <stdexcept>
+#include <utility>
+
+#include "hemiola/core/check.h"
+#include "hemiola/core/finite.h"
+#include "hemiola/kernels/vec.h"
+
+namespace hemiola {
+namespace {
+
+void pack(const ReplicaLayout& layout, float* replica, std::span<float> values) {
+  layout.for_each_run(replica, [&](const float* row, size_t at, size_t n) {
+    if (&values[at] != row) vec().copy(&values[at], row, n);
+  });
+}
+
+void unpack(const ReplicaLayout& layout, std::span<const float> values, float* replica) {
+  layout.for_each_run(replica,
+                      [&](float* row, size_t at, size_t n) { vec().copy(row, &values[at], n); });
+}
+
+}  // namespace
+
+AverageStateMachine::AverageStateMachine(ReplicaSet& replicas, bool again)
+    : replicas_(replicas),
+      replica_group_(replicas),
+      streams_(replicas.place().parties(), 0, Kind::average_acked),
+      strategy_(make_strategy(replica_group_)),
+      mean_(replicas.place(), kMeanLane, replicas.layout().values()) {
+  if (again) at_start_.emplace(replicas_);
+}
+
+void AverageStateMachine::settle_replicas() {
+  if (at_start_ && !ready_) return;  // they are as the last change of the view left them
+  strategy_->settle();
+  for (const WorkerId w : replica_group_.local()) {
+    replica_group_.give_out(w, strategy_->mass(w));
+    pack(replicas_.layout(), replicas_.of(w).rows(), replica_group_.values(w));
+  }
+}
+
+void AverageStateMachine::get_ready(Outbox& out) {
+  ready_ = !at_start_;
+  if (ready_) return out.tell(StateReady{StateMachineId::average});
+  if (at_start_->begin(out)) end_of_mean_at_start(out);
+}
+
+void AverageStateMachine::end_of_mean_at_start(Outbox& out) {
+  ready_ = true;
+  at_start_->give_to_replicas();
+  const std::span<const float> mean = at_start_->mean();
+  unpack(replicas_.layout(), mean, replicas_.mean());
+  if (!replicas_.common_start().empty()) replicas_.set_common_start(mean);
+  strategy_ = make_strategy(replica_group_);
+  out.tell(StateReady{StateMachineId::average});
+}
+
+void AverageStateMachine::on(Event& event, Instant now, Outbox& out) {
+  const auto* arrived = std::get_if<MessageArrived>(&event);
+  const Kind kind = arrived ? arrived->envelope.kind : Kind{};
+  const bool twice =
+      kind == Kind::accept && replica_group_.options().sabotage == AverageSabotage::answers_twice;
+  if (!streams_.admit(event, out) && !twice) return;
+  const size_t first = out.sends.size();
+  handle(event, now, out);
+  streams_.send_all(replica_group_.place().self, first, out);
+  // The pieces of means go both ways and acknowledge each other. Nothing follows an `accept`, and
+  // its sender would keep a model for each partner.
+  if (!arrived || kind == Kind::part || kind == Kind::total) return;
+  streams_.acknowledge(arrived->envelope.from, kind == Kind::accept, out);
+}
+
+void AverageStateMachine::handle(Event& event, Instant now, Outbox& out) {
+  if (auto* posted = std::get_if<CallPosted>(&event)) {
+    on_call(static_cast<AverageCall&>(*posted->call), now, out);
+  } else if (auto* arrived = std::get_if<MessageArrived>(&event)) {
+    on_message(arrived->envelope, now, out);
+  } else if (auto* fired = std::get_if<TimerFired>(&event)) {
+    fired->tag == kSayTag ? say_waits(now, out) : strategy_->on_timer(fired->tag, now, out);
+  } else if (std::holds_alternative<Notice>(event)) {
+    const auto& notice = std::get<Notice>(event);
+    if (std::holds_alternative<JobStarted>(notice) && !saying_) {
+      saying_ = true;
+      out.wake_at(StateMachineId::average, now + kLongWait, kSayTag);
+    }
+    if (std::holds_alternative<Connected>(notice)) get_ready(out);
+    return;
+  }
+  if (replica_group_.gate_) replica_group_.release_held(out);
+  if (merges_ && strategy_->has_merged()) end_merge(out);
+  tell_rest(out);
+}
+
+void AverageStateMachine::on_call(AverageCall& call, Instant now, Outbox& out) {
+  const WorkerId worker = call.worker;
+  ReplicaGroup::State& state = replica_group_.state(worker);
+  state.since = state.said = now;
+  switch (call.op) {
+    case AverageOp::step:
+      state.step = static_cast<StepCall*>(&call);
+      state.step->delay = state.changes;
+      state.step->held = false;
+      state.step->passed_over =
+          replica_group_.gate_ ? replica_group_.gate_->stepped(worker, out) : 0;
+      if (floats_under(replica_group_.options().rule)) {
+        replicas_.of(worker).take_in(
+            strategy_->times(worker) *
+            replica_group_.options().delay.times(state.changes, strategy_->usual_delay()));
+        require_finite(replica_group_.values(worker));
+      }
+      strategy_->stepped(worker, now, out);
+      return;
+    case AverageOp::rest:
+      state.rest = static_cast<RestCall*>(&call);
+      state.told = false;
+      if (replica_group_.gate_) replica_group_.gate_->rested(worker, out);
+      if (!replicas_.shared()) {
+        replicas_.of(worker).take_in();
+        require_finite(replica_group_.values(worker));
+      }
+      strategy_->rested(worker, now, out);
+      return;
+    case AverageOp::mean:
+      state.mean = static_cast<MeanCall*>(&call);
+      try_mean(out);
+      return;
+    case AverageOp::keep:
+      strategy_->state(*static_cast<KeepCall&>(call).fields);
+      out.complete(call);
+      return;
+  }
+}
+
+// A new strategy may take the values of its first worker here as a reference, which must be equal
+// on all nodes. So these values are the mean while the strategy is made.
+void AverageStateMachine::resume(StateFields* fields) {
+  const ReplicaLayout& layout = replicas_.layout();
+  const std::span<float> first = replica_group_.values(replica_group_.local()[0]);
+  std::vector<float> own(layout.values());
+  pack(layout, replicas_.of(replica_group_.local()[0]).rows(), own);
+  pack(layout, replicas_.mean(), first);
+  strategy_ = make_strategy(replica_group_);
+  std::copy(own.begin(), own.end(), first.begin());
+  for (const WorkerId w : replica_group_.local()) {
+    pack(layout, replicas_.of(w).rows(), replica_group_.values(w));
+    replicas_.of(w).give_out();
+  }
+  if (fields) strategy_->state(*fields);
+}
+
+void AverageStateMachine::on_message(const Envelope& message, Instant now, Outbox& out) {
+  try {
+    if (message.kind == Kind::rested) return on_rested(message);
+    if (message.kind == Kind::pace && replica_group_.gate_)
+      return replica_group_.gate_->on_message(message);
+    const bool piece = message.kind == Kind::part || message.kind == Kind::total;
+    Reader reader(message.body);
+    const uint32_t lane = piece ? reader.get<PieceHead>().lane : 0;
+    if (piece && lane == MeanAtStart::kLane) {
+      if (at_start_ && at_start_->on_message(message, out)) end_of_mean_at_start(out);
+      return;
+    }
+    if (message.from.value >= replica_group_.place().nodes) return;
+    if (piece && lane == kMeanLane) {
+      if (mean_.on_message(message, out)) end_mean(out);
+      return;
+    }
+    strategy_->on_message(message, now, out);
+  } catch (const std::runtime_error& e) {
+    out.say(Level::warning,
+            "dropped a message of node " + std::to_string(message.from.value) + ": " + e.what());
+  }
+}
+
+void AverageStateMachine::on_rested(const Envelope& message) {
+  Reader reader(message.body);
+  const auto head = reader.get<RestedHead>();
+  const bool all = head.worker == kNoWorker && message.from == NodeId{0};
+  const bool one = head.worker.value < replica_group_.size() &&
+                   replica_group_.node_of(head.worker) == message.from;
+  if (!reader.finished() || !(all || one) || head.pass < pass_)
+    throw std::runtime_error("an invalid worker at rest");
+  rested_[head.pass].insert(head.worker);
+}
+
+// Tells the other nodes that a worker rests, once nothing that it began is in flight. So when every
+// node has heard this of every worker, nothing at all is in flight.
+// Merging begins nothing without all nodes, so there only node 0 hears of it, and tells the others.
+void AverageStateMachine::tell_rest(Outbox& out) {
+  const NodeId self = replica_group_.place().self;
+  const bool star = replica_group_.options().rule.merges();
+  const auto tell = [&](WorkerId worker, uint32_t nodes) {
+    const Bytes body = std::move(Writer().put(RestedHead{pass_, worker})).take();
+    for (uint32_t n = 0; n < nodes; ++n) {
+      if (NodeId{n} != self) out.send(NodeId{n}, Kind::rested, body);
+    }
+  };
+  for (const WorkerId w : replica_group_.local()) {
+    ReplicaGroup::State& state = replica_group_.state(w);
+    if (!state.rest || state.told || !strategy_->settled(w)) continue;
+    state.told = true;
+    rested_[pass_].insert(w);
+    tell(w, star ? 1 : replica_group_.place().nodes);
+  }
+  const auto at = rested_.find(pass_);
+  if (at == rested_.end() || !strategy_->all_settled()) return;
+  if (at->second.size() < replica_group_.size() && !at->second.contains(kNoWorker)) return;
+  if (star && self == NodeId{0}) tell(kNoWorker, replica_group_.place().nodes);
+  end_pass(out);
+}
+
+void AverageStateMachine::end_pass(Outbox& out) {
+  rested_.erase(pass_++);
+  strategy_->all_rest();
+  if (replica_group_.gate_) replica_group_.gate_->next_pass();
+  for (const WorkerId w : replica_group_.local()) {
+    ReplicaGroup::State& state = replica_group_.state(w);
+    if (!replicas_.shared()) replica_group_.give_out(w, strategy_->mass(w));
+    out.complete(*std::exchange(state.rest, nullptr));
+  }
+}
+
+void AverageStateMachine::try_mean(Outbox& out) {
+  for (const WorkerId w : replica_group_.local()) {
+    if (!replica_group_.state(w).mean) return;
+  }
+  merges_ = strategy_->merge_all(out);
+  if (merges_) return;
+  double weight = 0;
+  sum_.assign(replica_group_.values(), 0);
+  for (const WorkerId w : replica_group_.local()) {
+    vec().add(sum_.data(), replica_group_.values(w).data(), sum_.size());
+    weight += strategy_->mass(w);
+  }
+  if (mean_.begin(sum_, weight, out)) end_mean(out);
+}
+
+void AverageStateMachine::end_merge(Outbox& out) {
+  merges_ = false;
+  for (const WorkerId w : replica_group_.local()) {
+    MeanCall& call = *std::exchange(replica_group_.state(w).mean, nullptr);
+    call.distance2 = call.norm2 = 0;
+    call.fingerprint = 0;
+    call.reasons = strategy_->reasons();
+    out.complete(call);
+  }
+}
+
+void AverageStateMachine::end_mean(Outbox& out) {
+  double norm2 = 0;
+  for (size_t i = 0; i < sum_.size(); ++i) norm2 += double{sum_[i]} * sum_[i];
+  unpack(replicas_.layout(), sum_, replicas_.mean());
+  for (const WorkerId w : replica_group_.local()) {
+    MeanCall& call = *std::exchange(replica_group_.state(w).mean, nullptr);
+    const auto values = replica_group_.values(w);
+    const double scale = 1 / strategy_->mass(w);
+    call.norm2 = norm2;
+    call.fingerprint = fingerprint_of(values);
+    call.reasons = strategy_->reasons();
+    call.codec_note = strategy_->codec_note();
+    call.distance2 = 0;
+    for (size_t i = 0; i < sum_.size(); ++i) {
+      const double d = values[i] * scale - sum_[i];
+      call.distance2 += d * d;
+    }
+    out.complete(call);
+  }
+}
+
+void AverageStateMachine::say_waits(Instant now, Outbox& out) {
+  for (const WorkerId w : replica_group_.local()) {
+    ReplicaGroup::State& state = replica_group_.state(w);
+    if ((!state.step && !state.held) || now - state.said < kLongWait) continue;
+    state.said = now;
+    char seconds[32];
+    std::snprintf(seconds, sizeof seconds, "%.0f", (now - state.since).seconds());
+    const std::string waited = "worker " + std::to_string(w.value) + " has waited " + seconds;
+    const auto behind = state.held ? replica_group_.gate_->waits_for(w) : std::nullopt;
+    out.say(Level::warning,
+            behind ? waited + " s for worker " + std::to_string(behind->value) + " to end a step"
+                   : waited + " s for " + strategy_->waits_for(w) + " to average with");
+  }
+  out.wake_at(StateMachineId::average, now + kLongWait, kSayTag);
+}
+
+}  // namespace hemiola

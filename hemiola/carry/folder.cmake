@@ -1,1 +1,0 @@
-hemiola_folder(carry data core)

@@ -1,0 +1,167 @@
+#include "hemiola/cluster/block_scheduler.h"
+
+#include <algorithm>
+#include <numeric>
+#include <utility>
+
+#include "hemiola/core/check.h"
+#include "hemiola/core/random.h"
+
+namespace hemiola {
+uint64_t hash_of(const BlockPlan& plan) {
+  uint64_t hash = mix(plan.blocks.size());
+  if (plan.in_order) hash = mix(hash);
+  for (const BlockSpec& b : plan.blocks) {
+    hash = mix(hash, b.examples, mix(b.row_group, b.column_group));
+  }
+  return hash;
+}
+
+std::vector<uint32_t> assignment_order(uint32_t blocks, uint64_t seed, uint32_t pass,
+                                       bool in_order) {
+  std::vector<uint32_t> order(blocks);
+  std::iota(order.begin(), order.end(), 0u);
+  if (in_order) return order;
+  Random random(mix(seed, pass));
+  shuffle(order, random);
+  return order;
+}
+
+std::vector<uint32_t> fixed_share(uint32_t blocks, uint64_t seed, uint32_t pass, WorkerId worker,
+                                  uint32_t workers, bool in_order,
+                                  const ProgressLog& progress_log) {
+  HEMIOLA_CHECK(worker.value < workers);
+  std::vector<uint32_t> share;
+  for (uint32_t b : assignment_order(blocks, seed, pass, in_order)) {
+    const bool done = pass == progress_log.pass() && progress_log.has(b);
+    if (b % workers == worker.value && !done) share.push_back(b);
+  }
+  return share;
+}
+
+BlockScheduler::BlockScheduler(std::shared_ptr<const BlockPlan> plan, uint32_t workers,
+                               uint32_t workers_per_node, ProgressLog progress_log)
+    : plan_(std::move(plan)),
+      plan_hash_(hash_of(*plan_)),
+      workers_per_node_(workers_per_node),
+      nodes_((workers + workers_per_node - 1) / workers_per_node),
+      progress_log_(std::move(progress_log)),
+      hands_(workers) {
+  const auto& blocks = plan_->blocks;
+  const bool grid = !blocks.empty() && blocks.front().row_group != BlockSpec::kNoGroup;
+  if (grid) grid_.emplace(*plan_, nodes_);
+  // Changes of workers that share a column add up. With 64 on 5 columns they diverge.
+  at_work_ = grid && nodes_ > 1 ? std::max<size_t>(grid_->columns(), 4) : workers;
+}
+
+BlockScheduler::Left& BlockScheduler::left_of(uint32_t pass, uint64_t seed) {
+  auto [at, first] = left_.try_emplace(pass);
+  Left& left = at->second;
+  if (!first) return left;
+  // Nobody works in an earlier pass any more.
+  for (Hand& hand : hands_) {
+    for (const uint32_t b : std::exchange(hand.blocks, {})) {
+      if (grid_) grid_->end_use(b);
+    }
+  }
+  std::vector<uint32_t> order =
+      assignment_order(static_cast<uint32_t>(plan_->blocks.size()), seed, pass, plan_->in_order);
+  if (pass == progress_log_.pass())
+    std::erase_if(order, [&](uint32_t b) { return progress_log_.has(b); });
+  left.blocks = order.size();
+  if (grid_) {
+    left.in_grid = grid_->begin(order, mix(seed, pass));
+  } else {
+    left.by_node.resize(plan_->stays && !plan_->in_order ? nodes_ : 1);
+    for (const uint32_t b : order) left.by_node[b % left.by_node.size()].push_back(b);
+  }
+  return left;
+}
+
+uint32_t BlockScheduler::Left::take(NodeId node) {
+  auto& own = by_node[node.value % by_node.size()];
+  if (own.empty()) {
+    auto& most = *std::ranges::max_element(by_node, {}, [](auto& of) { return of.size(); });
+    own.push_back(most.back()), most.pop_back();
+  }
+  const uint32_t block = own.front();
+  own.pop_front();
+  return block;
+}
+
+std::optional<uint32_t> BlockScheduler::next(WorkerId worker, uint32_t pass, uint64_t seed,
+                                             uint32_t holds) {
+  HEMIOLA_CHECK(worker.value < hands_.size());
+  const NodeId node{worker.value / workers_per_node_};
+  Hand& hand = hands_[worker.value];
+  for (; hand.blocks.size() > holds; hand.blocks.pop_front()) {
+    if (grid_) grid_->end_use(hand.blocks.front());
+  }
+  if (pass < hand.pass) return std::nullopt;
+  if (pass > hand.pass) {
+    hand.pass = pass;
+    hand.over = false;
+    forget_old_passes();
+  }
+  Left& left = left_of(pass, seed);
+  if (left.blocks == 0 || worker.value >= at_work_) return std::nullopt;
+  if (!grid_) {
+    hand.last = left.take(node);
+  } else {
+    // What the worker has is in nobody's way but others'.
+    for (const uint32_t b : hand.blocks) grid_->end_use(b);
+    const auto taken = grid_->take(*left.in_grid, node, hand.last, away(pass));
+    for (const uint32_t b : hand.blocks) grid_->use(b, node);
+    hand.over = !taken;
+    if (!taken) return std::nullopt;
+    grid_->use(*taken, node);
+    hand.last = taken;
+  }
+  --left.blocks;
+  hand.blocks.push_back(*hand.last);
+  return hand.last;
+}
+
+std::vector<uint32_t> BlockScheduler::several(WorkerId worker, uint32_t pass, uint64_t seed,
+                                              uint32_t holds, uint32_t most) {
+  std::vector<uint32_t> blocks;
+  while (const auto block = next(worker, pass, seed, holds++)) {
+    blocks.push_back(*block);
+    // In a grid the blocks of one worker keep others from their rows.
+    const size_t left = left_.at(pass).blocks;
+    const size_t spare = grid_ ? std::min(left / 2, grid_->rows()) : left;
+    // To wait for a few short blocks costs less than to ask again, if they are its own.
+    const auto& by_node = left_.at(pass).by_node;
+    const bool own = by_node.size() == hands_.size() && !by_node[worker.value].empty();
+    const size_t fair = std::max<size_t>(spare / hands_.size() / 2, own ? most / 8 : 0);
+    if (blocks.size() >= std::min<size_t>(most, fair)) break;
+  }
+  return blocks;
+}
+
+// The nodes whose workers have all ended the pass.
+NumberSet BlockScheduler::away(uint32_t pass) const {
+  const auto workers = static_cast<uint32_t>(hands_.size());
+  NumberSet away(workers);
+  for (uint32_t w = 0; w < workers; ++w) away.add(w / workers_per_node_);
+  for (uint32_t w = 0; w < workers && w < at_work_; ++w) {
+    const Hand& hand = hands_[w];
+    if (hand.pass < pass || (hand.pass == pass && !hand.over)) away.remove(w / workers_per_node_);
+  }
+  return away;
+}
+
+bool BlockScheduler::any_left(uint32_t pass) const {
+  const auto at = left_.find(pass);
+  if (at != left_.end()) return at->second.blocks > 0;
+  return pass != progress_log_.pass() || progress_log_.done().size() < plan_->blocks.size();
+}
+
+// A pass is over when nobody can ask for it any more; workers ask for passes in order.
+void BlockScheduler::forget_old_passes() {
+  uint32_t oldest = UINT32_MAX;
+  for (const Hand& hand : hands_) oldest = std::min(oldest, hand.pass);
+  left_.erase(left_.begin(), left_.lower_bound(oldest));
+}
+
+}  // namespace hemiola

@@ -1,0 +1,63 @@
+// The engine's settings for one job, as typed values: the sections [job], [sync], [cluster] and
+// [checkpoint]. It describes how the nodes work together and says nothing about a model or its
+// data.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "hemiola/cluster/options.h"
+#include "hemiola/config/sync.h"
+#include "hemiola/net/membership/etcd_access.h"
+#include "hemiola/net/tls.h"
+#include "hemiola/storage/checkpoint_options.h"
+
+namespace hemiola {
+
+// How the processes of a job reach each other.
+struct MeetingOptions {
+  bool tcp = false;        // also between nodes on one machine, instead of Unix sockets
+  std::string rendezvous;  // tcp:HOST:PORT, where node 0 of a launched job listens
+  std::string secret_file;
+  net::EtcdAccess etcd;  // no endpoints: the launcher stores the membership
+  net::TlsSettings tls;
+};
+
+struct EngineConfig {
+  // A setting that the user has written, and where.
+  struct Named {
+    std::string key, text, where;
+  };
+
+  std::string name = "job";
+  uint64_t seed = 1;
+  SyncOptions sync;
+  ClusterOptions cluster{.goes_on = true};
+  MeetingOptions meeting;
+  CheckpointOptions checkpoint;
+
+  std::vector<Named> named;
+  // All settings as key and text, including defaults.
+  std::vector<std::pair<std::string, std::string>> values;
+
+  bool has_named(std::string_view key) const {
+    return std::ranges::any_of(named, [&](const Named& n) { return n.key == key; });
+  }
+  // The text of a setting, such as "ssp(3)"; empty if the job has no such setting.
+  std::string text(std::string_view key) const {
+    const auto found = std::ranges::find_if(values, [&](auto& v) { return v.first == key; });
+    return found == values.end() ? "" : found->second;
+  }
+  // The largest number of nodes at any time, including those that join later.
+  uint32_t most_nodes() const { return std::max(cluster.nodes, cluster.most_nodes); }
+  // Whether the job continues when it loses nodes.
+  bool survives() const { return cluster.goes_on && most_nodes() > 1; }
+  // Whether etcd stores the membership instead of the launcher.
+  bool in_etcd() const { return survives() && !meeting.etcd.endpoints.empty(); }
+};
+
+}  // namespace hemiola

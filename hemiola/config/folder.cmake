@@ -1,0 +1,1 @@
+hemiola_folder(config storage report table average cluster net codec core)

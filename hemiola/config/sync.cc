@@ -1,0 +1,220 @@
+#include "hemiola/config/sync.h"
+
+#include <algorithm>
+#include <set>
+
+#include "hemiola/average/graphs/topology.h"
+#include "hemiola/average/replicas/strategy.h"
+#include "hemiola/codec/codec.h"
+#include "hemiola/core/check.h"
+
+namespace hemiola {
+namespace {
+
+CodecRule parse_codec(std::string_view text) { return text; }
+
+using Draws = SamplingRule::Kind;
+using Updates = SyncOptions::Updates;
+
+// A strict table adds up its rows in a fixed order on a fixed node, so rows must not move.
+void refuse_strict(const StalenessRule& staleness, const Placement& placement,
+                   const std::string& where) {
+  if (!staleness.strict || !placement.adapts()) return;
+  throw Error("`bsp strict`" + where + " needs placement \"static\", but it is \"" +
+              placement.name() +
+              "\": if rows move or are copied on demand, runs are not equal bit by bit");
+}
+
+void complete_placement(SyncOptions& o) {
+  bool adapts = o.placement->adapts();
+  refuse_strict(o.scheme->staleness, *o.placement, "");
+  std::set<std::string> named;
+  for (const auto& [table, staleness] : o.tables) named.insert(table);
+  for (const auto& [table, placement] : o.placements) named.insert(table);
+  for (const std::string& table : named) {
+    adapts = adapts || o.placement_of(table).adapts();
+    refuse_strict(o.staleness_of(table), o.placement_of(table), " of table `" + table + "`");
+  }
+  if (!o.sampling) o.sampling = SamplingRule{adapts ? Draws::local : Draws::independent};
+  if (o.strict && (o.sampling->kind == Draws::postponed || o.sampling->kind == Draws::local)) {
+    throw Error("sync.sampling = \"" + o.sampling->name() +
+                "\" prefers local rows, so runs under `bsp strict` would not be equal bit by "
+                "bit; use independent or pool");
+  }
+}
+
+bool any_strict(const SyncOptions& o) {
+  return o.strict || std::ranges::any_of(o.tables, [](auto& table) { return table.second.strict; });
+}
+
+void complete_compression(SyncOptions& o) {
+  const CodecRule& codec = o.average.codec;
+  if (codec == CodecRule::Kind::none) return;
+  if (o.averages()) return require_codec_fits(*o.scheme->average, codec);
+  if (codec == CodecRule::Kind::automatic) {
+    throw Error(
+        "sync.compress = \"auto\" is only for sync.scheme = allreduce, local(H) or outer(H), whose "
+        "rounds it measures; for tables choose bf16 or quantise(8)");
+  }
+  const std::string compress = codec.name();
+  o.coding = parse_row_coding(compress);
+  if (o.scheme->shared) {
+    throw Error("sync.compress = \"" + compress +
+                "\" is for messages between nodes, but sync.scheme = \"shared\" has only one "
+                "node; leave it out");
+  }
+  if (any_strict(o)) {
+    throw Error("sync.compress = \"" + compress +
+                "\" sends a part of each update later, so the result would depend on the "
+                "number of nodes, which `bsp strict` excludes; leave it out, or use bsp");
+  }
+}
+
+void check_gap(const GapRule& gap) {
+  if (gap.skip == 0 || gap.most > 0) return;
+  throw Error(
+      "`sync.skip` needs `sync.max_gap`, which says when a worker is too far behind; set both, or "
+      "none");
+}
+
+void complete_average(SyncOptions& o, const SyncContext& context) {
+  if (!context.can_average) {
+    throw Error("model.kind = \"" + context.model + "\" cannot be averaged, but sync.scheme = \"" +
+                o.scheme->name() + "\" averages; choose bsp, bsp strict, ssp(S), essp(S) or async");
+  }
+  if (o.strict && o.average.codec == CodecRule::Kind::automatic) {
+    throw Error(
+        "`sync.strict` excludes sync.compress = \"auto\", whose choice depends on measured times; "
+        "name a codec");
+  }
+  if (o.strict && o.scheme->average->merges()) {
+    throw Error(
+        "`sync.strict` needs a number of steps between two means, since under \"local\" the "
+        "fastest node decides; write sync.scheme = \"local(64)\"");
+  }
+  o.average.rule = *o.scheme->average;
+  o.average.rest_counts = context.is_dense;
+  if (!o.average.topology.empty()) parse_topology(o.average.topology);
+  if (o.updates == Updates::chosen) o.updates = Updates::lockfree;
+  o.sampling = SamplingRule{};
+  o.placement = Placement{};
+}
+
+// Pieces travel as they are, and to nodes that chance picks.
+bool should_rotate(const SyncOptions& o, const SyncContext& context) {
+  return context.rotates && o.average.codec == CodecRule::Kind::none && !any_strict(o) &&
+         o.placements.empty();
+}
+
+void check_rotation(const SyncOptions& o, const SyncContext& context) {
+  const auto rotated = [](const auto& table) { return table.second.rotates(); };
+  if (!o.placement->rotates() && std::ranges::none_of(o.placements, rotated)) return;
+  if (!context.rotates) {
+    throw Error("\"lend\" is for models whose blocks of data need few rows: mf, not " +
+                (context.model.empty() ? "a loop of your own" : context.model));
+  }
+  if (o.average.codec == CodecRule::Kind::none) return;
+  throw Error("under \"lend\" rows travel as they are; leave sync.compress out");
+}
+
+void complete_tables(SyncOptions& o, const SyncContext& context) {
+  Scheme& scheme = *o.scheme;
+  if (scheme.staleness.name() == "bsp") scheme.staleness.strict = o.strict;
+  o.strict = o.strict || scheme.staleness.strict;
+  if (scheme.shared && context.nodes > 1) {
+    throw Error("sync.scheme = \"shared\" is for one node; with " + std::to_string(context.nodes) +
+                " nodes choose bsp, bsp strict, ssp(S), essp(S) or async");
+  }
+  const bool lockfree = (scheme.shared || scheme.rotate) && context.can_average;
+  if (o.updates == Updates::chosen) o.updates = lockfree ? Updates::lockfree : Updates::exact;
+  const bool rotates = scheme.rotate || (context.nodes > 1 && should_rotate(o, context));
+  if (!o.placement) o.placement = parse_placement(rotates ? "lend" : "static");
+  check_rotation(o, context);
+  complete_placement(o);
+}
+
+}  // namespace
+
+StalenessRule SyncOptions::staleness_of(const std::string& table) const {
+  const auto own = tables.find(table);
+  return own != tables.end() ? own->second : scheme->staleness;
+}
+
+Placement SyncOptions::placement_of(const std::string& table) const {
+  const auto own = placements.find(table);
+  return own != placements.end() ? own->second : *placement;
+}
+
+void declare(Settings& s, SyncOptions& o) {
+  const char* const tables = "sync.scheme=shared|bsp|ssp|essp|async";
+  s.add("sync.scheme", o.scheme, parse_scheme,
+        "how workers synchronise. Rows in tables: shared (one node), bsp, bsp strict, ssp(S), "
+        "essp(S), async. Averaged replicas: allreduce, local(H), outer(H), groups(M, S), gossip, "
+        "pushsum, consensus, backup. Rows that travel to who uses them: lend");
+  s.add("sync.strict", o.strict, "runs are equal bit by bit")
+      .only("sync.scheme=bsp|allreduce|local|outer");
+  s.add("sync.updates", o.updates, {{"exact", Updates::exact}, {"lockfree", Updates::lockfree}},
+        "lockfree: threads of a node may overwrite each other's updates")
+      .only(tables);
+  s.add("sync.tables", o.tables, parse_staleness,
+        "schemes of single tables: { items = \"ssp(2)\" }")
+      .only(tables);
+  s.add("sync.placement", o.placement, parse_placement,
+        "which node owns or copies a row: lend, static, relocate, replicate, replicate(N), nups, "
+        "nups(N), "
+        "intent")
+      .only(tables);
+  s.add("sync.placements", o.placements, parse_placement,
+        "placements of single tables: { relations = \"replicate\" }")
+      .only(tables);
+  s.add("sync.sampling", o.sampling, parse_sampling,
+        "how negatives are drawn: independent, pool, pool(U, G), postponed, local")
+      .only(tables);
+  s.add("sync.copies", o.copies,
+        "nodes that store each row: with 2 no row is lost when a node dies; else 2 if the job "
+        "survives lost nodes")
+      .from(1, 2)
+      .automatic();
+  s.add("sync.compress", o.average.codec, parse_codec,
+        "codec for messages between nodes: none, bf16, quantise(2|4|8); replicas also: "
+        "topk(SHARE), sign, lowrank(R), auto");
+  declare(s, o.average);
+}
+
+namespace {
+
+constexpr std::string_view kOfTables[] = {"sync.updates",    "sync.tables",   "sync.placement",
+                                          "sync.placements", "sync.sampling", "sync.copies"};
+
+// One process shares its memory. Where each block of data has rows of its own, nodes lend them.
+// Else they merge their changes; codecs and equal bits need a fixed number of steps. Settings of
+// tables ask for tables, and so does a model whose replicas have no mean.
+std::string scheme_for(const SyncOptions& o, const SyncContext& context) {
+  if (context.nodes == 1) return "shared";
+  if (context.names_tables || !context.can_average) return "essp(3)";
+  const bool packs = o.average.codec != CodecRule::Kind::none;
+  if (context.rotates) return packs ? "essp(3)" : "lend";
+  return context.is_dense && (packs || o.strict) ? "local(8)" : "local";
+}
+
+}  // namespace
+
+bool is_of_tables(std::string_view key) {
+  return std::any_of(std::begin(kOfTables), std::end(kOfTables), [&](std::string_view name) {
+    return key == name || (key.starts_with(name) && key[name.size()] == '.');
+  });
+}
+
+void complete(SyncOptions& o, const SyncContext& context) {
+  if (!o.scheme) o.scheme = parse_scheme(scheme_for(o, context));
+  if (o.copies == 0) o.copies = !o.averages() && context.may_lose ? 2 : 1;
+  if (o.averages()) {
+    complete_average(o, context);
+  } else {
+    complete_tables(o, context);
+  }
+  complete_compression(o);
+  check_gap(o.average.gap);
+}
+
+}  // namespace hemiola

@@ -1,0 +1,62 @@
+// [sync]: how workers synchronise, which node holds a row, and how messages are compressed.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <string>
+
+#include "hemiola/average/replicas/options.h"
+#include "hemiola/codec/row_coding.h"
+#include "hemiola/config/scheme.h"
+#include "hemiola/core/text/settings.h"
+#include "hemiola/table/rows/placement.h"
+#include "hemiola/table/rows/sampling.h"
+#include "hemiola/table/rows/staleness.h"
+
+namespace hemiola {
+
+struct SyncOptions {
+  enum class Updates : uint8_t { chosen, exact, lockfree };
+
+  // Empty, `chosen` or 0 until complete() fills them in.
+  std::optional<Scheme> scheme;
+  std::optional<Placement> placement;
+  std::optional<SamplingRule> sampling;
+  Updates updates = Updates::chosen;
+  uint32_t copies = 0;  // of each row: 2 if a node may be lost
+
+  bool strict = false;                          // two runs give the same result bit by bit
+  std::map<std::string, StalenessRule> tables;  // for single tables, like `placements`
+  std::map<std::string, Placement> placements;
+  RowCoding coding;        // of rows in tables
+  AverageOptions average;  // its codec, sync.compress, is for tables too
+
+  bool averages() const { return scheme->average.has_value(); }
+  // Only a model with one table can be lent.
+  bool rotates() const {
+    return (placements.empty() ? *placement : placements.begin()->second).rotates();
+  }
+  StalenessRule staleness_of(const std::string& table) const;
+  Placement placement_of(const std::string& table) const;
+};
+
+void declare(Settings& s, SyncOptions& o);
+
+// What complete() has to know of the rest of the job.
+struct SyncContext {
+  uint32_t nodes = 1;
+  bool may_lose = false;  // nodes may be lost or join while the job runs
+  bool can_average = true;
+  bool is_dense = false;
+  bool rotates = false;  // as Model::lends
+  std::string model;
+  bool names_tables = false;  // somebody set what only tables have; see is_of_tables()
+};
+
+// Of a setting's key.
+bool is_of_tables(std::string_view key);
+
+// Chooses what the user left open. Throws Error for settings that contradict each other.
+void complete(SyncOptions& o, const SyncContext& context);
+
+}  // namespace hemiola

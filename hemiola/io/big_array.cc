@@ -1,0 +1,174 @@
+#include "hemiola/io/big_array.h"
+
+#include <fcntl.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdlib>
+#include <cstring>
+#include <new>
+
+#include "hemiola/core/check.h"
+#include "hemiola/io/file_store.h"
+
+namespace hemiola {
+namespace {
+
+constexpr size_t kFirstRoom = 256;
+constexpr size_t kFirstFileRoom = size_t{1} << 20;
+// From this room on an array has its own pages. malloc would copy it as it grows, and keep the old
+// places.
+constexpr size_t kOwnPages = size_t{256} << 10;
+
+}  // namespace
+
+BigBytes::~BigBytes() {
+  source_.reset();
+  if (!mapped_ && room_ < kOwnPages) {
+    std::free(data_);
+  } else if (data_) {
+    ::munmap(data_, room_);
+  }
+  if (file_ >= 0) ::close(file_);
+}
+
+void BigBytes::swap(BigBytes& o) noexcept {
+  std::swap(data_, o.data_);
+  std::swap(size_, o.size_);
+  std::swap(room_, o.room_);
+  std::swap(mapped_, o.mapped_);
+  std::swap(file_, o.file_);
+  std::swap(path_, o.path_);
+  std::swap(sums_, o.sums_);
+  std::swap(source_, o.source_);
+}
+
+void BigBytes::keep_in(const std::string& path) {
+  BigBytes file;
+  file.path_ = path;
+  file.mapped_ = true;
+  file.file_ = ::open(path.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
+  if (file.file_ < 0) file.fail("create", errno);
+  file.append(data_, size_);
+  *this = std::move(file);
+}
+
+BigBytes BigBytes::mapped(const std::string& path, uint64_t size) {
+  BigBytes file;
+  file.path_ = path;
+  file.mapped_ = true;
+  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  if (fd < 0) file.fail("open", errno);
+  struct stat info {};
+  const int error = ::fstat(fd, &info) != 0 ? errno : 0;
+  void* data = MAP_FAILED;
+  const bool whole = error == 0 && static_cast<uint64_t>(info.st_size) == size;
+  if (whole && size > 0) {
+    data = ::mmap(nullptr, size, PROT_READ, MAP_SHARED, fd, 0);
+  }
+  const int no_map = errno;
+  ::close(fd);
+  if (!whole) throw DiskError(path + " is damaged: it has another size than it was written with");
+  if (size == 0) return file;
+  if (data == MAP_FAILED) file.fail("map", no_map);
+  file.data_ = static_cast<std::byte*>(data);
+  file.size_ = file.room_ = size;
+  return file;
+}
+
+void BigBytes::expect(std::vector<uint32_t> sums) {
+  HEMIOLA_CHECK(sums.size() == PageSums::pages(size_));
+  sums_ = std::make_shared<PageSums>(std::move(sums));
+}
+
+void BigBytes::append(const void* bytes, size_t size) {
+  if (size == 0) return;
+  reserve(size_ + size);
+  std::memcpy(data_ + size_, bytes, size);
+  size_ += size;
+}
+
+void BigBytes::resize(size_t size) {
+  reserve(size);
+  if (size > size_) std::memset(data_ + size_, 0, size - size_);
+  size_ = size;
+}
+
+void BigBytes::grow(size_t wanted) {
+  const size_t room = std::max({wanted, room_ + room_ / 2, kFirstRoom});
+  if (mapped_ && file_ < 0) {  // a file that others have written: what grows lies in memory
+    BigBytes own;
+    own.reserve(room);
+    own.append(data_, size_);
+    *this = std::move(own);
+  } else if (mapped_) {
+    grow_file(std::max(room, kFirstFileRoom));
+  } else if (room >= kOwnPages) {
+    const bool had = room_ >= kOwnPages;
+    void* data =
+        had ? ::mremap(data_, room_, room, MREMAP_MAYMOVE)
+            : ::mmap(nullptr, room, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (data == MAP_FAILED) throw std::bad_alloc();
+    if (!had && data_) std::memcpy(data, data_, size_), std::free(data_);
+    data_ = static_cast<std::byte*>(data);
+    room_ = room;
+  } else {
+    void* data = std::realloc(data_, room);
+    if (!data) throw std::bad_alloc();
+    data_ = static_cast<std::byte*>(data);
+    room_ = room;
+  }
+}
+
+// The disk promises the room, because a page without room would end the process when it is written.
+void BigBytes::grow_file(size_t room) {
+  const int full = ::posix_fallocate(file_, 0, static_cast<off_t>(room));
+  if (full != 0) fail("write", full);
+  void* data = data_ ? ::mremap(data_, room_, room, MREMAP_MAYMOVE)
+                     : ::mmap(nullptr, room, PROT_READ | PROT_WRITE, MAP_SHARED, file_, 0);
+  if (data == MAP_FAILED) fail("map", errno);
+  data_ = static_cast<std::byte*>(data);
+  room_ = room;
+}
+
+void BigBytes::save(const std::string& path) {
+  if (file_ < 0 || path_ != path) {
+    ::unlink(path.c_str());
+    keep_in(path);
+  }
+  if (::ftruncate(file_, static_cast<off_t>(size_)) != 0) fail("write", errno);
+  if (::fsync(file_) != 0) fail("write", errno);
+  *this = mapped(path, size_);
+}
+
+void BigBytes::rest() const {
+  if (is_mapped() && data_) ::madvise(data_, room_, MADV_DONTNEED);
+}
+
+void BigBytes::only_fetched() const {
+  if (is_mapped() && data_) ::madvise(data_, room_, MADV_RANDOM);
+}
+
+void BigBytes::fetch(size_t begin, size_t end) const {
+  if (!is_mapped() || begin == end) return;
+  // Of a longer piece some disks would get only the begin.
+  constexpr size_t kPiece = 128 << 10;
+  for (begin -= begin % PageSums::kPage; begin < end; begin += kPiece) {
+    ::madvise(data_ + begin, std::min(kPiece, end - begin), MADV_WILLNEED);
+  }
+}
+
+void BigBytes::check(size_t begin, size_t end) const {
+  if (fits(begin, end)) return;
+  ::unlink(path_.c_str());
+  throw DiskError(damaged_text() + "; start again, and the packed copy is made anew");
+}
+
+void BigBytes::fail(const char* what, int error) const {
+  throw DiskError(std::string("cannot ") + what + " " + path_ + ": " + error_text(error));
+}
+
+}  // namespace hemiola

@@ -1,0 +1,97 @@
+#include "hemiola/io/big_array.h"
+
+#include <gtest/gtest.h>
+
+#include <fstream>
+#include <numeric>
+
+#include "hemiola/io/temp_folder.h"
+#include "hemiola/io/test_files.h"
+
+namespace hemiola {
+namespace {
+
+std::vector<uint32_t> numbers(size_t count) {
+  std::vector<uint32_t> all(count);
+  std::iota(all.begin(), all.end(), 7U);
+  return all;
+}
+
+TEST(BigArray, It_grows_like_a_vector_in_memory_and_in_a_file) {
+  const test::TempFolder folder;
+  const std::vector<uint32_t> want = numbers(1'000'000);
+  for (const bool in_file : {false, true}) {
+    BigArray<uint32_t> array{7, 8};
+    if (in_file) array.bytes().keep_in(folder.path("a"));
+    for (size_t i = 2; i < 1000; ++i) array.push_back(want[i]);
+    array.append(std::span(want).subspan(1000));
+    EXPECT_EQ(array, BigArray<uint32_t>(want));
+    array.resize(3);
+    array.resize(5);
+    EXPECT_EQ(array, (BigArray<uint32_t>{7, 8, 9, 0, 0}));
+    array.push_back(array[0]);
+    EXPECT_EQ(array.back(), 7U);
+  }
+}
+
+TEST(BigArray, A_saved_one_is_mapped_again_and_grows_in_memory) {
+  const test::TempFolder folder;
+  const std::vector<uint32_t> want = numbers(100'000);
+  BigArray<uint32_t> array(want);
+  array.bytes().save(folder.path("a"));
+  EXPECT_EQ(folder.read("a").size(), 400'000U);
+  for (int turn = 0; turn < 2; ++turn) {
+    BigArray<uint32_t> mapped;
+    mapped.bytes() = BigBytes::mapped(folder.path("a"), 400'000);
+    EXPECT_EQ(mapped, array);
+    mapped.bytes().rest();
+    EXPECT_EQ(mapped[5], 12U);
+    mapped.push_back(2);
+    mapped[5] = 1;
+    EXPECT_EQ(mapped.size(), 100'001U);
+    EXPECT_EQ(mapped[5], 1U);
+  }
+}
+
+TEST(BigArray, A_copy_and_what_was_moved_from_are_arrays_of_their_own) {
+  const test::TempFolder folder;
+  BigArray<char> array{'a', 'b'};
+  array.bytes().keep_in(folder.path("a"));
+  BigArray<char> copy = array;
+  copy.push_back('c');
+  EXPECT_EQ(array.size(), 2U);
+  BigArray<char> moved = std::move(array);
+  EXPECT_EQ(moved, (BigArray<char>{'a', 'b'}));
+}
+
+TEST(BigArray, A_file_of_another_size_and_a_folder_that_is_not_there_are_told) {
+  const test::TempFolder folder;
+  folder.write("a", "12345");
+  EXPECT_THROW(BigBytes::mapped(folder.path("a"), 4), DiskError);
+  EXPECT_THROW(BigBytes::mapped(folder.path("b"), 4), DiskError);
+  BigBytes bytes;
+  EXPECT_THROW(bytes.keep_in(folder.path("no/a")), DiskError);
+}
+
+TEST(BigArray, Damage_is_found_where_it_is_and_the_file_is_removed) {
+  const test::TempFolder folder;
+  BigArray<uint32_t> array(numbers(100'000));
+  std::vector<uint32_t> sums;
+  for (size_t page = 0; page < PageSums::pages(array.bytes().size()); ++page) {
+    sums.push_back(PageSums::of_page({array.bytes().data(), array.bytes().size()}, page));
+  }
+  array.bytes().save(folder.path("a"));
+  array.bytes().expect(sums);
+  std::fstream(folder.path("a"), std::ios::in | std::ios::out).seekp(4 * 50'000) << '!';
+  array.fetch(0, 100'000);
+  array.check(0, 49'000);
+  array.check(52'000, 100'000);
+  EXPECT_EQ(
+      test::error_of([&] { array.check(49'000, 52'000); }),
+      folder.path("a") +
+          " is damaged: its checksum is wrong; start again, and the packed copy is made anew");
+  EXPECT_FALSE(is_there(folder.path("a")));
+}
+
+}  // namespace
+}  // namespace hemiola

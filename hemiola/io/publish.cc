@@ -1,0 +1,81 @@
+#include "hemiola/io/publish.h"
+
+#include <unistd.h>
+
+#include <cerrno>
+#include <filesystem>
+#include <utility>
+
+#include "hemiola/core/check.h"
+
+namespace hemiola {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr int kLinks = 40;  // as the system has it
+
+}  // namespace
+
+std::string behind_links(std::string path) {
+  std::error_code error;
+  for (int links = 0; links < kLinks && fs::is_symlink(path, error); ++links) {
+    path = fs::path(path).parent_path() / fs::read_symlink(path, error);
+  }
+  return path;
+}
+
+std::string folder_of(const std::string& path) {
+  const std::string folder = std::filesystem::path(path).parent_path();
+  return folder.empty() ? "." : folder;
+}
+
+Publisher::Publisher(std::string path, const FileStore& store)
+    : store_(store), path_(std::move(path)) {
+  // The rename would destroy a pipe or a device.
+  std::error_code unknown;
+  const fs::file_status there = fs::status(path_, unknown);
+  if (!store.is_far() && fs::exists(there) && !fs::is_regular_file(there)) {
+    throw Error("cannot write " + path_ + ": it is no regular file");
+  }
+  // Another process may use this name, or one that died.
+  for (int attempt = 0; !file_; ++attempt) {
+    part_ = path_ + ".part" + std::to_string(::getpid()) + "-" + std::to_string(attempt);
+    const int error = store_.create(part_, file_);
+    if (error != 0 && (error != EEXIST || attempt == 1000)) fail("create", error);
+  }
+  there_ = true;
+}
+
+Publisher::~Publisher() {
+  file_.reset();
+  // If it cannot be removed, its name shows that it is unfinished.
+  if (there_) [[maybe_unused]]
+    const int ignored = store_.remove(part_);
+}
+
+void Publisher::write(const void* data, size_t size) {
+  const int error = file_->write({static_cast<const std::byte*>(data), size});
+  if (error != 0) fail("write", error);
+}
+
+void Publisher::sync() {
+  if (!file_) return;
+  const int error = std::exchange(file_, nullptr)->sync();
+  if (error != 0) fail("write", error);
+}
+
+void Publisher::commit() {
+  HEMIOLA_CHECK(there_);
+  sync();
+  if (const int error = store_.rename(part_, path_); error != 0) fail("publish", error);
+  there_ = false;
+  // The new name survives a crash only if the folder is synced too.
+  if (const int error = store_.sync_folder(folder_of(path_)); error != 0) fail("publish", error);
+}
+
+void Publisher::fail(const char* what, int error) const {
+  throw DiskError(std::string("cannot ") + what + " " + path_ + ": " + error_text(error));
+}
+
+}  // namespace hemiola

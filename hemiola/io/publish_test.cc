@@ -1,0 +1,110 @@
+#include "hemiola/io/publish.h"
+
+#include <gtest/gtest.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+
+#include <csignal>
+
+#include "hemiola/io/test_files.h"
+
+namespace hemiola {
+namespace {
+
+namespace fs = std::filesystem;
+
+size_t files_in(const test::TempFolder& folder) {
+  return static_cast<size_t>(std::distance(fs::directory_iterator(folder.path("")), {}));
+}
+
+TEST(PublishTest, A_file_appears_when_it_is_whole) {
+  const test::TempFolder folder;
+  const std::string path = folder.path("file");
+  {
+    Publisher file(path);
+    file.write("one ", 4);
+    file.write("two", 3);
+    EXPECT_FALSE(fs::exists(path));
+    file.commit();
+  }
+  EXPECT_EQ(test::read_all(path), "one two");
+  EXPECT_EQ(files_in(folder), 1u);
+}
+
+TEST(PublishTest, A_file_that_is_given_up_leaves_the_old_one_and_nothing_else) {
+  const test::TempFolder folder;
+  const std::string path = folder.write("file", "old");
+  {
+    Publisher file(path), other(path);
+    file.write("new", 3);
+  }
+  EXPECT_EQ(test::read_all(path), "old");
+  EXPECT_EQ(files_in(folder), 1u);
+}
+
+TEST(PublishTest, A_link_is_replaced_and_its_file_stays) {
+  const test::TempFolder folder;
+  folder.write("old", "old");
+  fs::create_symlink("old", folder.path("link"));
+  Publisher file(folder.path("link"));
+  file.write("text", 4);
+  file.commit();
+  EXPECT_EQ(folder.read("link"), "text");
+  EXPECT_EQ(folder.read("old"), "old");
+}
+
+TEST(PublishTest, A_link_that_the_user_has_named_stays_and_its_file_is_replaced) {
+  const test::TempFolder folder;
+  folder.write("old", "old");
+  fs::create_symlink("old", folder.path("link"));
+  fs::create_symlink("new", folder.path("other"));
+  for (const char* name : {"link", "other"}) {
+    Publisher file(behind_links(folder.path(name)));
+    file.write("text", 4);
+    file.commit();
+    EXPECT_TRUE(fs::is_symlink(folder.path(name)));
+  }
+  EXPECT_EQ(folder.read("old"), "text");
+  EXPECT_EQ(folder.read("new"), "text");
+}
+
+TEST(PublishTest, A_pipe_or_device_is_refused) {
+  const test::TempFolder folder;
+  const std::string path = folder.path("pipe");
+  ASSERT_EQ(mkfifo(path.c_str(), 0600), 0);
+  fs::create_symlink("pipe", folder.path("link"));
+  EXPECT_EQ(test::error_of([&] { Publisher file(path); }),
+            "cannot write " + path + ": it is no regular file");
+  EXPECT_NE(test::error_of([&] { Publisher file(folder.path("link")); }), "");
+}
+
+TEST(PublishTest, A_place_that_cannot_be_written_is_named) {
+  const test::TempFolder folder;
+  const std::string path = folder.path("no/such/folder");
+  EXPECT_EQ(test::error_of([&] { Publisher file(path); }),
+            "cannot create " + path + ": No such file or directory");
+}
+
+TEST(PublishTest, A_full_disk_is_told_and_leaves_nothing) {
+  const test::TempFolder folder;
+  const std::string path = folder.path("file");
+  rlimit before{};
+  ASSERT_EQ(getrlimit(RLIMIT_FSIZE, &before), 0);
+  const auto handler = std::signal(SIGXFSZ, SIG_IGN);
+  rlimit small = before;
+  small.rlim_cur = 1000;
+  ASSERT_EQ(setrlimit(RLIMIT_FSIZE, &small), 0);
+  const std::string error = test::error_of([&] {
+    Publisher file(path);
+    const std::string much(5000, 'x');
+    file.write(much.data(), much.size());
+    file.commit();
+  });
+  setrlimit(RLIMIT_FSIZE, &before);
+  std::signal(SIGXFSZ, handler);
+  EXPECT_EQ(error, "cannot write " + path + ": File too large");
+  EXPECT_EQ(files_in(folder), 0u);
+}
+
+}  // namespace
+}  // namespace hemiola

@@ -1,1 +1,0 @@
-hemiola_folder(job models storage report table average cluster net data codec core)

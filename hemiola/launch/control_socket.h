@@ -1,0 +1,46 @@
+// Where the launcher of a running job can be asked for more or fewer nodes: a socket that only its
+// user can reach. The file `launcher` in the run's folder holds its path.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "hemiola/net/membership/questions.h"
+
+namespace hemiola {
+
+struct ControlRequest {
+  enum class What : uint8_t { join, leave };
+  What what{};
+  uint32_t count = 1;           // how many nodes,
+  std::vector<uint32_t> nodes;  // or which ones; only to leave
+};
+struct ControlResponse {
+  bool ok = false;
+  std::string text;  // lines for the user
+};
+
+class ControlSocket {
+ public:
+  // Throws Error. The destructor removes the socket and the file.
+  ControlSocket(const std::string& socket, const std::string& run_folder);
+  ~ControlSocket();
+  ControlSocket(const ControlSocket&) = delete;
+  ControlSocket& operator=(const ControlSocket&) = delete;
+
+  int fd() const { return questions_.fd(); }  // readable when a request waits
+  void serve(const std::function<ControlResponse(const ControlRequest&)>& answer);
+
+ private:
+  net::Questions questions_;
+  const std::string note_;
+};
+
+// nullopt: no launcher runs a job with this folder. Throws Error if it does not answer.
+std::optional<ControlResponse> ask_supervisor(const std::string& run_folder,
+                                              const ControlRequest& request);
+
+}  // namespace hemiola

@@ -1,0 +1,72 @@
+#include "hemiola/launch/control_socket.h"
+
+#include <gtest/gtest.h>
+#include <poll.h>
+
+#include <filesystem>
+#include <fstream>
+#include <future>
+
+#include "hemiola/core/check.h"
+#include "hemiola/io/temp_folder.h"
+
+namespace hemiola {
+namespace {
+
+using What = ControlRequest::What;
+
+class ControlSocketTest : public testing::Test {
+ protected:
+  // Returns the request that the desk received, and the answer that the client got.
+  std::pair<ControlRequest, ControlResponse> ask(const ControlRequest& request,
+                                                 const ControlResponse& answer) {
+    ControlSocket control_socket(socket_, out_);
+    auto asker = std::async(std::launch::async, [&] { return ask_supervisor(out_, request); });
+    ControlRequest heard;
+    pollfd ready{control_socket.fd(), POLLIN, 0};
+    EXPECT_EQ(::poll(&ready, 1, 20'000), 1);
+    control_socket.serve([&](const ControlRequest& r) {
+      heard = r;
+      return answer;
+    });
+    return {heard, asker.get().value()};
+  }
+
+  const test::TempFolder folder_;
+  const std::string socket_ = folder_.path("desk"), out_ = folder_.path("run");
+};
+
+TEST_F(ControlSocketTest, A_request_and_its_answer_come_as_they_were) {
+  const auto [heard, said] = ask({What::leave, 2, {3, 0}}, {true, "node 3\nnode 0\n"});
+  EXPECT_EQ(heard.what, What::leave);
+  EXPECT_EQ(heard.nodes, (std::vector<uint32_t>{3, 0}));
+  EXPECT_TRUE(said.ok);
+  EXPECT_EQ(said.text, "node 3\nnode 0\n");
+  const auto [next, refused] = ask({What::join, 4, {}}, {false, "no\n"});
+  EXPECT_EQ(next.what, What::join);
+  EXPECT_EQ(next.count, 4u);
+  EXPECT_FALSE(refused.ok);
+  EXPECT_EQ(refused.text, "no\n");
+}
+
+TEST_F(ControlSocketTest, A_note_in_another_folder_does_not_reach_the_launcher) {
+  const ControlSocket control_socket(socket_, out_);
+  std::filesystem::copy(out_, folder_.path("stranger"));
+  EXPECT_FALSE(ask_supervisor(folder_.path("stranger"), {}));
+  pollfd ready{control_socket.fd(), POLLIN, 0};
+  EXPECT_EQ(::poll(&ready, 1, 0), 0);
+}
+
+TEST_F(ControlSocketTest, Where_no_launcher_is_nobody_answers) {
+  EXPECT_FALSE(ask_supervisor(out_, {}));
+  {
+    const ControlSocket control_socket(socket_, out_);
+    EXPECT_TRUE(std::filesystem::exists(out_ + "/launcher"));
+  }
+  EXPECT_FALSE(std::filesystem::exists(out_ + "/launcher"));
+  std::ofstream(out_ + "/launcher") << socket_ << "\n";  // left by a launcher that was killed
+  EXPECT_FALSE(ask_supervisor(out_, {}));
+}
+
+}  // namespace
+}  // namespace hemiola

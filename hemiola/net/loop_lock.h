@@ -1,0 +1,33 @@
+// The right to run a node's loop: only its holder may touch the machines, links and timers.
+//
+// All operations are sequentially consistent, and Node relies on it: a thread that queues a call
+// and fails to take the baton may leave, because the holder looks into the queue again after it has
+// released the baton.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+
+namespace hemiola::net {
+
+class LoopLock {
+ public:
+  bool try_lock() {
+    uint32_t free = 0;
+    return state_.compare_exchange_strong(free, 1);
+  }
+
+  void lock() {
+    if (try_lock()) return;
+    while (state_.exchange(2) != 0) state_.wait(2);
+  }
+
+  void unlock() {
+    if (state_.exchange(0) == 2) state_.notify_one();
+  }
+
+ private:
+  std::atomic<uint32_t> state_{0};  // 0: free, 1: held, 2: held and a thread may sleep
+};
+
+}  // namespace hemiola::net

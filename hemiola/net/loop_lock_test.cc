@@ -1,0 +1,35 @@
+#include "hemiola/net/loop_lock.h"
+
+#include <gtest/gtest.h>
+
+#include <thread>
+#include <vector>
+
+namespace hemiola::net {
+namespace {
+
+TEST(LoopLock, Only_one_thread_holds_it) {
+  LoopLock loop_lock;
+  int plain = 0;
+  std::vector<std::thread> threads;
+  for (int t = 0; t < 4; ++t) {
+    threads.emplace_back([&, t] {
+      for (int i = 0; i < 20'000; ++i) {
+        if (t % 2 == 0) {
+          loop_lock.lock();
+        } else if (!loop_lock.try_lock()) {
+          --i;
+          std::this_thread::yield();
+          continue;
+        }
+        ++plain;
+        loop_lock.unlock();
+      }
+    });
+  }
+  for (auto& thread : threads) thread.join();
+  EXPECT_EQ(plain, 80'000);
+}
+
+}  // namespace
+}  // namespace hemiola::net

@@ -1,0 +1,67 @@
+// Reads and writes one key of an etcd cluster, over the JSON gateway of API version 3.
+//
+// Source: etcd.io/docs/v3.4/dev-guide/api_grpc_gateway: POST /v3/kv/range, /v3/kv/txn,
+// /v3/lease/grant, /v3/lease/keepalive. Keys and values are in base64, 64-bit numbers are texts.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "hemiola/core/text/json.h"
+#include "hemiola/net/membership/etcd_access.h"
+
+namespace hemiola::net {
+
+// The value of a key. A missing key has revision 0.
+struct EtcdEntry {
+  std::string value;
+  int64_t revision = 0;  // of its last change
+  int64_t lease = 0;
+  int64_t create_revision = 0;
+  int64_t version = 0;  // the number of writes since the key was created
+};
+
+// Calls block until a member answers. When all have failed, a call returns nothing and why() gives
+// the reasons. For one thread; others may set *ended, which ends a call early.
+class EtcdClient {
+ public:
+  // Throws Error if the endpoints are no list of addresses.
+  EtcdClient(const EtcdAccess& access, const std::atomic<bool>* ended);
+  ~EtcdClient();
+
+  // What the majority of the members holds.
+  std::optional<EtcdEntry> get(const std::string& key);
+  // Writes if the key still has this revision. Returns whether it did.
+  std::optional<bool> swap(const std::string& key, int64_t revision, const std::string& value,
+                           int64_t lease);
+
+  // etcd deletes keys with this lease when nobody has renewed it for `lasts`.
+  std::optional<int64_t> lease(std::chrono::seconds lasts);
+  bool renew(int64_t lease);
+
+  const std::string& why() const { return why_; }
+  // After a call has failed: with every member, one side rejected the certificate of the other.
+  bool certificate_rejected() const { return certificate_rejected_; }
+
+ private:
+  class Http;
+  template <class Read>
+  auto ask(const char* path, const Json& question, Read&& read)
+      -> std::optional<decltype(read(question))>;
+
+  std::vector<std::string> endpoints_;
+  size_t at_ = 0;  // the member to ask first: it answered last
+  std::unique_ptr<Http> http_;
+  std::string why_;
+  bool certificate_rejected_ = false;
+};
+
+// The request to /v3/watch that reports changes of a key (net/membership/etcd_watch.h).
+std::string watch_request(const std::string& key);
+
+}  // namespace hemiola::net

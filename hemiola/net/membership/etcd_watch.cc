@@ -1,0 +1,124 @@
+#include "hemiola/net/membership/etcd_watch.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "hemiola/core/check.h"
+#include "hemiola/net/membership/curl.h"
+#include "hemiola/net/membership/etcd_client.h"
+
+namespace hemiola::net {
+namespace {
+
+using std::chrono::milliseconds;
+using std::chrono::steady_clock;
+
+constexpr auto kBetween = milliseconds(200);  // between two tries
+// A member whose machine has died is silent too: probe it.
+constexpr long kIdleSeconds = 5, kProbeSeconds = 2;
+
+}  // namespace
+
+// The connection, and whether anything has arrived since the last question.
+class EtcdWatch::Stream {
+ public:
+  explicit Stream(const EtcdAccess& access)
+      : multi_(HEMIOLA_CURL(multi_init)()), curl_(HEMIOLA_CURL(easy_init)()) {
+    HEMIOLA_CHECK(multi_ != nullptr && curl_ != nullptr);
+    set_connection_options(curl_, access);
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_TCP_KEEPALIVE, 1L);
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_TCP_KEEPIDLE, kIdleSeconds);
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_TCP_KEEPINTVL, kProbeSeconds);
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_FAILONERROR, 1L);
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_WRITEFUNCTION, take);
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_WRITEDATA, &heard_);
+  }
+  ~Stream() {
+    close();
+    HEMIOLA_CURL(easy_cleanup)(curl_);
+    HEMIOLA_CURL(multi_cleanup)(multi_);
+  }
+  Stream(const Stream&) = delete;
+  Stream& operator=(const Stream&) = delete;
+
+  bool is_open() const { return open_; }
+  void open(const std::string& url, const std::string& question) {
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_URL, url.c_str());
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_POSTFIELDSIZE, static_cast<long>(question.size()));
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_COPYPOSTFIELDS, question.c_str());
+    HEMIOLA_CHECK(HEMIOLA_CURL(multi_add_handle)(multi_, curl_) == CURLM_OK);
+    open_ = true;
+  }
+  void close() {
+    if (std::exchange(open_, false)) HEMIOLA_CURL(multi_remove_handle)(multi_, curl_);
+  }
+
+  // True if something has arrived. What changed, EtcdClient reads.
+  bool heard() {
+    int running = 0;
+    HEMIOLA_CURL(multi_perform)(multi_, &running);
+    return std::exchange(heard_, false);
+  }
+  bool has_ended() {
+    int left = 0;
+    const CURLMsg* message = HEMIOLA_CURL(multi_info_read)(multi_, &left);
+    return message != nullptr && message->msg == CURLMSG_DONE;
+  }
+  void wait(milliseconds most) {
+    HEMIOLA_CURL(multi_poll)(multi_, nullptr, 0, static_cast<int>(most.count()), nullptr);
+  }
+  void wake() { HEMIOLA_CURL(multi_wakeup)(multi_); }
+
+ private:
+  static size_t take(const char*, size_t size, size_t count, void* heard) {
+    *static_cast<bool*>(heard) = true;
+    return size * count;
+  }
+
+  CURLM* multi_;
+  CURL* curl_;
+  bool open_ = false;
+  bool heard_ = false;
+};
+
+EtcdWatch::EtcdWatch(const EtcdAccess& access, const std::string& key)
+    : endpoints_(etcd_endpoints(access.endpoints)),
+      question_(watch_request(key)),
+      stream_(std::make_unique<Stream>(access)) {}
+
+EtcdWatch::~EtcdWatch() = default;
+
+void EtcdWatch::begin() {
+  again_ = steady_clock::now() + kBetween;
+  stream_->open(endpoints_[at_] + "/v3/watch", question_);
+}
+
+void EtcdWatch::end() {
+  stream_->close();
+  holds_ = false;
+  at_ = (at_ + 1) % endpoints_.size();
+}
+
+void EtcdWatch::wait(milliseconds most) {
+  const auto until = steady_clock::now() + most;
+  while (true) {
+    auto next = until;
+    if (!stream_->is_open() && steady_clock::now() >= again_) begin();
+    const bool heard = stream_->heard();
+    holds_ = holds_ || heard;
+    if (stream_->is_open() && stream_->has_ended()) end();
+    if (heard || woken_.exchange(false)) return;
+    if (!stream_->is_open()) next = std::min(next, again_);
+    const auto now = steady_clock::now();
+    if (now >= until) return;
+    // Rounds up: else it would wake a moment too early, again and again.
+    stream_->wait(std::chrono::ceil<milliseconds>(std::max(next, now) - now));
+  }
+}
+
+void EtcdWatch::wake() {
+  woken_ = true;
+  stream_->wake();
+}
+
+}  // namespace hemiola::net

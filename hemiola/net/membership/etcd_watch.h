@@ -1,0 +1,47 @@
+// Waits until a key in etcd changes, without polling.
+//
+// Source: etcd.io/docs/v3.4/dev-guide/api_grpc_gateway: POST /v3/watch. Its answer does not end,
+// and has a line for each change. When the connection breaks, the next member is asked. A member
+// that is cut off from the others keeps it open and reports nothing: the caller must still read the
+// key now and then.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "hemiola/net/membership/etcd_access.h"
+
+namespace hemiola::net {
+
+// For one thread, except wake().
+class EtcdWatch {
+ public:
+  EtcdWatch(const EtcdAccess& access, const std::string& key);
+  ~EtcdWatch();
+
+  // Returns when the key may have changed, after `most`, or if wake() was called since last time.
+  void wait(std::chrono::milliseconds most);
+  // From any thread.
+  void wake();
+
+  // True while a member reports changes.
+  bool holds() const { return holds_; }
+
+ private:
+  class Stream;
+  void begin();
+  void end();
+
+  const std::vector<std::string> endpoints_;
+  const std::string question_;
+  size_t at_ = 0;  // the member to ask next
+  std::unique_ptr<Stream> stream_;
+  std::chrono::steady_clock::time_point again_;  // do not connect before this
+  std::atomic<bool> woken_{false};
+  bool holds_ = false;
+};
+
+}  // namespace hemiola::net

@@ -1,0 +1,128 @@
+#include "hemiola/net/membership/membership_store.h"
+
+#include <gtest/gtest.h>
+#include <signal.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <condition_variable>
+#include <cstdlib>
+#include <filesystem>
+#include <mutex>
+#include <vector>
+
+namespace hemiola::net {
+namespace {
+
+// The service runs in a process of its own.
+class MembershipStoreTest : public testing::Test {
+ protected:
+  MembershipStoreTest() { EXPECT_NE(::mkdtemp(folder_.data()), nullptr); }
+  ~MembershipStoreTest() override {
+    kill_service();
+    std::filesystem::remove_all(folder_);
+  }
+
+  std::string path() const { return folder_ + "/views"; }
+
+  void start_service() {
+    service_ = ::fork();
+    if (service_ != 0) return;
+    ::prctl(PR_SET_PDEATHSIG, SIGKILL);
+    serve_membership_store(path());
+  }
+  void kill_service() {
+    if (service_ <= 0) return;
+    ::kill(service_, SIGKILL);
+    ::waitpid(service_, nullptr, 0);
+    service_ = 0;
+  }
+
+ private:
+  std::string folder_ = "/tmp/hemiola-views-XXXXXX";
+  pid_t service_ = 0;
+};
+
+struct Listener {
+  explicit Listener(const std::string& path) : store(membership_service_at(path)) {
+    store->start([this](Event event) {
+      const std::lock_guard lock(mutex);
+      if (const auto* stored = std::get_if<MembershipStored>(&event))
+        views.push_back(stored->membership);
+      if (std::holds_alternative<StoreLost>(event)) ++lost;
+      changed.notify_all();
+    });
+  }
+  // Returns false if it did not happen within 10 s.
+  template <class F>
+  bool await(F&& is_so) {
+    std::unique_lock lock(mutex);
+    return changed.wait_for(lock, std::chrono::seconds(10), [&] { return is_so(*this); });
+  }
+  std::pair<int, size_t> counts() {
+    const std::lock_guard lock(mutex);
+    return {lost, views.size()};
+  }
+  Membership last() {
+    const std::lock_guard lock(mutex);
+    return views.back();
+  }
+  bool await_generation(uint32_t generation) {
+    return await([=](const Listener& l) {
+      return !l.views.empty() && l.views.back().generation == Generation{generation};
+    });
+  }
+
+  std::mutex mutex;
+  std::condition_variable changed;
+  std::vector<Membership> views;
+  int lost = 0;
+  std::unique_ptr<MembershipStore> store;
+};
+
+Membership view_named(uint32_t generation, uint32_t node) {
+  return {Generation{generation}, {{NodeId{node}, "unix:/x", 1, WorkerId{0}, 5}}};
+}
+
+TEST_F(MembershipStoreTest, Of_two_who_want_to_follow_the_same_view_one_wins_and_both_hear_who) {
+  start_service();
+  Listener a(path()), b(path());
+  ASSERT_TRUE(a.await_generation(0));
+  ASSERT_TRUE(b.await_generation(0));
+  a.store->propose({Generation{0}, view_named(1, 1)});
+  b.store->propose({Generation{0}, view_named(1, 2)});
+  ASSERT_TRUE(a.await_generation(1));
+  ASSERT_TRUE(b.await_generation(1));
+  EXPECT_EQ(a.last().members[0].node, b.last().members[0].node);
+}
+
+TEST_F(MembershipStoreTest, A_service_that_is_killed_and_started_again_still_knows_the_view) {
+  start_service();
+  Listener a(path());
+  ASSERT_TRUE(a.await_generation(0));
+  a.store->propose({Generation{0}, view_named(1, 1)});
+  ASSERT_TRUE(a.await_generation(1));
+  const auto [lost_before, heard_before] = a.counts();
+  kill_service();
+  ASSERT_TRUE(a.await([before = lost_before](const Listener& l) { return l.lost > before; }));
+  start_service();
+  ASSERT_TRUE(
+      a.await([before = heard_before](const Listener& l) { return l.views.size() > before; }));
+  EXPECT_EQ(a.last().generation, Generation{1});
+  a.store->propose({Generation{0}, view_named(1, 9)});  // from a node that was suspended meanwhile
+  a.store->propose({Generation{1}, view_named(2, 1)});
+  ASSERT_TRUE(a.await_generation(2));
+  EXPECT_EQ(a.last().members[0].node, NodeId{1});
+}
+
+TEST_F(MembershipStoreTest, Without_a_service_it_is_said_once_and_tried_until_there_is_one) {
+  Listener a(path());
+  ASSERT_TRUE(a.await([](const Listener& l) { return l.lost == 1; }));
+  start_service();
+  ASSERT_TRUE(a.await_generation(0));
+  EXPECT_EQ(a.counts().first, 1);
+}
+
+}  // namespace
+}  // namespace hemiola::net

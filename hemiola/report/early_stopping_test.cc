@@ -1,0 +1,84 @@
+#include "hemiola/report/early_stopping.h"
+
+#include <gtest/gtest.h>
+
+#include <cmath>
+#include <initializer_list>
+#include <string>
+#include <vector>
+
+namespace hemiola {
+namespace {
+
+std::vector<EpochRecord> run(const std::string& metric, std::initializer_list<double> values,
+                             uint32_t every = 1) {
+  std::vector<EpochRecord> epochs;
+  for (const double value : values) {
+    for (uint32_t e = 1; e <= every; ++e) {
+      EpochRecord& record = epochs.emplace_back();
+      record.epoch = static_cast<uint32_t>(epochs.size());
+      record.samples = 100'000;
+      if (e == every) record.metrics = {{metric, value}, {"other", 0}};
+    }
+  }
+  return epochs;
+}
+
+TEST(EarlyStopping, A_run_goes_on_while_it_gets_better) {
+  const auto s = early_stopping_of(run("rmse", {1, 0.95, 0.93, 0.925, 0.922}));
+  EXPECT_EQ(s.best, 5u);
+  EXPECT_FALSE(s.learnt);
+}
+
+TEST(EarlyStopping, It_has_learnt_after_three_epochs_that_were_not_better) {
+  EXPECT_FALSE(early_stopping_of(run("rmse", {1, 0.9, 0.91, 0.92})).learnt);
+  const auto s = early_stopping_of(run("rmse", {1, 0.9, 0.91, 0.92, 0.93}));
+  EXPECT_EQ(s.best, 2u);
+  EXPECT_TRUE(s.learnt);
+}
+
+TEST(EarlyStopping, Small_gains_are_kept_but_no_reason_to_go_on) {
+  const auto s = early_stopping_of(run("log_loss", {0.5, 0.4, 0.39999, 0.39998, 0.39997}));
+  EXPECT_EQ(s.best, 5u);
+  EXPECT_TRUE(s.learnt);
+}
+
+TEST(EarlyStopping, Of_accuracy_more_is_better) {
+  const auto s = early_stopping_of(run("accuracy", {0.5, 0.9, 0.8, 0.8, 0.8}));
+  EXPECT_EQ(s.best, 2u);
+  EXPECT_TRUE(s.learnt);
+}
+
+TEST(EarlyStopping, Where_only_some_epochs_are_evaluated_two_of_these_must_be_no_better) {
+  EXPECT_FALSE(early_stopping_of(run("mrr", {0.3, 0.4, 0.4}, 5)).learnt);
+  EXPECT_TRUE(early_stopping_of(run("mrr", {0.3, 0.4, 0.4, 0.4}, 5)).learnt);
+}
+
+TEST(EarlyStopping, Few_examples_are_gone_through_more_often) {
+  auto epochs = run("rmse", {1, 0.9, 0.91, 0.92, 0.93, 0.94});
+  for (EpochRecord& e : epochs) e.samples = 7'500;
+  EXPECT_TRUE(early_stopping_of(epochs).learnt);
+  epochs.pop_back();
+  EXPECT_FALSE(early_stopping_of(epochs).learnt);
+}
+
+TEST(EarlyStopping, A_loss_decides_before_the_share_of_right_answers) {
+  auto epochs = run("accuracy", {0.5, 0.6, 0.6});
+  for (EpochRecord& e : epochs) e.metrics.push_back({"log_loss", 1.0 / e.epoch});
+  EXPECT_EQ(early_stopping_of(epochs).best, 3u);
+}
+
+TEST(EarlyStopping, Validation_data_decide) {
+  auto epochs = run("mrr", {0.3, 0.4});
+  epochs[0].metrics.push_back({"valid_mrr", 0.5});
+  epochs[1].metrics.push_back({"valid_mrr", 0.4});
+  EXPECT_EQ(early_stopping_of(epochs).best, 1u);
+}
+
+TEST(EarlyStopping, A_model_that_is_no_number_is_never_the_best) {
+  EXPECT_EQ(early_stopping_of(run("rmse", {NAN, 0.9})).best, 2u);
+  EXPECT_EQ(early_stopping_of({}).best, 0u);
+}
+
+}  // namespace
+}  // namespace hemiola

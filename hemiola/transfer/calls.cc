@@ -1,0 +1,59 @@
+#include "hemiola/transfer/calls.h"
+
+#include <cstring>
+#include <utility>
+
+#include "hemiola/core/wire.h"
+
+namespace hemiola {
+namespace {
+
+Bytes with(Writer head, const Bytes& bytes) {
+  if (!bytes.empty()) std::memcpy(head.skip(bytes.size()), bytes.data(), bytes.size());
+  return std::move(head).take();
+}
+
+Bytes rest_of(const Reader& in, const Bytes& body) {
+  return body.slice(body.size() - in.left(), in.left());
+}
+
+}  // namespace
+
+Bytes FileRequest::encode(uint64_t id) const {
+  Writer out(64 + name.size() + bytes.size());
+  out.put(id).put(what).put_text(name).put(offset).put(size);
+  return with(std::move(out), bytes);
+}
+
+std::optional<FileRequest> FileRequest::decode(const Bytes& body, uint64_t& id) {
+  Reader in(body);
+  FileRequest r;
+  id = in.get<uint64_t>();
+  const auto what = in.get<uint8_t>();
+  r.name = in.get_text();
+  r.offset = in.get<uint64_t>();
+  r.size = in.get<uint32_t>();
+  if (!in.ok() || what >= static_cast<uint8_t>(What::gone)) return std::nullopt;
+  r.what = static_cast<What>(what);
+  r.bytes = rest_of(in, body);
+  return r;
+}
+
+Bytes FileAnswer::encode(uint64_t id) const {
+  Writer out(64 + error.size() + bytes.size());
+  out.put(id).put_text(error).put(file_size);
+  return with(std::move(out), bytes);
+}
+
+std::optional<FileAnswer> FileAnswer::decode(const Bytes& body, uint64_t& id) {
+  Reader in(body);
+  FileAnswer a;
+  id = in.get<uint64_t>();
+  a.error = in.get_text();
+  a.file_size = in.get<uint64_t>();
+  if (!in.ok()) return std::nullopt;
+  a.bytes = rest_of(in, body);
+  return a;
+}
+
+}  // namespace hemiola

@@ -1,0 +1,170 @@
+#include "hemiola/transfer/file_transfer.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <filesystem>
+
+#include "hemiola/core/check.h"
+
+namespace hemiola {
+namespace {
+
+using What = FileRequest::What;
+
+// Up to `size` bytes from `offset` on, and the file's size.
+FileAnswer read_part(const std::string& path, uint64_t offset, uint32_t size) {
+  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  if (fd < 0) throw Error("cannot read " + path + ": " + error_text(errno));
+  struct stat info {};
+  int error = ::fstat(fd, &info) == 0 ? 0 : errno;
+  FileAnswer part;
+  part.file_size = static_cast<uint64_t>(info.st_size);
+  const uint64_t left = part.file_size > offset ? part.file_size - offset : 0;
+  MutableBytes bytes(std::min<uint64_t>(size, left));
+  for (size_t got = 0; error == 0 && got < bytes.size();) {
+    const ssize_t n =
+        ::pread(fd, bytes.data() + got, bytes.size() - got, static_cast<off_t>(offset + got));
+    if (n > 0) {
+      got += static_cast<size_t>(n);
+    } else if (n == 0 || errno != EINTR) {
+      error = n == 0 ? EIO : errno;  // it has become shorter
+    }
+  }
+  ::close(fd);
+  if (error != 0) throw Error("cannot read " + path + ": " + error_text(error));
+  part.bytes = std::move(bytes).freeze();
+  return part;
+}
+
+}  // namespace
+
+// Peers are trusted, but a name must not leave the folder by mistake.
+FilePlaces files_in(std::string folder) {
+  return [folder = std::move(folder)](const std::string& name) {
+    const std::filesystem::path path(name);
+    const bool out = std::any_of(path.begin(), path.end(), [](const auto& p) { return p == ".."; });
+    if (name.empty() || path.is_absolute() || out) {
+      throw Error("`" + name + "` is no name of a file in " + folder);
+    }
+    return folder + "/" + name;
+  };
+}
+
+FileAnswer FileTransfer::ask(FileRequest request, bool patient) const {
+  AskFile call;
+  call.to = server_;
+  call.patient = patient;
+  call.request = std::move(request);
+  ask_(call);
+  if (!call.answer.error.empty()) {
+    throw Error("node " + std::to_string(server_.value) + ": " + call.answer.error);
+  }
+  return std::move(call.answer);
+}
+
+void FileTransfer::fetch(const std::string& name, const std::string& to_path) const {
+  Publisher file(to_path, store_);
+  uint64_t size = 0;
+  for (uint64_t at = 0; at == 0 || at < size;) {
+    const FileAnswer part = ask({What::read, name, at, kFileChunk, {}});
+    if (at > 0 && part.file_size != size) throw Error(name + " has changed while it was read");
+    size = part.file_size;
+    file.write(part.bytes.data(), part.bytes.size());
+    at += part.bytes.size();
+    if (size == 0) break;
+  }
+  file.commit();
+}
+
+std::string FileTransfer::read(const std::string& name) const {
+  const FileAnswer all = ask({What::read, name, 0, kFileChunk, {}});
+  return {reinterpret_cast<const char*>(all.bytes.data()), all.bytes.size()};
+}
+
+Bytes FileTransfer::read_at_once(const std::string& name, uint64_t offset) const {
+  return ask({What::read, name, offset, kFileChunk, {}}, false).bytes;
+}
+
+void FileTransfer::send(const std::string& path, const std::string& name) const {
+  ask({What::create, name, 0, 0, {}});
+  for (uint64_t at = 0;;) {
+    FileAnswer part = read_part(path, at, kFileChunk);
+    if (part.bytes.empty()) break;
+    const size_t size = part.bytes.size();
+    ask({What::write, name, at, 0, std::move(part.bytes)});
+    at += size;
+  }
+  ask({What::commit, name, 0, 0, {}});
+}
+
+void FileServer::serve() {
+  try {
+    for (;;) {
+      NextFileRequest next;
+      ask_(next);
+      AnswerFile reply;
+      reply.to = next.from;
+      reply.id = next.id;
+      reply.answer = answer(next.from, next.request);
+      if (next.request.what != What::gone) ask_(reply);
+    }
+  } catch (const JobEnded&) {
+    growing_.clear();
+  }
+}
+
+FileAnswer FileServer::answer(NodeId from, const FileRequest& request) {
+  const Key key{from, request.name};
+  try {
+    switch (request.what) {
+      case What::read:
+        return read_part(fetched_(request.name), request.offset, request.size);
+      case What::create:
+        if (!sent_) throw Error("this node takes no files");
+        whole_.erase(key);
+        growing_.erase(key);
+        growing_[key].file = std::make_unique<Publisher>(sent_(request.name), store_);
+        break;
+      case What::write:
+        write(key, request);
+        break;
+      case What::commit:
+        commit(key);
+        break;
+      case What::gone:
+        std::erase_if(growing_, [&](const auto& at) { return at.first.first == from; });
+        std::erase_if(whole_, [&](const Key& at) { return at.first == from; });
+        break;
+    }
+  } catch (const Error& error) {
+    growing_.erase(key);
+    return {error.what(), 0, {}};
+  }
+  return {};
+}
+
+void FileServer::write(const Key& key, const FileRequest& request) {
+  const auto at = growing_.find(key);
+  const uint64_t end = request.offset + request.bytes.size();
+  if (at == growing_.end() || request.offset > at->second.size) {
+    throw Error(request.name + " was not sent from its beginning");
+  }
+  if (end <= at->second.size) return;  // done before
+  at->second.file->write(request.bytes.data(), request.bytes.size());
+  at->second.size = end;
+}
+
+void FileServer::commit(const Key& key) {
+  if (whole_.contains(key)) return;
+  const auto at = growing_.find(key);
+  if (at == growing_.end()) throw Error(key.second + " was not sent from its beginning");
+  at->second.file->commit();
+  growing_.erase(at);
+  whole_.insert(key);
+}
+
+}  // namespace hemiola

@@ -1,0 +1,85 @@
+#include "hemiola/transfer/sending_store.h"
+
+#include <unistd.h>
+
+#include <filesystem>
+#include <fstream>
+#include <system_error>
+#include <vector>
+
+#include "hemiola/core/check.h"
+
+namespace hemiola {
+
+SendingStore::~SendingStore() {
+  std::error_code ignored;
+  if (!folders_.empty()) std::filesystem::remove(sign_of(self_), ignored);
+  // The inner ones first; one that is not empty stays.
+  for (auto at = emptied_.rbegin(); at != emptied_.rend(); ++at) ::rmdir(at->c_str());
+}
+
+std::string SendingStore::sign_of(const Member& member) const {
+  return folders_.at("run/") + "/.node-" + std::to_string(member.node.value);
+}
+
+// Where the sign cannot be written, others send their files, which does no harm.
+void SendingStore::enter(const std::string& run, const std::string& checkpoints) {
+  const std::lock_guard lock(mutex_);
+  std::error_code ignored;
+  if (!folders_.empty()) std::filesystem::remove(sign_of(self_), ignored);
+  folders_ = {{"checkpoints/", checkpoints}, {"run/", run}};
+  std::ofstream(sign_of(self_)) << self_.instance;
+}
+
+void SendingStore::follow(const Member& leader) {
+  const std::lock_guard lock(mutex_);
+  leader_ = leader;
+}
+
+bool SendingStore::is_far() const {
+  std::unique_lock lock(mutex_);
+  if (leader_.node == self_.node || folders_.empty()) return false;
+  const std::string sign = sign_of(leader_), wanted = std::to_string(leader_.instance);
+  lock.unlock();  // follow() must not wait for a disk
+  return text_in(sign) != wanted;
+}
+
+std::string SendingStore::place(const std::string& name) const {
+  std::unique_lock lock(mutex_);
+  for (const auto& [begin, folder] : folders_) {
+    if (!name.starts_with(begin)) continue;
+    const std::string path = files_in(folder)(name.substr(begin.size()));
+    lock.unlock();
+    std::error_code ignored;
+    std::filesystem::create_directories(folder_of(path), ignored);
+    return path;
+  }
+  throw Error("`" + name + "` is not in the run's folder");
+}
+
+int SendingStore::create(const std::string& path, std::unique_ptr<File>& file) const {
+  std::error_code ignored;
+  if (is_far()) std::filesystem::create_directories(folder_of(path), ignored);
+  return disk().create(path, file);
+}
+
+int SendingStore::rename(const std::string& from, const std::string& to) const {
+  if (!is_far()) return disk().rename(from, to);
+  std::unique_lock lock(mutex_);
+  const FileTransfer carrier(ask_, leader_.node);
+  std::string name;
+  for (const auto& [begin, folder] : folders_) {
+    if (!name.empty() || !to.starts_with(folder + "/")) continue;
+    name = begin + to.substr(folder.size() + 1);
+    emptied_.insert({folder, folder_of(to)});
+  }
+  lock.unlock();
+  try {
+    carrier.send(from, name);
+    return disk().remove(from);
+  } catch (const std::runtime_error&) {
+    return disk().rename(from, to);
+  }
+}
+
+}  // namespace hemiola

@@ -1,0 +1,40 @@
+#include "hemiola/transfer/sending_store.h"
+
+#include <gtest/gtest.h>
+
+#include "hemiola/core/check.h"
+#include "hemiola/io/temp_folder.h"
+
+namespace hemiola {
+namespace {
+
+TEST(SendingStore, A_file_goes_to_whoever_leads_or_stays_here_if_that_node_is_gone) {
+  const test::TempFolder here, there;
+  SendingStore leader({}, NodeId{2}, 22), neighbour({}, NodeId{3}, 33);
+  FileServer server({}, {}, [&](const std::string& name) { return leader.place(name); });
+  const Ask ask = [&](Call& call) {
+    auto& asked = static_cast<AskFile&>(call);
+    if (asked.to != NodeId{2}) throw Error("gone");
+    asked.answer = server.answer(NodeId{1}, asked.request);
+  };
+  SendingStore store(ask, NodeId{1}, 11);
+  std::filesystem::create_directory(here.path("a"));
+  leader.enter(there.path("b"), there.path("safe"));
+  for (SendingStore* one : {&store, &neighbour}) one->enter(here.path("a"), here.path("a/safe"));
+  const auto write = [&](uint32_t leads, uint64_t instance, const std::string& name) {
+    store.follow({.node = NodeId{leads}, .instance = instance});
+    Publisher file(here.path("a/") + name, store);
+    file.write("abc", 3);
+    file.commit();
+    return std::pair(store.is_far(), here.has("a/" + name));
+  };
+  EXPECT_EQ(write(2, 22, "model/shard"), std::pair(true, false));
+  EXPECT_EQ(write(2, 22, "safe/part"), std::pair(true, false));
+  EXPECT_EQ(there.read("b/model/shard") + there.read("safe/part"), "abcabc");
+  EXPECT_EQ(write(1, 11, "own"), std::pair(false, true));
+  EXPECT_EQ(write(3, 33, "same folder"), std::pair(false, true));
+  EXPECT_EQ(write(3, 34, "came back elsewhere, and is gone"), std::pair(true, true));
+}
+
+}  // namespace
+}  // namespace hemiola

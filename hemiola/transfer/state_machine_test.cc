@@ -1,0 +1,132 @@
+#include "hemiola/transfer/state_machine.h"
+
+#include <gtest/gtest.h>
+
+namespace hemiola {
+namespace {
+
+constexpr NodeId kServer{0}, kOther{1};
+
+class FileStateMachineTest : public testing::Test {
+ protected:
+  void on(Event event) {
+    out_.clear();
+    machine_.on(event, Instant{}, out_);
+  }
+  void hear(NodeId from, Kind kind, Bytes body) {
+    on(MessageArrived{{from, NodeId{2}, Generation{1}, kind, std::move(body)}});
+  }
+  static Bytes request(uint64_t id) {
+    return FileRequest{FileRequest::What::read, "a", 0, 9, {}}.encode(id);
+  }
+
+  FileStateMachine machine_{40};
+  Outbox out_;
+};
+
+TEST_F(FileStateMachineTest, A_request_without_an_answer_is_sent_again_over_the_next_link) {
+  AskFile ask;
+  ask.to = kServer;
+  on(CallPosted{&ask});
+  ASSERT_EQ(out_.sends.size(), 1u);
+  on(PeerLost{kServer, "reset"});
+  on(PeerUp{kServer, true});
+  ASSERT_EQ(out_.sends.size(), 1u);
+  for (const bool first : {true, false}) {
+    hear(kServer, Kind::give_file, FileAnswer{"", 7, Bytes::copy_of("abc")}.encode(41));
+    EXPECT_EQ(out_.completions.size(), first ? 1u : 0u);
+  }
+  EXPECT_EQ(ask.answer.file_size, 7u);
+  EXPECT_EQ(ask.answer.bytes.size(), 3u);
+  on(PeerUp{kServer, true});
+  EXPECT_TRUE(out_.sends.empty());
+}
+
+TEST_F(FileStateMachineTest, A_request_to_a_node_that_leaves_the_job_fails) {
+  AskFile ask;
+  ask.to = kServer;
+  on(CallPosted{&ask});
+  on(Notice{MembershipChanged{{Generation{2}, {{kOther, "", 1, WorkerId{0}}}}}});
+  ASSERT_EQ(out_.completions.size(), 1u);
+  EXPECT_NE(ask.error.find("node 0 has left"), std::string::npos);
+}
+
+TEST_F(FileStateMachineTest, An_impatient_request_fails_when_the_link_breaks) {
+  AskFile ask;
+  ask.to = kServer;
+  ask.patient = false;
+  on(CallPosted{&ask});
+  on(PeerLost{kOther, "reset"});
+  EXPECT_TRUE(out_.completions.empty());
+  on(PeerLost{kServer, "reset"});
+  ASSERT_EQ(out_.completions.size(), 1u);
+  EXPECT_EQ(ask.error, "node 0 does not answer");
+}
+
+TEST_F(FileStateMachineTest,
+       While_the_membership_changes_an_impatient_request_waits_for_seconds_only) {
+  AskFile before, after;
+  before.to = after.to = kServer;
+  before.patient = after.patient = false;
+  on(CallPosted{&before});
+  on(TimerFired{StateMachineId::files, 41});
+  EXPECT_TRUE(out_.completions.empty());
+  on(Notice{Parting{}});
+  ASSERT_EQ(out_.wakes.size(), 1u);
+  on(CallPosted{&after});
+  ASSERT_EQ(out_.wakes.size(), 1u);
+  on(TimerFired{StateMachineId::files, 41});
+  EXPECT_EQ(out_.completions, std::vector<Call*>{&before});
+  on(TimerFired{StateMachineId::files, 42});
+  EXPECT_EQ(out_.completions, std::vector<Call*>{&after});
+}
+
+TEST_F(FileStateMachineTest, A_file_for_a_dead_leader_does_not_hold_up_the_next_membership) {
+  AskFile sent;
+  sent.to = kServer, sent.request.what = FileRequest::What::write;
+  on(CallPosted{&sent});
+  on(PeerLost{kServer, "reset"});
+  EXPECT_TRUE(out_.completions.empty());
+  on(Notice{Parting{}});
+  EXPECT_EQ(out_.completions, std::vector<Call*>{&sent});
+}
+
+TEST_F(FileStateMachineTest, A_request_that_comes_twice_is_served_once) {
+  hear(kOther, Kind::ask_file, request(5));
+  hear(kOther, Kind::ask_file, request(5));
+  NextFileRequest first, second;
+  on(CallPosted{&first});
+  EXPECT_EQ(out_.completions.size(), 1u);
+  EXPECT_EQ(first.id, 5u);
+  on(CallPosted{&second});
+  EXPECT_TRUE(out_.completions.empty());
+  AnswerFile answer;
+  answer.to = kOther;
+  answer.id = 5;
+  on(CallPosted{&answer});
+  ASSERT_EQ(out_.sends.size(), 1u);
+  EXPECT_EQ(out_.sends[0].to, kOther);
+}
+
+TEST_F(FileStateMachineTest, Who_serves_hears_that_a_node_is_gone) {
+  on(PeerUp{kOther});
+  hear(kOther, Kind::ask_file, request(5));
+  on(PeerLost{kOther, "reset"});
+  NextFileRequest next;
+  on(CallPosted{&next});
+  EXPECT_TRUE(out_.completions.empty());  // it would ask again
+  on(Notice{MembershipChanged{{Generation{2}, {{kServer, "", 1, WorkerId{0}}}}}});
+  ASSERT_EQ(out_.completions.size(), 1u);
+  EXPECT_EQ(next.request.what, FileRequest::What::gone);
+  EXPECT_EQ(next.from, kOther);
+}
+
+TEST_F(FileStateMachineTest, Unreadable_messages_are_dropped) {
+  hear(kOther, Kind::ask_file, Bytes::copy_of("?"));
+  EXPECT_EQ(out_.lines.size(), 1u);
+  hear(kOther, Kind::give_file, Bytes::copy_of("?"));
+  EXPECT_TRUE(out_.completions.empty());
+}
+
+}  // namespace
+}  // namespace hemiola

@@ -1,1 +1,0 @@
-hemiola_folder(tune train job models storage report net sim cluster table average carry data core)

@@ -1,0 +1,38 @@
+// The exception that Hemiola throws. Its text is one sentence for people, which says what is wrong,
+// where, and what would be right. Its code is for programs, which must never depend on the wording.
+#pragma once
+
+#include <cstdint>
+#include <stdexcept>
+#include <string>
+
+namespace hemiola {
+
+enum class ErrorCode : uint8_t {
+  invalid_input,  // a setting, a file or a call is wrong, so repeating the job will not help
+  interrupted,    // the job was asked to stop; what was done until then is saved
+  diverged,       // the loss or a parameter is not a finite number
+  disk_full,      // results cannot be written; a later attempt may find room
+  unavailable,    // something that the job needs does not answer; a later attempt may succeed
+  other_job,      // the node at the rendezvous address belongs to another job
+  cut_off,        // this node cannot reach enough of the others to continue
+  state_lost,     // no surviving node has the job's state
+  rows_lost,      // rows and all their backups were lost
+  removed,        // the others continue without this node, because it did not answer
+  left,           // this node has left on request, and the others continue
+  job_over,       // this process joined too late: the job had finished
+  job_failed,     // another node or worker has failed the job
+};
+
+class Error : public std::runtime_error {
+ public:
+  explicit Error(const std::string& text, ErrorCode code = ErrorCode::invalid_input)
+      : std::runtime_error(text), code_(code) {}
+
+  ErrorCode code() const { return code_; }
+
+ private:
+  ErrorCode code_;
+};
+
+}  // namespace hemiola

@@ -1,0 +1,108 @@
+// The safetensors format, which NumPy, PyTorch and others read.
+//
+//   8 bytes   length of the header, little-endian
+//   header    JSON: {"name": {"dtype": "F32", "shape": [2, 3], "data_offsets": [0, 24]}, ...,
+//             "__metadata__": {"key": "text"}}, then blanks
+//   data      the tensors, row by row, little-endian; offsets count from here, without gaps
+//
+// Source: the format's README, github.com/huggingface/safetensors.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "hemiola/io/publish.h"
+
+namespace hemiola {
+
+enum class DType : uint8_t { f32, u32 };  // four bytes both
+
+struct TensorInfo {
+  std::string name;
+  DType dtype = DType::f32;
+  std::vector<uint64_t> shape;
+
+  uint64_t bytes() const;  // REQUIRES: it fits, as for all tensors of a SafetensorsFile
+};
+
+using TextPairs = std::map<std::string, std::string>;
+
+// Writes tensors piece by piece, so that they need not be in memory at once. commit() makes the
+// file appear whole; without it there is none. All functions throw Error if the disk fails.
+class SafetensorsWriter {
+ public:
+  // REQUIRES: all names differ, and none is "__metadata__".
+  SafetensorsWriter(std::string path, const std::vector<TensorInfo>& tensors,
+                    const TextPairs& metadata = {}, const FileStore& store = disk());
+
+  // The next piece of the data.
+  void write(std::span<const float> values) { write(std::as_bytes(values)); }
+  void write(std::span<const uint32_t> values) { write(std::as_bytes(values)); }
+  void write(std::span<const std::byte> data);
+
+  // Puts the file on the disk, but not yet in its place. REQUIRES: all tensors were written whole.
+  void finish();
+  // Puts the file in its place; calls finish() if needed.
+  void commit();
+
+  // Once finished: size and checksum of the file.
+  uint64_t bytes() const { return bytes_; }
+  uint32_t crc32() const { return crc_; }
+
+ private:
+  void drain();
+
+  Publisher file_;
+  std::vector<std::byte> buffer_;
+  uint64_t expected_ = 0;  // size of the whole file
+  uint64_t bytes_ = 0;     // so far, with the buffer
+  uint32_t crc_ = 0;       // without the buffer
+  bool finished_ = false;
+};
+
+// A mapped file, whose header was checked against the file's size. Throws Error, one sentence
+// that begins with the path, if the file is invalid. The file may have tensors of unknown types,
+// which cannot be read.
+class SafetensorsFile {
+ public:
+  explicit SafetensorsFile(std::string path);
+  ~SafetensorsFile();
+  SafetensorsFile(const SafetensorsFile&) = delete;
+  SafetensorsFile& operator=(const SafetensorsFile&) = delete;
+
+  // Those of known types, in the order of the header.
+  const std::vector<TensorInfo>& tensors() const { return tensors_; }
+  const TextPairs& metadata() const { return metadata_; }
+  uint64_t bytes() const { return size_; }
+  uint32_t crc32() const;  // of the whole file, as in zlib, gzip and zip
+
+  // nullptr if there is none.
+  const TensorInfo* find(std::string_view name) const;
+  // Throws Error if it is missing, or has another type or number of dimensions.
+  const TensorInfo& tensor(std::string_view name, DType dtype, size_t dimensions) const;
+  // The bytes in the file, at any alignment. REQUIRES: `tensor` is from this file.
+  std::span<const std::byte> data(const TensorInfo& tensor) const;
+
+ private:
+  [[noreturn]] void fail(const std::string& what) const;
+  void map();
+  void read_header();
+
+  std::string path_;
+  const std::byte* map_ = nullptr;
+  uint64_t size_ = 0;
+  uint64_t data_begin_ = 0;
+  std::vector<TensorInfo> tensors_;
+  std::vector<uint64_t> begin_;  // by tensor, counted from data_begin_
+  TextPairs metadata_;
+};
+
+// The checksum of zlib, gzip and zip. `before`: that of the bytes before these.
+uint32_t crc32(std::span<const std::byte> bytes, uint32_t before = 0);
+
+}  // namespace hemiola

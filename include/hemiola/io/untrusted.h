@@ -1,0 +1,34 @@
+// Access to files in a folder that somebody else may have prepared, such as a downloaded model.
+//
+// Such a folder can contain a symbolic link that leads to the user's own files, a named pipe that
+// blocks its reader forever, or a device that never ends. The functions here accept only regular
+// files and real folders. They examine the last part of a path, because the parts before it are
+// either the user's choice or have been checked by the caller. SECURITY.md has the threat model.
+#pragma once
+
+#include <string>
+
+namespace hemiola {
+
+bool is_link(const std::string& path);
+// False for a symbolic link, even if it leads to a regular file.
+bool is_regular_file(const std::string& path);
+
+// Throws Error if `path` is a symbolic link, a pipe, a socket or a device. It may be missing.
+void refuse_special_file(const std::string& path);
+// The same for `path` and everything below it.
+void refuse_special_files_below(const std::string& path);
+
+// Like open(2), but it fails with EINVAL for anything other than a regular file, and never blocks.
+int open_regular_file(const std::string& path, int flags);
+// The content of a regular file; empty if there is none or it cannot be read.
+std::string read_regular_file(const std::string& path);
+
+// A cache holds arrays of indexes that training uses without checking them, so a cache that came in
+// an archive must not be used. mark_as_made_here() records the inode number and the change time of
+// a new file in `folder`. The file system chooses both, so copying or unpacking does not keep them.
+// It throws DiskError if it cannot write.
+void mark_as_made_here(const std::string& folder);
+bool was_made_here(const std::string& folder);
+
+}  // namespace hemiola
