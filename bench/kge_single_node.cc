@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "bench/report.h"
-#include "data/triples.h"
+#include "data/graphs/triples.h"
 #include "hemiola/core/local_parameters.h"
 #include "hemiola/core/random.h"
 #include "models/kge/kge.h"

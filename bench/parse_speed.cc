@@ -13,7 +13,7 @@
 #include "bench/report.h"
 #include "data/generated/synthetic.h"
 #include "data/generated/write.h"
-#include "data/libsvm.h"
+#include "data/tabular/libsvm.h"
 
 namespace hemiola::bench {
 namespace {

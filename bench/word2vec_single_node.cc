@@ -17,8 +17,8 @@
 
 #include "bench/report.h"
 #include "data/files/source.h"
-#include "data/text.h"
-#include "data/word_eval.h"
+#include "data/text/text.h"
+#include "data/text/word_eval.h"
 #include "hemiola/core/check.h"
 #include "hemiola/core/local_parameters.h"
 #include "hemiola/core/random.h"

@@ -4,7 +4,7 @@
 
 #include <filesystem>
 
-#include "data/triples.h"
+#include "data/graphs/triples.h"
 #include "hemiola/core/local_parameters.h"
 #include "models/kge/kge.h"
 

@@ -8,14 +8,14 @@
 #include <string_view>
 #include <vector>
 
+#include "data/detection/format_detection.h"
 #include "data/files/records.h"
-#include "data/format_detection.h"
-#include "data/images.h"
-#include "data/libsvm.h"
-#include "data/ratings.h"
-#include "data/text.h"
-#include "data/triples.h"
-#include "data/word_eval.h"
+#include "data/graphs/triples.h"
+#include "data/images/images.h"
+#include "data/ratings/ratings.h"
+#include "data/tabular/libsvm.h"
+#include "data/text/text.h"
+#include "data/text/word_eval.h"
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/json.h"
 #include "hemiola/io/safetensors.h"

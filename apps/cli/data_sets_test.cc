@@ -5,8 +5,8 @@
 #include <filesystem>
 
 #include "data/generated/fashion_mnist.h"
-#include "data/libsvm.h"
-#include "data/triples.h"
+#include "data/graphs/triples.h"
+#include "data/tabular/libsvm.h"
 #include "hemiola/core/check.h"
 #include "hemiola/io/temp_folder.h"
 

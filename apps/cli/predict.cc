@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "data/columns.h"
+#include "data/files/columns.h"
 #include "data/files/lines.h"
 #include "data/files/thread_runner.h"
 #include "hemiola/core/check.h"

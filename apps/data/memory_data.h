@@ -2,10 +2,10 @@
 // It fills the member that its model learns from. Loading takes that member, so it serves once.
 #pragma once
 
-#include "data/example_arrays.h"
-#include "data/ids.h"
-#include "data/ratings.h"
-#include "data/text.h"
+#include "data/ratings/ids.h"
+#include "data/ratings/ratings.h"
+#include "data/tabular/example_arrays.h"
+#include "data/text/text.h"
 
 namespace hemiola {
 

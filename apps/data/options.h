@@ -5,7 +5,7 @@
 #include <memory>
 #include <string>
 
-#include "data/columns.h"
+#include "data/files/columns.h"
 #include "hemiola/core/text/settings.h"
 
 namespace hemiola {

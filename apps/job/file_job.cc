@@ -6,11 +6,11 @@
 #include <map>
 #include <utility>
 
+#include "data/detection/format_detection.h"
 #include "data/files/lines.h"
-#include "data/format_detection.h"
-#include "data/ratings.h"
-#include "data/table_plan.h"
-#include "data/triples.h"
+#include "data/graphs/triples.h"
+#include "data/ratings/ratings.h"
+#include "data/tabular/table_plan.h"
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/json.h"
 #include "hemiola/io/publish.h"

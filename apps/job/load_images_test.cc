@@ -1,7 +1,7 @@
 #include <gtest/gtest.h>
 
 #include "data/generated/fashion_mnist.h"
-#include "data/idx.h"
+#include "data/images/idx.h"
 #include "hemiola/core/check.h"
 #include "hemiola/io/temp_folder.h"
 #include "job/job.h"

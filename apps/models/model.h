@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "data/data_cache.h"
+#include "data/cache/data_cache.h"
 #include "data/files/lines.h"
 #include "data/hold_out.h"
 #include "data/options.h"
@@ -25,7 +25,7 @@ namespace hemiola {
 // What a resumed run knows already.
 struct Learnt {
   // By table, the names of its rows. Those that no example has any more stay in the model
-  // (data/keep_names.h).
+  // (data/ratings/keep_names.h).
   std::vector<Dictionary> names;
   std::map<std::string, double> facts;  // Task::facts of the run that it resumes
   std::string model;                    // the folder of that run's model, which may not be there

@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "data/ratings.h"
+#include "data/ratings/ratings.h"
 #include "models/known_items.h"
 #include "models/predictor.h"
 #include "models/scores.h"

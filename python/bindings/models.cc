@@ -4,9 +4,9 @@
 #include <nanobind/stl/tuple.h>
 #include <nanobind/stl/unique_ptr.h>
 
+#include "data/detection/format_detection.h"
 #include "data/files/thread_runner.h"
-#include "data/format_detection.h"
-#include "data/triples.h"
+#include "data/graphs/triples.h"
 #include "hemiola/storage/run_folder.h"
 #include "job/file_job.h"
 #include "models/exported.h"

@@ -28,7 +28,7 @@ class Memory:
     def add_events(self, columns: Sequence[Any], spell: list, /) -> None: ...
     def add_sentence(self, line: bytes, /) -> None: ...
     def borrow_examples(self, arrays: dict[str, np.ndarray], /) -> None:
-        """Those of apps/data/example_arrays.h."""
+        """Those of apps/data/tabular/example_arrays.h."""
 
 class Training:
     """One thread runs it, and others may call the rest meanwhile."""

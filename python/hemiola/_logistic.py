@@ -70,7 +70,7 @@ def pieces(array):
 
 
 def arrays_of(X):
-    """Those of apps/data/example_arrays.h, in the memory of X where its types allow it."""
+    """Those of apps/data/tabular/example_arrays.h, in the memory of X where its types allow it."""
     arrays = {}
     if hasattr(X, "indptr"):
         if X.shape[1] >= 2**31:

@@ -27,7 +27,7 @@ def test_the_wheel_is_small_and_has_types(dist):
 
 def test_the_source_package_has_sources_and_nothing_built(dist):
     names = {name.partition("/")[2] for name in tarfile.open(*dist.glob("*.tar.gz")).getnames()}
-    assert {"CMakeLists.txt", "python/CMakeLists.txt", "apps/data/ratings.cc"} <= names
+    assert {"CMakeLists.txt", "python/CMakeLists.txt", "apps/data/ratings/ratings.cc"} <= names
     assert not [name for name in names if name.startswith("build")]
 
 

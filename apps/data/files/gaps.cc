@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "data/columns.h"
+#include "data/files/columns.h"
 
 namespace hemiola {
 namespace {

@@ -68,7 +68,7 @@ struct SkippedLines {
   // For the description of the data: "; skipped 3 lines, first FILE:17: expected ...".
   std::string text() const;
 
-  template <class Fields>  // DataFields (data/data_cache.h)
+  template <class Fields>  // DataFields (data/cache/data_cache.h)
   void fields(Fields& f) {
     f("count", count), f("first", first);
   }

@@ -2,7 +2,7 @@
 
 #include <filesystem>
 
-#include "data/idx.h"
+#include "data/images/idx.h"
 #include "hemiola/core/check.h"
 
 namespace hemiola {

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "data/files/lines.h"
-#include "data/libsvm.h"
-#include "data/ratings.h"
+#include "data/ratings/ratings.h"
+#include "data/tabular/libsvm.h"
 #include "hemiola/core/text/settings.h"
 
 namespace hemiola {

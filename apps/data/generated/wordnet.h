@@ -17,7 +17,7 @@
 #include <string>
 #include <vector>
 
-#include "data/triples.h"
+#include "data/graphs/triples.h"
 
 namespace hemiola {
 

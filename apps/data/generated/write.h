@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "data/libsvm.h"
-#include "data/ratings.h"
+#include "data/ratings/ratings.h"
+#include "data/tabular/libsvm.h"
 #include "hemiola/io/publish.h"
 
 namespace hemiola {

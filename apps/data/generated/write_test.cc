@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "data/generated/synthetic.h"
-#include "data/ratings_for_test.h"
+#include "data/ratings/ratings_for_test.h"
 #include "hemiola/io/test_files.h"
 
 namespace hemiola {

@@ -1,7 +1,7 @@
 // model.kind = "dense": its settings and its data.
 #include "data/generated/fashion_mnist.h"
 #include "data/hold_out.h"
-#include "data/images.h"
+#include "data/images/images.h"
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/human.h"
 #include "models/dense/dense.h"

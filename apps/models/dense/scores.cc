@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <cmath>
 
-#include "data/images.h"
-#include "data/table.h"
+#include "data/images/images.h"
+#include "data/tabular/table.h"
 #include "hemiola/core/check.h"
 #include "hemiola/kernels/vec.h"
 #include "models/dense/net.h"

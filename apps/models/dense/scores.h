@@ -1,7 +1,7 @@
 // Classes of the examples of a file, by a saved net.
 #pragma once
 
-#include "data/libsvm.h"
+#include "data/tabular/libsvm.h"
 #include "hemiola/storage/model_store.h"
 #include "models/dense/dense.h"
 #include "models/scores.h"

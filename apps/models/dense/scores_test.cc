@@ -5,7 +5,7 @@
 #include <cmath>
 #include <filesystem>
 
-#include "data/idx.h"
+#include "data/images/idx.h"
 #include "models/scores_for_test.h"
 
 namespace hemiola {

@@ -6,7 +6,7 @@
 #include <set>
 #include <sstream>
 
-#include "data/table.h"
+#include "data/tabular/table.h"
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/number_text.h"
 

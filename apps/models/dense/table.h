@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "data/examples.h"
 #include "data/options.h"
+#include "data/tabular/examples.h"
 #include "models/dense/dense.h"
 
 namespace hemiola {
@@ -15,7 +15,7 @@ struct DenseTable : NamedExamples {
   Dictionary classes;
   BigArray<uint8_t> train_class, test_class;  // by example
 
-  template <class Fields>  // DataFields (data/data_cache.h)
+  template <class Fields>  // DataFields (data/cache/data_cache.h)
   void fields(Fields& f) {
     NamedExamples::fields(f);
     f("classes", classes), f("train_class", train_class), f("test_class", test_class);

@@ -1,7 +1,7 @@
 // model.kind = "kge": its settings, its data, and its answers.
+#include "data/graphs/triples.h"
 #include "data/hold_out.h"
-#include "data/keep_names.h"
-#include "data/triples.h"
+#include "data/ratings/keep_names.h"
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/human.h"
 #include "models/descent.h"

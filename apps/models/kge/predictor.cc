@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 
-#include "data/triples.h"
+#include "data/graphs/triples.h"
 #include "hemiola/core/check.h"
 #include "hemiola/kernels/vec.h"
 #include "models/kge/known_triples.h"

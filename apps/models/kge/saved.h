@@ -1,7 +1,7 @@
 // A saved knowledge-graph embedding.
 #pragma once
 
-#include "data/triples.h"
+#include "data/graphs/triples.h"
 #include "hemiola/storage/model_labels.h"
 #include "hemiola/storage/model_store.h"
 #include "models/kge/shape.h"

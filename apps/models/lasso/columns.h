@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <span>
 
-#include "data/libsvm.h"
+#include "data/tabular/libsvm.h"
 
 namespace hemiola {
 
@@ -44,7 +44,7 @@ struct FeatureColumns {
   double dot(uint32_t feature, std::span<const double> with) const;
   void add(uint32_t feature, double times, std::span<double> to) const;
 
-  template <class Fields>  // DataFields (data/data_cache.h)
+  template <class Fields>  // DataFields (data/cache/data_cache.h)
   void fields(Fields& f) {
     f("examples", examples), f("first_value", first_value), f("first_example", first_example);
     f("value", value), f("example", example);

@@ -7,7 +7,7 @@
 // features.
 #pragma once
 
-#include "data/examples.h"
+#include "data/tabular/examples.h"
 #include "models/lasso/columns.h"
 #include "models/task.h"
 

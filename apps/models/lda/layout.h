@@ -15,7 +15,7 @@
 #include <span>
 #include <vector>
 
-#include "data/documents.h"
+#include "data/text/documents.h"
 #include "hemiola/core/table_spec.h"
 
 namespace hemiola {

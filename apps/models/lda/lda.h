@@ -4,7 +4,7 @@
 // anew from the topics of the tokens, of which any mixture of old and new ones is a valid state.
 #pragma once
 
-#include "data/documents.h"
+#include "data/text/documents.h"
 #include "models/lda/blocks.h"
 #include "models/lda/counts.h"
 #include "models/task.h"

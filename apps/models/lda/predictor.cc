@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <numeric>
 
-#include "data/documents.h"
+#include "data/text/documents.h"
 #include "hemiola/core/text/number_text.h"
 #include "models/lda/shares.h"
 

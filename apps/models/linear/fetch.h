@@ -6,7 +6,7 @@
 #include <span>
 #include <vector>
 
-#include "data/libsvm.h"
+#include "data/tabular/libsvm.h"
 #include "hemiola/core/parameters.h"
 
 namespace hemiola {

@@ -57,7 +57,7 @@ struct LinearCounts {
   BigArray<uint32_t> uses;  // by feature: training examples that have it
   uint64_t longest = 0;     // entries in the longest example
 
-  template <class Fields>  // DataFields (data/data_cache.h)
+  template <class Fields>  // DataFields (data/cache/data_cache.h)
   void fields(Fields& f) {
     f("uses", uses), f("longest", longest);
   }

@@ -6,7 +6,7 @@
 #include <cstdlib>
 #include <limits>
 
-#include "data/table.h"
+#include "data/tabular/table.h"
 #include "hemiola/core/text/number_text.h"
 #include "models/linear/quality.h"
 #include "models/predictor.h"

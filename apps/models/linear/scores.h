@@ -1,7 +1,7 @@
 // Scores of the examples of a file by a saved linear model.
 #pragma once
 
-#include "data/libsvm.h"
+#include "data/tabular/libsvm.h"
 #include "hemiola/storage/model_store.h"
 #include "models/linear/linear.h"
 #include "models/scores.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
-#include "data/table.h"
+#include "data/tabular/table.h"
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/human.h"
 #include "models/linear/scores.h"

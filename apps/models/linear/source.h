@@ -1,9 +1,9 @@
 // Where linear models get their examples: from a file in LIBSVM's format, a table or a generator.
 #pragma once
 
-#include "data/examples.h"
 #include "data/generated/synthetic.h"
-#include "data/table_plan.h"
+#include "data/tabular/examples.h"
+#include "data/tabular/table_plan.h"
 #include "models/linear/linear.h"
 #include "models/model.h"
 

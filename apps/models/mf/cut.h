@@ -27,7 +27,7 @@ class MfCut {
   // The order of ratings within a block depends on the seed. REQUIRES: it has no blocks yet.
   void cut(const RatingSpans& ratings, uint32_t user_groups, uint32_t item_groups, uint64_t seed);
 
-  template <class Fields>  // DataFields (data/data_cache.h)
+  template <class Fields>  // DataFields (data/cache/data_cache.h)
   void fields(Fields& f) {
     f("user_groups", user_groups_), f("item_groups", item_groups_), f("mean", mean_);
     f("deviation", deviation_), f("lowest", lowest_), f("highest", highest_);

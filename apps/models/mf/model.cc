@@ -1,7 +1,7 @@
 // model.kind = "mf": its settings, its data, and its answers.
 #include <algorithm>
 
-#include "data/ratings_source.h"
+#include "data/ratings/ratings_source.h"
 #include "models/descent.h"
 #include "models/list.h"
 #include "models/mf/mf.h"

@@ -6,7 +6,7 @@
 #include <span>
 #include <vector>
 
-#include "data/ratings.h"
+#include "data/ratings/ratings.h"
 
 namespace hemiola {
 

@@ -5,7 +5,7 @@
 
 #include <string>
 
-#include "data/ratings.h"
+#include "data/ratings/ratings.h"
 #include "hemiola/storage/model_store.h"
 
 namespace hemiola {

@@ -3,7 +3,7 @@
 #include <cmath>
 
 #include "data/hold_out.h"
-#include "data/ratings_source.h"
+#include "data/ratings/ratings_source.h"
 #include "hemiola/core/local_parameters.h"
 #include "hemiola/core/text/human.h"
 #include "hemiola/core/text/number_text.h"

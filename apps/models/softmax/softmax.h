@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "data/example_arrays.h"
+#include "data/tabular/example_arrays.h"
 #include "models/step_scaling.h"
 #include "models/task.h"
 

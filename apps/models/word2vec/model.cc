@@ -1,8 +1,8 @@
 // model.kind = "word2vec": its settings and its data.
-#include "data/keep_names.h"
 #include "data/memory_data.h"
-#include "data/text.h"
-#include "data/word_eval.h"
+#include "data/ratings/keep_names.h"
+#include "data/text/text.h"
+#include "data/text/word_eval.h"
 #include "hemiola/core/text/human.h"
 #include "models/descent.h"
 #include "models/list.h"

@@ -44,7 +44,7 @@ class Dictionary {
 
   void clear();  // keeps the memory
 
-  template <class Fields>  // DataFields (data/data_cache.h)
+  template <class Fields>  // DataFields (data/cache/data_cache.h)
   void fields(Fields& f) {
     f("text", text_), f("begin", begin_), f("slots", slots_);
   }

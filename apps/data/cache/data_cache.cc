@@ -1,0 +1,416 @@
+#include "data/cache/data_cache.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <atomic>
+#include <cctype>
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+#include <filesystem>
+#include <functional>
+#include <optional>
+#include <span>
+
+#include "data/cache/cache_lock.h"
+#include "hemiola/core/check.h"
+#include "hemiola/core/random.h"
+#include "hemiola/core/text/human.h"
+#include "hemiola/core/text/json.h"
+#include "hemiola/io/file_store.h"
+#include "hemiola/io/page_sums.h"
+#include "hemiola/io/publish.h"
+#include "hemiola/io/untrusted.h"
+
+namespace hemiola {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr uint64_t kFormat = 3;
+constexpr const char* kManifest = "manifest.json";
+constexpr const char* kSums = "page-sums";
+constexpr size_t kPart = size_t{16} << 20;  // a multiple of the page
+constexpr uint64_t kComparedLater = uint64_t{256} << 20;
+
+uint64_t digest_of_text(std::string_view text) {
+  return digest_of_bytes(std::as_bytes(std::span(text)));
+}
+
+std::string hex(uint64_t value) {
+  char text[17];
+  std::snprintf(text, sizeof text, "%016llx", static_cast<unsigned long long>(value));
+  return text;
+}
+
+// Adds up a set from the checksums of its pages.
+class Digest : public DataFields {
+ public:
+  uint64_t value = kFormat;
+
+ protected:
+  void add(const std::string& text) { value = mix(value, digest_of_text(text)); }
+  void add(const std::string& name, std::span<const uint32_t> sums) {
+    add(name);
+    value = mix(value, digest_of_bytes(std::as_bytes(sums)));
+  }
+  void number(const std::string& name, double& number) override {
+    add(name + "=" + std::to_string(number));
+  }
+  void text(const std::string& name, std::string& text) override { add(name + "=" + text); }
+};
+
+// Calls use(begin, end) for parts of an array, in several threads.
+void for_parts(const Runner& run, size_t bytes, const std::function<void(size_t, size_t)>& use) {
+  run((bytes + kPart - 1) / kPart,
+      [&](size_t i) { use(i * kPart, std::min((i + 1) * kPart, bytes)); });
+}
+
+// Works the checksums out.
+class Summing final : public Digest {
+ public:
+  explicit Summing(const Runner& run) : run_(run) {}
+
+  std::vector<uint32_t> sums;  // of all arrays, in order
+
+ protected:
+  void array(const std::string& name, BigBytes& bytes) override {
+    const size_t before = sums.size();
+    sums.resize(before + PageSums::pages(bytes.size()));
+    const std::span own = std::span(sums).subspan(before);
+    for_parts(run_, bytes.size(), [&](size_t begin, size_t end) {
+      for (size_t page = begin / PageSums::kPage; page < PageSums::pages(end); ++page) {
+        own[page] = PageSums::of_page({bytes.data(), bytes.size()}, page);
+      }
+    });
+    add(name, own);
+  }
+
+ private:
+  const Runner& run_;
+};
+
+// Gives mapped arrays their checksums, and compares those that are not large.
+class Comparing final : public Digest {
+ public:
+  Comparing(const Runner& run, std::vector<uint32_t> sums) : run_(run), sums_(std::move(sums)) {}
+
+ protected:
+  void array(const std::string& name, BigBytes& bytes) override {
+    const size_t pages = PageSums::pages(bytes.size());
+    if (pages > sums_.size() - at_) throw Error(name + " has no checksums");
+    const std::span own = std::span(sums_).subspan(at_, pages);
+    at_ += pages;
+    add(name, own);
+    bytes.expect({own.begin(), own.end()});
+    if (in_parts_ && bytes.size() > kComparedLater) return;
+    std::atomic<bool> fits = true;
+    for_parts(run_, bytes.size(), [&](size_t begin, size_t end) {
+      if (!bytes.fits(begin, end)) fits = false;
+    });
+    if (!fits) throw Error(bytes.damaged_text());
+  }
+
+ private:
+  const Runner& run_;
+  const std::vector<uint32_t> sums_;
+  size_t at_ = 0;
+};
+
+// Lets each array grow in a file of its own.
+class Backing final : public DataFields {
+ public:
+  explicit Backing(std::string folder) : folder_(std::move(folder)) {}
+
+ protected:
+  void array(const std::string& name, BigBytes& bytes) override {
+    bytes.keep_in(folder_ + "/" + name);
+  }
+  void number(const std::string&, double&) override {}
+  void text(const std::string&, std::string&) override {}
+
+ private:
+  const std::string folder_;
+};
+
+class Saving final : public DataFields {
+ public:
+  explicit Saving(std::string folder) : folder_(std::move(folder)) {}
+
+  Json::Object found;
+
+ protected:
+  void array(const std::string& name, BigBytes& bytes) override {
+    bytes.save(folder_ + "/" + name);
+    found.emplace_back(name, uint64_t{bytes.size()});
+  }
+  void number(const std::string& name, double& value) override { found.emplace_back(name, value); }
+  void text(const std::string& name, std::string& value) override {
+    found.emplace_back(name, value);
+  }
+
+ private:
+  const std::string folder_;
+};
+
+class Mapping final : public DataFields {
+ public:
+  Mapping(std::string folder, const Json& fields) : folder_(std::move(folder)), fields_(fields) {}
+
+ protected:
+  void array(const std::string& name, BigBytes& bytes) override {
+    uint64_t size = 0;
+    if (!field(name).whole(size)) fail(name);
+    bytes = BigBytes::mapped(folder_ + "/" + name, size);
+  }
+  void number(const std::string& name, double& value) override {
+    const auto number = field(name).number();
+    if (!number) fail(name);
+    value = *number;
+  }
+  void text(const std::string& name, std::string& value) override {
+    const std::string* text = field(name).text();
+    if (!text) fail(name);
+    value = *text;
+  }
+
+ private:
+  const Json& field(const std::string& name) const {
+    const Json* found = fields_.find(name);
+    if (!found) fail(name);
+    return *found;
+  }
+  [[noreturn]] void fail(const std::string& name) const {
+    throw Error(folder_ + "/" + kManifest + " has no proper `" + name + "`");
+  }
+
+  const std::string folder_;
+  const Json& fields_;
+};
+
+class Resting final : public DataFields {
+ public:
+  uint64_t bytes = 0;
+
+ protected:
+  void array(const std::string&, BigBytes& array) override {
+    bytes += array.size();
+    array.rest();
+  }
+  void number(const std::string&, double&) override {}
+  void text(const std::string&, std::string&) override {}
+};
+
+// Removes copies of earlier versions of the files, and what a killed process has left.
+void remove_others(const std::string& what, const std::string& part, bool unfinished) {
+  std::error_code ignored;
+  const std::string folder = folder_of(what), name = fs::path(what).filename();
+  for (const std::string& other : names_in(folder)) {
+    const std::string path = folder + "/" + other;
+    const bool of_this = other.starts_with(name + "-") && path != part;
+    if (of_this && (unfinished || other.find(".part") == std::string::npos))
+      fs::remove_all(path, ignored);
+  }
+}
+
+void write_whole(const std::string& path, std::span<const std::byte> bytes) {
+  Publisher file(path);
+  file.write(reinterpret_cast<const char*>(bytes.data()), bytes.size());
+  file.commit();
+}
+
+std::vector<uint32_t> sums_in(const std::string& folder) {
+  const std::string text = text_in(folder + "/" + kSums);
+  std::vector<uint32_t> sums(text.size() / sizeof(uint32_t));
+  if (!sums.empty()) std::memcpy(sums.data(), text.data(), sums.size() * sizeof(uint32_t));
+  return sums;
+}
+
+// Returns the digest; nothing if there is no copy, or the disk has damaged it.
+std::optional<uint64_t> map_copy(const std::string& folder, const Runner& run,
+                                 const CacheOptions& options, const VisitFields& visit) {
+  const std::string path = folder + "/" + kManifest;
+  if (!is_there(path)) return {};
+  try {
+    if (!was_made_here(folder)) {
+      throw Error(folder + " was copied from elsewhere or made by an earlier version");
+    }
+    const Json manifest = parse_json(text_in(path), path);
+    const Json* fields = manifest.find("fields");
+    const Json* digest = manifest.find("digest");
+    uint64_t value = 0;
+    if (!fields || !digest || !digest->whole(value)) throw Error(path + " is damaged");
+    Mapping mapping(folder, *fields);
+    visit(mapping);
+    Comparing comparing(run, sums_in(folder));
+    visit(comparing);
+    if (comparing.value != value) throw Error(folder + " has wrong checksums");
+    return value;
+  } catch (const Error& e) {
+    if (options.say) options.say(std::string(e.what()) + "; the packed copy is made anew");
+    return {};
+  }
+}
+
+// Counts the text that is parsed: each task but one of a run has a chunk.
+Runner telling(const Runner& run, const CacheOptions& options, const CacheSource& from) {
+  if (!options.say) return run;
+  const std::string what = "packing " + from.title + " for this and later runs";
+  options.say(what + ", " + human_bytes(from.bytes));
+  auto chunks = std::make_shared<uint64_t>(0), said = std::make_shared<uint64_t>(0);
+  return [=, &run, &options](size_t count, const std::function<void(size_t)>& task) {
+    run(count, task);
+    if (count > 0) *chunks += count - 1;
+    const uint64_t read = *chunks * Chunks::kChunkBytes;
+    if (read < *said + std::max<uint64_t>(from.bytes / 10, uint64_t{256} << 20)) return;
+    *said = read;
+    options.say(what + ": " + human_bytes(read) + " of text read");
+  };
+}
+
+// The last name in the first line, for people who look into the folder.
+std::string readable(const std::string& source) {
+  fs::path path = source.substr(0, source.find('\n'));
+  if (!path.has_filename()) path = path.parent_path();
+  std::string name = path.filename();
+  const auto is_plain = [](char c) {
+    return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '.' || c == '_' || c == '-';
+  };
+  std::replace_if(name.begin(), name.end(), std::not_fn(is_plain), '_');
+  return name;
+}
+
+}  // namespace
+
+CacheSource cache_source_of_files(const std::vector<std::string>& files, std::string source) {
+  CacheSource from;
+  std::string paths, versions;
+  for (const std::string& file : files) {
+    struct stat info {};
+    if (::stat(file.c_str(), &info) != 0 || !S_ISREG(info.st_mode)) return {};
+    from.bytes += static_cast<uint64_t>(info.st_size);
+    paths += file + "\n";
+    versions += file + " " + std::to_string(info.st_size) + " " +
+                std::to_string(info.st_mtim.tv_sec) + "." + std::to_string(info.st_mtim.tv_nsec) +
+                " " + std::to_string(info.st_ctim.tv_sec) + "." +
+                std::to_string(info.st_ctim.tv_nsec) + "\n";
+  }
+  if (files.empty()) return {};
+  from.title = fs::path(files[0]).filename();
+  if (source.empty()) source = paths;
+  from.name = readable(source) + "-" + hex(digest_of_text(source));
+  from.version = hex(digest_of_text(versions));
+  return from;
+}
+
+CacheSource packed_from(const DataOptions& data) {
+  std::vector<std::string> files;
+  std::string source;
+  try {
+    for (const std::string* list : {&data.train, &data.valid, &data.test}) {
+      if (list->empty()) continue;
+      source += *list + "\n";
+      for (std::string& file : listed_files(*list)) files.push_back(std::move(file));
+    }
+  } catch (const MissingFile&) {
+    return {};  // whoever reads them says so
+  }
+  return cache_source_of_files(files, source);
+}
+
+CacheSource cache_source_of_set(const std::string& name, uint64_t digest, uint64_t bytes) {
+  return {name, hex(digest), bytes, "", true};
+}
+
+uint64_t digest_of(const VisitFields& fields, const Runner& run) {
+  Summing digest(run);
+  fields(digest);
+  return digest.value;
+}
+
+void remove_other_copies(const std::string& what, const std::string& kept) {
+  remove_others(what, kept, true);
+}
+
+uint64_t read_cached(const CacheOptions& options, const CacheSource& from, const Runner& run,
+                     const VisitFields& visit, const std::function<void(const Runner&)>& read,
+                     const std::function<void()>& clear) {
+  const std::string set = from.worked_out ? from.name + "@" + from.version : "data";
+  if (options.far) {
+    if (const auto digest = options.far->map(set, visit)) return from.worked_out ? 0 : *digest;
+  }
+  const auto in_memory = [&] {
+    read(run);
+    return from.worked_out ? 0 : digest_of(visit, run);
+  };
+  if (options.folder.empty() || from.version.empty() || from.bytes < options.from_bytes) {
+    return in_memory();
+  }
+  const std::string what =
+      options.folder + "/" + from.name + "-" + hex(mix(kFormat, digest_of_text(options.settings)));
+  const std::string folder = what + "-" + from.version;
+  std::error_code error;
+  fs::create_directories(options.folder, error);
+  const auto made = [&](uint64_t digest) {
+    if (options.far) options.far->made(set, folder);
+    return from.worked_out ? 0 : digest;
+  };
+  const std::string title = from.title.empty() ? "the data" : from.title;
+  const CacheLock lock(what + ".lock", "packs " + title, options.say);
+  if (const auto digest = map_copy(folder, run, options, visit)) return made(*digest);
+  clear();
+  const std::string part = folder + ".part" + std::to_string(::getpid());
+  fs::remove_all(part, error);
+  try {
+    if (!fs::create_directory(part, error)) {
+      throw DiskError("cannot create " + part + ": " + error.message());
+    }
+    Backing backing(part);
+    visit(backing);
+    read(from.title.empty() ? run : telling(run, options, from));
+    Summing digest(run);
+    visit(digest);
+    Saving saving(part);
+    visit(saving);
+    write_whole(part + "/" + kSums, std::as_bytes(std::span(digest.sums)));
+    const std::string manifest = to_text(
+        Json::Object{{"digest", digest.value}, {"fields", std::move(saving.found)}}, 2, true);
+    write_whole(part + "/" + kManifest, std::as_bytes(std::span(manifest)));
+    mark_as_made_here(part);
+    remove_others(what, part, lock.held());
+    fs::rename(part, folder, error);
+    if (error) throw DiskError("cannot publish " + folder + ": " + error.message());
+    return made(digest.value);
+  } catch (const DiskError& e) {
+    clear();
+    fs::remove_all(part, error);
+    if (options.say) options.say(std::string(e.what()) + "; the data stay in memory");
+    return in_memory();
+  } catch (...) {
+    clear();
+    fs::remove_all(part, error);
+    throw;
+  }
+}
+
+std::function<void(uint64_t)> memory_limit(const CacheOptions& options, VisitFields fields,
+                                           uint64_t examples) {
+  if (options.memory == 0) return {};
+  const auto rest = [fields = std::move(fields)] {
+    Resting all;
+    fields(all);
+    return all.bytes;
+  };
+  const double share = static_cast<double>(options.memory) / static_cast<double>(rest() + 1);
+  const auto most = static_cast<uint64_t>(share * static_cast<double>(examples));
+  return [=, read = std::make_shared<std::atomic<uint64_t>>(0)](uint64_t more) {
+    if (read->fetch_add(more) + more < most) return;
+    *read = 0;
+    rest();
+  };
+}
+
+}  // namespace hemiola

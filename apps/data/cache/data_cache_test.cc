@@ -1,0 +1,212 @@
+#include "data/cache/data_cache.h"
+
+#include <gtest/gtest.h>
+
+#include <filesystem>
+#include <fstream>
+
+#include "hemiola/io/dictionary.h"
+#include "hemiola/io/file_store.h"
+#include "hemiola/io/temp_folder.h"
+
+namespace hemiola {
+namespace {
+
+struct Inner {
+  Dictionary names;
+  double share = 0;
+
+  void fields(DataFields& f) { f("names", names), f("share", share); }
+};
+
+struct Set {
+  BigArray<uint32_t> numbers;
+  Inner inner;
+  uint32_t count = 0;
+  std::string text;
+
+  void fields(DataFields& f) {
+    f("numbers", numbers), f("inner", inner), f("count", count), f("text", text);
+  }
+};
+
+class Packed : public testing::Test {
+ protected:
+  Packed() { source_ = folder_.write("source.txt", "1"); }
+
+  uint64_t read(Set& set) {
+    return read_cached(options_, cache_source_of_files({source_}), in_order, set,
+                       [&](Set& into, const Runner&) {
+                         ++parsed_;
+                         for (uint32_t i = 0; i < 100'000; ++i) into.numbers.push_back(i * i);
+                         into.inner.names.add("ann");
+                         into.inner.names.add("bob");
+                         into.inner.share = 0.25;
+                         into.count = 2;
+                         into.text = "a \"text\"";
+                       });
+  }
+
+  static void expect_all(const Set& set) {
+    ASSERT_EQ(set.numbers.size(), 100'000U);
+    EXPECT_EQ(set.numbers[300], 90'000U);
+    EXPECT_EQ(set.inner.names.find("bob"), 1U);
+    EXPECT_EQ(set.inner.names.name(0), "ann");
+    EXPECT_EQ(set.inner.share, 0.25);
+    EXPECT_EQ(set.count, 2U);
+    EXPECT_EQ(set.text, "a \"text\"");
+  }
+
+  size_t copies() const {
+    size_t count = 0;
+    for (const std::string& name : names_in(options_.folder)) count += !name.ends_with(".lock");
+    return count;
+  }
+
+  const test::TempFolder folder_;
+  std::string source_;
+  CacheOptions options_{.folder = folder_.path("packed"), .settings = "", .from_bytes = 0};
+  int parsed_ = 0;
+};
+
+TEST_F(Packed, The_second_run_maps_what_the_first_one_has_parsed) {
+  uint64_t digests[2];
+  for (uint64_t& digest : digests) {
+    Set set;
+    digest = read(set);
+    expect_all(set);
+  }
+  EXPECT_EQ(parsed_, 1);
+  EXPECT_EQ(digests[0], digests[1]);
+}
+
+// Pages of the array that are in this process's memory.
+size_t resident(const BigArray<uint32_t>& array) {
+  const uint32_t page = 4096;
+  std::ifstream map;
+  map.rdbuf()->pubsetbuf(nullptr, 0);  // the file is read in whole entries
+  map.open("/proc/self/pagemap", std::ios::binary);
+  size_t count = 0;
+  for (size_t at = 0; at < array.size() * 4; at += page) {
+    uint64_t entry = 0;
+    map.seekg(
+        static_cast<std::streamoff>((reinterpret_cast<uintptr_t>(array.data()) + at) / page * 8));
+    map.read(reinterpret_cast<char*>(&entry), 8);
+    count += entry >> 63;
+  }
+  return count;
+}
+
+TEST_F(Packed, What_was_read_leaves_the_memory_at_the_limit) {
+  options_.memory = 200'000;
+  Set set;
+  read(set);
+  const auto was_read = memory_limit(
+      options_, [&](DataFields& f) { f("numbers", set.numbers); }, set.numbers.size());
+  EXPECT_EQ(resident(set.numbers), 0U);
+  uint64_t sum = 0;
+  for (const uint32_t number : set.numbers) sum += number;
+  EXPECT_GT(resident(set.numbers), 50U);
+  was_read(40'000);
+  EXPECT_GT(resident(set.numbers), 50U);
+  was_read(10'000);
+  EXPECT_EQ(resident(set.numbers), 0U);
+  for (const uint32_t number : set.numbers) sum -= number;
+  EXPECT_EQ(sum, 0U);
+}
+
+TEST_F(Packed, A_small_file_is_parsed_each_time_and_has_the_same_digest) {
+  Set packed, plain;
+  const uint64_t digest = read(packed);
+  options_.from_bytes = 100;
+  EXPECT_EQ(read(plain), digest);
+  expect_all(plain);
+  EXPECT_EQ(parsed_, 2);
+}
+
+TEST_F(Packed, A_changed_file_is_read_anew_and_its_old_copy_is_gone) {
+  Set first, second, other;
+  read(first);
+  folder_.write("source.txt", "22");
+  read(second);
+  EXPECT_EQ(parsed_, 2);
+  EXPECT_EQ(copies(), 1U);
+  expect_all(first);  // it is still mapped
+  options_.settings = "another way";
+  read(other);
+  EXPECT_EQ(parsed_, 3);
+  EXPECT_EQ(copies(), 2U);
+}
+
+TEST_F(Packed, A_folder_that_gains_a_file_has_one_copy) {
+  DataOptions data;
+  data.train = folder_.path("days/");
+  std::filesystem::create_directory(data.train);
+  folder_.write("days/2", "2");
+  const CacheSource before = packed_from(data);
+  folder_.write("days/1", "1");
+  const CacheSource after = packed_from(data);
+  EXPECT_EQ(before.name, after.name);
+  EXPECT_TRUE(after.name.starts_with("days-")) << after.name;
+  EXPECT_NE(before.version, after.version);
+}
+
+// Changes one byte in the middle of a file of the copy.
+void damage(const std::string& folder, const std::string& name) {
+  for (const auto& entry : std::filesystem::recursive_directory_iterator(folder)) {
+    if (entry.path().filename() != name) continue;
+    std::fstream file(entry.path(), std::ios::in | std::ios::out | std::ios::binary);
+    const auto middle = static_cast<std::streamoff>(entry.file_size() / 2);
+    const int old = (file.seekg(middle), file.get());
+    file.seekp(middle), file.put(static_cast<char>(old ^ 1));
+  }
+}
+
+TEST_F(Packed, A_damaged_copy_is_made_anew) {
+  std::string said;
+  options_.say = [&](const std::string& line) { said += line + "\n"; };
+  Set first;
+  read(first);
+  int damages = 0;
+  for (const std::string name : {"numbers", "inner.names.text", "page-sums", "manifest.json"}) {
+    said.clear();
+    damage(options_.folder, name);
+    Set set;
+    read(set);
+    expect_all(set);
+    EXPECT_EQ(parsed_, 1 + ++damages) << name;
+    EXPECT_NE(said.find("; the packed copy is made anew"), std::string::npos) << said;
+  }
+  for (const auto& entry : std::filesystem::recursive_directory_iterator(options_.folder)) {
+    if (entry.path().filename() == "numbers") std::filesystem::resize_file(entry.path(), 8);
+  }
+  Set set;
+  read(set);
+  expect_all(set);
+  EXPECT_EQ(parsed_, 2 + damages);
+}
+
+TEST_F(Packed, Nothing_is_left_of_a_copy_that_failed) {
+  Set set;
+  const auto fails = [](Set& into, const Runner&) {
+    into.numbers.push_back(1);
+    throw Error("source.txt:1: expected a number");
+  };
+  EXPECT_THROW(read_cached(options_, cache_source_of_files({source_}), in_order, set, fails),
+               Error);
+  EXPECT_EQ(copies(), 0U);
+}
+
+TEST_F(Packed, Without_a_disk_the_data_stay_in_memory) {
+  folder_.write("file", "");
+  options_.folder = folder_.path("file");
+  std::string said;
+  options_.say = [&](const std::string& line) { said = line; };
+  Set set;
+  read(set);
+  expect_all(set);
+  EXPECT_NE(said.find("the data stay in memory"), std::string::npos) << said;
+}
+
+}  // namespace
+}  // namespace hemiola

@@ -1,0 +1,408 @@
+#include "data/detection/format_detection.h"
+
+#include <algorithm>
+#include <cctype>
+#include <map>
+#include <optional>
+#include <set>
+#include <span>
+
+#include "data/detection/column_detection.h"
+#include "data/files/lines.h"
+#include "data/files/number.h"
+#include "data/graphs/triples.h"
+#include "data/ratings/ids.h"
+#include "data/ratings/ratings.h"
+#include "data/tabular/table_plan.h"
+#include "hemiola/core/check.h"
+
+namespace hemiola {
+namespace {
+
+using Holds = DetectedFormat::Holds;
+
+constexpr size_t kLookedAt = 2000;
+constexpr size_t kMostLabels = 2;
+
+Records records_of(std::string_view head, const RecordForm& form) {
+  Records records;
+  RecordReader reader(head, form);
+  while (records.size() < kLookedAt && next_record(reader)) {
+    records.emplace_back(reader.columns().begin(), reader.columns().end());
+  }
+  return records;
+}
+
+// Nearly all: a few lines may be broken.
+template <class Test>
+bool most(const Records& records, Test&& test) {
+  const auto good = std::count_if(records.begin(), records.end(), test);
+  return !records.empty() && 10 * static_cast<size_t>(good) >= 9 * records.size();
+}
+
+// `label index:value ...`
+bool is_libsvm(const Records& records) {
+  bool has_entry = false;
+  return most(records,
+              [&](const std::vector<std::string>& r) {
+                const bool entries = std::all_of(r.begin() + 1, r.end(), [](const std::string& e) {
+                  const size_t colon = e.find(':');
+                  return colon != e.npos && is_number(e.substr(0, colon)) &&
+                         is_number(e.substr(colon + 1));
+                });
+                has_entry = has_entry || (entries && r.size() > 1);
+                return is_number(r[0]) && entries;
+              }) &&
+         has_entry;
+}
+
+bool has_two_labels(const Records& records) {
+  std::set<std::string> labels;
+  for (const std::vector<std::string>& r : records)
+    labels.insert(r[0].starts_with('+') ? r[0].substr(1) : r[0]);
+  const std::set<std::string> classes = {"-1", "0", "1", "2"};
+  return labels.size() <= kMostLabels &&
+         std::includes(classes.begin(), classes.end(), labels.begin(), labels.end());
+}
+
+bool is_words(std::string_view text) {
+  const auto letters = std::count_if(text.begin(), text.end(), [](char c) {
+    const auto byte = static_cast<unsigned char>(c);
+    return byte >= 0x80 || std::isalpha(byte) || byte == ' ' || byte == '\n';
+  });
+  return 10 * static_cast<size_t>(letters) >= 8 * text.size();
+}
+
+// Most words have nothing but letters, once the signs around them are gone: `(see`, `**all**`.
+bool is_prose(std::string_view text) {
+  size_t words = 0, plain = 0, letters = 0, signs = 0;
+  const auto is_letter = [](char c) {
+    return static_cast<unsigned char>(c) >= 0x80 || std::isalpha(static_cast<unsigned char>(c));
+  };
+  for (size_t at = 0; at < text.size();) {
+    const size_t end = std::min(text.find_first_of(" \t\r\n", at), text.size());
+    const std::string_view word = text.substr(at, end - at);
+    at = end + 1;
+    const auto first = std::find_if(word.begin(), word.end(), is_letter);
+    const auto last = std::find_if(word.rbegin(), word.rend(), is_letter).base();
+    signs += word.size();
+    words += std::any_of(word.begin(), word.end(),
+                         [&](char c) { return is_letter(c) || number::is_digit(c); });
+    if (first == word.end() || !std::all_of(first, last, is_letter)) continue;
+    ++plain;
+    letters += static_cast<size_t>(last - first);
+  }
+  return words > 0 && 10 * plain >= 7 * words && 2 * letters >= signs;
+}
+
+// One that is long and there many times, so that its vector will be good.
+std::string common_word(const Records& records) {
+  std::map<std::string, size_t> counts;
+  for (const std::vector<std::string>& r : records) {
+    for (const std::string& word : r) {
+      if (word.size() > 4) ++counts[word];
+    }
+  }
+  const auto more = [](const auto& a, const auto& b) { return a.second < b.second; };
+  const auto found = std::max_element(counts.begin(), counts.end(), more);
+  return found == counts.end() || found->second < 5 ? "" : found->first;
+}
+
+// Words for what is counted and not rated, as in ColumnRole::usual.
+constexpr std::string_view kCounts =
+    "*count *counts *plays *clicks *views *visits *listens *purchases *orders quantity qty";
+
+// For readers, which would take others.
+void name_columns(DetectedFormat& look) {
+  const Columns& columns = look.columns;
+  for (size_t r = 0; r < columns.places.size(); ++r) {
+    if (columns.places[r] == Columns::kNone) continue;
+    look.named[std::string(rating_roles()[r].name)] = {columns.called(r)};
+  }
+}
+
+constexpr std::string_view kAlways = "is always ";
+
+class FirstLines {
+ public:
+  FirstLines(Records records, const Columns& ratings, const Columns& triples, bool has_label)
+      : records_(std::move(records)), ratings_(ratings), triples_(triples), has_label_(has_label) {
+    const bool heading = ratings.heading > 0 || triples.heading > 0;
+    if (heading && !records_.empty()) records_.erase(records_.begin());
+    for (size_t c = 0; c < std::min(ratings.count, kMostWithoutNames); ++c) {
+      columns_.emplace_back(records_, c);
+    }
+  }
+
+  DetectedFormat columns() const {
+    const size_t count = ratings_.count;
+    if (triples_.by_name) return found(Holds::triples, triples_);
+    if (ratings_.by_name) return rated();
+    const bool ids = columns_[0].are_ids() && columns_[1].are_ids();
+    if (count == 2) return pairs(ids);
+    if (count > kMostWithoutNames || !ids || has_label_) return found(Holds::table, ratings_);
+    if (begins_with_time()) return behind_time();
+    if (ends_in_class() || has_amounts()) return found(Holds::table, ratings_);
+    // Names that say nothing of users, over some numbers: `age,town,price`.
+    const bool rates = is_called_rating();
+    const bool unusual =
+        ratings_.heading > 0 && !rates && has_numbers() && !columns_[2].are_unix_times();
+    // A heading that says so counts more than ratings that are missing.
+    if (!(rates && ratings_.heading > 0) && !columns_[2].are_numbers()) {
+      if (columns_[2].are_dates() && !unusual) return with_places({0, 1, Columns::kNone});
+      return found(count == 3 && !unusual ? Holds::triples : Holds::table, triples_);
+    }
+    if (unusual) {
+      DetectedFormat look = found(Holds::table, ratings_);
+      look.ambiguous = true;
+      return look;
+    }
+    DetectedFormat look = tails_stand_third() ? found(Holds::triples, triples_) : rated();
+    look.ambiguous = count == 3 && columns_[0].are_numbers() && columns_[1].are_numbers();
+    return look;
+  }
+
+  // Nearly all lines have the same number of columns.
+  bool is_regular() const {
+    return ratings_.count > 1 && most(records_, [&](const std::vector<std::string>& r) {
+             return r.size() == ratings_.count;
+           });
+  }
+
+  DetectedFormat found(Holds holds, const Columns& columns) const {
+    DetectedFormat look;
+    look.holds = holds;
+    look.columns = columns;
+    for (const size_t place : columns.places) {
+      const bool there = !records_.empty() && place < records_[0].size();
+      look.first.push_back(there ? records_[0][place] : "");
+    }
+    return look;
+  }
+
+ private:
+  // A user, an item, a rating, a time, a fold.
+  static constexpr size_t kMostWithoutNames = 5;
+
+  bool is_called_rating() const {
+    return ratings_.places[2] != Columns::kNone &&
+           place_by_usual_name({ratings_.names[2]}, rating_roles()[2].usual) == 0;
+  }
+
+  bool has_numbers() const {
+    return std::any_of(columns_.begin(), columns_.begin() + 3,
+                       [](const DetectedColumn& c) { return c.are_numbers(); });
+  }
+  bool has_amounts() const {
+    return std::any_of(columns_.begin(), columns_.begin() + 3,
+                       [](const DetectedColumn& c) { return c.are_amounts(); });
+  }
+
+  // Users and items: with ratings, if there are numbers that can be some.
+  DetectedFormat rated() const {
+    const size_t place = ratings_.places[2];
+    if (place == Columns::kNone) return found(Holds::clicks, ratings_);
+    const DetectedColumn values(records_, place);
+    std::string why;
+    if (values.are_numbers() && !values.always().empty()) {
+      why = std::string(kAlways) + std::string(values.always());
+    } else if (!(ratings_.heading > 0 && is_called_rating()) &&
+               (values.pass_scale() || names_no_ratings(ratings_.names[2]))) {
+      why = "does not look like ratings";
+    }
+    DetectedFormat look = found(why.empty() ? Holds::ratings : Holds::clicks, ratings_);
+    look.no_ratings = why;
+    return look;
+  }
+
+  // Two columns: clicks, or a text and its class.
+  DetectedFormat pairs(bool ids) const {
+    const DetectedColumn &first = columns_[0], &last = columns_[1];
+    const bool classes = last.are_classes() && (first.are_names() || first.is_prose());
+    if (ids && !classes && !(first.are_classes() && last.is_prose())) {
+      return found(Holds::clicks, ratings_);
+    }
+    DetectedFormat look = found(Holds::table, ratings_);
+    look.ambiguous = ids;
+    return look;
+  }
+
+  // `1997-09-20 03:05:10,ann,dune`
+  bool begins_with_time() const {
+    const DetectedColumn &time = columns_[0], &user = columns_[1], &item = columns_[2];
+    if (ratings_.heading > 0 || !item.are_ids() || item.are_classes()) return false;
+    const bool words = !user.are_numbers() && !item.are_numbers();
+    return time.are_moments() || (words && (time.are_dates() || time.are_unix_times()));
+  }
+  DetectedFormat behind_time() const {
+    const bool rated = columns_.size() > 3 && columns_[3].are_numbers() &&
+                       !columns_[3].pass_scale() && columns_[3].always().empty();
+    return with_places({1, 2, rated ? 3 : Columns::kNone});
+  }
+
+  DetectedFormat with_places(std::vector<size_t> places) const {
+    Columns columns = ratings_;
+    columns.places = std::move(places);
+    const bool rated = columns.places[2] != Columns::kNone;
+    DetectedFormat look = found(rated ? Holds::ratings : Holds::clicks, columns);
+    name_columns(look);
+    return look;
+  }
+
+  // Behind three columns one of two words: `41,Bath,2.5,yes`. Behind two one of some words that are
+  // nothing else in this file: `f,1970,yes`.
+  bool ends_in_class() const {
+    if (ratings_.count == 3) {
+      const bool table =
+          ratings_.heading > 0 || columns_[0].are_dates() || columns_[1].are_numbers();
+      return table && !columns_[2].are_numbers() && columns_[2].are_classes() &&
+             !columns_[2].shares_value_with(columns_[0]);
+    }
+    std::set<std::string> last;
+    for (const std::vector<std::string>& r : records_) {
+      if (r.size() == ratings_.count && last.size() < 3) last.insert(r.back());
+    }
+    return last.size() == 2 && !is_number(*last.begin());
+  }
+
+  // Numbers in the third column are what facts end in, and no ratings: one has a zero in front, or
+  // there are far more different ones than in the second.
+  bool tails_stand_third() const {
+    constexpr size_t kMany = 100, kTimes = 16;
+    if (columns_[2].are_unix_times() && !columns_[0].are_unix_times()) return false;
+    std::set<std::string> second, third;
+    for (const std::vector<std::string>& r : records_) {
+      if (r.size() < 3) continue;
+      const bool whole = r[2].find_first_not_of("0123456789") == std::string::npos;
+      if (!whole) return false;
+      if (plain_id(r[2]) == Dictionary::kNone) return true;
+      second.insert(r[1]);
+      third.insert(r[2]);
+    }
+    return third.size() > std::max(kMany, kTimes * second.size());
+  }
+
+  Records records_;
+  std::vector<DetectedColumn> columns_;  // the first ones
+  const Columns& ratings_;
+  const Columns& triples_;
+  const bool has_label_;  // a column is called so
+};
+
+// All ratings of the first part of the files, which is large.
+bool is_always_the_same(const std::vector<std::string>& files, const Columns& columns) {
+  constexpr size_t kMostBytes = 256 << 20;
+  const size_t place = columns.places[2];
+  std::optional<float> always;
+  size_t bytes = 0;
+  for (const std::string& path : files) {
+    Chunks file(path);
+    file.cut_at_records(columns.form);
+    TextBuffer chunk;
+    while (bytes < kMostBytes && file.next(chunk)) {
+      bytes += chunk.size();
+      RecordReader reader(chunk.text(), columns.form);
+      while (next_record(reader)) {
+        float value = 0;
+        if (place >= reader.columns().size() || !number::is_float(reader.columns()[place], value)) {
+          continue;
+        }
+        if (value != always.value_or(value)) return false;
+        always = value;
+      }
+    }
+  }
+  return true;
+}
+
+}  // namespace
+
+bool names_no_ratings(const std::string& name) {
+  return says_when(name) || place_by_usual_name({name}, kCounts) == 0;
+}
+
+DetectedFormat detect_text_format(std::string_view head) {
+  // What is behind the last line end is cut off.
+  const size_t last = head.rfind('\n');
+  const std::string_view whole = last == head.npos ? head : head.substr(0, last + 1);
+  DetectedFormat look;
+  const Records words = records_of(whole, {});
+  if (is_libsvm(words)) {
+    look.holds = Holds::libsvm;
+    look.two_classes = has_two_labels(words);
+    return look;
+  }
+  const Columns ratings = find_columns(whole, rating_roles(), {}, ""),
+                triples = find_columns(whole, triple_roles(), {}, "");
+  const bool has_label = ratings.heading > 0 && ratings.count > 2 &&
+                         find_columns(whole, table_roles(), {}, "").by_name;
+  const FirstLines seen(records_of(whole, ratings.form), ratings, triples, has_label);
+  const bool text = is_words(whole);
+  if (seen.is_regular() && !(text && ratings.form.separator == ' ' && ratings.count > 3)) {
+    return seen.columns();
+  }
+  if (text || is_prose(whole)) {
+    look.holds = Holds::text;
+    look.first = {common_word(words)};
+  }
+  return look;
+}
+
+DetectedFormat look_at(const std::string& path) {
+  const std::vector<std::string> files = listed_files(path);
+  Chunks file(files[0]);
+  const std::string_view head = file.head();
+  if (head.empty()) throw Error(path + " is empty");
+  if (head.find('\0') != head.npos) {
+    throw Error(path + " is no text; a file of images needs a job file, as in examples/");
+  }
+  const size_t first = head.find_first_not_of(" \t\r\n");
+  if (first != head.npos && (head[first] == '{' || head[first] == '[')) {
+    throw Error(path + " is JSON, but has no object on each line; `jq -c '.[]'` writes such lines");
+  }
+  DetectedFormat look = detect_text_format(head);
+  // A file may be sorted by its ratings.
+  if (look.no_ratings.starts_with(kAlways) && !is_always_the_same(files, look.columns)) {
+    look.holds = Holds::ratings;
+    look.no_ratings.clear();
+  }
+  return look;
+}
+
+DetectedFormat detect_ratings_format(const std::string& path, const DetectedFormat& seen,
+                                     const ColumnNames& asked, bool clicks) {
+  const bool known = seen.holds == Holds::ratings || seen.holds == Holds::clicks;
+  DetectedFormat look = seen;
+  if (!known || !asked.empty()) {
+    Chunks file(listed_files(path)[0]);
+    const std::string_view head = file.head();
+    const Columns columns = find_columns(head, rating_roles(), asked, path);
+    if (asked.empty() && columns.heading > 0 && columns.count > 3 && !seen.ambiguous) {
+      throw Error(path + " has " + std::to_string(columns.count) +
+                  " columns, and their names do not say which are users and items; name them by "
+                  "data.columns.user and data.columns.item");
+    }
+    look = FirstLines(records_of(head, columns.form), columns, columns, false)
+               .found(Holds::ratings, columns);
+  }
+  look.ambiguous = false;
+  std::vector<size_t>& places = look.columns.places;
+  // Who names users and items has not said that there are no ratings.
+  const size_t rating = seen.holds == Holds::ratings ? seen.columns.places[2] : Columns::kNone;
+  const bool free = rating != Columns::kNone && rating != places[0] && rating != places[1];
+  if (!clicks && places[2] == Columns::kNone && free) {
+    places[2] = rating;
+    look.columns.names[2] = seen.columns.names[2];
+    look.named["rating"] = {look.columns.called(2)};
+  }
+  if (clicks && asked.empty()) {
+    places[2] = Columns::kNone;
+    name_columns(look);
+  }
+  const bool rated = !clicks && places[2] != Columns::kNone && places[2] < look.columns.count;
+  look.holds = rated ? Holds::ratings : Holds::clicks;
+  look.no_ratings.clear();
+  return look;
+}
+
+}  // namespace hemiola

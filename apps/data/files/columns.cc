@@ -1,0 +1,320 @@
+#include "data/files/columns.h"
+
+#include <algorithm>
+#include <optional>
+
+#include "data/files/cells.h"
+#include "data/files/number.h"
+#include "hemiola/core/check.h"
+#include "hemiola/core/text/nearest.h"
+#include "hemiola/core/text/number_text.h"
+#include "hemiola/core/text/settings.h"
+
+namespace hemiola {
+namespace {
+
+// So many records say how all are separated.
+constexpr size_t kFirstRecords = 100;
+
+RecordForm form_with(char separator, std::string_view head) {
+  // Between tabs a quote is mostly a character like others.
+  const bool usual = separator == ',' || separator == ';' || separator == '|';
+  return {separator, usual || (separator == '\t' && head.starts_with('"'))};
+}
+
+// How many records this separator cuts into enough columns. The first one counts a bit more.
+double fitting(std::string_view head, const RecordForm& form, size_t wanted, size_t& records) {
+  double fit = 0;
+  RecordReader reader(head, form);
+  for (records = 0; records < kFirstRecords && reader.next(); ++records) {
+    const bool in_use = form.separator != '\t' || reader.text().find('\t') != std::string::npos;
+    if (in_use && reader.columns().size() >= wanted) fit += records == 0 ? 1.5 : 1;
+  }
+  return fit;
+}
+
+// `3,5;7,25`: all commas of the first lines are the points of numbers.
+bool has_decimal_commas(std::string_view head) {
+  const auto has_comma = [](std::string_view text) { return text.find(',') != text.npos; };
+  RecordReader reader(head, form_with(';', head));
+  bool some = false;
+  for (size_t i = 0; i < kFirstRecords && reader.next(); ++i) {
+    const auto columns = reader.columns();
+    if (columns.size() < 2 || std::any_of(columns.begin(), columns.end(), has_comma)) return false;
+    some = some || has_comma(reader.text());
+  }
+  return some;
+}
+
+// Whether the first record has words that do not belong into their columns, so names them: none
+// comes back below, while nearly all others of some column do, or are numbers.
+bool stands_apart(std::string_view head, const RecordForm& form) {
+  constexpr size_t kLeast = 20, kMost = 1000;
+  std::vector<std::string> first;
+  std::vector<std::map<std::string, size_t, std::less<>>> counts;
+  std::vector<size_t> numbers;
+  size_t below = 0;
+  RecordReader reader(head, form);
+  while (below < kMost && next_record(reader)) {
+    const auto columns = reader.columns();
+    if (first.empty()) {
+      first.assign(columns.begin(), columns.end());
+      counts.resize(first.size()), numbers.resize(first.size());
+      continue;
+    }
+    ++below;
+    for (size_t c = 0; c < std::min(first.size(), columns.size()); ++c) {
+      ++counts[c][std::string(columns[c])];
+      numbers[c] += is_number(columns[c]) ? 1 : 0;
+    }
+  }
+  if (below < kLeast) return false;
+  bool unlike = false;
+  for (size_t c = 0; c < first.size(); ++c) {
+    const bool word = first[c].find_first_of("0123456789") == std::string::npos;
+    if (!word || first[c].empty() || counts[c].contains(first[c])) return false;
+    const auto once = static_cast<size_t>(std::count_if(
+        counts[c].begin(), counts[c].end(), [](const auto& entry) { return entry.second == 1; }));
+    unlike = unlike || 20 * once <= below || 20 * numbers[c] >= 19 * below;
+  }
+  return unlike;
+}
+
+// The first two records, for those who wonder whether the first one names the columns.
+struct Begin {
+  std::vector<std::string> first, second;
+  uint64_t line = 0;  // of the first
+  bool apart = false;
+
+  Begin(std::string_view head, const RecordForm& form) : apart(stands_apart(head, form)) {
+    RecordReader reader(head, form);
+    for (std::vector<std::string>* record : {&first, &second}) {
+      if (!next_record(reader)) return;
+      record->assign(reader.columns().begin(), reader.columns().end());
+      if (record == &first) line = reader.line();
+    }
+  }
+};
+
+class Finder {
+ public:
+  Finder(const Begin& begin, std::span<const ColumnRole> roles, const ColumnNames& asked,
+         const std::string& path)
+      : begin_(begin), roles_(roles), asked_(asked), path_(path) {}
+
+  void find(Columns& columns) const {
+    const bool heading = has_heading();
+    std::vector<size_t>& places = columns.places;
+    places.assign(roles_.size(), Columns::kNone);
+    for (size_t r = 0; r < roles_.size(); ++r) {
+      const auto asked = asked_.find(std::string(roles_[r].name));
+      if (asked != asked_.end()) {
+        places[r] = place_asked(asked->first, asked->second.text,
+                                heading ? begin_.first : std::vector<std::string>(),
+                                begin_.first.size(), path_);
+      }
+    }
+    for (size_t r = 0; r < roles_.size() && heading; ++r) {
+      if (places[r] != Columns::kNone) continue;
+      const size_t place = place_by_usual_name(begin_.first, roles_[r].usual);
+      if (!holds(places, place)) places[r] = place;
+    }
+    columns.by_name = true;
+    for (size_t r = 0; r < roles_.size(); ++r) {
+      if (places[r] == Columns::kNone && roles_[r].needed) columns.by_name = false;
+      // Who names some columns does without the others, unless they are needed.
+      const bool wanted = roles_[r].needed || asked_.empty();
+      if (places[r] == Columns::kNone && wanted) {
+        places[r] = next_free(places, roles_[r], heading);
+      }
+      const bool named = heading && places[r] < begin_.first.size();
+      columns.names.emplace_back(named ? begin_.first[places[r]] : roles_[r].name);
+    }
+    columns.heading = heading ? begin_.line : 0;
+    columns.count = begin_.first.size();
+  }
+
+  bool has_heading() const {
+    const std::vector<std::string>&first = begin_.first, &second = begin_.second;
+    if (std::any_of(first.begin(), first.end(), is_number)) return false;
+    for (const auto& [role, column] : asked_) {
+      if (std::find(first.begin(), first.end(), column.text) != first.end()) return true;
+    }
+    const bool usual = std::all_of(roles_.begin(), roles_.end(), [&](const ColumnRole& role) {
+      return !role.needed || place_by_usual_name(first, role.usual) != Columns::kNone;
+    });
+    if (usual || begin_.apart) return true;
+    // Names are no dates, and do not stand in the next line again.
+    if (std::any_of(first.begin(), first.end(), is_date)) return false;
+    for (size_t c = 0; c < std::min(first.size(), second.size()); ++c) {
+      if (!first[c].empty() && first[c] == second[c]) return false;
+    }
+    // Words over numbers.
+    const bool has_number =
+        std::any_of(roles_.begin(), roles_.end(), [](const ColumnRole& r) { return r.number; });
+    return has_number && first.size() > 1 && first.size() == second.size() &&
+           std::any_of(second.begin(), second.end(), is_number);
+  }
+
+ private:
+  static bool holds(const std::vector<size_t>& places, size_t place) {
+    return std::find(places.begin(), places.end(), place) != places.end();
+  }
+
+  // The first column that is free and can be what is wanted. What is needed has a place even if the
+  // first line ends before it.
+  size_t next_free(const std::vector<size_t>& places, const ColumnRole& role, bool heading) const {
+    for (size_t c = 0; c < begin_.first.size(); ++c) {
+      if (holds(places, c)) continue;
+      const bool no_number = c < begin_.second.size() && !is_number(begin_.second[c]);
+      if (heading && role.number && (says_when(begin_.first[c]) || no_number)) continue;
+      return c;
+    }
+    if (!role.needed) return Columns::kNone;
+    size_t behind = begin_.first.size();
+    while (holds(places, behind)) ++behind;
+    return behind;
+  }
+
+  const Begin& begin_;
+  const std::span<const ColumnRole> roles_;
+  const ColumnNames& asked_;
+  const std::string& path_;
+};
+
+}  // namespace
+
+// Blanks stand within names too, so they are tried last.
+RecordForm find_form(std::string_view head, size_t most_wanted, size_t least_wanted) {
+  const bool no_comma = has_decimal_commas(head);
+  RecordForm best;
+  double most = 0;
+  size_t records = 0;
+  for (const std::string_view separators : {"\t:,;|", " "}) {
+    for (size_t wanted = most_wanted; wanted >= least_wanted; --wanted) {
+      for (const char separator : separators) {
+        if (separator == ',' && no_comma) continue;
+        const RecordForm form = form_with(separator, head);
+        const double fit = fitting(head, form, wanted, records);
+        if (fit > most) most = fit, best = form;
+      }
+      if (2 * most >= static_cast<double>(records) + 1) return best;
+    }
+  }
+  return best;
+}
+
+std::string plain_word(std::string_view name) {
+  std::string word;
+  for (const char c : name) {
+    if (c >= 'A' && c <= 'Z') word += static_cast<char>(c - 'A' + 'a');
+    if ((c >= 'a' && c <= 'z') || (c >= '0' && c <= '9')) word += c;
+  }
+  if (word.ends_with("id")) word.resize(word.size() - 2);
+  return word;
+}
+
+bool says_when(std::string_view name) {
+  const std::string word = plain_word(name);
+  return word.ends_with("time") || word.ends_with("timestamp") || word.ends_with("date") ||
+         word == "ts";
+}
+
+size_t place_by_usual_name(const std::vector<std::string>& heading, std::string_view words) {
+  for (size_t at = 0; at < words.size();) {
+    const size_t end = std::min(words.find(' ', at), words.size());
+    const std::string_view word = words.substr(at, end - at);
+    at = end + 1;
+    for (size_t c = 0; c < heading.size(); ++c) {
+      const std::string name = plain_word(heading[c]);
+      if (word[0] == '*' ? name.ends_with(word.substr(1)) : name == word) return c;
+    }
+  }
+  return Columns::kNone;
+}
+
+size_t place_asked(const std::string& role, const std::string& column,
+                   const std::vector<std::string>& heading, size_t count, const std::string& path) {
+  const auto named = std::find(heading.begin(), heading.end(), column);
+  if (named != heading.end()) return static_cast<size_t>(named - heading.begin());
+  size_t number = 0;
+  if (parse_all(column, number) && number >= 1 && number <= count) return number - 1;
+  std::string text =
+      "`data.columns." + role + "` is \"" + column + "\", but the columns of " + path + " are ";
+  if (heading.empty()) throw Error(text + "1 to " + std::to_string(count));
+  for (size_t c = 0; c < count; ++c) text += (c == 0 ? "`" : ", `") + heading[c] + "`";
+  const std::vector<std::string_view> names(heading.begin(), heading.end());
+  const auto near = nearest_name(column, names);
+  throw Error(text + (near ? ": did you mean `" + *near + "`?" : ""));
+}
+
+bool is_number(std::string_view text) {
+  float value = 0;
+  return number::is_float(text, value);
+}
+
+std::string_view behind_heading(std::string_view text, const Columns& columns, uint64_t& lines) {
+  text = behind_mark(text);
+  RecordReader reader(text, columns.form);
+  while (reader.line() < columns.heading && reader.next()) continue;
+  lines = reader.lines();
+  return text.substr(reader.end());
+}
+
+bool next_record(RecordReader& reader) {
+  while (reader.next()) {
+    const std::string_view record = reader.text();
+    if (!record.starts_with('#') && !record.starts_with('%')) return true;
+    const bool comment =
+        record.size() == 1 || std::string_view(" \t#%").find(record[1]) != record.npos;
+    if (!comment) return true;
+  }
+  return false;
+}
+
+std::string Columns::called(size_t role) const {
+  return heading > 0 ? names[role] : std::to_string(places[role] + 1);
+}
+
+std::string Columns::expected() const {
+  const std::string between = form.separator == ':'    ? "::"
+                              : form.separator == '\t' ? " TAB "
+                                                       : std::string(1, form.separator);
+  std::vector<std::pair<size_t, std::string>> in_order;
+  for (size_t r = 0; r < places.size(); ++r) {
+    if (places[r] != kNone && !names[r].empty()) in_order.emplace_back(places[r], names[r]);
+  }
+  std::sort(in_order.begin(), in_order.end());
+  std::string text;
+  for (const auto& [place, name] : in_order) text += (text.empty() ? "" : between) + name;
+  return text;
+}
+
+Columns find_columns(std::string_view head, std::span<const ColumnRole> roles,
+                     const ColumnNames& asked, const std::string& path, const Columns* like) {
+  head = behind_mark(head);
+  const auto needed = static_cast<size_t>(
+      std::count_if(roles.begin(), roles.end(), [](const ColumnRole& r) { return r.needed; }));
+  for (const auto& [asked_role, column] : asked) {
+    std::vector<std::string> names;
+    for (const ColumnRole& r : roles) names.emplace_back(r.name);
+    if (std::find(names.begin(), names.end(), asked_role) == names.end()) {
+      throw Error("`data.columns." + asked_role + "` is none of " + path + ", which has " +
+                  words_text(names));
+    }
+  }
+  Columns columns;
+  columns.form = find_form(head, roles.size(), needed);
+  const Begin begin(head, columns.form);
+  const Finder finder(begin, roles, asked, path);
+  if (like && like->heading > 0 && like->count == begin.first.size() && !finder.has_heading()) {
+    columns.count = like->count;
+    columns.places = like->places;
+    columns.names = like->names;
+  } else {
+    finder.find(columns);
+  }
+  return columns;
+}
+
+}  // namespace hemiola

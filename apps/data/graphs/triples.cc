@@ -1,0 +1,159 @@
+#include "data/graphs/triples.h"
+
+#include <algorithm>
+#include <optional>
+
+#include "data/hold_out.h"
+#include "data/order.h"
+#include "hemiola/core/check.h"
+
+namespace hemiola {
+namespace {
+
+constexpr ColumnRole kTripleRoles[] = {
+    {"head", "head h subject subj s source src from"},
+    {"relation", "relation rel r predicate pred p property edge type label"},
+    {"tail", "tail t object obj o target dst to"}};
+
+// How all lines of a file are read.
+struct TriplesForm {
+  Columns columns;
+  bool exact = false;  // a line of more columns is a mistake
+  bool skip_bad = false;
+};
+
+// Numbers are those of the part's own dictionaries.
+struct TriplesPart : PartLines {
+  Triples triples;
+  Dictionary entities, relations;
+
+  void clear() {
+    triples.head.clear(), triples.relation.clear(), triples.tail.clear();
+    entities.clear();
+    relations.clear();
+    static_cast<PartLines&>(*this) = {};
+  }
+
+  // False: the record is no triple.
+  bool add(std::span<const std::string_view> record, const TriplesForm& form) {
+    std::string_view names[3];
+    for (int i = 0; i < 3; ++i) {
+      const size_t place = form.columns.places[i];
+      if (place >= record.size()) return false;
+      names[i] = record[place];
+      // Names are kept in lines.
+      if (names[i].empty() || names[i].find('\n') != names[i].npos) return false;
+    }
+    if (form.exact && record.size() != 3) return false;
+    const uint32_t head = entities.add(names[0]), relation = relations.add(names[1]);
+    triples.add(head, relation, entities.add(names[2]));
+    return true;
+  }
+};
+
+void parse_triples(std::string_view text, bool file_begin, const TriplesForm& form,
+                   TriplesPart& part) {
+  part.clear();
+  if (file_begin) text = behind_heading(text, form.columns, part.lines);
+  RecordReader reader(text, form.columns.form, part.lines);
+  while (reader.next()) {
+    if (part.add(reader.columns(), form)) continue;
+    const std::string wrong =
+        "expected `" + form.columns.expected() + "`, found " + shown(reader.text());
+    if (!part.skip({reader.line(), wrong}, form.skip_bad)) return;
+  }
+  part.lines = reader.lines();
+}
+
+// Reads the files of a data set one after the other.
+class TriplesReader {
+ public:
+  TriplesReader(TripleData& all, const TripleOptions& options, const Runner& run)
+      : all_(all), options_(options), run_(run) {}
+
+  void read(const std::string& path, Triples& into) {
+    Chunks file(path);
+    const Columns* before = form_.columns.count > 0 ? &form_.columns : nullptr;
+    form_.columns = find_columns(file.head(), kTripleRoles, options_.columns, path, before);
+    form_.skip_bad = options_.skip_bad;
+    all_.heading = form_.columns.heading > 0;
+    has_heading_ = has_heading_ || form_.columns.heading > 0;
+    form_.exact = !has_heading_ && options_.columns.empty();
+    file.cut_at_records(form_.columns.form);
+    const size_t before_file = into.size();
+    const uint64_t lines = parse_lines<TriplesPart>(
+        file, run_,
+        [&](std::string_view text, bool first, TriplesPart& part) {
+          parse_triples(text, first, form_, part);
+        },
+        [&](const TriplesPart& part) { append(part, into); }, &all_.skipped);
+    if (lines == 0) throw Error(path + " is empty");
+    if (into.size() == before_file) throw Error(path + " holds no triples");
+  }
+
+ private:
+  void append(const TriplesPart& part, Triples& into) {
+    all_.entities.add_all(part.entities, entity_of_);
+    all_.relations.add_all(part.relations, relation_of_);
+    for (size_t i = 0; i < part.triples.size(); ++i) {
+      into.add(entity_of_[part.triples.head[i]], relation_of_[part.triples.relation[i]],
+               entity_of_[part.triples.tail[i]]);
+    }
+  }
+
+  TripleData& all_;
+  const TripleOptions& options_;
+  const Runner& run_;
+  TriplesForm form_;  // of the last file
+  bool has_heading_ = false;
+  std::vector<uint32_t> entity_of_, relation_of_;  // by the part's numbers
+};
+
+}  // namespace
+
+std::span<const ColumnRole> triple_roles() { return kTripleRoles; }
+
+void read_triples(const std::string& train, const std::string& valid, const std::string& test,
+                  const Runner& run, const TripleOptions& options, TripleData& all) {
+  TriplesReader reader(all, options, run);
+  const auto read = [&](const std::string& list, Triples& into) {
+    if (list.empty()) return;
+    for (const std::string& file : listed_files(list)) reader.read(file, into);
+  };
+  read(train, all.train);
+  read(valid, all.valid);
+  read(test, all.test);
+  all.trained_entities =
+      order_by_use(all.entities, {&all.train.head, &all.train.tail},
+                   {&all.valid.head, &all.valid.tail, &all.test.head, &all.test.tail});
+  all.trained_relations =
+      order_by_use(all.relations, {&all.train.relation}, {&all.valid.relation, &all.test.relation});
+}
+
+void hold_out(TripleData& data, double share) {
+  // Each is compared with all entities. As a graph grows, fewer of the same are held out.
+  constexpr double kMost = 5000;
+  Triples& all = data.train;
+  share = std::min(share, kMost / static_cast<double>(std::max<size_t>(1, all.size())));
+  const auto entities = hashes_of(data.entities), relations = hashes_of(data.relations);
+  std::vector<uint32_t> entity_uses(data.entities.size()), relation_uses(data.relations.size());
+  for (size_t i = 0; i < all.size(); ++i) {
+    ++entity_uses[all.head[i]], ++entity_uses[all.tail[i]], ++relation_uses[all.relation[i]];
+  }
+  size_t kept = 0;
+  for (size_t i = 0; i < all.size(); ++i) {
+    const uint32_t h = all.head[i], r = all.relation[i], t = all.tail[i];
+    const uint32_t own = h == t ? 2 : 1;
+    const bool spare = entity_uses[h] > own && entity_uses[t] > own && relation_uses[r] > 1;
+    if (spare && is_held_out(i, mix(entities[h], relations[r], entities[t]), share)) {
+      --entity_uses[h], --entity_uses[t], --relation_uses[r];
+      data.test.add(h, r, t);
+    } else {
+      all.head[kept] = h, all.relation[kept] = r, all.tail[kept] = t;
+      ++kept;
+    }
+  }
+  all.head.resize(kept), all.relation.resize(kept), all.tail.resize(kept);
+}
+
+}  // namespace hemiola

@@ -1,0 +1,78 @@
+// Triples: a text line for each fact, with its head, relation and tail.
+//
+// Files are TSV, CSV and the like (files/records.h); columns.h says which columns are read. Names
+// stay as they are. Empty lines are skipped. The same triple may occur more than once.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "data/files/columns.h"
+#include "data/files/lines.h"
+#include "hemiola/io/dictionary.h"
+
+namespace hemiola {
+
+struct Triples {
+  // All three have the same length: one entry per triple, in file order.
+  BigArray<uint32_t> head, relation, tail;
+
+  size_t size() const { return head.size(); }
+  void add(uint32_t h, uint32_t r, uint32_t t) {
+    head.push_back(h), relation.push_back(r), tail.push_back(t);
+  }
+  bool operator==(const Triples&) const = default;
+
+  template <class Fields>  // DataFields (data/cache/data_cache.h)
+  void fields(Fields& f) {
+    f("head", head), f("relation", relation), f("tail", tail);
+  }
+};
+
+// Entities and relations are numbered by how often they are used in train (order.h).
+struct TripleData {
+  Triples train, valid, test;
+  Dictionary entities, relations;
+  // Smaller entities occur in train; the others only in valid or test.
+  uint32_t trained_entities = 0;
+  uint32_t trained_relations = 0;
+  bool heading = false;  // the last file names its columns
+  SkippedLines skipped;
+
+  template <class Fields>
+  void fields(Fields& f) {
+    f("train", train), f("valid", valid), f("test", test);
+    f("entities", entities), f("relations", relations);
+    f("trained_entities", trained_entities), f("trained_relations", trained_relations);
+    f("skipped", skipped);
+  }
+};
+
+struct TripleOptions {
+  ColumnNames columns;  // of "head", "relation" and "tail"
+  // Lines that cannot be read are counted instead of being an error.
+  bool skip_bad = false;
+};
+
+// What data.columns may name.
+std::span<const ColumnRole> triple_roles();
+
+// Fills empty sets; an empty path leaves one empty. Throws Error with file and line; a file
+// without any triple is an error.
+void read_triples(const std::string& train, const std::string& valid, const std::string& test,
+                  const Runner& run, const TripleOptions& options, TripleData& into);
+inline TripleData read_triples(const std::string& train, const std::string& valid,
+                               const std::string& test, const Runner& run = in_order,
+                               const TripleOptions& options = {}) {
+  TripleData data;
+  read_triples(train, valid, test, run, options, data);
+  return data;
+}
+
+// Moves about this share of the training set to the test set, which is empty. Always the same ones.
+// Triples stay whose entities or relation occur in no other.
+void hold_out(TripleData& data, double share);
+
+}  // namespace hemiola

@@ -1,0 +1,21 @@
+// The IDX format of MNIST and others: a magic number, the size of each dimension, then bytes.
+//
+// Source: LeCun, Cortes, Burges: the MNIST database, "File formats for the MNIST database".
+#pragma once
+
+#include <string>
+
+#include "data/images/images.h"
+
+namespace hemiola {
+
+// Grey images with their labels; the files may be packed. The number of classes is the largest
+// label plus one. Without a name of `labels` all are 0, and so is that number. Throws Error
+// that names the file and the problem.
+Images read_idx(const std::string& images, const std::string& labels);
+
+// Writes a set as two files. Throws Error if the disk fails.
+// REQUIRES: one channel.
+void write_idx(const Images& set, const std::string& images, const std::string& labels);
+
+}  // namespace hemiola

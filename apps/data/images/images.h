@@ -1,0 +1,55 @@
+// Labelled images as bytes, read from IDX files or CIFAR-10 batches.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "hemiola/io/big_array.h"
+
+namespace hemiola {
+
+class Source;
+
+struct Images {
+  uint32_t height = 0;
+  uint32_t width = 0;
+  uint32_t channels = 0;
+  uint32_t classes = 0;  // labels are 0 .. classes - 1
+  // Image after image, row after row; the channels of a pixel together.
+  BigArray<uint8_t> pixels;
+  BigArray<uint8_t> labels;
+
+  size_t size() const { return labels.size(); }
+  size_t image_bytes() const { return size_t{height} * width * channels; }
+
+  template <class Fields>  // DataFields (data/cache/data_cache.h)
+  void fields(Fields& f) {
+    f("height", height), f("width", width), f("channels", channels), f("classes", classes);
+    f("pixels", pixels), f("labels", labels);
+  }
+};
+
+// Reads a set: an IDX file of images and one of labels, or CIFAR-10 batches; the first bytes tell
+// which. `images` names one file, or several with commas. `labels` is only for IDX; if it is empty,
+// the file with the usual name is used (labels-idx1 for images-idx3). Throws Error that names
+// the file and the problem.
+Images read_images(const std::string& images, const std::string& labels);
+// The files that it reads. Some may be missing.
+std::vector<std::string> files_of_images(const std::string& images, const std::string& labels);
+
+// The same for images whose classes are wanted. They may have no file of labels: then all labels
+// are 0, and so is `classes`.
+Images read_images_to_score(const std::string& images);
+
+// Throws Error if the images of the sets differ in shape, or a test label is not in `train`.
+void check_same_kind(const Images& train, const std::string& train_path, const Images& test,
+                     const std::string& test_path);
+
+// Takes about this share of the images out of the training set.
+Images hold_out(Images& train, double share);
+
+// Reads `size` bytes, or fewer at the end.
+size_t read_up_to(Source& source, uint8_t* into, size_t size);
+
+}  // namespace hemiola

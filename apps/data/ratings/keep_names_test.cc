@@ -1,0 +1,28 @@
+#include "data/ratings/keep_names.h"
+
+#include <gtest/gtest.h>
+
+#include "hemiola/io/test_files.h"
+
+namespace hemiola {
+namespace {
+
+TEST(KeepNames, Names_that_are_missing_get_the_last_numbers) {
+  Dictionary before, names;
+  for (const char* name : {"user ann", "user bob", "item ann", "user eve"}) before.add(name);
+  for (const char* name : {"zoe", "bob"}) names.add(name);
+  uint64_t digest = 7;
+  EXPECT_EQ(keep_names(before, "user ", names, digest), 2u);
+  EXPECT_NE(digest, 7u);
+  EXPECT_EQ(names.size(), 4u);
+  EXPECT_EQ(names.find("ann"), 2u);
+  EXPECT_EQ(names.find("eve"), 3u);
+  const uint64_t then = digest;
+  EXPECT_EQ(keep_names(before, "user ", names, digest), 0u);
+  EXPECT_EQ(digest, then);
+  EXPECT_EQ(kept_text(0, "users", "rating"), "");
+  EXPECT_EQ(kept_text(2, "users", "rating"), "; 2 users of before are in no rating");
+}
+
+}  // namespace
+}  // namespace hemiola

@@ -1,0 +1,153 @@
+#include "data/ratings/ratings.h"
+
+#include <algorithm>
+
+#include "data/hold_out.h"
+#include "data/ratings/ratings_part.h"
+#include "hemiola/core/check.h"
+
+namespace hemiola {
+namespace {
+
+constexpr ColumnRole kRatingRoles[] = {
+    {"user",
+     "user u reviewer customer member visitor reader listener player account person session"},
+    {"item",
+     "item i movie book isbn product sku asin article track song artist game business film title"},
+    {"rating", "rating score stars overall value weight *rating *score *stars", true, false}};
+
+// Reads one file, or two that share their ids.
+class RatingsReader {
+ public:
+  RatingsReader(const RatingsOptions& options, const Runner& run, RatingsSplit& into)
+      : options_(options), run_(run), all_(into) {}
+
+  void read(const std::string& path, bool test) {
+    Chunks file(path);
+    if (options_.to_score) all_.skipped.gaps.emplace();
+    find_them(file.head(), path, columns_.count > 0 ? &columns_ : nullptr);
+    all_.heading = columns_.heading > 0;
+    check_rating(path);
+    check_fold();
+    file.cut_at_records(columns_.form);
+    const RatingsForm form{columns_, options_, test};
+    const size_t before = all_.train.size() + all_.test.size();
+    const uint64_t lines = parse_lines<RatingsPart>(
+        file, run_,
+        [&](std::string_view text, bool first, RatingsPart& part) {
+          parse_ratings(text, first, form, part);
+        },
+        [&](RatingsPart& part) { append(part); }, &all_.skipped);
+    if (lines == 0) throw Error(path + " is empty");
+    if (all_.train.size() + all_.test.size() == before) {
+      throw Error(path + " holds no ratings" +
+                  (all_.skipped.count > 0 ? ": " + all_.skipped.first : ""));
+    }
+  }
+
+  void finish(const std::string& path) {
+    if (options_.fold_column > 0) require_both(path);
+    all_.train.users = all_.test.users = users_.settle();
+    all_.train.items = all_.test.items = items_.settle();
+  }
+
+ private:
+  void find_them(std::string_view head, const std::string& path, const Columns* like) {
+    try {
+      columns_ = find_columns(head, kRatingRoles, options_.columns, path, like);
+    } catch (const Error&) {
+      ColumnNames others = options_.columns;
+      if (!options_.to_score || others.erase("rating") == 0) throw;
+      columns_ = find_columns(head, std::span(kRatingRoles).first(2), others, path);
+      columns_.places.push_back(Columns::kNone);
+      columns_.names.emplace_back();
+    }
+  }
+
+  void append(RatingsPart& part) {
+    users_.append(users_of(part.split));
+    items_.append(items_of(part.split));
+    all_.train.value.append(part.split.train.value);
+    all_.test.value.append(part.split.test.value);
+    for (const int32_t fold : part.folds) add_fold(folds_, fold);
+  }
+
+  // A file without a column of ratings holds clicks.
+  void check_rating(const std::string& path) {
+    if (columns_.places[2] != Columns::kNone) return;
+    if (columns_.count > 2 && !options_.clicks) {
+      throw Error("no column of " + path + " looks like ratings; name it with data.columns.rating");
+    }
+    if (columns_.count <= 2) columns_.places[2] = 2;
+    if (options_.clicks) columns_.names[2].clear();
+  }
+
+  void check_fold() const {
+    for (size_t r = 0; r < columns_.places.size() && options_.fold_column > 0; ++r) {
+      if (columns_.places[r] + 1 != options_.fold_column) continue;
+      throw Error("data.fold_column = " + std::to_string(options_.fold_column) +
+                  " is the column of the " + std::string(kRatingRoles[r].name) +
+                  "s; folds need a column of their own");
+    }
+  }
+
+  void require_both(const std::string& path) {
+    if (all_.train.size() > 0 && all_.test.size() > 0) return;
+    std::sort(folds_.begin(), folds_.end());
+    std::string list;
+    for (const int32_t fold : folds_) list += (list.empty() ? "" : ", ") + std::to_string(fold);
+    if (folds_.size() == kManyFolds) list += ", ...";
+    const std::string fold = "fold " + std::to_string(options_.test_fold) + " in column " +
+                             std::to_string(options_.fold_column);
+    if (all_.test.size() == 0) {
+      throw Error("no line of " + path + " has " + fold + ", so there is nothing to test on; " +
+                  "the folds are " + list);
+    }
+    throw Error("all lines of " + path + " have " + fold + ", so there is nothing to train on");
+  }
+
+  const RatingsOptions& options_;
+  const Runner& run_;
+  Columns columns_;  // of the last file
+  RatingsSplit& all_;
+  IdColumn users_ = users_of(all_), items_ = items_of(all_);
+  std::vector<int32_t> folds_;
+};
+
+}  // namespace
+
+std::span<const ColumnRole> rating_roles() { return kRatingRoles; }
+
+void read_ratings(const std::string& train, const std::string& test, const RatingsOptions& options,
+                  const Runner& run, RatingsSplit& into) {
+  if (options.fold_column != 0 && !test.empty()) {
+    throw Error("a test file and fold_column = " + std::to_string(options.fold_column) +
+                " exclude each other; leave one of them out");
+  }
+  RatingsReader reader(options, run, into);
+  for (const std::string& file : listed_files(train)) reader.read(file, false);
+  if (!test.empty()) {
+    for (const std::string& file : listed_files(test)) reader.read(file, true);
+  }
+  reader.finish(train);
+}
+
+void hold_out(RatingsSplit& ratings, double share) {
+  if (share == 0) return;
+  Ratings &train = ratings.train, &test = ratings.test;
+  const auto users = hashes_of(ratings.user_names), items = hashes_of(ratings.item_names);
+  size_t kept = 0;
+  for (size_t i = 0; i < train.size(); ++i) {
+    const uint32_t user = train.user[i], item = train.item[i];
+    const float value = train.value[i];
+    if (is_held_out(i, mix(users[user], items[item]), share)) {
+      test.user.push_back(user), test.item.push_back(item), test.value.push_back(value);
+    } else {
+      train.user[kept] = user, train.item[kept] = item, train.value[kept] = value;
+      ++kept;
+    }
+  }
+  train.user.resize(kept), train.item.resize(kept), train.value.resize(kept);
+}
+
+}  // namespace hemiola

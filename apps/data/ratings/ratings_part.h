@@ -1,0 +1,36 @@
+// One part of a file of ratings: whole lines, parsed by whichever thread.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "data/ratings/ids.h"
+#include "data/ratings/ratings.h"
+
+namespace hemiola {
+
+// How all lines of a file are read.
+struct RatingsForm {
+  Columns columns;
+  const RatingsOptions& options;
+  bool test = false;  // lines without a fold are for testing
+};
+
+struct RatingsPart : PartLines {
+  RatingsSplit split;          // without `users`, `items` and `skipped`
+  std::vector<int32_t> folds;  // that occur, each once, the first kManyFolds of them
+};
+
+inline constexpr size_t kManyFolds = 32;
+void add_fold(std::vector<int32_t>& folds, int32_t fold);
+
+IdColumn users_of(RatingsSplit& split);
+IdColumn items_of(RatingsSplit& split);
+
+// `file_begin`: the text may start with a byte order mark and the names of the columns. Pure.
+void parse_ratings(std::string_view text, bool file_begin, const RatingsForm& form,
+                   RatingsPart& part);
+
+}  // namespace hemiola

@@ -1,0 +1,129 @@
+#include "data/ratings/ratings_source.h"
+
+#include <algorithm>
+#include <cmath>
+#include <utility>
+#include <vector>
+
+#include "data/detection/column_detection.h"
+#include "data/hold_out.h"
+#include "data/memory_data.h"
+#include "data/ratings/keep_names.h"
+#include "hemiola/core/check.h"
+#include "hemiola/core/text/human.h"
+#include "hemiola/core/text/number_text.h"
+
+namespace hemiola {
+namespace {
+
+RatingsSplit settled(MemoryData& memory) {
+  RatingsSplit& all = memory.ratings;
+  all.train.users = all.test.users = memory.users.settle();
+  all.train.items = all.test.items = memory.items.settle();
+  return std::move(all);
+}
+
+// Refuses numbers that nobody means as ratings, although training on them would succeed:
+// timestamps, and a value so far from the others that its squared error is all that counts.
+void require_plausible(const Ratings& ratings) {
+  constexpr size_t kSampleSize = 10'000;
+  constexpr float kMostTimesTypical = 1000;
+  std::vector<float> sizes;  // of a sample of the ratings that are not 0
+  for (size_t i = 0; i < ratings.size(); i += 1 + ratings.size() / kSampleSize) {
+    if (ratings.value[i] != 0) sizes.push_back(std::abs(ratings.value[i]));
+  }
+  if (sizes.empty()) return;
+  std::ranges::sort(sizes);
+  if (std::ranges::all_of(ratings.value, is_unix_time)) {
+    throw Error("the ratings look like timestamps, such as " + number_text(sizes[0]) +
+                "; leave that column out to learn from clicks, or rescale it");
+  }
+  const float typical = sizes[(sizes.size() - 1) * 99 / 100];
+  for (size_t i = 0; i < ratings.size(); ++i) {
+    if (std::abs(ratings.value[i]) / kMostTimesTypical <= typical) continue;
+    throw Error("rating number " + std::to_string(i + 1) + " is " + number_text(ratings.value[i]) +
+                ", but nearly all others are at most " + number_text(typical) +
+                " in size; correct or remove it, or take the logarithm of counts");
+  }
+}
+
+}  // namespace
+
+void declare(Settings& s, RatingsSource& o, const DataOptions& data) {
+  if (data.kind != DataOptions::Kind::synthetic) {
+    s.add("data.fold_column", o.file.fold_column,
+          "column (from 1) with the fold of each line; 0: no folds")
+        .from(0, 1000)
+        .only("data.kind=ratings");
+    s.add("data.test_fold", o.file.test_fold, "fold that is held out to evaluate on")
+        .from(0, 1e6)
+        .only("data.kind=ratings");
+    return;
+  }
+  declare(s, o.made);
+}
+
+void check(const RatingsSource& o, const DataOptions& data) {
+  if (data.kind != DataOptions::Kind::ratings || o.file.fold_column == 0) return;
+  if (!data.test.empty()) {
+    throw Error("`data.test` and `data.fold_column` are both set; leave one of them out");
+  }
+  if (o.file.test_fold == 0) {
+    throw Error("`data.fold_column` is set, so `data.test_fold` must say which fold to test on");
+  }
+}
+
+SourcedRatings load_ratings(const RatingsSource& from, const DataOptions& data, uint64_t seed,
+                            const CacheOptions& packed, const Dictionary& before,
+                            const Runner& run) {
+  SourcedRatings loaded;
+  std::string more;
+  if (data.kind == DataOptions::Kind::ratings) {
+    RatingsOptions options = from.file;
+    options.columns = data.columns;
+    options.skip_bad = data.skip_bad;
+    loaded.digest = read_cached(packed, packed_from(data), run, loaded.split,
+                                [&](RatingsSplit& into, const Runner& r) {
+                                  if (data.memory) {
+                                    into = settled(*data.memory);
+                                  } else {
+                                    read_ratings(data.train, data.test, options, r, into);
+                                  }
+                                  if (!options.clicks) require_plausible(into.train);
+                                  if (into.test.size() == 0) hold_out(into, data.hold_out);
+                                });
+    RatingsSplit& all = loaded.split;
+    const uint32_t users = keep_names(before, "user ", all.user_names, loaded.digest),
+                   items = keep_names(before, "item ", all.item_names, loaded.digest);
+    all.train.users = all.test.users = all.user_names.size();
+    all.train.items = all.test.items = all.item_names.size();
+    if (users + items > 0) loaded.facts = {{"kept_users", users}, {"kept_items", items}};
+    more = kept_text(users, "users", "rating") + kept_text(items, "items", "rating");
+  } else {
+    SyntheticRatings settings = from.made;
+    settings.seed = seed;
+    MadeRatings made = make_ratings(settings, run);
+    loaded.split = std::move(made.split);
+    more = floor_text("rmse", made.floor);
+  }
+  const Ratings& train = loaded.split.train;
+  loaded.description = human_count(train.size()) + " ratings to train on, " +
+                       human_count(loaded.split.test.size()) + " to test; " +
+                       human_count(train.users) + " users, " + human_count(train.items) + " items" +
+                       more + loaded.split.skipped.text();
+  loaded.held_out = data.test.empty() && from.file.test_fold == 0 && loaded.split.test.size() > 0;
+  loaded.evaluated_on = measured_text(loaded.split.test.size(), "ratings");
+  return loaded;
+}
+
+std::function<std::string_view(uint32_t row)> row_names(const RatingsSplit& ratings) {
+  if (ratings.user_names.size() == 0) return {};
+  const uint32_t users = ratings.train.users;
+  return [&ratings, users, text = std::string()](uint32_t row) mutable -> std::string_view {
+    const bool user = row < users;
+    text = user ? "user " : "item ";
+    return text += user ? ratings.user_names.name(row) : ratings.item_names.name(row - users);
+  };
+}
+
+}  // namespace hemiola

@@ -1,0 +1,120 @@
+// Sparse examples: text lines `label index:value index:value ... # comment` (LIBSVM's format).
+//
+// Empty lines and comments are skipped; line ends may be LF or CRLF. Indices may come in any order
+// and are sorted; an index that occurs twice in a line is an error.
+#pragma once
+
+#include <cstdint>
+#include <limits>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "data/files/lines.h"
+#include "hemiola/core/text/settings.h"
+#include "hemiola/io/big_array.h"
+
+namespace hemiola {
+
+struct SparseExamples {
+  BigArray<uint64_t> offset{0};  // row r has entries offset[r] .. offset[r + 1] - 1
+  BigArray<uint32_t> index;      // from 0, ascending within a row
+  BigArray<float> value;         // empty if all values are 1
+  BigArray<float> label;         // for classes -1 or +1; else as in the file
+  uint32_t features = 0;         // largest index + 1
+
+  size_t rows() const { return label.size(); }
+  size_t nonzeros() const { return index.size(); }
+  bool operator==(const SparseExamples&) const = default;
+
+  // From begin on, before end.
+  struct Rows {
+    size_t begin = 0, end = 0;
+  };
+  bool on_disk() const { return index.bytes().is_mapped(); }
+  // From now on the system reads no more from the disk than rows that are fetched or used.
+  void only_fetched() const;
+  // Has rows read from the disk, hardly waiting for them.
+  void fetch(std::span<const Rows> rows) const;
+  // Call this before rows are read that may lie on the disk. Throws DiskError if they are damaged.
+  void check(std::span<const Rows> rows) const;
+
+  template <class Fields>  // DataFields (data/cache/data_cache.h)
+  void fields(Fields& f) {
+    f.in_parts("offset", offset), f.in_parts("index", index);
+    f.in_parts("value", value), f.in_parts("label", label);
+    f("features", features);
+  }
+};
+
+struct SparseSplit {
+  SparseExamples train, test;
+  SkippedLines skipped;
+
+  template <class Fields>
+  void fields(Fields& f) {
+    f("train", train), f("test", test), f("skipped", skipped);
+  }
+};
+
+// How a file spells its two classes: -1 and 1, 0 and 1, or 1 and 2.
+struct Classes {
+  float negative = 0;
+  float positive = 1;
+
+  bool operator==(const Classes&) const = default;
+};
+
+struct LibsvmOptions {
+  // The index of the first feature: 1 in LIBSVM's files, 0 in some others.
+  uint32_t first_index = 1;
+  // A larger index is an error.
+  uint32_t max_index = std::numeric_limits<uint32_t>::max() - 1;
+  // true: labels are classes and become -1 and +1; false: any finite number, unchanged.
+  bool classify = true;
+  // For a test file: the `classes` of its training file, because a file with only one class does
+  // not tell how it spells them. Without this, a lone 1 counts as positive.
+  std::optional<Classes> classes;
+  // Without a test file, about this share of the examples is held out.
+  double hold_out = 0;
+  // Lines that cannot be read are counted instead of being an error.
+  bool skip_bad = false;
+  // The file is only scored: LibsvmFile::skipped gets its gaps.
+  bool to_score = false;
+};
+
+// data.first_index.
+void declare(Settings& s, LibsvmOptions& o);
+
+struct LibsvmFile {
+  SparseExamples examples;
+  std::optional<Classes> classes;  // set if options.classify
+  SkippedLines skipped;
+};
+
+// Fills an empty split from a file to train on, and one to test on; `test` may be empty. Throws
+// Error with file and line; also if a file has no example. Returns the classes, if
+// options.classify.
+std::optional<Classes> read_libsvm(const std::string& train, const std::string& test,
+                                   const LibsvmOptions& options, const Runner& run,
+                                   SparseSplit& into);
+// Reads one file, and holds nothing out.
+LibsvmFile read_libsvm(const std::string& path, const LibsvmOptions& options = {},
+                       const Runner& run = in_order);
+
+// One chunk, for readers that bring their own chunks. Pure.
+struct LibsvmPart : PartLines {
+  std::vector<uint32_t> lengths;  // entries of each row
+  std::vector<float> label;       // as in the file
+  // Only the first `nonzeros` entries count; the rest is memory for the next chunk.
+  std::vector<uint32_t> index;
+  std::vector<float> value;
+  size_t nonzeros = 0;
+  bool all_ones = true;
+  uint32_t features = 0;
+  // Up to three different labels, each with the line (from 1) where it first occurs.
+  std::vector<std::pair<float, uint64_t>> labels_seen;
+};
+void parse_libsvm(std::string_view chunk, const LibsvmOptions& options, LibsvmPart& part);
+
+}  // namespace hemiola

@@ -1,0 +1,343 @@
+#include "data/tabular/table.h"
+
+#include <algorithm>
+#include <bit>
+#include <cmath>
+#include <numeric>
+#include <optional>
+#include <utility>
+
+#include "data/hold_out.h"
+#include "data/tabular/table_part.h"
+#include "hemiola/core/check.h"
+#include "hemiola/core/text/human.h"
+
+namespace hemiola {
+namespace {
+
+using Kind = TableColumn::Kind;
+
+// Reads the training file, and then the test file with the same features.
+class TableReader {
+ public:
+  TableReader(const TableFileOptions& options, const Runner& run, NamedExamples& into)
+      : options_(options), run_(run), all_(into) {}
+
+  void read(const std::string& path, bool test) {
+    Chunks file(path);
+    const bool begins = plan_.columns.empty();
+    if (begins) plan(file);
+    const TableForm form = options_.to_score ? form_to_score(file) : form_of(file, begins);
+    has_heading_ = form.file.heading > 0;
+    file.cut_at_records(form.file.form);
+    parse_lines<TablePart>(
+        file, run_,
+        [&](std::string_view text, bool first, TablePart& part) {
+          parse_table(text, first, form, part);
+        },
+        [&](TablePart& part) {
+          if (options_.classify) add_classes(part, path);
+          append(part, test);
+        },
+        &all_.skipped);
+    if ((test ? all_.test : all_.train).rows() == 0) {
+      throw Error(path + " holds no examples" +
+                  (all_.skipped.count > 0 ? ": " + all_.skipped.first : ""));
+    }
+  }
+
+  // Reads a file to score.
+  bool score(const std::string& path, const std::vector<std::string>& classes) {
+    for (const std::string& name : classes) classes_.add(name);
+    plan_ = planned_before(before_, all_.names, options_.use);
+    label_ = plan_.columns[plan_.label];
+    read(path, true);
+    if (unknown_ > 0) {
+      all_.about =
+          human_count(static_cast<double>(unknown_)) +
+          (unknown_ == 1 ? " value is" : " values are") +
+          " not in the training data and counted for nothing; the first: " + first_unknown_;
+    }
+    return has_heading_;
+  }
+
+  // Returns the names of a net's classes.
+  std::vector<std::string> finish() {
+    if (net()) keep_common_words();
+    all_.train.features = all_.test.features = all_.names.size();
+    ExamplesForm form;
+    for (const TableColumn& column : plan_.columns) form.columns.push_back(column.form());
+    form.label = label_.name;
+    const std::vector<std::string> classes = net() ? order_classes() : std::vector<std::string>();
+    const std::string among = !options_.classify ? ""
+                              : net() ? ", one of " + std::to_string(classes.size()) + " classes"
+                                      : name_classes(form);
+    all_.about = "; the label is " + label_.name + among +
+                 (plan_.left_out.empty() ? "" : "; without " + plan_.left_out);
+    all_.form = form.text();
+    for (SparseExamples* set : {&all_.train, &all_.test}) {
+      // Mostly words and whole numbers: then no values are kept.
+      const BigArray<float>& values = set->value;
+      if (std::all_of(values.begin(), values.end(), [](float v) { return v == 1; })) {
+        set->value = {};
+      }
+    }
+    return classes;
+  }
+
+ private:
+  bool net() const { return options_.use == TableUse::net; }
+
+  void plan(Chunks& file) {
+    plan_ = plan_table(file.head(kTableHead), options_.columns, file.path(), options_.use);
+    label_ = plan_.columns[plan_.label];
+    if (options_.before) keep_scales(*options_.before, plan_);
+    for (const TableColumn& column : plan_.columns) {
+      for (const Scale& scale : column.scales) {
+        for (uint32_t f = 0; f < scale.features(); ++f) {
+          all_.names.add(scale.feature_name(scale.first + f));
+        }
+      }
+    }
+  }
+
+  // Another file may have its columns in another order, if it names them.
+  TableForm form_of(Chunks& file, bool first) const {
+    TableForm form{plan_, options_, plan_.file, {}, all_.names};
+    for (size_t c = 0; c < plan_.columns.size(); ++c) form.columns.push_back(c);
+    if (first) return form;
+    form.file.heading = 0;
+    RecordReader reader(behind_mark(file.head()), plan_.file.form);
+    next_record(reader);
+    std::vector<size_t> columns;
+    for (const std::string_view name : reader.columns()) {
+      const auto same = [&](const TableColumn& c) { return c.name == name; };
+      const auto found = std::find_if(plan_.columns.begin(), plan_.columns.end(), same);
+      if (found == plan_.columns.end()) return form;
+      columns.push_back(static_cast<size_t>(found - plan_.columns.begin()));
+    }
+    if (plan_.file.heading == 0 || columns.size() != plan_.columns.size()) return form;
+    form.file.heading = reader.line();
+    form.columns = columns;
+    return form;
+  }
+
+  // Columns that the model does not know are left out.
+  TableForm form_to_score(Chunks& file) {
+    std::vector<TableColumn>& known = plan_.columns;
+    const size_t count = known.size();
+    const std::string_view head = behind_mark(file.head());
+    TableForm form{plan_, options_, {}, {}, all_.names};
+    form.file.form = find_form(head, 3, 2);
+    RecordReader reader(head, form.file.form);
+    next_record(reader);
+    const auto first = reader.columns();
+    std::vector<size_t> places;
+    size_t named = 0;
+    for (const std::string_view name : first) {
+      size_t c = 0;
+      while (c < count && known[c].name != name) ++c;
+      places.push_back(c);
+      named += c < count;
+    }
+    if (named > 0 && std::none_of(first.begin(), first.end(), is_number)) {
+      for (size_t c = 0; c < count; ++c) {
+        const bool needed = known[c].kind != Kind::label && known[c].kind != Kind::left_out;
+        if (!needed || std::find(places.begin(), places.end(), c) != places.end()) continue;
+        throw Error(file.path() + " has no column `" + known[c].name +
+                    "`, which the model learnt from");
+      }
+      form.file.heading = reader.line();
+      form.columns = places;
+      known.emplace_back().kind = Kind::left_out;
+      return form;
+    }
+    for (size_t c = 0; c < count; ++c) {
+      if (first.size() >= count || c != plan_.label) form.columns.push_back(c);
+    }
+    return form;
+  }
+
+  void add_classes(const TablePart& part, const std::string& path) {
+    class_of_.clear();
+    for (uint32_t c = 0; c < part.classes.size(); ++c) {
+      const std::string_view name = part.classes.name(c);
+      if (options_.to_score) {
+        const uint32_t known = classes_.find(name);
+        class_of_.push_back(!net()                       ? before_.class_of(name)
+                            : known == Dictionary::kNone ? kNoNumber
+                                                         : static_cast<float>(known));
+        continue;
+      }
+      class_of_.push_back(static_cast<float>(classes_.add(name)));
+      if (classes_.size() <= (net() ? kMostClasses : 2)) continue;
+      if (net()) {
+        throw Error("column `" + label_.name + "` of " + path + " has more than " +
+                    std::to_string(kMostClasses) +
+                    " different values, which are too many classes; model.kind=linear learns "
+                    "numbers");
+      }
+      throw_line_error(
+          path, part.before,
+          LineError{part.class_lines[c], "column `" + label_.name + "` has a third class, " +
+                                             shown(name) + ", after " + shown(classes_.name(0)) +
+                                             " and " + shown(classes_.name(1)) +
+                                             "; model.loss=squared learns numbers"});
+    }
+  }
+
+  void append(TablePart& part, bool test) {
+    if (test) {
+      for (const size_t place : part.new_at) {
+        const auto name = part.words.name(part.index[place]);
+        if (counts_for_nothing(name) && unknown_++ == 0) first_unknown_ = name;
+        part.index[place] = Dictionary::kNone;
+      }
+    } else {
+      all_.names.add_all(part.words, words_);
+      for (const size_t place : part.new_at) part.index[place] = words_[part.index[place]];
+    }
+    size_t begin = 0;
+    for (size_t row = 0; row < part.label.size(); begin = part.end[row], ++row) {
+      // Where lines come back, those of one kind must not be held out together.
+      const bool held =
+          !test && options_.hold_out > 0 &&
+          is_held_out(rows_, plan_.lines_repeat ? rows_ : part.content[row], options_.hold_out);
+      ++rows_;
+      SparseExamples& to = test || held ? all_.test : all_.train;
+      append_features(part, begin, part.end[row], to);
+      to.offset.push_back(to.index.size());
+      const float label = part.label[row];
+      const bool is_class = options_.classify && !std::isnan(label);
+      to.label.push_back(is_class ? class_of_[static_cast<size_t>(label)] : label);
+    }
+  }
+
+  // In order, each once.
+  void append_features(const TablePart& part, size_t begin, size_t end, SparseExamples& to) {
+    entries_.clear();
+    for (size_t i = begin; i < end; ++i) {
+      if (part.index[i] == Dictionary::kNone) continue;
+      entries_.push_back(uint64_t{part.index[i]} << 32 | std::bit_cast<uint32_t>(part.value[i]));
+    }
+    std::sort(entries_.begin(), entries_.end());
+    uint32_t last = Dictionary::kNone;
+    for (const uint64_t entry : entries_) {
+      const auto feature = static_cast<uint32_t>(entry >> 32);
+      if (feature == std::exchange(last, feature)) continue;
+      to.index.push_back(feature);
+      to.value.push_back(std::bit_cast<float>(static_cast<uint32_t>(entry)));
+    }
+  }
+
+  // A word that the model does not know, unless the column says more: a code is also a number, and
+  // a text has other words.
+  bool counts_for_nothing(std::string_view name) const {
+    return !name.ends_with('=') && !is_of(Kind::code, name, '=') && !is_of(Kind::text, name, ':');
+  }
+
+  // "shop=17" is of a code, "review:good" of a text.
+  bool is_of(Kind kind, std::string_view name, char sign) const {
+    return std::any_of(plan_.columns.begin(), plan_.columns.end(), [&](const TableColumn& c) {
+      return c.kind == kind && name.starts_with(c.name) && name.size() > c.name.size() &&
+             name[c.name.size()] == sign;
+    });
+  }
+
+  // Each feature is an input of the net, so rare words of texts are left out.
+  void keep_common_words() {
+    constexpr size_t kMostWords = 5000;
+    std::vector<uint32_t> uses(all_.names.size()), words;
+    for (const uint32_t feature : all_.train.index) ++uses[feature];
+    for (uint32_t f = plan_.numbers; f < uses.size(); ++f) {
+      if (is_of(Kind::text, all_.names.name(f), ':')) words.push_back(f);
+    }
+    if (words.size() <= kMostWords) return;
+    std::stable_sort(words.begin(), words.end(),
+                     [&](uint32_t a, uint32_t b) { return uses[a] > uses[b]; });
+    std::vector<bool> kept(uses.size(), true);
+    for (size_t i = kMostWords; i < words.size(); ++i) kept[words[i]] = false;
+    keep_features(kept, all_);
+  }
+
+  // Numbers the classes by value, or in the order of the alphabet.
+  std::vector<std::string> order_classes() {
+    std::vector<uint32_t> order(classes_.size());
+    std::iota(order.begin(), order.end(), 0);
+    const auto name = [&](uint32_t c) { return std::string(classes_.name(c)); };
+    const bool numbers = std::all_of(order.begin(), order.end(),
+                                     [&](uint32_t c) { return is_number(classes_.name(c)); });
+    std::sort(order.begin(), order.end(), [&](uint32_t a, uint32_t b) {
+      return numbers ? std::stod(name(a)) < std::stod(name(b)) : name(a) < name(b);
+    });
+    std::vector<std::string> names;
+    std::vector<float> place(order.size());
+    for (const uint32_t c : order) {
+      place[c] = static_cast<float>(names.size());
+      names.push_back(name(c));
+    }
+    for (SparseExamples* set : {&all_.train, &all_.test}) {
+      for (float& label : set->label) label = place[static_cast<size_t>(label)];
+    }
+    return names;
+  }
+
+  // Makes -1 and +1 of the classes. +1 is the larger number or the later word: `1`, `yes`, `true`.
+  std::string name_classes(ExamplesForm& form) {
+    const auto before = [](const std::string& a, const std::string& b) {
+      if (is_number(a) && is_number(b)) return std::stod(a) < std::stod(b);
+      return a != "+" && (b == "+" || a < b);
+    };
+    std::string &negative = form.negative, &positive = form.positive;
+    negative = classes_.name(0), positive = classes_.name(classes_.size() - 1);
+    // Of one class alone: 0 and -1 are the negative one.
+    const bool alone = classes_.size() == 1 && negative != "0" && negative != "-1";
+    const bool swapped = alone || before(positive, negative);
+    for (SparseExamples* set : {&all_.train, &all_.test}) {
+      for (float& label : set->label) label = (label == 1) != swapped ? 1.0F : -1.0F;
+    }
+    if (swapped) std::swap(positive, negative);
+    return ", " + positive + " against " + negative;
+  }
+
+  const TableFileOptions& options_;
+  const Runner& run_;
+  TablePlan plan_;
+  TableColumn label_;
+  NamedExamples& all_;
+  const ExamplesForm before_{all_.form};  // for a file to score
+  bool has_heading_ = false;              // of the last file
+  uint64_t rows_ = 0;
+  uint64_t unknown_ = 0;  // words that training did not have
+  std::string first_unknown_;
+  Dictionary classes_;
+  std::vector<float> class_of_;    // by the part's numbers
+  std::vector<uint32_t> words_;    // by the part's numbers: their features
+  std::vector<uint64_t> entries_;  // of a row: a feature and the bits of its value
+};
+
+}  // namespace
+
+std::vector<std::string> read_table(const std::string& train, const std::string& test,
+                                    const TableFileOptions& options, const Runner& run,
+                                    NamedExamples& into) {
+  TableFileOptions own = options;
+  if (!test.empty()) own.hold_out = 0;
+  TableReader reader(own, run, into);
+  for (const std::string& file : listed_files(train)) reader.read(file, false);
+  if (!test.empty()) {
+    for (const std::string& file : listed_files(test)) reader.read(file, true);
+  }
+  return reader.finish();
+}
+
+bool read_table_to_score(const std::string& path, const Runner& run, NamedExamples& into,
+                         const std::vector<std::string>& classes, TableUse use) {
+  const bool net = !classes.empty();
+  const TableFileOptions options{.use = net ? TableUse::net : use,
+                                 .classify = net || !ExamplesForm(into.form).positive.empty(),
+                                 .to_score = true};
+  return TableReader(options, run, into).score(path, classes);
+}
+
+}  // namespace hemiola

@@ -1,0 +1,170 @@
+#include "data/tabular/table_part.h"
+
+#include <algorithm>
+#include <cctype>
+#include <deque>
+#include <string>
+
+namespace hemiola {
+namespace {
+
+using Kind = TableColumn::Kind;
+
+class TableParser {
+ public:
+  TableParser(std::string_view text, const TableForm& form, TablePart& part)
+      : form_(form), part_(part), reader_(text, form.file.form, part.lines) {}
+
+  void parse() {
+    while (next_record(reader_)) {
+      std::string wrong = add(reader_.columns());
+      if (wrong.empty()) continue;
+      if (!part_.skip({reader_.line(), std::move(wrong)}, form_.options.skip_bad)) return;
+    }
+    part_.lines = reader_.lines();
+  }
+
+ private:
+  // Returns what is wrong.
+  std::string add(std::span<const std::string_view> record) {
+    const TablePlan& plan = form_.plan;
+    if (record.size() != form_.columns.size()) {
+      return "expected " + std::to_string(form_.columns.size()) + " columns, found " +
+             std::to_string(record.size()) + ": " + shown(reader_.text());
+    }
+    const size_t begin = part_.index.size();
+    float label = kNoNumber;
+    words_.clear(), word_places_.clear();
+    for (size_t place = 0; place < record.size(); ++place) {
+      const TableColumn& column = plan.columns[form_.columns[place]];
+      add_numbers(record[place], column);
+      if (column.kind == Kind::word || column.kind == Kind::code) {
+        add_word(column.name, '=', is_missing(record[place]) ? "" : record[place]);
+      } else if (column.kind == Kind::text) {
+        add_words(column.name, record[place]);
+      } else if (column.kind == Kind::label && !read_label(record[place], label)) {
+        label = kNoNumber;
+        if (form_.options.to_score) continue;
+        part_.index.resize(begin), part_.value.resize(begin);
+        return "expected " + std::string(form_.options.classify ? "a class" : "a number") +
+               " in column `" + column.name + "`, found " + shown(record[place]);
+      }
+    }
+    find_words();
+    if (form_.options.hold_out > 0) part_.content.push_back(hash_of(reader_.text()));
+    part_.end.push_back(part_.index.size());
+    part_.label.push_back(label);
+    return {};
+  }
+
+  void add_feature(uint32_t feature, float value) {
+    part_.index.push_back(feature);
+    part_.value.push_back(value);
+  }
+
+  void add_numbers(std::string_view text, const TableColumn& column) {
+    if (column.scales.empty()) return;
+    float values[TableColumn::kMostScales];
+    const bool there = column.read(text, values);
+    for (size_t i = 0; i < column.scales.size(); ++i) {
+      const Scale& scale = column.scales[i];
+      if (scale.knots.empty()) {
+        add_feature(scale.first, there ? values[i] : kNoNumber);
+      } else if (there) {
+        add_shares(scale, values[i]);
+      } else {
+        add_feature(scale.first + static_cast<uint32_t>(scale.knots.size()), 1);
+      }
+    }
+  }
+
+  // Of the knots beside the number.
+  void add_shares(const Scale& scale, float value) {
+    // As std::upper_bound, without branches that nobody can foresee.
+    const float* const knots = scale.knots.data();
+    size_t at = 0, left = scale.knots.size();
+    while (left > 1) {
+      const size_t half = left / 2;
+      at += knots[at + half - 1] <= value ? half : 0;
+      left -= half;
+    }
+    at += knots[at] <= value;  // the first knot that is larger
+    const auto feature = scale.first + static_cast<uint32_t>(at);
+    if (at == 0) return add_feature(feature, 1);
+    const bool last = at == scale.knots.size();
+    const float share = last ? 0 : (value - knots[at - 1]) / (knots[at] - knots[at - 1]);
+    add_feature(feature - 1, 1 - share);
+    if (share > 0) add_feature(feature, share);
+  }
+
+  // "job=painter"
+  void add_word(std::string_view column, char sign, std::string_view text) {
+    if (words_.size() == word_texts_.size()) word_texts_.emplace_back();
+    std::string& name = word_texts_[words_.size()].assign(column);
+    name.append(1, sign).append(text);
+    // Names are kept in lines.
+    if (reader_.lines() != reader_.line()) std::replace(name.begin(), name.end(), '\n', ' ');
+    words_.push_back(name);
+    word_places_.push_back(part_.index.size());
+    add_feature(Dictionary::kNone, 1);
+  }
+
+  // Each word of a text, in lower case: "review:good".
+  void add_words(std::string_view column, std::string_view text) {
+    const auto in_word = [](char c) {
+      const auto byte = static_cast<unsigned char>(c);
+      return byte >= 0x80 || std::isalnum(byte) != 0 || c == '\'';
+    };
+    for (size_t at = 0; at < text.size();) {
+      if (!in_word(text[at])) {
+        ++at;
+        continue;
+      }
+      lower_.clear();
+      for (; at < text.size() && in_word(text[at]); ++at) {
+        lower_ += text[at] >= 'A' && text[at] <= 'Z' ? static_cast<char>(text[at] + 32) : text[at];
+      }
+      add_word(column, ':', lower_);
+    }
+  }
+
+  void find_words() {
+    form_.names.find_all(words_, found_);
+    for (size_t w = 0; w < words_.size(); ++w) {
+      uint32_t& feature = part_.index[word_places_[w]];
+      feature = found_[w];
+      if (feature != Dictionary::kNone) continue;
+      feature = part_.words.add(words_[w]);
+      part_.new_at.push_back(word_places_[w]);
+    }
+  }
+
+  bool read_label(std::string_view text, float& label) {
+    if (is_missing(text)) return false;
+    if (!form_.options.classify) return read_amount(text, label);
+    const uint32_t id = part_.classes.add(text);
+    if (id == part_.class_lines.size()) part_.class_lines.push_back(reader_.line());
+    label = static_cast<float>(id);
+    return true;
+  }
+
+  const TableForm& form_;
+  TablePart& part_;
+  RecordReader reader_;
+  // Of this record:
+  std::deque<std::string> word_texts_;
+  std::vector<std::string_view> words_;
+  std::vector<size_t> word_places_;
+  std::vector<uint32_t> found_;
+  std::string lower_;
+};
+
+}  // namespace
+
+void parse_table(std::string_view text, bool file_begin, const TableForm& form, TablePart& part) {
+  part.clear();
+  if (file_begin) text = behind_heading(text, form.file, part.lines);
+  TableParser(text, form, part).parse();
+}
+
+}  // namespace hemiola

@@ -1,0 +1,45 @@
+// One part of a table: whole lines, parsed by whichever thread.
+#pragma once
+
+#include <cstdint>
+#include <limits>
+#include <string_view>
+#include <vector>
+
+#include "data/tabular/table.h"
+
+namespace hemiola {
+
+constexpr float kNoNumber = std::numeric_limits<float>::quiet_NaN();
+
+// How all lines of a file are read.
+struct TableForm {
+  const TablePlan& plan;
+  const TableFileOptions& options;
+  Columns file;
+  std::vector<size_t> columns;  // by place in the file: the column of the plan
+  const Dictionary& names;      // of the features so far
+};
+
+struct TablePart : PartLines {
+  std::vector<uint32_t> index;  // the features of all rows, in no order; kNone: none
+  std::vector<float> value;     // of these features
+  std::vector<size_t> end;      // by row: where its features end
+  std::vector<float> label;     // classes: numbers of `classes`
+  Dictionary words, classes;
+  // Places in `index` with a number of `words`, which have no feature yet.
+  std::vector<size_t> new_at;
+  std::vector<uint64_t> class_lines;  // where each class occurs first, from 1
+  std::vector<uint64_t> content;      // by example, if some are held out
+
+  void clear() {
+    index.clear(), value.clear(), end.clear(), label.clear(), words.clear(), classes.clear();
+    new_at.clear(), class_lines.clear(), content.clear();
+    static_cast<PartLines&>(*this) = {};
+  }
+};
+
+// `file_begin`: the text may start with a byte order mark and the names of the columns. Pure.
+void parse_table(std::string_view text, bool file_begin, const TableForm& form, TablePart& part);
+
+}  // namespace hemiola

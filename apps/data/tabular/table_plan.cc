@@ -1,0 +1,423 @@
+#include "data/tabular/table_plan.h"
+
+#include <algorithm>
+#include <cmath>
+#include <iterator>
+#include <optional>
+#include <set>
+#include <sstream>
+#include <unordered_set>
+
+#include "data/files/lines.h"
+#include "hemiola/core/check.h"
+#include "hemiola/core/text/number_text.h"
+
+namespace hemiola {
+namespace {
+
+constexpr ColumnRole kTableRoles[] = {
+    {"label",
+     "label target click clicked survived churn y outcome response class output *label *target "
+     "*fraud *spam *churn *churned *clicked *survived iscanceled iscancelled isdefault isduplicate "
+     "isdefective"}};
+
+// So many lines, from all over the head of the file, say what a column holds.
+constexpr size_t kSampledLines = 20'000;
+
+using TableRows = std::vector<std::vector<std::string>>;
+
+constexpr DateOrder kOrders[] = {DateOrder::year_first, DateOrder::month_first,
+                                 DateOrder::day_first};
+
+// What the sampled lines have in one column.
+struct ColumnSample {
+  size_t filled = 0, whole = 0, blanks = 0;
+  std::vector<float> numbers;
+  std::vector<Date> dates[std::size(kOrders)];
+  std::unordered_set<std::string_view> words;
+
+  ColumnSample(const TableRows& rows, size_t column) {
+    for (const auto& row : rows) {
+      if (column >= row.size() || is_missing(row[column])) continue;
+      const std::string_view text = row[column];
+      ++filled;
+      words.insert(text);
+      blanks += static_cast<size_t>(std::count(text.begin(), text.end(), ' '));
+      float value = 0;
+      if (read_amount(text, value)) {
+        numbers.push_back(value);
+        whole += value == std::floor(value);
+        continue;
+      }
+      Date date;
+      for (size_t o = 0; o < std::size(kOrders); ++o) {
+        if (read_date(text, kOrders[o], date)) dates[o].push_back(date);
+      }
+    }
+    std::sort(numbers.begin(), numbers.end());
+  }
+
+  bool are_nearly_all(size_t count) const { return filled > 0 && 100 * count >= 99 * filled; }
+  bool is_number() const { return are_nearly_all(numbers.size()); }
+  bool is_whole() const { return is_number() && whole == numbers.size(); }
+  // The place in kOrders.
+  std::optional<size_t> order() const {
+    for (size_t o = 0; o < std::size(kOrders); ++o) {
+      if (are_nearly_all(dates[o].size())) return o;
+    }
+    return std::nullopt;
+  }
+  bool can_be_label(TableUse use) const {
+    if (words.size() == 2 || (is_number() && words.size() > 1)) return true;
+    // Classes come back; names do not.
+    return use == TableUse::net && words.size() > 2 && words.size() <= kMostClasses &&
+           2 * words.size() <= filled;
+  }
+  // Nearly each line has another one.
+  bool is_name() const { return filled >= 100 && 10 * words.size() >= 9 * filled; }
+  // Several words that mostly do not come back together.
+  bool is_text() const {
+    constexpr size_t kBlanks = 2;
+    return filled >= 100 && 2 * words.size() >= filled && blanks >= kBlanks * filled;
+  }
+};
+
+// `sorted`: of some of the lines; `lines`: of all.
+std::vector<float> knots_for(const std::vector<float>& sorted, size_t lines) {
+  constexpr size_t kMostPieces = 64, kLeastInPiece = 700, kOften = 20;
+  std::vector<float> values;
+  for (const float v : sorted) {
+    if (values.empty() || v > values.back()) values.push_back(v);
+    if (values.size() > kMostPieces) break;
+  }
+  if (values.size() <= kMostPieces && kOften * values.size() <= lines) return values;
+  const size_t pieces = std::clamp<size_t>(lines / kLeastInPiece, 4, kMostPieces);
+  std::vector<float> knots;
+  for (size_t p = 0; p <= pieces; ++p) {
+    const float knot = sorted[p * (sorted.size() - 1) / pieces];
+    if (knots.empty() || knot > knots.back()) knots.push_back(knot);
+  }
+  return knots;
+}
+
+TableRows sampled(std::string_view head, const RecordForm& form) {
+  const auto lines = static_cast<size_t>(std::count(head.begin(), head.end(), '\n'));
+  const size_t every = lines / kSampledLines + 1;
+  TableRows rows;
+  RecordReader reader(head, form);
+  for (size_t i = 0; next_record(reader); ++i) {
+    // The first two say whether there is a heading.
+    if (i % every != 0 && i > 1) continue;
+    rows.emplace_back(reader.columns().begin(), reader.columns().end());
+  }
+  return rows;
+}
+
+// No number stands in the first line, but one below it.
+bool has_names(const TableRows& rows) {
+  const auto number = [](const std::string& text) { return is_number(text); };
+  if (rows.size() < 2 || std::any_of(rows[0].begin(), rows[0].end(), number)) return false;
+  if (std::any_of(rows[1].begin(), rows[1].end(), number)) return true;
+  // In a table of words the names do not occur again.
+  for (size_t c = 0; c < rows[0].size(); ++c) {
+    for (size_t r = 1; r < rows.size(); ++r) {
+      if (c < rows[r].size() && rows[r][c] == rows[0][c]) return false;
+    }
+  }
+  return true;
+}
+
+std::string label_text(TableUse use) {
+  return std::string("a label is a number or one of ") +
+         (use == TableUse::net ? "up to " + std::to_string(kMostClasses) : "two") + " words";
+}
+
+size_t find_label(const std::vector<ColumnSample>& samples, const std::vector<std::string>& names,
+                  bool heading, const std::string& path, TableUse use) {
+  const size_t last = samples.size() - 1;
+  if (heading) {
+    const size_t named = place_by_usual_name(names, kTableRoles[0].usual);
+    if (named != Columns::kNone && samples[named].can_be_label(use)) return named;
+  } else {
+    for (const size_t c : {size_t{0}, last}) {
+      if (samples[c].words.size() == 2) return c;
+    }
+    // Whole numbers beside fractions, such as a year.
+    const auto whole = std::count_if(samples.begin(), samples.end(),
+                                     [](const ColumnSample& s) { return s.is_whole(); });
+    if (samples[0].is_whole() && whole == 1) return 0;
+  }
+  if (samples[last].can_be_label(use)) return last;
+  throw Error("no column of " + path + " looks like a label; " + label_text(use) +
+              "; name it with data.columns.label");
+}
+
+// `id`, `customer_id`, `PassengerId`, or the nameless first column that some programs write.
+bool is_id(std::string_view name) {
+  if (plain_word(name).empty()) return true;
+  return name.ends_with("_id") || name.ends_with("_ID") || name.ends_with(" id") ||
+         name.ends_with("Id") || name.ends_with("ID");
+}
+
+// data.columns.ignore = "name, ticket"
+std::vector<bool> columns_ignored(const ColumnNames& asked, const std::vector<std::string>& names,
+                                  bool heading, const std::string& path) {
+  std::vector<bool> ignored(names.size());
+  const auto found = asked.find(kIgnored);
+  if (found == asked.end()) return ignored;
+  std::istringstream list(found->second.text);
+  for (std::string name; std::getline(list >> std::ws, name, ',');) {
+    name.resize(name.find_last_not_of(' ') + 1);
+    ignored[place_asked(kIgnored, name, heading ? names : std::vector<std::string>(), names.size(),
+                        path)] = true;
+  }
+  return ignored;
+}
+
+// The last row of a linear model is called "bias".
+std::string scale_name(const std::string& name, TableUse use) {
+  return use == TableUse::plain && name == "bias" ? "bias (column)" : name;
+}
+
+void add_scale(TableColumn& column, const char* part, std::vector<float> numbers, size_t lines,
+               TableUse use) {
+  Scale& scale = column.scales.emplace_back();
+  scale.name = scale_name(column.name + part, use);
+  scale.days = column.kind == TableColumn::Kind::date && column.scales.size() == 1;
+  std::sort(numbers.begin(), numbers.end());
+  if (use == TableUse::linear) scale.knots = knots_for(numbers, lines);
+}
+
+constexpr const char* kDateParts[TableColumn::kMostScales] = {"", " month", " weekday", " hour"};
+
+void take_date(const Date& date, float* values) {
+  values[0] = static_cast<float>(date.day), values[1] = static_cast<float>(date.month);
+  values[2] = static_cast<float>(date.weekday), values[3] = static_cast<float>(date.hour);
+}
+
+void set_dates(TableColumn& column, const std::vector<Date>& dates, size_t lines, TableUse use) {
+  std::vector<float> numbers[TableColumn::kMostScales];
+  bool has_time = false;
+  for (const Date& date : dates) {
+    float values[TableColumn::kMostScales];
+    take_date(date, values);
+    for (size_t i = 0; i < std::size(values); ++i) numbers[i].push_back(values[i]);
+    has_time = has_time || date.has_time;
+  }
+  for (size_t i = 0; i < (has_time ? 4U : 3U); ++i) {
+    add_scale(column, kDateParts[i], std::move(numbers[i]), lines, use);
+  }
+}
+
+// `lines`: of the whole head.
+void set_kind(TableColumn& column, const ColumnSample& sample, size_t lines, TableUse use) {
+  if (sample.is_number()) {
+    // It only counts the lines.
+    const bool counts = is_id(column.name) && sample.is_whole() && sample.is_name();
+    column.kind = counts ? TableColumn::Kind::left_out : TableColumn::Kind::number;
+    if (counts) return;
+    add_scale(column, "", sample.numbers, lines, use);
+    // Many different whole numbers that all come back often are codes.
+    const size_t knots = knots_for(sample.numbers, lines).size();
+    const bool codes = sample.is_whole() && sample.words.size() > knots &&
+                       20 * sample.words.size() <= sample.filled;
+    if (codes && use != TableUse::plain) column.kind = TableColumn::Kind::code;
+  } else if (const auto order = sample.order()) {
+    column.kind = TableColumn::Kind::date;
+    column.order = kOrders[*order];
+    set_dates(column, sample.dates[*order], lines, use);
+  } else if (sample.is_text()) {
+    column.kind = TableColumn::Kind::text;
+  } else {
+    column.kind = sample.is_name() || sample.filled == 0 ? TableColumn::Kind::left_out
+                                                         : TableColumn::Kind::word;
+  }
+}
+
+// In the order of TableColumn::Kind.
+constexpr const char* kKinds[] = {"label", "left out", "number", "code", "date", "word", "text"};
+constexpr const char* kOrderNames[] = {"", " m/d", " d/m"};
+
+// Finds the knots by the names of their features.
+void read_knots(const Dictionary& features, uint32_t missing, Scale& scale) {
+  scale.knots.clear();
+  for (uint32_t f = missing; f-- > 0;) {
+    std::string_view name = features.name(f);
+    if (!name.starts_with(scale.name + " ")) break;
+    name.remove_prefix(scale.name.size() + 1);
+    float knot = 0;
+    Date date;
+    if (scale.days && read_date(name, DateOrder::year_first, date)) {
+      knot = static_cast<float>(date.day);
+    } else if (!parse_all(name, knot)) {
+      break;
+    }
+    scale.knots.push_back(knot);
+  }
+  std::reverse(scale.knots.begin(), scale.knots.end());
+}
+
+void number_features(TablePlan& plan) {
+  plan.numbers = 0;
+  for (TableColumn& column : plan.columns) {
+    for (Scale& scale : column.scales) {
+      scale.first = plan.numbers;
+      plan.numbers += scale.features();
+    }
+  }
+}
+
+}  // namespace
+
+std::span<const ColumnRole> table_roles() { return kTableRoles; }
+
+std::string Scale::feature_name(uint32_t feature) const {
+  if (knots.empty()) return name;
+  const size_t knot = feature - first;
+  if (knot == knots.size()) return name + " missing";
+  return name + " " +
+         (days ? day_text(static_cast<int32_t>(knots[knot])) : number_text(knots[knot]));
+}
+
+bool TableColumn::read(std::string_view text, float* values) const {
+  if (kind != Kind::date) return read_amount(text, values[0]);
+  Date date;
+  if (!read_date(text, order, date)) return false;
+  take_date(date, values);
+  return true;
+}
+
+std::string TableColumn::form() const {
+  return name + "\t" + kKinds[static_cast<size_t>(kind)] + kOrderNames[static_cast<size_t>(order)];
+}
+
+std::string TablePlan::text() const {
+  return (file.heading > 0 ? "" : "column ") + columns[label].name + " from the other " +
+         (columns.size() == 2 ? "column" : std::to_string(columns.size() - 1) + " columns") +
+         (left_out.empty() ? "" : " without " + left_out);
+}
+
+TablePlan plan_table(std::string_view head, const ColumnNames& asked, const std::string& path,
+                     TableUse use) {
+  if (head.size() >= kTableHead) head = head.substr(0, head.rfind('\n') + 1);
+  head = behind_mark(head);
+  TablePlan plan;
+  plan.file.form = find_form(head, 3, 2);
+  TableRows rows = sampled(head, plan.file.form);
+  if (rows.empty()) throw Error(path + " is empty");
+  const bool heading = has_names(rows);
+  std::vector<std::string> names = rows[0];
+  plan.file.count = names.size();
+  plan.lines = static_cast<size_t>(std::count(head.begin(), head.end(), '\n'));
+  if (!heading) {
+    for (size_t c = 0; c < names.size(); ++c) names[c] = std::to_string(c + 1);
+  } else {
+    RecordReader reader(head, plan.file.form);
+    next_record(reader);
+    plan.file.heading = reader.line();
+    rows.erase(rows.begin());
+  }
+  std::vector<ColumnSample> samples;
+  for (size_t c = 0; c < names.size(); ++c) samples.emplace_back(rows, c);
+  const auto named = asked.find("label");
+  plan.label = named != asked.end()
+                   ? place_asked("label", named->second.text,
+                                 heading ? names : std::vector<std::string>(), names.size(), path)
+                   : find_label(samples, names, heading, path, use);
+  const std::vector<bool> ignored = columns_ignored(asked, names, heading, path);
+  const ColumnSample& labels = samples[plan.label];
+  if (!labels.can_be_label(use)) {
+    throw Error("column `" + names[plan.label] + "` of " + path + " has " +
+                std::to_string(labels.words.size()) + " different words; " + label_text(use));
+  }
+  plan.classes = labels.words.size() == 2 || !labels.is_number() ? labels.words.size() : 0;
+  plan.lines_repeat = 2 * std::set(rows.begin(), rows.end()).size() < rows.size();
+  std::unordered_set<std::string> taken;
+  for (size_t c = 0; c < names.size(); ++c) {
+    TableColumn& column = plan.columns.emplace_back();
+    column.name = names[c];
+    while (!taken.insert(column.name).second) column.name += "'";
+    if (c == plan.label) {
+      column.kind = TableColumn::Kind::label;
+    } else if (ignored[c]) {
+      column.kind = TableColumn::Kind::left_out;
+    } else {
+      set_kind(column, samples[c], plan.lines, use);
+    }
+    if (column.kind == TableColumn::Kind::left_out) {
+      plan.left_out += (plan.left_out.empty() ? "" : ", ") + column.name;
+    }
+  }
+  number_features(plan);
+  return plan;
+}
+
+TablePlan planned_before(const ExamplesForm& form, const Dictionary& features, TableUse use) {
+  TablePlan plan;
+  for (const std::string& text : form.columns) {
+    TableColumn& column = plan.columns.emplace_back();
+    const size_t tab = text.rfind('\t');
+    column.name = text.substr(0, tab);
+    bool known = false;
+    for (size_t k = 0; k < std::size(kKinds) && tab != text.npos; ++k) {
+      for (size_t o = 0; o < std::size(kOrders); ++o) {
+        if (text.substr(tab + 1) != std::string(kKinds[k]) + kOrderNames[o]) continue;
+        column.kind = static_cast<TableColumn::Kind>(k), column.order = kOrders[o];
+        known = true;
+      }
+    }
+    if (!known) {
+      throw Error(
+          "the model is of an older version, which read tables in another way; train "
+          "it again");
+    }
+    if (column.kind == TableColumn::Kind::label) plan.label = plan.columns.size() - 1;
+    const bool is_date = column.kind == TableColumn::Kind::date;
+    const bool is_number =
+        column.kind == TableColumn::Kind::number || column.kind == TableColumn::Kind::code;
+    for (size_t part = 0; part < (is_date     ? TableColumn::kMostScales
+                                  : is_number ? 1U
+                                              : 0U);
+         ++part) {
+      Scale scale{scale_name(column.name + kDateParts[part], use), {}, 0, is_date && part == 0};
+      const bool knots = use == TableUse::linear;
+      const uint32_t last = features.find(scale.name + (knots ? " missing" : ""));
+      if (last == Dictionary::kNone) continue;
+      if (knots) read_knots(features, last, scale);
+      column.scales.push_back(std::move(scale));
+    }
+  }
+  number_features(plan);
+  if (plan.columns.empty() || plan.numbers > features.size()) {
+    throw Error("the model is damaged: its list of columns does not fit its features");
+  }
+  return plan;
+}
+
+void keep_scales(const Dictionary& features, TablePlan& plan) {
+  std::unordered_set<std::string_view> words;  // columns that had some
+  for (uint32_t f = 0; f < features.size(); ++f) {
+    const std::string_view name = features.name(f);
+    words.insert(name.substr(0, name.find('=')));
+  }
+  for (TableColumn& column : plan.columns) {
+    for (Scale& scale : column.scales) {
+      const uint32_t missing = features.find(scale.name + " missing");
+      if (missing != Dictionary::kNone) read_knots(features, missing, scale);
+    }
+    const bool had_words = words.contains(column.name);
+    if (column.kind == TableColumn::Kind::code && !had_words) {
+      column.kind = TableColumn::Kind::number;
+    } else if (column.kind == TableColumn::Kind::number && had_words) {
+      column.kind = TableColumn::Kind::code;
+    }
+  }
+  number_features(plan);
+}
+
+TablePlan plan_table(const std::string& path, const ColumnNames& asked, TableUse use) {
+  Chunks file(listed_files(path)[0]);
+  return plan_table(file.head(kTableHead), asked, path, use);
+}
+
+}  // namespace hemiola

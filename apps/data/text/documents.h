@@ -1,0 +1,70 @@
+// Documents as bags of words. The first lines of a file tell which of three forms it has:
+//
+//   docword  UCI's: three lines with the numbers of documents, words and further lines; then
+//            `document word count`, from 1, in order of documents
+//   libsvm   a document a line: `label word:count word:count`; the label may be missing
+//   text     a document a line; its words become plain (data/text/text.h)
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+
+#include "data/files/lines.h"
+#include "data/options.h"
+#include "hemiola/io/dictionary.h"
+
+namespace hemiola {
+
+// A token is one occurrence of a word.
+struct Documents {
+  static constexpr uint32_t kLongest = 1 << 22;  // tokens of a document
+
+  BigArray<uint32_t> tokens;       // numbers of words, from 0, in the order of the file
+  BigArray<uint64_t> begin = {0};  // by document; the last is the end
+
+  size_t size() const { return begin.size() - 1; }
+  std::span<const uint32_t> operator[](size_t d) const {
+    return {tokens.data() + begin[d], tokens.data() + begin[d + 1]};
+  }
+  void end_document() { begin.push_back(tokens.size()); }
+
+  template <class Fields>  // DataFields (data/cache/data_cache.h)
+  void fields(Fields& f) {
+    f("tokens", tokens), f("begin", begin);
+  }
+};
+
+struct Vocabulary {
+  Dictionary words;       // where nothing names them, their numbers in the files
+  bool numbered = false;  // files may have numbers for these words
+  uint32_t first = 1;     // the number of word 0 in libsvm files
+};
+
+struct DocumentOptions {
+  std::string vocab;  // a file with a word on each line
+  // For text without such a file.
+  uint32_t min_count = 5;
+  uint32_t drop_common = 0;
+};
+
+struct DocumentSet {
+  Documents train, test;  // none is empty
+  Vocabulary vocabulary;
+
+  template <class Fields>
+  void fields(Fields& f) {
+    f("train", train), f("test", test), f("words", vocabulary.words);
+    f("numbered", vocabulary.numbered), f("first", vocabulary.first);
+  }
+};
+
+// Fills the empty set from data.train, and data.test or what is held out. Throws Error with
+// file and line.
+void read_documents(const DataOptions& data, const DocumentOptions& options, const Runner& run,
+                    DocumentSet& set);
+
+// All documents of a file, also empty ones, without the words that are not in the vocabulary.
+Documents read_documents(const std::string& path, const Vocabulary& vocabulary, const Runner& run);
+
+}  // namespace hemiola

@@ -1,0 +1,69 @@
+// Texts: words between blanks. A line end also ends a sentence; a text may have no line ends.
+//
+// Words stay as written, or become plain. Rare words are dropped, as if the text did not have them.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "data/files/lines.h"
+#include "hemiola/io/dictionary.h"
+
+namespace hemiola {
+
+// 4 bytes for each word of the text.
+struct Corpus {
+  BigArray<uint32_t> tokens;         // numbers of words
+  BigArray<uint64_t> sentence_ends;  // places in `tokens`, ascending; the last is the end
+  Dictionary words;           // most frequent first; equally frequent ones in order of appearance
+  BigArray<uint64_t> counts;  // by word
+  uint64_t words_read = 0;    // with dropped ones
+  // Sentences that are held out, as in `tokens` and `sentence_ends`, which are without them.
+  BigArray<uint32_t> held_tokens;
+  BigArray<uint64_t> held_ends;
+
+  std::string_view word(uint32_t id) const { return words.name(id); }
+
+  template <class Fields>  // DataFields (data/cache/data_cache.h)
+  void fields(Fields& f) {
+    f("tokens", tokens), f("sentence_ends", sentence_ends), f("words", words);
+    f("counts", counts), f("words_read", words_read);
+    f("held_tokens", held_tokens), f("held_ends", held_ends);
+  }
+};
+
+enum class Spelling : uint8_t {
+  as_is,
+  plain,  // in lower case, as far as letters are ASCII, and without punctuation before and behind
+};
+
+struct TextOptions {
+  uint64_t min_count = 5;  // drops words that occur less often in all files together
+  double hold_out = 0;     // about this share of the sentences
+  Spelling spelling = Spelling::as_is;
+};
+
+// Adds words as they are to a corpus that read_text() has still to complete.
+void add_sentence(std::string_view words, Corpus& corpus);
+
+// Reads the files in this order as one text into the corpus; each file ends a sentence.
+// Throws Error if a file cannot be read, or if no word is frequent enough.
+void read_text(std::span<const std::string> paths, const TextOptions& options, const Runner& run,
+               Corpus& corpus);
+
+// Parses one chunk, for callers that read chunks themselves. Numbers refer to the part's own words.
+struct TextPart : PartLines {
+  Dictionary words;
+  std::vector<uint32_t> tokens;
+  std::vector<uint32_t> sentence_ends;  // one for each line end, so some may be equal
+  std::string lower;                    // of Spelling::plain: the chunk
+};
+void parse_text(std::string_view chunk, TextPart& part, Spelling spelling = Spelling::as_is);
+
+// The plain words of a text, with blanks between them. Punctuation alone is no word.
+std::string plain_words(std::string_view text);
+
+}  // namespace hemiola
