@@ -1,10 +1,10 @@
-# One program per question: bench/NAME.cc becomes build/bench/NAME. Real node processes are shared
-# by benches and tests.
-add_library(hemiola_processes STATIC ${PROJECT_SOURCE_DIR}/bench/processes.cc)
+# One program per question: bench/*/NAME.cc becomes build/bench/NAME. Real node processes are
+# shared by benches and tests.
+add_library(hemiola_processes STATIC ${PROJECT_SOURCE_DIR}/bench/support/processes.cc)
 hemiola_link_protocols(hemiola_processes)
 
-file(GLOB benches CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/bench/*.cc)
-list(FILTER benches EXCLUDE REGEX "/processes\\.cc$")
+file(GLOB_RECURSE benches CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/bench/*.cc)
+list(FILTER benches EXCLUDE REGEX "/bench/(support|peers)/[^/]*$")
 foreach(source ${benches})
   get_filename_component(name ${source} NAME_WE)
   add_executable(bench_${name} ${source})

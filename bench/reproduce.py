@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Do the claims of the five works hold here? Makes the pictures and tables of docs/reproduction.md.
+"""Do the claims of the five works hold here? Makes the pictures and tables of docs/reference/reproduction.md.
 
 Each run is kept in bench-results/reproduction until the program or its job changes, so the command
 goes on where it stopped. Exit code 1: a claim does not hold, or a run failed.
@@ -15,7 +15,7 @@ from reproduction.claims import WORKS
 from reproduction.lab import Failed, Lab
 
 ROOT = Path(__file__).resolve().parent.parent
-PAGE = ROOT / "docs" / "reproduction.md"
+PAGE = ROOT / "docs" / "reference" / "reproduction.md"
 
 
 def cell(value):
@@ -34,8 +34,8 @@ def markdown(finding):
 
 
 def publish(name, finding):
-    picture = f"img/{name}.svg"
-    (PAGE.parent / "img").mkdir(exist_ok=True)
+    picture = f"../img/{name}.svg"
+    (ROOT / "docs" / "img").mkdir(exist_ok=True)
     (PAGE.parent / picture).write_text(finding.picture, encoding="utf-8")
     made = f"<!-- {name} -->\n![The results of `{name}`]({picture})\n\n{markdown(finding)}\n"
     page, places = re.subn(f"(?s)<!-- {name} -->.*?(?=<!-- end -->)", lambda _: made,

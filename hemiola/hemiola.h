@@ -1,4 +1,4 @@
-// The one header that a program includes; docs/library.md is its tutorial.
+// The one header that a program includes; docs/guides/own-programs.md is its tutorial.
 #pragma once
 
 #include "cli/program.h"  // main(): the command line, with your models

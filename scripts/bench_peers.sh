@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs the wheel and the libraries that people would take instead, and runs bench/libraries.py.
+# Installs the wheel and the libraries that people would take instead, and runs bench/peers/libraries.py.
 set -eu
 cd "$(dirname "$0")/.."
 scripts/setup.sh --python
@@ -10,4 +10,4 @@ $python -m pip install -q implicit liblinear-official torch
 # LIBMF's package for Python leaves out its vector code unless it is told.
 flags="-O3 -march=native -DUSEAVX"
 CFLAGS="$flags" CXXFLAGS="$flags" $python -m pip install -q --no-cache-dir libmf
-$python -W ignore::SyntaxWarning bench/libraries.py "$@"
+$python -W ignore::SyntaxWarning bench/peers/libraries.py "$@"

@@ -2,7 +2,7 @@
 # that are averaged (average_*) are one, averages_test; tests/NAME_fuzz.cc becomes
 # build-fuzz/NAME_fuzz. All other sources here are shared by the tests: those of whole runs
 # (swarm*.cc) by the tests that train something, the others by all.
-file(GLOB sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/tests/*.cc)
+file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/tests/*.cc)
 set(tests ${sources})
 set(fuzzers ${sources})
 list(FILTER sources EXCLUDE REGEX "_(test|fuzz)\\.cc$")
@@ -44,7 +44,7 @@ endif()
 # What only the program as a whole shows. Debian's python has Debian's pytest.
 if(HEMIOLA_TESTS AND NOT HEMIOLA_SANITIZE)
   add_dependencies(tests hemiola)
-  file(GLOB tests CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/tests/*_test.py)
+  file(GLOB_RECURSE tests CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/tests/*_test.py)
   foreach(test ${tests})
     get_filename_component(name ${test} NAME)
     add_test(NAME ${name} COMMAND /usr/bin/python3 -m pytest -q ${test}

@@ -1,5 +1,5 @@
 // How the settings of the learning become the steps of one worker, so that a job learns the same on
-// any number of machines. docs/steps.md has the rule, its reasons and its limits.
+// any number of machines. docs/reference/steps.md has the rule, its reasons and its limits.
 #pragma once
 
 #include <cstdint>

@@ -17,7 +17,7 @@ constexpr size_t kPairsInPart = 1 << 16;
 constexpr size_t kMostScores = 1 << 23;  // of users who are served together
 
 // What a rating that is better by its deviation adds to the logarithm of the chance that an item is
-// taken. docs/ranking.md has what it does.
+// taken. docs/models/ranking.md has what it does.
 constexpr double kLiking = 0.5;
 
 std::string unknown(const char* what, const std::string& name) {

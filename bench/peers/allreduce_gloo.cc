@@ -1,4 +1,4 @@
-// Runs Gloo for bench/allreduce.py, which builds it: gloo::allreduce in place (its ring), or the
+// Runs Gloo for bench/engine/allreduce.py, which builds it: gloo::allreduce in place (its ring), or the
 // older class for halving-doubling, over TCP on the loopback.
 //
 // usage: allreduce_gloo ring|halving_doubling RANK NODES FOLDER BYTES...

@@ -1,4 +1,4 @@
-// Runs MPI_Allreduce in place for bench/allreduce.py, which builds it.
+// Runs MPI_Allreduce in place for bench/engine/allreduce.py, which builds it.
 #include <mpi.h>
 
 #include <cstdlib>

@@ -1,4 +1,4 @@
-# Programs on the installed library; docs/library.md explains them.
+# Programs on the installed library; docs/guides/own-programs.md explains them.
 cmake_minimum_required(VERSION 3.25)
 project(examples CXX)
 find_package(hemiola 0.1 REQUIRED)

@@ -6,7 +6,7 @@
 //  - workers check the model and publish it before they call Finish (train/worker_files.h);
 //  - the coordinator fails the job if rows had to be reset, unless the user allowed that;
 //  - a node that slept through the end reads the outcome from the membership store (View).
-// Every way of running a job passes its JobOver to the functions below. docs/endings.md is the
+// Every way of running a job passes its JobOver to the functions below. docs/reference/endings.md is the
 // description for users.
 #pragma once
 

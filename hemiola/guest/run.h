@@ -1,4 +1,4 @@
-// Runs a loop of your own on tables and replicas: for real, or in the simulator. docs/library.md
+// Runs a loop of your own on tables and replicas: for real, or in the simulator. docs/guides/own-programs.md
 // shows how. Public.
 #pragma once
 

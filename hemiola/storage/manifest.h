@@ -8,7 +8,7 @@
 //   workers.N.safetensors    checkpoints under averages have these instead of shards: see
 //                            replicas_of() in shard_content.h
 //
-// docs/using-a-model.md describes the format for readers without this program.
+// docs/guides/using-a-model.md describes the format for readers without this program.
 #pragma once
 
 #include <cstdint>

@@ -102,7 +102,7 @@ sim::WorldOptions world_options(const Job& job, const Flags& flags, Progress& pr
   options.network.latency = flags.latency;
   options.network.jitter = flags.jitter;
   options.network.nic_bytes_per_second = flags.bandwidth_bytes_per_second;
-  // Packing rows, the socket, and merging them: as measured by bench/second_machine.py.
+  // Packing rows, the socket, and merging them: as measured by bench/scaling/second_machine.py.
   if (job.sync.rotates() || job.sync.average.rule.merges()) options.loop_ns_per_byte = 1;
   options.computer.spread = flags.spread;
   std::set<uint32_t> slowed;

@@ -37,7 +37,7 @@ struct Word2VecOptions {
   float subsample = 1e-4f;  // words with a larger share of the text are thinned out, but none with
                             // less than some 100 occurrences; 0: none
   float init_scale = 4;     // input rows begin within +- init_scale / dim. The published program
-                            // has 0.5, gensim 1; docs/word2vec.md compares them
+                            // has 0.5, gensim 1; docs/models/word2vec.md compares them
   float rate = 0.025f;      // at the start
   float rate_end = 1e-4f;   // `rate` falls linearly to this share of itself over all epochs
   uint32_t epochs = 5;      // the rate depends on it

@@ -1,4 +1,4 @@
-// One worker of two; the test plays the other. Whole jobs: tests/average_consensus_test.cc,
+// One worker of two; the test plays the other. Whole jobs: tests/averaging/average_consensus_test.cc,
 // average_backup_test.cc, average_rounds_loss_test.cc.
 #include "hemiola/average/schemes/neighbour_rounds.h"
 

@@ -1,4 +1,4 @@
-// tests/etcd_test.py tries real certificates against a real etcd.
+// tests/faults/etcd_test.py tries real certificates against a real etcd.
 #include "hemiola/net/membership/etcd_access.h"
 
 #include <gtest/gtest.h>

@@ -1,0 +1,158 @@
+// What do random rows cost that are announced in time? In each clock a worker pulls and pushes 10
+// uniformly random rows of 100 000, with 100 floats each, which it announced 1000 clocks before.
+// Measures CPU time of all processes per row, and the share of rows that were local when needed,
+// with one process and two. Then the same, announced far too early; and rows that nobody announced,
+// 100 per call. The intent-based reference system needs 0.68 and 7.9 us, and 4.1 us for the last.
+#include <algorithm>
+
+#include "bench/support/processes.h"
+#include "bench/support/report.h"
+#include "hemiola/core/random.h"
+
+namespace hemiola::bench {
+namespace {
+
+constexpr uint32_t kRows = 100'000;
+constexpr uint32_t kLength = 100;
+constexpr uint32_t kPerClock = 10;
+constexpr TableId kTable{0};
+
+struct Stream {
+  uint32_t nodes = 2;
+  int32_t ahead = 1000;  // 0: rows are not announced
+  int32_t clocks = 120'000;
+  const char* placement = "intent";
+};
+
+struct Cost {
+  double us_per_row = 0;  // CPU time of all nodes
+  double local = 0;       // share of the rows
+  double seconds = 0;     // wall time of the slowest node
+  double bytes = 0;       // sent by the tables' clients, per row
+};
+
+TableOptions table(const char* placement) {
+  TableOptions options;
+  options.spec = {"rows", kRows, kLength, 0, {}};
+  options.spec.init = {Initialiser::Kind::constant, 1, 0, 0, 0};
+  options.staleness = parse_staleness("async");
+  options.placement = parse_placement(placement);
+  return options;
+}
+
+void keys_of(uint32_t worker, int32_t clock, std::vector<Key>& keys) {
+  Random random(mix(23, worker, static_cast<uint64_t>(clock)));
+  keys.resize(kPerClock);
+  for (Key& key : keys) key = Key{static_cast<uint32_t>(random.below(kRows))};
+}
+
+void work(WorkerPort& port, TableSet& tables, std::span<double> figures, const Stream& stream) {
+  Client client(tables, port);
+  const uint32_t self = port.worker().value;
+  std::vector<Key> keys;
+  std::vector<float> values(size_t{kPerClock} * kLength), deltas(values.size(), 1e-6f);
+  client.barrier();
+  const Clock start = client.clock();
+  const auto say = [&](int32_t clock) {
+    keys_of(self, clock, keys);
+    client.intend(kTable, keys, start + clock, start + (clock + 1));
+  };
+  const double cpu = cpu_seconds(), wall = wall_seconds();
+  for (int32_t clock = 0; clock < std::min(stream.ahead, stream.clocks); ++clock) say(clock);
+  uint64_t here = 0;
+  for (int32_t clock = 0; clock < stream.clocks; ++clock) {
+    if (stream.ahead > 0 && clock + stream.ahead < stream.clocks) say(clock + stream.ahead);
+    keys_of(self, clock, keys);
+    for (const Key key : keys) here += client.here(kTable, key) ? 1 : 0;
+    client.pull(kTable, keys, values);
+    client.push(kTable, keys, deltas);
+    client.tick();
+  }
+  client.barrier();
+  const double rows = double(stream.clocks) * kPerClock;
+  figures[0] = cpu_seconds() - cpu;
+  figures[1] = static_cast<double>(here) / rows;
+  figures[2] = wall_seconds() - wall;
+  figures[3] = static_cast<double>(client.stats()[0].bytes_out) / rows;
+}
+
+Cost measure(const Stream& stream) {
+  Processes job;
+  job.nodes = stream.nodes;
+  job.tables = {table(stream.placement)};
+  job.work = [&](WorkerPort& port, TableSet& tables, std::span<double> figures) {
+    work(port, tables, figures, stream);
+  };
+  Cost cost;
+  const double rows = double(stream.clocks) * kPerClock * stream.nodes;
+  for (const auto& node : run(job)) {
+    cost.us_per_row += node[0] * 1e6 / rows;
+    cost.local += node[1] / stream.nodes;
+    cost.seconds = std::max(cost.seconds, node[2]);
+    cost.bytes += node[3] / stream.nodes;
+  }
+  std::printf(
+      "%s, %u nodes, said %d ahead: %.2f us CPU a row, %.2f %% local, %.0f B sent, %.2f s\n",
+      stream.placement, stream.nodes, stream.ahead, cost.us_per_row, 100 * cost.local, cost.bytes,
+      cost.seconds);
+  std::fflush(stdout);
+  return cost;
+}
+
+// Each is the best of three, in turns, so that other load disturbs all alike.
+double early_over_late() {
+  constexpr int32_t kAheads[] = {100, 1000, 100'000};
+  double best[] = {1e300, 1e300, 1e300};
+  for (int round = 0; round < 3; ++round) {
+    for (size_t i = 0; i < 3; ++i) {
+      best[i] = std::min(best[i], measure({.ahead = kAheads[i]}).us_per_row);
+    }
+  }
+  return best[2] / (0.5 * (best[0] + best[1]));
+}
+
+// Rows of the other node that do not move, 100 per call.
+void batch(bool push) {
+  constexpr int kCalls = 20'000;
+  Processes job;
+  job.tables = {table("static")};
+  job.tables[0].staleness = parse_staleness("bsp");  // each clock fetches anew
+  job.work = [&](WorkerPort& port, TableSet& tables, std::span<double> figures) {
+    Client client(tables, port);
+    Random random(3);
+    std::vector<Key> keys(100);
+    std::vector<float> rows(keys.size() * kLength, 1e-6f);
+    client.barrier();
+    const double cpu = cpu_seconds();
+    for (int i = 0; port.worker().value == 0 && i < kCalls; ++i) {
+      for (Key& key : keys) {
+        do key = Key{static_cast<uint32_t>(random.below(kRows))};
+        while (tables.rows(kTable).owns(key));
+      }
+      push ? client.push(kTable, keys, rows) : client.pull(kTable, keys, rows);
+      if (!push) client.tick();
+    }
+    client.barrier();
+    figures[0] = cpu_seconds() - cpu;
+  };
+  const auto figures = run(job);
+  const double us = (figures[0][0] + figures[1][0]) * 1e6 / (kCalls * 100.0);
+  result(push ? "remote_push_batch_100" : "remote_pull_batch_100", us, "us/row", "<=1");
+}
+
+}  // namespace
+}  // namespace hemiola::bench
+
+int main() {
+  using namespace hemiola::bench;
+  const Cost one = measure({.nodes = 1});
+  const Cost two = measure({.nodes = 2});
+  const Cost none = measure({.nodes = 2, .ahead = 0, .clocks = 30'000});
+  result("stream_1_process", one.us_per_row, "us/row", "<=0.68");
+  result("stream_2_processes", two.us_per_row, "us/row", "<=7.9");
+  result("stream_2_processes_local", two.local, "share", ">=0.984");
+  result("stream_2_processes_unannounced", none.us_per_row, "us/row");
+  result("stream_said_too_early", early_over_late(), "x", "<=1.05");
+  batch(false);
+  batch(true);
+}

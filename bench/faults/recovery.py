@@ -1,0 +1,83 @@
+#!/usr/bin/env python3
+"""What does a death cost the other nodes of a large table, in time and in memory?
+
+usage: bench/faults/recovery.py [--rows 10000000] [--examples 20000] [--program build/hemiola]
+                         [SETTING ...]
+
+Four processes train `mf` on rows of 16 floats. After two epochs one is killed; the launcher starts
+it again, and it joins. The bench prints the longest pause of the others, and their peak of memory
+over their peak before. With few examples most rows keep their initial values and need no backup;
+with as many examples as rows most have changed.
+"""
+
+import argparse
+import json
+import os
+import re
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+
+
+def nodes_of(launcher):
+    children = [int(pid) for file in Path(f"/proc/{launcher.pid}/task").glob("*/children")
+                for pid in file.read_text().split()]
+    return sorted(pid for pid in children if b"\0node" in Path(f"/proc/{pid}/cmdline").read_bytes())
+
+
+def peak_mb(pid):
+    return int(re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{pid}/status").read_text())[1]) // 1024
+
+
+def await_lines(launcher, log, text, more):
+    """Returns when the log has this text so many times more."""
+    goal = log.read_text().count(text) + more
+    while log.read_text().count(text) < goal:
+        if launcher.poll() is not None:
+            sys.exit(log.read_text())
+        time.sleep(0.05)
+
+
+def measure(args, folder):
+    log = folder / "log"
+    command = [args.program, "train", ROOT / "examples" / "ratings.toml",
+               f"data.examples={args.examples}", f"data.users={args.rows * 9 // 10}",
+               f"data.items={args.rows // 10}", "data.skew=0", "model.factors=14",
+               "train.epochs=1000000", "train.evaluate_every=0", "train.save=false",
+               "checkpoint.every=none", "sync.scheme=async", "--nodes", "4", "--workers", "1",
+               "--out", folder / "run", *args.settings]
+    with log.open("w") as file, subprocess.Popen(command, stdout=file, stderr=file) as launcher:
+        try:
+            await_lines(launcher, log, "samples/s", 2)
+            nodes = nodes_of(launcher)
+            victim = nodes.pop(1)
+            before = [peak_mb(pid) for pid in nodes]
+            os.kill(victim, signal.SIGKILL)
+            await_lines(launcher, log, "with 4 nodes", 1)
+            await_lines(launcher, log, "samples/s", 1)
+            after = [peak_mb(pid) for pid in nodes]
+        finally:
+            launcher.terminate()
+    return before, after, json.loads((folder / "run" / "summary.json").read_text())["survived"]
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__.split("\n", maxsplit=1)[0])
+    parser.add_argument("--rows", type=int, default=10_000_000)
+    parser.add_argument("--examples", type=int, default=20_000)
+    parser.add_argument("--program", default=ROOT / "build" / "hemiola")
+    parser.add_argument("settings", nargs="*")
+    with tempfile.TemporaryDirectory() as folder:
+        before, after, survived = measure(parser.parse_args(), Path(folder))
+    print(f"peak memory in MB: {before} before, {after} after; {survived}")
+    print(f"RESULT recovery_memory {max(a / b for a, b in zip(after, before)):.3g} x <=1.45")
+    print(f"RESULT recovery_pause {survived['longest_pause']:.3g} s <=1")
+
+
+if __name__ == "__main__":
+    main()

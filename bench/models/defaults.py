@@ -1,0 +1,135 @@
+#!/usr/bin/env python3
+"""Are settings that name only the data as good as those of a search? For each data set: trains with
+the defaults and with random settings, takes those that do best on the held-out part, and compares
+both on test data that neither has seen, as the mean of three seeds.
+
+    bench/models/defaults.py [--data ../shared/data] [--only ml-100k,a9a] [--trials 50]
+                      [--program build/hemiola]
+"""
+import argparse
+import json
+import os
+import random
+import re
+import subprocess
+import sys
+import tempfile
+
+ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", ".."))
+SEEDS = (1, 2, 3)
+PROGRAM = [f"{ROOT}/build/hemiola"]
+# Their ranges are those of `hemiola tune`, and the data's kind of model decides which fit.
+MF = {"train.learning_rate": (0.01, 1), "model.l2": (0.005, 0.5), "model.factors": (8, 128)}
+KGE = {"train.learning_rate": (0.01, 1), "model.n3": (0.01, 1), "model.dim": (32, 256)}
+LINEAR = {"train.learning_rate": (0.05, 5), "model.l2": (1e-7, 1e-2)}
+# By name: files with training and test data (the same one: a fifth of its lines is for the test),
+# what is searched, and the metric.
+SETS = {
+    "ml-100k": ("ml-100k/u.data*", None, MF, "rmse"),
+    "epinions": ("epinions/*.tsv*", None, MF, "rmse"),
+    "a9a": ("a9a/a9a.zst", "a9a/a9a.t.zst", LINEAR, "log_loss"),
+    "rcv1-small": ("rcv1-small/rcv1_small.dat*", "rcv1-small/rcv1_small_test.data*", LINEAR,
+                   "log_loss"),
+    "umls": ("umls/train.txt*", "umls/test.txt*", KGE, "mrr"),
+    "wn18rr": ("wn18rr/train.txt*", "wn18rr/test.txt*", KGE, "mrr"),
+}
+
+
+def lines_of(pattern):
+    """The lines of a packed file. Those of Vowpal Wabbit become libsvm's."""
+    found = subprocess.run(f"zstd -dcf {pattern}", shell=True, capture_output=True, text=True,
+                           check=True)
+    return [line.replace("|f ", "") for line in found.stdout.splitlines(keepends=True)]
+
+
+def write_parts(data, name, folder):
+    train, test, _, _ = SETS[name]
+    lines = lines_of(f"{data}/{train}")
+    if test:
+        parts = {"train": lines, "test": lines_of(f"{data}/{test}")}
+    else:
+        random.Random(1).shuffle(lines)
+        cut = len(lines) // 5
+        parts = {"train": lines[cut:], "test": lines[:cut]}
+    for part, text in parts.items():
+        with open(f"{folder}/{part}.txt", "w", encoding="utf-8") as file:
+            file.writelines(text)
+
+
+def hemiola(*words):
+    run = subprocess.run([PROGRAM[0], *words], capture_output=True, text=True)
+    return run.returncode, run.stdout, run.stderr
+
+
+def held_out(folder, settings, metric):
+    """The quality on the part that training held out; None if it diverged."""
+    status, out, _ = hemiola("train", f"{folder}/train.txt", "--json", "--out", f"{folder}/trial",
+                             "train.save=false", *settings)
+    subprocess.run(["rm", "-rf", f"{folder}/trial"], check=True)
+    return json.loads(out)["final"]["metrics"][metric] if status == 0 else None
+
+
+def on_test(folder, settings, metric):
+    values = []
+    for seed in SEEDS:
+        place = f"{folder}/final"
+        status, _, errors = hemiola("train", f"{folder}/train.txt", "--out", place, "--seed",
+                                    str(seed), *settings)
+        if status != 0:
+            sys.exit(errors)
+        if metric == "mrr":
+            values.append(reciprocal_ranks(place, folder))
+        else:
+            said = hemiola("predict", place, "--input", f"{folder}/test.txt")[2]
+            values.append(float(re.search(rf"\b{metric} ([0-9.e-]+)", said).group(1)))
+        subprocess.run(["rm", "-rf", place], check=True)
+    return sum(values) / len(values)
+
+
+def reciprocal_ranks(place, folder):
+    """predict prints a score and the ranks of tail and head."""
+    out = hemiola("predict", place, "--input", f"{folder}/test.txt")[1]
+    ranks = [float(rank) for line in out.splitlines() for rank in line.split("\t")[1:3]
+             if rank != "nan"]
+    return sum(1 / rank for rank in ranks) / len(ranks)
+
+
+def draw(rng, ranges):
+    settings = []
+    for key, (low, high) in ranges.items():
+        value = low * (high / low) ** rng.random()
+        settings.append(f"{key}={round(value) if low >= 8 else f'{value:.2g}'}")
+    return settings
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--data", default=f"{ROOT}/../shared/data")
+    parser.add_argument("--only", default=",".join(SETS))
+    parser.add_argument("--trials", type=int, default=50)
+    parser.add_argument("--program", default=PROGRAM[0])
+    arguments = parser.parse_args()
+    PROGRAM[0] = os.path.abspath(arguments.program)
+    print("| data | metric | defaults | best of the search | defaults are worse by | settings |")
+    print("|---|---|---|---|---|---|", flush=True)
+    for name in arguments.only.split(","):
+        _, _, ranges, metric = SETS[name]
+        rises = metric == "mrr"
+        rng = random.Random(7)
+        with tempfile.TemporaryDirectory() as folder:
+            write_parts(arguments.data, name, folder)
+            trials = []
+            for _ in range(arguments.trials):
+                settings = draw(rng, ranges)
+                value = held_out(folder, settings, metric)
+                if value is not None:
+                    trials.append((-value if rises else value, settings))
+            best = min(trials)[1]
+            usual, searched = on_test(folder, [], metric), on_test(folder, best, metric)
+        worse = (1 - usual / searched) if rises else usual / searched - 1
+        print(f"| {name} | {metric} | {usual:.4f} | {searched:.4f} | {worse:+.1%} | "
+              f"{' '.join(best)} |", flush=True)
+
+
+if __name__ == "__main__":
+    main()

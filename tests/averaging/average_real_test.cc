@@ -1,0 +1,134 @@
+// Every scheme of averages with real processes and threads. Workers start from different values,
+// average while they work at different speeds, and must all reach the mean of the initial values.
+#include <gtest/gtest.h>
+
+#include <cmath>
+
+#include "bench/support/processes.h"
+#include "hemiola/average/replicas/calls.h"
+#include "hemiola/core/random.h"
+
+namespace hemiola {
+namespace {
+
+constexpr uint32_t kNodes = 3, kWorkers = 2, kFloats = 3000, kSteps = 150, kPasses = 2;
+
+float start_of(WorkerId worker, size_t i) {
+  return static_cast<float>(mix(worker.value, i) % 201) - 100;
+}
+
+void post(WorkerPort& port, Call& call) {
+  call.done.store(0);
+  call.worker = port.worker();
+  port.call(call);
+}
+
+// figures: the largest distances of this worker's replica, and of the mean, from the right mean.
+void work(WorkerPort& port, ReplicaSet& replicas, std::span<double> figures) {
+  const WorkerId worker = port.worker();
+  Replica& replica = replicas.of(worker);
+  Random random(worker.value);
+  StepCall step;
+  RestCall rest;
+  MeanCall mean;
+  for (size_t i = 0; i < kFloats; ++i) replica.rows()[i] += start_of(worker, i);
+  for (uint32_t pass = 0; pass < kPasses; ++pass) {
+    const uint64_t steps = kSteps + random.below(30);
+    for (uint64_t s = 0; s < steps; ++s) {
+      if (random.chance(0.2)) port.sleep(microseconds(static_cast<int64_t>(random.below(800))));
+      post(port, step);
+    }
+    post(port, rest);
+    post(port, mean);
+  }
+  double off = 0, mean_off = 0;
+  for (size_t i = 0; i < kFloats; ++i) {
+    double right = 0;
+    for (uint32_t w = 0; w < kNodes * kWorkers; ++w) {
+      right += start_of(WorkerId{w}, i) / (kNodes * kWorkers);
+    }
+    off = std::max(off, std::abs(replica.rows()[i] - right));
+    mean_off = std::max(mean_off, std::abs(replicas.mean()[i] - right));
+  }
+  const size_t at = 2 * (worker.value % kWorkers);
+  figures[at] = 1 + off;  // more than 0 shows that this worker has run
+  figures[at + 1] = mean_off;
+}
+
+class AverageReal : public testing::TestWithParam<const char*> {};
+
+TEST_P(AverageReal, Workers_come_to_the_mean_of_what_they_began_with) {
+  bench::Processes job;
+  job.nodes = kNodes;
+  job.workers = kWorkers;
+  job.replica = {{.name = "x", .rows = 1, .row_length = kFloats}};
+  job.average.rule = parse_average(GetParam());
+  job.average.outer_rate = 1;
+  job.average.outer_momentum = 0;
+  job.work_on_replicas = work;
+  const auto figures = bench::try_run(job);
+  ASSERT_EQ(figures.size(), kNodes) << "a node failed: its reason stands above";
+  for (const auto& node : figures) {
+    for (uint32_t w = 0; w < kWorkers; ++w) {
+      EXPECT_GE(node[2 * w], 1);
+      EXPECT_LT(node[2 * w], 1.02);
+      EXPECT_LT(node[2 * w + 1], 0.01);
+    }
+  }
+}
+
+INSTANTIATE_TEST_SUITE_P(Schemes, AverageReal,
+                         testing::Values("allreduce", "local(3)", "outer(3)", "groups(3, 2)",
+                                         "gossip", "pushsum", "consensus", "backup",
+                                         "backup(search)"),
+                         [](const auto& scheme) {
+                           std::string name = scheme.param;
+                           std::erase_if(name, [](char c) { return !std::isalnum(c); });
+                           return name;
+                         });
+
+// Steps with which one worker alone gets to the optimum, 1, though it jumps over it each time.
+// figures: how far from there the worker ever was, and the mean at the end.
+void descend(WorkerPort& port, ReplicaSet& replicas, std::span<double> figures) {
+  float& x = replicas.of(port.worker()).rows()[0];
+  Random random(port.worker().value);
+  StepCall step;
+  RestCall rest;
+  MeanCall mean;
+  double furthest = 0;
+  for (uint32_t pass = 0; pass < kPasses; ++pass) {
+    for (uint32_t s = 0; s < 2 * kSteps; ++s) {
+      if (random.chance(0.1)) port.sleep(microseconds(static_cast<int64_t>(random.below(3000))));
+      x -= 1.5f * (x - 1);
+      const double off = std::abs(x - 1.0);
+      furthest = std::isfinite(off) ? std::max(furthest, off) : INFINITY;
+      post(port, step);
+    }
+    post(port, rest);
+    post(port, mean);
+  }
+  const size_t at = 2 * (port.worker().value % kWorkers);
+  figures[at] = furthest;
+  figures[at + 1] = std::abs(replicas.mean()[0] - 1.0);
+}
+
+TEST(AveragePushSumReal, A_worker_with_little_mass_does_not_diverge) {
+  bench::Processes job;
+  job.nodes = 4;
+  job.workers = kWorkers;
+  job.replica = {{.name = "x", .rows = 1, .row_length = 1}};
+  job.average.rule = parse_average("pushsum");
+  job.work_on_replicas = descend;
+  const auto figures = bench::try_run(job);
+  ASSERT_EQ(figures.size(), job.nodes) << "a node failed: its reason stands above";
+  for (const auto& node : figures) {
+    for (uint32_t w = 0; w < kWorkers; ++w) {
+      EXPECT_GE(node[2 * w], 0.5) << "the first step of a worker that has run";
+      EXPECT_LT(node[2 * w], 1) << "it began so far away";
+      EXPECT_LT(node[2 * w + 1], 1e-3);
+    }
+  }
+}
+
+}  // namespace
+}  // namespace hemiola

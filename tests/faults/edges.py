@@ -1,0 +1,184 @@
+#!/usr/bin/env python3
+"""Kills or freezes a node of a small run at an awkward moment, and judges how the run ends.
+
+usage: tests/faults/edges.py LOG [--trials 1000] [--first 0] [--at-once 4] [--program build/hemiola]
+
+Each trial adds a line to LOG, and the same command goes on where it stopped. The number of a trial
+decides scheme, victim, fault and moment. A run must end with 0, with a summary of all its epochs, a
+whole model and a last checkpoint, and must say what it has lost. Folders of failed trials stay.
+"""
+
+import argparse
+import collections
+import concurrent.futures
+import json
+import os
+import pathlib
+import random
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+
+EPOCHS = 4
+HANG = 120  # seconds
+COUNT = ["model.kind=count", "data.generator=numbers", "data.examples=4000"]
+RATINGS = ["data.examples=4000", "data.users=100", "data.items=80", "model.factors=4",
+           "train.batch_size=64"]
+SCHEMES = [[f"sync.scheme={scheme}", f"sync.placement={placement}", *COUNT]
+           for scheme in ("bsp", "ssp(2)", "essp(2)", "async")
+           for placement in ("static", "relocate", "replicate", "nups", "intent")]
+SCHEMES += [[f"sync.scheme={scheme}", *RATINGS] for scheme in (
+    "bsp strict", "lend", "local", "local(4)", "allreduce", "outer(4)", "groups(2, 2)", "gossip",
+    "pushsum", "consensus", "backup")]
+AIMS = ["start", "last epoch", "checkpoint", "model", "summary", "middle"]
+
+
+def nodes_of(launcher):
+    """In the order of their start."""
+    found = []
+    try:
+        for pid in pathlib.Path(f"/proc/{launcher}/task/{launcher}/children").read_text().split():
+            if b"\0node\0" in pathlib.Path(f"/proc/{pid}/cmdline").read_bytes():
+                found.append(int(pid))
+    except OSError:
+        pass
+    return found
+
+
+def epochs_in(out):
+    try:
+        return (out / "metrics.jsonl").read_bytes().count(b"\n")
+    except OSError:
+        return 0
+
+
+def send(handle, what):
+    """False: the process has ended."""
+    try:
+        signal.pidfd_send_signal(handle, what)
+        return True
+    except ProcessLookupError:
+        return False
+
+
+def disturb(run, out, plan, chance):
+    """Whether the fault has hit a process."""
+    def until(condition, seconds=HANG, pause=0.001):
+        end = time.monotonic() + seconds
+        while not condition() and run.poll() is None and time.monotonic() < end:
+            time.sleep(pause)
+
+    until(lambda: len(nodes_of(run.pid)) == plan["nodes"])
+    try:
+        victim = os.pidfd_open(nodes_of(run.pid)[plan["victim"]])
+    except (IndexError, ProcessLookupError):
+        return False
+    moment, spread = {
+        "start": (lambda: True, 0.2),
+        "middle": (lambda: epochs_in(out) >= 1, 0.1),
+        "checkpoint": ((out / "checkpoints/ckpt-000001").exists, 0.005),
+        "last epoch": (lambda: epochs_in(out) >= EPOCHS, 0.03),
+        "model": ((out / "model").exists, 0.01),
+        "summary": ((out / "model/manifest.json").exists, 0.004)}[plan["aim"]]
+    until(moment)
+    time.sleep(spread * chance.random() ** 2)
+    hit = send(victim, signal.SIGKILL if plan["fault"] == "kill" else signal.SIGSTOP)
+    if plan["fault"] == "nap":  # about as long as the others take to give it up
+        until(lambda: False, chance.uniform(1.8, 2.6), 0.02)
+    if plan["fault"] == "wakes at the end":
+        until((out / "summary.json").exists, pause=0.005)
+    if plan["fault"] != "freeze":
+        send(victim, signal.SIGCONT)
+    os.close(victim)
+    return hit
+
+
+def flaw(program, out, status, said):
+    """Empty: the run has ended as it should."""
+    if status != 0:
+        return "it hangs" if status is None else f"exit code {status}"
+    if not (out / "summary.json").exists():
+        return "no summary"
+    summary = json.loads((out / "summary.json").read_text())
+    survived = summary.get("survived", {})
+    listed = subprocess.run([program, "inspect", out], capture_output=True, text=True, check=False)
+    checks = {
+        "epochs are missing": len(summary["epochs"]) == EPOCHS == epochs_in(out),
+        "examples are missing": len({e["samples"] for e in summary["epochs"]}) == 1,
+        "no result line": "\nresult:" in said,
+        "no whole model": listed.returncode == 0 and (out / "model/manifest.json").exists(),
+        "no last checkpoint": f"  epoch {EPOCHS}, " in listed.stdout,
+        "an unsaid death": not survived.get("nodes_lost") or "\nnodes:" in said,
+        "an unsaid loss": not summary["final"]["metrics"].get("missing")
+                          or "were only on lost nodes" in said,
+        "one death has cost rows": survived.get("nodes_lost", 0) > 1
+                                   or "were only on lost nodes" not in said,
+        "a crash": "Aborted" not in said and "Segmentation" not in said}
+    return next((what for what, holds in checks.items() if not holds), "")
+
+
+def trial(program, number):
+    chance = random.Random(number)
+    words = SCHEMES[number % len(SCHEMES)]
+    nodes = chance.choice([2, 3, 3, 4])
+    plan = {"trial": number, "aim": AIMS[number % len(AIMS)], "nodes": nodes,
+            "scheme": " ".join(w for w in words if w.startswith("sync.")),
+            "victim": chance.choice([0, chance.randrange(nodes)]),
+            "fault": chance.choice(["kill"] * 3 + ["freeze", "nap", "wakes at the end"])}
+    folder = pathlib.Path(tempfile.mkdtemp(prefix=f"edge-{number}-"))
+    (folder / "job.toml").touch()
+    with open(folder / "said", "a", encoding="utf-8") as said:
+        run = subprocess.Popen(
+            [program, "train", "job.toml", *words, f"train.epochs={EPOCHS}", f"--nodes={nodes}",
+             f"--workers={chance.choice([1, 1, 2])}", "checkpoint.every=2 epochs", "--out=run",
+             "train.evaluate_every=0", "--stall-chance=1", "--stall=1ms"],
+            cwd=folder, stdout=said, stderr=said, env={})
+    try:
+        plan["hit"] = disturb(run, folder / "run", plan, chance)
+        status = run.wait(HANG)
+    except subprocess.TimeoutExpired:
+        status = None
+    finally:
+        run.kill()
+        run.wait()
+    said = (folder / "said").read_text()
+    plan["flaw"] = flaw(program, folder / "run", status, said)
+    plan["results"] = said.count("\nresult:")
+    if plan["flaw"]:
+        return {**plan, "folder": str(folder), "said": said}
+    shutil.rmtree(folder)
+    return plan
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("log", type=pathlib.Path)
+    parser.add_argument("--trials", type=int, default=1000)
+    parser.add_argument("--first", type=int, default=0)
+    parser.add_argument("--at-once", type=int, default=4)
+    parser.add_argument("--program", type=os.path.abspath, default="build/hemiola")
+    args = parser.parse_args()
+    args.log.touch()
+    done = [json.loads(line) for line in args.log.read_text().splitlines()]
+    left = set(range(args.first, args.first + args.trials)) - {t["trial"] for t in done}
+    with concurrent.futures.ThreadPoolExecutor(args.at_once) as pool, args.log.open("a") as log:
+        for one in pool.map(lambda number: trial(args.program, number), sorted(left)):
+            print(json.dumps(one), file=log, flush=True)
+            done.append(one)
+    hits = [t for t in done if t["hit"]]
+    flawed = [t for t in done if t["flaw"]]
+    print(f"{len(done)} trials, {len(hits)} hit a process, {len(flawed)} failed, "
+          f"{sum(t['results'] > 1 for t in done)} printed their result twice")
+    for key in ("aim", "fault"):
+        print(", ".join(f"{k}: {n}" for k, n in collections.Counter(t[key] for t in hits).items()))
+    for t in flawed:
+        print(f"{t['folder']}: {t['flaw']}; {t['fault']} of node {t['victim']} of {t['nodes']}, "
+              f"{t['aim']}, {t['scheme']}")
+    return 1 if flawed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

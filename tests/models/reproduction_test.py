@@ -1,0 +1,63 @@
+"""The short form of docs/reference/reproduction.md: each claim holds, and fails without its mechanism."""
+
+import math
+import sys
+from xml.etree import ElementTree
+
+import pytest
+
+from conftest import ROOT
+
+sys.path.append(str(ROOT / "bench"))
+from reproduction import data
+from reproduction.claims import WORKS
+from reproduction.lab import Lab, reaches
+
+# The work, words of its claim, and what is changed in the commands of its runs.
+CONTROLS = {
+    "no slack": ("staleness", "bsp takes", r"ssp\(10\)", "bsp"),
+    "no bound": ("staleness", "without a bound", r"ssp\(10\)", "ssp(1000)"),
+    "rows stay": ("placement", "at 90 %", "=(nups|intent)$", "=static"),
+    "one group": ("groups", "one slow", r"groups\(.*", "groups(16)"),
+    "nobody comes": ("groups", "lost and come", "^--restart.*", ""),
+    "nobody to mix with": ("backup", "16 workers", "--nodes=16", "--nodes=1"),
+    "no backup workers": ("backup", "as consensus", "=backup$", "=consensus"),
+    "no codec": ("tradeoff", "quantise(4)", "^sync.compress.*", ""),
+    "no local steps": ("tradeoff", "local(8)", r"local\(8\)", "local(1)"),
+    "waiting for neighbours": ("tradeoff", "gossip", "=gossip$", "=consensus"),
+}
+
+
+@pytest.fixture(scope="module")
+def find(request, tmp_path_factory):
+    folder = tmp_path_factory.mktemp("runs")
+
+    def finding(work, without=None):
+        if work not in ("staleness", "placement") and not data.FASHION.exists():
+            pytest.skip("needs Debian's package dataset-fashion-mnist")
+        program = request.config.getoption("--program")
+        return WORKS[work](Lab(program, folder, short=True, without=without))
+
+    return finding
+
+
+@pytest.mark.parametrize("work", WORKS)
+def test_the_claims_hold_as_the_page_says(find, work):
+    finding = find(work)
+    for claim, holds in finding.holds.items():
+        assert holds, (claim, finding.tables)
+        assert f"Holds: {claim}." in (ROOT / "docs/reference/reproduction.md").read_text(encoding="utf-8")
+        assert any(of == work and words in claim for of, words, *_ in CONTROLS.values())
+    assert ElementTree.fromstring(finding.picture).tag.endswith("svg")
+
+
+@pytest.mark.parametrize("control", CONTROLS)
+def test_a_claim_fails_without_its_mechanism(find, control):
+    work, words, *without = CONTROLS[control]
+    finding = find(work, without)
+    assert {holds for claim, holds in finding.holds.items() if words in claim} == {False}
+
+
+def test_a_target_counts_only_from_where_a_curve_keeps_it():
+    points = [(1, 9), (2, 4), (3, 6), (4, 2)]
+    assert [reaches(points, target) for target in (10, 5, 1)] == [1, 3.25, math.inf]

@@ -1,0 +1,193 @@
+// A person who changes the number of nodes gets the same model. Each model is trained with the same
+// settings on one node, and under each scheme on 4 and 16 simulated ones: docs/reference/steps.md.
+#include <gtest/gtest.h>
+
+#include <cmath>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "hemiola/core/random.h"
+#include "hemiola/io/temp_folder.h"
+#include "hemiola/report/json_text.h"
+#include "hemiola/train/simulate.h"
+#include "job/job_text.h"
+#include "tests/support/seeds.h"
+#include "tests/support/small_jobs.h"
+
+namespace hemiola {
+namespace {
+
+struct Learner {
+  std::string name, metric;
+  bool higher_is_better;
+  std::vector<std::string> settings;
+};
+
+enum class Sharing { tables, averages, merges };
+
+// Cells that cannot hold on so few examples, and how much worse they may be.
+struct Exception {
+  std::string model;
+  Sharing how;
+  uint32_t nodes;
+  double worse;
+  const char* reason;
+};
+const Exception kExceptions[] = {
+    {"mf", Sharing::averages, 16, 0.1, "each replica sees a sixteenth of an item's ratings"},
+    {"linear", Sharing::averages, 16, 0.03,
+     "each replica sees a sixteenth of a feature's examples"},
+    {"word2vec", Sharing::averages, 16, 0.04,
+     "each replica sees a sixteenth of a word's occurrences"},
+    {"word2vec", Sharing::tables, 16, 0.03,
+     "what 16 workers do in a few steps is 5 % of an epoch here"},
+    {"kge", Sharing::averages, 4, 0.02, "each replica sees a fourth of an entity's few facts"},
+    {"kge", Sharing::averages, 16, 0.05, "each replica sees a sixteenth of an entity's facts"},
+    {"kge", Sharing::merges, 4, 0.03, "each node sees a fourth of an entity's few facts"},
+    {"kge", Sharing::merges, 16, 0.03, "each node sees a sixteenth of an entity's few facts"},
+    {"kge", Sharing::tables, 4, 0.02, "what 4 workers do in a few steps is 5 % of an epoch here"},
+    {"kge", Sharing::tables, 16, 0.03,
+     "what 16 workers do in a few steps is 20 % of an epoch here"},
+};
+
+class SameLearning : public testing::TestWithParam<std::string> {
+ protected:
+  std::vector<Learner> learners() {
+    const auto [pictures, labels] = test::images(6000, 1);
+    const auto [few, few_labels] = test::images(1500, 2);
+    const auto [facts, questions] = test::graph(400, 10, 4);
+    const std::string train = folder_.write("train-images-idx3-ubyte", pictures);
+    const std::string test = folder_.write("t10k-images-idx3-ubyte", few);
+    folder_.write("train-labels-idx1-ubyte", labels);
+    folder_.write("t10k-labels-idx1-ubyte", few_labels);
+    return {
+        {"mf",
+         "rmse",
+         false,
+         {"data.examples=40000", "data.users=400", "data.items=300", "model.factors=8",
+          "train.epochs=10"}},
+        {"linear",
+         "log_loss",
+         false,
+         {"data.generator=sparse", "data.examples=20000", "data.features=1000", "data.nonzeros=10",
+          "train.epochs=8"}},
+        {"kge",
+         "mrr",
+         true,
+         {"data.kind=triples", "data.train=" + folder_.write("facts", facts),
+          "data.test=" + folder_.write("questions", questions), "model.dim=32",
+          "model.negatives=32", "model.n3=0", "model.dropout=0", "train.learning_rate=0.1",
+          "train.batch_size=64", "train.epochs=15"}},
+        {"word2vec",
+         "held_out_loss",
+         false,
+         {"data.kind=text", "data.train=" + folder_.write("text", test::text(6000, 100)),
+          "data.min_count=1", "model.dim=16", "model.subsample=0", "train.epochs=6"}},
+        {"dense",
+         "accuracy",
+         true,
+         {"data.kind=images", "data.train=" + train, "data.test=" + test, "model.hidden=32",
+          "train.momentum=" + std::string(averages() ? "0.9" : "0"), "train.epochs=8"}},
+    };
+  }
+
+  static Sharing how() {
+    const auto average = parse_scheme(GetParam()).average;
+    if (!average) return Sharing::tables;
+    return average->merges() ? Sharing::merges : Sharing::averages;
+  }
+  static bool averages() { return parse_scheme(GetParam()).average.has_value(); }
+
+  double alone(const Learner& learner) {
+    static std::map<std::string, double> known;  // dense models have momentum under some schemes
+    double& found = known[learner.name + (averages() ? "*" : "")];
+    if (found == 0) found = quality(learner, 1);
+    return found;
+  }
+
+  // The mean of some seeds.
+  double quality(const Learner& learner, uint32_t nodes) {
+    double sum = 0, runs = 0;
+    for (const uint64_t seed : seeds(1, 3)) {
+      JobText text(learner.settings);
+      text.set("model.kind=" + learner.name);
+      text.set("train.save=false");
+      text.set("job.seed=" + std::to_string(seed));
+      text.set("sync.copies=1");
+      text.set("cluster.nodes=" + std::to_string(nodes));
+      if (nodes > 1) text.set("sync.scheme=" + GetParam());
+      const Job job = make_job(text);
+      Flags flags;
+      flags.out = folder_.path("out");
+      flags.quiet = true;
+      flags.ns_per_example = 5000;
+      Progress progress(progress_options(flags));
+      const JobOver over = simulate(job, flags, progress);
+      if (!over.ok) ADD_FAILURE() << learner.name << ": " << over.reason;
+      if (!over.ok) return 0;
+      const auto numbers = numbers_in_json(folder_.read("out/summary.json"), "summary.json");
+      sum += numbers.at("final/metrics/" + learner.metric);
+      ++runs;
+    }
+    return sum / runs;
+  }
+
+  test::TempFolder folder_;
+};
+
+TEST_P(SameLearning, More_nodes_do_not_change_what_is_learnt) {
+  for (const Learner& learner : learners()) {
+    for (const uint32_t nodes : {4, 16}) {
+      double allowed = 0.01;
+      for (const Exception& e : kExceptions) {
+        const bool here = e.model == learner.name && e.how == how() && e.nodes == nodes;
+        if (here) allowed = e.worse;
+      }
+      if (seeds(1, 3).size() < 3) allowed += 0.01;  // one seed alone says less
+      const double one = alone(learner), there = quality(learner, nodes);
+      const double change = (there - one) / (learner.name == "dense" ? 1 : one);
+      const double worse = learner.higher_is_better ? -change : change;
+      EXPECT_LT(worse, allowed) << learner.name << " on " << nodes << " nodes";
+      std::printf("%-9s %-9s %2u nodes  %.4f, one %.4f  %+.1f %%\n", GetParam().c_str(),
+                  learner.name.c_str(), nodes, there, one, 100 * change);
+    }
+  }
+}
+
+class SameRegression : public SameLearning {};
+
+// Ten columns say the same, as a city and its zip code do, and the noise is small.
+TEST_P(SameRegression, Merges_do_not_swing_whatever_the_unit_of_the_labels) {
+  for (const double unit : {1e-3, 1e5}) {
+    Random random(1);
+    std::string lines;
+    for (int i = 0; i < 40000; ++i) {
+      const uint64_t k = random.below(2000);
+      lines += std::to_string(unit * (std::sin(k) + 0.3 * random.uniform()));
+      for (uint64_t j = 1; j <= 10; ++j) lines += " " + std::to_string(10 * k + j) + ":1";
+      lines += "\n";
+    }
+    const std::string file = folder_.write("copies" + std::to_string(unit), lines);
+    const Learner learner{"linear",
+                          "rmse",
+                          false,
+                          {"data.kind=libsvm", "data.train=" + file, "data.hold_out=0.1",
+                           "model.loss=squared", "train.epochs=8"}};
+    const double one = quality(learner, 1);
+    for (const uint32_t nodes : {4, 16}) EXPECT_LT(quality(learner, nodes), 1.03 * one) << nodes;
+  }
+}
+
+INSTANTIATE_TEST_SUITE_P(Merges, SameRegression, testing::Values("local"));
+INSTANTIATE_TEST_SUITE_P(Schemes, SameLearning,
+                         testing::Values("bsp", "ssp(3)", "essp(3)", "async", "allreduce", "local",
+                                         "local(8)", "gossip", "pushsum"),
+                         [](const auto& scheme) {
+                           std::string name = scheme.param;
+                           std::erase_if(name, [](char c) { return !std::isalnum(c); });
+                           return name;
+                         });
+
+}  // namespace
+}  // namespace hemiola

@@ -1,0 +1,45 @@
+// Runs the visibility oracle in the simulator: one seed, one run.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "hemiola/sim/world.h"
+#include "tests/tables/visibility_oracle.h"
+
+namespace hemiola::oracle {
+
+// A simulated job without a cluster machine; all nodes have the same tables and the same work.
+struct SimulatedJob {
+  using Nodes = std::vector<TableSet*>;
+
+  uint32_t nodes = 1;
+  uint32_t workers_per_node = 1;
+  std::vector<TableOptions> tables;
+  Sampling sampling;
+  std::function<void(WorkerPort&, TableSet&)> work;
+  std::function<void(const Nodes&)> after_event;  // may be empty; throws Violation
+  std::function<void(const Nodes&)> at_end;       // called if all workers have finished
+};
+
+struct SimulatedOutcome {
+  sim::Outcome world;
+  std::string violation;  // empty: all workers have finished, and nothing was thrown
+  uint64_t bytes_sent = 0;
+};
+SimulatedOutcome simulate(const SimulatedJob& job, sim::WorldOptions options);
+
+struct Outcome {
+  sim::Outcome world;
+  Ledger ledger;
+  std::string violation;  // empty: every check has passed
+};
+
+// The job and the world of a seed. Everything that can vary varies.
+Plan random_plan(uint64_t seed, const std::string& scheme);
+sim::WorldOptions random_world(uint64_t seed, uint32_t nodes);
+
+Outcome run(const Plan& plan, sim::WorldOptions world);
+
+}  // namespace hemiola::oracle

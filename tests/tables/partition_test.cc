@@ -1,0 +1,124 @@
+// Whole simulated jobs whose network is partitioned while every node keeps running (tests/swarm/swarm.h).
+#include <gtest/gtest.h>
+
+#include <bit>
+#include <cstdio>
+
+#include "tests/support/seeds.h"
+#include "tests/swarm/swarm.h"
+
+namespace hemiola::swarm {
+namespace {
+
+using Shape = sim::Partition::Shape;
+
+// True if at least half of the nodes can all talk to each other, and together hold every row or its
+// backup, which is on the next node. With exactly half, the other side may equally well continue,
+// so then no other such side may exist that lacks rows.
+bool has_viable_majority(const Trial& trial) {
+  const uint32_t n = trial.nodes;
+  bool viable_half = false, other_half = false;
+  for (uint32_t side = 0; side < 1u << n; ++side) {
+    const auto has = [&](uint32_t node) { return (side >> node % n & 1) != 0; };
+    bool connected = true, complete = true;
+    for (uint32_t a = 0; a < n; ++a) {
+      complete &= has(a) || has(a + 1);
+      for (uint32_t b = 0; b < n; ++b) {
+        connected &= !(has(a) && has(b) && trial.partition->separates(NodeId{a}, NodeId{b}));
+      }
+    }
+    const uint32_t twice = 2 * std::popcount(side);
+    if (connected && complete && twice > n) return true;
+    if (connected && twice == n) (complete ? viable_half : other_half) = true;
+  }
+  return viable_half && !other_half;
+}
+
+// A node that has no reason to go: another one is deaf or mute, or it is on the larger side of a
+// split.
+bool is_healthy(NodeId node, const Trial& trial) {
+  const sim::Partition& partition = *trial.partition;
+  if (partition.shape == Shape::partial) return false;
+  if (partition.shape != Shape::split) return node != partition.node;
+  uint32_t side = 0;
+  for (NodeId n{0}; n.value < trial.nodes; ++n.value) side += !partition.separates(node, n);
+  return 2 * side > trial.nodes;
+}
+
+// Empty if the partition has cost no more than it had to. The swarm checks the quorum itself.
+std::string needless_damage(const Trial& trial, const Outcome& outcome) {
+  std::string damage = outcome.wrong;
+  if (outcome.lost) damage += "; the job was lost, although no node failed";
+  if (outcome.rows_lost > 0 && has_viable_majority(trial)) {
+    damage += "; rows were lost, although a majority held them";
+  }
+  for (const NodeId node : outcome.fenced_nodes) {
+    if (!is_healthy(node, trial)) continue;
+    damage += "; the healthy node " + std::to_string(node.value) + " was removed";
+  }
+  return damage;
+}
+
+TEST(Partitions, They_cost_no_healthy_node_and_no_row_that_a_majority_holds) {
+  Yard yard;
+  const Seeds todo = seeds(200, 1000);
+  uint64_t happened = 0, with_removal = 0, viable = 0, failed = 0;
+  for (const uint64_t seed : todo) {
+    const std::string again = replay(seed);
+    Trial trial = partition_trial(seed);
+    trial.aloud = todo.size() == 1;
+    const Outcome outcome = yard.run(trial);
+    const std::string damage = needless_damage(trial, outcome);
+    EXPECT_EQ(damage, "") << to_string(trial) << "\n" << again;
+    if (!damage.empty() && ++failed == 10) return;
+    happened += outcome.partitions;
+    with_removal += outcome.fenced > 0;
+    viable += has_viable_majority(trial);
+  }
+  std::printf("  %zu jobs: %lu partitions, %lu with a viable majority, %lu removed nodes\n",
+              static_cast<size_t>(todo.size()), happened, viable, with_removal);
+  if (todo.size() < 100) return;
+  EXPECT_GT(with_removal, todo.size() / 2);  // otherwise the faults would not have their effect
+  EXPECT_GT(viable, todo.size() / 2);
+}
+
+TEST(Partitions, Without_half_of_the_members_nobody_is_removed_and_the_job_goes_on_afterwards) {
+  using Symptom = sim::Partition::Symptom;
+  for (const Symptom symptom : {Symptom::silence, Symptom::timeout}) {
+    Trial trial = partition_trial(1);
+    trial.nodes = 3;
+    trial.partition = {Shape::split, symptom, Instant{milliseconds(300).ns}, seconds(30)};
+    for (uint32_t a = 0; a < 3; ++a) {
+      for (const uint32_t step : {1u, 2u}) {
+        trial.partition->cuts.emplace(NodeId{a}, NodeId{(a + step) % 3});
+      }
+    }
+    const Outcome outcome = Yard().run(trial);
+    EXPECT_EQ(needless_damage(trial, outcome), "");
+    EXPECT_GT(outcome.hours * 3600, 30);
+    EXPECT_EQ(outcome.fenced + outcome.rows_lost, 0u);
+  }
+}
+
+// Node 0 once exited because the reports changed while its own proposal was being stored.
+TEST(Partitions, A_proposer_that_is_to_be_removed_leaves_that_to_the_membership_store) {
+  const Trial trial = partition_trial(9000138);
+  ASSERT_EQ(trial.partition->shape, Shape::partial);
+  EXPECT_EQ(needless_damage(trial, Yard().run(trial)), "");
+}
+
+// The negative control, for each of the three oracles.
+TEST(Partitions, A_side_that_ignores_the_quorum_is_caught) {
+  Yard yard;
+  std::set<std::string> unseen = {"that are running", "a majority held them", "the healthy node"};
+  for (uint64_t seed = 1; seed <= 300 && !unseen.empty(); ++seed) {
+    Trial trial = partition_trial(seed);
+    trial.sabotage = ClusterSabotage::ignores_quorum;
+    const std::string damage = needless_damage(trial, yard.run(trial));
+    std::erase_if(unseen, [&](const auto& words) { return damage.find(words) != damage.npos; });
+  }
+  for (const std::string& words : unseen) ADD_FAILURE() << "never reported: " << words;
+}
+
+}  // namespace
+}  // namespace hemiola::swarm
