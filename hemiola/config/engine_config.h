@@ -12,6 +12,7 @@
 
 #include "hemiola/cluster/options.h"
 #include "hemiola/config/sync.h"
+#include "hemiola/engine_settings.h"
 #include "hemiola/net/membership/etcd_access.h"
 #include "hemiola/net/tls.h"
 #include "hemiola/storage/checkpoint_options.h"
@@ -28,10 +29,7 @@ struct MeetingOptions {
 };
 
 struct EngineConfig {
-  // A setting that the user has written, and where.
-  struct Named {
-    std::string key, text, where;
-  };
+  using Named = NamedSetting;
 
   std::string name = "job";
   uint64_t seed = 1;
@@ -43,6 +41,7 @@ struct EngineConfig {
   std::vector<Named> named;
   // All settings as key and text, including defaults.
   std::vector<std::pair<std::string, std::string>> values;
+  std::vector<std::string> notices;  // about settings that were written under an old name
 
   bool has_named(std::string_view key) const {
     return std::ranges::any_of(named, [&](const Named& n) { return n.key == key; });

@@ -1,0 +1,111 @@
+// The settings that tell the engine how the nodes of a job work together: the sections [job],
+// [sync], [cluster] and [checkpoint]. They say nothing about a model or its data.
+//
+// Users write settings as text and leave most of them out. EngineSettings checks what was written,
+// chooses the rest, and refuses combinations that contradict each other. A program without settings
+// of its own needs one call:
+//
+//   const auto settings = EngineSettings::parse({{"cluster.nodes", "4", "main.cc"},
+//                                                {"sync.scheme", "ssp(2)", "main.cc"}});
+//
+// An application with settings of its own, such as a learning rate, keeps both kinds in one list:
+//
+//   Settings all;
+//   engine.declare(all);
+//   all.add("train.learning_rate", learning_rate, "step size");
+//   engine.apply(written, all);                   // sets both kinds
+//   engine.complete({.has_partitions = true});    // chooses what the user left open
+//   engine.record_values(all);
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+namespace hemiola {
+
+struct EngineConfig;
+class Settings;
+class WrittenSettings;
+
+// A setting that the user has written.
+struct NamedSetting {
+  std::string key;    // "sync.scheme"
+  std::string text;   // "ssp(3)"
+  std::string where;  // for error messages: "job.toml:12", "the command line"
+};
+
+// The properties of what is trained that decide which schemes fit it.
+struct Workload {
+  std::string name = "this program";  // the subject of error messages
+  bool can_average = true;            // the mean of two replicas is a useful model
+  bool is_dense = false;              // every step changes all parameters
+  bool has_partitions = false;        // each block of data needs only a few partitions of the rows
+  bool needs_exact_sums = false;      // no update may be lost or rounded, as for counts
+};
+
+// A value type: a copy shares nothing with the original. All functions that check settings throw
+// Error, with a message that says where the setting was written and what would be right.
+class EngineSettings {
+ public:
+  EngineSettings();  // the defaults, before complete()
+  EngineSettings(const EngineSettings& other);
+  EngineSettings& operator=(const EngineSettings& other);
+  ~EngineSettings();
+
+  // Returns the complete settings for a user's program. If a key occurs twice, the later entry
+  // wins. The default scheme is "shared" for one node and "ssp(3)" for more, and updates to tables
+  // are exact unless the scheme is "rotate". Unknown keys and settings without effect are refused.
+  static EngineSettings parse(const std::vector<NamedSetting>& written);
+
+  // The four steps for an application with settings of its own, in this order.
+  // Adds the engine's settings to `all`, which then points into this object.
+  void declare(Settings& all);
+  // Sets every written setting that `all` has, and records them in named().
+  void apply(const WrittenSettings& written, Settings& all);
+  // Chooses the scheme, the placement and whatever else the user left open.
+  void complete(const Workload& workload);
+  // Records the final value of every setting of `all` in values().
+  void record_values(Settings& all);
+
+  const std::string& name() const;
+  uint64_t seed() const;
+  uint32_t nodes() const;      // when the job starts
+  uint32_t workers() const;    // threads on each node
+  uint32_t max_nodes() const;  // at any time, including nodes that join later
+  bool survives() const;       // the job continues when it loses nodes
+  bool in_etcd() const;        // etcd stores the membership instead of the launcher
+
+  // REQUIRES for this group: the settings are complete.
+  std::string scheme() const;        // "ssp(3)"
+  bool shares_memory() const;        // "shared": one node, whose workers update the same rows
+  bool averages() const;             // the scheme combines whole replicas instead of rows
+  bool merges() const;               // "merge": one replica per node, whose changes are merged
+  bool has_outer_optimizer() const;  // "outer(H)"
+  bool rotates() const;              // partitions of rows move to the node that works on them
+  bool strict() const;               // two runs give the same result bit by bit
+
+  // The functions below cover the application's settings as well as the engine's.
+  // The value of a setting as text, such as "ssp(3)"; empty if the job has no such setting.
+  std::string text(std::string_view key) const;
+  // Whether the user has written this setting.
+  bool has_named(std::string_view key) const;
+  // What the user has written, under the current names. It is enough to rebuild these settings.
+  const std::vector<NamedSetting>& named() const;
+  // The key and text of every setting, including defaults.
+  const std::vector<std::pair<std::string, std::string>>& values() const;
+  // One sentence for each setting that was written under an old name, for standard error.
+  const std::vector<std::string>& notices() const;
+
+  // The typed values, for the engine itself.
+  const EngineConfig& config() const { return *config_; }
+  EngineConfig& config() { return *config_; }
+
+ private:
+  std::unique_ptr<EngineConfig> config_;  // never null
+};
+
+}  // namespace hemiola
