@@ -36,7 +36,7 @@ class SummedParameters : public Parameters {
   void rows(TableId table, std::span<const Key> keys, Access, std::span<float*> out) override {
     for (size_t i = 0; i < keys.size(); ++i) out[i] = mine_.row(table, keys[i]).data();
   }
-  void intend(TableId, std::span<const Key>, uint32_t, uint32_t) override {}
+  void prefetch(TableId, std::span<const Key>, uint32_t, uint32_t) override {}
   Samples prepare_sample(uint32_t, uint32_t, uint32_t, uint32_t) override { return {}; }
   void sample(Samples, std::span<Key>) override {}
   Latches& latches(TableId table) override { return mine_.latches(table); }

@@ -20,6 +20,7 @@
 #include "hemiola/core/metric.h"
 #include "hemiola/core/parameters.h"
 #include "hemiola/core/table_spec.h"
+#include "hemiola/core/work.h"
 #include "hemiola/storage/row_names.h"
 
 namespace hemiola {
@@ -28,28 +29,6 @@ namespace hemiola {
 struct LossSum {
   double sum = 0;
   double examples = 0;
-};
-
-// A block to train on. `next` is this worker's next block, if known: the task can announce the rows
-// that its first steps need.
-struct Work {
-  uint32_t block = 0;
-  uint32_t epoch = 0;  // from 0
-  std::optional<uint32_t> next;
-  std::optional<uint32_t> last_known = {};  // of this worker's next blocks
-};
-
-// Work on the tables while nobody trains. All workers do their parts of a round, and then see what
-// the others did. After a death a chore may be done again, from its first round.
-struct Hook {
-  enum class When : uint8_t {
-    start,  // of a run, a resumed run, or a new membership: blocks may have been half done
-    epoch,  // after its last block
-    save,   // before a model or a checkpoint is written
-  };
-  When when = When::start;
-  uint32_t round = 0;
-  uint32_t worker = 0, workers = 1;
 };
 
 class Task {
@@ -62,7 +41,7 @@ class Task {
   // Under lend: how its only table is cut, so that a block needs one piece of each kind. The task
   // then gets a table for each kind, whose rows are the pieces. Those of the first kind seldom
   // move.
-  virtual std::vector<RowPartitions> pieces() const { return {}; }
+  virtual std::vector<RowPartitions> partitions() const { return {}; }
 
   // What the rows of each table stand for; empty for tables whose rows do not depend on the data.
   virtual std::vector<std::vector<RowKind>> row_kinds() const { return {}; }
@@ -102,7 +81,7 @@ class Task {
   // Evaluation has parts, which workers share. evaluate() adds to `sums`, which has metric_sums()
   // entries and starts at zero. The sums over all parts give the metrics.
   virtual uint32_t evaluation_parts() const = 0;
-  // Of the first kind of pieces(), evaluate(part) reads only this one.
+  // Of the first kind of partitions(), evaluate(part) reads only this one.
   virtual Key partition_for(uint32_t /*part*/) const { return {}; }
   virtual size_t metric_sums() const = 0;
   virtual void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const = 0;

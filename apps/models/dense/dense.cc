@@ -171,7 +171,7 @@ LossSum DenseTask::train(const Work& work, Parameters& params) const {
   DenseStep step{.kind = kind_of(options_), .momentum = options_.momentum, .l2 = options_.l2};
   DenseNet net(layers_, kernels_for<DenseKernels>(), std::min<size_t>(options_.batch, end - begin));
   DenseRows rows(layers_, params);
-  rows.intend(static_cast<uint32_t>((end - begin + options_.batch - 1) / options_.batch));
+  rows.prefetch(static_cast<uint32_t>((end - begin + options_.batch - 1) / options_.batch));
   const bool in_place =
       rows.plain() && step.kind == DenseStep::Kind::sgd && step.l2 == 0 && options_.clip == 0;
   std::vector<uint8_t> batch(options_.batch);

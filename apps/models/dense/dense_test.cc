@@ -159,7 +159,7 @@ TEST(Dense, Rows_reached_by_pointer_or_under_latches_end_as_rows_reached_directl
         }
       }
       EXPECT_EQ(direct.steps(), params.steps());
-      EXPECT_EQ(way.by_pointer, params.intended() > 0);
+      EXPECT_EQ(way.by_pointer, params.prefetched() > 0);
     }
   }
 }

@@ -19,8 +19,8 @@ DenseRows::DenseRows(const std::vector<DenseLayer>& layers, Parameters& params)
   for (const Fetched& fetched : fetched_) places_[fetched.table.value] = {fetched.at.data()};
 }
 
-void DenseRows::intend(uint32_t steps) {
-  for (const Fetched& fetched : fetched_) params_.intend(fetched.table, fetched.keys, 0, steps);
+void DenseRows::prefetch(uint32_t steps) {
+  for (const Fetched& fetched : fetched_) params_.prefetch(fetched.table, fetched.keys, 0, steps);
 }
 
 std::span<const RowPlaces> DenseRows::fetch(Access access) {

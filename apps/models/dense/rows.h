@@ -16,7 +16,7 @@ class DenseRows {
   DenseRows(const std::vector<DenseLayer>& layers, Parameters& params);
 
   // Announces that the next steps need all rows.
-  void intend(uint32_t steps);
+  void prefetch(uint32_t steps);
 
   // The rows for one step.
   std::span<const RowPlaces> fetch(Access access);

@@ -25,10 +25,10 @@ TEST(DenseRows, Every_row_is_asked_for_when_it_is_not_here) {
   LocalTables tables(specs_of(layers), false);
   LocalParameters here(tables), elsewhere(tables, true);
   DenseRows direct(layers, here), fetched(layers, elsewhere);
-  direct.intend(7);
-  fetched.intend(7);
-  EXPECT_EQ(here.intended(), 0u);
-  EXPECT_EQ(elsewhere.intended(), 4u + 6);
+  direct.prefetch(7);
+  fetched.prefetch(7);
+  EXPECT_EQ(here.prefetched(), 0u);
+  EXPECT_EQ(elsewhere.prefetched(), 4u + 6);
   EXPECT_TRUE(direct.plain());
   EXPECT_FALSE(fetched.plain());
   const auto one = direct.fetch(Access::write), other = fetched.fetch(Access::write);

@@ -35,25 +35,26 @@ KgeBatchCursor::KgeBatchCursor(const KgeCut& cut, const TripleSpans& train, cons
 }
 
 void KgeBatchCursor::take_over(const Work& work) {
-  auto promised = std::exchange(params_.promised, std::nullopt);
-  if (!promised) return;
-  if (promised->block == work.block && promised->epoch == work.epoch) {
-    announced_ = std::move(promised->samples);
+  auto prepared = std::exchange(params_.next_block_samples, std::nullopt);
+  if (!prepared) return;
+  if (prepared->block == work.block && prepared->epoch == work.epoch) {
+    announced_ = std::move(prepared->samples);
     return;
   }
   // Another block came instead. Drawing what was announced releases the tickets.
-  for (uint32_t i = 0; i < promised->samples.size(); ++i) {
+  for (uint32_t i = 0; i < prepared->samples.size(); ++i) {
     const uint64_t batch =
-        std::min<uint64_t>(cut_.batch, cut_.triples_of(promised->block) - uint64_t{i} * cut_.batch);
+        std::min<uint64_t>(cut_.batch, cut_.triples_of(prepared->block) - uint64_t{i} * cut_.batch);
     std::vector<Key> unused(draws(static_cast<uint32_t>(batch)));
-    if (!unused.empty()) params_.sample(promised->samples[i], unused);
+    if (!unused.empty()) params_.sample(prepared->samples[i], unused);
   }
 }
 
 KgeBatchCursor::~KgeBatchCursor() {
   if (!work_.next || announced_.size() <= own_batches_) return;
   announced_.erase(announced_.begin(), announced_.begin() + own_batches_);
-  params_.promised = Parameters::Promised{*work_.next, work_.epoch, std::move(announced_)};
+  params_.next_block_samples =
+      Parameters::PreparedSamples{*work_.next, work_.epoch, std::move(announced_)};
 }
 
 std::span<const KgeTriple> KgeBatchCursor::batch(uint32_t number) const {
@@ -94,7 +95,7 @@ void KgeBatchCursor::announce(uint32_t number, uint32_t distance) {
         }
       }
     }
-    params_.intend(table, keys_, distance, distance + 1);
+    params_.prefetch(table, keys_, distance, distance + 1);
   };
   say(kKgeEntities);
   say(kKgeRelations);
@@ -103,7 +104,7 @@ void KgeBatchCursor::announce(uint32_t number, uint32_t distance) {
     const uint32_t n = draws(static_cast<uint32_t>(triples.size()));
     samples = params_.prepare_sample(kSampler, n, distance, distance + 1);
   } else if (!params_.direct(kKgeEntities)) {
-    params_.intend(kKgeEntities, negatives_, distance, distance + 1);
+    params_.prefetch(kKgeEntities, negatives_, distance, distance + 1);
   }
   announced_.push_back(samples);
 }

@@ -16,7 +16,7 @@ class Notes : public LocalParameters {
   Notes(LocalTables& tables, std::span<const SamplerSpec> samplers)
       : LocalParameters(tables, samplers, 1, true) {}
 
-  void intend(TableId table, std::span<const Key> keys, uint32_t first, uint32_t last) override {
+  void prefetch(TableId table, std::span<const Key> keys, uint32_t first, uint32_t last) override {
     EXPECT_EQ(last, first + 1);
     for (const Key key : keys) wanted[now + first][table.value].insert(key.value);
   }
@@ -119,7 +119,7 @@ TEST(KgeBatchCursor, Another_block_than_was_promised_leaves_no_announcement_behi
   EXPECT_GT(world.notes.open, 0);
   world.go({3, 0, {}}, false);
   EXPECT_EQ(world.notes.open, 0);
-  EXPECT_FALSE(world.notes.promised.has_value());
+  EXPECT_FALSE(world.notes.next_block_samples.has_value());
 }
 
 TEST(KgeBatchCursor, All_entities_are_the_negatives_when_none_are_drawn) {

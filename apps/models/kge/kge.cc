@@ -197,13 +197,13 @@ BlockPlan KgeTask::plan(uint32_t) const {
 LossSum KgeTask::train(const Work& work, Parameters& params) const {
   HEMIOLA_CHECK(work.block < cut().blocks());
   // Fresh memory for 2,000 negatives costs as much as a step.
-  auto trainer = std::static_pointer_cast<KgeTrainer>(params.worked_out);
+  auto trainer = std::static_pointer_cast<KgeTrainer>(params.scratch);
   if (!trainer && options_.sharing == KgeSharing::own) {
     trainer = std::make_shared<KgeOwn>(*shape_, options_, kernels_);
   } else if (!trainer) {
     trainer = std::make_shared<KgeShared>(*shape_, options_, kernels_);
   }
-  params.worked_out = trainer;
+  params.scratch = trainer;
   KgeBatchCursor course(cut(), data_.train, *shape_, options_, work, params);
   const float rate =
       options_.rate * options_.schedule.at(work.epoch, (work.block + 1.0) / cut().blocks());

@@ -131,7 +131,7 @@ std::vector<float> two_workers(const KgeTask& task, bool by_pointer) {
     }
   }
   EXPECT_EQ(one.examples() + two.examples(), 3 * 300);
-  EXPECT_EQ(one.intended() > 0, by_pointer);
+  EXPECT_EQ(one.prefetched() > 0, by_pointer);
   std::vector<float> all;
   for (const TableId table : {TableId{0}, TableId{1}}) {
     for (uint32_t k = 0; k < tables.row_count(table); ++k) {

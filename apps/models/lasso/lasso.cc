@@ -95,8 +95,8 @@ double LassoTask::l1_in(uint32_t epoch) const {
 // Brings the worker's residuals up to the table. Each epoch begins anew, so that no rounding adds
 // up.
 LassoTask::Fit& LassoTask::fit_of(Parameters& params, std::optional<uint32_t> epoch) const {
-  if (!params.worked_out) params.worked_out = std::make_shared<Fit>();
-  Fit& fit = *static_cast<Fit*>(params.worked_out.get());
+  if (!params.scratch) params.scratch = std::make_shared<Fit>();
+  Fit& fit = *static_cast<Fit*>(params.scratch.get());
   if (fit.weights.empty() || (epoch && epoch != fit.epoch)) {
     fit.weights.assign(columns_.features(), 0);
     fit.residuals.assign(data_.train.label.begin(), data_.train.label.end());

@@ -122,11 +122,11 @@ std::vector<Key> LdaCounts::keys_of(std::span<const uint32_t> words, bool rare) 
   return keys;
 }
 
-void LdaCounts::intend(std::span<const uint32_t> words, uint32_t step) {
+void LdaCounts::prefetch(std::span<const uint32_t> words, uint32_t step) {
   if (params_.direct(LdaLayout::kWords)) return;
-  params_.intend(LdaLayout::kWords, keys_of(words, false), step, step + 1);
-  params_.intend(LdaLayout::kRare, keys_of(words, true), step, step + 1);
-  params_.intend(LdaLayout::kTotals, keys_between(0, layout_.total_rows()), step, step + 1);
+  params_.prefetch(LdaLayout::kWords, keys_of(words, false), step, step + 1);
+  params_.prefetch(LdaLayout::kRare, keys_of(words, true), step, step + 1);
+  params_.prefetch(LdaLayout::kTotals, keys_between(0, layout_.total_rows()), step, step + 1);
 }
 
 std::vector<float*> LdaCounts::rows_of(std::span<const uint32_t> words, Access access) {

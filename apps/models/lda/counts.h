@@ -38,7 +38,7 @@ class LdaCounts {
   void set_priors(const LdaPriors& priors);  // and forgets the evidence
 
   // These words and the totals will be used so many steps from now.
-  void intend(std::span<const uint32_t> words, uint32_t step);
+  void prefetch(std::span<const uint32_t> words, uint32_t step);
   // The row of each word, in whichever table, until the next step.
   std::vector<float*> rows_of(std::span<const uint32_t> words, Access access);
   // Both hold until the next call. list() is for rare words.

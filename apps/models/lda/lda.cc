@@ -133,11 +133,11 @@ LossSum LdaTask::train(const Work& work, Parameters& params) const {
   const auto steps = static_cast<uint32_t>(block.steps.size() - 1);
   const uint32_t ahead = options_.lookahead;
   LdaCounts counts(layout_, params);
-  for (uint32_t s = 0; s < std::min(ahead, steps); ++s) counts.intend(block.words_of(s), s);
+  for (uint32_t s = 0; s < std::min(ahead, steps); ++s) counts.prefetch(block.words_of(s), s);
   LdaSweep sweep(block, layout_, counts, mix(options_.seed, work.epoch, work.block),
                  learns_priors() && work.epoch >= kBurnIn);
   for (uint32_t s = 0; s < steps; ++s) {
-    if (s + ahead < steps) counts.intend(block.words_of(s + ahead), ahead);
+    if (s + ahead < steps) counts.prefetch(block.words_of(s + ahead), ahead);
     sweep.step(s);
     if (s + 1 == steps) sweep.finish();
     params.step(block.first[block.steps[s + 1]] - block.first[block.steps[s]]);

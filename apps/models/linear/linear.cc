@@ -283,7 +283,7 @@ double LinearTask::train_batches(std::span<const uint32_t> left, const LinearSte
     const auto later = next_batch();
     if (!later.empty()) {
       fetch.find(data, later);
-      params.intend(kLinearWeights, fetch.keys(), 1, 2);
+      params.prefetch(kLinearWeights, fetch.keys(), 1, 2);
     }
     const auto numbers = [&](size_t i) { return fetch.places(i); };
     sum += train_batch(batch, batch.size(), {{fetch.at()}, fetch.bias()}, numbers, latches, pass);

@@ -125,7 +125,7 @@ TEST(Linear, Rows_reached_by_pointer_end_with_the_same_bits_as_rows_reached_dire
   EXPECT_EQ(metrics_of(task, direct), metrics_of(task, by_pointer));
   EXPECT_EQ(task.objective(direct), task.objective(by_pointer));
   EXPECT_EQ(direct.steps(), by_pointer.steps());
-  EXPECT_GT(by_pointer.intended(), 0);
+  EXPECT_GT(by_pointer.prefetched(), 0);
 }
 
 TEST(Linear, Latches_change_nothing_for_one_worker_but_rounding) {

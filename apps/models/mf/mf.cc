@@ -231,7 +231,7 @@ BlockPlan MfTask::plan(uint32_t) const {
                            cut_.user_groups() + cut_.item_group(b)});
     if (items_stay_) std::swap(plan.blocks.back().row_group, plan.blocks.back().column_group);
   }
-  if (rotates()) plan.least_to_move = 4 * pieces()[0].rows_in(0);
+  if (rotates()) plan.least_to_move = 4 * partitions()[0].rows_in(0);
   plan.in_order = options_.schedule.rises();
   return plan;
 }
@@ -258,7 +258,7 @@ MfGroup MfTask::item_group(uint32_t group, uint32_t groups) const {
   return {users_ + group, groups, (items_ - group + groups - 1) / groups};
 }
 
-std::vector<RowPartitions> MfTask::pieces() const {
+std::vector<RowPartitions> MfTask::partitions() const {
   if (!rotates()) return {};
   std::vector<RowPartitions> both = {{"users", 0, users_, cut_.user_groups()},
                                      {"items", users_, items_, cut_.item_groups()}};
@@ -284,7 +284,7 @@ std::pair<RowPlaces, RowPlaces> MfTask::borrow(uint32_t block, Access access,
 double MfTask::train_rotating(const Work& work, const MfStep& step, Parameters& params) const {
   constexpr size_t kLatched = 1024;  // ratings, after which others get their turn
   const auto now = pieces_of(work.block), later = pieces_of(work.last_known.value_or(work.block));
-  for (const uint32_t t : {0, 1}) params.intend(TableId{t}, std::array{now[t], later[t]}, 0, 1);
+  for (const uint32_t t : {0, 1}) params.prefetch(TableId{t}, std::array{now[t], later[t]}, 0, 1);
   double sum = 0;
   for (auto left = cut_.block(work.block); !left.empty();) {
     const auto batch = next_batch(left, options_.batch);
@@ -356,7 +356,7 @@ double MfTask::train_fetched(uint32_t block, const MfStep& step, Parameters& par
     const auto later = next_batch(left, options_.batch);
     if (!later.empty()) {
       fetch.find(later);
-      params.intend(kFactors, fetch.keys(), 1, 2);
+      params.prefetch(kFactors, fetch.keys(), 1, 2);
     }
     sum += train_part(part, fetch.users(), fetch.items(), step, params.latches(kFactors));
     params.step(part.size());

@@ -77,7 +77,7 @@ class MfTask : public Task {
   std::vector<std::vector<RowKind>> row_kinds() const override {
     return {{{"user", users_}, {"item", items_}}};
   }
-  std::vector<RowPartitions> pieces() const override;
+  std::vector<RowPartitions> partitions() const override;
   // users, items, factors, biases (0 or 1), mean, unit.
   std::map<std::string, double> facts() const override;
   // As KnownItems reads it.

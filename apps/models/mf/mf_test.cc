@@ -164,7 +164,7 @@ TEST(Mf, Rows_reached_by_pointer_end_with_the_same_bits_as_rows_reached_directly
     }
     EXPECT_EQ(direct.steps(), by_pointer.steps());
     EXPECT_EQ(direct.examples(), 40'000);
-    EXPECT_EQ(batch == 100, by_pointer.intended() > 0);
+    EXPECT_EQ(batch == 100, by_pointer.prefetched() > 0);
   }
 }
 

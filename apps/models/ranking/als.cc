@@ -46,7 +46,7 @@ LeastSquares& AlsTask::squares_for(uint32_t epoch, Parameters& params) const {
     using LeastSquares::LeastSquares;
     uint32_t epoch = 0;
   };
-  const auto kept = static_cast<OfEpoch*>(params.worked_out.get());
+  const auto kept = static_cast<OfEpoch*>(params.scratch.get());
   if (kept && kept->epoch == epoch) return *kept;
   const auto squares = std::make_shared<OfEpoch>(options_.factors, options_.unclicked, penalty_);
   const bool fits_users = epoch % 2 == 0;
@@ -63,7 +63,7 @@ LeastSquares& AlsTask::squares_for(uint32_t epoch, Parameters& params) const {
     squares->add_others(rows);
   }
   squares->epoch = epoch;
-  params.worked_out = squares;
+  params.scratch = squares;
   return *squares;
 }
 

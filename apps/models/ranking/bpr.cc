@@ -81,7 +81,7 @@ LossSum BprTask::train(const Work& work, Parameters& params) const {
   const size_t n = options_.negatives;
   std::vector<Parameters::Samples> draws;  // by step
   for (uint32_t s = 0; const size_t batch = take(s); ++s) {
-    params.intend(kFactors, keys, s, s + 1);
+    params.prefetch(kFactors, keys, s, s + 1);
     draws.push_back(params.prepare_sample(0, static_cast<uint32_t>(batch * n), s, s + 1));
   }
   LossSum loss{0, static_cast<double>(clicks.size())};

@@ -43,7 +43,7 @@ TEST(Bpr, Circles_of_taste_are_found_directly_and_by_pointer_alike) {
   EXPECT_LT(direct.measured().at("auc"), 0.6);
   for (uint32_t e = 0; e < 20; ++e) EXPECT_EQ(direct.epoch(e).sum, by_pointer.epoch(e).sum);
   for (uint32_t key = 0; key < 300; ++key) ASSERT_EQ(direct.row(key), by_pointer.row(key)) << key;
-  EXPECT_GT(by_pointer.params.intended(), 0U);
+  EXPECT_GT(by_pointer.params.prefetched(), 0U);
   EXPECT_EQ(direct.measured(), by_pointer.measured());
   EXPECT_GT(direct.measured().at("auc"), 0.86);
   EXPECT_GT(direct.measured().at("hit10"), 0.7);

@@ -18,7 +18,7 @@ float* row_at(const RowPlaces& rows, size_t place, uint32_t word) {
 // Rows are prefetched this many groups ahead, which hides a cache miss.
 constexpr size_t kGroupsAhead = 4;
 
-void prefetch(const float* row, size_t dim) {
+void prefetch_into_cache(const float* row, size_t dim) {
   for (size_t c = 0; c < dim; c += 16) __builtin_prefetch(row + c, 1);
 }
 
@@ -41,7 +41,7 @@ uint32_t Word2VecPass::draws(const Word2VecSpan& span) const {
   return (shape_.shared ? span.centres : span.pairs) * shape_.negatives;
 }
 
-void Word2VecPass::intend(const Block& block, const Word2VecSpan& span, size_t ahead) {
+void Word2VecPass::prefetch(const Block& block, const Word2VecSpan& span, size_t ahead) {
   if (ahead == 0 || span.pairs == 0 || input_) return;
   const auto first = static_cast<uint32_t>(ahead);
   const auto take = [&](uint32_t from, uint32_t to) {
@@ -51,9 +51,9 @@ void Word2VecPass::intend(const Block& block, const Word2VecSpan& span, size_t a
     }
   };
   take(span.from, span.to);
-  params_.intend(kInput, keys_, first, first + 1);
+  params_.prefetch(kInput, keys_, first, first + 1);
   take(span.first, span.last);
-  params_.intend(kOutput, keys_, first, first + 1);
+  params_.prefetch(kOutput, keys_, first, first + 1);
 }
 
 void Word2VecPass::announce(size_t ahead) {
@@ -61,11 +61,11 @@ void Word2VecPass::announce(size_t ahead) {
   if (step >= block_.steps()) {
     // The next block announces its own draws: a ticket does not outlive a block.
     const size_t later = step - block_.steps();
-    if (later < next_.steps()) intend(next_, span_of_step(next_, later), ahead);
+    if (later < next_.steps()) prefetch(next_, span_of_step(next_, later), ahead);
     return;
   }
   Planned planned{span_of_step(block_, step), {}};
-  intend(block_, planned.span, ahead);
+  prefetch(block_, planned.span, ahead);
   const auto first = static_cast<uint32_t>(ahead);
   if (const uint32_t n = draws(planned.span); n > 0) {
     planned.samples = params_.prepare_sample(kSampler, n, first, first + 1);
@@ -155,7 +155,7 @@ double Word2VecPass::train_latched(const Word2VecGroups& groups, const RowPlaces
     const size_t now = g * groups.width;
     const size_t later = std::min(g + kGroupsAhead, groups.size - 1) * groups.width;
     for (size_t j = 0; j < groups.width; ++j) {
-      prefetch(row_at(output, later + j, groups.outputs[later + j]), step.dim);
+      prefetch_into_cache(row_at(output, later + j, groups.outputs[later + j]), step.dim);
       y[j] = row_at(output, now + j, outputs[j]);
     }
     for (size_t i = 0; i < (groups.counts ? groups.counts[g] : 1); ++i, ++pair) {

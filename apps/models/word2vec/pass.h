@@ -40,7 +40,7 @@ class Word2VecPass {
   uint32_t draws(const Word2VecSpan& span) const;
   // Announces the step that is `ahead` steps from now.
   void announce(size_t ahead);
-  void intend(const Block& block, const Word2VecSpan& span, size_t ahead);
+  void prefetch(const Block& block, const Word2VecSpan& span, size_t ahead);
   void lay_out(const Planned& step);
   void find_rows(TableId table, std::span<const uint32_t> words, std::vector<float*>& rows);
   double train_laid_out(const Word2VecGroups& groups, const RowPlaces& input,

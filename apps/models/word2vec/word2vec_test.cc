@@ -113,7 +113,7 @@ TEST(Word2Vec, Two_topics_come_apart_however_rows_are_reached_and_negatives_are_
         EXPECT_GT(metric(task, params, "topic"), 0.8);
         results[latched ? "latched" : "free"] = rows_of(tables, Word2VecTask::kInput);
         EXPECT_EQ(params.examples(), 3 * topics.tokens.size());
-        EXPECT_EQ(params.intended() > 0, by_pointer);
+        EXPECT_EQ(params.prefetched() > 0, by_pointer);
       }
     }
     // With or without latches the steps are the same, up to rounding.
@@ -182,7 +182,7 @@ class Recorder : public LocalParameters {
     for (const Key key : keys) asked[steps()][table.value].push_back(key.value);
     LocalParameters::rows(table, keys, access, out);
   }
-  void intend(TableId table, std::span<const Key> keys, uint32_t first, uint32_t last) override {
+  void prefetch(TableId table, std::span<const Key> keys, uint32_t first, uint32_t last) override {
     EXPECT_EQ(last, first + 1);
     for (const Key key : keys) said[steps() + first][table.value].push_back(key.value);
   }

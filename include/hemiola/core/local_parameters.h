@@ -56,8 +56,8 @@ class LocalParameters : public Parameters {
   std::optional<Direct> direct(TableId table) override;
   void rows(TableId table, std::span<const Key> keys, Access access,
             std::span<float*> out) override;
-  void intend(TableId, std::span<const Key> keys, uint32_t, uint32_t) override {
-    intended_ += keys.size();
+  void prefetch(TableId, std::span<const Key> keys, uint32_t, uint32_t) override {
+    prefetched_ += keys.size();
   }
   Samples prepare_sample(uint32_t sampler, uint32_t n, uint32_t first, uint32_t last) override;
   void sample(Samples samples, std::span<Key> keys) override;
@@ -67,7 +67,7 @@ class LocalParameters : public Parameters {
   size_t steps() const { return steps_; }
   size_t examples() const { return examples_; }
   size_t fetched() const { return fetched_; }
-  size_t intended() const { return intended_; }
+  size_t prefetched() const { return prefetched_; }
 
  private:
   struct Announced {
@@ -84,7 +84,7 @@ class LocalParameters : public Parameters {
   size_t steps_ = 0;
   size_t examples_ = 0;
   size_t fetched_ = 0;
-  size_t intended_ = 0;
+  size_t prefetched_ = 0;
 };
 
 }  // namespace hemiola

@@ -1,5 +1,25 @@
-// The shared state as a model sees it while it trains: rows that it may change in place. A model
-// does not know whether a row is owned by this node, a copy, or part of a replica.
+// Zero-copy access to the rows of the shared tables, for one worker while it trains.
+//
+// Copying rows out of a parameter server and updates back into it can cost more than the
+// arithmetic of a sparse model. So a worker gets pointers to the rows and updates them in place,
+// and the engine works out what has changed and passes it on to the other nodes. The training code
+// is the same whether a row is owned by this node, is a cached copy, or is part of a replica.
+//
+// Training proceeds in steps, usually one for each batch of examples:
+//
+//   params.prefetch(table, keys_of_next_batch, 1, 2);  // optional: hides the network's latency
+//   params.rows(table, keys, Access::write, rows);     // rows[i] now points to the row of keys[i]
+//   for (float* row : rows) {
+//     LatchGuard guard(params.latches(table), row);
+//     row[0] -= learning_rate * gradient;
+//   }
+//   params.step(examples_in_batch);                    // the pointers are no longer valid
+//
+// When the membership changes, a call that blocks may abort the current block by throwing an
+// exception, and the block is then processed again. Let that exception pass, and do not hold a
+// latch while you call any method of this class.
+//
+// Thread safety: each worker has its own Parameters and uses it from one thread.
 #pragma once
 
 #include <memory>
@@ -15,58 +35,69 @@ namespace hemiola {
 
 class Parameters {
  public:
-  // All rows of a table in one array: row k is at base + k * stride.
+  // All rows of a table in one array: row k starts at base + k * stride.
   struct Direct {
     float* base = nullptr;
     size_t stride = 0;
   };
 
-  virtual ~Parameters() = default;
-
-  // Set if all rows of the table are on this node and do not move: then a kernel may index them
-  // without calling rows(). Constant during a run.
-  virtual std::optional<Direct> direct(TableId table) = 0;
-
-  // Returns a pointer to each row, valid until the next step(). Blocks until all rows are here and
-  // as fresh as the scheme demands. Keys may repeat. With Access::write the rows may be changed in
-  // place; other workers receive what was added to them.
-  virtual void rows(TableId table, std::span<const Key> keys, Access access,
-                    std::span<float*> out) = 0;
-
-  // A hint: steps first .. last - 1 will need these rows, where step 0 is the present one. Never
-  // blocks. It may come early, since it is acted on just in time. Keys may repeat. With good hints
-  // rows() seldom waits.
-  virtual void intend(TableId table, std::span<const Key> keys, uint32_t first, uint32_t last) = 0;
-
-  // Announces that steps first .. last - 1, counted from the present one, will draw `n` keys in all
-  // from a sampler (an index in Task::samplers()). Never blocks. Returns a new ticket.
+  // Identifies a request made with prepare_sample().
   struct Samples {
     uint32_t ticket = 0;
   };
-  virtual Samples prepare_sample(uint32_t sampler, uint32_t n, uint32_t first, uint32_t last) = 0;
 
-  // Draws the next keys of an announcement, as many as fit into `keys`. REQUIRES: at most n in all.
-  // The system chooses the keys, and prefers rows that are on this node; get the rows with rows().
-  // After n draws the ticket is no longer valid.
-  virtual void sample(Samples samples, std::span<Key> keys) = 0;
-
-  // What a task has announced for its next block, kept here between two blocks.
-  struct Promised {
+  // Requests for samples that were made during one block for the steps of a later one.
+  struct PreparedSamples {
     uint32_t block = 0;
     uint32_t epoch = 0;
     std::vector<Samples> samples;
   };
-  std::optional<Promised> promised;
 
-  // What a task keeps here between two blocks to save time; so Parameters serve one task. It may be
-  // gone before any block.
-  std::shared_ptr<void> worked_out;
+  virtual ~Parameters() = default;
 
-  // Take a LatchGuard on these for each in-place change of a row.
+  // Returns the whole table as an array if all its rows are on this node and never move. A kernel
+  // may then index the rows without calling rows(). The answer is constant during a run.
+  virtual std::optional<Direct> direct(TableId table) = 0;
+
+  // Sets out[i] to the row of keys[i]; keys may repeat. Blocks until all these rows are on this
+  // node and as fresh as the synchronisation scheme requires. The pointers are valid until the next
+  // step(). With Access::write the rows may be changed in place, and other workers receive the
+  // difference as an additive update.
+  virtual void rows(TableId table, std::span<const Key> keys, Access access,
+                    std::span<float*> out) = 0;
+
+  // Hints that steps first .. last - 1 will need these rows, where step 0 is the current one. Keys
+  // may repeat. Never blocks. It does no harm to call this early, because the engine decides when
+  // to move or copy the rows. With accurate hints rows() seldom has to wait.
+  virtual void prefetch(TableId table, std::span<const Key> keys, uint32_t first,
+                        uint32_t last) = 0;
+
+  // Announces that steps first .. last - 1, where step 0 is the current one, will draw `n` keys in
+  // total from a sampler, for example as negative examples. Samplers are numbered in the order in
+  // which they were declared. Never blocks.
+  virtual Samples prepare_sample(uint32_t sampler, uint32_t n, uint32_t first, uint32_t last) = 0;
+
+  // Fills `keys` with the next keys of a request; get their rows with rows(). The engine chooses
+  // the keys, which lets it prefer rows that are on this node already.
+  // REQUIRES: at most `n` keys are drawn in total. After that the request is no longer valid.
+  virtual void sample(Samples samples, std::span<Key> keys) = 0;
+
+  // The workers of a node share its rows. Hold a LatchGuard on these latches while you change a
+  // row, so that concurrent updates are not lost.
   virtual Latches& latches(TableId table) = 0;
 
-  // Ends a step over `examples` training examples: the worker's clock ticks. May block.
+  // Ends a step that has processed `examples` training examples, and advances this worker's clock.
+  // May block, for example until slower workers have caught up.
   virtual void step(size_t examples) = 0;
+
+  // The training code may keep the following two fields from one block to the next; the engine
+  // does not interpret them. They may be empty at the start of any block.
+
+  // The samples that have been requested for this worker's next block (Work::next).
+  std::optional<PreparedSamples> next_block_samples;
+
+  // Buffers or intermediate results that would be expensive to make again for each block.
+  std::shared_ptr<void> scratch;
 };
 
 }  // namespace hemiola

@@ -1,0 +1,54 @@
+// What a worker is asked to do: process a block of the training data, or take part in a round of
+// maintenance on the tables.
+//
+// The training data are divided into numbered blocks (core/block_plan.h). In each epoch the
+// scheduler assigns the blocks to the workers as they become free, so a fast worker processes more
+// of them, and the blocks of a failed worker are assigned again. A worker therefore cannot compute
+// which blocks it will get; it is told with a `Work`.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+namespace hemiola {
+
+// The block that a worker is to process now, and what is known about its later blocks.
+//
+// The later blocks are hints for prefetching their rows or data. They may go to another worker
+// after all, for example after a membership change, so the result of a block must not depend on
+// them.
+struct Work {
+  // An index into BlockPlan::blocks.
+  uint32_t block = 0;
+  // The pass over the data, counted from 0.
+  uint32_t epoch = 0;
+  // The block that this worker will process after `block`, if it has been assigned already.
+  std::optional<uint32_t> next;
+  // The last block in this worker's queue, which is `block` itself if no other is queued. Where
+  // partitions rotate between nodes, it tells which partition to request early.
+  std::optional<uint32_t> last_known = {};
+};
+
+// One worker's part of a round of maintenance on the tables, which runs while nobody trains. For
+// example, a topic model recounts its totals after a failure has left a block half done.
+//
+// All workers do their parts of a round, and in the next round each of them sees what the others
+// did. After a failure a hook may run again from its first round, so it must be safe to repeat.
+struct Hook {
+  enum class When : uint8_t {
+    // At the start of a run, of a resumed run, and of each new membership. Some blocks may have
+    // been processed in part.
+    start,
+    // After the last block of an epoch.
+    epoch,
+    // Before a model or a checkpoint is written.
+    save,
+  };
+  When when = When::start;
+  // Counted from 0 each time that the hook runs.
+  uint32_t round = 0;
+  // The number of this worker, and how many there are on all nodes. Use them to divide the work.
+  uint32_t worker = 0, workers = 1;
+};
+
+}  // namespace hemiola
