@@ -77,6 +77,7 @@ struct Fail : ClusterCall {
   Fail() : ClusterCall(ClusterOp::fail) {}
   std::string text;
   bool alone = false;  // the others need not end: if they can continue, only this node leaves
+  ErrorCode code = ErrorCode::job_failed;  // becomes JobOver::code on all nodes
 };
 
 }  // namespace hemiola

@@ -134,7 +134,7 @@ void Coordinator::on_ready(NodeId from, const Ready& ready, Instant now, Outbox&
   if (membership_.begun && progress_log_.history().empty()) {
     return end(How::for_now,
                std::string(kNobodyKnows) + "; continue from the last checkpoint with --resume", now,
-               out);
+               out, ErrorCode::state_lost);
   }
   // Before any worker starts, so that no checkpoint and no model ever has such rows.
   if (rows_recovered_.initial > 0 && !options_.allow_row_reset) {
@@ -144,7 +144,7 @@ void Coordinator::on_ready(NodeId from, const Ready& ready, Instant now, Outbox&
             " rows were lost with all nodes that had them, and no checkpoint has them; start "
             "the job again, or set cluster.allow_row_reset=true to go on from their initial "
             "values in such a case",
-        now, out);
+        now, out, ErrorCode::rows_lost);
   }
   phase_ = Phase::running;
   phase_since_ = now;
@@ -267,13 +267,13 @@ void Coordinator::on_failed(const Failed& failed, NodeId from, Instant now, Outb
   }
   const Verdict verdict = judge_failure(failed, from, options_.self);
   if (phase_ == Phase::gathering && failed.of_worker()) {
-    if (!doom_) doom_ = {from, verdict.reason, now};
+    if (!doom_) doom_ = {from, verdict.reason, now, failed.code};
     return end_if_doomed(now, out);
   }
   const How how = may_pass(failed) ? How::for_now : How::failed;
   if (verdict.gone && phase_ != Phase::gathering)
-    return remove(*verdict.gone, verdict.reason, now, out, how);
-  end(how, verdict.reason, now, out);
+    return remove(*verdict.gone, verdict.reason, now, out, how, failed.code);
+  end(how, verdict.reason, now, out, failed.code);
 }
 
 void Coordinator::on_lost(NodeId node, const std::string& why, Instant now, Outbox& out) {
@@ -333,15 +333,16 @@ void Coordinator::on_tick(Instant now, Outbox& out, const std::set<NodeId>& read
   }
 }
 
-void Coordinator::give_up(const std::string& reason, Instant now, Outbox& out) {
-  end(How::for_now, reason, now, out);
+void Coordinator::give_up(const std::string& reason, Instant now, Outbox& out, ErrorCode code) {
+  end(How::for_now, reason, now, out, code);
 }
 
-void Coordinator::end(How how, const std::string& reason, Instant now, Outbox& out) {
+void Coordinator::end(How how, const std::string& reason, Instant now, Outbox& out,
+                      ErrorCode code) {
   phase_ = Phase::ending;
   phase_since_ = now;
   const bool ok = how == How::well;
-  end_ = End{ok, 0, reason, ok ? !winds_up_.empty() : how == How::for_now}.encode();
+  end_ = End{ok, 0, reason, ok ? !winds_up_.empty() : how == How::for_now, code}.encode();
   std::set<NodeId> all;
   for (const auto& [node, join] : joined_) all.insert(node);
   for (size_t seat = 0; seat < membership_.parties(); ++seat)

@@ -47,7 +47,8 @@ class Coordinator {
   // among them. It replaces earlier results that have not been stored yet.
   void exclude(const std::map<NodeId, std::string>& nodes, Instant now, Outbox& out);
   // Ends the job because machines or links have failed.
-  void give_up(const std::string& reason, Instant now, Outbox& out);
+  void give_up(const std::string& reason, Instant now, Outbox& out,
+               ErrorCode code = ErrorCode::job_failed);
   bool is_ending() const { return phase_ == Phase::ending || phase_ == Phase::over; }
   // A leader that was taken for lost has started the work.
   void work_has_begun() { membership_.begun = true; }
@@ -93,7 +94,7 @@ class Coordinator {
 
   void refuse(NodeId from, const Join& join, const std::string& why, Outbox& out) const;
   void remove(NodeId node, const std::string& reason, Instant now, Outbox& out,
-              How otherwise = How::for_now);
+              How otherwise = How::for_now, ErrorCode code = ErrorCode::job_failed);
   void change_membership(Instant now, Outbox& out);
   Membership next_membership() const;
   void note_change(Outbox& out);
@@ -102,7 +103,8 @@ class Coordinator {
   void say_absent(Instant now, Outbox& out);
   void say_unready(const std::set<NodeId>& reading, Instant now, Outbox& out);
   void wind_up(const std::string& reason, Instant now, Outbox& out);
-  void end(How how, const std::string& reason, Instant now, Outbox& out);
+  void end(How how, const std::string& reason, Instant now, Outbox& out,
+           ErrorCode code = ErrorCode::job_failed);
   void end_host(Outbox& out);
   void acknowledged(NodeId node, Outbox& out);
   void send_all(Kind kind, const Bytes& body, Outbox& out) const;
@@ -123,6 +125,7 @@ class Coordinator {
     NodeId from;
     std::string reason;
     Instant since;
+    ErrorCode code;
   };
   std::optional<Doom> doom_;
   Membership membership_;

@@ -19,7 +19,8 @@ constexpr Duration kTellAll = seconds(5);
 
 void Coordinator::refuse(NodeId from, const Join& join, const std::string& why, Outbox& out) const {
   out.say(Level::warning, "refused: " + why);
-  out.send(from, Kind::end, End{false, join.instance, why}.encode());
+  out.send(from, Kind::end,
+           End{false, join.instance, why, false, ErrorCode::invalid_input}.encode());
 }
 
 void Coordinator::on_join(NodeId from, const Join& join, Instant now, Outbox& out) {
@@ -147,7 +148,7 @@ void Coordinator::exclude(const std::map<NodeId, std::string>& nodes, Instant no
 
 // Continues without the node if the job may; otherwise ends the job.
 void Coordinator::remove(NodeId node, const std::string& reason, Instant now, Outbox& out,
-                         How otherwise) {
+                         How otherwise, ErrorCode code) {
   if (phase_ == Phase::ending) return acknowledged(node, out);
   if (phase_ == Phase::over || gone_.contains(node) || !membership_.has(node)) return;
   const bool works = membership_.rank_of(node).has_value();
@@ -162,7 +163,7 @@ void Coordinator::remove(NodeId node, const std::string& reason, Instant now, Ou
       why += "; " + std::to_string(left) + (left == 1 ? " node is" : " nodes are") +
              " left and the job wants at least " + std::to_string(options_.min_nodes);
     }
-    return end(otherwise, why, now, out);
+    return end(otherwise, why, now, out, code);
   }
   gone_[node] = reason;
   wish_to_leave_.erase(node);
@@ -240,7 +241,8 @@ void Coordinator::let_leave(Instant all_heard, Instant now, Outbox& out) {
 void Coordinator::end_if_doomed(Instant now, Outbox& out) {
   std::vector<NodeId> missing = absent();
   std::erase_if(missing, [&](NodeId n) { return n == doom_->from || n == options_.self; });
-  if (missing.empty() || now - doom_->since >= kTellAll) end(How::failed, doom_->reason, now, out);
+  if (missing.empty() || now - doom_->since >= kTellAll)
+    end(How::failed, doom_->reason, now, out, doom_->code);
 }
 
 void Coordinator::wind_up(const std::string& reason, Instant now, Outbox& out) {

@@ -12,7 +12,7 @@ void ClusterStateMachine::on_call(ClusterCall& call, Instant now, Outbox& out) {
   if (call.op == ClusterOp::fail) {
     auto& fail = static_cast<Fail&>(call);
     const auto what = fail.alone ? Failed::What::alone : Failed::What::worker;
-    report({what, call.worker.value, fail.text}, now, out);
+    report({what, call.worker.value, fail.text, fail.code}, now, out);
     if (phase_ != Phase::over) out.complete(call);
     return;
   }
@@ -198,7 +198,8 @@ void ClusterStateMachine::on_notice(const Notice& notice, Instant now, Outbox& o
   }
   const auto* told = std::get_if<JobOver>(&notice);
   if (!told) return;
-  if (!told->ok) report({Failed::What::worker, kNoWorker.value, told->reason}, now, out);
+  if (!told->ok)
+    report({Failed::What::worker, kNoWorker.value, told->reason, told->code}, now, out);
   phase_ = Phase::over;
   waiting_.clear();
 }
@@ -234,6 +235,7 @@ JobOver ClusterStateMachine::end_after(const Failed& cause, bool others_go_on) c
   JobOver how{false, judge_failure(cause, options_.self, options_.self).reason};
   how.alone = cause.what == Failed::What::alone && others_go_on;
   how.early = may_pass(cause);
+  how.code = cause.code;
   return how;
 }
 
@@ -265,9 +267,10 @@ void ClusterStateMachine::left(Outbox& out) {
 void ClusterStateMachine::on_end(const End& end, Outbox& out) {
   if (end.instance != 0 && end.instance != options_.instance) return;  // for a process before this
   if (end.instance != 0)
-    return over({false, name_of(leader()) + " refused this node: " + end.reason}, out);
+    return over(
+        {.reason = name_of(leader()) + " refused this node: " + end.reason, .code = end.code}, out);
   if (!coordinates()) out.send(leader(), Kind::finished, Finished{kNoWorker}.encode());
-  over({end.ok, end.reason, false, end.early}, out);
+  over({.ok = end.ok, .reason = end.reason, .early = end.early, .code = end.code}, out);
 }
 
 void ClusterStateMachine::over(JobOver how, Outbox& out) {

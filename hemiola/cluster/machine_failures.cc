@@ -150,7 +150,7 @@ void ClusterStateMachine::act_on_roll_call(const Survivors& survivors, const Lin
     coordinator_->hold_membership();
     // The nodes that have lost this leader have ended, so there is nothing to wait for.
     if (options_.keeper == MembershipStorage::leader)
-      coordinator_->give_up(kCutOff + no_quorum_, now, out);
+      coordinator_->give_up(kCutOff + no_quorum_, now, out, ErrorCode::cut_off);
     return;
   }
   // If this node is among the removed ones, it proposes that too. It must not simply exit, because
@@ -220,7 +220,7 @@ void ClusterStateMachine::wait_while_blocked(Instant now, Outbox& out) {
       stranded_->lost.push_back(m.node != options_.self && (gone || !linked));
     }
   } else if (waited >= options_.patience || (leave_asked_ && leave_asked_->whole_job)) {
-    over({.reason = kCutOff + why, .early = true}, out);
+    over({.reason = kCutOff + why, .early = true, .code = ErrorCode::cut_off}, out);
   } else if (leave_asked_ && !leave_asked_->may_wait && waited >= kPatienceWhenPreempted) {
     over({.reason = name_of(options_.self) + " cannot leave gracefully: " + why, .fenced = true},
          out);

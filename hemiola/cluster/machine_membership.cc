@@ -59,7 +59,7 @@ void ClusterStateMachine::on_prepared(const Prepared& prepared, Instant now, Out
   if (data_.digest != options_.resumed_data_digest) before_.go_on_with_other_data(options_.passes);
   if (!membership_.begun) progress_log_ = before_;
   if (!prepared.error.empty()) {
-    untold_ = {{Failed::What::worker, kNoWorker.value, prepared.error}, now + kMeet};
+    untold_ = {{Failed::What::worker, kNoWorker.value, prepared.error, prepared.code}, now + kMeet};
     return tell_failure(now, out);
   }
   const bool linked = coordinates() || links_.contains(leader());

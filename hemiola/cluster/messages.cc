@@ -38,6 +38,10 @@ void get(Reader& in, std::optional<uint32_t>& number) {
   if (there) number = value;
   if (!there && value != 0) in.fail();
 }
+void get(Reader& in, ErrorCode& code) {
+  code = in.get<ErrorCode>();
+  if (code > kLastErrorCode) in.fail();
+}
 void get(Reader& in, Failed::What& what) {
   what = in.get<Failed::What>();
   if (what > Failed::What::alone) in.fail();
@@ -86,7 +90,7 @@ using HeartbeatForm =
 Bytes Heartbeat::encode() const { return HeartbeatForm::write(*this); }
 std::optional<Heartbeat> Heartbeat::decode(const Bytes& body) { return HeartbeatForm::read(body); }
 
-using FailedForm = Form<Failed, &Failed::what, &Failed::subject, &Failed::text>;
+using FailedForm = Form<Failed, &Failed::what, &Failed::subject, &Failed::text, &Failed::code>;
 Bytes Failed::encode() const { return FailedForm::write(*this); }
 std::optional<Failed> Failed::decode(const Bytes& body) { return FailedForm::read(body); }
 
@@ -94,7 +98,7 @@ using FinishedForm = Form<Finished, &Finished::worker>;
 Bytes Finished::encode() const { return FinishedForm::write(*this); }
 std::optional<Finished> Finished::decode(const Bytes& body) { return FinishedForm::read(body); }
 
-using EndForm = Form<End, &End::ok, &End::instance, &End::reason, &End::early>;
+using EndForm = Form<End, &End::ok, &End::instance, &End::reason, &End::early, &End::code>;
 Bytes End::encode() const { return EndForm::write(*this); }
 std::optional<End> End::decode(const Bytes& body) { return EndForm::read(body); }
 

@@ -11,6 +11,7 @@
 #include "hemiola/core/memory/bytes.h"
 #include "hemiola/core/message.h"
 #include "hemiola/core/types.h"
+#include "hemiola/error.h"
 
 namespace hemiola {
 
@@ -106,6 +107,7 @@ struct Failed {
   What what{};
   uint32_t subject = 0;
   std::string text;
+  ErrorCode code = ErrorCode::job_failed;
 
   bool of_worker() const { return what == What::worker || what == What::alone; }
 
@@ -126,7 +128,8 @@ struct End {
   bool ok = false;
   uint64_t instance = 0;
   std::string reason;
-  bool early = false;  // as in JobOver
+  bool early = false;                      // as in JobOver
+  ErrorCode code = ErrorCode::job_failed;  // as in JobOver
 
   Bytes encode() const;
   static std::optional<End> decode(const Bytes& body);

@@ -57,7 +57,7 @@ void ClusterStateMachine::on(Event& event, Instant now, Outbox& out) {
   } else if (auto* prepared = std::get_if<Prepared>(&event)) {
     on_prepared(*prepared, now, out);
   } else if (auto* failed = std::get_if<StateFailed>(&event)) {
-    report({Failed::What::worker, kNoWorker.value, failed->why}, now, out);
+    report({Failed::What::worker, kNoWorker.value, failed->why, failed->code}, now, out);
   } else if (phase_ == Phase::parting) {
     workers_run_ = false;
     adopt(*std::exchange(next_, std::nullopt), now, out);
@@ -197,7 +197,7 @@ void ClusterStateMachine::dial_failed(Dialling& d, const PeerLost& lost, Instant
   d.next = now + options_.join_timeout;
   Failed failed{Failed::What::unreachable, lost.peer.value, std::move(text)};
   if (lost.final && lost.peer == leader() && !report_) {  // another try would be refused too
-    return over({false, end_after(failed, false).reason}, out);
+    return over({.reason = end_after(failed, false).reason, .code = lost.code}, out);
   }
   report(std::move(failed), now, out);
 }

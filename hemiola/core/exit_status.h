@@ -26,10 +26,20 @@ inline constexpr int kAloneStatus = 5;   // one of its workers failed; the other
 
 inline bool job_finished(const JobOver& over) { return over.ok && !over.early; }
 
+// Why the job has not finished: the code of the failure, or else the one that the flags imply.
+// REQUIRES: !job_finished(over).
+inline ErrorCode code_of(const JobOver& over) {
+  if (over.ok) return over.left ? ErrorCode::left : ErrorCode::interrupted;
+  if (over.code != ErrorCode::job_failed) return over.code;
+  if (over.fenced) return ErrorCode::removed;
+  return over.early ? ErrorCode::unavailable : ErrorCode::job_failed;
+}
+
 // The exit code of a process that a user or an external launcher has started.
 inline int exit_status(const JobOver& over) {
   if (over.ok) return job_finished(over) ? kDoneStatus : kEarlyStatus;
-  return over.early || over.fenced ? kAgainStatus : kFailedStatus;
+  const bool again = over.early || over.fenced || exit_code(over.code) == kAgainStatus;
+  return again ? kAgainStatus : kFailedStatus;
 }
 
 // The exit code of a node that our launcher has started. The launcher itself exits with 0 only if a

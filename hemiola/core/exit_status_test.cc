@@ -21,6 +21,19 @@ TEST(ExitStatus, A_scheduler_can_tell_whether_another_try_may_help) {
   EXPECT_EQ(exit_status({.ok = false, .early = true}), 75);
   EXPECT_EQ(exit_status({.ok = false, .fenced = true}), 75);
   EXPECT_EQ(exit_status({.ok = false}), 1);
+  EXPECT_EQ(exit_status({.ok = false, .code = ErrorCode::disk_full}), 75);
+  EXPECT_EQ(exit_status({.ok = false, .code = ErrorCode::unavailable}), 75);
+  EXPECT_EQ(exit_status({.ok = false, .code = ErrorCode::diverged}), 1);
+  EXPECT_EQ(exit_status({.ok = false, .code = ErrorCode::job_over}), 1);
+}
+
+TEST(ExitStatus, The_code_of_an_unfinished_job_gives_the_same_status) {
+  for (const JobOver& over :
+       {JobOver{.ok = true, .early = true}, JobOver{.ok = true, .early = true, .left = true},
+        JobOver{.early = true}, JobOver{.fenced = true}, JobOver{},
+        JobOver{.early = true, .code = ErrorCode::cut_off}, JobOver{.code = ErrorCode::diverged}}) {
+    EXPECT_EQ(exit_code(code_of(over)), exit_status(over)) << to_string(code_of(over));
+  }
 }
 
 }  // namespace

@@ -11,8 +11,8 @@ NonFiniteValue::NonFiniteValue()
     : Error(
           "training diverged: this node has computed a parameter that is NaN or infinite, which is "
           "neither shared nor saved; lower the learning rate (train.learning_rate), or look for "
-          "extreme "
-          "values in the data") {}
+          "extreme values in the data",
+          ErrorCode::diverged) {}
 
 void require_finite(std::span<const float> values) {
   if (!vec().all_finite(values.data(), values.size())) throw NonFiniteValue();

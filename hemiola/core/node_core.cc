@@ -131,7 +131,7 @@ void NodeCore::give(StateMachineId target, Event& event, Instant now, Outbox& ou
   } catch (const NonFiniteValue& error) {
     state_failed_ = true;
     out.sends.resize(sends_before);
-    Event failed{StateFailed{error.what()}};
+    Event failed{StateFailed{error.what(), error.code()}};
     give(StateMachineId::cluster, failed, now, out);
   }
 }

@@ -14,6 +14,7 @@
 #include "hemiola/core/membership.h"
 #include "hemiola/core/message.h"
 #include "hemiola/core/types.h"
+#include "hemiola/error.h"
 
 namespace hemiola {
 
@@ -30,6 +31,7 @@ struct Call {
   WorkerId worker;
   // Empty when the call succeeded; else one sentence for the user, thrown by wait().
   std::string error;
+  ErrorCode error_code = ErrorCode::invalid_input;  // of that exception
 
   // Set by the driver when the machine has completed the call; reset before the next post.
   std::atomic<uint32_t> done{0};
@@ -60,6 +62,7 @@ struct PeerLost {
   // The other end closed or reset the connection, as its kernel does when the process ends. A
   // connection that timed out says nothing about the process.
   bool closed = false;
+  ErrorCode code = ErrorCode::unavailable;  // if final: other_job or invalid_input
 };
 
 // All workers of this node have ended, as Parting asked.
@@ -70,6 +73,7 @@ struct Prepared {
   std::string error;
   uint64_t digest = 0;
   uint64_t examples = 0;
+  ErrorCode code = ErrorCode::invalid_input;  // of the error
 };
 // The user or the system asks this node to leave in order, or the whole job to end in order.
 struct LeaveAsked {
@@ -90,6 +94,7 @@ struct StoreLost {
 // A machine of shared state has found a value that it must not share (core/finite.h).
 struct StateFailed {
   std::string why;
+  ErrorCode code = ErrorCode::diverged;
 };
 
 // What one machine of a node tells the others of the same node. Each generation has this order:
@@ -139,6 +144,8 @@ struct JobOver {
   bool early = false;   // unfinished, and can go on: as asked (ok), or because machines failed
   bool left = false;    // only this node ends, in order: the others have its state
   bool alone = false;   // only this node ends: its worker failed, and the others go on
+  // If not ok: the specific cause, if one is known. Read it with code_of() in core/exit_status.h.
+  ErrorCode code = ErrorCode::job_failed;
 };
 using Notice = std::variant<MembershipChanged, JobStarted, JobOver, Parting, Connected, StateReady>;
 
@@ -190,8 +197,9 @@ struct Outbox {
     wakes.push_back({target, tag, when});
   }
   void complete(Call& call) { completions.push_back(&call); }
-  void complete(Call& call, std::string error) {
+  void complete(Call& call, std::string error, ErrorCode code = ErrorCode::invalid_input) {
     call.error = std::move(error);
+    call.error_code = code;
     completions.push_back(&call);
   }
   void tell(Notice notice) { notices.push_back(std::move(notice)); }

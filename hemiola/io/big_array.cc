@@ -168,7 +168,7 @@ void BigBytes::check(size_t begin, size_t end) const {
 }
 
 void BigBytes::fail(const char* what, int error) const {
-  throw DiskError(std::string("cannot ") + what + " " + path_ + ": " + error_text(error));
+  throw DiskError(std::string("cannot ") + what + " " + path_ + ": " + error_text(error), error);
 }
 
 }  // namespace hemiola

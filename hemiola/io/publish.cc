@@ -75,7 +75,7 @@ void Publisher::commit() {
 }
 
 void Publisher::fail(const char* what, int error) const {
-  throw DiskError(std::string("cannot ") + what + " " + path_ + ": " + error_text(error));
+  throw DiskError(std::string("cannot ") + what + " " + path_ + ": " + error_text(error), error);
 }
 
 }  // namespace hemiola

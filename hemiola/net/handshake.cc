@@ -126,6 +126,7 @@ Handshake::Outcome Handshake::refuse(Refusal refusal, const Block& theirs) const
   Outcome outcome;
   outcome.failed = true;
   outcome.retry = refusal == Refusal::busy;
+  outcome.other_job = refusal == Refusal::job;
   outcome.why = sentence(refusal, theirs, false);
   outcome.reply = block(Block::Step::refuse);
   outcome.reply->refusal = refusal;
@@ -143,6 +144,7 @@ Handshake::Outcome Handshake::on(const Block& block, bool taken) {
   if (block.step == Block::Step::refuse) {
     outcome.failed = true;
     outcome.retry = block.refusal == Refusal::busy;
+    outcome.other_job = block.refusal == Refusal::job;
     outcome.why = sentence(block.refusal, block, true);
     return outcome;
   }

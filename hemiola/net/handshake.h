@@ -69,6 +69,7 @@ class Handshake {
     bool failed = false;         // close once the reply is sent
     bool retry = false;          // failed, but another try may succeed
     std::string why;             // if failed: one sentence that begins with what the peer did
+    bool other_job = false;      // failed, because the peer belongs to another job
   };
 
   // `taken`: there is already a connection to peer(); matters only to the lower NodeId.

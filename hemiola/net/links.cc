@@ -37,12 +37,12 @@ struct Links::Connection {
   bool reading = false;
   bool failed = false;
   bool retry = false;
-  bool refused = false;  // by the handshake, for good
-  bool gone = false;     // the other end was closed before it was answered
+  bool gone = false;  // the other end was closed before it was answered
   bool wants_out = false;
   bool ending = false;
-  std::string why;      // why it failed
-  std::string goodbye;  // the reason in the peer's kGoodbye
+  std::optional<ErrorCode> refused;  // by the handshake, for good
+  std::string why;                   // why it failed
+  std::string goodbye;               // the reason in the peer's kGoodbye
   Block incoming;
   size_t have = 0;             // bytes of incoming
   std::unique_ptr<Link> link;  // once authenticated
@@ -178,12 +178,12 @@ void Links::retry_dial(NodeId to, std::string why, Instant now) {
   want_tick(peer.next_try);
 }
 
-void Links::end_dial(NodeId to, const std::string& why, bool final) {
+void Links::end_dial(NodeId to, const std::string& why, std::optional<ErrorCode> refusal) {
   Peer& peer = peers_[to.value];
   if (!peer.dialling) return;
   peer.dialling = false;
-  lost(
-      {to, final ? why : node_text(to) + " at " + peer.address + " cannot be used: " + why, final});
+  if (refusal) return lost({.peer = to, .why = why, .final = true, .code = *refusal});
+  lost({to, node_text(to) + " at " + peer.address + " cannot be used: " + why});
 }
 
 void Links::connected(Connection& connection) {
@@ -228,7 +228,9 @@ void Links::answer(Connection& connection, Instant now) {
     }
   }
   if (outcome.failed) {
-    connection.refused = !outcome.retry;
+    if (!outcome.retry) {
+      connection.refused = outcome.other_job ? ErrorCode::other_job : ErrorCode::invalid_input;
+    }
     return fail(connection, outcome.why, outcome.retry);
   }
   if (outcome.done) commit(connection, now);

@@ -110,7 +110,8 @@ class Links {
   void bury(Connection& connection, Instant now);
   void lost(PeerLost loss);
   void retry_dial(NodeId peer, std::string why, Instant now);
-  void end_dial(NodeId peer, const std::string& why, bool final = false);
+  void end_dial(NodeId peer, const std::string& why,
+                std::optional<ErrorCode> refusal = std::nullopt);
   void want_tick(Instant when) { next_tick_ = std::min(next_tick_, when); }
   bool wants_tls(const SocketAddress& other) const;
   void stranger_failed(const Connection& connection);

@@ -413,7 +413,7 @@ void Node::wait(Seat& seat, Call& call) {
     HEMIOLA_CHECK(halted_now);
     throw JobEnded(over ? result_.reason : "the view changes");
   }
-  if (!call.error.empty()) throw Error(call.error);
+  if (!call.error.empty()) throw Error(call.error, call.error_code);
 }
 
 // Gives the loop back to its own thread.

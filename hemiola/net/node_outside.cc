@@ -33,7 +33,7 @@ void Node::call(Call& call) {
   std::unique_lock lock(mutex_);
   over_changed_.wait(lock, [&] { return call.is_done() || over_; });
   if (!call.is_done()) throw JobEnded(result_.reason);
-  if (!call.error.empty()) throw Error(call.error);
+  if (!call.error.empty()) throw Error(call.error, call.error_code);
 }
 
 void Node::beside(std::function<void()> work) {

@@ -68,7 +68,7 @@ void Worker::wait(Call& call) {
     waiting_for_ = nullptr;
     state_ = State::ready;
   }
-  if (!call.error.empty()) throw Error(call.error);
+  if (!call.error.empty()) throw Error(call.error, call.error_code);
 }
 
 Instant Worker::now() {

@@ -23,7 +23,8 @@ template <class Which>
 void FileStateMachine::give_up(const Which& which, Outbox& out) {
   std::erase_if(asked_, [&](const auto& at) {
     if (!which(at)) return false;
-    out.complete(*at.second, "node " + std::to_string(at.second->to.value) + " does not answer");
+    out.complete(*at.second, "node " + std::to_string(at.second->to.value) + " does not answer",
+                 ErrorCode::unavailable);
     return true;
   });
 }
@@ -76,7 +77,7 @@ void FileStateMachine::on_call(FileCall& call, Instant now, Outbox& out) {
     auto& ask = static_cast<AskFile&>(call);
     if (is_in_vain(ask) ||
         (ask.to != kAnyNode && !membership_.members.empty() && !membership_.has(ask.to))) {
-      return out.complete(ask, gone_text(ask.to));
+      return out.complete(ask, gone_text(ask.to), ErrorCode::unavailable);
     }
     asked_[++last_] = &ask;
     if (changes_ && holds_workers(ask))
@@ -123,7 +124,7 @@ void FileStateMachine::on_membership(const Membership& membership, Outbox& out) 
   std::erase_if(asked_, [&](const auto& at) {
     const NodeId to = at.second->to;
     if (to == kAnyNode || membership.has(to)) return false;
-    out.complete(*at.second, gone_text(to));
+    out.complete(*at.second, gone_text(to), ErrorCode::unavailable);
     return true;
   });
   std::erase_if(clients_, [&](NodeId client) {

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <stdexcept>
 #include <string>
+#include <string_view>
 
 namespace hemiola {
 
@@ -23,6 +24,17 @@ enum class ErrorCode : uint8_t {
   job_over,       // this process joined too late: the job had finished
   job_failed,     // another node or worker has failed the job
 };
+inline constexpr ErrorCode kLastErrorCode = ErrorCode::job_failed;
+
+// The enumerator's name, such as "disk_full". Event files and Python use these names.
+std::string_view to_string(ErrorCode code);
+
+// The exit status of a process whose job has ended for this reason:
+//   75   machines, links or a disk have failed, so another attempt may succeed (EX_TEMPFAIL);
+//   130  the job is unfinished because somebody asked it to stop;
+//   0    only for job_over, because the job's work is complete;
+//   1    for everything else, where another attempt cannot help.
+int exit_code(ErrorCode code);
 
 class Error : public std::runtime_error {
  public:
@@ -34,5 +46,8 @@ class Error : public std::runtime_error {
  private:
   ErrorCode code_;
 };
+
+// The code of an Error, and job_failed for any other exception.
+ErrorCode code_of(const std::exception& error);
 
 }  // namespace hemiola

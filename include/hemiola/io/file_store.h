@@ -5,6 +5,7 @@
 // synced folders.
 #pragma once
 
+#include <cerrno>
 #include <cstddef>
 #include <memory>
 #include <span>
@@ -15,9 +16,13 @@
 
 namespace hemiola {
 
-// A disk that fails or is full; the text names the file.
+// A disk that fails or is full. The text names the file. The code is disk_full if `error_number`
+// (an errno) says that the disk or a quota is full.
 class DiskError : public Error {
-  using Error::Error;
+ public:
+  explicit DiskError(const std::string& text, int error_number = 0)
+      : Error(text, error_number == ENOSPC || error_number == EDQUOT ? ErrorCode::disk_full
+                                                                     : ErrorCode::invalid_input) {}
 };
 
 // Functions return 0 or an errno.
