@@ -87,9 +87,6 @@ TEST(Sync, Runs_equal_bit_by_bit_are_there_for_exact_means_too) {
   EXPECT_NE(
       error_of({"sync.scheme=gossip", "sync.strict=true"}).find("only for sync.scheme = \"bsp\""),
       std::string::npos);
-  EXPECT_NE(error_of({"sync.scheme=allreduce", "sync.strict=true", "sync.compress=auto"})
-                .find("name a codec"),
-            std::string::npos);
 }
 
 TEST(Sync, A_codec_is_for_schemes_that_have_it) {
@@ -101,10 +98,8 @@ TEST(Sync, A_codec_is_for_schemes_that_have_it) {
             std::string::npos);
   EXPECT_EQ(made({"sync.scheme=gossip", "sync.compress=topk(0.1)"}).text("sync.compress"),
             "topk(0.1)");
-  EXPECT_EQ(made({"sync.scheme=local(8)", "sync.compress=auto"}).text("sync.compress"), "auto");
-  EXPECT_NE(error_of({"sync.scheme=gossip", "sync.compress=auto"}).find("name a codec"),
+  EXPECT_NE(error_of({"sync.scheme=local(8)", "sync.compress=auto"}).find("was removed"),
             std::string::npos);
-  EXPECT_NE(error_of({"sync.compress=auto"}).find("allreduce"), std::string::npos);
   EXPECT_EQ(made({"sync.scheme=groups(4)", "sync.compress=bf16"}).text("sync.compress"), "bf16");
   EXPECT_NE(error_of({"sync.scheme=groups(4)", "sync.compress=topk(0.1)"}).find("quantise(8)"),
             std::string::npos);
@@ -123,19 +118,6 @@ TEST(Sync, Tables_send_rows_in_codecs_that_work_on_one_row) {
     EXPECT_NE(error_of({"sync.scheme=async", setting}).find("quantise(8)"), std::string::npos);
   }
   EXPECT_NE(error_of({"sync.scheme=bsp strict", "sync.compress=bf16"}).find("bsp strict"),
-            std::string::npos);
-  EXPECT_NE(error_of({"sync.scheme=async", "sync.compress=auto"}).find("quantise(8)"),
-            std::string::npos);
-}
-
-TEST(Sync, Gaps_are_bounded_where_the_scheme_does_not) {
-  EXPECT_EQ(made({"sync.scheme=gossip", "sync.max_gap=8", "sync.skip=20"}).text("sync.skip"), "20");
-  EXPECT_NE(error_of({"sync.scheme=gossip", "sync.skip=20"}).find("max_gap"), std::string::npos);
-  EXPECT_NE(error_of({"sync.scheme=allreduce", "sync.max_gap=8"})
-                .find("only for sync.scheme = \"gossip\""),
-            std::string::npos);
-  EXPECT_NE(error_of({"cluster.nodes=2", "sync.scheme=async", "sync.max_gap=8"})
-                .find("only for sync.scheme = \"gossip\""),
             std::string::npos);
 }
 

@@ -5,7 +5,8 @@
 //
 // usage: allreduce [--nodes N] [--bytes LIST] [--codec CODEC] [--tcp] [--netns A,B,...] [--stream]
 // With --netns process i runs in network namespace i, at address 10.77.0.(i + 1).
-// bench/engine/allreduce.py runs it beside Open MPI and Gloo; bench/scaling/slow_link.py over a slow link.
+// bench/engine/allreduce.py runs it beside Open MPI and Gloo; bench/scaling/slow_link.py over a
+// slow link.
 #include <fcntl.h>
 #include <sched.h>
 #include <sys/mman.h>
@@ -19,12 +20,10 @@
 
 #include "bench/peers/rounds.h"
 #include "bench/support/report.h"
-#include "hemiola/average/schemes/codec_trial.h"
 #include "hemiola/average/state_machine.h"
 #include "hemiola/cluster/state_machine.h"
 #include "hemiola/core/check.h"
 #include "hemiola/net/toy.h"
-#include "hemiola/train/codec_speeds.h"
 
 namespace hemiola::bench {
 namespace {
@@ -179,7 +178,6 @@ Rounds allreduce(const Job& job, size_t bytes) {
     const size_t floats = bytes / sizeof(float), row = std::min<size_t>(floats, 256);
     AverageOptions options;
     options.codec = job.codec;
-    if (job.codec == "auto") options.codec_speeds = measured_codec_speeds();
     ReplicaSet replicas({{"values", uint32_t(floats / row), uint32_t(row), 0, {}}},
                         Place{self, job.nodes, 1}, options);
     ClusterOptions membership;
@@ -197,8 +195,6 @@ Rounds allreduce(const Job& job, size_t bytes) {
       std::fill(rows, rows + floats, static_cast<float>(self.value));
       StepCall step;
       const auto round = [&] { port.call(step); };
-      // The codec "auto" decides within these rounds.
-      for (uint32_t i = 0; job.codec == "auto" && i < 2 * CodecTrial::kRounds + 1; ++i) round();
       round();
       const auto mean = static_cast<float>(job.nodes - 1) / 2;
       if (job.codec == "none" && (rows[0] != mean || rows[floats - 1] != mean)) {

@@ -1,5 +1,5 @@
 // How fast does one core encode and decode, and how many bytes remain? In gigabytes of floats per
-// second of CPU time. sync.compress = "auto" measures the same on the machine where it runs.
+// second of CPU time.
 //
 // usage: codec_speed [VALUES]
 #include <algorithm>

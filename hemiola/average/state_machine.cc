@@ -90,7 +90,6 @@ void AverageStateMachine::handle(Event& event, Instant now, Outbox& out) {
     if (std::holds_alternative<Connected>(notice)) get_ready(out);
     return;
   }
-  if (replica_group_.gate_) replica_group_.release_held(out);
   if (merges_ && strategy_->has_merged()) end_merge(out);
   tell_rest(out);
 }
@@ -103,9 +102,6 @@ void AverageStateMachine::on_call(AverageCall& call, Instant now, Outbox& out) {
     case AverageOp::step:
       state.step = static_cast<StepCall*>(&call);
       state.step->delay = state.changes;
-      state.step->held = false;
-      state.step->passed_over =
-          replica_group_.gate_ ? replica_group_.gate_->stepped(worker, out) : 0;
       if (floats_under(replica_group_.options().rule)) {
         replicas_.of(worker).take_in(
             strategy_->times(worker) *
@@ -117,7 +113,6 @@ void AverageStateMachine::on_call(AverageCall& call, Instant now, Outbox& out) {
     case AverageOp::rest:
       state.rest = static_cast<RestCall*>(&call);
       state.told = false;
-      if (replica_group_.gate_) replica_group_.gate_->rested(worker, out);
       if (!replicas_.shared()) {
         replicas_.of(worker).take_in();
         require_finite(replica_group_.values(worker));
@@ -155,8 +150,6 @@ void AverageStateMachine::resume(StateFields* fields) {
 void AverageStateMachine::on_message(const Envelope& message, Instant now, Outbox& out) {
   try {
     if (message.kind == Kind::rested) return on_rested(message);
-    if (message.kind == Kind::pace && replica_group_.gate_)
-      return replica_group_.gate_->on_message(message);
     const bool piece = message.kind == Kind::part || message.kind == Kind::total;
     Reader reader(message.body);
     const uint32_t lane = piece ? reader.get<PieceHead>().lane : 0;
@@ -216,7 +209,6 @@ void AverageStateMachine::tell_rest(Outbox& out) {
 void AverageStateMachine::end_pass(Outbox& out) {
   rested_.erase(pass_++);
   strategy_->all_rest();
-  if (replica_group_.gate_) replica_group_.gate_->next_pass();
   for (const WorkerId w : replica_group_.local()) {
     ReplicaGroup::State& state = replica_group_.state(w);
     if (!replicas_.shared()) replica_group_.give_out(w, strategy_->mass(w));
@@ -261,7 +253,6 @@ void AverageStateMachine::end_mean(Outbox& out) {
     call.norm2 = norm2;
     call.fingerprint = fingerprint_of(values);
     call.reasons = strategy_->reasons();
-    call.codec_note = strategy_->codec_note();
     call.distance2 = 0;
     for (size_t i = 0; i < sum_.size(); ++i) {
       const double d = values[i] * scale - sum_[i];
@@ -274,15 +265,12 @@ void AverageStateMachine::end_mean(Outbox& out) {
 void AverageStateMachine::say_waits(Instant now, Outbox& out) {
   for (const WorkerId w : replica_group_.local()) {
     ReplicaGroup::State& state = replica_group_.state(w);
-    if ((!state.step && !state.held) || now - state.said < kLongWait) continue;
+    if (!state.step || now - state.said < kLongWait) continue;
     state.said = now;
     char seconds[32];
     std::snprintf(seconds, sizeof seconds, "%.0f", (now - state.since).seconds());
     const std::string waited = "worker " + std::to_string(w.value) + " has waited " + seconds;
-    const auto behind = state.held ? replica_group_.gate_->waits_for(w) : std::nullopt;
-    out.say(Level::warning,
-            behind ? waited + " s for worker " + std::to_string(behind->value) + " to end a step"
-                   : waited + " s for " + strategy_->waits_for(w) + " to average with");
+    out.say(Level::warning, waited + " s for " + strategy_->waits_for(w) + " to average with");
   }
   out.wake_at(StateMachineId::average, now + kLongWait, kSayTag);
 }

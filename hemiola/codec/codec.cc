@@ -48,10 +48,14 @@ void read_quantise(std::string_view inner, std::string_view whole, CodecRule& ru
 }  // namespace
 
 CodecRule::CodecRule(std::string_view text) {
+  if (text == "auto") {
+    throw Error(
+        "the codec `auto` was removed: use none on a fast network, and bf16 or quantise(8) on a "
+        "slow one");
+  }
   constexpr std::pair<std::string_view, Kind> kWords[] = {
-      {"none", Kind::none},      {"bf16", Kind::bf16},         {"sign", Kind::sign},
-      {"auto", Kind::automatic}, {"quantise", Kind::quantise}, {"topk", Kind::topk},
-      {"lowrank", Kind::lowrank}};
+      {"none", Kind::none},         {"bf16", Kind::bf16}, {"sign", Kind::sign},
+      {"quantise", Kind::quantise}, {"topk", Kind::topk}, {"lowrank", Kind::lowrank}};
   const size_t open = text.find('(');
   const bool has_inner = open != text.npos && text.ends_with(')');
   const std::string_view inner =
@@ -93,8 +97,6 @@ std::string CodecRule::name() const {
       return "bf16";
     case Kind::sign:
       return "sign";
-    case Kind::automatic:
-      return "auto";
     case Kind::lowrank:
       return "lowrank(" + std::to_string(rank) + ")";
     case Kind::topk:
@@ -107,7 +109,6 @@ std::string CodecRule::name() const {
 
 std::unique_ptr<const Codec> make_codec(const CodecRule& rule, std::vector<MatrixShape> shapes) {
   using Kind = CodecRule::Kind;
-  HEMIOLA_CHECK(rule.kind != Kind::automatic);
   if (rule.kind == Kind::bf16) return bits_codec(16, 0);
   if (rule.kind == Kind::sign) return bits_codec(1, 1024);
   if (rule.kind == Kind::quantise) return bits_codec(rule.bits, rule.bucket);

@@ -34,7 +34,7 @@ using Refusal = std::string_view;
 
 // A codec by name. Texts such as "quantise(4)" convert to it; they throw Error if they cannot.
 struct CodecRule {
-  enum class Kind : uint8_t { none, bf16, quantise, topk, sign, lowrank, automatic };
+  enum class Kind : uint8_t { none, bf16, quantise, topk, sign, lowrank };
 
   Kind kind = Kind::none;
   uint32_t bits = 0, bucket = 0;  // quantise
@@ -87,7 +87,7 @@ struct MatrixShape {
 };
 
 // lowrank cuts a vector into matrices of these `shapes` if their total size fits, else makes it
-// nearly square. REQUIRES: the rule is not automatic.
+// nearly square.
 std::unique_ptr<const Codec> make_codec(const CodecRule& rule,
                                         std::vector<MatrixShape> shapes = {});
 

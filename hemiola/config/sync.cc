@@ -51,11 +51,6 @@ void complete_compression(SyncOptions& o) {
   const CodecRule& codec = o.average.codec;
   if (codec == CodecRule::Kind::none) return;
   if (o.averages()) return require_codec_fits(*o.scheme->average, codec);
-  if (codec == CodecRule::Kind::automatic) {
-    throw Error(
-        "sync.compress = \"auto\" is only for sync.scheme = allreduce, local(H) or outer(H), whose "
-        "rounds it measures; for tables choose bf16 or quantise(8)");
-  }
   const std::string compress = codec.name();
   o.coding = parse_row_coding(compress);
   if (o.scheme->shared) {
@@ -70,22 +65,10 @@ void complete_compression(SyncOptions& o) {
   }
 }
 
-void check_gap(const GapRule& gap) {
-  if (gap.skip == 0 || gap.most > 0) return;
-  throw Error(
-      "`sync.skip` needs `sync.max_gap`, which says when a worker is too far behind; set both, or "
-      "none");
-}
-
 void complete_average(SyncOptions& o, const SyncContext& context) {
   if (!context.can_average) {
     throw Error("model.kind = \"" + context.model + "\" cannot be averaged, but sync.scheme = \"" +
                 o.scheme->name() + "\" averages; choose bsp, bsp strict, ssp(S), essp(S) or async");
-  }
-  if (o.strict && o.average.codec == CodecRule::Kind::automatic) {
-    throw Error(
-        "`sync.strict` excludes sync.compress = \"auto\", whose choice depends on measured times; "
-        "name a codec");
   }
   if (o.strict && o.scheme->average->merges()) {
     throw Error(
@@ -177,7 +160,7 @@ void declare(Settings& s, SyncOptions& o) {
       .automatic();
   s.add("sync.compress", o.average.codec, parse_codec,
         "codec for messages between nodes: none, bf16, quantise(2|4|8); replicas also: "
-        "topk(SHARE), sign, lowrank(R), auto");
+        "topk(SHARE), sign, lowrank(R)");
   declare(s, o.average);
 }
 
@@ -214,7 +197,6 @@ void complete(SyncOptions& o, const SyncContext& context) {
     complete_tables(o, context);
   }
   complete_compression(o);
-  check_gap(o.average.gap);
 }
 
 }  // namespace hemiola

@@ -134,10 +134,7 @@ std::string to_json(const Summary& s) {
     json.emplace_back("survived", survived_json(s));
   }
   json.emplace_back("rounds", Json::Object(s.totals.rounds.begin(), s.totals.rounds.end()));
-  if (!s.totals.compress.empty()) json.emplace_back("compress", s.totals.compress);
   json.emplace_back("delays", delays_json(s.totals.delays));
-  json.emplace_back("gaps", Json::Object{{"held", s.totals.gaps.held},
-                                         {"passed_over", s.totals.gaps.passed_over}});
   if (s.totals.ended_early) json.emplace_back("ended_early", true);
   if (s.totals.ended_early) json.emplace_back("share_of_next_epoch", s.totals.beyond.share);
   Json::Array tables, epochs;

@@ -91,13 +91,6 @@ std::string survived_line(const Summary& s) {
   return text + "; " + lost_rows_text(h.rows) + "\n";
 }
 
-// How many steps waited or were skipped because of sync.max_gap.
-std::string gaps_line(const GapCounts& gaps) {
-  if (gaps.held + gaps.passed_over == 0) return "";
-  return "gaps:    " + human_count(gaps.held) + " steps waited for a neighbour that was behind; " +
-         human_count(gaps.passed_over) + " were skipped to catch up\n";
-}
-
 // "epoch 3/10", or "epoch 3" where the number of epochs is open.
 std::string epoch_text(uint32_t epoch, uint32_t epochs) {
   return epochs > 0 ? format("epoch %u/%u", epoch, epochs) : format("epoch %u", epoch);
@@ -178,7 +171,7 @@ std::string result_lines(const Summary& s, const std::string& folder) {
   text += "\n";
   if (s.nodes > 1) text += locality_line(s.totals.tables.total(), s.sync.ends_with("lend"));
   text += survived_line(s);
-  text += rounds_line(s.totals.rounds) + gaps_line(s.totals.gaps);
+  text += rounds_line(s.totals.rounds);
   return folder.empty() ? text : text + "summary: " + folder + "/summary.json\n";
 }
 

@@ -31,8 +31,6 @@ void WorkerTotals::add_earlier(const WorkerTotals& earlier) {
   for (TableStats& table : unnamed.tables) table.waited_for.clear();
   tables += unnamed;
   delays += earlier.delays;
-  gaps.held += earlier.gaps.held;
-  gaps.passed_over += earlier.gaps.passed_over;
   for (const auto& [reason, count] : earlier.rounds) rounds[reason] += count;
 }
 

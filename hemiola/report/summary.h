@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "hemiola/average/replicas/delay.h"
-#include "hemiola/average/replicas/gap.h"
 #include "hemiola/cluster/history.h"
 #include "hemiola/core/metric.h"
 #include "hemiola/core/stats.h"
@@ -43,8 +42,7 @@ struct TimeSpent {
 struct WorkerTotals {
   TimeSpent time;  // without waits, which are in `tables`
   WorkerStats tables;
-  DelayHistogram delays;  // of steps under averages
-  GapCounts gaps;
+  DelayHistogram delays;                   // of steps under averages
   std::map<std::string, uint64_t> rounds;  // averages, on this node: count by reason why they ended
 
   // Adds counters of an earlier view, without the waits by node: nodes had other numbers then.
@@ -73,9 +71,7 @@ struct RunTotals {
   bool ended_early = false;  // in order, on request; epochs has the complete ones
   Beyond beyond;
   WorkerStats tables;
-  std::string compress;   // the codec that `auto` has chosen, and why
-  DelayHistogram delays;  // of steps under averages
-  GapCounts gaps;
+  DelayHistogram delays;                   // of steps under averages
   std::map<std::string, uint64_t> rounds;  // averages, on the first node: count by reason
 };
 

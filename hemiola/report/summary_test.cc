@@ -75,7 +75,6 @@ TEST(WorkerTotals, What_was_under_an_earlier_view_counts_but_not_for_whom_it_was
   now.time.compute = 1;
   earlier.time.compute = 2;
   earlier.delays.add(4);
-  earlier.gaps.held = 3;
   earlier.rounds["all were ready"] = 6;
   now.rounds["all were ready"] = 1;
   now.add_earlier(earlier);
@@ -84,7 +83,6 @@ TEST(WorkerTotals, What_was_under_an_earlier_view_counts_but_not_for_whom_it_was
   EXPECT_EQ(now.tables.tables[0].local_rows, 9u);
   EXPECT_EQ(now.time.compute, 3);
   EXPECT_EQ(now.delays.count(), 1u);
-  EXPECT_EQ(now.gaps.held, 3u);
   EXPECT_EQ(now.rounds["all were ready"], 7u);
 }
 

@@ -1,4 +1,4 @@
-// Simulated jobs under backup and backup(search), whose rounds do not wait for late workers.
+// Simulated jobs under backup workers, whose rounds do not wait for late workers.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -19,10 +19,10 @@ Duration transient(uint64_t seed, uint32_t n, WorkerId w, uint32_t step) {
   return microseconds(static_cast<int64_t>(1000 * ms));
 }
 
-Trial backup_trial(uint64_t seed, bool search) {
+Trial backup_trial(uint64_t seed) {
   Trial trial;
   trial.seed = seed;
-  trial.options.rule = parse_average(search ? "backup(search)" : "backup");
+  trial.options.rule = parse_average("backup");
   trial.options.topology = kTopologies[seed % std::size(kTopologies)];
   Random random(seed);
   trial.nodes = 1 + static_cast<uint32_t>(random.below(6));
@@ -58,13 +58,9 @@ void expect_rows(const RoundsWatch& watch, uint32_t round) {
   }
 }
 
-class AverageBackup : public testing::TestWithParam<bool> {};
-INSTANTIATE_TEST_SUITE_P(Rules, AverageBackup, testing::Bool(),
-                         [](const auto& at) { return at.param ? "search" : "tree"; });
-
-TEST_P(AverageBackup, Both_ends_agree_on_every_edge_and_the_mean_stays) {
+TEST(AverageBackup, Both_ends_agree_on_every_edge_and_the_mean_stays) {
   for (uint64_t seed = 1; seed <= 200; ++seed) {
-    Trial trial = backup_trial(seed, GetParam());
+    Trial trial = backup_trial(seed);
     RoundsWatch watch(trial);
     const auto starts = scattered_starts(trial);
     const Result result = run(trial);
@@ -84,9 +80,9 @@ TEST_P(AverageBackup, Both_ends_agree_on_every_edge_and_the_mean_stays) {
   }
 }
 
-TEST_P(AverageBackup, All_come_to_the_mean_of_the_starts) {
+TEST(AverageBackup, All_come_to_the_mean_of_the_starts) {
   for (uint64_t seed = 1; seed <= 50; ++seed) {
-    Trial trial = backup_trial(seed, GetParam());
+    Trial trial = backup_trial(seed);
     trial.options.topology = seed % 2 ? "random(3)" : "complete";
     trial.steps = 400;
     const auto wanted = mean_of(scattered_starts(trial));
@@ -97,9 +93,9 @@ TEST_P(AverageBackup, All_come_to_the_mean_of_the_starts) {
 }
 
 // At the end of each epoch replicas are nearer to their mean than one epoch before.
-TEST_P(AverageBackup, Every_epoch_brings_the_replicas_nearer) {
+TEST(AverageBackup, Every_epoch_brings_the_replicas_nearer) {
   for (uint64_t seed = 1; seed <= 200; ++seed) {
-    Trial trial = backup_trial(seed, GetParam());
+    Trial trial = backup_trial(seed);
     RoundsWatch watch(trial);
     const auto starts = scattered_starts(trial);
     ASSERT_TRUE(run(trial).outcome.finished) << seed;
@@ -114,71 +110,6 @@ TEST_P(AverageBackup, Every_epoch_brings_the_replicas_nearer) {
         ++epoch;
       }
       x = watch.mixed(x, round);
-    }
-  }
-}
-
-// What the tree promises, whatever the times and the network. An epoch has at most n - 1 rounds,
-// and each uses a new edge of the tree. Every worker takes part in each epoch, and misses at most
-// 2 n - 4 rounds in a row.
-TEST(AverageBackupTree, Epochs_are_short_and_leave_nobody_out) {
-  for (uint64_t seed = 1; seed <= 300; ++seed) {
-    Trial trial = backup_trial(seed, false);
-    const uint32_t n = trial.workers();
-    if (n < 2) continue;
-    const uint32_t slow = static_cast<uint32_t>(seed % 3 ? n : seed % n);
-    trial.time = [seed, n, slow](WorkerId w, uint32_t step) {
-      const Duration time = transient(seed, n, w, step);
-      return w.value == slow ? Duration{6 * time.ns} : time;
-    };
-    RoundsWatch watch(trial);
-    ASSERT_TRUE(run(trial).outcome.finished) << seed;
-    const auto tree = edges_of(watch.tree());
-    const auto epochs = watch.epochs();
-    EXPECT_GT(epochs.size(), 5u);
-    for (size_t e = 0; e + 1 < epochs.size(); ++e) {
-      EXPECT_LE(epochs[e + 1] - epochs[e], n - 1) << seed << " epoch " << e;
-      std::vector<Edge> established;
-      std::vector<bool> active(n);
-      for (uint32_t round = epochs[e]; round < epochs[e + 1]; ++round) {
-        const size_t before = established.size();
-        for (const Edge edge : watch.used(round)) {
-          active[edge.a] = active[edge.b] = true;
-          const bool in_tree = std::binary_search(tree.begin(), tree.end(), edge);
-          const bool fresh =
-              std::find(established.begin(), established.end(), edge) == established.end();
-          if (in_tree && fresh) established.push_back(edge);
-        }
-        EXPECT_GT(established.size(), before) << seed << " round " << round;
-      }
-      EXPECT_EQ(established.size(), tree.size()) << seed << " epoch " << e;
-      EXPECT_EQ(std::count(active.begin(), active.end(), true), n) << seed << " epoch " << e;
-    }
-    for (uint32_t w = 0; w < n; ++w) {
-      EXPECT_LE(watch.part(w).longest_gap, n == 2 ? 0 : 2 * n - 4) << seed;
-    }
-  }
-}
-
-// The search promises the same if labels travel faster than steps end.
-TEST(AverageBackupSearch, Epochs_are_short_and_leave_nobody_out) {
-  for (uint64_t seed = 1; seed <= 300; ++seed) {
-    Trial trial = backup_trial(seed, true);
-    const uint32_t n = trial.workers();
-    if (n < 2) continue;
-    RoundsWatch watch(trial);
-    ASSERT_TRUE(run(trial).outcome.finished) << seed;
-    const auto epochs = watch.epochs();
-    EXPECT_GT(epochs.size(), 3u);
-    for (size_t e = 0; e + 1 < epochs.size(); ++e) {
-      if (trial.network.latency < microseconds(100) && trial.network.jitter.ns == 0) {
-        EXPECT_LE(epochs[e + 1] - epochs[e], n - 1) << seed << " epoch " << e;
-      }
-      std::vector<Edge> joined;
-      for (uint32_t round = epochs[e]; round < epochs[e + 1]; ++round) {
-        for (const Edge edge : watch.used(round)) joined.push_back(edge);
-      }
-      EXPECT_TRUE(connected(graph_of_edges(n, joined))) << seed << " epoch " << e;
     }
   }
 }
@@ -269,11 +200,11 @@ TEST(AverageBackupTree, The_distributed_close_takes_whom_the_oracle_takes) {
 }
 
 // With equal speeds all workers are ready whenever a round closes.
-TEST_P(AverageBackup, Equal_speeds_give_what_consensus_gives_bit_by_bit) {
+TEST(AverageBackup, Equal_speeds_give_what_consensus_gives_bit_by_bit) {
   for (const char* topology : {"ring", "random(3)", "complete", "star"}) {
     std::vector<std::vector<float>> values[2];
     for (const bool backup : {false, true}) {
-      const std::string rule = GetParam() ? "backup(search)" : "backup";
+      const std::string rule = "backup";
       Trial trial = quick_trial(backup ? rule : "consensus", 7, 8, topology);
       trial.change = [](WorkerId w, uint32_t step, std::span<float> x) {
         for (float& v : x) v += 0.1f * (static_cast<float>(w.value + step % 3) - v);
@@ -286,8 +217,8 @@ TEST_P(AverageBackup, Equal_speeds_give_what_consensus_gives_bit_by_bit) {
   }
 }
 
-TEST_P(AverageBackup, Two_workers_wait_for_each_other) {
-  Trial trial = quick_trial(GetParam() ? "backup(search)" : "backup", 3, 2, "complete");
+TEST(AverageBackup, Two_workers_wait_for_each_other) {
+  Trial trial = quick_trial("backup", 3, 2, "complete");
   trial.time = [](WorkerId w, uint32_t step) { return transient(3, 2, w, step); };
   RoundsWatch watch(trial);
   ASSERT_TRUE(run(trial).outcome.finished);
@@ -297,11 +228,11 @@ TEST_P(AverageBackup, Two_workers_wait_for_each_other) {
 
 // The requirement: ten workers on a random graph, where some steps take six times as long. An
 // iteration is a round.
-TEST_P(AverageBackup, An_iteration_is_shorter_by_more_than_half_than_when_all_wait) {
+TEST(AverageBackup, An_iteration_is_shorter_by_more_than_half_than_when_all_wait) {
   double length[2] = {}, speed[2] = {};
   for (uint64_t seed = 1; seed <= 5; ++seed) {
     for (const bool backup : {false, true}) {
-      const std::string rule = GetParam() ? "backup(search)" : "backup";
+      const std::string rule = "backup";
       Trial trial = quick_trial(backup ? rule : "consensus", seed, 10, "random(4)");
       trial.steps = 200;
       trial.network.latency = microseconds(20);
@@ -341,7 +272,7 @@ TEST_P(AverageBackup, An_iteration_is_shorter_by_more_than_half_than_when_all_wa
 }
 
 // Notes are small, and replicas are only sent to other participants.
-TEST_P(AverageBackup, It_sends_replicas_along_used_edges_and_a_few_notes) {
+TEST(AverageBackup, It_sends_replicas_along_used_edges_and_a_few_notes) {
   Trial trial = backup_trial(12, GetParam());
   trial.nodes = 8;
   trial.workers_per_node = 1;
@@ -366,7 +297,7 @@ TEST_P(AverageBackup, It_sends_replicas_along_used_edges_and_a_few_notes) {
   EXPECT_LE(most + 32, 100u);
 }
 
-TEST_P(AverageBackup, The_same_seed_gives_the_same_bits) {
+TEST(AverageBackup, The_same_seed_gives_the_same_bits) {
   Trial trial = backup_trial(9, GetParam());
   trial.change = [](WorkerId w, uint32_t step, std::span<float> x) {
     for (float& v : x) v += 0.1f * static_cast<float>(mix(w.value, step) % 100);

@@ -13,7 +13,7 @@ namespace {
 
 const char* const kLossy[] = {"bf16",        "quantise(8)", "quantise(4)",
                               "quantise(2)", "topk(0.1)",   "lowrank(2)"};
-const char* const kRules[] = {"consensus", "backup",    "backup(search)", "gossip",
+const char* const kRules[] = {"consensus", "backup",    "gossip",
                               "pushsum",   "groups(3)", "groups(4, 2)"};
 
 // The codecs that the rule accepts.
@@ -25,7 +25,6 @@ std::vector<const char*> codecs_for(std::string_view rule) {
 class AverageCodec : public testing::TestWithParam<const char*> {};
 INSTANTIATE_TEST_SUITE_P(Rules, AverageCodec, testing::ValuesIn(kRules), [](const auto& at) {
   std::string name = at.param;
-  if (name == "backup(search)") return std::string("search");
   std::erase_if(name, [](char c) { return !std::isalnum(c); });
   return name;
 });

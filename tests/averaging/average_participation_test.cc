@@ -93,7 +93,7 @@ TEST(AverageParticipation, All_come_to_the_optimum_of_all_where_all_wait) {
 }
 
 TEST(AverageParticipation, Who_is_slow_counts_less_unless_its_steps_are_made_up_for) {
-  for (const char* rule : {"backup", "backup(search)"}) {
+  for (const char* rule : {"backup"}) {
     const Outcome equal = mean_outcome({rule, 1});
     const Outcome plain = mean_outcome({rule, 6});
     const Outcome corrected = mean_outcome({rule, 6, true});
@@ -135,7 +135,7 @@ double variance_of_mean(const std::string& rule, uint32_t n) {
 }
 
 TEST(AverageParticipation, The_variance_of_the_mean_falls_with_the_number_of_workers) {
-  for (const char* rule : {"consensus", "backup", "backup(search)"}) {
+  for (const char* rule : {"consensus", "backup"}) {
     const double alone = variance_of_mean(rule, 1);
     for (const uint32_t n : {2u, 4u, 8u, 16u}) {
       const double times = alone / (n * variance_of_mean(rule, n));

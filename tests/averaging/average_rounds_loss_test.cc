@@ -1,4 +1,4 @@
-// consensus, backup and backup(search): nothing that a worker adds is lost or counted twice,
+// consensus and backup: nothing that a worker adds is lost or counted twice,
 // however unequal the work, and whatever happens to messages.
 #include <gtest/gtest.h>
 
@@ -12,12 +12,8 @@ namespace hemiola::averaging {
 namespace {
 
 class AverageRoundsLoss : public testing::TestWithParam<const char*> {};
-INSTANTIATE_TEST_SUITE_P(Rules, AverageRoundsLoss,
-                         testing::Values("consensus", "backup", "backup(search)"),
-                         [](const auto& at) {
-                           const std::string name = at.param;
-                           return name == "backup(search)" ? std::string("search") : name;
-                         });
+INSTANTIATE_TEST_SUITE_P(Rules, AverageRoundsLoss, testing::Values("consensus", "backup"),
+                         [](const auto& at) { return std::string(at.param); });
 
 // Workers add whole numbers in each step of three passes, with different numbers of steps.
 Trial rounds_trial(const char* rule, uint64_t seed) {

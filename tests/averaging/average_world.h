@@ -10,7 +10,6 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/average/replicas/gap.h"
 #include "hemiola/average/state_machine.h"
 #include "hemiola/core/random.h"
 #include "hemiola/sim/world.h"
@@ -52,9 +51,7 @@ struct Result {
   std::vector<double> distances;                // by pass: mean of |replica - mean|^2
   std::vector<std::vector<Instant>> step_ends;  // by worker
   std::vector<DelayHistogram> delays;           // by worker
-  std::vector<GapCounts> gaps;                  // by worker
   std::map<std::string, uint64_t> reasons;      // of all nodes
-  std::string codec_note;                       // of node 0
   uint64_t bytes_sent = 0, messages = 0;
 
   // The mean of one number over all workers.

@@ -15,7 +15,7 @@ from conftest import alive, children, end, free_port, nodes_of, wait_until
 
 SCHEMES = ["bsp", "bsp strict", "ssp(3)", "essp(3)", "async"]
 AVERAGES = ["allreduce", "local(4)", "outer(4)", "groups(2, 2)", "gossip", "pushsum", "consensus",
-            "backup", "backup(search)"]
+            "backup"]
 LONG = ["train.epochs=1000000", "data.examples=200000", "--quiet"]
 
 

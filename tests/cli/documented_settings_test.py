@@ -21,7 +21,7 @@ def documented_values():
     text = "\n".join(page.read_text() for page in pages)
     found = set(ASSIGNMENT.findall(text))
     for setting, words in WORDS.items():
-        values = re.findall(rf"\b(?:{words})\((?:[\d., ]+|search)\)", text)
+        values = re.findall(rf"\b(?:{words})\([\d., ]+\)", text)
         found |= {(setting, value) for value in values}
     return sorted(found)
 

@@ -146,7 +146,7 @@ std::string scheme_name(const testing::TestParamInfo<std::string>& scheme) {
 INSTANTIATE_TEST_SUITE_P(Schemes, EveryScheme,
                          testing::Values("bsp", "bsp strict", "ssp(2)", "essp(2)", "async",
                                          "allreduce", "local(4)", "outer(4)", "gossip", "pushsum",
-                                         "consensus", "backup", "backup(search)", "groups(2, 2)"),
+                                         "consensus", "backup", "groups(2, 2)"),
                          scheme_name);
 
 // All codecs that a scheme accepts. One scheme of each kind is enough for codecs.
@@ -158,8 +158,7 @@ const Packed kPacked[] = {
     {"ssp(2)", {"bf16", "quantise(8)", "quantise(4)", "quantise(2)"}},
     {"async", {"bf16", "quantise(4)"}},
     {"allreduce",
-     {"bf16", "quantise(8)", "quantise(4)", "quantise(2)", "topk(0.1)", "sign", "lowrank(2)",
-      "auto"}},
+     {"bf16", "quantise(8)", "quantise(4)", "quantise(2)", "topk(0.1)", "sign", "lowrank(2)"}},
     {"gossip", {"bf16", "quantise(4)", "topk(0.3)"}},
     {"pushsum", {"bf16", "quantise(8)", "quantise(4)", "quantise(2)", "topk(0.3)", "lowrank(2)"}},
     {"backup", {"bf16", "quantise(4)", "topk(0.3)"}},
@@ -186,8 +185,7 @@ TEST_P(EveryCodec, Every_model_learns_and_sends_less) {
         const double first = numbers.at("epochs/0/loss"), last = numbers.at("final/loss");
         const double share = numbers.at("bytes_sent") / floats;
         EXPECT_LT(last, 0.97 * first) << model.name << " " << codec;
-        // On a fast network it may choose none.
-        EXPECT_LT(share, codec == "auto" ? 1.05 : 0.95) << model.name << " " << codec;
+        EXPECT_LT(share, 0.95) << model.name << " " << codec;
         std::printf("%-9s %-12s loss %.4g -> %.4g, %.2f of the bytes\n", model.name.c_str(),
                     codec.c_str(), first, last, share);
       }

@@ -405,7 +405,7 @@ TEST(Swarm, A_job_that_grows_learns_like_one_that_began_with_as_many_replicas) {
 TEST(Swarm, A_calm_run_does_not_depend_on_what_ran_before) {
   const Trial trial = small_trial(5);
   Trial other = trial;
-  other.seed = 2, other.compress = "quantise(4)", other.gap = 3;
+  other.seed = 2, other.compress = "quantise(4)";
   Yard yard;
   EXPECT_NE(yard.calm_loss(other), yard.calm_loss(trial));
   EXPECT_EQ(yard.calm_loss(trial), Yard().calm_loss(trial));

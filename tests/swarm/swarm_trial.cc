@@ -37,8 +37,9 @@ void draw_scheme(Trial& trial, Random& random) {
   const bool of_graph = trial.scheme == "gossip" || trial.scheme == "consensus";
   if (of_graph && random.chance(0.5)) trial.topology = pick(kGraphs);
   const bool groups = trial.scheme == "groups(2, 2)";
-  const bool bounds_gaps = groups || trial.scheme == "gossip" || trial.scheme == "backup";
-  if (bounds_gaps && random.chance(0.4)) trial.gap = static_cast<uint32_t>(2 + random.below(4));
+  // These numbers are unused. They are drawn so that recorded seeds keep their other choices.
+  const bool draws = groups || trial.scheme == "gossip" || trial.scheme == "backup";
+  if (draws && random.chance(0.4)) random.below(4);
   const bool packs = !groups && trial.scheme != "pushsum";
   if (packs && random.chance(0.2)) trial.compress = pick(kCodecs);
   if (trial.scheme == "local") trial.compress = "none";
@@ -121,7 +122,6 @@ void Trial::rotate() {
   placement = "lend";
   topology.clear();
   compress = "none";
-  gap = 0;
 }
 
 bool Trial::averages() const {
@@ -183,7 +183,6 @@ std::string to_string(const Trial& t) {
   if (!t.averages()) text += ", " + t.placement + ", copies " + std::to_string(t.copies);
   if (!t.averages() && t.large()) text += ", large";
   if (!t.topology.empty()) text += ", " + t.topology;
-  if (t.gap > 0) text += ", gaps of at most " + std::to_string(t.gap);
   if (t.compress != "none") text += ", " + t.compress;
   text += ", " + std::to_string(t.nodes) + "+" + std::to_string(t.newcomers) + " nodes x " +
           std::to_string(t.workers);
@@ -232,7 +231,6 @@ Job job_of(const Trial& trial) {
   set("sync.compress=" + trial.compress);
   if (trial.averages()) {
     if (!trial.topology.empty()) set("sync.topology=" + trial.topology);
-    set("sync.max_gap=" + std::to_string(trial.gap));
     // With the default momentum such a short training oscillates even without faults.
     if (trial.scheme.starts_with("outer")) set("sync.outer_momentum=0.4");
   } else {

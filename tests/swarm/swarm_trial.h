@@ -21,7 +21,6 @@ struct Trial {
   std::string scheme = "bsp";
   std::string placement = "static";  // for tables
   std::string topology;              // for averages; empty: depends on the scheme
-  uint32_t gap = 0;  // for averages: largest gap between two workers, in steps; 0: unlimited
   std::string compress = "none";
   uint32_t copies = 1;
   uint32_t nodes = 3;

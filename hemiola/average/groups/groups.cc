@@ -111,9 +111,7 @@ void GroupRounds::after_control(LocalSeat& s, Instant now, Outbox& out) {
   if (const auto when = c.take_alarm()) {
     out.wake_at(StateMachineId::average, *when, s.member.self().value + 1);
   }
-  // Not while gaps are bounded: two groups could each wait for members that the other holds.
-  const AverageOptions& options = replica_group_.options();
-  const uint32_t every = options.gap.most > 0 ? 0 : options.group_regroup_every;
+  const uint32_t every = replica_group_.options().group_regroup_every;
   if (every > 0 && c.round() >= s.reported + every && s.member.plan().groups.size() > 1) {
     report(s, now);
   }

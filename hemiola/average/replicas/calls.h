@@ -23,11 +23,8 @@ struct AverageCall : Call {
 struct StepCall : AverageCall {
   StepCall() : AverageCall(AverageOp::step) {}
   uint64_t examples = 1;  // in
-  // Out: how often others changed the worker's values during the step; whether the next step had to
-  // wait for a neighbour; how many steps were skipped to catch up.
+  // Out: how often others changed the worker's values during the step.
   uint32_t delay = 0;
-  bool held = false;
-  uint32_t passed_over = 0;
   uint64_t may_skip = 0;  // out: examples for which short steps need not call
 };
 
@@ -47,7 +44,6 @@ struct MeanCall : AverageCall {
   uint64_t fingerprint = 0;  // out: hash of this worker's replica
   // Out: why rounds on this node have ended so far, as reason in words and count.
   std::map<std::string, uint64_t> reasons;
-  std::string codec_note;  // out: Strategy::codec_note
 };
 
 // While all workers rest: gives `fields` what the strategy keeps, to be read before any goes on.

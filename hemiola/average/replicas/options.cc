@@ -14,14 +14,6 @@ void declare(Settings& s, AverageOptions& o) {
   s.add("sync.outer_momentum", o.outer_momentum, "momentum of the outer optimiser")
       .from(0, 0.9999)
       .only("sync.scheme=outer");
-  s.add("sync.max_gap", o.gap.most,
-        "most steps that a worker may be ahead of a neighbour in sync.topology; 0: no bound")
-      .from(0, 1e6)
-      .only("sync.scheme=gossip|groups|backup");
-  s.add("sync.skip", o.gap.skip,
-        "steps that a worker skips at a time when sync.max_gap holds others up; 0: none")
-      .from(0, 1e6)
-      .only("sync.scheme=gossip|groups|backup");
   s.add("sync.trade_every", o.group_trade_every,
         "rounds of a group between two exchanges with another group; 0: never")
       .from(0, 1e6)

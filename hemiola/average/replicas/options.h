@@ -7,9 +7,8 @@
 
 #include "hemiola/average/graphs/graph.h"
 #include "hemiola/average/replicas/delay.h"
-#include "hemiola/average/replicas/gap.h"
 #include "hemiola/average/replicas/rule.h"
-#include "hemiola/codec/auto_codec.h"
+#include "hemiola/codec/codec.h"
 #include "hemiola/core/merge_plan.h"
 #include "hemiola/core/table_spec.h"
 #include "hemiola/core/text/settings.h"
@@ -26,7 +25,6 @@ enum class AverageSabotage : uint8_t {
   lost_shares,     // pushsum: some messages are thrown away
   bare_quotient,   // pushsum: a worker's model is its values / mass, however small its mass
   answers_twice,   // gossip: an answer that arrives twice is added twice
-  gap_ignored,     // no worker is held for being too far ahead
   model_to_all,    // groups: a group's mean overwrites the values of late members too
 };
 
@@ -37,8 +35,7 @@ struct AverageOptions {
   std::vector<Edge> edges;  // of topology file(PATH): what parse_edges found there
   uint64_t seed = 1;
 
-  CodecRule codec;                       // automatic: for allreduce, local and outer
-  std::vector<CodecSpeed> codec_speeds;  // on this node, of the codecs that "auto" may choose
+  CodecRule codec;
 
   // outer: learning rate and momentum of the outer optimiser (Nesterov's).
   double outer_rate = 0.7;
@@ -51,10 +48,6 @@ struct AverageOptions {
   // groups: once a member has waited this long, two ready members are enough for a round. 0: no
   // limit; then no result depends on a clock.
   double group_patience_seconds = 0;
-
-  // How far workers may be ahead of neighbours in the graph of `topology`. For schemes that do not
-  // bound it themselves.
-  GapRule gap;
 
   // How much a step counts if others changed the worker's values during it.
   DelayRule delay;

@@ -25,7 +25,7 @@ constexpr std::array kNames = {
     Named{Scheme::gossip, "gossip", "gossip or gossip(H)"},
     Named{Scheme::pushsum, "pushsum", "pushsum or pushsum(STEPS LATE)"},
     Named{Scheme::consensus, "consensus", "consensus"},
-    Named{Scheme::backup, "backup", "backup or backup(search)"},
+    Named{Scheme::backup, "backup", "backup"},
 };
 
 std::string_view trimmed(std::string_view text) {
@@ -89,8 +89,7 @@ bool read_arguments(const std::vector<std::string_view>& arguments, AverageRule&
     case Scheme::pushsum:
       return n == 0 || (n == 1 && read_count(arguments[0], rule.late));
     case Scheme::backup:
-      rule.search = n == 1 && arguments[0] == "search";
-      return n == 0 || rule.search;
+      return n == 0;
     case Scheme::groups:
       if (n < 1 || n > 2 || !read_count(arguments[0], rule.members)) return false;
       rule.enough = rule.members;
@@ -117,8 +116,6 @@ std::string AverageRule::name() const {
       return every == 1 ? text : with(every);
     case Scheme::pushsum:
       return with(late);
-    case Scheme::backup:
-      return search ? text + "(search)" : text;
     case Scheme::groups:
       return text + "(" + std::to_string(members) + ", " + std::to_string(enough) + ")";
     default:
@@ -135,6 +132,10 @@ AverageRule parse_average(std::string_view text) {
     throw Error("\"" + std::string(text) +
                 "\" is no scheme of averaging; there are allreduce, local(H), outer(H), "
                 "groups(M, S), gossip, pushsum, consensus and backup");
+  }
+  if (parts.word.starts_with("backup") && parts.arguments.size() == 1 &&
+      parts.arguments[0] == "search") {
+    throw Error("\"" + std::string(text) + "\" was removed; write " + std::string(named->shape));
   }
   AverageRule rule;
   rule.kind = named->kind;

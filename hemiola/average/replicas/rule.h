@@ -25,12 +25,11 @@ struct AverageRule {
   uint32_t members = 4;  // groups
   uint32_t enough = 4;   // groups
   uint32_t late = 4;     // pushsum: how many steps a message may be behind
-  bool search = false;   // backup: edges are found at run time instead of taken from a tree
 
   // local without a number: nodes merge their changes now and then (schemes/merging.h).
   bool merges() const { return kind == Kind::local && every == 0; }
 
-  std::string name() const;  // "allreduce", "local(8)", "groups(4, 3)", "backup(search)", ...
+  std::string name() const;  // "allreduce", "local(8)", "groups(4, 3)", ...
   friend bool operator==(const AverageRule&, const AverageRule&) = default;
 };
 

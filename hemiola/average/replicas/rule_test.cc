@@ -10,7 +10,7 @@ namespace {
 TEST(AverageRule, A_name_is_read_back) {
   for (const char* text :
        {"allreduce", "local", "local(8)", "outer(500)", "groups(4, 3)", "groups(4, 4)", "gossip",
-        "gossip(2)", "pushsum(4)", "consensus", "backup", "backup(search)"}) {
+        "gossip(2)", "pushsum(4)", "consensus", "backup"}) {
     EXPECT_TRUE(names_average(text)) << text;
     EXPECT_EQ(parse_average(text).name(), text);
   }

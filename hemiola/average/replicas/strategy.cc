@@ -20,25 +20,18 @@ ReplicaGroup::ReplicaGroup(ReplicaSet& replicas) : replicas_(replicas) {
     local_.push_back(WorkerId{place().first_worker().value + w});
   }
   states_.resize(local_.size());
-  if (options().gap.most == 0) return;
-  require_gap_fits(options().rule);
-  gate_.emplace(place(), mixing_graph(*this), options().gap,
-                options().sabotage == AverageSabotage::gap_ignored);
 }
 
 void ReplicaGroup::go_on(WorkerId worker, Outbox& out, double mass) {
   State& s = state(worker);
   HEMIOLA_CHECK(s.step);
   StepCall& call = *std::exchange(s.step, nullptr);
-  if (!gate_ || gate_->may_go_on(worker)) return release(worker, call, mass, out);
-  HEMIOLA_CHECK(mass == 1);
-  gate_->hold(worker);
-  call.held = true;
-  s.held = &call;
+  give_out(worker, mass);
+  s.changes = 0;
+  out.complete(call);
 }
 
 void ReplicaGroup::go_on_alone(WorkerId worker, Outbox& out) {
-  HEMIOLA_CHECK(!gate_);
   out.complete(*std::exchange(state(worker).step, nullptr));
 }
 
@@ -47,30 +40,6 @@ void ReplicaGroup::give_out(WorkerId worker, double mass) {
   const double whole = bare ? mass : std::max(mass, 1.0);
   replicas_.of(worker).give_out(static_cast<float>(1 / whole),
                                 static_cast<float>((whole - mass) / whole));
-}
-
-void ReplicaGroup::release(WorkerId worker, StepCall& call, double mass, Outbox& out) {
-  give_out(worker, mass);
-  state(worker).changes = 0;
-  out.complete(call);
-}
-
-void ReplicaGroup::release_held(Outbox& out) {
-  for (const WorkerId w : local_) {
-    State& s = state(w);
-    if (s.held && gate_->may_go_on(w)) release(w, *std::exchange(s.held, nullptr), 1, out);
-  }
-}
-
-void require_gap_fits(const AverageRule& rule) {
-  using Rule = AverageRule::Kind;
-  if (rule.kind == Rule::gossip || rule.kind == Rule::groups || rule.kind == Rule::backup) return;
-  const char* const bound =
-      rule.kind == Rule::pushsum     ? "which lets no message be more than N steps late"
-      : rule.kind == Rule::consensus ? "under which neighbours are never more than a step apart"
-                                     : "under which all wait for all";
-  throw Error("max_gap bounds how far workers are ahead under gossip, groups and backup, not \"" +
-              rule.name() + "\", " + bound + "; leave it out");
 }
 
 void require_codec_fits(const AverageRule& rule, const CodecRule& codec) {
@@ -83,10 +52,6 @@ void require_codec_fits(const AverageRule& rule, const CodecRule& codec) {
                 "\" needs a number of steps between two means: sync.scheme = \"local(64)\"");
   }
   if (mean) return;
-  if (codec == CodecRule::Kind::automatic) {
-    throw Error("compress = \"auto\" times rounds of means of all, which \"" + rule.name() +
-                "\" has not: name a codec, or take allreduce, local(H) or outer(H)");
-  }
   const bool fine = codec == CodecRule::Kind::bf16 ||
                     (codec.kind == CodecRule::Kind::quantise && codec.bits >= 4);
   if (rule.kind == Rule::groups && !fine) {

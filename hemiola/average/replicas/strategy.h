@@ -9,13 +9,11 @@
 
 #include <map>
 #include <memory>
-#include <optional>
 #include <string>
 #include <vector>
 
 #include "hemiola/average/replicas/calls.h"
 #include "hemiola/average/replicas/replica.h"
-#include "hemiola/average/replicas/step_gate.h"
 #include "hemiola/core/state_fields.h"
 #include "hemiola/core/state_machine.h"
 
@@ -58,8 +56,8 @@ class ReplicaGroup {
   // Others have changed the worker's values; the step that it computes now has missed that.
   void others_changed(WorkerId worker) { ++state(worker).changes; }
 
-  // The worker may start its next step, from the model that give_out() makes. Where gaps are
-  // bounded, it first waits until it is not too far ahead. REQUIRES: waits(worker).
+  // The worker may start its next step, from the model that give_out() makes.
+  // REQUIRES: waits(worker).
   void go_on(WorkerId worker, Outbox& out, double mass = 1);
   // Its model is as it left it: nothing is copied. REQUIRES: !floats_under() the rule.
   void go_on_alone(WorkerId worker, Outbox& out);
@@ -69,7 +67,6 @@ class ReplicaGroup {
 
   struct State {
     StepCall* step = nullptr;
-    StepCall* held = nullptr;  // the strategy has released it, but it is too far ahead
     RestCall* rest = nullptr;
     MeanCall* mean = nullptr;
     bool told = false;     // other nodes know that it rests
@@ -83,14 +80,10 @@ class ReplicaGroup {
   // The worker's model becomes values() / mass. Mass that is missing to 1 is filled up with the
   // model that it had, so that what a step adds to values() never moves the model by more.
   void give_out(WorkerId worker, double mass);
-  void release(WorkerId worker, StepCall& call, double mass, Outbox& out);
-  // Releases held workers that are no longer too far ahead.
-  void release_held(Outbox& out);
 
   ReplicaSet& replicas_;
   std::vector<WorkerId> local_;
   std::vector<State> states_;
-  std::optional<StepGate> gate_;
 };
 
 class Strategy {
@@ -132,9 +125,6 @@ class Strategy {
   // Names what must be saved beside the values when all workers rest. Most strategies have nothing.
   virtual void state(StateFields&) {}
 
-  // What compress=auto has chosen and why; else empty.
-  virtual std::string codec_note() const { return {}; }
-
   // Why rounds were ended: reason in words, and how often.
   const std::map<std::string, uint64_t>& reasons() const { return reasons_; }
 
@@ -149,9 +139,6 @@ class Strategy {
 
 // Throws Error if workers cannot use this codec under the rule.
 void require_codec_fits(const AverageRule& rule, const CodecRule& codec);
-
-// Throws Error for a rule that bounds gaps itself.
-void require_gap_fits(const AverageRule& rule);
 
 // The strategy of the crew's rule. Throws Error for options that do not fit.
 std::unique_ptr<Strategy> make_strategy(ReplicaGroup& replica_group);

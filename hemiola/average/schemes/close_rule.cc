@@ -44,7 +44,7 @@ bool TreeRule::on_note(uint32_t from, Kind kind, uint32_t round, uint32_t extra)
     look_around();
     return true;
   }
-  if (kind == Kind::epoch && edge->up && round > epoch_) {
+  if (kind == Kind::cycle && edge->up && round > epoch_) {
     begin_epoch(round);
     look_around();
     return true;
@@ -76,7 +76,7 @@ void TreeRule::begin_epoch(uint32_t round) {
   for (TreeEdge& e : edges_) {
     e.whole = false;
     e.whole_before = 0;
-    if (!e.up) notes_.push_back({e.other, Kind::epoch, round, 0});
+    if (!e.up) notes_.push_back({e.other, Kind::cycle, round, 0});
   }
 }
 

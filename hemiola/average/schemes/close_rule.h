@@ -7,7 +7,6 @@
 #pragma once
 
 #include <cstdint>
-#include <memory>
 #include <span>
 #include <string_view>
 #include <utility>
@@ -28,30 +27,6 @@ struct Note {
   friend bool operator==(const Note&, const Note&) = default;
 };
 
-class CloseRule {
- public:
-  virtual ~CloseRule() = default;
-
-  // The reason in words why the worker's current round may be closed; empty: not yet. REQUIRES: the
-  // worker is ready; ready[i] tells whether near[i] is.
-  virtual std::string_view closes(std::span<const uint8_t> ready) const = 0;
-
-  // The worker has ended a round; used[i] tells whether the edge to near[i] was used in it. Both
-  // ends of an edge are told the same.
-  virtual void ended(uint32_t round, std::span<const uint8_t> used) = 0;
-
-  // A note of another worker's rule. Returns false for an invalid one.
-  virtual bool on_note(uint32_t from, Kind kind, uint32_t round, uint32_t extra) = 0;
-
-  // The first round of the epoch, as far as this worker was told.
-  virtual uint32_t epoch() const = 0;
-
-  std::vector<Note> take_notes() { return std::exchange(notes_, {}); }
-
- protected:
-  std::vector<Note> notes_;
-};
-
 // Each edge of a spanning tree closes one round in an epoch. An epoch lasts at most n - 1 rounds,
 // and a worker misses at most 2 n - 4 rounds in a row.
 //
@@ -59,15 +34,26 @@ class CloseRule {
 // tells its parent when all edges of its subtree were used in the epoch (`whole`). The root then
 // begins the next epoch, with the round after the last of those uses (`epoch`). Until then no edge
 // is left to close a round, so no round of the new epoch has been closed before.
-class TreeRule final : public CloseRule {
+class TreeRule {
  public:
   // REQUIRES: the tree's edges are edges of the graph.
   TreeRule(const Graph& graph, const Graph& tree, uint32_t worker);
 
-  std::string_view closes(std::span<const uint8_t> ready) const override;
-  void ended(uint32_t round, std::span<const uint8_t> used) override;
-  bool on_note(uint32_t from, Kind kind, uint32_t round, uint32_t extra) override;
-  uint32_t epoch() const override { return epoch_; }
+  // The reason in words why the worker's current round may be closed; empty: not yet. REQUIRES: the
+  // worker is ready; ready[i] tells whether near[i] is.
+  std::string_view closes(std::span<const uint8_t> ready) const;
+
+  // The worker has ended a round; used[i] tells whether the edge to near[i] was used in it. Both
+  // ends of an edge are told the same.
+  void ended(uint32_t round, std::span<const uint8_t> used);
+
+  // A note of another worker's rule. Returns false for an invalid one.
+  bool on_note(uint32_t from, Kind kind, uint32_t round, uint32_t extra);
+
+  // The first round of the epoch, as far as this worker was told.
+  uint32_t epoch() const { return epoch_; }
+
+  std::vector<Note> take_notes() { return std::exchange(notes_, {}); }
 
  private:
   struct TreeEdge {
@@ -84,6 +70,7 @@ class TreeRule final : public CloseRule {
   void begin_epoch(uint32_t round);
 
   std::vector<TreeEdge> edges_;
+  std::vector<Note> notes_;
   bool root_ = false;
   uint32_t epoch_ = 0;
   bool told_ = false;  // the parent knows that the subtree is whole in this epoch

@@ -11,11 +11,9 @@ namespace hemiola {
 
 namespace {
 
-using Codecs = CodecRule::Kind;
-
 std::unique_ptr<const Codec> codec_of(const ReplicaGroup& replica_group) {
   const CodecRule& rule = replica_group.options().codec;
-  const bool named = rule != Codecs::none && rule != Codecs::automatic;
+  const bool named = rule != CodecRule::Kind::none;
   return named && replica_group.place().nodes > 1 ? make_codec(rule) : nullptr;
 }
 
@@ -24,13 +22,9 @@ std::unique_ptr<const Codec> codec_of(const ReplicaGroup& replica_group) {
 MeanRounds::MeanRounds(ReplicaGroup& replica_group)
     : Strategy(replica_group),
       codec_(codec_of(replica_group)),
+      reduction_(replica_group.place(), kLane, replica_group.values(), codec_.get(),
+                 replica_group.options().seed),
       steps_(replica_group.local().size()) {
-  if (replica_group.options().codec == Codecs::automatic) {
-    trial_.emplace(replica_group.place(), replica_group.values(),
-                   replica_group.options().codec_speeds);
-  }
-  reduction_.emplace(replica_group.place(), lane_, replica_group.values(), codec_.get(),
-                     replica_group.options().seed);
   const bool outer = replica_group.options().rule.kind == AverageRule::Kind::outer;
   if (outer) momentum_.assign(replica_group.carried().begin(), replica_group.carried().end());
   if (outer) momentum_.resize(replica_group.values());
@@ -41,7 +35,7 @@ MeanRounds::MeanRounds(ReplicaGroup& replica_group)
   if (replica_group.local().size() > 1 || !reference_.empty()) sum_.resize(replica_group.values());
 }
 
-void MeanRounds::stepped(WorkerId worker, Instant now, Outbox& out) {
+void MeanRounds::stepped(WorkerId worker, Instant, Outbox& out) {
   if (++steps(worker) < replica_group_.options().rule.every) {
     replica_group_.go_on_alone(worker, out);
     return;
@@ -49,65 +43,27 @@ void MeanRounds::stepped(WorkerId worker, Instant now, Outbox& out) {
   replica_group_.replica(worker).take_in();
   require_finite(replica_group_.values(worker));
   due_.push_back(worker);
-  try_round(now, out);
+  try_round(out);
 }
 
-void MeanRounds::rested(WorkerId, Instant now, Outbox& out) { try_round(now, out); }
+void MeanRounds::rested(WorkerId, Instant, Outbox& out) { try_round(out); }
 
-// Another node may use a new codec before this node has received the whole agreement on it.
-void MeanRounds::on_message(const Envelope& message, Instant now, Outbox& out) {
+void MeanRounds::on_message(const Envelope& message, Instant, Outbox& out) {
   Reader reader(message.body);
   const uint32_t lane = reader.get<PieceHead>().lane;
   if (!reader.ok()) throw std::runtime_error("an invalid piece of a mean");
-  if (trial_ && lane == CodecTrial::kLane) {
-    const CodecRule before = trial_->codec();
-    if (trial_->on_message(message, out)) {
-      if (replica_group_.place().self.value == 0) {
-        out.say(Level::info, "sync.compress = auto: " + trial_->reason());
-      }
-      if (trial_->codec() != before) change_codec(now, out);
-      if (trial_->settled()) last_mean_ = {};
-    }
-  } else if (lane == lane_) {
-    if (reduction_->on_message(message, out)) end_round(now, out);
-  } else if (trial_ && lane >= kFirstTriedLane && lane == next_lane()) {
-    if (early_.size() > kMostEarly) throw std::runtime_error("too many pieces of the next mean");
-    early_.push_back(message);
-  } else {
-    throw std::runtime_error("a piece of an unknown mean");
-  }
-  try_round(now, out);
-}
-
-// All replicas equal the last mean, so changes are counted from there.
-void MeanRounds::change_codec(Instant now, Outbox& out) {
-  lane_ = next_lane();
-  codec_ = trial_->codec() == Codecs::none ? nullptr : make_codec(trial_->codec());
-  reduction_.emplace(replica_group_.place(), lane_, replica_group_.values(), codec_.get(),
-                     replica_group_.options().seed);
-  if (momentum_.empty()) {
-    reference_ = codec_ ? std::move(last_mean_) : std::vector<float>();
-    const bool summed = replica_group_.local().size() > 1 || codec_;
-    sum_ = std::vector<float>(summed ? replica_group_.values() : 0);
-  }
-  last_mean_ = {};
-  for (const Envelope& message : std::exchange(early_, {})) {
-    if (reduction_->on_message(message, out)) end_round(now, out);
-  }
-}
-
-std::string MeanRounds::codec_note() const {
-  if (replica_group_.options().codec != Codecs::automatic) return {};
-  return trial_->reason();
+  if (lane != kLane) throw std::runtime_error("a piece of an unknown mean");
+  if (reduction_.on_message(message, out)) end_round(out);
+  try_round(out);
 }
 
 // Once none of its workers computes, a node takes part if one waits or another node has begun.
-void MeanRounds::try_round(Instant now, Outbox& out) {
-  if (reduction_->busy() || (trial_ && trial_->busy())) return;
+void MeanRounds::try_round(Outbox& out) {
+  if (reduction_.busy()) return;
   size_t resting = 0;
   for (const WorkerId w : replica_group_.local()) resting += replica_group_.rests(w);
   if (due_.size() + resting < replica_group_.local().size()) return;
-  if (due_.empty() && !reduction_->wanted()) return;
+  if (due_.empty() && !reduction_.wanted()) return;
 
   std::vector<WorkerId> parts = due_;
   for (const WorkerId w : replica_group_.local()) {
@@ -116,8 +72,7 @@ void MeanRounds::try_round(Instant now, Outbox& out) {
   }
   std::sort(parts.begin(), parts.end());
   gather(parts);
-  began_ = now;
-  if (reduction_->begin(part_, static_cast<double>(parts.size()), out)) end_round(now, out);
+  if (reduction_.begin(part_, static_cast<double>(parts.size()), out)) end_round(out);
 }
 
 // This node's part of the mean: the sum of its workers' values, or of their changes.
@@ -136,19 +91,17 @@ void MeanRounds::gather(std::span<const WorkerId> parts) {
   }
 }
 
-void MeanRounds::end_round(Instant now, Outbox& out) {
+void MeanRounds::end_round(Outbox& out) {
   if (!reference_.empty()) step_outside(part_);
-  if (trial_ && trial_->is_last_round()) last_mean_.assign(part_.begin(), part_.end());
   for (const WorkerId w : replica_group_.local()) {
     steps(w) = 0;
     const auto values = replica_group_.values(w);
     if (values.data() != part_.data()) vec().copy(values.data(), part_.data(), part_.size());
   }
-  decided(reduction_->weight() == replica_group_.size() ? "all were ready"
-                                                        : "all that had work left were ready");
+  decided(reduction_.weight() == replica_group_.size() ? "all were ready"
+                                                       : "all that had work left were ready");
   const std::vector<WorkerId> due = std::exchange(due_, {});
   for (const WorkerId w : due) replica_group_.go_on(w, out);
-  if (trial_) trial_->round_took(now - began_, out);
 }
 
 // Turns the mean change into the next model.
@@ -170,7 +123,7 @@ void MeanRounds::settle() {
   for (const WorkerId w : replica_group_.local()) replica_group_.replica(w).take_in();
   if (!momentum_.empty()) replica_group_.carry(momentum_);
   std::vector<float> owed(replica_group_.values());
-  if (!reduction_->take_back(owed)) return;
+  if (!reduction_.take_back(owed)) return;
   const float share = 1.0f / static_cast<float>(replica_group_.local().size());
   for (const WorkerId w : replica_group_.local()) {
     const auto values = replica_group_.values(w);
@@ -179,20 +132,18 @@ void MeanRounds::settle() {
 }
 
 void MeanRounds::state(StateFields& fields) {
-  // A trial starts again with floats. Its codecs leave nothing out that must be saved.
-  if (!trial_) reduction_->state(fields);
+  reduction_.state(fields);
   for (const WorkerId w : replica_group_.local()) {
     uint64_t done = steps(w);
     fields.number("steps." + std::to_string(w.value), done);
     steps(w) = static_cast<uint32_t>(done);
   }
-  const bool kept = !reference_.empty() && (!trial_ || !momentum_.empty());
-  if (kept) fields.floats("reference", std::span(reference_));
+  if (!reference_.empty()) fields.floats("reference", std::span(reference_));
   if (!momentum_.empty()) fields.floats("momentum", std::span(momentum_));
 }
 
 std::string MeanRounds::waits_for(WorkerId) const {
-  if (const auto node = reduction_->waits_for()) return "node " + std::to_string(node->value);
+  if (const auto node = reduction_.waits_for()) return "node " + std::to_string(node->value);
   for (const WorkerId w : replica_group_.local()) {
     if (!replica_group_.waits(w) && !replica_group_.rests(w))
       return "worker " + std::to_string(w.value);

@@ -3,15 +3,12 @@
 //
 // outer uses the mean change since the last round as the gradient for Nesterov's method (Douillard
 // et al., DiLoCo, 2023); with rate 1 and no momentum it is local(H). A codec encodes these changes.
-// With codec auto the first rounds are a trial; each change of the codec starts a new lane.
 #pragma once
 
-#include <optional>
 #include <string>
 #include <vector>
 
 #include "hemiola/average/replicas/strategy.h"
-#include "hemiola/average/schemes/codec_trial.h"
 #include "hemiola/average/schemes/reduction.h"
 
 namespace hemiola {
@@ -19,49 +16,35 @@ namespace hemiola {
 class MeanRounds final : public Strategy {
  public:
   static constexpr uint32_t kLane = 0;
-  static constexpr uint32_t kFirstTriedLane = 8;  // and above: with codecs of the trial
 
   explicit MeanRounds(ReplicaGroup& replica_group);
 
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
   void rested(WorkerId worker, Instant now, Outbox& out) override;
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
-  bool settled(WorkerId) const override { return !trial_ || !trial_->busy(); }
-  std::string codec_note() const override;
   // A third node's part of the last round may arrive after all workers are known to rest.
-  bool all_settled() const override {
-    return !reduction_->busy() && !reduction_->wanted() && !(trial_ && trial_->busy());
-  }
+  bool all_settled() const override { return !reduction_.busy() && !reduction_.wanted(); }
   std::string waits_for(WorkerId worker) const override;
   void settle() override;
   void state(StateFields& fields) override;
 
  private:
-  static constexpr size_t kMostEarly = 1 << 20;
-
-  uint32_t next_lane() const { return lane_ == kLane ? kFirstTriedLane : lane_ + 1; }
   uint32_t& steps(WorkerId worker) {
     return steps_[worker.value - replica_group_.local()[0].value];
   }
-  void try_round(Instant now, Outbox& out);
+  void try_round(Outbox& out);
   void gather(std::span<const WorkerId> parts);
-  void end_round(Instant now, Outbox& out);
-  void change_codec(Instant now, Outbox& out);
+  void end_round(Outbox& out);
   void step_outside(std::span<float> change);
 
   std::unique_ptr<const Codec> codec_;  // nullptr: none
-  std::optional<CodecTrial> trial_;     // codec auto
-  uint32_t lane_ = kLane;
-  std::optional<Reduction> reduction_;  // of that lane
-  std::vector<Envelope> early_;         // for the next lane, which others may have started
-  Instant began_;                       // the current round
-  std::vector<uint32_t> steps_;         // by local worker, since the last round
-  std::vector<WorkerId> due_;           // workers that wait for the round
-  std::vector<float> sum_;              // over local workers, of their values or changes
-  std::span<float> part_;               // this node's part of the current round
-  std::vector<float> reference_;        // the last mean, if changes are averaged
-  std::vector<float> last_mean_;        // the same, while a trial may still choose a codec
-  std::vector<float> momentum_;         // outer
+  Reduction reduction_;
+  std::vector<uint32_t> steps_;   // by local worker, since the last round
+  std::vector<WorkerId> due_;     // workers that wait for the round
+  std::vector<float> sum_;        // over local workers, of their values or changes
+  std::span<float> part_;         // this node's part of the current round
+  std::vector<float> reference_;  // the last mean, if changes are averaged
+  std::vector<float> momentum_;   // outer
 };
 
 }  // namespace hemiola

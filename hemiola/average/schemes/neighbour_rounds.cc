@@ -5,7 +5,6 @@
 
 #include "hemiola/average/graphs/topology.h"
 #include "hemiola/average/replicas/messages.h"
-#include "hemiola/average/schemes/edge_search.h"
 #include "hemiola/core/check.h"
 
 namespace hemiola {
@@ -39,12 +38,7 @@ NeighbourRounds::NeighbourRounds(ReplicaGroup& replica_group)
     m.id = w;
     for (const uint32_t other : graph_.near[w.value]) m.near.push_back({WorkerId{other}});
     m.ends = std::make_unique<EndedRounds>(tree_, w.value);
-    if (!backup_) continue;
-    if (replica_group.options().rule.search) {
-      m.rule = std::make_unique<SearchRule>(graph_, w.value);
-    } else {
-      m.rule = std::make_unique<TreeRule>(graph_, tree_, w.value);
-    }
+    if (backup_) m.rule = std::make_unique<TreeRule>(graph_, tree_, w.value);
   }
   change_.resize(std::min(kMixBlock, replica_group.values()));
 }
@@ -83,8 +77,7 @@ void NeighbourRounds::on_message(const Envelope& message, Instant, Outbox& out) 
       fits = m.ends->on_note(head.from.value, message.kind, head.round);
       break;
     case Kind::whole:
-    case Kind::epoch:
-    case Kind::label:
+    case Kind::cycle:
       fits = m.rule && m.rule->on_note(head.from.value, message.kind, head.round, head.extra);
       break;
     default: {

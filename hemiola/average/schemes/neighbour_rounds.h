@@ -1,9 +1,9 @@
 // Rounds of mixing along the edges of a graph: `consensus` (D-PSGD: Lian et al. 2017) and `backup`
-// (dynamic backup workers: Xiong et al., arXiv 2102.06280, 2021; search: arXiv 2306.06559).
+// (dynamic backup workers: Xiong et al., arXiv 2102.06280, 2021).
 //
 // consensus: in each round a worker takes the weighted mean of its own replica and all neighbours'.
 //
-// backup: the CloseRule of any worker may close a round, and all workers hear of it along the
+// backup: the TreeRule of any worker may close a round, and all workers hear of it along the
 // graph. Workers that are ready by then mix with those neighbours that are ready too. The others
 // compute on, on replicas that nobody changes, and take part in the first round that is closed
 // after they are done. Once a round is closed, nobody waits for a computation.
@@ -90,7 +90,7 @@ class NeighbourRounds final : public Strategy {
   struct Member {
     WorkerId id;
     std::vector<Neighbour> near;
-    std::unique_ptr<CloseRule> rule;  // nullptr under consensus
+    std::unique_ptr<TreeRule> rule;  // nullptr under consensus
     std::unique_ptr<EndedRounds> ends;
     uint32_t round = 0;
     uint32_t closed = 0;
