@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "hemiola/cluster/rendezvous.h"
+#include "hemiola/launch/rendezvous.h"
 #include "hemiola/train/run_node.h"
 #include "job/job.h"
 

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/cluster/rendezvous.h"
+#include "hemiola/launch/rendezvous.h"
 #include "hemiola/launch/places.h"
 
 namespace hemiola {

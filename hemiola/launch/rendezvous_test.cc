@@ -1,4 +1,4 @@
-#include "hemiola/cluster/rendezvous.h"
+#include "hemiola/launch/rendezvous.h"
 
 #include <gtest/gtest.h>
 
