@@ -22,11 +22,9 @@ struct ClusterCall : Call {
 // Where the job stands. When the view changes, the workers of all nodes end and begin again.
 struct Begin : ClusterCall {
   Begin() : ClusterCall(ClusterOp::begin) {}
-  std::vector<PassTotals> totals;   // out: of the finished passes; the next one is to be done
-  uint64_t membership_changes = 0;  // out: since the job began
-  History::Counts history;          // out: the same in detail
-  std::vector<BlockDone> blocks;    // out: those of the next pass that are done; the leader has all
-  Duration elapsed;                 // out, on the leader: how long the job has run
+  // Out: a copy of this node's log. Only the leader's is sure to have all finished blocks.
+  ProgressLog log;
+  Duration elapsed;  // out, on the leader: how long the job has run
 };
 
 // The next blocks of pass `pass`, or none if all its blocks are dealt. Passes count from 0 and are
@@ -62,6 +60,9 @@ struct Reduce : ClusterCall {
   bool cut = false;                // this worker was refused a block of the pass
   std::vector<BlockDone> done;     // as above
   std::vector<double> values;      // in, and out
+  // The points made since the previous pass. They count only if the call closes a pass, and only
+  // worker 0's are sent, because all workers make the same ones.
+  std::vector<RestartPoint> restart_points;
 
   PassTotals totals;      // out, if a pass is closed
   bool winds_up = false;  // out, the same for all workers: the job is to end, no pass begins

@@ -101,6 +101,7 @@ void Coordinator::lead(const Membership& membership, Duration elapsed, Instant n
   early_.clear();
   finished_.clear();
   cut_ = pauses_ = false;
+  restart_points_.clear();
   reducer_.emplace(membership.workers());
   change_membership(now, out);
 }
@@ -242,6 +243,7 @@ void Coordinator::on_reduce_part(NodeId from, ReducePart part, Instant now, Outb
   const uint32_t round = part.round;
   const auto closes = part.closes;
   cut_ = cut_ || part.cut;
+  if (worker == WorkerId{0}) restart_points_ = std::move(part.restart_points);
   Reducer::Result result = reducer_->add(worker, round, std::move(part.values), now);
   if (!result.error.empty()) {
     on_failed({Failed::What::worker, worker.value, result.error}, from, now, out);
@@ -250,7 +252,8 @@ void Coordinator::on_reduce_part(NodeId from, ReducePart part, Instant now, Outb
     if (closes) pauses_ = false;
     if (std::exchange(cut_, false)) sum.closes.reset();
     if (sum.closes && *sum.closes == progress_log_.pass()) {
-      sum.totals = progress_log_.close(std::move(*result.sum), elapsed(now).seconds());
+      sum.totals = progress_log_.close(std::move(*result.sum), elapsed(now).seconds(),
+                                       std::exchange(restart_points_, {}));
     } else {
       sum.totals.reduced = std::move(*result.sum);
     }

@@ -162,6 +162,7 @@ class Coordinator {
       plan_;                      // the host's latest pass, and its plan's hash
   std::vector<WantBlock> early_;  // asked before the plan was known
   std::optional<Reducer> reducer_;
+  std::vector<RestartPoint> restart_points_;  // worker 0's, of the current sum
   std::set<WorkerId> finished_;
   Instant finishing_since_;
   std::string winds_up_;  // why the job ends early; empty: it does not

@@ -23,12 +23,7 @@ void ClusterStateMachine::on_call(ClusterCall& call, Instant now, Outbox& out) {
   switch (call.op) {
     case ClusterOp::begin: {
       auto& begin = static_cast<Begin&>(call);
-      begin.totals = progress_log_.totals();
-      begin.membership_changes = progress_log_.history().counts().changes;
-      begin.history = progress_log_.history().counts();
-      begin.blocks.clear();
-      for (const auto& [block, values] : progress_log_.done())
-        begin.blocks.push_back({block, values});
+      begin.log = progress_log_;
       begin.elapsed = coordinates() ? coordinator_->elapsed(now) : elapsed(now);
       return out.complete(call);
     }
@@ -38,9 +33,9 @@ void ClusterStateMachine::on_call(ClusterCall& call, Instant now, Outbox& out) {
       auto& reduce = static_cast<Reduce&>(call);
       if (reduce.closes) tell_done(*reduce.closes, reduce.done, out);
       waiting_.push_back({&call, now});
-      out.send(
-          leader(), Kind::reduce_part,
-          ReducePart{call.worker, reduce.round, reduce.closes, reduce.values, reduce.cut}.encode());
+      ReducePart part{call.worker, reduce.round, reduce.closes, reduce.values, reduce.cut, {}};
+      if (reduce.closes && call.worker == WorkerId{0}) part.restart_points = reduce.restart_points;
+      out.send(leader(), Kind::reduce_part, part.encode());
       return;
     }
     case ClusterOp::finish:

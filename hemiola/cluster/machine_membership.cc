@@ -56,8 +56,7 @@ void ClusterStateMachine::join(Outbox& out) {
 void ClusterStateMachine::on_prepared(const Prepared& prepared, Instant now, Outbox& out) {
   reading_.erase(options_.self);
   data_ = {prepared.digest, prepared.examples};
-  if (data_.digest != options_.resumed_data_digest) before_.go_on_with_other_data(options_.passes);
-  if (!membership_.begun) progress_log_ = before_;
+  if (prepared.resumed) resume_from(*prepared.resumed);
   if (!prepared.error.empty()) {
     untold_ = {{Failed::What::worker, kNoWorker.value, prepared.error, prepared.code}, now + kMeet};
     return tell_failure(now, out);
@@ -67,8 +66,8 @@ void ClusterStateMachine::on_prepared(const Prepared& prepared, Instant now, Out
   if (phase_ == Phase::connecting) become_ready(out);
 }
 
-void ClusterStateMachine::forget_resumed_blocks() {
-  before_.go_on_with_other_data(UINT32_MAX);
+void ClusterStateMachine::resume_from(ProgressLog log) {
+  before_ = std::move(log);
   if (!membership_.begun) progress_log_ = before_;
 }
 

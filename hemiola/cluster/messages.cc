@@ -14,6 +14,7 @@ void put(Writer& out, const std::vector<T>& values) {
   out.put_all(std::span(values));
 }
 void put(Writer& out, const std::vector<BlockDone>& blocks) { encode(out, blocks); }
+void put(Writer& out, const std::vector<RestartPoint>& points) { encode(out, points); }
 void put(Writer& out, const PassTotals& totals) { encode(out, totals); }
 void put(Writer& out, const ProgressLog& progress_log) { progress_log.encode(out); }
 void put(Writer& out, const std::optional<uint32_t>& number) {
@@ -30,6 +31,7 @@ void get(Reader& in, std::vector<T>& values) {
   values = in.get_all<T>();
 }
 void get(Reader& in, std::vector<BlockDone>& blocks) { blocks = decode_blocks(in); }
+void get(Reader& in, std::vector<RestartPoint>& points) { points = decode_restart_points(in); }
 void get(Reader& in, PassTotals& totals) { totals = decode_totals(in); }
 void get(Reader& in, ProgressLog& progress_log) { progress_log = ProgressLog::decode(in); }
 void get(Reader& in, std::optional<uint32_t>& number) {
@@ -123,8 +125,9 @@ using GiveBlockForm =
 Bytes GiveBlock::encode() const { return GiveBlockForm::write(*this); }
 std::optional<GiveBlock> GiveBlock::decode(const Bytes& body) { return GiveBlockForm::read(body); }
 
-using ReducePartForm = Form<ReducePart, &ReducePart::worker, &ReducePart::round,
-                            &ReducePart::closes, &ReducePart::values, &ReducePart::cut>;
+using ReducePartForm =
+    Form<ReducePart, &ReducePart::worker, &ReducePart::round, &ReducePart::closes,
+         &ReducePart::values, &ReducePart::cut, &ReducePart::restart_points>;
 Bytes ReducePart::encode() const { return ReducePartForm::write(*this); }
 std::optional<ReducePart> ReducePart::decode(const Bytes& body) {
   return ReducePartForm::read(body);

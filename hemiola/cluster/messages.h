@@ -181,7 +181,8 @@ struct ReducePart {
   uint32_t round = 0;
   std::optional<uint32_t> closes;  // the pass that it ends
   std::vector<double> values;
-  bool cut = false;  // the worker was refused a block of the pass
+  bool cut = false;                          // the worker was refused a block of the pass
+  std::vector<RestartPoint> restart_points;  // only from worker 0, and only if `closes` is set
 
   Bytes encode() const;
   static std::optional<ReducePart> decode(const Bytes& body);

@@ -4,7 +4,6 @@
 #include <cstdint>
 #include <string>
 
-#include "hemiola/cluster/progress_log.h"
 #include "hemiola/core/text/settings.h"
 #include "hemiola/core/types.h"
 
@@ -71,10 +70,7 @@ struct ClusterOptions {
   uint32_t state_machines = 0;              // of this node that tell StateReady
   bool reads = false;                       // its data, at first: Prepared will come
 
-  ProgressLog progress_log;          // what was done before the job was resumed,
-  uint64_t resumed_data_digest = 0;  // and the digest of the data at that time (DataMark)
-  uint32_t passes = UINT32_MAX;      // of the whole job, over any data
-  std::string run;                   // View::run, if this node makes the first view
+  std::string run;  // View::run, if this node makes the first view
 
   Duration end_wait = seconds(1);   // how long nodes wait for each other when the job ends
   Duration say_wait = seconds(10);  // a worker that waits longer logs for whom

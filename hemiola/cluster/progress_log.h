@@ -1,10 +1,21 @@
-// Which work of a job is done, and what the job has gone through. Passes are worked in order, each
-// block of a pass once. Every node keeps an agenda, so that the next leader knows where to resume.
+// The record of which work a job has finished.
+//
+// When a node fails or joins, the job must continue where it was: no block of training data may be
+// skipped, and none that is finished should be trained again. Work is organised in passes, which
+// run one after another, and each pass covers each of its blocks once. The log holds the results of
+// the closed passes and the finished blocks of the current one. Every node keeps a copy, so that
+// whichever node leads next can merge the copies and resume from them. Checkpoints store it too.
+//
+// A replacement process catches up by replaying the user's program against the logged results. To
+// keep the log small over millions of passes, the program can record a restart point in a loop. A
+// replay then jumps to that point, so the results of the passes since the loop's previous point are
+// no longer needed and are forgotten.
 #pragma once
 
 #include <algorithm>
 #include <cstdint>
 #include <map>
+#include <string>
 #include <vector>
 
 #include "hemiola/cluster/history.h"
@@ -13,57 +24,93 @@
 
 namespace hemiola {
 
-// A block that is done, and its results: numbers that are added up over the blocks of a pass.
+// A finished block and its results, which are summed over the blocks of a pass.
 struct BlockDone {
   uint32_t block = 0;
   std::vector<double> values;
 };
 
+// The state from which a replacement process continues a loop of the user's program.
+struct RestartPoint {
+  uint32_t loop = 0;
+  uint32_t pass = 0;    // the first pass after the point
+  std::string state;    // opaque bytes; they replace those of the loop's previous point
+  std::string records;  // opaque bytes; they are appended to those of the loop's previous point
+
+  bool operator==(const RestartPoint&) const = default;
+};
+
 // The results of a pass.
 struct PassTotals {
-  std::vector<double> blocks;   // the blocks' values, added up in order of block
-  std::vector<double> reduced;  // the sum over the workers at its end
-  double ended = 0;             // seconds since the job began
+  std::vector<double> blocks;   // the values of its blocks, summed in order of block number
+  std::vector<double> reduced;  // the sum over all workers at its end
+  double ended = 0;             // in seconds since the job began
+  // The points made since the previous pass. Empty in the totals that a ProgressLog stores.
+  std::vector<RestartPoint> restart_points;
 };
 
 class ProgressLog {
  public:
-  uint32_t pass() const { return static_cast<uint32_t>(totals_.size()); }
-  const std::vector<PassTotals>& totals() const { return totals_; }
-  // Of the current pass.
+  ProgressLog() = default;
+  // Restores a log from a checkpoint. It has no finished blocks and no history yet.
+  ProgressLog(uint32_t pass, double last_pass_ended, std::map<uint32_t, PassTotals> totals,
+              const std::vector<RestartPoint>& restart_points);
+
+  // The current pass, which is also the number of closed passes.
+  uint32_t pass() const { return pass_; }
+  // Returns nullptr if the pass is not closed yet, or if its totals have been forgotten.
+  const PassTotals* totals(uint32_t pass) const;
+  // By pass.
+  const std::map<uint32_t, PassTotals>& totals() const { return totals_; }
+  // The latest point of each loop, by loop.
+  const std::map<uint32_t, RestartPoint>& restart_points() const { return restart_points_; }
+  // The finished blocks of the current pass, and their values.
   const std::map<uint32_t, std::vector<double>>& done() const { return done_; }
   bool has(uint32_t block) const { return done_.contains(block); }
   History& history() { return history_; }
   const History& history() const { return history_; }
-  // The job has run at least until its last pass ended, and until the checkpoint that it resumes.
-  Duration elapsed() const {
-    return std::max(history_.resumed_at, seconds(totals_.empty() ? 0 : totals_.back().ended));
-  }
+  // In seconds since the job began. It stays known when the totals of that pass are forgotten.
+  double last_pass_ended() const { return last_pass_ended_; }
+  // A lower bound on how long the job has run: until its last pass ended, and until the checkpoint
+  // from which it resumed.
+  Duration elapsed() const { return std::max(history_.resumed_at, seconds(last_pass_ended_)); }
 
-  // Changes nothing unless `pass` is the current one. The first report of a block counts.
+  // Records a finished block, unless `pass` is not the current one or the block is known already.
   void add(uint32_t pass, const BlockDone& done);
-  // Adds what another node knows: the later pass counts; of the same pass, the blocks of both.
+  // Replaces the older point `old` of the same loop, if there is one: forgets the totals of the
+  // passes in [old.pass, point.pass), and appends point.records to old.records.
+  void add(const RestartPoint& point);
+  // Adds what another node knows. The log at the later pass wins; if both are at the same pass, the
+  // result has the finished blocks of both.
   void merge(const ProgressLog& other);
-  // Ends the current pass.
-  PassTotals close(std::vector<double> reduced, double ended);
-  // Ends `pass` as another node did. Changes nothing unless it is the current one.
+  // Closes the current pass on the leader, and returns the totals that the other nodes need.
+  PassTotals close(std::vector<double> reduced, double ended,
+                   std::vector<RestartPoint> restart_points = {});
+  // Closes `pass` as the leader did, unless it is not the current one.
   void close(uint32_t pass, const PassTotals& totals);
-  // The data are others now: the blocks of the current pass are no longer what they were, and a job
-  // that had all its `passes` behind it begins with the first.
-  void go_on_with_other_data(uint32_t passes);
+  // Makes the current pass begin again, for example because the data are now divided into other
+  // blocks. The time spent on the forgotten blocks (History::resumed_at) no longer counts.
+  void forget_done_blocks();
+  // Returns to pass 0, without totals, restart points, blocks or elapsed time. The history stays.
+  void start_over();
 
   void encode(Writer& out) const;
-  // Check `in` afterwards.
+  // The caller must check `in` afterwards.
   static ProgressLog decode(Reader& in);
 
  private:
-  std::vector<PassTotals> totals_;  // by pass
+  uint32_t pass_ = 0;
+  double last_pass_ended_ = 0;
+  std::map<uint32_t, PassTotals> totals_;
+  std::map<uint32_t, RestartPoint> restart_points_;
   std::map<uint32_t, std::vector<double>> done_;
   History history_;
 };
 
 void encode(Writer& out, const std::vector<BlockDone>& blocks);
 std::vector<BlockDone> decode_blocks(Reader& in);
+void encode(Writer& out, const std::vector<RestartPoint>& points);
+std::vector<RestartPoint> decode_restart_points(Reader& in);
 void encode(Writer& out, const PassTotals& totals);
 PassTotals decode_totals(Reader& in);
 

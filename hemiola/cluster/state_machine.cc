@@ -25,7 +25,6 @@ bool is_for_coordinator(Kind kind) {
 ClusterStateMachine::ClusterStateMachine(ClusterOptions options)
     : options_(std::move(options)), detector_(options_), members_(options_, detector_) {
   validate(options_);
-  progress_log_ = before_ = options_.progress_log;
   if (options_.reads) reading_.insert(options_.self);
   if (options_.self == at_first_) coordinator_.emplace(options_);
 }

@@ -61,8 +61,10 @@ class ClusterStateMachine : public StateMachine {
   // How long a worker of each member has waited for others so far. Heartbeats carry it.
   void set_waited(Duration own) { waited_[options_.self] = own; }
   std::map<NodeId, Duration> waited() const;  // empty unless this node leads workers that run
-  // The data are cut into other blocks than before the job was resumed. REQUIRES: not ready yet.
-  void forget_resumed_blocks();
+  // Sets the log from which the job resumes. Call it before the first event, or from NodeCore's
+  // on_renew hook if ClusterOptions::state_machines is not 0. Otherwise use Prepared::resumed.
+  // REQUIRES: this node has not reported that it is ready under the current membership.
+  void resume_from(ProgressLog log);
 
  private:
   enum class Phase : uint8_t { idle, joining, connecting, running, parting, over };

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <atomic>
+#include <memory>
 #include <string>
 #include <utility>
 #include <variant>
@@ -17,6 +18,8 @@
 #include "hemiola/error.h"
 
 namespace hemiola {
+
+class ProgressLog;
 
 // In the place of a worker: another thread, or the node as a whole.
 inline constexpr WorkerId kNoWorker{UINT32_MAX};
@@ -73,7 +76,8 @@ struct Prepared {
   std::string error;
   uint64_t digest = 0;
   uint64_t examples = 0;
-  ErrorCode code = ErrorCode::invalid_input;  // of the error
+  ErrorCode code = ErrorCode::invalid_input;   // of the error
+  std::shared_ptr<const ProgressLog> resumed;  // the log from which the job resumes; null: none
 };
 // The user or the system asks this node to leave in order, or the whole job to end in order.
 struct LeaveAsked {

@@ -99,7 +99,7 @@ bool Checkpoints::settle(const Place& place, WorkerPort& port, const Sum& sum) {
 bool Checkpoints::due(const Point& point, WorkerPort& port, const Sum& sum) const {
   if (options_.every.never()) return false;
   if (point.last) return true;
-  if (options_.every.epochs > 0) return point.epoch() % options_.every.epochs == 0;
+  if (options_.every.epochs > 0) return point.epoch % options_.every.epochs == 0;
   const bool late = point.elapsed - last_elapsed_ >= options_.every.seconds;
   return sum({port.worker().value == 0 && late ? 1.0 : 0.0})[0] > 0;
 }
@@ -124,7 +124,7 @@ Checkpoints::Next Checkpoints::agree(const Point& point, bool speaks, const Sum&
   if (leads) {
     if (next.has_folder) remove_checkpoint(path_of(next.sequence), store_);
     log_(totals_.left_out == 0 ? Level::warning : Level::info,
-         "no checkpoint of epoch " + std::to_string(point.epoch()) +
+         "no checkpoint of epoch " + std::to_string(point.epoch) +
              ": the last one is still being written");
   }
   return {};
@@ -214,7 +214,7 @@ std::optional<Checkpoints::Contents> Checkpoints::content(const Point& point, Wo
     port.sleep(milliseconds(1));
   }
   if (port.worker().value == 0) {
-    log_(Level::warning, "no checkpoint of epoch " + std::to_string(point.epoch()) +
+    log_(Level::warning, "no checkpoint of epoch " + std::to_string(point.epoch) +
                              ": rows keep moving between nodes");
   }
   return std::nullopt;
@@ -233,10 +233,7 @@ void Checkpoints::begin_writing(const Point& point, uint32_t sequence, const Con
   manifest.nodes = place.nodes;
   manifest.workers = place.workers_per_node;
   manifest.examples = point.examples;
-  for (const PassTotals& pass : point.passes)
-    manifest.progress_log.close(manifest.progress_log.pass(), pass);
-  for (const BlockDone& block : point.blocks)
-    manifest.progress_log.add(manifest.progress_log.pass(), block);
+  manifest.progress_log = point.log;
   manifest.progress_log.history().resumed_at = seconds(point.elapsed);
   manifest.progress_log.history().resume_with(point.recovered);
   manifest.cut = point.cut;

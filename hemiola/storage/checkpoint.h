@@ -49,7 +49,8 @@ class Checkpoints {
 
   // Where the run stands.
   struct Point {
-    const std::vector<PassTotals>& passes;
+    ProgressLog log;     // including the finished blocks of the current pass
+    uint32_t epoch = 0;  // how many epochs are finished
     double elapsed = 0;  // seconds since the run began
     bool last = false;   // of the run
     const TableSet& tables;
@@ -57,12 +58,10 @@ class Checkpoints {
     uint64_t examples = 0;         // in a pass
     std::function<void()> gather;  // brings the whole model to each node; all workers call it
     std::function<std::vector<EpochRecord>()> epochs;
-    std::vector<BlockDone> blocks;   // of the next pass that are done,
     uint64_t cut = 0;                // as in Manifest
     RowsRecovered recovered{};       // so far; a resumed run still reports the rows that were lost
     const Contents* held = nullptr;  // is written in place of the present state
 
-    uint32_t epoch() const { return static_cast<uint32_t>(passes.size() / 2); }
     bool moves() const;  // rows may move between nodes at any time
     bool all_there(std::span<const double> found) const;
   };

@@ -119,7 +119,8 @@ struct CheckpointedJob {
     for (uint32_t n = 0; n < sets.size(); ++n) {
       threads.emplace_back([&, n] {
         QuietPort port(WorkerId{n});
-        Checkpoints::Point point{.passes = progress_log.totals(),
+        Checkpoints::Point point{.log = progress_log,
+                                 .epoch = now,
                                  .elapsed = elapsed,
                                  .last = last,
                                  .tables = *sets[n],

@@ -8,15 +8,29 @@
 namespace hemiola {
 namespace {
 
-// True if `newer`'s run wrote `old` before it: then both have the same results for the passes of
-// `old`, to the last bit of the times.
+// True if `newer` descends from `old`. Then both agree, to the last bit of the times, on everything
+// that both still remember: the totals of passes, the records of loops and the finished epochs.
 bool is_before(const Manifest& old, const Manifest& newer) {
-  const auto& a = old.progress_log.totals();
-  const auto& b = newer.progress_log.totals();
-  return old.sequence <= newer.sequence && a.size() <= b.size() &&
-         std::equal(a.begin(), a.end(), b.begin(), [](const PassTotals& x, const PassTotals& y) {
-           return x.blocks == y.blocks && x.reduced == y.reduced && x.ended == y.ended;
-         });
+  const ProgressLog& a = old.progress_log;
+  const ProgressLog& b = newer.progress_log;
+  if (old.sequence > newer.sequence || a.pass() > b.pass()) return false;
+  if (a.pass() == b.pass() && a.last_pass_ended() != b.last_pass_ended()) return false;
+  for (const auto& [pass, x] : a.totals()) {
+    const PassTotals* y = b.totals(pass);
+    if (y && (x.blocks != y->blocks || x.reduced != y->reduced || x.ended != y->ended))
+      return false;
+  }
+  for (const auto& [loop, point] : a.restart_points()) {
+    const auto later = b.restart_points().find(loop);
+    if (later == b.restart_points().end()) return false;
+    if (!later->second.records.starts_with(point.records)) return false;
+  }
+  for (size_t i = 0; i < old.epochs.size() && i < newer.epochs.size(); ++i) {
+    const EpochRecord& x = old.epochs[i];
+    const EpochRecord& y = newer.epochs[i];
+    if (x.epoch == y.epoch && x.elapsed != y.elapsed) return false;
+  }
+  return true;
 }
 
 }  // namespace

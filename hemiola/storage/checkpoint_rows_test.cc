@@ -77,6 +77,26 @@ TEST_F(CheckpointRowsTest, Another_run_in_the_same_folder_is_left_alone) {
   EXPECT_EQ(source.open(4), "");
 }
 
+TEST_F(CheckpointRowsTest, Ancestors_are_recognised_after_their_passes_are_forgotten) {
+  const auto epoch_with_restart_point = [](CheckpointedJob& job, const std::string& record) {
+    job.progress_log.add(RestartPoint{0, 0, "", ""});
+    job.progress_log.add(RestartPoint{0, job.progress_log.pass(), "", record});
+    job.whole_epoch();
+  };
+  epoch_with_restart_point(job_, "a");
+  epoch_with_restart_point(job_, "b");
+  damage("c/ckpt-000005/words.0.safetensors");
+  EXPECT_EQ(rows({4, 5}).open(5),
+            "the checkpoint of epoch 4 (" + folder_.path("c/ckpt-000004") + ")");
+
+  // A run at a later pass that has no totals in common with the first one.
+  CheckpointedJob other(folder_.path("c"), 2);
+  while (other.progress_log.pass() < 20) other.progress_log.close({}, 0);
+  epoch_with_restart_point(other, "c");
+  damage("c/ckpt-000006/words.0.safetensors");
+  EXPECT_EQ(rows({6}).open(6).find("ckpt-000004"), std::string::npos);
+}
+
 TEST_F(CheckpointRowsTest, Before_a_run_has_written_one_there_is_the_one_that_it_goes_on_from) {
   CheckpointRows source = rows({}, folder_.path("c/ckpt-000002"));
   EXPECT_EQ(source.newest(), 0U);

@@ -76,12 +76,50 @@ void fields(F& f, RowsRecovered& v) {
   f("from_checkpoint", v.from_checkpoint), f("initial", v.initial), f("maybe_stale", v.maybe_stale);
 }
 
+// Opaque bytes, which JSON cannot hold, are stored as hexadecimal digits.
 template <class F>
-void fields(F& f, ProgressLog& v) {
-  std::vector<PassTotals> passes = v.totals();
+void hex_field(F& f, const char* key, std::string& bytes) {
+  constexpr std::string_view kDigits = "0123456789abcdef";
+  std::string digits;
+  for (const char c : bytes) {
+    digits += kDigits[static_cast<unsigned char>(c) / 16];
+    digits += kDigits[static_cast<unsigned char>(c) % 16];
+  }
+  f(key, digits);
+  if constexpr (F::kReads) {
+    if (digits.size() % 2 != 0 || digits.find_first_not_of(kDigits) != digits.npos) {
+      f.fail("`" + std::string(key) + "` is not hexadecimal");
+    }
+    bytes.clear();
+    for (size_t i = 0; i < digits.size(); i += 2) {
+      bytes += static_cast<char>(16 * kDigits.find(digits[i]) + kDigits.find(digits[i + 1]));
+    }
+  }
+}
+
+template <class F>
+void fields(F& f, RestartPoint& v) {
+  f("loop", v.loop), f("pass", v.pass);
+  hex_field(f, "state", v.state);
+  hex_field(f, "records", v.records);
+}
+
+struct NumberedTotals {
+  uint32_t pass = 0;
+  PassTotals totals;
+};
+
+template <class F>
+void fields(F& f, NumberedTotals& v) {
+  f("pass", v.pass), fields(f, v.totals);
+}
+
+// The part of a progress log that is the same in versions 2 and 3.
+template <class F>
+void current_pass_fields(F& f, ProgressLog& v) {
   std::vector<BlockDone> done;
   for (const auto& [block, values] : v.done()) done.push_back({block, values});
-  f("passes", passes), f("done", done);
+  f("done", done);
   double elapsed = v.history().resumed_at.seconds();
   f.maybe("elapsed", elapsed, !done.empty());
   RowsRecovered lost_rows = v.history().counts().rows;
@@ -90,9 +128,44 @@ void fields(F& f, ProgressLog& v) {
     v.history().resume_with(lost_rows);
     if (!(elapsed >= 0 && elapsed < 1e9)) f.fail("`elapsed` is no time");
     v.history().resumed_at = seconds(elapsed);
-    for (const PassTotals& pass : passes) v.close(v.pass(), pass);
     for (const BlockDone& block : done) v.add(v.pass(), block);
   }
+}
+
+template <class F>
+void fields(F& f, ProgressLog& v) {
+  uint32_t pass = v.pass();
+  double ended = v.last_pass_ended();
+  std::vector<NumberedTotals> passes;
+  for (const auto& [number, totals] : v.totals()) passes.push_back({number, totals});
+  std::vector<RestartPoint> points;
+  for (const auto& [loop, point] : v.restart_points()) points.push_back(point);
+  f("pass", pass), f("last_pass_ended", ended), f("passes", passes), f("restart_points", points);
+  if constexpr (F::kReads) {
+    if (!(ended >= 0 && ended < 1e9)) f.fail("`last_pass_ended` is no time");
+    std::map<uint32_t, PassTotals> totals;
+    for (NumberedTotals& closed : passes) {
+      if (closed.pass >= pass) f.fail("`passes` has a pass that is not finished");
+      totals[closed.pass] = std::move(closed.totals);
+    }
+    for (const RestartPoint& point : points) {
+      if (point.pass > pass) f.fail("`restart_points` has a point after the current pass");
+    }
+    v = ProgressLog(pass, ended, std::move(totals), points);
+  }
+  current_pass_fields(f, v);
+}
+
+// Version 2 listed the totals of all passes in order.
+struct Version2Log {
+  ProgressLog& log;
+};
+
+void fields(const JsonReader& f, Version2Log& v) {
+  std::vector<PassTotals> passes;
+  f("passes", passes);
+  for (const PassTotals& totals : passes) v.log.close(v.log.pass(), totals);
+  current_pass_fields(f, v.log);
 }
 
 struct RunOf {
@@ -106,7 +179,12 @@ void fields(F& f, RunOf& run) {
   f("nodes", m.nodes), f("workers", m.workers), f("planned_workers", m.planned_workers);
   f("examples", m.examples), f("data", m.data);
   f("averages", m.averages), f("replicas", m.replicas);
-  f("epochs", m.epochs), f("agenda", m.progress_log);
+  f("epochs", m.epochs);
+  if constexpr (F::kReads) {
+    Version2Log old{m.progress_log};
+    if (m.version < 3) f("agenda", old);
+  }
+  if (!F::kReads || m.version >= 3) f("progress", m.progress_log);
   f.maybe("cut", m.cut, !m.progress_log.done().empty());
 }
 
@@ -229,12 +307,13 @@ Manifest parse_manifest(std::string_view text, const std::string& path, bool par
   }
   if (head.format != kFormat) f.fail("its `format` is wrong");
   fields(f, head);
-  if (head.version != Manifest::kVersion && head.version != kWithoutChecksum) {
+  if (head.version < kWithoutChecksum || head.version > Manifest::kVersion) {
     throw Error(path + " is of version " + std::to_string(head.version) +
-                "; this program reads version " + std::to_string(Manifest::kVersion));
+                "; this program reads versions up to " + std::to_string(Manifest::kVersion));
   }
   if (!whole && head.version != kWithoutChecksum) f.fail("its checksum is missing");
   Manifest manifest;
+  manifest.version = head.version;
   fields(f, manifest);
   check(manifest, part, f);
   return manifest;

@@ -57,7 +57,11 @@ struct StoredTable {
 };
 
 struct Manifest {
-  static constexpr uint32_t kVersion = 2;
+  static constexpr uint32_t kVersion = 3;
+
+  // The version of the file that was read. to_json() always writes kVersion. Checkpoints of version
+  // 2 have two passes for each epoch and no restart points.
+  uint32_t version = kVersion;
 
   std::string job;
   std::string model;                            // model.kind
@@ -79,7 +83,7 @@ struct Manifest {
   bool averages = false;             // has replicas instead of shards
   std::vector<StoredFile> replicas;  // by node
   ProgressLog progress_log;          // which work is done
-  uint64_t cut = 0;  // hash of the plan of blocks, if the agenda has some of an unfinished epoch
+  uint64_t cut = 0;  // hash of the plan of blocks, if the log has some of an unfinished epoch
   std::vector<EpochRecord> epochs;  // finished ones, for people
 
   std::vector<StoredFile> files() const;  // all but manifest.json

@@ -6,6 +6,7 @@
 #include <limits>
 
 #include "hemiola/core/random.h"
+#include "hemiola/io/safetensors.h"
 #include "hemiola/storage/model_for_test.h"
 
 namespace hemiola {
@@ -41,6 +42,8 @@ Manifest example_checkpoint() {
   for (uint32_t pass = 0; pass < 4; ++pass) {
     m.progress_log.close(pass, {{0.1 * pass, 5}, {1e-9}, 1.0 / (3 + pass)});
   }
+  m.progress_log.add(RestartPoint{1, 1, "", "a"});
+  m.progress_log.add(RestartPoint{1, 3, std::string("\0\xff\"", 3), "b"});
   m.progress_log.add(4, {7, {0.25, 100}});
   m.clock = 1234;
   m.nodes = 2;
@@ -73,12 +76,34 @@ TEST(Manifest, What_is_written_is_read_back) {
     EXPECT_EQ(read.epoch(), m.epoch());
     EXPECT_EQ(read.progress_log.pass(), m.progress_log.pass());
     EXPECT_EQ(read.progress_log.done(), m.progress_log.done());
+    EXPECT_EQ(read.progress_log.restart_points(), m.progress_log.restart_points());
+    EXPECT_EQ(read.progress_log.totals().size(), m.progress_log.totals().size());
+    EXPECT_EQ(read.progress_log.last_pass_ended(), m.progress_log.last_pass_ended());
   }
   const Manifest read = parse_manifest(to_json(example_checkpoint()), "m.json");
   EXPECT_EQ(read.epochs[0].loss, 1.0 / 3);
-  EXPECT_EQ(read.progress_log.totals()[3].ended, 1.0 / 6);
+  EXPECT_EQ(read.progress_log.totals(3)->ended, 1.0 / 6);
   EXPECT_FALSE(read.epochs[0].spread);
   EXPECT_EQ(example().bytes(), 300U + 200 + 30 + 100 + 7);
+}
+
+TEST(Manifest, A_checkpoint_of_version_2_is_read) {
+  std::string text = to_json(example_checkpoint());
+  text.replace(text.find("\"version\": 3"), 12, "\"version\": 2");
+  text.resize(text.find("\"progress\""));
+  text += R"("agenda": {"passes": [{"blocks": [1], "reduced": [], "ended": 0.5},
+                                   {"blocks": [2], "reduced": [3], "ended": 1.5}],
+                        "done": [{"block": 7, "values": [4]}], "elapsed": 2}, "cut": 9})";
+  const uint32_t sum = crc32(std::as_bytes(std::span(text)));
+  const Manifest read =
+      parse_manifest(text + ",\n  \"checksum\": " + std::to_string(sum) + "\n}\n", "m.json");
+  EXPECT_EQ(read.version, 2u);
+  EXPECT_EQ(read.progress_log.pass(), 2u);
+  EXPECT_EQ(read.progress_log.totals(1)->reduced, std::vector<double>{3});
+  EXPECT_EQ(read.progress_log.last_pass_ended(), 1.5);
+  EXPECT_TRUE(read.progress_log.has(7));
+  EXPECT_EQ(read.progress_log.elapsed(), seconds(2));
+  EXPECT_EQ(parse_manifest(to_json(read), "m.json").version, Manifest::kVersion);
 }
 
 TEST(Manifest, Files_are_called_after_table_and_node) {
@@ -124,8 +149,8 @@ TEST(Manifest, Each_contradiction_is_one_sentence) {
   EXPECT_EQ(said_of("\"hemiola model\"", "\"hemiola checkpoint\""),
             "m.json is of an earlier version: finish the run with the hemiola that began it, or "
             "start without --resume");
-  EXPECT_EQ(said_of("\"version\": 1", "\"version\": 3"),
-            "m.json is of version 3; this program reads version 2");
+  EXPECT_EQ(said_of("\"version\": 1", "\"version\": 4"),
+            "m.json is of version 4; this program reads versions up to 3");
   EXPECT_EQ(said_of("\"version\": 1", "\"version\": 2"), kBegin + "its checksum is missing");
   EXPECT_EQ(said_of("\"job\"", "\"jobs\""), kBegin + "`job` is missing");
   EXPECT_EQ(said_of("\"model\": \"kge\"", "\"model\": 3"), kBegin + "`model` is no text");

@@ -92,7 +92,7 @@ inline void save_model(const std::string& folder, const Manifest& about,
 // A manifest as the first version wrote it, without a checksum: tests may change it.
 inline std::string first_version(std::string manifest) {
   manifest.resize(manifest.rfind(",\n  \"checksum\""));
-  manifest.replace(manifest.find("\"version\": 2"), 12, "\"version\": 1");
+  manifest.replace(manifest.find("\"version\": 3"), 12, "\"version\": 1");
   return manifest + "\n}\n";
 }
 

@@ -82,7 +82,7 @@ def test_tables_never_do_a_finished_block_again(hemiola, nodes, how, after):
 def test_gossip_never_does_a_finished_block_again(hemiola, nodes):
     words = ["train.batch_size=64", "sync.scheme=gossip", *four_workers(nodes)]
     interrupted(hemiola, words, 0.7)
-    done = sum(block["values"][1] for block in newest(hemiola)["agenda"]["done"])
+    done = sum(block["values"][1] for block in newest(hemiola)["progress"]["done"])
     assert 0 < done < 54_000
     hemiola.train(*words, "--resume", "train.epochs=2")
     rest = hemiola.summary()
@@ -127,7 +127,7 @@ def test_a_resumed_epoch_counts_the_seconds_of_both_its_parts(hemiola, nodes):
     words = [*COUNT, *four_workers(nodes)]
     interrupted(hemiola, words, 0.7)
     run = newest(hemiola)
-    assert run["agenda"]["done"] and len(run["epochs"]) == 1
+    assert run["progress"]["done"] and len(run["epochs"]) == 1
     hemiola.train(*words, "--resume")
     assert hemiola.summary()["epochs"][1]["seconds"] > 0.6
 
@@ -145,7 +145,7 @@ def test_one_command_serves_for_the_start_and_for_each_retry(hemiola):
 
 def test_an_unfinished_epoch_begins_again_if_the_blocks_are_others(hemiola):
     interrupted(hemiola, ["train.batch_size=64", "--nodes=4"], 0.7)
-    assert newest(hemiola)["agenda"]["done"]
+    assert newest(hemiola)["progress"]["done"]
     done = hemiola.train("train.batch_size=64", "--nodes=2", "--resume")
     assert "the unfinished epoch begins again" in done.stdout
     assert hemiola.summary()["samples"] == 4 * 54_000
@@ -156,7 +156,7 @@ def test_a_long_epoch_has_checkpoints_within_it(hemiola):
     run = hemiola.start("train", hemiola.job, *words, *CRAWL)
     wait_until(lambda: newest(hemiola), of=[run])
     kill_all(run)
-    assert newest(hemiola)["agenda"]["done"]
+    assert newest(hemiola)["progress"]["done"]
     hemiola.train(*words, "--resume")
     assert hemiola.summary()["final"]["metrics"] == {"missing": 0, "repeated": 0}
 
