@@ -19,7 +19,7 @@ struct MemoryData {
   IdColumn items{ratings.train.item, ratings.test.item, ratings.item_names};
 
   Corpus text;             // for word2vec, by add_sentence()
-  ExampleArrays examples;  // for softmax; they must not change until the job is over
+  ExampleArrays examples;  // for the softmax loss; they must not change until the job is over
 };
 
 }  // namespace hemiola

@@ -47,7 +47,6 @@ const std::vector<Course>& courses() {
       {"libsvm", Holds::libsvm, "dense", kNet},
       {"libsvm", Holds::libsvm, "lasso", {}},
       {"table", Holds::table, "lasso", {}},
-      {"libsvm", Holds::libsvm, "softmax", {}},
       {"libsvm", Holds::libsvm, "linear", {}},
       {"table", Holds::table, "linear", {}},
       {"bow", Holds::text, "lda", {}},

@@ -40,9 +40,9 @@ TEST(Job, Model_and_data_must_go_together) {
 }
 
 TEST(Job, Words_of_other_models_are_refused) {
-  EXPECT_EQ(error_of({"model.kind=linear", "model.loss=softmax"}),
-            "`model.loss` in the command line is the text \"softmax\", but must be \"logistic\" or "
-            "\"squared\"");
+  EXPECT_EQ(error_of({"model.kind=linear", "model.loss=bpr"}),
+            "`model.loss` in the command line is the text \"bpr\", but must be \"logistic\", "
+            "\"squared\" or \"softmax\"");
   EXPECT_NE(error_of({"model.kind=kge", "data.train=x", "model.sharing=window"}), "");
   EXPECT_NE(error_of({"model.kind=word2vec", "data.train=x", "model.sharing=shared"}), "");
 }

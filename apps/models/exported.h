@@ -1,18 +1,23 @@
 // A table as other programs expect it.
 #pragma once
 
+#include "models/linear/softmax.h"
 #include "models/predictor.h"
-#include "models/softmax/softmax.h"
 
 namespace hemiola {
 
-// `linear` learns labels less their mean, and `softmax` features less theirs. The bias gets both.
+// Returns the values of a table. A linear model subtracts a mean while it trains: that of the
+// labels under the squared loss, and those of the features under the softmax loss. Other programs
+// do not know that, so the means are folded into the bias here.
 inline Matrix exported_values(const ModelReader& model, const StoredTable& table) {
   Matrix values = model.values(table);
   const uint32_t bias = values.rows - 1;
-  if (model.manifest().model == "linear") {
+  if (model.manifest().model != "linear") return values;
+  const auto& settings = model.manifest().settings;
+  const auto loss = settings.find("model.loss");
+  if (loss == settings.end() || loss->second != "softmax") {
     values.row(bias)[0] += static_cast<float>(fact_or(model, "mean", 0));
-  } else if (model.manifest().model == "softmax") {
+  } else {
     const std::vector<float> centre = SoftmaxForm::parse(model.known(), bias).centre;
     for (uint32_t f = 0; f < bias; ++f) {
       for (uint32_t c = 0; c < values.columns; ++c)

@@ -10,7 +10,7 @@
 
 #define HEMIOLA_MODELS(model)                                                                 \
   model(mf) model(linear) model(kge) model(word2vec) model(dense) model(count) model(ranking) \
-      model(lasso) model(lda) model(softmax)
+      model(lasso) model(lda)
 
 namespace hemiola {
 

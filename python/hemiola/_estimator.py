@@ -356,7 +356,7 @@ class Estimator:
         if Path(path).name == "model" and Path(path).with_name(ABOUT).exists():
             path = Path(path).parent
         saved, run, self = _runs.load(path), own_run(), cls()
-        if (kind := saved._manifest["model"]) not in cls._KINDS:
+        if (kind := saved._kind) not in cls._KINDS:
             raise Error(f"{path} holds a model of kind {kind}, which is no {cls.__name__}; "
                         "hemiola.load() opens any run")
         copy_run(saved, run.path)

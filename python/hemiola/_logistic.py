@@ -1,4 +1,4 @@
-"""The model `softmax`."""
+"""LogisticRegression: the model `linear` with the softmax loss."""
 
 import dataclasses
 import json
@@ -148,7 +148,11 @@ class LogisticRegression(Estimator):
 
     def fit(self, X: Any, y: Any = None, sample_weight: Any = None) -> Self:
         """`X`: numbers, dense or sparse; or a file in LIBSVM's format, which has the labels too."""
-        usual: dict = {"data.kind": "libsvm", "model.kind": "softmax", "train.epochs": 10}
+        usual: dict = {"data.kind": "libsvm", "model.kind": "linear", "model.loss": "softmax",
+                       "train.epochs": 10}
+        if (loss := (self.settings or {}).get("model.loss", "softmax")) != "softmax":
+            raise Error(f"settings has model.loss={loss}, but LogisticRegression learns only with "
+                        "softmax; leave it out")
         if self.C == np.inf:
             raise Error("C must be finite; 1e9 is as good as no penalty")
         if is_text_file(X):
@@ -174,7 +178,7 @@ class LogisticRegression(Estimator):
         usual["train.epochs"] = int(np.clip(300_000 // (share * rows), 10, 200))
         if share < 1:
             # Uneven weights divide the variance of a step by `share`. The first factor is the
-            # program's own default, from apps/models/softmax/softmax.cc.
+            # program's own default, from apps/models/linear/softmax.cc.
             entries = X.nnz / rows if hasattr(X, "nnz") else features
             usual["train.learning_rate"] = 5 / np.sqrt(1 + entries) * np.sqrt(share)
         if features < 1000 or rows < 10_000:  # threads would only fight for the same weights

@@ -42,6 +42,16 @@ class Run:
     def _manifest(self):
         return json.loads(Path(self._reader.folder(), "manifest.json").read_bytes())
 
+    @property
+    def _kind(self):
+        """The kind of model, as the estimators tell them apart.
+
+        A linear model with the softmax loss is "softmax", which is also the kind in manifests of
+        version 0.1.
+        """
+        kind, loss = self._manifest["model"], self.settings.get("model.loss")
+        return "softmax" if (kind, loss) == ("linear", "softmax") else kind
+
     def _text(self, name):
         return read_inside(self.path, name).decode(errors="replace")
 
@@ -110,7 +120,7 @@ class Run:
     def model(self) -> Any:
         """The estimator that answers questions to this run's model."""
         from . import KnowledgeGraph, LogisticRegression, Recommender, Word2Vec
-        kind = self._manifest["model"]
+        kind = self._kind
         for cls in (Recommender, Word2Vec, KnowledgeGraph, LogisticRegression):
             if kind in cls._KINDS:
                 return cls.load(self.path)

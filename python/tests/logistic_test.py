@@ -1,6 +1,7 @@
 """LogisticRegression, with scikit-learn as its oracle."""
 
 import datetime
+import json
 import pickle
 
 import duckdb
@@ -10,6 +11,7 @@ import polars as pl
 import pytest
 import scipy.sparse
 from conftest import command
+from hemiola._saved import write_manifest
 from sklearn import datasets, linear_model, model_selection, pipeline, preprocessing
 from sklearn.utils.estimator_checks import check_estimator
 
@@ -67,7 +69,7 @@ def test_frames_and_named_classes_survive_saving():
 def test_the_command_line_has_the_same_model():
     X = IRIS.data.to_numpy()
     datasets.dump_svmlight_file(X, 3 * IRIS.target, "iris.svm", zero_based=False)
-    command("train", "iris.svm", "model.kind=softmax", "train.epochs=100")
+    command("train", "iris.svm", "model.loss=softmax", "train.epochs=100")
     lines = np.loadtxt(command("predict", "iris", "--input", "iris.svm").splitlines())
     run = hm.load("iris")
     assert run.result["accuracy"] > 0.8 and (run.model.predict(X) == lines[:, 0]).all()
@@ -75,16 +77,35 @@ def test_the_command_line_has_the_same_model():
     assert hm.LogisticRegression().fit("iris.svm").score(X, 3 * IRIS.target) > 0.9
 
 
-@pytest.mark.parametrize("kind", ["linear", "softmax"])
-def test_the_table_of_a_run_predicts_as_its_model_does(kind):
+def test_softmax_as_a_kind_of_model_still_trains_and_loads():
+    X = IRIS.data.to_numpy()
+    datasets.dump_svmlight_file(X, IRIS.target, "iris.svm", zero_based=False)
+    command("train", "iris.svm", "model.kind=softmax")
+    run = hm.load("iris")
+    assert (run.settings["model.kind"], run.settings["model.loss"]) == ("linear", "softmax")
+    said, table = command("predict", "iris", "--input", "iris.svm"), run.vectors()[1]
+    probabilities = run.model.predict_proba(X)
+    # Make the manifest one of version 0.1.
+    manifest = json.loads((run.path / "model/manifest.json").read_bytes())
+    manifest["model"] = manifest["settings"]["model.kind"] = "softmax"
+    del manifest["settings"]["model.loss"]
+    write_manifest(run.path / "model", manifest)
+    assert command("predict", "iris", "--input", "iris.svm") == said
+    assert (hm.load("iris").vectors()[1] == table).all()
+    assert (hm.load("iris").model.predict_proba(X) == probabilities).all()
+
+
+@pytest.mark.parametrize("loss", ["squared", "softmax"])
+def test_the_table_of_a_run_predicts_as_its_model_does(loss):
     X, y = noisy()
     X += 3
-    labels = 100 + X[:, 0] if kind == "linear" else y
+    labels = 100 + X[:, 0] if loss == "squared" else y
     datasets.dump_svmlight_file(X, labels, "x.svm", zero_based=False)
-    command("train", "x.svm", f"model.kind={kind}", "train.epochs=20")
+    command("train", "x.svm", f"model.loss={loss}", "train.epochs=20")
     said = np.loadtxt(command("predict", "x", "--input", "x.svm").splitlines(), ndmin=2)[:, -1]
     sums = np.c_[X, np.ones(len(X))] @ hm.load("x").vectors()[1][:, 0]
-    assert said == pytest.approx(sums if kind == "linear" else 1 / (1 + np.exp(-abs(sums))), 1e-4)
+    expected = sums if loss == "squared" else 1 / (1 + np.exp(-abs(sums)))
+    assert said == pytest.approx(expected, 1e-4)
 
 
 @pytest.mark.parametrize("arguments, said", [

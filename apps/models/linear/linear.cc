@@ -19,8 +19,7 @@ namespace {
 // large.
 constexpr float kFirstSquares = 1;
 
-// Runs from all over the data make a block: so data that are sorted by label do no harm, and runs
-// are read fast, also from a disk if there are many.
+// The length of the runs of ExampleBlocks. Large data get longer runs, which a disk reads faster.
 size_t run_for(size_t rows, size_t block_examples) {
   constexpr size_t kMany = 1 << 19;
   return std::clamp<size_t>(std::min(rows, block_examples) / (rows < kMany ? 256 : 32), 16, 4096);
@@ -90,16 +89,15 @@ LinearTask::LinearTask(const LinearData& data, const LinearOptions& options,
                        const LinearCounts& counts)
     : options_(with_defaults(options, data.train.rows(), pace_)),
       data_(data),
-      run_(run_for(data.train.rows(), options_.block_examples)),
+      blocks_(data.train.rows(), run_for(data.train.rows(), options_.block_examples),
+              data.train.rows() / options_.block_examples),
       kernels_(kernels_for<LinearKernels>()),
       longest_(counts.longest) {
+  HEMIOLA_CHECK(options.loss != LinearLoss::softmax);
   if (data.train.rows() == 0) throw Error("linear: there are no examples to train on");
   for (const SparseSpans* set : {&data.train, &data.test}) {
     if (set->on_disk) set->on_disk->only_fetched();
   }
-  const size_t runs = (data.train.rows() + run_ - 1) / run_;
-  blocks_ = static_cast<uint32_t>(
-      std::clamp<size_t>(data.train.rows() / options_.block_examples, 1, runs));
   if (options_.parallelism.merges) uses_.assign(counts.uses.begin(), counts.uses.end());
   if (options_.l1 == 0 && options_.l2 == 0) return;
   const auto rows = static_cast<float>(data.train.rows());
@@ -131,8 +129,12 @@ MergePlan LinearTask::merge_plan() const {
   if (options_.optimizer != Optimizer::adagrad) return {};
   const SparseSpans& data = data_.train;
   std::vector<uint32_t> sample;
-  for (uint32_t block = 0; block < blocks_ && sample.size() < kSample; ++block) {
-    if (data.on_disk) data.on_disk->fetch(runs_of(block)), data.on_disk->check(runs_of(block));
+  for (uint32_t block = 0; block < blocks_.count() && sample.size() < kSample; ++block) {
+    if (data.on_disk) {
+      const auto runs = blocks_.runs_of(block);
+      data.on_disk->fetch(runs);
+      data.on_disk->check(runs);
+    }
     const std::vector<uint32_t> more = examples_of(block, 0);
     sample.insert(sample.end(), more.begin(), more.end());
   }
@@ -171,51 +173,32 @@ double LinearTask::guessing() const {
 }
 
 BlockPlan LinearTask::plan(uint32_t) const {
-  BlockPlan plan;
-  const size_t rows = data_.train.rows(), runs = (rows + run_ - 1) / run_;
-  for (uint32_t b = 0; b < blocks_; ++b) {
-    size_t examples = (runs - b + blocks_ - 1) / blocks_ * run_;
-    if ((runs - 1) % blocks_ == b) examples -= runs * run_ - rows;
-    plan.blocks.push_back({static_cast<uint32_t>(examples)});
-  }
+  BlockPlan plan = blocks_.plan();
   plan.in_order = options_.schedule.rises();
   return plan;
 }
 
-std::vector<SparseExamples::Rows> LinearTask::runs_of(uint32_t block) const {
-  const size_t rows = data_.train.rows();
-  std::vector<SparseExamples::Rows> runs;
-  for (size_t begin = block * run_; begin < rows; begin += blocks_ * run_) {
-    runs.push_back({begin, std::min(rows, begin + run_)});
-  }
-  return runs;
-}
-
 std::vector<uint32_t> LinearTask::examples_of(uint32_t block, uint32_t epoch) const {
-  std::vector<SparseExamples::Rows> runs = runs_of(block);
+  std::vector<SparseExamples::Rows> runs = blocks_.runs_of(block);
   Random random(mix(options_.seed, epoch, block));
   shuffle(runs, random);
-  std::vector<uint32_t> examples;
-  examples.reserve(runs.size() * run_);
-  for (const auto& [begin, end] : runs) {
-    for (size_t e = begin; e < end; ++e) examples.push_back(static_cast<uint32_t>(e));
-  }
-  return examples;
+  return blocks_.examples_in(runs);
 }
 
 LinearStep LinearTask::step_for(const Work& work) const {
   const bool adagrad = options_.optimizer == Optimizer::adagrad;
-  const float rate = options_.rate * options_.schedule.at(work.epoch, (work.block + 1.0) / blocks_);
+  const float rate =
+      options_.rate * options_.schedule.at(work.epoch, (work.block + 1.0) / blocks_.count());
   return {adagrad, adagrad ? rate * data_.unit : rate, options_.l1, options_.l2};
 }
 
 LossSum LinearTask::train(const Work& work, Parameters& params) const {
   const auto [block, epoch, next, last] = work;
-  HEMIOLA_CHECK(block < blocks_);
+  HEMIOLA_CHECK(block < blocks_.count());
   if (const SparseExamples* on_disk = data_.train.on_disk) {
-    const auto runs = runs_of(block);
+    const auto runs = blocks_.runs_of(block);
     on_disk->fetch(runs);
-    if (next) on_disk->fetch(runs_of(*next));
+    if (next) on_disk->fetch(blocks_.runs_of(*next));
     on_disk->check(runs);
   }
   const auto examples = examples_of(block, epoch);

@@ -12,36 +12,13 @@
 #include <vector>
 
 #include "hemiola/io/big_array.h"
+#include "models/linear/blocks.h"
 #include "models/linear/fetch.h"
+#include "models/linear/options.h"
 #include "models/linear/pass.h"
-#include "models/optimizer.h"
-#include "models/schedule.h"
-#include "models/step_scaling.h"
 #include "models/task.h"
 
 namespace hemiola {
-
-enum class LinearLoss : uint8_t {
-  logistic,  // log(1 + exp(-label * score)); labels are -1 and +1
-  squared    // (score - label)^2 / 2
-};
-
-constexpr TableId kLinearWeights{0};
-
-struct LinearOptions {
-  LinearLoss loss = LinearLoss::logistic;
-  Optimizer optimizer = Optimizer::adagrad;
-  float rate = 0;  // 0: usual_rate()
-  RateSchedule schedule;
-  float l1 = 0;
-  float l2 = -1;                // negative: 3e-6 for the logistic loss, 0 for the squared one
-  uint32_t batch = 0;           // examples in a step; 0: 64 to 512, depending on the data
-  uint32_t block_examples = 0;  // 0: depends on the number of examples
-  Parallelism parallelism;
-  uint64_t seed = 1;
-
-  float usual_rate() const { return optimizer == Optimizer::adagrad ? 0.1f : 0.02f; }
-};
 
 struct LinearData {
   SparseSpans train;  // must outlive the task, like `test`
@@ -68,7 +45,8 @@ void count(const LinearData& data, const LinearOptions& options, LinearCounts& c
 
 class LinearTask : public Task {
  public:
-  // Throws Error for impossible settings, and if there are no examples.
+  // REQUIRES: the loss is logistic or squared. Throws Error for impossible settings, and if there
+  // are no examples.
   LinearTask(const LinearData& data, const LinearOptions& options, const LinearCounts& counts);
   // Counts by itself.
   LinearTask(const LinearData& data, const LinearOptions& options);
@@ -101,7 +79,6 @@ class LinearTask : public Task {
 
  private:
   LinearStep step_for(const Work& work) const;
-  std::vector<SparseExamples::Rows> runs_of(uint32_t block) const;
   std::vector<uint32_t> examples_of(uint32_t block, uint32_t epoch) const;
   double train_batches(std::span<const uint32_t> examples, const LinearStep& step,
                        Parameters& params) const;
@@ -116,8 +93,7 @@ class LinearTask : public Task {
 
   LinearOptions options_;
   LinearData data_;
-  size_t run_;  // blocks are made of runs of so many consecutive examples
-  uint32_t blocks_;
+  ExampleBlocks blocks_;
   const LinearKernels& kernels_;
   size_t longest_;              // entries in the longest example
   std::vector<uint32_t> uses_;  // by feature, where nodes merge: examples with it

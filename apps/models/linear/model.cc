@@ -1,7 +1,9 @@
 // model.kind = "linear": its settings and its data.
 #include "hemiola/core/check.h"
+#include "hemiola/core/text/human.h"
 #include "models/descent.h"
 #include "models/linear/linear.h"
+#include "models/linear/softmax.h"
 #include "models/linear/source.h"
 #include "models/list.h"
 
@@ -14,6 +16,21 @@ SparseSpans spans(const SparseExamples& e) {
   return {e.offset, e.index, e.value, e.label, e.on_disk() ? &e : nullptr};
 }
 
+LoadedTask softmax_task(LoadedClasses from, const LinearOptions& options) {
+  const WeightedExamples& set = *from.set;
+  auto task = std::make_unique<SoftmaxTask>(std::move(from.train), ExampleRows(set.test), options);
+  const std::string text = human_count(task->examples().rows()) + " examples to train on, " +
+                           human_count(set.test.rows()) + " to test; " +
+                           human_count(task->examples().features()) + " features, " +
+                           human_count(task->form().classes.size()) + " classes";
+  return {.data = from.set,
+          .task = std::move(task),
+          .description = text + set.skipped.text(),
+          .evaluated_on = measured_text(set.test.rows(), "examples"),
+          .digest = from.digest,
+          .facts = std::move(from.facts)};
+}
+
 class LinearModel final : public Model {
  public:
   DataForm form() const override { return DataForm::examples; }
@@ -21,19 +38,40 @@ class LinearModel final : public Model {
   void declare(Settings& s, const DataOptions& data) override {
     source_.declare(s, data);
     s.add("model.loss", options_.loss,
-          {{"logistic", LinearLoss::logistic}, {"squared", LinearLoss::squared}},
-          "loss; squared is for numbers, logistic for two classes");
+          {{"logistic", LinearLoss::logistic},
+           {"squared", LinearLoss::squared},
+           {"softmax", LinearLoss::softmax}},
+          "loss; logistic is for two classes, squared for numbers, softmax for any number of "
+          "classes");
     s.add("model.l1", options_.l1, "weight of the L1 penalty").from(0, 1e300);
     declare_l2(s, options_.l2);
+    s.add("model.c", options_.c, "weight of the summed loss against the L2 penalty")
+        .from(1e-12, 1e30)
+        .only("model.loss=softmax");
     declare_descent(s, options_);
     declare_batch(s, options_.batch).automatic();
+    for (const char* key :
+         {"model.l1", "model.l2", "train.optimizer", "train.decay", "train.warmup"}) {
+      s.find(key).setting->only("model.loss=logistic|squared");
+    }
   }
 
+  // Under the softmax loss the learning rate falls to 0 over the run, whose length must be known.
+  uint32_t usual_epochs() const override { return is_softmax() ? 10 : 0; }
+
   std::vector<SearchRange> searched() const override {
+    if (is_softmax()) return {{"model.c", 0.01, 100}};
     return {rates_around(options_.usual_rate()), {"model.l2", 1e-7, 1e-2}};
   }
 
   void complete(DataOptions& data) override {
+    if (is_softmax()) {
+      if (options_.batch == 0) options_.batch = kSoftmaxBatch;
+      if (data.kind == DataOptions::Kind::libsvm) return;
+      throw Error(
+          "model.loss = \"softmax\" needs data.kind = \"libsvm\" and a file in data.train; for a "
+          "table with more than two classes use model.kind = \"dense\"");
+    }
     const bool squared = options_.loss == LinearLoss::squared;
     const bool lasso = data.generator == Generator::lasso;
     if (data.kind != DataOptions::Kind::synthetic || lasso == squared) return;
@@ -50,6 +88,7 @@ class LinearModel final : public Model {
     options.seed = shape.seed;
     options.parallelism = shape.parallelism;
     options.schedule.set_epochs(shape.epochs);
+    if (is_softmax()) return softmax_task(source_.load_classes(data, shape, run), options);
     const LoadedExamples from = source_.load(data, options.loss, shape, run);
     const auto& loaded = from.set;
     const SparseExamples &train = loaded->train, &test = loaded->test;
@@ -72,6 +111,8 @@ class LinearModel final : public Model {
   }
 
  private:
+  bool is_softmax() const { return options_.loss == LinearLoss::softmax; }
+
   LinearOptions options_{.l2 = 0};
   ExampleSource source_;
 };

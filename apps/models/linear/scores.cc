@@ -8,7 +8,9 @@
 
 #include "data/tabular/table.h"
 #include "hemiola/core/text/number_text.h"
+#include "hemiola/kernels/vec.h"
 #include "models/linear/quality.h"
+#include "models/linear/softmax.h"
 #include "models/predictor.h"
 
 namespace hemiola {
@@ -63,10 +65,52 @@ std::vector<uint32_t> named_features(const Dictionary& names, uint32_t first_ind
   return numbers;
 }
 
+// Writes the likeliest class of each example, and its probability. Returns SoftmaxQuality's sums.
+std::vector<double> write_classes(const SparseExamples& set, const ModelReader& model,
+                                  const ScoreRequest& wanted) {
+  const Matrix weights = model.values(model.table("weights"));
+  const uint32_t features = weights.rows - 1;
+  const SoftmaxForm form = SoftmaxForm::parse(model.known(), features);
+  if (form.columns() != weights.columns) manifest_contradicts(model, "it has other classes");
+  const auto add = [&](std::span<float> scores, float x, uint32_t row) {
+    vec().axpy(scores.last(weights.columns).data(), x, weights.row(row).data(), weights.columns);
+  };
+  std::vector<float> at_zero(form.classes.size());
+  for (uint32_t f = 0; f <= features; ++f) add(at_zero, f < features ? -form.centre[f] : 1, f);
+  const ScoreLines lines({"class", "probability"}, wanted.json);
+  const auto score = [&](size_t e, size_t end, std::string& text, std::span<double> sums) {
+    for (std::vector<float> scores; e < end; ++e) {
+      scores = at_zero;
+      for (uint64_t i = set.offset[e]; i < set.offset[e + 1] && set.index[i] < features; ++i) {
+        add(scores, set.value.empty() ? 1 : set.value[i], set.index[i]);
+      }
+      to_chances(scores);
+      const auto best = std::ranges::max_element(scores);
+      lines.add(text, {form.classes[best - scores.begin()], *best});
+      SoftmaxQuality::add(sums, scores, form.class_of(set.label[e]));
+    }
+  };
+  return write_scores(set.rows(), 4096, SoftmaxQuality::kSums, wanted, score);
+}
+
+ScoredFile class_scores(LibsvmOptions options, const ModelReader& model,
+                        const ScoreRequest& wanted) {
+  options.to_score = true;
+  const LibsvmFile file = read_libsvm(wanted.path, options, wanted.run);
+  const auto sums = write_classes(file.examples, model, with_gaps(wanted, *file.skipped.gaps));
+  const auto measured = static_cast<uint64_t>(sums[0]);
+  return {.examples = "examples",
+          .quality = SoftmaxQuality::metrics(sums),
+          .measured = measured,
+          .unlabelled = measured > 0 ? file.examples.rows() - measured : 0};
+}
+
 }  // namespace
 
 ScoredFile sparse_scores(LinearLoss loss, LibsvmOptions options, const ModelReader& model,
                          const ScoreRequest& request) {
+  options.classify = false;
+  if (loss == LinearLoss::softmax) return class_scores(options, model, request);
   struct Part : LibsvmPart {
     std::string text;
     std::vector<double> measured;
@@ -76,7 +120,6 @@ ScoredFile sparse_scores(LinearLoss loss, LibsvmOptions options, const ModelRead
   SkippedLines skipped;
   skipped.gaps.emplace();
   const ScoreRequest wanted = with_gaps(request, *skipped.gaps);
-  options.classify = false;
   const LinearScorer scorer(loss, model, wanted.json);
   const ExamplesForm form(model.known());
   const float negative = std::strtof(form.negative.c_str(), nullptr),

@@ -8,11 +8,12 @@
 
 namespace hemiola {
 
-// logistic: the probability of the positive class. squared: the number. Features that the training
-// data did not have count for nothing.
+// Scores a file in LIBSVM's format. For each example it writes the probability of the positive
+// class (logistic), the predicted number (squared), or the likeliest class and its probability
+// (softmax). Features that the training data did not have are ignored.
 ScoredFile sparse_scores(LinearLoss loss, LibsvmOptions options, const ModelReader& model,
                          const ScoreRequest& wanted);
-// The same for a table.
+// The same for a table, under the logistic or the squared loss.
 ScoredFile table_scores(LinearLoss loss, const ModelReader& model, const ScoreRequest& wanted);
 
 // A model that takes the numbers of a table as they are has this fact for each: what a missing one

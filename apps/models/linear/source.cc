@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include "data/memory_data.h"
 #include "data/tabular/table.h"
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/human.h"
@@ -113,6 +114,20 @@ LoadedExamples ExampleSource::load(const DataOptions& data, LinearLoss loss, con
           plain ? planned_before(ExamplesForm(loaded->form), loaded->names, use_).numbers : 0};
 }
 
+LoadedClasses ExampleSource::load_classes(const DataOptions& data, const RunShape& shape,
+                                          const Runner& run) const {
+  const auto set = std::make_shared<WeightedExamples>();
+  const std::map<std::string, double> facts = {{"first_index", file_.first_index}};
+  // Without a test set to split off, the caller's arrays are used where they are.
+  if (data.memory && data.hold_out == 0) {
+    return {set, ExampleRows(data.memory->examples, data.train), 0, facts};
+  }
+  const uint64_t digest =
+      read_cached(shape.packed, packed_from(data), run, *set,
+                  [&](WeightedExamples& into, const Runner& r) { read_classes(data, r, into); });
+  return {set, ExampleRows(set->train, set->weight), digest, facts};
+}
+
 ScoredFile ExampleSource::score(const DataOptions& data, LinearLoss loss, const ModelReader& model,
                                 const ScoreRequest& wanted) const {
   return data.kind == DataOptions::Kind::table ? table_scores(loss, model, wanted)
@@ -133,15 +148,32 @@ void ExampleSource::read(const DataOptions& data, LinearLoss loss, const Diction
                run, into);
     if (use_ == TableUse::plain) fill_missing(into);
   } else {
-    LibsvmOptions options = file_;
-    options.classify = classify;
-    options.hold_out = data.hold_out;
-    options.skip_bad = data.skip_bad;
+    const LibsvmOptions options = file_options(data, classify);
     const auto classes = read_libsvm(data.train, data.test, options, run, into);
     if (classes) into.form = form_with(*classes);
     name_sparse_features(into, options.first_index);
   }
   if (!classify) centre_labels(into);
+}
+
+void ExampleSource::read_classes(const DataOptions& data, const Runner& run,
+                                 WeightedExamples& into) const {
+  if (data.memory) {
+    ExampleRows(data.memory->examples, data.train).add_to(into, data.hold_out);
+  } else if (holds_arrays(data.train)) {
+    read_example_arrays(data.train, data.test.empty() ? data.hold_out : 0, into);
+    if (!data.test.empty()) read_example_arrays(data.test, 1, into);
+  } else {
+    read_libsvm(data.train, data.test, file_options(data, false), run, into);
+  }
+}
+
+LibsvmOptions ExampleSource::file_options(const DataOptions& data, bool two_classes) const {
+  LibsvmOptions options = file_;
+  options.classify = two_classes;
+  options.hold_out = data.hold_out;
+  options.skip_bad = data.skip_bad;
+  return options;
 }
 
 MadeExamples ExampleSource::make(Generator generator, uint64_t seed, const Runner& run) const {

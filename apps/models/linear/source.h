@@ -2,6 +2,7 @@
 #pragma once
 
 #include "data/generated/synthetic.h"
+#include "data/tabular/example_arrays.h"
 #include "data/tabular/examples.h"
 #include "data/tabular/table_plan.h"
 #include "models/linear/linear.h"
@@ -23,6 +24,15 @@ struct LoadedExamples {
   LoadedTask with(std::unique_ptr<const Task> task) const;
 };
 
+// Examples whose labels are classes, for the softmax loss. They may have weights.
+struct LoadedClasses {
+  // Empty if `train` refers to the memory of the calling program (DataOptions::memory).
+  std::shared_ptr<WeightedExamples> set;
+  ExampleRows train;
+  uint64_t digest = 0;
+  std::map<std::string, double> facts;
+};
+
 class ExampleSource {
  public:
   explicit ExampleSource(TableUse use = TableUse::linear) : use_(use) {}
@@ -31,6 +41,9 @@ class ExampleSource {
   // Throws Error with file and line.
   LoadedExamples load(const DataOptions& data, LinearLoss loss, const RunShape& shape,
                       const Runner& run) const;
+  // The same for the softmax loss. It also reads arrays, from memory or from a safetensors file.
+  LoadedClasses load_classes(const DataOptions& data, const RunShape& shape,
+                             const Runner& run) const;
   ScoredFile score(const DataOptions& data, LinearLoss loss, const ModelReader& model,
                    const ScoreRequest& wanted) const;
 
@@ -39,6 +52,8 @@ class ExampleSource {
 
   void read(const DataOptions& data, LinearLoss loss, const Dictionary& before, const Runner& run,
             NamedExamples& into) const;
+  void read_classes(const DataOptions& data, const Runner& run, WeightedExamples& into) const;
+  LibsvmOptions file_options(const DataOptions& data, bool two_classes) const;
   MadeExamples make(Generator generator, uint64_t seed, const Runner& run) const;
 
   TableUse use_;

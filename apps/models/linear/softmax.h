@@ -14,19 +14,11 @@
 #include <vector>
 
 #include "data/tabular/example_arrays.h"
-#include "models/step_scaling.h"
+#include "models/linear/blocks.h"
+#include "models/linear/options.h"
 #include "models/task.h"
 
 namespace hemiola {
-
-struct SoftmaxOptions {
-  float c = 1;
-  float rate = 0;        // 0: depends on how many features an example has
-  uint32_t batch = 256;  // examples in a step
-  uint32_t epochs = 1;
-  Parallelism parallelism;
-  uint64_t seed = 1;
-};
 
 // What one needs to know beside the weights. As text: a line of classes, then "FEATURE CENTRE" for
 // each centre that is not 0.
@@ -52,9 +44,10 @@ struct SoftmaxQuality {
 
 class SoftmaxTask : public Task {
  public:
-  // The examples must outlive it. Throws Error if the labels are no classes.
-  SoftmaxTask(ExampleRows train, ExampleRows test, const SoftmaxOptions& options);
-  SoftmaxTask(const WeightedExamples& data, const SoftmaxOptions& options)
+  // REQUIRES: the examples outlive the task, and options.schedule.epochs is set. Throws Error if
+  // the labels are not classes.
+  SoftmaxTask(ExampleRows train, ExampleRows test, const LinearOptions& options);
+  SoftmaxTask(const WeightedExamples& data, const LinearOptions& options)
       : SoftmaxTask(ExampleRows(data.train, data.weight), ExampleRows(data.test), options) {}
 
   std::vector<TableSpec> tables() const override;
@@ -92,7 +85,6 @@ class SoftmaxTask : public Task {
 
   void find_classes();
   void measure_features();
-  std::vector<uint32_t> examples_of(uint32_t block) const;
   const ExampleRows& tested() const { return test_.rows() > 0 ? test_ : train_; }
   template <class Use>
   void for_chances(const ExampleRows& set, std::span<const uint32_t> examples, Access access,
@@ -101,8 +93,9 @@ class SoftmaxTask : public Task {
              Latches& latches) const;
 
   const ExampleRows train_, test_;
-  SoftmaxOptions options_;
-  const uint32_t features_, blocks_;
+  LinearOptions options_;
+  const uint32_t features_;
+  const ExampleBlocks blocks_;
   const float in_example_;  // entries, with the bias
   float mean_weight_ = 1;
   SoftmaxForm form_;

@@ -1,4 +1,4 @@
-#include "models/softmax/softmax.h"
+#include "models/linear/softmax.h"
 
 #include <algorithm>
 #include <cmath>
@@ -11,10 +11,9 @@
 namespace hemiola {
 namespace {
 
-constexpr TableId kWeights{0};
-constexpr size_t kMostClasses = 4096;
+constexpr size_t kMaxSoftmaxClasses = 4096;
 constexpr size_t kInPart = 2048;  // examples that are evaluated together
-constexpr size_t kRun = 8;        // a block has runs of so many examples, from all over the data
+constexpr size_t kRun = 8;        // the length of the runs of ExampleBlocks
 
 float log_loss(float chance) { return -std::log(std::max(chance, 1e-30F)); }
 
@@ -77,25 +76,27 @@ std::vector<Metric> SoftmaxQuality::metrics(std::span<const double> sums) {
   return {{"log_loss", sums[1] / sums[0]}, {"accuracy", sums[2] / sums[0]}};
 }
 
-SoftmaxTask::SoftmaxTask(ExampleRows train, ExampleRows test, const SoftmaxOptions& options)
+SoftmaxTask::SoftmaxTask(ExampleRows train, ExampleRows test, const LinearOptions& options)
     : train_(std::move(train)),
       test_(std::move(test)),
       options_(options),
       features_(std::max(train_.features(), test_.features())),
-      blocks_(static_cast<uint32_t>(std::clamp<size_t>(train_.rows() / 1024, 1, 1024))),
+      blocks_(train_.rows(), kRun, std::min<size_t>(train_.rows() / 1024, 1024)),
       in_example_(1 + static_cast<float>(train_.entries()) /
                           static_cast<float>(std::max<size_t>(1, train_.rows()))) {
+  HEMIOLA_CHECK(options.schedule.epochs > 0);
   find_classes();
   if (!train_.weights().empty()) {
     mean_weight_ =
         static_cast<float>(std::accumulate(train_.weights().begin(), train_.weights().end(), 0.0) /
                            static_cast<double>(train_.weights().size()));
-    if (mean_weight_ == 0) throw Error("softmax: all examples have the weight zero");
+    if (mean_weight_ == 0) throw Error("linear: all examples have the weight zero");
   }
   measure_features();
   if (options_.rate == 0) options_.rate = 5 / std::sqrt(in_example_);
+  if (options_.batch == 0) options_.batch = kSoftmaxBatch;
   pace_ = apply_step_scaling(
-      options_, step_scaling_for_rows(options.parallelism, options.batch, true, train_.rows()));
+      options_, step_scaling_for_rows(options_.parallelism, options_.batch, true, train_.rows()));
 }
 
 void SoftmaxTask::find_classes() {
@@ -103,10 +104,12 @@ void SoftmaxTask::find_classes() {
   for (const float label : train_.labels()) {
     const auto at = std::ranges::lower_bound(classes, label);
     if (at == classes.end() || *at != label) classes.insert(at, label);
-    if (classes.size() <= kMostClasses) continue;
-    throw Error("softmax: there are over 4096 different labels; model.kind=linear learns numbers");
+    if (classes.size() <= kMaxSoftmaxClasses) continue;
+    throw Error(
+        "linear: there are over 4096 different labels, which are too many classes for the softmax "
+        "loss; model.loss=squared learns numbers");
   }
-  if (classes.size() < 2) throw Error("softmax: the examples must be of two classes or more");
+  if (classes.size() < 2) throw Error("linear: the examples must be of two classes or more");
 }
 
 void SoftmaxTask::measure_features() {
@@ -155,22 +158,8 @@ MergePlan SoftmaxTask::merge_plan() const {
           .times = {merges_for(std::move(uses), 5)}};
 }
 
-std::vector<uint32_t> SoftmaxTask::examples_of(uint32_t block) const {
-  std::vector<uint32_t> examples;
-  const size_t rows = train_.rows();
-  for (size_t begin = block * kRun; begin < rows; begin += blocks_ * kRun) {
-    for (size_t e = begin; e < std::min(rows, begin + kRun); ++e) {
-      examples.push_back(static_cast<uint32_t>(e));
-    }
-  }
-  return examples;
-}
-
 BlockPlan SoftmaxTask::plan(uint32_t) const {
-  BlockPlan plan;
-  for (uint32_t b = 0; b < blocks_; ++b) {
-    plan.blocks.push_back({static_cast<uint32_t>(examples_of(b).size())});
-  }
+  BlockPlan plan = blocks_.plan();
   plan.in_order = true;  // the rate falls from block to block
   return plan;
 }
@@ -179,7 +168,7 @@ BlockPlan SoftmaxTask::plan(uint32_t) const {
 template <class Use>
 void SoftmaxTask::for_chances(const ExampleRows& set, std::span<const uint32_t> examples,
                               Access access, Parameters& params, Use use) const {
-  const auto direct = params.direct(kWeights);
+  const auto direct = params.direct(kLinearWeights);
   const bool may_lack = &set != &train_;  // a feature that has a centre
   const auto each_entry = [&](uint32_t e, auto&& take) {
     const float* const centre = may_lack || centred_.empty() ? nullptr : form_.centre.data();
@@ -195,7 +184,7 @@ void SoftmaxTask::for_chances(const ExampleRows& set, std::span<const uint32_t> 
     for (const uint32_t e : examples)
       each_entry(e, [&](uint32_t f, float) { keys.push_back(Key{f}); });
     rows.resize(keys.size());
-    params.rows(kWeights, keys, access, rows);
+    params.rows(kLinearWeights, keys, access, rows);
   }
   auto fetched = rows.begin();
   std::vector<Entry> room;
@@ -243,12 +232,13 @@ void SoftmaxTask::learn(std::span<const Entry> entries, std::span<const float> s
 }
 
 LossSum SoftmaxTask::train(const Work& work, Parameters& params) const {
-  std::vector<uint32_t> examples = examples_of(work.block);
+  std::vector<uint32_t> examples = blocks_.examples_in(blocks_.runs_of(work.block));
   Random random(mix(options_.seed, work.epoch, work.block));
   shuffle(examples, random);
-  const double done = (work.epoch + (work.block + 0.5) / blocks_) / options_.epochs;
+  const double done =
+      (work.epoch + (work.block + 0.5) / blocks_.count()) / options_.schedule.epochs;
   const auto rate = static_cast<float>(options_.rate * std::max(1e-4, 1 - done));
-  Latches& latches = params.latches(kWeights);
+  Latches& latches = params.latches(kLinearWeights);
   LossSum loss{0, static_cast<double>(examples.size())};
   const auto step = [&](uint32_t e, std::span<const Entry> entries, std::span<float> chances) {
     const size_t right = form_.class_of(train_.labels()[e]);

@@ -1,4 +1,4 @@
-#include "models/softmax/softmax.h"
+#include "models/linear/softmax.h"
 
 #include <gtest/gtest.h>
 
@@ -15,8 +15,11 @@ void add_example(SparseExamples& set, float label, std::optional<float> value) {
   set.offset.push_back(set.index.size()), set.label.push_back(label), set.features = 1;
 }
 
+constexpr LinearOptions kSoftmax{
+    .loss = LinearLoss::softmax, .schedule = {.epochs = 200}, .c = 100};
+
 double learnt_log_loss(const WeightedExamples& data, bool by_pointer) {
-  const SoftmaxTask task(data, {.c = 100, .epochs = 200});
+  const SoftmaxTask task(data, kSoftmax);
   LocalTables tables(task.tables(), false);
   LocalParameters params(tables, by_pointer);
   for (uint32_t epoch = 0; epoch < 200; ++epoch) task.train({0, epoch}, params);
@@ -44,7 +47,7 @@ TEST(Softmax, Years_need_no_scaling_and_one_that_is_missing_is_0) {
 TEST(Softmax, One_class_is_refused) {
   WeightedExamples data;
   add_example(data.train, 1, 1);
-  EXPECT_THROW(SoftmaxTask(data, {}), Error);
+  EXPECT_THROW(SoftmaxTask(data, kSoftmax), Error);
 }
 
 }  // namespace

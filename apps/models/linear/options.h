@@ -1,0 +1,52 @@
+// The settings of the model `linear`, which predicts from a weighted sum of sparse features.
+//
+// The loss decides what is predicted, and which task trains the weights:
+//
+//   logistic  one of two classes   LinearTask (linear.h)
+//   squared   a number             LinearTask
+//   softmax   one of many classes  SoftmaxTask (softmax.h)
+//
+// LinearTask has one weight for each feature and vectorises over the features of an example.
+// SoftmaxTask has one weight for each feature and class, and vectorises over the classes.
+#pragma once
+
+#include <cstdint>
+
+#include "hemiola/core/types.h"
+#include "models/optimizer.h"
+#include "models/schedule.h"
+#include "models/step_scaling.h"
+
+namespace hemiola {
+
+enum class LinearLoss : uint8_t {
+  logistic,  // log(1 + exp(-label * score)); labels are -1 and +1
+  squared,   // (score - label)^2 / 2
+  softmax    // the cross-entropy of the classes' scores; each distinct label is a class
+};
+
+// The only table: a row for each feature, then one for the bias.
+constexpr TableId kLinearWeights{0};
+
+// The default batch size under the softmax loss.
+constexpr uint32_t kSoftmaxBatch = 256;
+
+// Of `optimizer`, `schedule`, `l1`, `l2` and `block_examples` the softmax loss uses only
+// schedule.epochs. Only the softmax loss uses `c`.
+struct LinearOptions {
+  LinearLoss loss = LinearLoss::logistic;
+  Optimizer optimizer = Optimizer::adagrad;
+  float rate = 0;  // 0: usual_rate(); for softmax it depends on the features in an example
+  RateSchedule schedule;
+  float l1 = 0;
+  float l2 = -1;       // negative: 3e-6 for the logistic loss, 0 for the squared one
+  float c = 1;         // the weight of the summed loss against the L2 penalty, as in scikit-learn
+  uint32_t batch = 0;  // examples in a step; 0: 64 to 512 depending on the data, or kSoftmaxBatch
+  uint32_t block_examples = 0;  // 0: depends on the number of examples
+  Parallelism parallelism;
+  uint64_t seed = 1;
+
+  float usual_rate() const { return optimizer == Optimizer::adagrad ? 0.1f : 0.02f; }
+};
+
+}  // namespace hemiola
