@@ -1,3 +1,5 @@
+find_library(XXHASH_LIBRARY xxhash REQUIRED)
 hemiola_folder(core)
+target_link_libraries(hemiola_core PRIVATE ${XXHASH_LIBRARY})
 target_link_libraries(hemiola_core PUBLIC Threads::Threads)
 target_link_libraries(hemiola_core PUBLIC hemiola_kernels)

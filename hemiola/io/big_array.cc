@@ -26,7 +26,6 @@ constexpr size_t kOwnPages = size_t{256} << 10;
 }  // namespace
 
 BigBytes::~BigBytes() {
-  source_.reset();
   if (!mapped_ && room_ < kOwnPages) {
     std::free(data_);
   } else if (data_) {
@@ -43,7 +42,6 @@ void BigBytes::swap(BigBytes& o) noexcept {
   std::swap(file_, o.file_);
   std::swap(path_, o.path_);
   std::swap(sums_, o.sums_);
-  std::swap(source_, o.source_);
 }
 
 void BigBytes::keep_in(const std::string& path) {

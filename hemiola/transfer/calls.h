@@ -31,6 +31,9 @@ struct FileRequest {
 };
 
 struct FileAnswer {
+  // As `file_size`: the file does not exist yet, and the request should be repeated later.
+  static constexpr uint64_t kNotReady = UINT64_MAX;
+
   std::string error;       // empty: done
   uint64_t file_size = 0;  // of the file that is read
   Bytes bytes;

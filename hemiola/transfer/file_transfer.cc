@@ -85,8 +85,8 @@ std::string FileTransfer::read(const std::string& name) const {
   return {reinterpret_cast<const char*>(all.bytes.data()), all.bytes.size()};
 }
 
-Bytes FileTransfer::read_at_once(const std::string& name, uint64_t offset) const {
-  return ask({What::read, name, offset, kFileChunk, {}}, false).bytes;
+FileAnswer FileTransfer::read_chunk(const std::string& name, uint64_t offset, bool patient) const {
+  return ask({What::read, name, offset, kFileChunk, {}}, patient);
 }
 
 void FileTransfer::send(const std::string& path, const std::string& name) const {
@@ -121,8 +121,11 @@ FileAnswer FileServer::answer(NodeId from, const FileRequest& request) {
   const Key key{from, request.name};
   try {
     switch (request.what) {
-      case What::read:
-        return read_part(fetched_(request.name), request.offset, request.size);
+      case What::read: {
+        const std::string path = fetched_(request.name);
+        if (path.empty()) return {"", FileAnswer::kNotReady, {}};
+        return read_part(path, request.offset, request.size);
+      }
       case What::create:
         if (!sent_) throw Error("this node takes no files");
         whole_.erase(key);

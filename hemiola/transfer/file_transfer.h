@@ -34,8 +34,8 @@ class FileTransfer {
   void send(const std::string& path, const std::string& name) const;
   // The content of a small file.
   std::string read(const std::string& name) const;
-  // Up to kFileChunk bytes from `offset` on. Also throws Error if the node does not answer.
-  Bytes read_at_once(const std::string& name, uint64_t offset) const;
+  // Reads up to kFileChunk bytes from `offset` on. See AskFile for `patient`.
+  FileAnswer read_chunk(const std::string& name, uint64_t offset, bool patient) const;
 
  private:
   FileAnswer ask(FileRequest request, bool patient = true) const;
@@ -45,7 +45,8 @@ class FileTransfer {
   const FileStore& store_;
 };
 
-// Where a file with this name is; throws Error if others may not have it.
+// Maps a name to a local path, and throws Error if other nodes may not access that file. For reads,
+// an empty path means that the file is not ready yet (FileAnswer::kNotReady).
 using FilePlaces = std::function<std::string(const std::string& name)>;
 // All names below the folder.
 FilePlaces files_in(std::string folder);

@@ -47,8 +47,8 @@ class Apart:
             assert node.returncode == 0, (said, wrong)
 
     def received(self, rank):
-        """When each file of digests was written: it grows with each part that arrives."""
-        found = (self.folders[rank] / "runs/.packed").glob("far-*/*.parts")
+        """When each file of the downloaded data was written."""
+        found = (self.folders[rank] / "runs/.packed").glob("remote-*/*")
         return {file: file.stat().st_mtime_ns for file in found if file.stat().st_size > 0}
 
 
@@ -113,20 +113,11 @@ def test_each_kind_of_data_reaches_nodes_without_them(apart, kind, model):
     assert apart.received(0) and apart.received(2)
 
 
-SLOW = ["train.epochs=1", "--stall-chance=1", "train.save=false"]
-
-
-@pytest.mark.parametrize("owners", [[1, 2], [2]])
-def test_when_a_node_with_the_data_dies_another_serves_or_the_run_ends(apart, owners):
-    apart.give_data(*owners, users=30_000)  # several parts
-    # The others must not have all parts yet, where the test is about that.
-    nodes = apart.start(*SLOW, f"--stall={20 if len(owners) == 2 else 1000}ms")
-    wait_until(lambda: any("ratings" in file.name for file in apart.received(0)), of=nodes)
-    end(nodes[owners[0]])
-    others = [node for rank, node in enumerate(nodes) if rank != owners[0]]
-    if len(owners) == 2:
-        return apart.finish(others)
-    said = [node.communicate(timeout=60)[1] for node in others]
-    assert all(node.returncode == 1 for node in others), said
-    assert "this node does not see the data, and no other gives it the rest: " in said[0], said
-    return None
+def test_the_run_goes_on_when_the_only_node_that_sees_the_data_fails(hemiola, apart):
+    apart.give_data(2, users=30_000)  # several chunks
+    nodes = apart.start("train.epochs=12", "checkpoint.every=1 epoch", "train.save=false",
+                        "--stall-chance=1", "--stall=5ms")
+    checkpoints = hemiola.folder / "0/runs/job/1/checkpoints"
+    wait_until(lambda: list(checkpoints.glob("*/manifest.json")), of=nodes)
+    end(nodes[2])
+    apart.finish(nodes[:2])

@@ -1,6 +1,7 @@
 #include "data/cache/data_cache.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -8,7 +9,6 @@
 #include <atomic>
 #include <cctype>
 #include <cerrno>
-#include <cstdio>
 #include <cstring>
 #include <filesystem>
 #include <functional>
@@ -17,6 +17,7 @@
 
 #include "data/cache/cache_lock.h"
 #include "hemiola/core/check.h"
+#include "hemiola/core/hash.h"
 #include "hemiola/core/random.h"
 #include "hemiola/core/text/human.h"
 #include "hemiola/core/text/json.h"
@@ -30,21 +31,11 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr uint64_t kFormat = 3;
-constexpr const char* kManifest = "manifest.json";
-constexpr const char* kSums = "page-sums";
+constexpr uint64_t kFormat = 4;
 constexpr size_t kPart = size_t{16} << 20;  // a multiple of the page
 constexpr uint64_t kComparedLater = uint64_t{256} << 20;
 
-uint64_t digest_of_text(std::string_view text) {
-  return digest_of_bytes(std::as_bytes(std::span(text)));
-}
-
-std::string hex(uint64_t value) {
-  char text[17];
-  std::snprintf(text, sizeof text, "%016llx", static_cast<unsigned long long>(value));
-  return text;
-}
+std::string hex(uint64_t value) { return fmt::format("{:016x}", value); }
 
 // Adds up a set from the checksums of its pages.
 class Digest : public DataFields {
@@ -52,10 +43,10 @@ class Digest : public DataFields {
   uint64_t value = kFormat;
 
  protected:
-  void add(const std::string& text) { value = mix(value, digest_of_text(text)); }
+  void add(const std::string& text) { value = mix(value, hash_bytes(text)); }
   void add(const std::string& name, std::span<const uint32_t> sums) {
     add(name);
-    value = mix(value, digest_of_bytes(std::as_bytes(sums)));
+    value = mix(value, hash_bytes(std::as_bytes(sums)));
   }
   void number(const std::string& name, double& number) override {
     add(name + "=" + std::to_string(number));
@@ -96,7 +87,8 @@ class Summing final : public Digest {
 // Gives mapped arrays their checksums, and compares those that are not large.
 class Comparing final : public Digest {
  public:
-  Comparing(const Runner& run, std::vector<uint32_t> sums) : run_(run), sums_(std::move(sums)) {}
+  Comparing(const Runner& run, std::vector<uint32_t> sums, bool verify_all)
+      : run_(run), sums_(std::move(sums)), verify_all_(verify_all) {}
 
  protected:
   void array(const std::string& name, BigBytes& bytes) override {
@@ -106,7 +98,7 @@ class Comparing final : public Digest {
     at_ += pages;
     add(name, own);
     bytes.expect({own.begin(), own.end()});
-    if (in_parts_ && bytes.size() > kComparedLater) return;
+    if (!verify_all_ && in_parts_ && bytes.size() > kComparedLater) return;
     std::atomic<bool> fits = true;
     for_parts(run_, bytes.size(), [&](size_t begin, size_t end) {
       if (!bytes.fits(begin, end)) fits = false;
@@ -117,6 +109,7 @@ class Comparing final : public Digest {
  private:
   const Runner& run_;
   const std::vector<uint32_t> sums_;
+  const bool verify_all_;
   size_t at_ = 0;
 };
 
@@ -184,7 +177,7 @@ class Mapping final : public DataFields {
     return *found;
   }
   [[noreturn]] void fail(const std::string& name) const {
-    throw Error(folder_ + "/" + kManifest + " has no proper `" + name + "`");
+    throw Error(folder_ + "/" + kCacheManifest + " has no proper `" + name + "`");
   }
 
   const std::string folder_;
@@ -204,18 +197,6 @@ class Resting final : public DataFields {
   void text(const std::string&, std::string&) override {}
 };
 
-// Removes copies of earlier versions of the files, and what a killed process has left.
-void remove_others(const std::string& what, const std::string& part, bool unfinished) {
-  std::error_code ignored;
-  const std::string folder = folder_of(what), name = fs::path(what).filename();
-  for (const std::string& other : names_in(folder)) {
-    const std::string path = folder + "/" + other;
-    const bool of_this = other.starts_with(name + "-") && path != part;
-    if (of_this && (unfinished || other.find(".part") == std::string::npos))
-      fs::remove_all(path, ignored);
-  }
-}
-
 void write_whole(const std::string& path, std::span<const std::byte> bytes) {
   Publisher file(path);
   file.write(reinterpret_cast<const char*>(bytes.data()), bytes.size());
@@ -223,7 +204,7 @@ void write_whole(const std::string& path, std::span<const std::byte> bytes) {
 }
 
 std::vector<uint32_t> sums_in(const std::string& folder) {
-  const std::string text = text_in(folder + "/" + kSums);
+  const std::string text = text_in(folder + "/" + kCachePageSums);
   std::vector<uint32_t> sums(text.size() / sizeof(uint32_t));
   if (!sums.empty()) std::memcpy(sums.data(), text.data(), sums.size() * sizeof(uint32_t));
   return sums;
@@ -232,23 +213,9 @@ std::vector<uint32_t> sums_in(const std::string& folder) {
 // Returns the digest; nothing if there is no copy, or the disk has damaged it.
 std::optional<uint64_t> map_copy(const std::string& folder, const Runner& run,
                                  const CacheOptions& options, const VisitFields& visit) {
-  const std::string path = folder + "/" + kManifest;
-  if (!is_there(path)) return {};
+  if (!is_there(folder + "/" + kCacheManifest)) return {};
   try {
-    if (!was_made_here(folder)) {
-      throw Error(folder + " was copied from elsewhere or made by an earlier version");
-    }
-    const Json manifest = parse_json(text_in(path), path);
-    const Json* fields = manifest.find("fields");
-    const Json* digest = manifest.find("digest");
-    uint64_t value = 0;
-    if (!fields || !digest || !digest->whole(value)) throw Error(path + " is damaged");
-    Mapping mapping(folder, *fields);
-    visit(mapping);
-    Comparing comparing(run, sums_in(folder));
-    visit(comparing);
-    if (comparing.value != value) throw Error(folder + " has wrong checksums");
-    return value;
+    return map_cache(folder, run, visit);
   } catch (const Error& e) {
     if (options.say) options.say(std::string(e.what()) + "; the packed copy is made anew");
     return {};
@@ -301,8 +268,8 @@ CacheSource cache_source_of_files(const std::vector<std::string>& files, std::st
   if (files.empty()) return {};
   from.title = fs::path(files[0]).filename();
   if (source.empty()) source = paths;
-  from.name = readable(source) + "-" + hex(digest_of_text(source));
-  from.version = hex(digest_of_text(versions));
+  from.name = readable(source) + "-" + hex(hash_bytes(source));
+  from.version = hex(hash_bytes(versions));
   return from;
 }
 
@@ -331,16 +298,46 @@ uint64_t digest_of(const VisitFields& fields, const Runner& run) {
   return digest.value;
 }
 
-void remove_other_copies(const std::string& what, const std::string& kept) {
-  remove_others(what, kept, true);
+uint64_t map_cache(const std::string& folder, const Runner& run, const VisitFields& visit,
+                   bool verify_all) {
+  if (!was_made_here(folder)) {
+    throw Error(folder + " was copied from elsewhere or made by an earlier version");
+  }
+  const std::string path = folder + "/" + kCacheManifest;
+  const Json manifest = parse_json(text_in(path), path);
+  const Json* fields = manifest.find("fields");
+  const Json* digest = manifest.find("digest");
+  uint64_t value = 0;
+  if (!fields || !digest || !digest->whole(value)) throw Error(path + " is damaged");
+  Mapping mapping(folder, *fields);
+  visit(mapping);
+  Comparing comparing(run, sums_in(folder), verify_all);
+  visit(comparing);
+  if (comparing.value != value) throw Error(folder + " has wrong checksums");
+  return value;
+}
+
+void publish_cache(const std::string& unfinished, const std::string& folder,
+                   const std::string& prefix, bool holds_lock) {
+  std::error_code error;
+  const std::string parent = folder_of(prefix), name = fs::path(prefix).filename();
+  const std::string own = fs::path(unfinished).filename();
+  for (const std::string& other : names_in(parent)) {
+    if (!other.starts_with(name + "-") || other == own) continue;
+    if (holds_lock || other.find(".part") == std::string::npos) {
+      fs::remove_all(parent + "/" + other, error);
+    }
+  }
+  fs::rename(unfinished, folder, error);
+  if (error) throw DiskError("cannot publish " + folder + ": " + error.message());
 }
 
 uint64_t read_cached(const CacheOptions& options, const CacheSource& from, const Runner& run,
                      const VisitFields& visit, const std::function<void(const Runner&)>& read,
                      const std::function<void()>& clear) {
-  const std::string set = from.worked_out ? from.name + "@" + from.version : "data";
-  if (options.far) {
-    if (const auto digest = options.far->map(set, visit)) return from.worked_out ? 0 : *digest;
+  CachePeers* const peers = from.worked_out ? nullptr : options.peers;
+  if (peers) {
+    if (const auto digest = peers->fetch(options, run, visit)) return *digest;
   }
   const auto in_memory = [&] {
     read(run);
@@ -350,12 +347,12 @@ uint64_t read_cached(const CacheOptions& options, const CacheSource& from, const
     return in_memory();
   }
   const std::string what =
-      options.folder + "/" + from.name + "-" + hex(mix(kFormat, digest_of_text(options.settings)));
+      options.folder + "/" + from.name + "-" + hex(mix(kFormat, hash_bytes(options.settings)));
   const std::string folder = what + "-" + from.version;
   std::error_code error;
   fs::create_directories(options.folder, error);
   const auto made = [&](uint64_t digest) {
-    if (options.far) options.far->made(set, folder);
+    if (peers) peers->offer(folder, digest);
     return from.worked_out ? 0 : digest;
   };
   const std::string title = from.title.empty() ? "the data" : from.title;
@@ -375,14 +372,12 @@ uint64_t read_cached(const CacheOptions& options, const CacheSource& from, const
     visit(digest);
     Saving saving(part);
     visit(saving);
-    write_whole(part + "/" + kSums, std::as_bytes(std::span(digest.sums)));
+    write_whole(part + "/" + kCachePageSums, std::as_bytes(std::span(digest.sums)));
     const std::string manifest = to_text(
         Json::Object{{"digest", digest.value}, {"fields", std::move(saving.found)}}, 2, true);
-    write_whole(part + "/" + kManifest, std::as_bytes(std::span(manifest)));
+    write_whole(part + "/" + kCacheManifest, std::as_bytes(std::span(manifest)));
     mark_as_made_here(part);
-    remove_others(what, part, lock.held());
-    fs::rename(part, folder, error);
-    if (error) throw DiskError("cannot publish " + folder + ": " + error.message());
+    publish_cache(part, folder, what, lock.held());
     return made(digest.value);
   } catch (const DiskError& e) {
     clear();

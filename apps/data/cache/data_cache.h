@@ -28,8 +28,6 @@ class DataFields {
     const size_t outer = path_.size();
     path_ += name;
     if constexpr (requires { field.bytes(); }) {
-      using Value = typename T::value_type;
-      whole_ = std::is_same_v<Value, uint64_t> || std::is_same_v<Value, char>;
       array(path_, field.bytes());
     } else if constexpr (std::is_same_v<T, std::string>) {
       text(path_, field);
@@ -57,9 +55,6 @@ class DataFields {
   virtual void text(const std::string& name, std::string& value) = 0;
 
   bool in_parts_ = false;  // the array that is visited
-  // The array holds places in other arrays, or names: also threads read it that must not wait for
-  // another node.
-  bool whole_ = false;
 
  private:
   std::string path_;
@@ -67,14 +62,18 @@ class DataFields {
 
 using VisitFields = std::function<void(DataFields&)>;
 
-// Copies of the other nodes of a job (data/cache/remote_cache.h). A job names each of its sets.
-class FarCopies {
+struct CacheOptions;
+
+// How read_cached() shares the training data with the other nodes of a job; see remote_cache.h.
+class CachePeers {
  public:
-  virtual ~FarCopies() = default;
-  // Maps another node's copy and returns the digest of its data. None: this node reads by itself.
-  virtual std::optional<uint64_t> map(const std::string& set, const VisitFields& fields) = 0;
-  // This node has a copy, in `folder`.
-  virtual void made(const std::string& set, const std::string& folder) = 0;
+  virtual ~CachePeers() = default;
+  // Fills the data set from another node's cache and returns its digest. Returns nothing if this
+  // node has to read the files itself.
+  virtual std::optional<uint64_t> fetch(const CacheOptions& options, const Runner& run,
+                                        const VisitFields& visit) = 0;
+  // Announces that this node has the data with this digest cached in `folder`.
+  virtual void offer(const std::string& folder, uint64_t digest) = 0;
 };
 
 struct CacheOptions {
@@ -83,7 +82,7 @@ struct CacheOptions {
   uint64_t from_bytes = uint64_t{64} << 20;  // smaller data are read each time
   uint64_t memory = 0;  // most bytes of the copies that stay in memory; 0: as the system likes
   std::function<void(const std::string&)> say;  // called with progress now and then; may be unset
-  FarCopies* far = nullptr;                     // unset: no other node is asked
+  CachePeers* peers = nullptr;                  // null if the data are not shared with other nodes
 };
 
 // What a data set is made of.
@@ -104,8 +103,21 @@ CacheSource cache_source_of_set(const std::string& name, uint64_t digest, uint64
 // The same for equal data, however they were read.
 uint64_t digest_of(const VisitFields& fields, const Runner& run);
 
-// Removes copies in `what`-VERSION but the one in `kept`.
-void remove_other_copies(const std::string& what, const std::string& kept);
+// A cache is a folder with one file for each array, and these two.
+inline constexpr const char* kCacheManifest = "manifest.json";
+inline constexpr const char* kCachePageSums = "page-sums";
+
+// Maps the cache in `folder` into the data set and returns its digest. Large arrays that were
+// declared with in_parts() are verified only when they are read, unless `verify_all` is set. Throws
+// Error if the cache is missing, damaged, or was not created on this file system.
+uint64_t map_cache(const std::string& folder, const Runner& run, const VisitFields& visit,
+                   bool verify_all = false);
+
+// Renames the complete cache in `unfinished` to `folder`, and removes the other versions, whose
+// paths are `prefix`-VERSION. A caller that holds the CacheLock also removes what killed processes
+// have left behind. Throws DiskError.
+void publish_cache(const std::string& unfinished, const std::string& folder,
+                   const std::string& prefix, bool holds_lock);
 
 // What read_cached() does, for a set whose fields `visit` shows. `read` fills the set; `clear`
 // makes it empty again. Returns the digest; 0 for what is worked out.

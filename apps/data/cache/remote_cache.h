@@ -1,89 +1,67 @@
-// Packed copies of a job's data (data/cache/data_cache.h), between nodes that do not all see its files.
+// Gets the training data to the nodes that cannot see its files.
 //
-// A node that sees them gives its copies to others (OwnCopies). One that does not (ReceivedCopies)
-// maps files of the same size, into which the others' bytes come when they are first read. It keeps
-// them, and a digest of each part, so that a later run asks only for parts that are not here or
-// damaged.
+// A node that sees the files parses them as usual and offers its cache (data_cache.h) to its peers.
+// A node that does not see them downloads the whole cache before it trains, verifies every page,
+// and publishes it by renaming a folder. It then offers the cache as well, and later runs reuse it
+// as long as the peers' data have the same digest. Data sets that are derived from the training
+// data are not transferred, because every node can compute them.
+//
+//   RemoteCache remote(exchange, data, [&] { load({.from_bytes = 0, .peers = &remote}); });
+//   load({.peers = &remote});  // calls read_cached()
+//   remote.finish_loading();
+//
+// Thread safety: one thread loads the data while the exchange's thread serves peers.
 #pragma once
 
 #include <atomic>
-#include <cstdint>
-#include <map>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <string>
-#include <thread>
-#include <vector>
 
 #include "data/cache/data_cache.h"
-#include "data/files/late_parts.h"
-#include "hemiola/transfer/file_transfer.h"
+#include "data/options.h"
+#include "hemiola/file_exchange.h"
 
 namespace hemiola {
 
-class JobCopies : public FarCopies {
- public:
-  // Where a file of a copy is, by the name that FarCopies of another node ask for. Throws Error
-  // for any other name, and if it is not here.
-  virtual std::string place(const std::string& name) = 0;
-};
+// Whether this node can see all files of the data. This is true for generated data, which has none.
+bool sees_files(const DataOptions& data);
 
-// Thread safety: made() and read() in one thread, place() in another.
-class OwnCopies final : public JobCopies {
+class RemoteCache final : public CachePeers {
  public:
-  // `make`: reads the data again and makes copies of all sets, which small ones do not have.
-  explicit OwnCopies(std::function<void()> make) : make_(std::move(make)) {}
+  // Small data sets are normally not cached. If a peer asks for one, `build_cache` is called in the
+  // exchange's thread, and must load the data again with `from_bytes = 0` and `peers = this`.
+  RemoteCache(std::shared_ptr<FileExchange> exchange, const DataOptions& data,
+              std::function<void()> build_cache);
+  ~RemoteCache() override;
+  RemoteCache(const RemoteCache&) = delete;
+  RemoteCache& operator=(const RemoteCache&) = delete;
 
-  std::optional<uint64_t> map(const std::string&, const VisitFields&) override { return {}; }
-  void made(const std::string& set, const std::string& folder) override;
-  // The data are read. Until then others are told to wait.
-  void ready() { ready_ = true; }
-  std::string place(const std::string& name) override;
+  // Call this when the data are loaded. Until then, peers wait for a node that sees the files.
+  void finish_loading() { loaded_ = true; }
+
+  std::optional<uint64_t> fetch(const CacheOptions& options, const Runner& run,
+                                const VisitFields& visit) override;
+  void offer(const std::string& folder, uint64_t digest) override;
 
  private:
-  std::string folder_of_set(const std::string& set);
+  struct Offered {
+    std::string folder;  // empty if this node has no cache
+    uint64_t digest = 0;
+  };
 
-  const std::function<void()> make_;
-  std::atomic<bool> ready_{false};
+  Offered offered();
+  std::string locate(const std::string& name);
+  void download(const std::string& folder, uint64_t digest, const Runner& run,
+                const VisitFields& visit);
+
+  const std::shared_ptr<FileExchange> exchange_;
+  const bool reads_files_;  // false if this node downloads the data
+  const std::function<void()> build_cache_;
+  std::atomic<bool> loaded_{false};
   std::mutex mutex_;
-  std::map<std::string, std::string> folders_;  // by set; guarded by mutex_
-};
-
-struct ReceivedOptions {
-  std::string folder;        // of packed copies
-  std::string data;          // text that tells these data and how they are read from others
-  std::vector<NodeId> from;  // are asked in this order
-  Ask ask;
-  std::function<void(const std::string& why)> stop;  // ends this node's job
-};
-
-class ReceivedCopies final : public JobCopies {
- public:
-  explicit ReceivedCopies(ReceivedOptions options);
-  // REQUIRES: the job is over, or `ask` throws JobEnded; the sets are gone.
-  ~ReceivedCopies() override;
-
-  std::optional<uint64_t> map(const std::string& set, const VisitFields& fields) override;
-  void made(const std::string&, const std::string&) override {}
-  std::string place(const std::string& name) override;
-
- private:
-  class Array;
-  class Mapping;
-
-  std::string manifest_of(const std::string& set);
-  void bring(const Array& array, size_t part);
-  void bring_late(const Array& array, size_t part);
-  Bytes fetch(const Array& array, size_t part, uint64_t offset);
-
-  const ReceivedOptions options_;
-  std::atomic<size_t> server_{0};  // the place in options_.from of the node that answered last
-  uint64_t data_ = 0;              // digest of the first set, from which others are worked out
-  std::mutex mutex_;               // guards the next two
-  std::map<std::string, std::string> manifests_;                // of sets that are mapped
-  std::map<std::string, std::shared_ptr<const Array>> arrays_;  // by set and file
-  LateParts late_;
-  std::vector<std::thread> threads_;  // bring parts
+  Offered offered_;  // guarded by mutex_
 };
 
 }  // namespace hemiola

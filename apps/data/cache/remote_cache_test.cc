@@ -2,163 +2,178 @@
 
 #include <gtest/gtest.h>
 
-#include "hemiola/core/check.h"
+#include <filesystem>
+#include <fstream>
+
 #include "hemiola/io/temp_folder.h"
 
 namespace hemiola {
 namespace {
 
-constexpr uint32_t kNumbers = 3'000'000;  // 12 parts
+constexpr uint32_t kRemoteNumbers = 30'000;
 
-struct CopiedSet {
+struct RemoteSet {
   BigArray<uint32_t> numbers;
-  BigArray<uint64_t> places;
+  BigArray<uint64_t> none;
   std::string text;
 
-  void fields(DataFields& f) { f("numbers", numbers), f("places", places), f("text", text); }
+  void fields(DataFields& f) { f.in_parts("numbers", numbers), f("none", none), f("text", text); }
 };
 
-// Node 0 and node 2 have the data, node 1 gets them; all in one process.
-class CopiesTest : public testing::Test {
- protected:
-  struct Owner {
-    CopiedSet set;
-    std::unique_ptr<OwnCopies> copies;
-    bool lives = true;
-  };
-
-  CopiesTest() {
-    source_ = there_.write("source", "1");
-    for (Owner& owner : owners_) {
-      owner.copies = std::make_unique<OwnCopies>([this, &owner] {
-        CopiedSet again;
-        read(again, {.folder = there_.path("packed"), .from_bytes = 0, .far = owner.copies.get()});
-      });
-      read(owner.set, {.folder = there_.path("packed"), .far = owner.copies.get()});
-      owner.copies->ready();
+// Copies files from a single peer in the same process.
+class DirectExchange final : public FileExchange {
+ public:
+  void offer(Locator locator) override { locate = std::move(locator); }
+  void fetch(const std::string& name, const std::string& path) override {
+    if (fetches_until_failure-- == 0) throw Error("the peer has failed", ErrorCode::unavailable);
+    std::string content = read(name);
+    if (damages && name.ends_with("numbers")) content[5000] ^= 1;
+    std::ofstream(path) << content;
+    ++files_fetched;
+  }
+  std::string read(const std::string& name) override {
+    try {
+      return text_in(peer->locate(name));
+    } catch (const Error& error) {
+      throw Error(error.what(), ErrorCode::unavailable);
     }
   }
 
-  uint64_t read(CopiedSet& into, const CacheOptions& options) {
-    return read_cached(options, cache_source_of_files({source_}), in_order, into,
-                       [](CopiedSet& set, const Runner&) {
-                         for (uint32_t i = 0; i < kNumbers; ++i) set.numbers.push_back(i * i);
-                         set.places.push_back(7);
-                         set.text = "a text";
+  Locator locate;
+  DirectExchange* peer = nullptr;
+  int files_fetched = 0, fetches_until_failure = -1;
+  bool damages = false;
+};
+
+// One process of a node, whose data file and caches are in `folder`.
+struct CachingNode {
+  CachingNode(const test::TempFolder& folder, CachingNode* peer)
+      : data(options_in(folder)), remote(exchange, data, [this] {
+          RemoteSet again;
+          read(again, 0);
+        }) {
+    if (peer) exchange->peer = peer->exchange.get();
+  }
+
+  static DataOptions options_in(const test::TempFolder& folder) {
+    DataOptions options;
+    options.train = folder.path("source");
+    options.packed = folder.path("cache");
+    return options;
+  }
+
+  uint64_t read(RemoteSet& into, uint64_t from_bytes) {
+    const CacheOptions options{.folder = data.packed, .from_bytes = from_bytes, .peers = &remote};
+    return read_cached(options, packed_from(data), in_order, into,
+                       [this](RemoteSet& parsed, const Runner&) {
+                         parsed.text = text_in(data.train);
+                         if (parsed.text.empty()) throw MissingFile(data.train);
+                         for (uint32_t i = 0; i < kRemoteNumbers; ++i) {
+                           parsed.numbers.push_back(i * i);
+                         }
                        });
   }
 
-  // Node 1 as a new process.
-  std::unique_ptr<ReceivedCopies> node(std::vector<NodeId> from = {NodeId{0}, NodeId{2}}) {
-    const auto ask = [this](Call& call) {
-      auto& asked = static_cast<AskFile&>(call);
-      const std::lock_guard lock(mutex_);
-      if (over_) throw JobEnded("over");
-      Owner& owner = owners_[asked.to.value / 2];
-      if (!owner.lives) throw Error("node " + std::to_string(asked.to.value) + " is gone");
-      const FilePlaces places = [&](const std::string& name) { return owner.copies->place(name); };
-      asked.answer = FileServer({}, places).answer(NodeId{1}, asked.request);
-      bytes_ += asked.answer.bytes.size();
-    };
-    const auto stop = [this](const std::string& why) {
-      const std::lock_guard lock(mutex_);
-      over_ = true, why_ = why;
-    };
-    return std::make_unique<ReceivedCopies>(
-        ReceivedOptions{here_.path("packed"), "settings", std::move(from), ask, stop});
+  uint64_t load() {
+    const uint64_t digest = read(set, 1 << 20);
+    remote.finish_loading();
+    return digest;
   }
 
-  static void expect_numbers(const CopiedSet& set) {
-    ASSERT_EQ(set.numbers.size(), kNumbers);
-    for (uint32_t i = 0; i < kNumbers; ++i) ASSERT_EQ(set.numbers[i], i * i);
-    EXPECT_EQ(set.places[0], 7U);
-    EXPECT_EQ(set.text, "a text");
-  }
-
-  const test::TempFolder there_, here_;
-  std::string source_;
-  std::mutex mutex_;
-  std::array<Owner, 2> owners_;
-  uint64_t bytes_ = 0;  // sent
-  bool over_ = false;
-  std::string why_;
+  const DataOptions data;
+  const std::shared_ptr<DirectExchange> exchange = std::make_shared<DirectExchange>();
+  RemoteCache remote;
+  RemoteSet set;
 };
 
-TEST_F(CopiesTest, Only_what_is_read_is_sent_and_never_again) {
-  uint64_t sent = 0;
-  for (const bool first : {true, false}) {
-    const auto copies = node();
-    CopiedSet set;
-    const uint64_t digest = read(set, {.far = copies.get()});
-    EXPECT_EQ(digest, digest_of([&](DataFields& f) { owners_[0].set.fields(f); }, in_order));
-    if (first) {
-      EXPECT_LT(bytes_, 1000U);
-      EXPECT_EQ(set.numbers[0], 0U);
-      expect_numbers(set);
-      EXPECT_GT(bytes_, kNumbers * sizeof(uint32_t));
-    } else {
-      expect_numbers(set);
-      EXPECT_LT(bytes_, sent + 1000);
-    }
-    sent = bytes_;
+class RemoteCacheTest : public testing::Test {
+ protected:
+  RemoteCacheTest() { start_owner("a text"); }
+
+  void start_owner(const std::string& text) {
+    there_.write("source", text);
+    owner_.emplace(there_, nullptr);
+    digest_ = owner_->load();
+  }
+
+  // Loads the data in a new process and returns how many files it has fetched.
+  int load_here() {
+    CachingNode node(here_, &*owner_);
+    EXPECT_EQ(node.load(), digest_);
+    EXPECT_TRUE(node.set.numbers == owner_->set.numbers);
+    EXPECT_EQ(node.set.text, owner_->set.text);
+    return node.exchange->files_fetched;
+  }
+
+  std::vector<std::string> caches_here() const {
+    std::vector<std::string> names = names_in(here_.path("cache"));
+    std::erase_if(names, [](const std::string& name) { return name.ends_with(".lock"); });
+    return names;
+  }
+
+  test::TempFolder there_, here_;
+  std::optional<CachingNode> owner_;
+  uint64_t digest_ = 0;
+};
+
+TEST_F(RemoteCacheTest, The_data_are_fetched_once_and_again_when_they_change) {
+  EXPECT_GT(load_here(), 0);
+  EXPECT_EQ(load_here(), 0);
+  start_owner("another text");
+  EXPECT_GT(load_here(), 0);
+  EXPECT_EQ(caches_here().size(), 1U);
+}
+
+TEST_F(RemoteCacheTest, A_damaged_cache_is_fetched_again) {
+  load_here();
+  const std::string file = here_.path("cache/" + caches_here().at(0) + "/numbers");
+  std::fstream(file, std::ios::in | std::ios::out).seekp(5000).put('x');
+  EXPECT_GT(load_here(), 0);
+}
+
+TEST_F(RemoteCacheTest, A_damaged_or_incomplete_download_is_not_published) {
+  for (const bool damages : {true, false}) {
+    CachingNode node(here_, &*owner_);
+    node.exchange->damages = damages;
+    if (!damages) node.exchange->fetches_until_failure = 3;
+    EXPECT_THROW(node.load(), Error);
+    EXPECT_TRUE(caches_here().empty());
   }
 }
 
-TEST_F(CopiesTest, A_damaged_part_is_sent_again) {
-  for (const bool first : {true, false}) {
-    const auto copies = node();
-    CopiedSet set;
-    read(set, {.far = copies.get()});
-    expect_numbers(set);
-    if (!first) continue;
-    for (const auto& file : std::filesystem::recursive_directory_iterator(here_.path("packed"))) {
-      if (file.path().filename() != "numbers") continue;
-      std::fstream(file.path(), std::ios::in | std::ios::out).seekp(5'000'000).put('x');
-    }
+TEST_F(RemoteCacheTest, A_node_passes_on_what_it_has_fetched) {
+  const test::TempFolder elsewhere;
+  CachingNode second(here_, &*owner_), third(elsewhere, &second);
+  EXPECT_THROW(third.load(), MissingFile) << "its only peer does not have the data yet";
+  second.load();
+  EXPECT_EQ(third.load(), digest_);
+}
+
+TEST_F(RemoteCacheTest, Peers_wait_for_a_node_that_is_still_reading) {
+  const CachingNode reading(there_, nullptr);
+  EXPECT_EQ(reading.exchange->locate(kCacheManifest), "");
+}
+
+TEST_F(RemoteCacheTest, Only_files_of_the_cache_are_served) {
+  load_here();
+  const std::string cache = caches_here().at(0), digest = cache.substr(cache.rfind('-') + 1);
+  EXPECT_NE(owner_->exchange->locate(digest + "/numbers"), "");
+  for (const std::string& name : std::vector<std::string>{
+           "/etc/passwd", "numbers", "0000000000000000/numbers", digest + "/../../source"}) {
+    EXPECT_THROW(owner_->exchange->locate(name), Error) << name;
   }
 }
 
-TEST_F(CopiesTest, When_a_node_dies_another_gives_the_rest) {
-  const auto copies = node();
-  CopiedSet set;
-  read(set, {.far = copies.get()});
-  EXPECT_EQ(set.numbers[0], 0U);
-  {
-    const std::lock_guard lock(mutex_);
-    owners_[0].lives = false;
-  }
-  expect_numbers(set);
-}
-
-TEST_F(CopiesTest, When_nobody_has_the_rest_the_job_ends_and_nobody_waits) {
-  const auto copies = node();
-  CopiedSet set;
-  read(set, {.far = copies.get()});
-  {
-    const std::lock_guard lock(mutex_);
-    for (Owner& owner : owners_) owner.lives = false;
-  }
-  EXPECT_EQ(set.numbers[kNumbers - 1], 0U);
-  const std::lock_guard lock(mutex_);
-  EXPECT_NE(why_.find("no other gives it the rest: node"), std::string::npos) << why_;
-}
-
-TEST_F(CopiesTest, Who_has_received_a_part_gives_it_to_others) {
-  const auto copies = node();
-  CopiedSet set;
-  read(set, {.far = copies.get()});
-  EXPECT_EQ(set.numbers[0], 0U);
-  EXPECT_NE(text_in(copies->place("copy data manifest.json 0 0")), "");
-  EXPECT_NE(copies->place("copy data numbers 0 0"), "");
-  EXPECT_THROW(copies->place("copy data numbers 9 0"), Error);
-  EXPECT_NE(copies->place("copy data numbers 9 1"), "");  // it gets it for the other
-  for (const char* name : {"copy data other 0 0", "copy other numbers 0 0"}) {
-    EXPECT_THROW(copies->place(name), Error) << name;
-  }
-  for (const char* name : {"/etc/passwd", "copy data ../../x 0 0", "copy data numbers"}) {
-    EXPECT_THROW(copies->place(name), Error) << name;
-    EXPECT_THROW(owners_[0].copies->place(name), Error) << name;
-  }
+TEST(SeesFiles, Data_are_seen_if_all_their_files_are_here) {
+  const test::TempFolder here;
+  DataOptions data;
+  EXPECT_TRUE(sees_files(data));
+  data.train = here.write("a1", "") + ", " + here.write("a2", "A");
+  EXPECT_TRUE(sees_files(data));
+  data.test = here.path("none");
+  EXPECT_FALSE(sees_files(data));
+  data.test = here.path("b*");
+  EXPECT_FALSE(sees_files(data));
 }
 
 }  // namespace

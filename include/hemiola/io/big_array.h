@@ -66,8 +66,6 @@ class BigBytes {
   // so that it is made anew, and throws DiskError.
   void check(size_t begin, size_t end) const;
   std::string damaged_text() const { return path_ + " is damaged: its checksum is wrong"; }
-  // `source` brings the bytes of a mapped file (late_parts.h); it ends with the map.
-  void comes_with(std::shared_ptr<const void> source) { source_ = std::move(source); }
 
  private:
   void swap(BigBytes& o) noexcept;
@@ -81,7 +79,6 @@ class BigBytes {
   int file_ = -1;     // of an array that is being written
   std::string path_;  // for errors
   std::shared_ptr<PageSums> sums_;
-  std::shared_ptr<const void> source_;
 };
 
 // Like a std::vector<T>, as far as readers of data need one.

@@ -10,9 +10,6 @@
 
 namespace hemiola {
 
-// Reads about 10 GB in a second.
-uint64_t digest_of_bytes(std::span<const std::byte> bytes);
-
 class PageSums {
  public:
   static constexpr size_t kPage = 4096;

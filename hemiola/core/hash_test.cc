@@ -1,0 +1,31 @@
+#include "hemiola/core/hash.h"
+
+#include <gtest/gtest.h>
+
+#include <string>
+
+namespace hemiola {
+namespace {
+
+// Caches and checkpoints store these hashes, so the function must not change unnoticed.
+TEST(HashBytes, Is_XXH3) { EXPECT_EQ(hash_bytes(std::string_view()), 0x2d06800538d394c2U); }
+
+// Frames and pages keep only the lower half.
+TEST(HashBytes, The_lower_half_shows_every_flipped_bit_and_the_length) {
+  const auto lower = [](const std::string& text) {
+    return static_cast<uint32_t>(hash_bytes(text));
+  };
+  for (const size_t size : {1U, 7U, 8U, 24U, 33U, 100U, 300U}) {
+    std::string text(size, '\0');
+    const uint32_t original = lower(text);
+    EXPECT_NE(lower(text + '\0'), original);
+    for (size_t bit = 0; bit < size * 8; ++bit) {
+      text[bit / 8] = static_cast<char>(1 << bit % 8);
+      EXPECT_NE(lower(text), original) << size << " bytes, bit " << bit;
+      text[bit / 8] = 0;
+    }
+  }
+}
+
+}  // namespace
+}  // namespace hemiola

@@ -1,0 +1,54 @@
+// Implements the public FileExchange on top of the file transfer protocol.
+//
+// A download asks the peers in the order of their ranks and stays with the first one that answers.
+// If that peer fails, the download continues at the same offset from the next one.
+//
+// The thread that loads a node's data cannot be interrupted, so it may outlive the node. It
+// therefore shares the ownership of this object, and close() detaches the object from the node.
+#pragma once
+
+#include <atomic>
+#include <functional>
+#include <mutex>
+#include <optional>
+#include <shared_mutex>
+#include <string>
+#include <vector>
+
+#include "hemiola/file_exchange.h"
+#include "hemiola/transfer/file_transfer.h"
+
+namespace hemiola {
+
+class NodeFileExchange final : public FileExchange {
+ public:
+  // `max_nodes` bounds the ranks of the job. Set `may_join_late` if the job may be running already,
+  // in which case this node is at first connected to only one peer, whose rank it does not know.
+  NodeFileExchange(Ask ask, NodeId self, uint32_t max_nodes, bool may_join_late);
+
+  void offer(Locator locator) override;
+  void fetch(const std::string& name, const std::string& path) override;
+  std::string read(const std::string& name) override;
+
+  // The FilePlaces that the node's FileServer uses for the requests of other nodes' exchanges.
+  std::string locate(const std::string& requested);
+
+  // Call this after the job has ended and before the node is destroyed. It waits for calls that are
+  // using the node; later downloads throw JobEnded.
+  void close();
+
+ private:
+  void download(const std::string& name, const std::function<void(const Bytes&)>& append);
+  void call_node(Call& call);
+
+  std::vector<NodeId> peers_;           // in the order in which they are asked
+  std::atomic<size_t> last_sender_{0};  // index into peers_
+
+  std::shared_mutex node_mutex_;  // held while the node is in use
+  Ask ask_;                       // empty after close(); guarded by node_mutex_
+
+  std::mutex locator_mutex_;        // held while the locator runs
+  std::optional<Locator> locator_;  // unset until offer() is called; guarded by locator_mutex_
+};
+
+}  // namespace hemiola

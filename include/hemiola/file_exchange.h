@@ -1,0 +1,50 @@
+// The nodes of a job do not always share a file system, so the training data may exist on only some
+// of them. A FileExchange lets a node offer files by name and fetch the files that its peers offer.
+// It uses the job's own connections, so only nodes that know the job's secret are served.
+//
+//   if (has_data) {
+//     files.offer([](const std::string& name) -> std::string {
+//       if (name != "corpus") throw Error("there is no file `" + name + "`");
+//       return "/data/corpus.bin";
+//     });
+//   } else {
+//     files.offer({});
+//     files.fetch("corpus", "/tmp/corpus.bin");
+//   }
+//
+// A name must stand for the same bytes on every node that offers it, because a transfer whose
+// sender fails continues from another node. Include a hash of the content in the name if nodes may
+// have different versions.
+//
+// Thread safety: all methods may be called from any thread that is not a worker. They stay safe
+// after the job has ended, so a thread that is still loading data does not need to be stopped.
+#pragma once
+
+#include <functional>
+#include <string>
+
+namespace hemiola {
+
+class FileExchange {
+ public:
+  // Returns the local path of the file with this name, or an empty string if the file is not ready
+  // yet and the peer should wait for it. Throws Error if this node does not have the file.
+  using Locator = std::function<std::string(const std::string& name)>;
+
+  virtual ~FileExchange() = default;
+
+  // Answers the requests of peers with `locate`, which runs in a background thread. An empty
+  // `locate` offers nothing. Every node of a job that fetches files must call this, because peers
+  // wait for the first call. Once it returns, the previous locator is no longer in use.
+  virtual void offer(Locator locate) = 0;
+
+  // Copies a file from the first peer that has it. The file appears at `path` complete or not at
+  // all. Throws Error with ErrorCode::unavailable if no peer can send it, DiskError if it cannot be
+  // written, and JobEnded if the job is over.
+  virtual void fetch(const std::string& name, const std::string& path) = 0;
+
+  // Like fetch(), but returns the content. Use it for small files.
+  virtual std::string read(const std::string& name) = 0;
+};
+
+}  // namespace hemiola
