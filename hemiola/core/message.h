@@ -10,7 +10,7 @@ namespace hemiola {
 
 // Changes whenever a message or the frame changes its meaning: nodes of two versions refuse each
 // other by name.
-inline constexpr uint16_t kWireVersion = 17;
+inline constexpr uint16_t kWireVersion = 18;
 
 // Which machine of a node a message, timer or call is for: the upper byte of a Kind.
 enum class StateMachineId : uint8_t { link = 0, cluster = 1, table = 2, average = 3, files = 4 };

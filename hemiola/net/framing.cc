@@ -4,7 +4,7 @@
 #include <cstring>
 
 #include "hemiola/core/check.h"
-#include "hemiola/net/checksum.h"
+#include "hemiola/core/hash.h"
 
 namespace hemiola::net {
 namespace {
@@ -24,6 +24,10 @@ T get(const std::byte* at) {
   T value;
   std::memcpy(&value, at, sizeof(T));
   return value;
+}
+
+uint32_t checksum(std::span<const std::byte> bytes) {
+  return static_cast<uint32_t>(hash_bytes(bytes));
 }
 
 uint16_t header_check(std::span<const std::byte, kHeaderBytes> header) {

@@ -88,6 +88,11 @@ struct Manifest {
 
   std::vector<StoredFile> files() const;  // all but manifest.json
   uint64_t bytes() const;                 // of these files
+  // Whether the checkpoint was trained on other data than those with this digest and this number of
+  // examples. Version 2 used another hash function, so for it only the number can be compared.
+  bool has_other_data(uint64_t digest, uint64_t example_count) const {
+    return version >= 3 ? data != digest : examples != example_count;
+  }
   uint32_t epoch() const { return static_cast<uint32_t>(epochs.size()); }
 };
 

@@ -1,10 +1,9 @@
 #include "hemiola/average/replicas/replica.h"
 
-#include <bit>
-#include <cstring>
 #include <utility>
 
 #include "hemiola/core/check.h"
+#include "hemiola/core/hash.h"
 #include "hemiola/core/random.h"
 #include "hemiola/kernels/vec.h"
 
@@ -87,17 +86,7 @@ void Replica::give_out(float scale, float own) {
   });
 }
 
-uint64_t fingerprint_of(std::span<const float> values) {
-  uint64_t print = values.size();
-  size_t i = 0;
-  for (; i + 2 <= values.size(); i += 2) {
-    uint64_t two;
-    std::memcpy(&two, &values[i], sizeof two);
-    print = mix(print, two);
-  }
-  if (i < values.size()) print = mix(print, std::bit_cast<uint32_t>(values[i]));
-  return print;
-}
+uint64_t fingerprint_of(std::span<const float> values) { return hash_bytes(std::as_bytes(values)); }
 
 bool floats_under(const AverageRule& rule) {
   using Kind = AverageRule::Kind;
