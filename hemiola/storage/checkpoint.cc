@@ -351,7 +351,7 @@ bool Checkpoints::Point::moves() const {
 // `found`, for each table: how many rows the nodes have, and the sum of their key_sums().
 bool Checkpoints::Point::all_there(std::span<const double> found) const {
   for (uint32_t t = 0; t < tables.in_model(); ++t) {
-    const uint32_t rows = tables.rows(TableId{t}).options().model().rows;
+    const uint32_t rows = tables.model_spec(TableId{t}).rows;
     if (found[2 * t] != rows) return false;
     if (found[2 * t + 1] != ShardContent::key_sum_of_all(rows)) return false;
   }

@@ -51,9 +51,9 @@ double values_print(float* replica, const ReplicaLayout& layout) {
 // Remembers where rows that may move are now: they stay readable there until workers tick, even if
 // another node becomes their owner.
 ShardContent::ShardContent(const TableSet& tables, TableId table) {
-  const Rows& rows = tables.rows(table);
+  const Rows& rows = *tables.holding(table).front();
   const TableSpec& spec = rows.options().model();
-  const bool by_key = !rows.adapts() && !tables.rotated();
+  const bool by_key = !rows.adapts() && !rows.options().rotated;
   auto keys = std::make_shared<std::vector<Key>>();
   auto places = std::make_shared<std::vector<const float*>>();
   const auto note = [&](Key key, std::span<const float> row) {

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <cstring>
+
 #include "hemiola/storage/model_for_test.h"
 
 namespace hemiola {
@@ -20,6 +22,28 @@ TEST(ShardContent, The_nodes_together_have_each_row_once) {
   }
   EXPECT_EQ(rows, 10U);
   EXPECT_EQ(sum, ShardContent::key_sum_of_all(10));
+}
+
+TEST(ShardContent, A_second_rotated_table_is_saved_with_its_own_name_and_rows) {
+  TableOptions first, second;
+  first.spec = {"first", 9, 2, 0, {}};
+  second.spec = {"second", 5, 3, 0, {.a = 7}};
+  std::vector<TableOptions> tables = in_partitions(first, {{"a", 0, 4, 2}, {"b", 4, 5, 2}});
+  tables.push_back(in_partitions(second, {{"second", 0, 5, 2}}).at(0));
+  const TableSet set(tables, {NodeId{0}, 1, 1});
+  EXPECT_EQ(ShardContent(set, TableId{0}).rows(), 9U);
+
+  const ShardContent content(set, TableId{1});
+  EXPECT_EQ(content.metadata(), (TextPairs{{"table", "second"}}));
+  EXPECT_EQ(content.key_sum(), ShardContent::key_sum_of_all(5));
+  std::vector<std::byte> bytes;
+  content.feed([&](std::span<const std::byte> more) {
+    bytes.insert(bytes.end(), more.begin(), more.end());
+  });
+  std::vector<float> values(5 * 3);
+  ASSERT_EQ(bytes.size(), 5 * sizeof(Key) + values.size() * sizeof(float));
+  std::memcpy(values.data(), &bytes[5 * sizeof(Key)], values.size() * sizeof(float));
+  EXPECT_EQ(values, std::vector<float>(5 * 3, 7));
 }
 
 }  // namespace

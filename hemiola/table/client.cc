@@ -118,7 +118,7 @@ void Client::take_dirty(std::vector<DirtyKeys>& into, bool all) {
 bool Client::waits_to_flush(TableId table) const {
   const Rows& rows = tables_.rows(table);
   const Dirty& dirty = dirty_[table.value];
-  if (!rows.adapts() || rows.options().staleness.bounded() || tables_.rotated()) return false;
+  if (!rows.adapts() || rows.options().staleness.bounded() || rows.options().rotated) return false;
   return dirty.uses() < kUsesPerFlush * dirty.size() && dirty.ticks() < kTicksPerFlush;
 }
 
@@ -234,7 +234,7 @@ void Client::intend(TableId table, std::span<const Key> keys, Clock first, Clock
   check_keys(table, keys);
   const Rows& rows = tables_.rows(table);
   if (rows.direct() || last <= clock_ || keys.empty()) return;
-  if (tables_.rotated() && std::ranges::all_of(keys, [&](Key key) { return rows.owns(key); }))
+  if (rows.options().rotated && std::ranges::all_of(keys, [&](Key key) { return rows.owns(key); }))
     return;
   // Under static, bsp and ssp fetch rows of the present clock when they are read.
   const StalenessRule rule = rows.options().staleness;
@@ -244,10 +244,9 @@ void Client::intend(TableId table, std::span<const Key> keys, Clock first, Clock
     std::vector<Key>& remote = intents_.back().keys;
     const bool for_good = tables_.place().nodes == 2;  // see Keeper::set_up
     std::erase_if(remote, [&](Key key) {
-      return rows.at_home(key) || (for_good && rows.backup_store().lasts(key));
+      return rows.at_home(key) || (for_good && rows.row_slots().lasts(key));
     });
-    if (std::ranges::all_of(remote, [&](Key key) { return rows.backup_store().lasts(key); }))
-      return;
+    if (std::ranges::all_of(remote, [&](Key key) { return rows.row_slots().lasts(key); })) return;
   }
   if (first > clock_ + 1) return;
   IntendCall& call = next_call(intends_, kIntendsOpen, table);

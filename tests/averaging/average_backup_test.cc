@@ -273,7 +273,7 @@ TEST(AverageBackup, An_iteration_is_shorter_by_more_than_half_than_when_all_wait
 
 // Notes are small, and replicas are only sent to other participants.
 TEST(AverageBackup, It_sends_replicas_along_used_edges_and_a_few_notes) {
-  Trial trial = backup_trial(12, GetParam());
+  Trial trial = backup_trial(12);
   trial.nodes = 8;
   trial.workers_per_node = 1;
   trial.floats = 1000;
@@ -298,7 +298,7 @@ TEST(AverageBackup, It_sends_replicas_along_used_edges_and_a_few_notes) {
 }
 
 TEST(AverageBackup, The_same_seed_gives_the_same_bits) {
-  Trial trial = backup_trial(9, GetParam());
+  Trial trial = backup_trial(9);
   trial.change = [](WorkerId w, uint32_t step, std::span<float> x) {
     for (float& v : x) v += 0.1f * static_cast<float>(mix(w.value, step) % 100);
   };

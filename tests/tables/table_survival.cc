@@ -361,8 +361,7 @@ void Town::check_rows(sim::WorldOptions world) {
       const Rows& rows = *citizen.handover_state.generations.back()->tables[0];
       if (!rows.owns(key)) continue;
       if (row != nullptr) throw Violation("row " + std::to_string(k) + " has two owners");
-      row = rows.adapts() ? rows.backup_store().value(rows.backup_store().find(key))
-                          : rows.owned(key);
+      row = rows.adapts() ? rows.row_slots().value(rows.row_slots().find(key)) : rows.owned(key);
     }
     if (row == nullptr) throw Violation("row " + std::to_string(k) + " has no owner");
     for (uint32_t c = 0; c < story_.cells(); ++c) {

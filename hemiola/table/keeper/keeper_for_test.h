@@ -141,9 +141,7 @@ class KeeperTest : public testing::Test {
   bool done(const Call& call) const { return call.done != 0; }
 
   // What stands where.
-  const Copies& backup_store(uint32_t node) const {
-    return sets_[node]->rows(kTable).backup_store();
-  }
+  const Copies& backup_store(uint32_t node) const { return sets_[node]->rows(kTable).row_slots(); }
   bool owns(uint32_t node, uint32_t key) const { return backup_store(node).owns(Key{key}); }
   bool finds(uint32_t node, uint32_t key) const {
     return backup_store(node).find(Key{key}) != Copies::kNone;

@@ -111,8 +111,8 @@ TEST(KeeperReplicateTest, A_row_that_everyone_keeps_needs_no_message_to_begin_wi
   TableSet one({table}, Place{NodeId{0}, 2, 1}), other({table}, Place{NodeId{1}, 2, 1});
   const TableStateMachine first(one), second(other);
   for (uint32_t k = 0; k < 12; ++k) {
-    const Copies& here = one.rows(TableId{0}).backup_store();
-    const Copies& there = other.rows(TableId{0}).backup_store();
+    const Copies& here = one.rows(TableId{0}).row_slots();
+    const Copies& there = other.rows(TableId{0}).row_slots();
     const auto a = here.look(Key{k}), b = there.look(Key{k});
     ASSERT_TRUE(a.slot != Copies::kNone && b.slot != Copies::kNone);
     EXPECT_EQ(a.owned, k % 2 == 0);

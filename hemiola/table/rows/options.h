@@ -2,6 +2,8 @@
 #pragma once
 
 #include <optional>
+#include <span>
+#include <vector>
 
 #include "hemiola/codec/row_coding.h"
 #include "hemiola/core/place.h"
@@ -61,32 +63,39 @@ struct TableOptions {
 
   Sabotage sabotage = Sabotage::none;
 
-  // Each row is one of these pieces of the model's only table: its rows, one after the other. So a
-  // piece is owned, moved, bounded and backed up by the code that does so for any row.
+  // Set if this table is rotated. Each of its rows then holds one whole partition of a table of the
+  // model, that is, many of the model's rows one after the other. A partition is therefore owned,
+  // moved and backed up by the same code as any other row. See in_partitions().
   struct Rotated {
     TableSpec of;
-    RowPartitions pieces;
+    RowPartitions partitions;
   };
   std::optional<Rotated> rotated = {};
 
-  // The table of the model whose rows this one holds, and how many of them a row is.
+  // The table of the model whose rows this table holds.
   const TableSpec& model() const { return rotated ? rotated->of : spec; }
-  TableId in_model(TableId self) const { return rotated ? TableId{0} : self; }
-  uint32_t rows_in(Key key) const { return rotated ? rotated->pieces.rows_in(key.value) : 1; }
+  // How many rows of the model are in row `key` of this table.
+  uint32_t rows_in(Key key) const { return rotated ? rotated->partitions.rows_in(key.value) : 1; }
 
-  // Calls f(key, span) for those rows.
+  // Calls f(key in the model, span) for each row of the model that is in row `key` of this table.
   template <class Float, class F>
   void each_in(Key key, Float* row, F&& f) const {
     if (!rotated) return f(key, std::span(row, spec.row_length));
     const uint32_t length = rotated->of.row_length;
-    for (uint32_t k = key.value; k < rotated->pieces.rows;
-         k += rotated->pieces.count, row += length) {
-      f(Key{rotated->pieces.first + k}, std::span(row, length));
+    for (uint32_t k = key.value; k < rotated->partitions.rows;
+         k += rotated->partitions.count, row += length) {
+      f(Key{rotated->partitions.first + k}, std::span(row, length));
     }
   }
   void initialise(Key key, float* row) const {
     each_in(key, row, [&](Key k, std::span<float> one) { initialise_row(model(), k, one); });
   }
 };
+
+// Returns the rotated tables that hold the model's table `whole`, one for each element of `ranges`.
+// Row r of a range is in row r % count of its table, at offset (r / count) * row_length.
+// Throws Error unless the ranges cover all rows of `whole` in order.
+std::vector<TableOptions> in_partitions(const TableOptions& whole,
+                                        const std::vector<RowPartitions>& ranges);
 
 }  // namespace hemiola

@@ -161,9 +161,9 @@ Rows::Rows(TableOptions options, const Place& place, const Homes& homes, const R
   }
   if (!adapts_ || homes.begun) return;
   partition_.each_of(self_, [&](Key key) {
-    const uint32_t slot = backup_store().make(key);
-    if (!starts_as_zeros(options_.model())) options_.initialise(key, backup_store().value(slot));
-    backup_store().publish_owned(key, slot);
+    const uint32_t slot = row_slots().make(key);
+    if (!starts_as_zeros(options_.model())) options_.initialise(key, row_slots().value(slot));
+    row_slots().publish_owned(key, slot);
   });
 }
 

@@ -189,12 +189,12 @@ class Rows {
   // The placement is not static and there are other nodes.
   bool adapts() const { return adapts_; }
   // The slots of a table that adapts, for owned rows and copies alike.
-  Copies& backup_store() const { return *views_[0]; }
+  Copies& row_slots() const { return *views_[0]; }
   // The row if this node owns it and it is not due, else nullptr.
   float* if_owned(Key key) const {
     if (!adapts_) return owns(key) && !due(key) ? owned(key) : nullptr;
-    const Copies::Found found = backup_store().look(key);
-    return found.owned ? backup_store().value(found.slot) : nullptr;
+    const Copies::Found found = row_slots().look(key);
+    return found.owned ? row_slots().value(found.slot) : nullptr;
   }
   // REQUIRES: the table does not adapt. Then a row has the same place on all nodes.
   float* owned(Key key) const { return memory_->rows.data() + size_t{key.value} * stride_; }

@@ -24,11 +24,17 @@ TableSet::TableSet(std::vector<TableOptions> tables, Place place, Sampling sampl
     const bool lax = options.sabotage == Sabotage::bound_off_by_one;
     if (rule.bounded()) gate_.bound = std::min(gate_.bound, rule.bound + (lax ? 1 : 0));
     ticks_unheard_ &= !rule.bounded() && options.placement.rotates();
+    const TableOptions* const previous = tables_.empty() ? nullptr : &tables_.back()->options();
+    const bool continues = options.rotated && previous && previous->rotated &&
+                           previous->model().name == options.model().name;
+    if (!continues) model_starts_.push_back(size());
+    rotated_ |= options.rotated.has_value();
     const Rows* const then = before.empty() ? nullptr : before[tables_.size()].get();
     tables_.push_back(std::make_unique<Rows>(std::move(options), place_, homes_, then));
     moves_.push_back(std::make_unique<Moves>());
     ticks_alone_ &= tables_.back()->direct();
   }
+  model_starts_.push_back(size());
   ticks_alone_ &= place_.workers() == 1 || !gate_.bounded();
   for (const Sampling::Source& source : sampling_.sources) check(source);
 }
@@ -39,7 +45,12 @@ void TableSet::check(const Sampling::Source& source) const {
                 std::to_string(source.table.value) + ", but there are " + std::to_string(size()) +
                 " tables");
   }
-  const TableSpec& spec = rows(source.table).options().spec;
+  const TableOptions& options = rows(source.table).options();
+  if (options.rotated) {
+    throw Error("sampler `" + source.name + "` draws from table `" + options.model().name +
+                "`, which is rotated; choose another placement");
+  }
+  const TableSpec& spec = options.spec;
   const uint64_t end = uint64_t{source.distribution->first().value} + source.distribution->count();
   if (end > spec.rows) {
     throw Error("sampler `" + source.name + "` draws keys up to " + std::to_string(end - 1) +
@@ -56,6 +67,11 @@ void TableSet::check(const Sampling::Source& source) const {
                 sampling_.rule.name() +
                 "` goes by which rows have come, which is not; use independent or pool");
   }
+}
+
+TableId TableSet::model_table_of(TableId table) const {
+  const auto next = std::ranges::upper_bound(model_starts_, table.value);
+  return TableId{static_cast<uint32_t>(next - model_starts_.begin()) - 1};
 }
 
 TableId TableSet::find(std::string_view name) const {

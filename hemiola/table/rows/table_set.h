@@ -32,13 +32,24 @@ class TableSet {
   bool any_due() const {
     return std::ranges::any_of(tables_, [](const auto& rows) { return rows->any_due(); });
   }
-  // The tables hold pieces of the model's only table.
-  bool rotated() const { return size() > 0 && tables_[0]->options().rotated; }
-  uint32_t in_model() const { return rotated() ? 1 : size(); }
-  // The tables that hold this one of the model.
-  std::span<const std::unique_ptr<Rows>> holding(TableId table) const {
-    return rotated() ? tables_ : std::span(tables_).subspan(table.value, 1);
+
+  // The tables of the model differ from the physical tables of this set only under rotation, where
+  // consecutive rotated tables whose TableOptions::model() has the same name hold one table of the
+  // model. Saved models and checkpoints number tables as the model does.
+  bool rotated() const { return rotated_; }  // at least one table is
+  // The number of tables of the model.
+  uint32_t in_model() const { return static_cast<uint32_t>(model_starts_.size()) - 1; }
+  // The physical tables that hold a table of the model.
+  std::span<const std::unique_ptr<Rows>> holding(TableId model_table) const {
+    const uint32_t first = model_starts_[model_table.value];
+    return std::span(tables_).subspan(first, model_starts_[model_table.value + 1] - first);
   }
+  const TableSpec& model_spec(TableId model_table) const {
+    return holding(model_table).front()->options().model();
+  }
+  // The table of the model whose rows a physical table holds.
+  TableId model_table_of(TableId table) const;
+
   TableId find(std::string_view name) const;
 
   // What workers draw from; each Client makes its samplers from it.
@@ -101,6 +112,9 @@ class TableSet {
   Sampling sampling_;
   uint32_t copies_;
   std::vector<std::unique_ptr<Rows>> tables_;
+  // By table of the model, the first physical table that holds it. The last element is size().
+  std::vector<uint32_t> model_starts_;
+  bool rotated_ = false;
   StalenessRule gate_;
   bool ticks_alone_ = true, ticks_unheard_ = true;
   Arena<std::atomic<int32_t>> rounds_;

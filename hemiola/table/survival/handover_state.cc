@@ -9,7 +9,7 @@ void Undo::apply(std::span<const std::unique_ptr<Rows>> tables) const {
   for (auto row = rows.rbegin(); row != rows.rend(); ++row) {
     std::copy_n(value -= row->size(), row->size(), row->data());
   }
-  for (const auto& [table, key] : made) tables[table.value]->backup_store().drop(key);
+  for (const auto& [table, key] : made) tables[table.value]->row_slots().drop(key);
 }
 
 std::span<const std::unique_ptr<Rows>> tables_of(const TableHandoverState& handover_state) {

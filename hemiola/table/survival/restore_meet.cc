@@ -81,8 +81,7 @@ void Restore::resume_from(uint32_t valid) {
     if (handover_state.valid != valid) handover_state.backups->begin(valid, old_->early_backups);
   } else if (!all.empty() && keeper_) {
     for (const auto& rows : all.back()->tables) {
-      if (rows->adapts())
-        rows->for_each_owned([&](Key key, auto) { rows->backup_store().drop(key); });
+      if (rows->adapts()) rows->for_each_owned([&](Key key, auto) { rows->row_slots().drop(key); });
     }
     handover_state = {{}, std::make_shared<BackupStore>(tables_)};
   }

@@ -125,8 +125,8 @@ void Restore::install(TableId table, Key key, const Offer& best) {
     keeper_->found(table, key, best.from);
     return rows.set_due(key, false);
   }
-  const uint32_t slot = rows.adapts() ? rows.backup_store().make(key) : 0;
-  const std::span row(rows.adapts() ? rows.backup_store().value(slot) : rows.owned(key),
+  const uint32_t slot = rows.adapts() ? rows.row_slots().make(key) : 0;
+  const std::span row(rows.adapts() ? rows.row_slots().value(slot) : rows.owned(key),
                       rows.row_length());
   const auto had = [&](const auto& then) {
     return then->tables[table.value]->if_owned(key) == row.data();
@@ -140,7 +140,7 @@ void Restore::install(TableId table, Key key, const Offer& best) {
     std::ranges::fill(row, 0.0F);
     rows.options().initialise(key, row.data());
     const auto fill = [&](Key k, auto one) {
-      fate = fill_lost(rows.options().in_model(table), k, one);
+      fate = fill_lost(tables_.model_table_of(table), k, one);
     };
     if (lost) rows.options().each_in(key, row.data(), fill);
   } else {
@@ -161,7 +161,7 @@ void Restore::install(TableId table, Key key, const Offer& best) {
   if (lost) unsaid_[{table, fate}] += count;
   if (lost) (fate == kInitial ? recovered_.initial : recovered_.from_checkpoint) += count;
   if (lost || best.record.generation != 0) backups_->changed(table, key, true);
-  if (rows.adapts()) rows.backup_store().publish_owned(key, slot);
+  if (rows.adapts()) rows.row_slots().publish_owned(key, slot);
   rows.set_due(key, false);
 }
 

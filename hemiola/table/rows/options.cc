@@ -1,0 +1,38 @@
+#include "hemiola/table/rows/options.h"
+
+#include <fmt/core.h>
+
+#include "hemiola/core/check.h"
+
+namespace hemiola {
+
+std::vector<TableOptions> in_partitions(const TableOptions& whole,
+                                        const std::vector<RowPartitions>& ranges) {
+  const TableSpec& spec = whole.spec;
+  std::vector<TableOptions> tables;
+  uint64_t covered = 0;
+  for (const RowPartitions& range : ranges) {
+    if (range.first != covered || range.count == 0) break;
+    covered += range.rows;
+    const uint64_t floats = uint64_t{range.rows_in(0)} * spec.row_length;
+    if (floats > UINT32_MAX / sizeof(float)) {
+      throw Error(fmt::format(
+          "a partition of table `{}` would take 4 GB or more; use more than {} partitions",
+          spec.name, range.count));
+    }
+    TableOptions& table = tables.emplace_back(whole);
+    table.rotated = {spec, range};
+    table.spec = {range.name, range.count, static_cast<uint32_t>(floats)};
+    // A backup sends the whole partition, however little of it has changed, so it should be rare.
+    table.pace = seconds(1);
+  }
+  if (tables.size() != ranges.size() || covered != spec.rows) {
+    throw Error(
+        fmt::format("the partitioned ranges of table `{}` must cover its {} rows in order, with at "
+                    "least one partition each",
+                    spec.name, spec.rows));
+  }
+  return tables;
+}
+
+}  // namespace hemiola
