@@ -63,6 +63,23 @@ TEST(AverageMerge, Busy_rows_are_fresh_and_rare_ones_wait_for_the_end_of_the_pas
   EXPECT_EQ(seen, (std::vector<float>{4 * 14, 4 * 8 + 6, 14}));
 }
 
+TEST(AverageMerge, The_default_plan_averages_the_values_and_state_of_several_tables) {
+  Trial trial = merge_trial(2, 32, [](uint32_t) { return 0; });
+  trial.tables = {{"a", 16, 1, 0, {}}, {"b", 8, 2, 1, {}}};
+  trial.options.merge = {};
+  trial.options.merge_after = 1000;  // only the round that ends the pass
+  trial.change = [](WorkerId w, uint32_t, std::span<float> x) {
+    for (size_t i = 0; i < x.size(); ++i)
+      x[i] += kAdded * static_cast<float>((w.value + 1) * (i + 1));
+  };
+  const Result result = run(trial);
+  ASSERT_TRUE(result.outcome.finished) << result.outcome.stuck_reason;
+  ASSERT_EQ(result.values[0].size(), 32U);
+  EXPECT_EQ(result.values[0], result.values[1]);
+  for (size_t i = 0; i < 32; ++i)
+    EXPECT_EQ(result.values[0][i], 24 * kAdded * static_cast<float>(i + 1)) << i;
+}
+
 TEST(AverageMerge, Under_adagrad_later_passes_have_fewer_rounds) {
   const auto bytes = [](uint32_t passes) {
     Trial trial = merge_trial(4, 2000, [](uint32_t) { return 16; });

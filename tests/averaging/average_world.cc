@@ -105,7 +105,8 @@ Result run(const Trial& trial) {
     const Place place{NodeId{n}, trial.nodes, trial.workers_per_node};
     AverageOptions average = trial.options;
     average.seed = trial.seed;
-    job.sets.push_back(std::make_unique<ReplicaSet>(std::vector{spec}, place, average));
+    job.sets.push_back(std::make_unique<ReplicaSet>(
+        trial.tables.empty() ? std::vector{spec} : trial.tables, place, average));
     auto machine = std::make_unique<AverageStateMachine>(*job.sets.back());
     strategies.push_back(&machine->strategy());
     auto core = std::make_unique<NodeCore>(NodeId{n});

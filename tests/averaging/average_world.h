@@ -21,6 +21,7 @@ struct Trial {
   uint32_t nodes = 4;
   uint32_t workers_per_node = 1;
   AverageOptions options;
+  std::vector<TableSpec> tables;  // of `floats` numbers without padding; empty: one table
   uint32_t floats = 33;
   uint32_t passes = 1;
   uint32_t steps = 20;  // of each worker, per pass

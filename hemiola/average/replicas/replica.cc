@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "hemiola/average/schemes/merge_rule.h"
 #include "hemiola/core/check.h"
 #include "hemiola/core/hash.h"
 #include "hemiola/core/random.h"
@@ -98,6 +99,7 @@ bool carries_over(const AverageRule& rule) { return rule.kind == AverageRule::Ki
 ReplicaSet::ReplicaSet(std::vector<TableSpec> tables, Place place, AverageOptions options)
     : place_(place), options_(std::move(options)), layout_(tables, shared()) {
   if (layout_.values() == 0) throw Error("a model without numbers cannot be averaged");
+  if (shared()) check_merge_plan(options_.merge, layout_.tables());
   for (uint32_t w = 0; w < (shared() ? 1 : place_.workers_per_node); ++w) {
     replicas_.push_back(std::make_unique<Replica>(layout_, floats_under(options_.rule)));
   }

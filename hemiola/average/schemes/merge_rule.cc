@@ -1,8 +1,11 @@
 #include "hemiola/average/schemes/merge_rule.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 
+#include "hemiola/core/check.h"
 #include "hemiola/kernels/vec.h"
 
 namespace hemiola {
@@ -19,6 +22,40 @@ constexpr size_t kLooked = 16;  // of many sums in a row, a few tell enough
 constexpr float kTiny = 1e-30F;
 
 }  // namespace
+
+void check_merge_plan(const MergePlan& plan, std::span<const TableSpec> tables) {
+  const auto check_size = [](const char* field, size_t size, const TableSpec& table) {
+    if (size == 0 || size == table.rows) return;
+    throw Error(
+        fmt::format("MergePlan::{} has {} elements for table `{}`; it needs one for each of the {} "
+                    "rows, or none",
+                    field, size, table.name, table.rows));
+  };
+  if (!plan.times.empty() && plan.times.size() != tables.size()) {
+    throw Error(fmt::format(
+        "MergePlan::times has {} vectors; it needs one for each of the {} tables, or none",
+        plan.times.size(), tables.size()));
+  }
+  for (size_t t = 0; t < tables.size(); ++t) {
+    const TableSpec& table = tables[t];
+    if (!plan.times.empty()) check_size("times", plan.times[t].size(), table);
+    if (plan.rule == MergePlan::Rule::adagrad && table.values() == table.row_length) {
+      throw Error(
+          fmt::format("the merge rule `adagrad` needs AdaGrad's sums, but table `{}` has no state "
+                      "columns; use the rule `mean`",
+                      table.name));
+    }
+  }
+  if (tables.empty()) return;
+  check_size("mean_example", plan.mean_example.size(), tables[0]);
+  check_size("curvature", plan.curvature.size(), tables[0]);
+  if (!plan.curvature.empty() && (tables[0].row_length != 2 || tables[0].values() != 1)) {
+    throw Error(
+        fmt::format("MergePlan::curvature needs rows of one value and one sum, which table `{}` "
+                    "does not have; leave it empty",
+                    tables[0].name));
+  }
+}
 
 void MergeRule::begin(const TableSpec& table, std::span<const float> before,
                       std::span<const float> curvature) {

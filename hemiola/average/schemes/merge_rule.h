@@ -22,6 +22,9 @@
 
 namespace hemiola {
 
+// Throws Error if the plan does not fit the tables.
+void check_merge_plan(const MergePlan& plan, std::span<const TableSpec> tables);
+
 // All spans have the same rows of one table, side by side.
 class MergeRule {
  public:

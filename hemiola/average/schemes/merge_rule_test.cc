@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "hemiola/core/check.h"
+
 namespace hemiola {
 namespace {
 
@@ -77,6 +79,17 @@ TEST(MergeRule, Short_changes_of_a_vector_add_up_and_long_ones_count_once) {
 
 TEST(MergeRule, In_the_mean_a_node_counts_by_its_examples) {
   EXPECT_EQ(merged({}, {4, 0}, {0, 4}), (TwoFloats{3, 1}));
+}
+
+TEST(MergeRule, A_plan_that_does_not_fit_the_tables_is_refused) {
+  const std::vector<TableSpec> tables = {{"a", 2, 4, 2, {}}, {"b", 3, 1, 0, {}}};
+  EXPECT_NO_THROW(check_merge_plan({}, tables));
+  EXPECT_NO_THROW(check_merge_plan({.times = {{}, {1, 2, 3}}, .mean_example = {0.5F, 1}}, tables));
+  EXPECT_THROW(check_merge_plan({.times = {{1, 2}}}, tables), Error);
+  EXPECT_THROW(check_merge_plan({.times = {{1, 2}, {1, 2}}}, tables), Error);
+  EXPECT_THROW(check_merge_plan({.mean_example = {1, 2, 3}}, tables), Error);
+  EXPECT_THROW(check_merge_plan({.curvature = {1, 2}}, tables), Error);
+  EXPECT_THROW(check_merge_plan({.rule = MergePlan::Rule::adagrad}, tables), Error);
 }
 
 }  // namespace

@@ -47,7 +47,7 @@ Merging::List Merging::list_of(float times) const {
   size_t floats = 0;
   for (size_t t = 0; t < tables.size(); ++t) {
     auto& keys = list.keys.emplace_back();
-    if (!wishes.empty() && times > 0) keys.emplace();
+    if (!wishes.empty() && !wishes[t].empty() && times > 0) keys.emplace();
     for (uint32_t k = 0; keys && k < tables[t].rows; ++k) {
       if (wishes[t][k] >= times) keys->push_back(k);
     }
@@ -156,7 +156,7 @@ void Merging::begin_round(Outbox& out) {
   const uint32_t pieces = open_ = list(round_).pieces;
   // A node that is alone gets each answer at once, and sends nothing upon it.
   const uint32_t ahead = place.nodes == 1 ? pieces : std::min(pieces, kAhead * place.nodes);
-  for_bias_.resize(pieces);
+  for_intercept_.resize(pieces);
   if (pieces == 1) return send_part(0, out);
   // Each node begins with the one after it, so that not all send to node 0 first.
   for (uint32_t i = 0; i < ahead; ++i) {
@@ -204,18 +204,20 @@ void Merging::on_message(const Envelope& message, Instant, Outbox& out) {
 // Of the examples since each row's last round.
 std::span<const float> Merging::curvature_of(const Slice& slice) {
   const MergePlan& plan = replica_group_.options().merge;
-  curvature_.resize(plan.curvature.empty() ? 0 : slice.rows);
+  curvature_.resize(plan.curvature.empty() || slice.table.value != 0 ? 0 : slice.rows);
+  const bool in_every_round = plan.times.empty() || plan.times[0].empty();
   for (size_t k = 0; k < curvature_.size(); ++k) {
     auto first = lists_.begin();
-    while (plan.times[0][slice.key(k)] < first->times) ++first;
+    while (!in_every_round && plan.times[0][slice.key(k)] < first->times) ++first;
     curvature_[k] = first->since * plan.curvature[slice.key(k)];
   }
   return curvature_;
 }
 
-// Adds to `for_bias` how much less than the nodes' mean the merged change adds to the mean score.
+// Adds to `for_intercept` how much less than the nodes' mean the merged change adds to the mean
+// score.
 const float* Merging::merge(const Slice& slice, const std::map<NodeId, Bytes>& parts,
-                            double& for_bias) {
+                            double& for_intercept) {
   const BasedRows rows = rows_of(slice);
   const size_t floats = slice.floats();
   std::span<const float> before(rows.base, floats);
@@ -229,8 +231,8 @@ const float* Merging::merge(const Slice& slice, const std::map<NodeId, Bytes>& p
     before = before_;
   }
   const std::vector<float>& example = replica_group_.options().merge.mean_example;
-  example_.assign(example.empty() ? 0 : floats, 0);
-  for (size_t k = 0; k < slice.rows && !example.empty(); ++k) {
+  example_.assign(example.empty() || slice.table.value != 0 ? 0 : floats, 0);
+  for (size_t k = 0; k < slice.rows && !example_.empty(); ++k) {
     example_[k * slice.width] = example[slice.key(k)];
   }
   const auto score = [&](const float* changes) {
@@ -245,10 +247,10 @@ const float* Merging::merge(const Slice& slice, const std::map<NodeId, Bytes>& p
     halves().from_bf16(bytes_at(part, slice.at), floats, {changes_.data()});
     const double share = examples_of(part) / examples;
     rule_.add(changes_, static_cast<float>(share));
-    for_bias += share * score(changes_.data());
+    for_intercept += share * score(changes_.data());
   }
   const float* merged = rule_.end().data();
-  for_bias -= score(merged);
+  for_intercept -= score(merged);
   return merged;
 }
 
@@ -272,16 +274,17 @@ void Merging::take_total(const PieceHead& head, const Bytes& body, Outbox& out) 
   for (const Slice& slice : slices(head)) {
     halves().changes_from_bf16(bytes_at(body, slice.at), rows_of(slice));
   }
-  for_bias_[head.piece] = head.weight;
+  for_intercept_[head.piece] = head.weight;
   if (--open_ > 0) {
     const uint32_t nodes = replica_group_.place().nodes, next = head.piece + kAhead * nodes;
     if (nodes > 1 && next < list(round_).pieces) send_part(next, out);
     return;
   }
   if (const size_t rows = replica_group_.options().merge.mean_example.size(); rows > 0) {
-    const auto more = static_cast<float>(std::accumulate(for_bias_.begin(), for_bias_.end(), 0.0));
-    const BasedRows bias = rows_of({.first = rows - 1});
-    *bias.values = *bias.base += more;
+    const auto more =
+        static_cast<float>(std::accumulate(for_intercept_.begin(), for_intercept_.end(), 0.0));
+    const BasedRows intercept = rows_of({.first = rows - 1});
+    *intercept.values = *intercept.base += more;
   }
   if (round_ == kLast) ++passes_, in_pass_ = 0;
   done_ = 0;

@@ -82,7 +82,8 @@ class Merging final : public Strategy {
   Bytes message_of(const PieceHead& head, F&& write_slice);
   void send_part(uint32_t piece, Outbox& out);
   std::span<const float> curvature_of(const Slice& slice);
-  const float* merge(const Slice& slice, const std::map<NodeId, Bytes>& parts, double& for_bias);
+  const float* merge(const Slice& slice, const std::map<NodeId, Bytes>& parts,
+                     double& for_intercept);
   void take_part(NodeId from, const PieceHead& head, Bytes body, Outbox& out);
   void take_total(const PieceHead& head, const Bytes& body, Outbox& out);
 
@@ -98,7 +99,7 @@ class Merging final : public Strategy {
   std::vector<WorkerId> due_;
   // By round and piece, then by node.
   std::map<std::pair<uint32_t, uint32_t>, std::map<NodeId, Bytes>> parts_;
-  std::vector<double> for_bias_;  // by piece, so that all nodes add them in the same order
+  std::vector<double> for_intercept_;  // by piece, so that all nodes add them in the same order
   std::vector<float> before_, changes_, example_, curvature_;  // of a slice
 };
 

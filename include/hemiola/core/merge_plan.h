@@ -1,4 +1,15 @@
-// What a model says about how nodes merge its rows (average/schemes/merging.h).
+// How the scheme `merge` combines the changes that several nodes have made to the same rows.
+//
+// Under `merge` each node trains its own copy of all tables, and several times per epoch the nodes
+// exchange their changes. Adding the changes overshoots for a row that every node has already
+// fitted to its data, and averaging them loses progress on a row that only one node has touched. A
+// MergePlan chooses the compromise and says how often each row is exchanged.
+//
+// The default plan works for any tables: it averages all rows, including their optimiser state, in
+// every round. All other fields are optional refinements. All nodes must use the same plan.
+//
+//   // For rows that consist of their values followed by AdaGrad's sums of squared gradients:
+//   MergePlan plan{.rule = MergePlan::Rule::adagrad, .rate = 2 * learning_rate};
 #pragma once
 
 #include <cstdint>
@@ -7,24 +18,45 @@
 namespace hemiola {
 
 struct MergePlan {
-  // How the changes of several nodes become one: average/schemes/merge_rule.h.
-  enum class Rule : uint8_t { mean, adagrad, short_sum };
+  enum class Rule : uint8_t {
+    // The mean of the changes, weighted by the number of examples that each node has processed.
+    mean,
+    // The sum of the changes, scaled down for each row by a curvature that is estimated from
+    // AdaGrad's sums. The state columns of every table must hold these sums.
+    adagrad,
+    // The sum of the changes, with its Euclidean norm clipped for each row. This suits embeddings
+    // with a norm of 2 to 4 that are trained by plain SGD.
+    short_sum,
+  };
   Rule rule = Rule::mean;
 
-  // adagrad: the learning rate, times how many rows pull the same way in an example; and what
-  // AdaGrad adds to its sums.
+  // For `adagrad`: the learning rate, multiplied by the number of rows that move the prediction for
+  // one example in the same direction (2 for a product of two embeddings).
   float rate = 0;
+  // For `adagrad`: the constant that the optimiser adds to a sum before it takes the square root.
   float first_squares = 0;
 
-  // A round is cheap beside this many examples of a node. 0: as few rounds as possible.
+  // How many examples a node must process between two rounds for the cost of a round to be
+  // negligible. 0 asks for as few rounds as possible.
   uint64_t examples = 0;
 
-  // By table and row: how often in an epoch the row should be merged. Empty: in each round.
+  // times[table][row] is how many times per epoch the row should be merged, so that rarely used
+  // rows travel less often. Every row is also merged at the end of an epoch. If `times` or the
+  // vector of a table is empty, the rows take part in every round.
   std::vector<std::vector<float>> times;
 
-  // A linear model, whose last row is the bias: by row, its feature's mean over the examples.
+  // The next two fields have one element for each row of the first table, or are empty.
+
+  // For a prediction of the form sum_k x[k] * w[k], where w[k] is the first value of row k and the
+  // last row is an intercept (its x is always 1): the mean of x[k] over the training data. After
+  // each round the intercept is corrected so that the mean prediction changes as it did on an
+  // average node. Otherwise many small changes that all shift the predictions would add up and
+  // overshoot.
   std::vector<float> mean_example;
-  // A linear model whose gradients do not tell its curvature: by row, that of a whole epoch.
+
+  // For `adagrad` with rows of one value and one sum: the second derivative of the loss of a whole
+  // epoch with respect to each value. It replaces the estimate from AdaGrad's sums, which is too
+  // low for a loss whose gradients vanish where the fit is good, such as the squared error.
   std::vector<float> curvature;
 };
 
