@@ -108,12 +108,12 @@ std::string CodecRule::name() const {
 }
 
 std::unique_ptr<const Codec> make_codec(const CodecRule& rule, std::vector<MatrixShape> shapes) {
-  using Kind = CodecRule::Kind;
-  if (rule.kind == Kind::bf16) return bits_codec(16, 0);
-  if (rule.kind == Kind::sign) return bits_codec(1, 1024);
-  if (rule.kind == Kind::quantise) return bits_codec(rule.bits, rule.bucket);
-  if (rule.kind == Kind::topk) return topk_codec(rule.share);
-  if (rule.kind == Kind::lowrank) return lowrank_codec(rule.rank, std::move(shapes));
+  using Codecs = CodecRule::Kind;
+  if (rule.kind == Codecs::bf16) return bits_codec(16, 0);
+  if (rule.kind == Codecs::sign) return bits_codec(1, 1024);
+  if (rule.kind == Codecs::quantise) return bits_codec(rule.bits, rule.bucket);
+  if (rule.kind == Codecs::topk) return topk_codec(rule.share);
+  if (rule.kind == Codecs::lowrank) return lowrank_codec(rule.rank, std::move(shapes));
   return bits_codec(32, 0);
 }
 

@@ -84,6 +84,7 @@ TEST(AverageMerge, Under_adagrad_later_passes_have_fewer_rounds) {
   const auto bytes = [](uint32_t passes) {
     Trial trial = merge_trial(4, 2000, [](uint32_t) { return 16; });
     trial.options.merge.rule = MergePlan::Rule::adagrad;
+    trial.options.merge.times[0].resize(1000);  // a row has a value and its sum
     trial.steps = 256;
     trial.passes = passes;
     trial.options.merge_rounds = trial.options.merge_after = 16;

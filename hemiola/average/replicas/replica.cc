@@ -90,8 +90,8 @@ void Replica::give_out(float scale, float own) {
 uint64_t fingerprint_of(std::span<const float> values) { return hash_bytes(std::as_bytes(values)); }
 
 bool floats_under(const AverageRule& rule) {
-  using Kind = AverageRule::Kind;
-  return rule.kind != Kind::allreduce && rule.kind != Kind::local && rule.kind != Kind::outer;
+  using Rule = AverageRule::Kind;
+  return rule.kind != Rule::allreduce && rule.kind != Rule::local && rule.kind != Rule::outer;
 }
 
 bool carries_over(const AverageRule& rule) { return rule.kind == AverageRule::Kind::outer; }

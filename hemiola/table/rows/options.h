@@ -94,7 +94,7 @@ struct TableOptions {
 
 // Returns the rotated tables that hold the model's table `whole`, one for each element of `ranges`.
 // Row r of a range is in row r % count of its table, at offset (r / count) * row_length.
-// Throws Error unless the ranges cover all rows of `whole` in order.
+// Throws Error unless the ranges cover each row of `whole` once.
 std::vector<TableOptions> in_partitions(const TableOptions& whole,
                                         const std::vector<RowPartitions>& ranges);
 

@@ -20,7 +20,7 @@ TableOptions whole_table(const char* name, uint32_t rows, uint32_t length, uint6
 // A table in two ranges, a table in one range, and a table that is not rotated.
 struct RotatedModel {
   RotatedModel() {
-    physical = in_partitions(whole[0], {{"users", 0, 13, 4}, {"items", 13, 10, 3}});
+    physical = in_partitions(whole[0], {{"items", 13, 10, 3}, {"users", 0, 13, 4}});
     physical.push_back(in_partitions(whole[1], {{"tags", 0, 11, 4}}).at(0));
     whole[2].placement = {};
     physical.push_back(whole[2]);
