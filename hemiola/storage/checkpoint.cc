@@ -270,7 +270,7 @@ void Checkpoints::end_of_writing(const std::shared_ptr<Writing>& writing) {
   } catch (const std::exception& error) {
     ++failed_;
     part_failed_ = true;
-    was_full_ = says_full(error.what());
+    was_full_ = code_of(error) == ErrorCode::disk_full;
     log_(Level::warning, name_of(writing->manifest) + " was not written" +
                              (writing->last ? ": " : ", training goes on: ") + error.what());
     if (writing->node == 0) remove_checkpoint(writing->path, store_);

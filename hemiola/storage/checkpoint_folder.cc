@@ -200,9 +200,4 @@ std::string spare_checkpoint(const std::string& folder) {
   return "";
 }
 
-bool says_full(std::string_view error) {
-  return error.find(error_text(ENOSPC)) != error.npos ||
-         error.find(error_text(EDQUOT)) != error.npos;
-}
-
 }  // namespace hemiola

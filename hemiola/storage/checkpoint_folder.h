@@ -70,7 +70,4 @@ void remove_checkpoint(const std::string& checkpoint, const FileStore& store);
 // none to spare. REQUIRES: nobody writes.
 std::string spare_checkpoint(const std::string& folder);
 
-// Whether an error's text says that a disk or a quota is full.
-bool says_full(std::string_view error);
-
 }  // namespace hemiola
