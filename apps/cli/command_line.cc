@@ -42,6 +42,12 @@ void add_run_options(CLI::App& app, Command& command, Raw& raw) {
   app.add_flag("-v,--verbose", command.flags.verbose, "also print the log of the nodes");
 }
 
+void add_events(CLI::App& app, Command& command) {
+  app.add_option("--events", command.flags.events_file,
+                 "append the run's events to this file, one JSON object per line")
+      ->type_name("FILE");
+}
+
 void add_out(CLI::App& app, Command& command, const char* usual) {
   app.add_option("--out", command.flags.out, std::string("folder of the run; else ") + usual)
       ->type_name("DIR");
@@ -331,6 +337,7 @@ std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv
   for (CLI::App* a : {train, tune, sim, calibrate}) add_run_options(*a, command, raw);
   add_out(*train, command, "runs/NAME/7, the next number");
   add_out(*sim, command, "runs/NAME/sim/7, the next number");
+  for (CLI::App* a : {train, sim}) add_events(*a, command);
   for (CLI::App* a : {train, sim}) add_stalls(*a, command, raw);
   add_launching(*train, command, raw);
   add_time(*tune, raw);

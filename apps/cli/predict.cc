@@ -14,7 +14,7 @@
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/human.h"
 #include "hemiola/core/text/json.h"
-#include "hemiola/report/progress.h"
+#include "hemiola/events.h"
 
 namespace hemiola {
 namespace {

@@ -57,7 +57,7 @@ struct LoadedTask {
   uint64_t digest = 0;          // of all examples, the same on nodes with the same data
   std::function<void(uint64_t examples)> was_read;  // called after each block; may be empty
   std::map<std::string, double> facts = {};         // more than Task::facts() has
-  bool solves = false;  // its metrics have to_gain, which ends a run (report/early_stopping.h)
+  bool solves = false;  // its metrics have to_gain, which ends a run (trainer/early_stopping.h)
   // By key, the values that load() has chosen for settings that were left on "auto". They are saved
   // with checkpoints and the model as if the user had set them.
   std::map<std::string, std::string> chosen_settings = {};

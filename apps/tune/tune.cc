@@ -12,10 +12,10 @@
 #include "hemiola/core/text/human.h"
 #include "hemiola/core/text/json.h"
 #include "hemiola/core/text/number_text.h"
-#include "hemiola/report/early_stopping.h"
 #include "hemiola/train/report.h"
 #include "hemiola/train/run_trial.h"
 #include "job/catalogue.h"
+#include "trainer/early_stopping.h"
 #include "tune/search.h"
 
 namespace hemiola {
@@ -73,8 +73,8 @@ double least_error(std::span<const EpochRecord> epochs) {
 
 class Trials {
  public:
-  Trials(const JobText& text, const TimePassed& passed, Progress& progress)
-      : passed_(passed), progress_(progress) {
+  Trials(const JobText& text, const TimePassed& passed, EventStream& events)
+      : passed_(passed), events_(events) {
     const Job job = make_job(text);
     text_ = trial_text(text, job);
     std::vector<std::string> named;
@@ -119,12 +119,12 @@ class Trials {
     JobText text = text_;
     for (const std::string& s : settings) text.set(s);
     const Job job = make_job(text);
-    const auto tell = [this](const std::string& line) { progress_.text(line + "\n"); };
+    const auto tell = [this](const std::string& line) { events_.text(line + "\n"); };
     const LoadedTask loaded = load_task(job, thread_runner(job.cluster.workers), {.say = tell});
     if (tuned_.trials++ == 0) begin(loaded);
     const double begun = passed_();
     TrialRun run = run_trial(
-        job, loaded, [&](auto epochs) { return goes_on(epochs, passed_() - begun); }, progress_);
+        job, loaded, [&](auto epochs) { return goes_on(epochs, passed_() - begun); }, events_);
     if (!run.failed.empty() && failed_.empty()) failed_ = run.failed;
     if (!run.result) return kNoValue;
     const Tuned::Trial trial{settings, deciding(run.result->metrics)};
@@ -150,7 +150,7 @@ class Trials {
                               : loaded.evaluated_on;
     std::vector<std::string> keys;
     for (const SearchRange& range : ranges_) keys.push_back(range.key);
-    progress_.text(loaded.description + "\ntries " + list_of(keys, ", ") + "\n");
+    events_.text(loaded.description + "\ntries " + list_of(keys, ", ") + "\n");
   }
 
   void say(const Tuned::Trial& trial) const {
@@ -159,7 +159,7 @@ class Trials {
                   trial.quality.name.c_str(), trial.quality.value,
                   human_seconds(best_epochs_.back().elapsed).c_str());
     const std::string settings = list_of(trial.settings, " ");
-    progress_.text(line + (settings.empty() ? "the job as it is" : settings) + "\n");
+    events_.text(line + (settings.empty() ? "the job as it is" : settings) + "\n");
   }
 
   // `taken`: the part of the time that this trial has had.
@@ -180,7 +180,7 @@ class Trials {
   }
 
   const TimePassed& passed_;
-  Progress& progress_;
+  EventStream& events_;
   JobText text_;
   std::vector<SearchRange> ranges_;
   Point start_;
@@ -194,8 +194,8 @@ class Trials {
 
 }  // namespace
 
-Tuned tune(const JobText& text, const TimePassed& passed, Progress& progress) {
-  return Trials(text, passed, progress).run();
+Tuned tune(const JobText& text, const TimePassed& passed, EventStream& events) {
+  return Trials(text, passed, events).run();
 }
 
 std::string result_text(const Tuned& tuned) {

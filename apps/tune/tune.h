@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "hemiola/core/metric.h"
-#include "hemiola/report/progress.h"
+#include "hemiola/events.h"
 #include "job/job.h"
 #include "job/job_text.h"
 
@@ -31,7 +31,7 @@ using TimePassed = std::function<double()>;
 // Trains in this process, whatever the job says about machines, and writes nothing but a line for
 // each trial that is better than all before. Searches what the user has not named. Throws Error
 // if there is nothing to search, nothing to judge by, or no result.
-Tuned tune(const JobText& text, const TimePassed& passed, Progress& progress);
+Tuned tune(const JobText& text, const TimePassed& passed, EventStream& events);
 
 // The same job with the best settings.
 Job tuned_job(JobText text, const Tuned& tuned);

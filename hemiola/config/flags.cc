@@ -32,14 +32,13 @@ double parse_quantity(const std::string& text, const std::string& flag, std::spa
 
 }  // namespace
 
-ProgressOptions progress_options(const Flags& flags) {
-  ProgressOptions options;
-  options.out = flags.json ? stderr : stdout;
-  options.quiet = flags.quiet;
-  options.terminal = flags.terminal;
-  options.colour = flags.colour;
-  options.lowest = flags.verbose ? Level::debug : Level::warning;
-  return options;
+Output output_of(const Flags& flags) {
+  return {.quiet = flags.quiet,
+          .verbose = flags.verbose,
+          .json = flags.json,
+          .terminal = flags.terminal,
+          .colour = flags.colour,
+          .events_file = flags.events_file};
 }
 
 double parse_nanoseconds(const std::string& text, const std::string& flag) {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "hemiola/core/types.h"
-#include "hemiola/report/progress.h"
+#include "hemiola/events.h"
 
 namespace hemiola {
 
@@ -36,6 +36,7 @@ struct Flags {
   bool verbose = false;   // also the log
   bool terminal = false;  // output goes to a terminal
   bool colour = false;
+  std::string events_file;  // gets every event as a line of JSON; empty for none
 
   // Disturbances, in real runs and in simulated ones.
   double stall_chance = 0;  // probability that a step stalls
@@ -53,8 +54,7 @@ struct Flags {
   std::vector<std::pair<uint32_t, Duration>> kills, restarts;  // which node, and when
 };
 
-// With --json, text for people goes to standard error.
-ProgressOptions progress_options(const Flags& flags);
+Output output_of(const Flags& flags);
 
 // "50us", "1.5ms", "2s", "40ns". Throws Error that names the flag.
 Duration parse_duration(const std::string& text, const std::string& flag);

@@ -12,6 +12,7 @@
 #include <variant>
 #include <vector>
 
+#include "hemiola/core/log_level.h"
 #include "hemiola/core/membership.h"
 #include "hemiola/core/message.h"
 #include "hemiola/core/types.h"
@@ -155,8 +156,6 @@ using Notice = std::variant<MembershipChanged, JobStarted, JobOver, Parting, Con
 
 using Event = std::variant<MessageArrived, TimerFired, CallPosted, PeerUp, PeerLost, Notice, Parted,
                            MembershipStored, StoreLost, LeaveAsked, Prepared, StateFailed>;
-
-enum class Level : uint8_t { debug, info, warning, error };
 
 // Effects; each list keeps its order. Drivers carry out `sends` first: when a call is completed,
 // its messages are on their way.

@@ -67,17 +67,9 @@ Json::Object survived_json(const Summary& s) {
           {"replicas_lost", s.replicas_lost()}};
 }
 
-// Of the model that was kept: its loss, and the last metrics that were measured.
 Json::Object final_json(const Summary& s) {
-  Json loss;
-  Json::Object metrics;
-  for (const EpochRecord& e : s.epochs) {
-    loss = e.loss;
-    if (!e.metrics.empty()) metrics = metrics_json(e.metrics);
-    if (e.epoch == s.kept) break;
-  }
-  if (s.totals.beyond.saved) metrics = metrics_json(s.totals.beyond.metrics);
-  Json::Object json = {{"loss", loss}, {"metrics", std::move(metrics)}};
+  const Json loss = s.epochs.empty() ? Json() : Json(s.final_loss());
+  Json::Object json = {{"loss", loss}, {"metrics", metrics_json(s.final_metrics())}};
   if (s.kept > 0) json.emplace_back("epoch", s.kept);
   return json;
 }
@@ -90,7 +82,76 @@ Json::Object delays_json(const DelayHistogram& d) {
           {"max", d.max()}};
 }
 
-// Those within objects and lists too, by their path.
+Json::Object event_json(const RunStarted& e) {
+  return {{"event", "run_started"}, {"folder", e.folder},   {"resumed_from", e.resumed_from},
+          {"nodes", e.nodes},       {"workers", e.workers}, {"scheme", e.scheme}};
+}
+
+Json::Object event_json(const Progress& e) {
+  const LiveState& s = e.state;
+  return {{"event", "progress"},
+          {"epoch", s.epoch},
+          {"epochs", s.epochs},
+          {"epoch_share", s.epoch_share},
+          {"loss", s.loss},
+          {"samples_per_second", s.samples_per_second},
+          {"nodes", s.nodes},
+          {"staleness", s.staleness},
+          {"seconds_left", s.seconds_left}};
+}
+
+Json::Object event_json(const EpochFinished& e) {
+  Json::Object json = epoch_json(e.record);
+  json.emplace(json.begin(), "event", "epoch_finished");
+  json.emplace_back("epochs", e.epochs);
+  return json;
+}
+
+Json::Object event_json(const NodesChanged& e) {
+  return {
+      {"event", "nodes_changed"},   {"generation", e.generation},     {"nodes", e.nodes},
+      {"nodes_lost", e.nodes_lost}, {"nodes_joined", e.nodes_joined}, {"nodes_left", e.nodes_left}};
+}
+
+Json::Object event_json(const ActivityStarted& e) {
+  const char* kind = e.kind == ActivityStarted::Kind::loading ? "loading" : "saving";
+  return {{"event", "activity_started"}, {"kind", kind}, {"bytes", e.bytes}};
+}
+
+Json::Object event_json(const ActivityEnded&) {
+  Json::Object json;
+  json.emplace_back("event", "activity_ended");
+  return json;
+}
+
+Json::Object event_json(const ModelSaved& e) {
+  return {{"event", "model_saved"}, {"folder", e.folder}, {"bytes", e.bytes}};
+}
+
+Json::Object event_json(const RunFinished& e) {
+  return {{"event", "run_finished"},
+          {"folder", e.folder},
+          {"ended_early", e.ended_early},
+          {"epochs", e.epochs},
+          {"samples", e.samples},
+          {"seconds", e.seconds},
+          {"loss", e.loss},
+          {"metrics", metrics_json(e.metrics)},
+          {"nodes_lost", e.nodes_lost}};
+}
+
+Json::Object event_json(const RunFailed& e) {
+  return {{"event", "run_failed"}, {"code", to_string(e.code)}, {"text", e.text}};
+}
+
+Json::Object event_json(const LogMessage& e) {
+  constexpr const char* kLevels[] = {"debug", "info", "warning", "error"};
+  return {{"event", "log"}, {"level", kLevels[static_cast<size_t>(e.level)]}, {"text", e.text}};
+}
+
+Json::Object event_json(const TextOutput& e) { return {{"event", "text"}, {"text", e.text}}; }
+
+// Collects all numbers under their paths, including those in nested objects and arrays.
 void collect(const Json& json, const std::string& path, std::map<std::string, double>& numbers) {
   if (const auto number = json.number()) numbers[path] = *number;
   const std::string start = path.empty() ? "" : path + "/";
@@ -157,6 +218,10 @@ std::string to_json(const Summary& s) {
 
 std::string to_json_line(const EpochRecord& epoch) {
   return to_text(epoch_json(epoch), 0, true) + "\n";
+}
+
+std::string to_json_line(const RunEvent& event) {
+  return to_text(std::visit([](const auto& e) { return event_json(e); }, event), 0, true) + "\n";
 }
 
 std::string to_json(const std::map<std::string, double>& numbers) {

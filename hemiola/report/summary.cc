@@ -7,6 +7,8 @@
 #include <cerrno>
 #include <cstdio>
 #include <filesystem>
+#include <fstream>
+#include <iterator>
 #include <system_error>
 
 #include "hemiola/core/check.h"
@@ -20,7 +22,8 @@ namespace {
 void make_folder(const std::string& folder) {
   std::error_code error;
   std::filesystem::create_directories(folder, error);
-  if (error) throw Error("cannot make the folder " + folder + ": " + error.message());
+  if (error)
+    throw DiskError("cannot make the folder " + folder + ": " + error.message(), error.value());
 }
 
 }  // namespace
@@ -39,6 +42,25 @@ const EpochRecord* Summary::result() const {
   return kept > 0 ? &epochs[kept - 1] : &epochs.back();
 }
 
+double Summary::final_loss() const {
+  double loss = 0;
+  for (const EpochRecord& e : epochs) {
+    loss = e.loss;
+    if (e.epoch == kept) break;
+  }
+  return loss;
+}
+
+std::vector<Metric> Summary::final_metrics() const {
+  if (totals.beyond.saved) return totals.beyond.metrics;
+  std::vector<Metric> metrics;
+  for (const EpochRecord& e : epochs) {
+    if (!e.metrics.empty()) metrics = e.metrics;
+    if (e.epoch == kept) break;
+  }
+  return metrics;
+}
+
 bool Summary::has_replicas() const {
   return sync == "local" || (!epochs.empty() && epochs.back().spread);
 }
@@ -46,6 +68,19 @@ bool Summary::has_replicas() const {
 uint32_t Summary::replicas_lost() const {
   const uint32_t per_node = sync == "local" ? 1 : workers / nodes;
   return has_replicas() ? totals.history.lost * per_node : 0;
+}
+
+RunFinished run_finished(Summary summary, std::string folder) {
+  RunFinished event{.folder = std::move(folder),
+                    .ended_early = summary.totals.ended_early,
+                    .epochs = static_cast<uint32_t>(summary.epochs.size()),
+                    .samples = summary.totals.samples,
+                    .seconds = summary.seconds,
+                    .loss = summary.final_loss(),
+                    .metrics = summary.final_metrics(),
+                    .nodes_lost = summary.totals.history.lost};
+  event.summary = std::make_shared<const Summary>(std::move(summary));
+  return event;
 }
 
 std::function<void()> draft_summary(const std::string& folder, const Summary& summary) {
@@ -60,26 +95,35 @@ std::function<void()> draft_summary(const std::string& folder, const Summary& su
   return [file] { file->commit(); };
 }
 
-MetricsFile::MetricsFile(const std::string& folder) : path_(folder + "/metrics.jsonl") {
+MetricsFile::MetricsFile(const std::string& folder, bool keep_lines)
+    : path_(folder + "/metrics.jsonl") {
   make_folder(folder);
-  // A leader that was taken for dead may wake, and add to the file that it has open.
   std::error_code error;
   const bool taken =
       std::filesystem::is_regular_file(std::filesystem::symlink_status(path_, error));
   const std::string name = taken ? path_ + ".part" + std::to_string(::getpid()) + "-0" : path_;
   fd_ = ::open(name.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0666);
+  if (fd_ >= 0 && taken && keep_lines) {
+    std::ifstream old(path_);
+    unwritten_.assign(std::istreambuf_iterator<char>(old), {});
+    write();
+    unwritten_.clear();
+    has_copied_lines_ = true;
+  }
   if (fd_ < 0 || (taken && ::rename(name.c_str(), path_.c_str()) != 0)) {
-    throw Error("cannot write " + path_ + ": " + errno_text(errno));
+    const int cause = errno;
+    throw DiskError("cannot write " + path_ + ": " + errno_text(cause), cause);
   }
 }
 
 MetricsFile::~MetricsFile() {
-  if (!left_.empty()) write();
+  if (!unwritten_.empty()) write();
   ::close(fd_);
 }
 
-std::string MetricsFile::add(const EpochRecord& epoch) {
-  left_ += to_json_line(epoch);
+std::string MetricsFile::add(std::span<const EpochRecord> epochs) {
+  if (epochs.empty()) return "";
+  for (const EpochRecord& epoch : epochs) unwritten_ += to_json_line(epoch);
   return write();
 }
 
@@ -89,21 +133,26 @@ bool MetricsFile::replaced() const {
          (::fstat(fd_, &own) != 0 || own.st_ino != there.st_ino);
 }
 
-// Writes whole lines in one call: a killed process leaves no half of one, nor does a full disk.
+// Writes whole lines in one call, so that a killed process leaves no partial line. A partial line
+// on a full disk is removed again.
 std::string MetricsFile::write() {
+  if (has_copied_lines_ && ::ftruncate(fd_, 0) != 0) {
+    return "cannot write " + path_ + ": " + errno_text(errno);
+  }
+  has_copied_lines_ = false;
   const off_t before = ::lseek(fd_, 0, SEEK_END);
   size_t done = 0;
   ssize_t now = 0;
   do {
-    now = ::write(fd_, left_.data() + done, left_.size() - done);
+    now = ::write(fd_, unwritten_.data() + done, unwritten_.size() - done);
     if (now > 0) done += static_cast<size_t>(now);
-  } while (done < left_.size() && (now > 0 || (now < 0 && errno == EINTR)));
+  } while (done < unwritten_.size() && (now > 0 || (now < 0 && errno == EINTR)));
   std::string why;
-  if (done < left_.size()) {
+  if (done < unwritten_.size()) {
     why = "cannot write " + path_ + ": " + errno_text(errno);
     if (::ftruncate(fd_, before) == 0) done = 0;
   }
-  left_.erase(0, done);
+  unwritten_.erase(0, done);
   return why;
 }
 

@@ -5,6 +5,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -12,19 +13,9 @@
 #include "hemiola/cluster/history.h"
 #include "hemiola/core/metric.h"
 #include "hemiola/core/stats.h"
+#include "hemiola/events.h"
 
 namespace hemiola {
-
-struct EpochRecord {
-  uint32_t epoch = 0;  // from 1
-  double seconds = 0;  // of training, without evaluation
-  double elapsed = 0;  // since training began, with evaluations
-  double loss = 0;     // mean over the epoch's examples, each when it was trained on
-  uint64_t samples = 0;
-  std::vector<Metric> metrics;  // empty if this epoch was not evaluated
-  // For replicas: root mean square distance from their mean, relative to the mean's length.
-  std::optional<double> spread = std::nullopt;
-};
 
 // Seconds, summed over workers.
 struct TimeSpent {
@@ -110,11 +101,18 @@ struct Summary {
 
   // The epoch whose model is the result; its metrics may be empty. nullptr: there is none.
   const EpochRecord* result() const;
+  // The loss of that epoch, or 0 if there is none.
+  double final_loss() const;
+  // The metrics of the model that is the result, or else the last ones before it.
+  std::vector<Metric> final_metrics() const;
   // The workers trained replicas of the model that were averaged, not rows in shared tables.
   bool has_replicas() const;
   // Replicas that failed with their nodes. What they had learnt since their last exchange is lost.
   uint32_t replicas_lost() const;
 };
+
+// The event for the end of a run. `folder` is empty if users should not be pointed to it.
+RunFinished run_finished(Summary summary, std::string folder);
 
 std::string to_json(const Summary& summary);         // many lines
 std::string to_json_line(const EpochRecord& epoch);  // one line, ended
@@ -124,25 +122,34 @@ std::string to_json_line(const EpochRecord& epoch);  // one line, ended
 [[nodiscard]] std::function<void()> draft_summary(const std::string& folder,
                                                   const Summary& summary);
 
-// Starts a new DIR/metrics.jsonl, and writes a line for each epoch at once. Throws Error if it
-// cannot begin.
+// Writes DIR/metrics.jsonl, with a line for each epoch as soon as it has finished.
+//
+// Each leader of a job starts a new file, because a former leader that was considered failed may
+// wake up and append to the file that it has open. The new file begins as a copy of the old one, so
+// that no line is lost if the job ends before the new leader adds anything. The first add()
+// replaces the copied lines, so it must bring all epochs that have finished until then.
 class MetricsFile {
  public:
-  explicit MetricsFile(const std::string& folder);
+  // A new run passes `keep_lines` = false, since lines in the folder are from another run. Throws
+  // Error if the file cannot be created.
+  explicit MetricsFile(const std::string& folder, bool keep_lines = true);
   ~MetricsFile();
   MetricsFile(const MetricsFile&) = delete;
   MetricsFile& operator=(const MetricsFile&) = delete;
 
-  // Returns why the line cannot be written now; then it comes with a later one. Empty: it is there.
-  std::string add(const EpochRecord& epoch);
-  // Another leader has started a file in its place.
+  // Returns an empty text if the lines were written. Otherwise it returns the reason, and the next
+  // call tries these lines again.
+  std::string add(std::span<const EpochRecord> epochs);
+  std::string add(const EpochRecord& epoch) { return add(std::span(&epoch, 1)); }
+  // Whether another leader has replaced the file since.
   bool replaced() const;
 
  private:
   std::string write();
 
   std::string path_;
-  std::string left_;  // lines that are not written yet
+  std::string unwritten_;          // whole lines
+  bool has_copied_lines_ = false;  // the file still holds the lines of the previous leader
   int fd_ = -1;
 };
 

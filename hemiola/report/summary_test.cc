@@ -55,6 +55,23 @@ TEST(Summary, A_full_disk_costs_no_line_and_leaves_no_half_of_one) {
   EXPECT_EQ(read(path), one + to_json_line(epochs[1]) + one);
 }
 
+TEST(Summary, A_new_leader_keeps_the_old_lines_until_it_writes_its_own) {
+  const test::TempFolder folder;
+  const std::vector<EpochRecord> epochs = summary_for_test().epochs;
+  const std::string one = to_json_line(epochs[0]), path = folder.path("metrics.jsonl");
+  MetricsFile old_leader(folder.path(""));
+  old_leader.add(epochs[0]);
+  MetricsFile new_leader(folder.path(""));
+  EXPECT_TRUE(old_leader.replaced());
+  EXPECT_FALSE(new_leader.replaced());
+  old_leader.add(epochs[0]);
+  EXPECT_EQ(read(path), one);
+  EXPECT_EQ(new_leader.add(epochs), "");
+  EXPECT_EQ(read(path), one + to_json_line(epochs[1]));
+  const MetricsFile new_run(folder.path(""), false);
+  EXPECT_EQ(read(path), "");
+}
+
 TEST(Summary, A_folder_that_cannot_be_made_is_an_error_that_names_it) {
   try {
     draft_summary("/dev/null/run", Summary{})();

@@ -292,7 +292,7 @@ void Checkpoints::publish(Writing& writing) {
   }
   for (const std::string& folder : {options_.folder, folder_of(options_.folder)}) {
     if (const int error = store_.sync_folder(folder); error != 0) {
-      throw Error("cannot sync " + folder + ": " + error_text(error));
+      throw DiskError("cannot sync " + folder + ": " + error_text(error), error);
     }
   }
   write_text(writing.path + "/" + std::string(kManifestFile), to_json(manifest), store_);

@@ -162,7 +162,8 @@ void make_folders(const std::string& folder, const FileStore& store) {
   int error = store.make_folder(folder);
   if (error == EEXIST && is_folder(folder)) error = 0;
   if (error == 0) error = store.sync_folder(parent);
-  if (error != 0) throw Error("cannot make the folder " + folder + ": " + error_text(error));
+  if (error != 0)
+    throw DiskError("cannot make the folder " + folder + ": " + error_text(error), error);
 }
 
 void remove_old(const std::string& folder, uint32_t newest, uint32_t keep, const FileStore& store,

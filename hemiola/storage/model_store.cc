@@ -133,7 +133,8 @@ void ModelSaver::finish(std::span<const double> sums) {
 void ModelSaver::write_shards(std::span<double> out) {
   std::error_code error;
   fs::create_directories(folder_, error);
-  if (error) throw Error("cannot make the folder " + folder_ + ": " + error.message());
+  if (error)
+    throw DiskError("cannot make the folder " + folder_ + ": " + error.message(), error.value());
   const uint32_t rank = tables_.place().self.value;
   for (uint32_t t = 0; t < tables_.in_model(); ++t) {
     const ShardContent content(tables_, TableId{t});

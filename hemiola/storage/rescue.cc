@@ -109,7 +109,7 @@ std::string rescue(const std::string& folder, const std::vector<std::string>& fi
   manifest.sequence = next_sequence(folder);
   const std::string path = folder + "/" + checkpoint_name(manifest.sequence);
   if (const int error = disk().make_folder(path); error != 0) {
-    throw Error("cannot make the folder " + path + ": " + error_text(error));
+    throw DiskError("cannot make the folder " + path + ": " + error_text(error), error);
   }
   for (size_t t = 0; t < data.tables.size(); ++t) {
     const TableSpec& spec = data.tables[t].spec;
@@ -117,7 +117,7 @@ std::string rescue(const std::string& folder, const std::vector<std::string>& fi
     manifest.tables[t].names = write_names(path, data.tables[t]);
   }
   if (const int error = disk().sync_folder(folder); error != 0) {
-    throw Error("cannot sync " + folder + ": " + error_text(error));
+    throw DiskError("cannot sync " + folder + ": " + error_text(error), error);
   }
   const std::string text = to_json(manifest);
   Publisher file(path + "/" + std::string(kManifestFile));

@@ -150,7 +150,8 @@ bool RunFolder::open(bool wait) {
   for (;;) {
     std::error_code error;
     made_ = fs::create_directories(path_, error) || made_;
-    if (error) throw Error("cannot make the folder " + path_ + ": " + error.message());
+    if (error)
+      throw DiskError("cannot make the folder " + path_ + ": " + error.message(), error.value());
     const std::string file = lock_in(path_);
     lock_ = ::open(file.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0666);
     if (lock_ < 0 && errno == ENOENT) continue;  // somebody removes the folder

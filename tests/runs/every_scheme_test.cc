@@ -116,8 +116,8 @@ class EveryScheme : public testing::TestWithParam<std::string> {
     flags.out = folder_.path("out");
     flags.quiet = true;
     flags.ns_per_example = 1000;
-    Progress progress(progress_options(flags));
-    const JobOver over = simulate(job, flags, progress);
+    EventStream events(output_of(flags));
+    const JobOver over = simulate(job, flags, events);
     EXPECT_TRUE(over.ok) << model.name << " under " << scheme << " with " << codec << ": "
                          << over.reason;
     return numbers_in_json(folder_.read("out/summary.json"), "summary.json");

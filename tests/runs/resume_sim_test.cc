@@ -50,13 +50,13 @@ ClusterOptions cluster_of(const Job& job, uint32_t node, const Resumed* resumed)
 // Runs the job once, from its newest checkpoint if there is one. Returns how it ended, if it did.
 std::optional<JobOver> live(const Trial& trial, const std::string& folder) {
   const Job job = job_of(trial);
-  Progress progress({.quiet = true});
+  EventStream events({.quiet = true});
   Flags flags;
   flags.quiet = true;
   flags.out = folder;
   if (!checkpoints_in(checkpoint_folder(job, flags)).empty()) {
     try {
-      flags.resume = checkpoint_to_resume(job, flags, "", progress);
+      flags.resume = checkpoint_to_resume(job, flags, "", events);
     } catch (const Error&) {
       // It had ended before the first checkpoint was complete.
     }
@@ -75,7 +75,7 @@ std::optional<JobOver> live(const Trial& trial, const std::string& folder) {
   std::vector<std::unique_ptr<NodeLife>> lives;
   sim::World world(std::move(options));
   for (uint32_t n = 0; n < job.cluster.nodes; ++n) {
-    checkpoints.push_back(checkpoints_for(job, flags, loaded, resumed.get(), progress));
+    checkpoints.push_back(checkpoints_for(job, flags, loaded, resumed.get(), events));
     lives.push_back(std::make_unique<NodeLife>(job, loaded, settings, sampling, NodeId{n},
                                                std::vector<CodecSpeed>()));
     NodeLife& life = *lives.back();

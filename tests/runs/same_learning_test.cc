@@ -122,8 +122,8 @@ class SameLearning : public testing::TestWithParam<std::string> {
       flags.out = folder_.path("out");
       flags.quiet = true;
       flags.ns_per_example = 5000;
-      Progress progress(progress_options(flags));
-      const JobOver over = simulate(job, flags, progress);
+      EventStream events(output_of(flags));
+      const JobOver over = simulate(job, flags, events);
       if (!over.ok) ADD_FAILURE() << learner.name << ": " << over.reason;
       if (!over.ok) return 0;
       const auto numbers = numbers_in_json(folder_.read("out/summary.json"), "summary.json");

@@ -329,7 +329,7 @@ void publish_cache(const std::string& unfinished, const std::string& folder,
     }
   }
   fs::rename(unfinished, folder, error);
-  if (error) throw DiskError("cannot publish " + folder + ": " + error.message());
+  if (error) throw DiskError("cannot publish " + folder + ": " + error.message(), error.value());
 }
 
 uint64_t read_cached(const CacheOptions& options, const CacheSource& from, const Runner& run,
@@ -363,7 +363,7 @@ uint64_t read_cached(const CacheOptions& options, const CacheSource& from, const
   fs::remove_all(part, error);
   try {
     if (!fs::create_directory(part, error)) {
-      throw DiskError("cannot create " + part + ": " + error.message());
+      throw DiskError("cannot create " + part + ": " + error.message(), error.value());
     }
     Backing backing(part);
     visit(backing);

@@ -1,4 +1,4 @@
-#include "hemiola/report/early_stopping.h"
+#include "trainer/early_stopping.h"
 
 #include <algorithm>
 #include <cmath>

@@ -1,7 +1,6 @@
-#include "hemiola/report/progress.h"
+#include "hemiola/report/text_lines.h"
 
-#include <sys/ioctl.h>
-#include <unistd.h>
+#include <fmt/core.h>
 
 #include <algorithm>
 
@@ -10,20 +9,11 @@
 namespace hemiola {
 namespace {
 
-constexpr auto kLiveInterval = std::chrono::milliseconds(200);
-
-template <class... Args>
-std::string format(const char* pattern, Args... args) {
-  char text[256];
-  std::snprintf(text, sizeof text, pattern, args...);
-  return text;
-}
-
 std::string share_text(uint64_t part, uint64_t whole) {
-  return format("%.3g %%", 100 * static_cast<double>(part) / static_cast<double>(whole));
+  return fmt::format("{:.3g} %", 100 * static_cast<double>(part) / static_cast<double>(whole));
 }
 
-// Where the rows were that workers needed.
+// Where the workers found the rows that they needed.
 std::string locality_line(const TableStats& rows, bool rotated) {
   if (rotated) return "pieces:  lent " + human_count(rows.moved_rows) + " times\n";
   const uint64_t all = rows.local_rows + rows.remote_rows;
@@ -40,7 +30,7 @@ std::string locality_line(const TableStats& rows, bool rotated) {
   return text + "\n";
 }
 
-// Why rounds of averages ended.
+// Why the rounds of model averaging ended.
 std::string rounds_line(const std::map<std::string, uint64_t>& rounds) {
   std::string text;
   for (const auto& [reason, times] : rounds) {
@@ -91,16 +81,16 @@ std::string survived_line(const Summary& s) {
   return text + "; " + lost_rows_text(h.rows) + "\n";
 }
 
-// "epoch 3/10", or "epoch 3" where the number of epochs is open.
+// "epoch 3/10", or "epoch 3" where the number of epochs is not known in advance.
 std::string epoch_text(uint32_t epoch, uint32_t epochs) {
-  return epochs > 0 ? format("epoch %u/%u", epoch, epochs) : format("epoch %u", epoch);
+  return epochs > 0 ? fmt::format("epoch {}/{}", epoch, epochs) : fmt::format("epoch {}", epoch);
 }
 
-// Where a run stands that has ended early, and what follows from it.
+// How far a run got that has ended early, and whether it can be resumed.
 std::string early_lines(const Summary& s) {
   const Beyond& beyond = s.totals.beyond;
-  std::string text = format("\nended early, with %zu whole epochs", s.epochs.size());
-  if (beyond.share > 0) text += format(" and %.0f %% of the next", 100 * beyond.share);
+  std::string text = fmt::format("\nended early, with {} whole epochs", s.epochs.size());
+  if (beyond.share > 0) text += fmt::format(" and {:.0f} % of the next", 100 * beyond.share);
   if (beyond.saved && beyond.metrics.empty()) text += "; the saved model is not measured";
   if (!s.checkpoints || !s.checkpoints->has_last) return text + "; no checkpoint has this state";
   if (!beyond.again) return text + "; --resume goes on from there";
@@ -111,13 +101,24 @@ std::string early_lines(const Summary& s) {
 }  // namespace
 
 std::string live_line(const LiveState& s) {
-  std::string text = epoch_text(s.epoch, s.epochs) + format(" %3.0f %%", 100 * s.epoch_share);
-  if (s.loss != 0) text += format("  loss %.5g", s.loss);
+  std::string text = epoch_text(s.epoch, s.epochs) + fmt::format(" {:3.0f} %", 100 * s.epoch_share);
+  if (s.loss != 0) text += fmt::format("  loss {:.5g}", s.loss);
   text += "  " + human_count(s.samples_per_second) + " samples/s";
   if (s.seconds_left > 0) text += "  " + human_seconds(s.seconds_left) + " left";
-  text += format("  %u node%s", s.nodes, s.nodes == 1 ? "" : "s");
-  text += format("  staleness %.2g", s.staleness);
+  text += fmt::format("  {} node{}", s.nodes, s.nodes == 1 ? "" : "s");
+  text += fmt::format("  staleness {:.2g}", s.staleness);
   return text;
+}
+
+std::string activity_line(const ActivityStarted& activity, uint64_t done, double seconds) {
+  std::string line =
+      activity.kind == ActivityStarted::Kind::loading ? "loading the data" : "saving the model";
+  // Generated or memory-mapped data are not read, so a small count would only mislead.
+  if (done >= 1 << 20) {
+    if (done < activity.bytes) line += fmt::format("  {} %", 100 * done / activity.bytes);
+    line += "  " + human_bytes(done);
+  }
+  return line + "  " + human_seconds(seconds);
 }
 
 std::string fitted(std::string line, size_t columns) {
@@ -130,105 +131,44 @@ std::string fitted(std::string line, size_t columns) {
 
 std::string metrics_text(const std::vector<Metric>& metrics) {
   std::string text;
-  for (const Metric& m : metrics) text += format("  %s %.5g", m.name.c_str(), m.value);
+  for (const Metric& m : metrics) text += fmt::format("  {} {:.5g}", m.name, m.value);
   return text;
 }
 
 std::string epoch_line(const EpochRecord& e, uint32_t epochs) {
-  std::string text = epoch_text(e.epoch, epochs) + format("  loss %.5g", e.loss);
+  std::string text = epoch_text(e.epoch, epochs);
+  if (e.loss != 0) text += fmt::format("  loss {:.5g}", e.loss);
   text += metrics_text(e.metrics);
-  if (e.spread) text += format("  spread %.2g", *e.spread);
+  if (e.spread) text += fmt::format("  spread {:.2g}", *e.spread);
   text += "  " + human_seconds(e.seconds);
-  if (e.seconds > 0) {
+  if (e.seconds > 0 && e.samples > 0) {
     text += "  " + human_count(static_cast<double>(e.samples) / e.seconds) + " samples/s";
   }
   return text;
 }
 
 std::string result_lines(const Summary& s, const std::string& folder) {
-  const EpochRecord* last = nullptr;
-  const EpochRecord* measured = nullptr;
-  for (const EpochRecord& e : s.epochs) {
-    last = &e;
-    if (!e.metrics.empty()) measured = &e;
-    if (e.epoch == s.kept) break;
-  }
-  std::string text = "result:  " + s.model + " under " + s.sync;
-  if (last) text += format("  loss %.5g", last->loss);
-  std::vector<Metric> metrics = s.totals.beyond.metrics;
-  if (measured && !s.totals.beyond.saved) metrics = measured->metrics;
+  std::string text = "result:  " + (s.model.empty() ? s.job : s.model);
+  if (!s.sync.empty()) text += (s.model.empty() && s.job.empty() ? "under " : " under ") + s.sync;
+  if (s.final_loss() != 0) text += fmt::format("  loss {:.5g}", s.final_loss());
+  const std::vector<Metric> metrics = s.final_metrics();
   text += metrics_text(metrics);
   if (!metrics.empty() && !s.evaluated_on.empty()) text += " on " + s.evaluated_on;
   if (s.kept > 0 && !s.totals.beyond.saved) {
-    text += format("\nepochs:  %zu; the result is that of epoch %u", s.epochs.size(), s.kept);
+    text += fmt::format("\nepochs:  {}; the result is that of epoch {}", s.epochs.size(), s.kept);
   }
   if (s.totals.ended_early) text += early_lines(s);
-  text += "\n" + human_count(s.totals.samples) + " samples in " + human_seconds(s.seconds) +
-          (s.world == "sim" ? " of virtual time" : "");
-  text += format(", %u node%s x %u worker%s", s.nodes, s.nodes == 1 ? "" : "s", s.workers / s.nodes,
-                 s.workers == s.nodes ? "" : "s");
+  const bool counts_samples = s.totals.samples > 0 || !s.epochs.empty();
+  text += counts_samples ? "\n" + human_count(s.totals.samples) + " samples in " : "\nran for ";
+  text += human_seconds(s.seconds) + (s.world == "sim" ? " of virtual time" : "");
+  text += fmt::format(", {} node{} x {} worker{}", s.nodes, s.nodes == 1 ? "" : "s",
+                      s.workers / s.nodes, s.workers == s.nodes ? "" : "s");
   if (s.nodes > 1) text += ", " + human_count(s.totals.bytes_sent) + "B sent";
   text += "\n";
   if (s.nodes > 1) text += locality_line(s.totals.tables.total(), s.sync.ends_with("lend"));
   text += survived_line(s);
   text += rounds_line(s.totals.rounds);
   return folder.empty() ? text : text + "summary: " + folder + "/summary.json\n";
-}
-
-void Progress::write(std::string_view text) {
-  std::fwrite(text.data(), 1, text.size(), options_.out);
-  std::fflush(options_.out);
-}
-
-void Progress::clear_live() {
-  if (live_shown_) write("\r\x1b[K");
-  live_shown_ = false;
-}
-
-void Progress::text(std::string_view lines) {
-  if (options_.quiet) return;
-  std::lock_guard lock(mutex_);
-  clear_live();
-  write(lines);
-}
-
-void Progress::epoch(const EpochRecord& epoch, uint32_t epochs) {
-  text(epoch_line(epoch, epochs) + "\n");
-}
-
-void Progress::result(const Summary& summary, const std::string& folder) {
-  std::string lines = result_lines(summary, folder);
-  if (options_.colour) lines = "\x1b[1m" + lines.insert(lines.find('\n'), "\x1b[0m");
-  text(lines);
-}
-
-void Progress::log(Level level, std::string_view line) {
-  if (level < options_.lowest) return;
-  std::lock_guard lock(mutex_);
-  clear_live();
-  std::fflush(options_.out);
-  // The live line may be that of another process.
-  const char* wipe = shows_live() && ::isatty(::fileno(options_.log)) == 1 ? "\r\x1b[K" : "";
-  std::fprintf(options_.log, "%shemiola: %.*s\n", wipe, static_cast<int>(line.size()), line.data());
-}
-
-bool Progress::wants_live() {
-  if (!shows_live()) return false;
-  return std::chrono::steady_clock::now() - last_live_ >= kLiveInterval;
-}
-
-void Progress::live(const LiveState& state) {
-  last_live_ = std::chrono::steady_clock::now();
-  status(live_line(state));
-}
-
-void Progress::status(const std::string& line) {
-  std::lock_guard lock(mutex_);
-  if (line.empty()) return clear_live();
-  winsize size{};  // asked each time: people resize windows
-  ::ioctl(::fileno(options_.out), TIOCGWINSZ, &size);
-  write("\r" + fitted(line, size.ws_col > 0 ? size.ws_col : 80) + "\x1b[K");
-  live_shown_ = true;
 }
 
 }  // namespace hemiola

@@ -5,7 +5,7 @@
 #include <span>
 #include <vector>
 
-#include "hemiola/report/summary.h"
+#include "hemiola/events.h"
 
 namespace hemiola {
 

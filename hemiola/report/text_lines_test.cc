@@ -1,70 +1,36 @@
-#include "hemiola/report/progress.h"
+#include "hemiola/report/text_lines.h"
 
 #include <gtest/gtest.h>
-
-#include <cstdlib>
 
 namespace hemiola {
 namespace {
 
-// A file in memory.
-class Screen {
- public:
-  Screen() : file_(open_memstream(&text_, &size_)) {}
-  ~Screen() {
-    std::fclose(file_);
-    std::free(text_);
-  }
-  std::FILE* file() { return file_; }
-  std::string text() {
-    std::fflush(file_);
-    return std::string(text_, size_);
-  }
-
- private:
-  char* text_ = nullptr;
-  size_t size_ = 0;
-  std::FILE* file_;
-};
-
-TEST(Progress, An_epoch_is_one_line) {
+TEST(TextLines, An_epoch_is_one_line) {
   EXPECT_EQ(epoch_line({3, 0.5, 2, 0.25, 1'000'000, {{"rmse", 0.8625}}}, 10),
             "epoch 3/10  loss 0.25  rmse 0.8625  500 ms  2 M samples/s");
 }
 
-TEST(Progress, The_live_line_tells_where_the_run_stands) {
+TEST(TextLines, The_live_line_tells_where_the_run_stands) {
   EXPECT_EQ(live_line({2, 10, 0.5, 0.3, 1.5e6, 4, 0.4, 12}),
             "epoch 2/10  50 %  loss 0.3  1.5 M samples/s  12 s left  4 nodes  staleness 0.4");
 }
 
-TEST(Progress, On_a_terminal_the_live_line_is_drawn_over) {
-  Screen screen;
-  Progress progress({.out = screen.file(), .terminal = true});
-  EXPECT_TRUE(progress.wants_live());
-  progress.live({});
-  EXPECT_FALSE(progress.wants_live());
-  progress.text("done\n");
-  EXPECT_TRUE(screen.text().ends_with("\x1b[K\r\x1b[Kdone\n")) << screen.text();
+TEST(TextLines, The_activity_line_shows_a_percentage_only_if_the_size_is_known) {
+  const auto loading = ActivityStarted::Kind::loading;
+  EXPECT_EQ(activity_line({loading, 8'000'000}, 10, 2), "loading the data  2 s");
+  EXPECT_NE(activity_line({loading, 8'000'000}, 2'000'000, 2).find("  25 %"), std::string::npos);
+  EXPECT_EQ(activity_line({loading, 0}, 2'000'000, 2).find('%'), std::string::npos);
 }
 
-TEST(Progress, Elsewhere_there_is_no_live_line_and_no_escape) {
-  Screen screen;
-  Progress progress({.out = screen.file()});
-  EXPECT_FALSE(progress.wants_live());
-  progress.epoch({1, 1, 1, 1, 1, {}}, 1);
-  EXPECT_EQ(screen.text(), "epoch 1/1  loss 1  1 s  1 samples/s\n");
+TEST(TextLines, A_run_without_epochs_or_a_loss_mentions_neither) {
+  Summary s;
+  s.job = "mine";
+  s.seconds = 2;
+  EXPECT_EQ(result_lines(s, ""), "result:  mine\nran for 2 s, 1 node x 1 worker\n");
+  EXPECT_EQ(epoch_line({.epoch = 3, .seconds = 2}, 0), "epoch 3  2 s");
 }
 
-TEST(Progress, Quiet_says_nothing) {
-  Screen screen;
-  Progress progress({.out = screen.file(), .quiet = true, .terminal = true});
-  EXPECT_FALSE(progress.wants_live());
-  progress.text("settings\n");
-  progress.result({}, "runs/x");
-  EXPECT_EQ(screen.text(), "");
-}
-
-TEST(Progress, The_result_names_quality_and_the_summary) {
+TEST(TextLines, The_result_names_quality_and_the_summary) {
   Summary s;
   s.model = "mf";
   s.sync = "bsp";
@@ -78,7 +44,7 @@ TEST(Progress, The_result_names_quality_and_the_summary) {
             "summary: runs/x/summary.json\n");
 }
 
-TEST(Progress, The_result_of_several_nodes_says_where_the_rows_were) {
+TEST(TextLines, The_result_of_several_nodes_says_where_the_rows_were) {
   Summary s;
   s.nodes = 2, s.workers = 2;
   s.totals.tables.tables.resize(2);
@@ -101,7 +67,7 @@ TEST(Progress, The_result_of_several_nodes_says_where_the_rows_were) {
   EXPECT_EQ(result_lines(s, "x").find("rows:"), std::string::npos);
 }
 
-TEST(Progress, The_result_of_a_run_that_lost_nodes_says_what_that_has_cost) {
+TEST(TextLines, The_result_of_a_run_that_lost_nodes_says_what_that_has_cost) {
   Summary s;
   s.nodes = 4, s.workers = 4;
   s.epochs.push_back({});

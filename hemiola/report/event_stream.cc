@@ -1,0 +1,93 @@
+#include <fcntl.h>
+#include <pthread.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <chrono>
+#include <csignal>
+#include <utility>
+
+#include "hemiola/core/text/failure_text.h"
+#include "hemiola/events.h"
+
+namespace hemiola {
+namespace {
+
+constexpr int64_t kProgressIntervalNs = 200'000'000;
+
+int64_t steady_nanoseconds() {
+  return std::chrono::nanoseconds(std::chrono::steady_clock::now().time_since_epoch()).count();
+}
+
+class EventFile {
+ public:
+  explicit EventFile(const std::string& path)
+      : fd_(::open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0666)) {
+    if (fd_ < 0) throw Error("cannot write events to " + path + ": " + errno_text(errno));
+  }
+  ~EventFile() { ::close(fd_); }
+  EventFile(const EventFile&) = delete;
+  EventFile& operator=(const EventFile&) = delete;
+
+  // Writing to a FIFO whose reader has gone raises SIGPIPE, which would end the run. The signal is
+  // therefore blocked during the write, and discarded.
+  void append(std::string_view line) const {
+    sigset_t broken_pipe, before;
+    sigemptyset(&broken_pipe);
+    sigaddset(&broken_pipe, SIGPIPE);
+    pthread_sigmask(SIG_BLOCK, &broken_pipe, &before);
+    while (!line.empty()) {
+      const ssize_t written = ::write(fd_, line.data(), line.size());
+      if (written > 0) {
+        line.remove_prefix(static_cast<size_t>(written));
+      } else if (errno != EINTR) {
+        const timespec no_wait{};
+        if (errno == EPIPE) sigtimedwait(&broken_pipe, nullptr, &no_wait);
+        break;
+      }
+    }
+    pthread_sigmask(SIG_SETMASK, &before, nullptr);
+  }
+
+ private:
+  const int fd_;
+};
+
+}  // namespace
+
+EventListener json_lines_listener(const std::string& path) {
+  return [file = std::make_shared<EventFile>(path)](const RunEvent& event) {
+    file->append(to_json_line(event));
+  };
+}
+
+EventStream::EventStream(const Output& output, EventListener listener)
+    : lowest_level_(output.verbose ? Level::debug : Level::warning),
+      follows_progress_((output.terminal && !output.quiet) || !output.events_file.empty() ||
+                        listener != nullptr) {
+  // The file comes first, so that an event is in it when its line appears on the terminal.
+  if (!output.events_file.empty()) listeners_.push_back(json_lines_listener(output.events_file));
+  listeners_.push_back(terminal_listener(output));
+  if (listener) listeners_.push_back(std::move(listener));
+}
+
+void EventStream::emit(const RunEvent& event) {
+  const auto* message = std::get_if<LogMessage>(&event);
+  if (message && message->level < lowest_level_) return;
+  if (std::holds_alternative<Progress>(event)) {
+    next_progress_ns_.store(steady_nanoseconds() + kProgressIntervalNs, std::memory_order_relaxed);
+  }
+  const std::lock_guard lock(mutex_);
+  for (const EventListener& listener : listeners_) listener(event);
+}
+
+void EventStream::log(Level level, std::string_view line) {
+  if (level >= lowest_level_) emit(LogMessage{level, std::string(line)});
+}
+
+bool EventStream::wants_progress() const {
+  return follows_progress_ &&
+         steady_nanoseconds() >= next_progress_ns_.load(std::memory_order_relaxed);
+}
+
+}  // namespace hemiola

@@ -1,0 +1,160 @@
+#include <fcntl.h>
+#include <gtest/gtest.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <chrono>
+#include <cstdlib>
+#include <fstream>
+
+#include "hemiola/core/text/json.h"
+#include "hemiola/events.h"
+#include "hemiola/io/temp_folder.h"
+#include "hemiola/report/summary_for_test.h"
+
+namespace hemiola {
+namespace {
+
+// A file in memory.
+class Screen {
+ public:
+  Screen() : file_(open_memstream(&text_, &size_)) {}
+  ~Screen() {
+    std::fclose(file_);
+    std::free(text_);
+  }
+  std::FILE* file() { return file_; }
+  std::string text() {
+    std::fflush(file_);
+    return std::string(text_, size_);
+  }
+
+ private:
+  char* text_ = nullptr;
+  size_t size_ = 0;
+  std::FILE* file_;
+};
+
+TEST(EventStream, On_a_terminal_the_live_line_is_drawn_over) {
+  Screen screen;
+  EventStream events({.terminal = true, .out = screen.file()});
+  EXPECT_TRUE(events.wants_progress());
+  events.emit(Progress{});
+  events.text("done\n");
+  EXPECT_TRUE(screen.text().ends_with("\x1b[K\r\x1b[Kdone\n")) << screen.text();
+}
+
+TEST(EventStream, Progress_is_not_wanted_again_at_once) {
+  EventStream events({.quiet = true}, [](const RunEvent&) {});
+  const auto start = std::chrono::steady_clock::now();
+  events.emit(Progress{});
+  const bool wanted = events.wants_progress();
+  EXPECT_TRUE(!wanted ||
+              std::chrono::steady_clock::now() - start >= std::chrono::milliseconds(200));
+}
+
+TEST(EventStream, Elsewhere_there_is_no_live_line_and_no_escape) {
+  Screen screen;
+  EventStream events({.out = screen.file()});
+  EXPECT_FALSE(events.wants_progress());
+  const ScopedActivity loading(events, ActivityStarted::Kind::loading, 0);
+  events.emit(Progress{});
+  events.emit(EpochFinished{{1, 1, 1, 1, 1, {}}, 1});
+  EXPECT_EQ(screen.text(), "epoch 1/1  loss 1  1 s  1 samples/s\n");
+}
+
+TEST(EventStream, Quiet_prints_only_warnings_and_failures) {
+  Screen screen, log;
+  EventStream events({.quiet = true, .terminal = true, .out = screen.file(), .log = log.file()});
+  EXPECT_FALSE(events.wants_progress());
+  events.text("settings\n");
+  events.emit(run_finished({}, "runs/x"));
+  events.log(Level::info, "a detail");
+  events.log(Level::warning, "a warning");
+  events.emit(RunFailed{ErrorCode::diverged, "a failure"});
+  EXPECT_EQ(screen.text(), "");
+  EXPECT_EQ(log.text(), "hemiola: a warning\nhemiola: a failure\n");
+}
+
+TEST(EventStream, With_json_the_standard_output_has_the_summary_alone) {
+  Screen screen, log;
+  EventStream events({.json = true, .out = screen.file(), .log = log.file()});
+  events.emit(ModelSaved{"runs/x/model", 2000});
+  events.emit(run_finished(summary_for_test(), "runs/x"));
+  EXPECT_EQ(screen.text(), to_json(summary_for_test()));
+  EXPECT_TRUE(log.text().starts_with("result:")) << log.text();
+  EXPECT_NE(log.text().find("summary.json\nmodel:   runs/x/model"), std::string::npos);
+}
+
+TEST(EventStream, An_activity_on_a_terminal_ends_with_the_run) {
+  Screen screen;
+  EventStream events({.terminal = true, .out = screen.file(), .log = screen.file()});
+  events.emit(ActivityStarted{ActivityStarted::Kind::loading, 0});
+  events.emit(ActivityStarted{ActivityStarted::Kind::saving, 10});
+  events.emit(RunFailed{ErrorCode::disk_full, "full"});
+  EXPECT_TRUE(screen.text().ends_with("hemiola: full\n")) << screen.text();
+}
+
+TEST(EventStream, A_listener_gets_the_events_that_are_not_printed_and_may_emit) {
+  std::vector<RunEvent> seen;
+  EventStream* stream = nullptr;
+  EventStream events({.quiet = true}, [&](const RunEvent& event) {
+    seen.push_back(event);
+    if (std::holds_alternative<RunFinished>(event)) stream->text("thanks\n");
+  });
+  stream = &events;
+  events.emit(run_finished(summary_for_test(), ""));
+  ASSERT_EQ(seen.size(), 2u);
+  const auto& finished = std::get<RunFinished>(seen[0]);
+  EXPECT_EQ(finished.epochs, 2u);
+  EXPECT_EQ(finished.loss, 0.5);
+  EXPECT_EQ(finished.metrics.at(0).name, "rmse");
+}
+
+TEST(EventFile, Several_streams_append_whole_lines_of_json) {
+  const test::TempFolder folder;
+  Screen log;
+  const Output output{.quiet = true, .events_file = folder.path("events"), .log = log.file()};
+  EventStream first(output), second(output);
+  first.emit(RunStarted{"runs/x", "", 2, 4, "bsp"});
+  second.emit(Progress{});
+  first.emit(EpochFinished{summary_for_test().epochs[0], 2});
+  second.emit(NodesChanged{2, 1, 1, 0});
+  { const ScopedActivity saving(first, ActivityStarted::Kind::saving, 8); }
+  first.emit(ModelSaved{"m", 8});
+  first.emit(run_finished(summary_for_test(), "runs/x"));
+  second.emit(RunFailed{ErrorCode::cut_off, "two\nlines"});
+  second.log(Level::debug, "left out");
+  second.log(Level::warning, "careful");
+  first.text("hello\n");
+  std::ifstream file(output.events_file);
+  std::string names;
+  for (std::string line; std::getline(file, line);) {
+    names += *parse_json(line, "events").find("event")->text() + " ";
+  }
+  EXPECT_EQ(names,
+            "run_started progress epoch_finished nodes_changed activity_started activity_ended "
+            "model_saved run_finished run_failed log text ");
+}
+
+TEST(EventFile, A_failure_has_the_name_of_its_code) {
+  EXPECT_EQ(to_json_line(RunFailed{ErrorCode::disk_full, "no room"}),
+            "{\"event\":\"run_failed\",\"code\":\"disk_full\",\"text\":\"no room\"}\n");
+}
+
+TEST(EventFile, A_reader_that_goes_away_does_not_end_the_process) {
+  const test::TempFolder folder;
+  const std::string fifo = folder.path("fifo");
+  ASSERT_EQ(::mkfifo(fifo.c_str(), 0600), 0);
+  const int reader = ::open(fifo.c_str(), O_RDONLY | O_NONBLOCK);
+  const EventListener listener = json_lines_listener(fifo);
+  ::close(reader);
+  listener(ActivityEnded{});
+}
+
+TEST(EventFile, A_file_that_cannot_be_opened_is_an_error) {
+  EXPECT_THROW(json_lines_listener("/dev/null/events"), Error);
+}
+
+}  // namespace
+}  // namespace hemiola

@@ -1,0 +1,30 @@
+// The lines that people read about a run. These functions only format; terminal_listener.cc decides
+// when and where the lines are printed.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "hemiola/events.h"
+#include "hemiola/report/summary.h"
+
+namespace hemiola {
+
+// The line that a terminal redraws during an epoch.
+std::string live_line(const LiveState& state);
+
+// The line that a terminal redraws while `done` of the activity's bytes are read or written.
+std::string activity_line(const ActivityStarted& activity, uint64_t done, double seconds);
+
+// Drops fields from the end of the line until it is shorter than `columns`, because a line that
+// wraps cannot be redrawn.
+std::string fitted(std::string line, size_t columns);
+
+// `epochs` is the planned number, or 0 if it is not known in advance.
+std::string epoch_line(const EpochRecord& epoch, uint32_t epochs);
+
+// The last lines of a run. Whatever the run does not have (a model's name, epochs, a loss, metrics,
+// a folder) is left out.
+std::string result_lines(const Summary& summary, const std::string& folder);
+
+}  // namespace hemiola

@@ -1,0 +1,208 @@
+// Typed events: how a run tells the outside world what it is doing.
+//
+// A terminal, a notebook, a test and a dashboard all want to follow a run. If they read its printed
+// text, every change of wording would break them. A run therefore emits events to one EventStream,
+// and everything that shows or records the run is a listener of that stream. Printed text is only
+// one rendering of the events, and a file with one JSON object per line is another.
+//
+//   EventStream events({.quiet = true}, [](const RunEvent& event) {
+//     if (const auto* done = std::get_if<EpochFinished>(&event)) plot(done->record.loss);
+//     if (const auto* failed = std::get_if<RunFailed>(&event)) retry_if(failed->code);
+//   });
+//
+// Each process has its own stream. Events about the whole job (epochs, membership, the result) come
+// from the process that leads the job at that moment. docs/events.md describes the JSON form.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <cstdio>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <variant>
+#include <vector>
+
+#include "hemiola/core/log_level.h"
+#include "hemiola/core/metric.h"
+#include "hemiola/error.h"
+
+namespace hemiola {
+
+struct Summary;  // the content of summary.json
+
+// The result of one pass over the training data.
+struct EpochRecord {
+  uint32_t epoch = 0;  // counted from 1
+  double seconds = 0;  // spent on training, without evaluation
+  double elapsed = 0;  // seconds since training began, including evaluations
+  // The mean over the epoch's examples, each taken when it was trained on. 0 if there is no loss.
+  double loss = 0;
+  uint64_t samples = 0;
+  std::vector<Metric> metrics;  // empty if this epoch was not evaluated
+  // For replicas: their root mean square distance from their mean, relative to the mean's norm.
+  std::optional<double> spread = std::nullopt;
+};
+
+// The state of a run in the middle of an epoch.
+struct LiveState {
+  uint32_t epoch = 0;             // counted from 1
+  uint32_t epochs = 0;            // planned; 0 if the number is not known in advance
+  double epoch_share = 0;         // the finished fraction of this epoch
+  double loss = 0;                // the mean so far on the reporting worker; 0 if there is none
+  double samples_per_second = 0;  // of the whole job
+  uint32_t nodes = 1;
+  double staleness = 0;     // the mean age of the rows that were read, in clocks
+  double seconds_left = 0;  // an estimate; 0 if unknown
+};
+
+// Training begins.
+struct RunStarted {
+  std::string folder;        // the run's folder; empty if it has none
+  std::string resumed_from;  // a checkpoint; empty if the run starts from the beginning
+  uint32_t nodes = 1;
+  uint32_t workers = 1;  // in the whole job
+  std::string scheme;
+};
+
+// Emitted up to five times a second during training.
+struct Progress {
+  LiveState state;
+};
+
+struct EpochFinished {
+  EpochRecord record;
+  uint32_t epochs = 0;  // planned; 0 if the number is not known in advance
+};
+
+// The membership has changed, and training continues with the new set of nodes.
+struct NodesChanged {
+  uint64_t generation = 0;
+  uint32_t nodes = 0;  // members of this generation
+  // Totals since the run began.
+  uint32_t nodes_lost = 0;
+  uint32_t nodes_joined = 0;
+  uint32_t nodes_left = 0;  // gracefully
+};
+
+// This process begins a long phase of input or output. The phase lasts until ActivityEnded, the
+// next ActivityStarted, or the end of the run.
+struct ActivityStarted {
+  enum class Kind : uint8_t { loading, saving };
+  Kind kind{};
+  uint64_t bytes = 0;  // roughly how many will be read or written; 0 if unknown
+};
+struct ActivityEnded {};
+
+// The model is completely on disk.
+struct ModelSaved {
+  std::string folder;
+  uint64_t bytes = 0;
+};
+
+// The run has ended without a failure, and its results are written.
+struct RunFinished {
+  std::string folder;        // which holds summary.json; empty if the user does not know it
+  bool ended_early = false;  // it was asked to stop before it had done all its work
+  uint32_t epochs = 0;       // complete ones
+  uint64_t samples = 0;
+  double seconds = 0;
+  double loss = 0;              // of the model that was kept; 0 if there is none
+  std::vector<Metric> metrics;  // of that model
+  uint32_t nodes_lost = 0;
+  std::shared_ptr<const Summary> summary;  // may be null
+};
+
+// The run has failed, or could not start.
+struct RunFailed {
+  ErrorCode code = ErrorCode::job_failed;
+  std::string text;
+};
+
+// A warning or a line of the log. The text is for people; programs must not depend on it.
+struct LogMessage {
+  Level level = Level::info;
+  std::string text;  // without a line break at its end
+};
+
+// Ordinary output for people, such as a description of the data. It is printed unchanged.
+struct TextOutput {
+  std::string text;  // whole lines
+};
+
+using RunEvent =
+    std::variant<RunStarted, Progress, EpochFinished, NodesChanged, ActivityStarted, ActivityEnded,
+                 ModelSaved, RunFinished, RunFailed, LogMessage, TextOutput>;
+
+using EventListener = std::function<void(const RunEvent&)>;
+
+// Where events go, and how much is printed.
+struct Output {
+  bool quiet = false;       // print only warnings and errors
+  bool verbose = false;     // also report log messages below Level::warning
+  bool json = false;        // stdout gets summary.json and nothing else, so text goes to stderr
+  bool terminal = false;    // text goes to a terminal, where a progress line can be redrawn
+  bool colour = false;      // the terminal may use colours and bold type
+  std::string events_file;  // append each event to this file as a line of JSON; empty for none
+  std::FILE* out = stdout;
+  std::FILE* log = stderr;  // for warnings and errors; null to print none
+};
+
+// Prints events for people. It ignores `output.events_file`.
+EventListener terminal_listener(const Output& output);
+
+// Appends each event to a file or FIFO as one line of JSON. A line is written with a single system
+// call, so several processes can share the file. Throws Error if the file cannot be opened. A line
+// that cannot be written later is dropped, because a run must not fail for its observer's sake.
+EventListener json_lines_listener(const std::string& path);
+
+// One JSON object and a line break, such as {"event":"model_saved","folder":"m","bytes":8}.
+std::string to_json_line(const RunEvent& event);
+
+// Delivers events to the terminal, to `output.events_file` and to one more listener.
+//
+// All methods may be called from any thread. Listeners run on the emitting thread, one event at a
+// time, so they need no lock of their own. They should return quickly and must not throw.
+class EventStream {
+ public:
+  // Throws Error if the events file cannot be opened.
+  explicit EventStream(const Output& output = {}, EventListener listener = {});
+
+  void emit(const RunEvent& event);
+  void text(std::string_view lines) { emit(TextOutput{std::string(lines)}); }
+  void log(Level level, std::string_view line);
+
+  // Whether a listener has use for a Progress event, and the last one is at least 200 ms old. This
+  // costs one reading of the clock, so a training loop may ask after every step.
+  bool wants_progress() const;
+
+ private:
+  const Level lowest_level_;
+  const bool follows_progress_;
+  std::atomic<int64_t> next_progress_ns_{0};  // on the steady clock
+  std::recursive_mutex mutex_;                // recursive, so that a listener may emit
+  std::vector<EventListener> listeners_;
+};
+
+// Emits ActivityStarted now, and ActivityEnded when it is destroyed.
+class ScopedActivity {
+ public:
+  ScopedActivity(EventStream& events, ActivityStarted::Kind kind, uint64_t bytes)
+      : events_(events) {
+    events_.emit(ActivityStarted{kind, bytes});
+  }
+  ~ScopedActivity() { events_.emit(ActivityEnded{}); }
+  ScopedActivity(const ScopedActivity&) = delete;
+  ScopedActivity& operator=(const ScopedActivity&) = delete;
+
+ private:
+  EventStream& events_;
+};
+
+// Metrics as the terminal shows them, each after two spaces: "  auc 0.9  accuracy 0.8".
+std::string metrics_text(const std::vector<Metric>& metrics);
+
+}  // namespace hemiola
