@@ -11,7 +11,7 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 RATES = [2e-4, 5e-4, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.3, 0.5, 0.7, 1, 1.5, 2]
-BEST = re.compile(r"^# best for (.+): train\.rate=(\S+)\n", re.MULTILINE)
+BEST = re.compile(r"^# best for (.+): train\.learning_rate=(\S+)\n", re.MULTILINE)
 
 
 class Failed(Exception):
@@ -101,7 +101,7 @@ class Lab:
             return i
 
         if self.search:
-            first = RATES.index(float(re.search(r"^rate = (\S+)", text, re.MULTILINE)[1]))
+            first = RATES.index(float(re.search(r"(?m)^learning_rate = (\S+)", text)[1]))
             best[case] = RATES[min(walk(first, -1), walk(first, 1), key=tried)]
             path.write_text(BEST.sub("", text) + "".join(
                 f"# best for {name}: train.learning_rate={rate}\n" for name, rate in best.items()))
