@@ -83,7 +83,7 @@ function(hemiola_test name)
   hemiola_join(${name})
   hemiola_precompile(${name} tests)
   add_dependencies(tests ${name})
-  set(run "")
+  set(run ${test_launcher})  # the caller may set a command that starts the program
   if(HEMIOLA_SANITIZE STREQUAL "thread")
     set(run setarch -R)  # GCC 12's sanitizer does not know every layout of addresses
   endif()

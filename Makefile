@@ -1,22 +1,28 @@
-# One command per wish. Everything works without make as well: see CONTRIBUTING.md.
-.PHONY: all test demo wheel bench bench-peers format tidy dev asan ubsan tsan fuzz swarm clean
+# Common commands. Everything works without make as well: see CONTRIBUTING.md.
+.PHONY: all test test-all demo wheel bench bench-peers format tidy dev asan ubsan tsan fuzz
+.PHONY: swarm sweeps clean
 
 all:           # the program, at build/hemiola
 	scripts/setup.sh && scripts/build.sh hemiola
 
-test:          # everything that must hold
+test:          # the quick tier of the tests
 	scripts/test.sh
 
-demo:          # learn the facts of WordNet
+test-all:      # all tests
+	scripts/test.sh --all
+
+demo:          # train knowledge-graph embeddings on WordNet
 	scripts/demo.sh
 
-bench:         # every bench, with its budget
+bench:         # the benchmarks that have budgets; needs an idle machine
 	scripts/setup.sh --dev && scripts/build.sh && python3 bench/compare.py
+	bench/scaling/simulator_accuracy.py
+	bench/time_limits.sh
 
 wheel:         # for pip, in build/dist: built, checked, installed and tested
 	scripts/wheel.sh
 
-bench-peers:   # the estimators beside the libraries that people would take; ARGS="clicks -r 1"
+bench-peers:   # the estimators compared with other libraries; ARGS="clicks -r 1"
 	scripts/bench_peers.sh $(ARGS)
 
 format:
@@ -37,9 +43,15 @@ fuzz:
 
 SECONDS ?= 0
 FIRST ?= 1
-swarm:         # simulated jobs whose nodes die; for SECONDS=600, or without end
+swarm:         # simulated jobs whose nodes fail; for SECONDS=600, or without end
 	scripts/build.sh swarm_test
 	build/swarm_test --gtest_filter='*whatever*' --for=$(SECONDS) --first=$(FIRST)
+
+sweeps:        # the oracles of tables, with three times the seeds of test-all
+	scripts/build.sh sweep_test placement_sweep_test table_survival_test
+	build/sweep_test --gtest_brief=1 --seeds=5000
+	build/placement_sweep_test --gtest_brief=1 --seeds=800
+	build/table_survival_test --gtest_brief=1 --seeds=200 --gtest_filter='-*last_changes*'
 
 clean:
 	rm -rf build build-* bench-results

@@ -1,15 +1,32 @@
 #!/bin/sh
-# Installs what is missing, builds all tests and runs them. The last line counts them.
+# Installs what is missing, builds the tests and runs them. The last line counts the results.
 #
-#   scripts/test.sh          the usual number of seeds in each sweep of simulated runs
-#   scripts/test.sh --all    many more, as the continuous integration does
+#   scripts/test.sh          the quick tier: every component, the command line and the Python
+#                            package once
+#   scripts/test.sh --all    also long sweeps, failures of real processes, etcd, Ray and the wheel
 set -u
 cd "$(dirname "$0")/.."
-[ "${1:-}" != --all ] || export HEMIOLA_ALL_SEEDS=1
-scripts/setup.sh --tests && scripts/build.sh tests || exit 1
+case "${1:-}" in
+  "")
+    export HEMIOLA_QUICK=1 GTEST_FILTER='-Slow*:*/Slow*.*'
+    target=quick_tests
+    set -- --label-exclude slow
+    ;;
+  --all)
+    unset HEMIOLA_QUICK GTEST_FILTER
+    export HEMIOLA_ALL_SEEDS=1
+    target=tests
+    set --
+    ;;
+  *)
+    echo "test.sh: unknown argument '$1'; write --all or nothing" >&2
+    exit 2
+    ;;
+esac
+scripts/setup.sh --tests && scripts/build.sh "$target" || exit 1
 rm -rf build/tests
 mkdir -p build/tests
-# One more than there are processors, for tests that wait.
-ctest --test-dir build -j "$(($(nproc) + 1))" --output-junit tests/ctest.xml --output-on-failure |
-  grep -v '^ *Start '
+# More tests than processors, because those with real processes wait for much of their time.
+ctest --test-dir build -j "$(($(nproc) + 2))" --output-junit tests/ctest.xml --output-on-failure \
+  "$@" | grep -v '^ *Start '
 python3 scripts/tally.py build/tests

@@ -5,7 +5,8 @@
 #   scripts/wheel.sh                 builds the program first
 #   scripts/wheel.sh FOLDER [ARG..]  takes the one that is built there; the rest goes to pytest
 #
-# PYTHON names another Python than that of the system.
+# PYTHON names another Python than that of the system. With HEMIOLA_QUICK set, which scripts/test.sh
+# does, it only builds the wheel, installs it, and tests the estimators and saved models.
 set -eu
 cd "$(dirname "$0")/.."
 if [ $# = 0 ]; then
@@ -20,11 +21,16 @@ rm -rf "$built/dist" "$work/raw"
 [ -x "$work/tools/bin/pip" ] || "${PYTHON:-/usr/bin/python3}" -m venv "$work/tools"
 export PATH="$work/tools/bin:$PATH" PIP_DISABLE_PIP_VERSION_CHECK=1
 unset PYTHONDONTWRITEBYTECODE  # each process of Ray would compile it anew
-pip install -q --no-compile -r python/tests/requirements.txt
+export OMP_NUM_THREADS=1
+pip install -q --no-compile -r "python/tests/requirements${HEMIOLA_QUICK:+-quick}.txt"
 
-python -m build -q --no-isolation --sdist -o "$built/dist"
 python -m build -q --no-isolation --wheel -o "$work/raw" -Cbuild-dir="$work/objects" \
   -Ccmake.define.HEMIOLA_BUILT="$built"
+if [ -n "${HEMIOLA_QUICK:-}" ]; then
+  pip install -q --force-reinstall --no-deps "$work"/raw/*.whl
+  exec python -m pytest -q python/tests/estimator_test.py python/tests/saved_test.py "$@"
+fi
+python -m build -q --no-isolation --sdist -o "$built/dist"
 auditwheel repair -w "$built/dist" "$work"/raw/*.whl
 pip install -q --force-reinstall --no-deps "$built"/dist/*.whl
-OMP_NUM_THREADS=1 python -m pytest -q python/tests --dist-folder "$built/dist" "$@"
+python -m pytest -q python/tests --dist-folder "$built/dist" "$@"

@@ -1,66 +1,129 @@
-# What spans folders. tests/NAME_test.cc becomes the program build/NAME_test, but those of replicas
-# that are averaged (average_*) are one, averages_test; tests/NAME_fuzz.cc becomes
-# build-fuzz/NAME_fuzz. All other sources here are shared by the tests: those of whole runs
-# (swarm*.cc) by the tests that train something, the others by all.
-file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/tests/*.cc)
-set(tests ${sources})
-set(fuzzers ${sources})
-list(FILTER sources EXCLUDE REGEX "_(test|fuzz)\\.cc$")
-list(FILTER tests INCLUDE REGEX "_test\\.cc$")
-list(FILTER fuzzers INCLUDE REGEX "_fuzz\\.cc$")
+# Tests that span several components. Files are found by name:
+#
+#   FOLDER/NAME_test.cc   becomes the program build/NAME_test, except that the simulated tests in
+#                         averaging/ together become averages_test
+#   FOLDER/NAME.cc        is shared by the tests of that folder
+#   FOLDER/NAME_test.py   is run by pytest against the built program
+#   fuzz/NAME_fuzz.cc     becomes build-fuzz/NAME_fuzz
+set(tests_folder ${CMAKE_CURRENT_LIST_DIR})
 
-if(HEMIOLA_TESTS AND tests)
-  set(of_runs ${sources})
-  list(FILTER of_runs INCLUDE REGEX "/swarm[a-z_]*\\.cc$")
-  list(FILTER sources EXCLUDE REGEX "/swarm[a-z_]*\\.cc$")
-  add_library(hemiola_tests STATIC ${sources})
-  add_library(hemiola_tests_of_runs STATIC ${of_runs})
-  set_target_properties(hemiola_tests hemiola_tests_of_runs PROPERTIES LINKER_LANGUAGE CXX)
-  hemiola_link_protocols(hemiola_tests)
-  target_link_libraries(hemiola_tests PUBLIC hemiola_processes GTest::gtest)
-  target_link_libraries(hemiola_tests_of_runs PUBLIC hemiola_tests)
-  hemiola_link_all(hemiola_tests_of_runs)
+# Only `scripts/test.sh --all` builds and runs these. CONTRIBUTING.md explains the two tiers.
+set(slow_tests
+    average_real_test averages_test every_scheme_test kge_umls_test partition_test
+    placement_stress_test placement_sweep_test real_oracle_test resume_sim_test same_learning_test
+    table_coding_test table_survival_test
+    auto_nodes_test.py cut_test.py edges_test.py etcd_test.py library_test.py packed_test.py
+    reproduction_test.py ray)
 
-  set(averages ${tests})
-  list(FILTER averages INCLUDE REGEX "/average_")
-  list(FILTER averages EXCLUDE REGEX "/average_real")
-  list(REMOVE_ITEM tests ${averages})
-  hemiola_test(averages_test ${averages})
-  target_link_libraries(averages_test PRIVATE hemiola_tests)
-  foreach(test ${tests})
-    get_filename_component(name ${test} NAME_WE)
-    hemiola_test(${name} ${test})
-    file(STRINGS ${test} trains REGEX
-      "^#include \"(hemiola/(io|transfer|report|storage|train|launch)/|data/|models/|job/|tests/swarm)")
-    if(trains)
-      target_link_libraries(${name} PRIVATE hemiola_tests_of_runs)
-    endif()
-    target_link_libraries(${name} PRIVATE hemiola_tests)
+# The two lists below have the longest tests in the order in which they start, so that none of them
+# starts last. Simulations only compute. They are assigned to the processors in turn and run at a
+# low priority, so that they use the time in which the tests with real processes wait.
+set(long_simulations same_learning_test swarm_test placement_sweep_test averages_test
+    partition_test table_survival_test every_scheme_test sweep_test)
+set(long_real_tests wheel survival_test.py library_test.py reproduction_test.py resume_test.py
+    etcd_test.py cut_test.py edges_test.py command_line_test.py auto_nodes_test.py
+    placement_stress_test launching_test.py)
+
+function(hemiola_spanning_test name library)
+  if(name IN_LIST long_simulations)
+    set(test_launcher nice)
+  endif()
+  hemiola_test(${name} ${ARGN})
+  target_link_libraries(${name} PRIVATE ${library})
+endfunction()
+
+# Makes the library hemiola_tests_FOLDER of the folder's shared sources, and its test programs.
+function(hemiola_tests_in folder)
+  set(library hemiola_tests_${folder})
+  file(GLOB shared CONFIGURE_DEPENDS ${tests_folder}/${folder}/*.cc)
+  set(programs ${shared})
+  list(FILTER shared EXCLUDE REGEX "_test\\.cc$")
+  list(FILTER programs INCLUDE REGEX "_test\\.cc$")
+  add_library(${library} STATIC ${shared})
+  hemiola_precompile(${library} library)
+  target_link_libraries(${library} PUBLIC hemiola_tests hemiola_processes)
+
+  if(folder STREQUAL "averaging")
+    set(simulated ${programs})
+    list(FILTER simulated EXCLUDE REGEX "_real_test\\.cc$")
+    list(REMOVE_ITEM programs ${simulated})
+    hemiola_spanning_test(averages_test ${library} ${simulated})
+  endif()
+  foreach(source ${programs})
+    get_filename_component(name ${source} NAME_WE)
+    hemiola_spanning_test(${name} ${library} ${source})
   endforeach()
-  # With all seeds it needs more than ten minutes of CPU on a slow machine, so it begins first.
-  set_tests_properties(swarm_test PROPERTIES COST 2000 TIMEOUT 2400)
-endif()
+endfunction()
 
-# What only the program as a whole shows. Debian's python has Debian's pytest.
-if(HEMIOLA_TESTS AND NOT HEMIOLA_SANITIZE)
-  add_dependencies(tests hemiola)
-  file(GLOB_RECURSE tests CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/tests/*_test.py)
-  foreach(test ${tests})
-    get_filename_component(name ${test} NAME)
-    add_test(NAME ${name} COMMAND /usr/bin/python3 -m pytest -q ${test}
-             --program $<TARGET_FILE:hemiola> --junitxml ${PROJECT_BINARY_DIR}/tests/${name}.xml)
+function(hemiola_python_tests)
+  file(GLOB_RECURSE files CONFIGURE_DEPENDS ${tests_folder}/*_test.py)
+  foreach(file ${files})
+    get_filename_component(name ${file} NAME)
+    # Debian's pytest belongs to Debian's Python, which may not be the first one in PATH.
+    add_test(NAME ${name} COMMAND /usr/bin/python3 -m pytest -q ${file}
+             --program=$<TARGET_FILE:hemiola> --junitxml=${PROJECT_BINARY_DIR}/tests/${name}.xml)
   endforeach()
-  # The wheel, and python/tests with it. Alone: it takes times, and Ray needs all processors.
+
+  set(ray_tests python/tests/ray_test.py)
   add_test(NAME wheel COMMAND ${PROJECT_SOURCE_DIR}/scripts/wheel.sh ${PROJECT_BINARY_DIR}
-           --junitxml ${PROJECT_BINARY_DIR}/tests/wheel.xml)
-  set_tests_properties(wheel PROPERTIES RUN_SERIAL ON)
-  # The longest begin first: 4 minutes and 2.
-  set_tests_properties(survival_test.py launching_test.py PROPERTIES COST 1000)
-  set_tests_properties(second_machine_test.py PROPERTIES RUN_SERIAL ON)  # it takes times
+           --ignore=${ray_tests} --junitxml=${PROJECT_BINARY_DIR}/tests/wheel.xml)
+  # In the environment that `wheel` has made, and alone, because Ray needs all processors.
+  set(tools ${PROJECT_BINARY_DIR}/wheel/tools/bin)
+  add_test(NAME ray WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}
+           COMMAND env -u PYTHONDONTWRITEBYTECODE OMP_NUM_THREADS=1 ${tools}/python -m pytest -q
+                   ${ray_tests} --junitxml=${PROJECT_BINARY_DIR}/tests/ray.xml)
+  set_tests_properties(ray PROPERTIES DEPENDS wheel RUN_SERIAL ON
+                       ENVIRONMENT_MODIFICATION PATH=path_list_prepend:${tools})
+endfunction()
+
+# Labels the slow tests, makes the target quick_tests of the others, and orders the long ones.
+function(hemiola_schedule_tests)
+  get_target_property(programs tests MANUALLY_ADDED_DEPENDENCIES)
+  list(REMOVE_ITEM programs ${slow_tests})
+  add_custom_target(quick_tests)
+  add_dependencies(quick_tests ${programs})
+  foreach(name ${slow_tests})
+    if(TEST ${name})
+      set_tests_properties(${name} PROPERTIES LABELS slow)
+    endif()
+  endforeach()
+
+  cmake_host_system_information(RESULT processors QUERY NUMBER_OF_LOGICAL_CORES)
+  set(cost 10000)  # ctest starts the tests with the highest cost first
+  foreach(name ${long_simulations} ${long_real_tests})
+    math(EXPR cost "${cost} - 1")
+    if(TEST ${name})
+      set_tests_properties(${name} PROPERTIES COST ${cost})
+      if(name IN_LIST long_simulations)
+        math(EXPR lane "${cost} % ${processors}")
+        set_tests_properties(${name} PROPERTIES RESOURCE_LOCK processor_${lane} TIMEOUT 3600)
+      endif()
+    endif()
+  endforeach()
+endfunction()
+
+if(HEMIOLA_TESTS)
+  add_library(hemiola_tests STATIC ${tests_folder}/support/seeds.cc)  # has main()
+  hemiola_precompile(hemiola_tests tests)
+  target_link_libraries(hemiola_tests PUBLIC GTest::gtest)
+  foreach(folder tables averaging)
+    hemiola_tests_in(${folder})
+    hemiola_link_protocols(hemiola_tests_${folder})
+  endforeach()
+  foreach(folder swarm runs)
+    hemiola_tests_in(${folder})
+    hemiola_link_all(hemiola_tests_${folder})
+  endforeach()
+  if(NOT HEMIOLA_SANITIZE)
+    add_dependencies(tests hemiola)
+    hemiola_python_tests()
+  endif()
+  hemiola_schedule_tests()
 endif()
 
 if(HEMIOLA_FUZZ)
   add_custom_target(fuzzers)
+  file(GLOB fuzzers CONFIGURE_DEPENDS ${tests_folder}/fuzz/*_fuzz.cc)
   foreach(source ${fuzzers})
     get_filename_component(name ${source} NAME_WE)
     add_executable(${name} ${source})

@@ -4,7 +4,7 @@ simulated ones, and prints the table of docs/protocols/sharing.md.
 
     bench/scaling/second_machine.py [--only mf,kge] [--runs 5]
     bench/scaling/second_machine.py --two      only 1 and 2 nodes
-    bench/scaling/second_machine.py --short    generated data, 1 and 2 nodes: a test
+    bench/scaling/second_machine.py --short    generated data, 1 and 2 nodes
     bench/scaling/second_machine.py --long     a minute of work for one node, and 16 simulated ones
     bench/scaling/second_machine.py --cpu      the CPU of 4 processes against that of one
 

@@ -11,6 +11,7 @@
 
 #include "hemiola/core/check.h"
 #include "hemiola/core/random.h"
+#include "hemiola/core/timed_for_test.h"
 #include "hemiola/net/node.h"
 #include "hemiola/net/toy.h"
 
@@ -193,7 +194,7 @@ TEST(Links, A_peer_that_comes_back_is_up_again) {
   EXPECT_EQ(lonely.diary.await("up again"), "up again");
 }
 
-TEST(Links, The_end_of_a_peer_is_seen_within_100_ms) {
+TEST(Links, The_end_of_a_peer_is_seen_without_waiting_for_the_silence_limit) {
   for (const Over over : {Over::unix_sockets, Over::tcp}) {
     Lonely lonely(over);
     auto peer = std::make_unique<FakePeer>(lonely.address);
@@ -202,7 +203,7 @@ TEST(Links, The_end_of_a_peer_is_seen_within_100_ms) {
     const auto start = std::chrono::steady_clock::now();
     peer.reset();
     EXPECT_NE(lonely.diary.await("lost"), "");
-    EXPECT_LT(std::chrono::steady_clock::now() - start, 100ms);
+    EXPECT_LT(std::chrono::steady_clock::now() - start, test::timed() ? 100ms : 10s);
     EXPECT_EQ(lonely.diary.await("message"), "message of 10");
   }
 }
@@ -313,7 +314,7 @@ TEST(Links, A_dialler_with_a_wrong_version_or_secret_is_told_at_once_and_does_no
           version ? "speaks wire version " + std::to_string(kWireVersion) + ", this node speaks 77"
                   : "different secrets";
       EXPECT_NE(why.find(part), std::string::npos) << why;
-      EXPECT_LT(std::chrono::steady_clock::now() - start, 5s);
+      EXPECT_LT(std::chrono::steady_clock::now() - start, test::timed() ? 5s : 30s);
     }
     EXPECT_NE(diary.await(version ? "speaks wire version 77" : "different secrets"), "");
     other.stop("test over");

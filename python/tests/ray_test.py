@@ -115,7 +115,8 @@ class Counting:
         ended = time.monotonic()
         on, back = (self.said(f"going on with {n} nodes", begun) for n in (3, 4))
         print(f"the others went on after {on - ended:.2f} s; back after {back - begun:.1f} s")
-        assert on - ended <= (5 if role == "keeper" else 1) and back - begun <= 30
+        if os.environ.get("HEMIOLA_TIMED"):  # set by bench/time_limits.sh
+            assert on - ended <= (5 if role == "keeper" else 1) and back - begun <= 30
         self.said("^epoch", back + 2)  # the launcher gives up on a node that always dies young
         last = self.checkpoint()
         wait_until(lambda: not folder.exists() and self.checkpoint() != last, 20)

@@ -11,7 +11,7 @@ import time
 
 import pytest
 
-from conftest import alive, children, end, free_port, nodes_of, wait_until
+from conftest import alive, children, end, free_port, nodes_of, time_limit, wait_until
 
 SCHEMES = ["bsp", "bsp strict", "ssp(3)", "essp(3)", "async"]
 AVERAGES = ["allreduce", "local(4)", "outer(4)", "groups(2, 2)", "gossip", "pushsum", "consensus",
@@ -39,6 +39,8 @@ def test_a_run_shows_its_settings_its_epochs_its_quality_and_where_the_summary_i
 
 
 @pytest.mark.parametrize("scheme", AVERAGES)
+@pytest.mark.slow
+@pytest.mark.quick
 def test_replicas_learn_and_agree_under_every_scheme_of_averages(hemiola, scheme):
     done = hemiola.train("sync.scheme=" + scheme, "--nodes", "2", "--workers", "2")
     summary = hemiola.summary()
@@ -106,6 +108,8 @@ def test_on_a_terminal_there_is_one_live_line_and_colour_unless_it_is_unwanted(h
 
 @pytest.mark.parametrize("scheme", SCHEMES)
 @pytest.mark.parametrize("model", ["mf", "linear"])
+@pytest.mark.slow
+@pytest.mark.quick
 def test_four_nodes_reach_the_quality_of_one_under_every_scheme(hemiola, scheme, model):
     job, measure = [], "rmse"
     if model == "linear":
@@ -151,6 +155,8 @@ LAUNCHERS = {
 
 
 @pytest.mark.parametrize("launcher", LAUNCHERS)
+@pytest.mark.slow
+@pytest.mark.quick
 def test_nodes_that_a_launcher_has_started_find_each_other(hemiola, launcher):
     port = str(free_port())
     nodes = []
@@ -183,6 +189,7 @@ def test_a_setting_may_follow_a_slow_node(hemiola):
     assert len(json.loads(done.stdout)["epochs"]) == 1
 
 
+@pytest.mark.slow
 def test_what_was_calibrated_is_used_by_the_simulator(hemiola):
     done = hemiola.run("sim", hemiola.job, "--nodes", "2", "--quiet")
     assert done.returncode == 0 and "hemiola calibrate" in done.stderr
@@ -226,6 +233,8 @@ IN_ORDER = [["sync.scheme=bsp"], ["sync.scheme=bsp", "sync.strict=true"], ["sync
 
 
 @pytest.mark.parametrize("settings", IN_ORDER, ids=" ".join)
+@pytest.mark.slow
+@pytest.mark.quick
 def test_the_first_interrupt_ends_a_run_in_order(hemiola, settings):
     run = hemiola.start("train", hemiola.job, "--nodes", "4", *LONG, *settings)
     try:
@@ -260,6 +269,7 @@ def test_the_first_interrupt_ends_a_run_of_one_process_in_order(hemiola):
 
 
 @pytest.mark.parametrize("nodes", [1, 3])
+@pytest.mark.slow
 def test_a_signal_that_comes_twice_counts_once(hemiola, nodes):
     """As from `timeout`, which signals the process and its group."""
     run = hemiola.start("train", hemiola.job, "--nodes", str(nodes), *LONG[:-1],
@@ -276,18 +286,22 @@ def test_a_signal_that_comes_twice_counts_once(hemiola, nodes):
         end(run)
 
 
+@pytest.mark.timed
+@pytest.mark.slow
 def test_an_interrupt_before_the_start_ends_all_at_once(hemiola):
     run = hemiola.start("train", hemiola.job, "--nodes", "3", "data.examples=20000000")
     try:
         wait_until(lambda: len(nodes_of(run.pid)) == 3)
         run.send_signal(signal.SIGTERM)
-        assert run.wait(timeout=5) == 130
+        assert run.wait(timeout=time_limit(5)) == 130
         assert run.stderr.read().count("hemiola: interrupted") == 1
     finally:
         end(run)
 
 
 @pytest.mark.parametrize("nodes", [1, 3])
+@pytest.mark.timed
+@pytest.mark.slow
 def test_a_second_interrupt_ends_a_run_now(hemiola, nodes):
     # Blocks that take minutes: nobody comes to the end of one.
     run = hemiola.start("train", hemiola.job, "--nodes", str(nodes), "train.epochs=1",
@@ -300,22 +314,21 @@ def test_a_second_interrupt_ends_a_run_now(hemiola, nodes):
         with pytest.raises(subprocess.TimeoutExpired):
             run.wait(timeout=1.5)
         run.send_signal(signal.SIGINT)
-        assert run.wait(timeout=2) == 130
+        assert run.wait(timeout=time_limit(2)) == 130
         assert "hemiola: interrupted" in run.stderr.read()
         assert not (hemiola.run_in() / "summary.json").exists()
     finally:
         end(run)
 
 
-def test_a_killed_node_is_named_within_two_seconds(hemiola):
+@pytest.mark.timed
+def test_a_killed_node_is_named_at_once(hemiola):
     run = hemiola.start("train", hemiola.job, "--nodes", "4", "cluster.on_loss=end", *LONG)
     try:
         wait_until(lambda: trains(hemiola))
         nodes = nodes_of(run.pid)
         os.kill(nodes[2], signal.SIGKILL)
-        begun = time.monotonic()
-        assert run.wait(timeout=10) == 75
-        assert time.monotonic() - begun < 2
+        assert run.wait(timeout=time_limit(2)) == 75
         said = run.stderr.read()
         lines = said.splitlines()
         assert re.fullmatch(r"hemiola: node \d \(process %d\) was ended by signal 9 \(Killed\)"
@@ -331,30 +344,34 @@ def test_a_killed_node_is_named_within_two_seconds(hemiola):
         end(run)
 
 
+@pytest.mark.timed
+@pytest.mark.slow
 def test_a_node_that_is_killed_before_all_are_there_ends_the_job_too(hemiola):
     run = hemiola.start("train", hemiola.job, "--nodes", "4", "cluster.on_loss=end", *LONG)
     try:
         wait_until(lambda: len(nodes_of(run.pid)) == 4)
         nodes = nodes_of(run.pid)
         os.kill(nodes[3], signal.SIGKILL)
-        assert run.wait(timeout=2) == 75
+        assert run.wait(timeout=time_limit(2)) == 75
         assert "was ended by signal 9" in run.stderr.read()
         assert not any(alive(pid) for pid in nodes)
     finally:
         end(run)
 
 
+@pytest.mark.timed
 def test_nodes_do_not_outlive_a_launcher_that_is_killed(hemiola):
     run = hemiola.start("train", hemiola.job, "--nodes", "3", *LONG)
     try:
         wait_until(lambda: trains(hemiola))
         nodes = nodes_of(run.pid)
         run.kill()
-        wait_until(lambda: not any(alive(pid) for pid in nodes), seconds=2)
+        wait_until(lambda: not any(alive(pid) for pid in nodes), seconds=time_limit(2))
     finally:
         end(run)
 
 
+@pytest.mark.slow
 def test_a_frozen_node_is_waited_for_by_name_and_the_job_goes_on_when_it_wakes(hemiola):
     run = hemiola.start("train", hemiola.job, "--nodes", "3", "train.epochs=300", "--quiet",
                         "sync.scheme=bsp", "cluster.on_loss=end", stdin=subprocess.DEVNULL)
@@ -374,6 +391,7 @@ def test_a_frozen_node_is_waited_for_by_name_and_the_job_goes_on_when_it_wakes(h
         end(run)
 
 
+@pytest.mark.slow
 def test_an_interrupt_ends_a_job_with_a_frozen_node_too(hemiola):
     run = hemiola.start("train", hemiola.job, "--nodes", "3", *LONG)
     try:
@@ -408,6 +426,7 @@ SIM = ["sim", "--nodes=3", "--workers=1", "--cost-per-example=50us"]
     ([*SIM, "--throw=1:1000000"], "--throw"),
     (["train", "--throw=0:1000000"], "--throw"),
     ([*SIM, "--kill=1:1s", "--restart=1:2s", "--throw=2:3"], None)])
+@pytest.mark.slow
 def test_a_fault_that_the_run_does_not_meet_gets_a_warning(hemiola, words, flag):
     done = hemiola.run(words[0], hemiola.job, *words[1:], "--quiet")
     assert done.returncode == 0, done.stderr
@@ -426,6 +445,7 @@ def test_a_fault_that_cannot_happen_is_refused(hemiola, words, flag):
     assert hemiola.refused(words[0], hemiola.job, *words[1:]).startswith(flag + " ")
 
 
+@pytest.mark.slow
 def test_a_job_reads_no_memory_that_was_freed(hemiola):
     spoilt = {"MALLOC_PERTURB_": "165", "GLIBC_TUNABLES": "glibc.malloc.tcache_count=0"}
     done = hemiola.run("train", "job.toml", env=spoilt)

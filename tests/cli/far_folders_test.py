@@ -5,6 +5,8 @@ import json
 import pytest
 from conftest import end, free_port, wait_until
 
+pytestmark = pytest.mark.slow
+
 JOB = """
 [data]
 kind = "ratings"
@@ -78,6 +80,7 @@ def test_they_train_checkpoint_lose_one_and_resume(hemiola, apart):
     assert done.returncode == 0 and len(done.stdout.splitlines()) >= 3, done.stderr
 
 
+@pytest.mark.quick
 def test_data_that_only_the_last_node_has_are_sent_once(apart):
     apart.give_data(2)
     apart.start("train.epochs=2")

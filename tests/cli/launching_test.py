@@ -14,6 +14,8 @@ import pytest
 from conftest import PACE, ROOT, alive, end, free_port, nodes_of, wait_until
 from etcd_test import Etcd
 
+pytestmark = pytest.mark.slow
+
 LAUNCH = ROOT / "examples/launch"
 SMALL = ["data.examples=60000", "train.epochs=5"]
 LONG = ["data.examples=300000", "train.epochs=100000", "train.evaluate_every=0"]
@@ -242,6 +244,7 @@ exec sh -c "$*"
 """
 
 
+@pytest.mark.quick
 def test_hosts_are_reached_over_ssh(hemiola, path):
     ssh = pathlib.Path(hemiola.write("ssh", STAND_IN))
     ssh.chmod(0o755)
@@ -359,6 +362,7 @@ def manifest():
     return {(p["kind"], p["metadata"]["name"]): p for p in parts}
 
 
+@pytest.mark.quick
 def test_the_manifest_of_kubernetes_holds_together():
     parts = manifest()
     job = parts["Job", "hemiola"]["spec"]

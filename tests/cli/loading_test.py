@@ -8,6 +8,8 @@ import pytest
 
 from conftest import PACE, Hemiola, end, free_port, nodes_of, wait_until
 
+pytestmark = pytest.mark.slow
+
 RATINGS = "".join(f"{u}\t{i}\t{(u + i) % 5}\n" for u in range(60) for i in range(50))
 JOB = ["data.kind=ratings", "data.train=ratings.tsv", "train.evaluate_every=0", *PACE]
 
@@ -78,6 +80,7 @@ def test_the_others_wait_for_a_node_that_reads_for_long(apart, slow):
 
 
 @pytest.mark.parametrize("bad", [0, 1])
+@pytest.mark.quick
 def test_a_node_that_cannot_read_its_data_ends_the_job_and_is_named(apart, bad):
     SlowFile(apart.folders[1 - bad])
     (apart.folders[bad] / "ratings.tsv").write_text("1\t1\t5\n2\t3\tx\n")
@@ -87,6 +90,7 @@ def test_a_node_that_cannot_read_its_data_ends_the_job_and_is_named(apart, bad):
         assert f"node {bad}: ratings.tsv:2: " in apart.said(rank), apart.said(rank)
 
 
+@pytest.mark.quick
 def test_nodes_with_other_data_hear_so_before_they_train(apart):
     (apart.folders[1] / "ratings.tsv").write_text(RATINGS + "7\t7\t1\n")
     apart.start()

@@ -7,6 +7,8 @@ import shutil
 
 import pytest
 
+from conftest import TIMED
+
 MEMORY = pathlib.Path("/sys/fs/cgroup")
 
 
@@ -63,6 +65,7 @@ def test_a_node_trains_on_more_data_than_it_has_memory(hemiola, ratings):
     assert "packing train.txt" in said
 
 
+@pytest.mark.timed
 def test_a_second_run_does_not_parse_again(hemiola, ratings):
     files = [f"data.train={ratings}/train.txt", f"data.test={ratings}/test.txt"]
     job = hemiola.write("large.toml", "")
@@ -71,10 +74,12 @@ def test_a_second_run_does_not_parse_again(hemiola, ratings):
         done = hemiola.run("train", job, "data.kind=ratings", *files, *SMALL, "--out", out)
         assert done.returncode == 0, done.stderr
         summary = hemiola.summary(out)
+        assert ("packing train.txt" in done.stdout) == (out == "a"), done.stdout
         seconds.append(summary["load_seconds"])
         results.append(summary["final"])
     assert results[0] == results[1]
-    assert seconds[1] < seconds[0] / 3
+    if TIMED:
+        assert seconds[1] < seconds[0] / 3
 
 
 def read_from_disk():

@@ -7,6 +7,8 @@ import pytest
 
 from conftest import PACE, end, free_port, wait_until
 
+pytestmark = pytest.mark.slow
+
 # The same seed comes to the same bits.
 EXACT = ["--nodes", "2", "sync.scheme=bsp", "sync.strict=true", "checkpoint.every=1 epoch",
          "checkpoint.keep=9", "--quiet"]
@@ -114,6 +116,7 @@ def test_a_machine_that_has_another_run_of_that_number_keeps_it(hemiola):
         assert (hemiola.folder / f"runs/job/1/model/factors.{part}.safetensors").exists()
 
 
+@pytest.mark.quick
 def test_a_folder_that_has_a_run_is_refused_unless_that_run_goes_on(hemiola):
     hemiola.train("--out", "mine", "--quiet")
     before = content(hemiola.folder / "mine")
@@ -131,6 +134,7 @@ def test_a_folder_that_has_a_run_is_refused_unless_that_run_goes_on(hemiola):
     assert len(hemiola.summary("runs/job/1")["epochs"]) == 6
 
 
+@pytest.mark.quick
 def test_runs_of_earlier_versions_still_open(hemiola):
     hemiola.train("--quiet")
     runs = hemiola.folder / "runs/job"
@@ -197,6 +201,7 @@ def write_ratings(hemiola, name="ratings.csv"):
                                        for n in range(2000)))
 
 
+@pytest.mark.quick
 def test_files_of_the_user_in_a_run_s_folder_stay(hemiola):
     ratings = write_ratings(hemiola)
     before = (hemiola.folder / "job.toml").read_bytes()

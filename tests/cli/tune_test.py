@@ -8,6 +8,8 @@ import pytest
 
 from conftest import wait_until
 
+pytestmark = pytest.mark.slow
+
 
 def write_ratings(hemiola, name="books.csv"):
     """A user's rating follows from where user and book stand, and from much chance."""
@@ -26,6 +28,7 @@ def files(hemiola):
     return sorted(p.name for p in hemiola.folder.iterdir())
 
 
+@pytest.mark.quick
 def test_the_job_file_that_is_written_learns_as_well_as_promised(hemiola):
     write_ratings(hemiola)
     before = files(hemiola)
@@ -68,6 +71,7 @@ def test_a_signal_ends_the_search_and_the_best_settings_are_kept(hemiola):
     wait_until(lambda: (hemiola.folder / "job.tuned.toml").exists())
 
 
+@pytest.mark.quick
 def test_impossible_searches_are_refused(hemiola):
     write_ratings(hemiola)
     assert hemiola.refused("tune", "books.csv", "--time", "10") == (

@@ -11,6 +11,8 @@ import pytest
 
 from conftest import PACE, children, end, nodes_of, wait_until
 
+pytestmark = pytest.mark.slow
+
 EPOCHS = 6
 EVERY = ["checkpoint.every=1 epoch", f"train.epochs={EPOCHS}"]
 FULL = ["sync.strict=true", "train.optimizer=adagrad"]
@@ -47,6 +49,7 @@ def checkpoints_of(hemiola, out):
 
 
 @pytest.mark.parametrize("words", EXACT.values(), ids=EXACT.keys())
+@pytest.mark.quick
 def test_a_run_that_is_resumed_comes_to_the_same_bits(hemiola, words):
     hemiola.train(*words, *EVERY, "--out", "whole")
     hemiola.train(*words, *EVERY, "train.epochs=2", "--out", "parts")
@@ -350,6 +353,7 @@ def flip(path, at=-1):
     path.write_bytes(data)
 
 
+@pytest.mark.quick
 def test_inspect_says_what_is_there_and_which_file_is_bad(hemiola):
     hemiola.train("--nodes", "2", "checkpoint.every=2 epochs")
     done = hemiola.run("inspect", "runs/job")
@@ -370,6 +374,7 @@ def test_inspect_says_what_is_there_and_which_file_is_bad(hemiola):
     assert "there is no folder" in hemiola.refused("inspect", "elsewhere")
 
 
+@pytest.mark.quick
 def test_damaged_checkpoints_are_named_and_the_one_before_them_is_used(hemiola):
     words = ["--nodes", "2", "sync.scheme=bsp", "sync.strict=true", "checkpoint.every=1 epoch",
              "checkpoint.keep=4"]

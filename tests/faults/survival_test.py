@@ -7,8 +7,10 @@ import time
 
 import pytest
 
-from conftest import PACE, children, end, nodes_of, wait_until
+from conftest import PACE, children, end, nodes_of, time_limit, wait_until
 from resume_test import good_epoch
+
+pytestmark = pytest.mark.slow
 
 EPOCHS = 40
 SLOW = ["--nodes", "3", f"train.epochs={EPOCHS}", "data.examples=20000", "sync.copies=2",
@@ -74,6 +76,7 @@ def test_a_node_that_is_asked_to_leave_before_all_have_met_holds_nobody_up(hemio
         end(run)
 
 
+@pytest.mark.timed
 def test_a_frozen_node_is_left_behind_and_told_so_when_it_wakes(hemiola, undisturbed):
     run = hemiola.start("train", hemiola.job, *SLOW, "sync.scheme=bsp")
     frozen = None
@@ -83,7 +86,7 @@ def test_a_frozen_node_is_left_behind_and_told_so_when_it_wakes(hemiola, undistu
         os.kill(frozen, signal.SIGSTOP)
         before, begun = hemiola.epochs_done(), time.monotonic()
         wait_until(lambda: hemiola.epochs_done() >= before + 2)
-        assert time.monotonic() - begun < 8  # 2 s of silence, and a loaded machine
+        assert time.monotonic() - begun < time_limit(8)  # 2 s of silence, then two epochs
         os.kill(frozen, signal.SIGCONT)
         said, _ = finish(hemiola, run, undisturbed)
         assert "node 1 is silent for" in said and "going on with 2 nodes" in said, said
@@ -138,6 +141,7 @@ def counted(scheme):
 
 
 @pytest.mark.parametrize("scheme", COUNT_SCHEMES, ids=" ".join)
+@pytest.mark.quick
 def test_nothing_that_counts_as_done_is_lost_with_its_node(hemiola, scheme):
     (hemiola.folder / "count.toml").touch()
     run = hemiola.start("train", "count.toml", *COUNT, *counted(scheme), f"train.epochs={EPOCHS}")
@@ -193,6 +197,7 @@ def test_a_run_goes_on_while_nodes_leave_and_others_come(hemiola, undisturbed, s
 
 
 @pytest.mark.parametrize("scheme", COUNT_SCHEMES, ids=" ".join)
+@pytest.mark.quick
 def test_nothing_is_lost_when_nodes_leave_with_the_only_copy(hemiola, scheme):
     (hemiola.folder / "count.toml").touch()
     run = hemiola.start("train", "count.toml", *COUNT, "sync.copies=1", f"train.epochs={EPOCHS}",

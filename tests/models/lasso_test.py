@@ -8,6 +8,8 @@ import pytest
 
 from conftest import ROOT
 
+pytestmark = pytest.mark.slow
+
 L1 = 0.02
 SIM = ["--workers=1", "--cost-per-example=100us", "train.save=false"]
 
@@ -45,6 +47,7 @@ def simulate(hemiola, *words):
 
 
 @pytest.mark.parametrize("place", ["--workers=1", "--workers=3", "--nodes=4"])
+@pytest.mark.quick
 def test_the_saved_model_meets_the_conditions_of_the_optimum(hemiola, place):
     rows = write_job(hemiola)
     hemiola.train(place)
@@ -97,6 +100,7 @@ def test_the_example_keeps_as_many_weights_as_are_real(hemiola):
     assert hemiola.summary("runs/lasso")["final"]["metrics"]["nonzeros"] == 200
 
 
+@pytest.mark.quick
 def test_the_columns_of_a_table_are_selected_by_name(hemiola):
     chance = random.Random(1)
     pairs = [(chance.random(), chance.random()) for _ in range(500)]

@@ -11,6 +11,8 @@ import pytest
 from conftest import PACE, ROOT, end, nodes_of, wait_until
 from model_files import ask, model_rows
 
+pytestmark = pytest.mark.slow
+
 TOPICS, SUBJECTS, EACH = 8, 4, 150
 WORDS = [f"{'abcd'[w // EACH]}{w % EACH}" for w in range(SUBJECTS * EACH)]
 LEARNT = 110  # a perplexity; the frequencies of the words alone give twice as much
@@ -73,6 +75,7 @@ SCHEMES = [*((s, "static") for s in ("bsp", "bsp strict", "ssp(3)", "essp(3)", "
 
 
 @pytest.mark.parametrize("scheme, placement", SCHEMES)
+@pytest.mark.quick
 def test_counts_are_exact_under_every_scheme_also_when_a_node_dies(hemiola, scheme, placement):
     sync = [f"sync.scheme={scheme}", f"sync.placement={placement}"]
     seconds = simulate(hemiola, *sync)["seconds"]
@@ -151,6 +154,7 @@ def test_priors_are_learnt_unless_they_are_set(hemiola):
     assert len(set(alpha)) > 1 and max(alpha) < 0.1 and beta == 0.25
 
 
+@pytest.mark.quick
 def test_shares_and_perplexity_are_those_of_the_formulas(hemiola):
     hemiola.train("--nodes=2")
     *alpha, beta = saved(hemiola, "priors")[0]
@@ -198,6 +202,7 @@ def test_a_file_is_a_job_that_stops_by_itself_and_finds_the_subjects(hemiola):
 @pytest.mark.parametrize("setting, why", [
     ("sync.compress=bf16", "needs exact counts"), ("sync.updates=lockfree", "needs exact counts"),
     ("sync.scheme=gossip", "cannot be averaged"), ("data.kind=text", 'data.kind = "bow"')])
+@pytest.mark.quick
 def test_what_cannot_work_is_refused(hemiola, setting, why):
     assert why in hemiola.refused("train", hemiola.job, "--nodes=2", setting)
 

@@ -7,6 +7,8 @@ import pytest
 
 from conftest import ROOT
 
+pytestmark = pytest.mark.slow
+
 N = 60
 SHARED = ROOT.parent / "shared" / "data"
 WORDNET = pathlib.Path("/usr/share/wordnet/data.noun")
@@ -78,6 +80,7 @@ def mrr(hemiola, out="runs/job"):
     return hemiola.summary(out)["final"]["metrics"]["mrr"]
 
 
+@pytest.mark.quick
 def test_facts_that_were_not_seen_are_found(circle):
     said = circle.train().stdout
     assert "300 triples to train on, 30 to try settings, 30 to test" in said
@@ -104,6 +107,7 @@ def test_what_is_measured_can_be_chosen(circle, on, names):
 
 
 @pytest.mark.parametrize("scheme", ["bsp", "bsp strict", "ssp(2)", "essp(3)", "async"])
+@pytest.mark.quick
 def test_three_nodes_learn_a_graph_under_every_scheme(circle, scheme):
     circle.train("--nodes", "3", f"sync.scheme={scheme}", "train.batch_size=4")
     summary = circle.summary()
@@ -149,12 +153,14 @@ def test_a_graph_is_learnt_in_the_simulator_too(circle):
 
 @pytest.mark.parametrize("nodes,placement", [("1", "static"), ("3", "static"), ("3", "nups"),
                                              ("3", "intent")])
+@pytest.mark.quick
 def test_words_of_one_topic_come_to_lie_together(topics, nodes, placement):
     said = topics.train("--nodes", nodes, f"sync.placement={placement}").stdout
     assert "48 k words to train on" in said and "80 different ones, 200 pairs of topics" in said
     assert topics.summary()["final"]["metrics"]["topics"] > 0.5
 
 
+@pytest.mark.quick
 def test_the_data_sets_are_listed(hemiola):
     done = hemiola.run("data")
     assert done.returncode == 0 and "wordnet" in done.stdout

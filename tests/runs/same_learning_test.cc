@@ -12,8 +12,8 @@
 #include "hemiola/report/json_text.h"
 #include "hemiola/train/simulate.h"
 #include "job/job_text.h"
+#include "tests/runs/small_jobs.h"
 #include "tests/support/seeds.h"
-#include "tests/support/small_jobs.h"
 
 namespace hemiola {
 namespace {

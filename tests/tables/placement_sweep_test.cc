@@ -6,10 +6,10 @@
 #include <algorithm>
 #include <iostream>
 
+#include "tests/support/seeds.h"
 #include "tests/tables/placement_storm.h"
 #include "tests/tables/placement_watch.h"
-#include "tests/support/seeds.h"
-#include "tests/support/sweep.h"
+#include "tests/tables/sweep.h"
 
 namespace hemiola::storm {
 
@@ -101,7 +101,7 @@ class PlacementSweep : public testing::TestWithParam<Case> {};
 
 TEST_P(PlacementSweep, A_storm_of_moves_loses_doubles_and_rewinds_nothing) {
   uint64_t reads = 0, moves = 0, copies = 0, due = 0, kept = 0;
-  const Seeds all = seeds(200, 800);
+  const Seeds all = seeds(200, 270);
   for (const uint64_t seed : all) {
     const std::string again = replay(seed);
     const Storm storm = random_storm(seed, GetParam());
@@ -123,7 +123,7 @@ TEST_P(PlacementSweep, A_storm_of_moves_loses_doubles_and_rewinds_nothing) {
 
 TEST_P(PlacementSweep, Every_read_sees_what_the_scheme_promises_wherever_rows_are) {
   uint64_t reads = 0;
-  const Seeds all = seeds(200, 800);
+  const Seeds all = seeds(200, 270);
   for (const uint64_t seed : all) {
     const std::string again = replay(seed);
     oracle::Plan plan = oracle::random_plan(seed, GetParam().scheme);

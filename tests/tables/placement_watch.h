@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "tests/support/sweep.h"
+#include "tests/tables/sweep.h"
 
 namespace hemiola::storm {
 

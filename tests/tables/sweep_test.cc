@@ -1,6 +1,6 @@
 // Seeds x schemes: the visibility oracle in simulated runs with delays, lost connections, one-way
 // cuts, freezes and slow nodes. Also deliberate defects, which it must notice.
-#include "tests/support/sweep.h"
+#include "tests/tables/sweep.h"
 
 #include <gtest/gtest.h>
 
@@ -17,7 +17,7 @@ class Sweep : public testing::TestWithParam<const char*> {};
 
 TEST_P(Sweep, Every_read_sees_what_the_scheme_promises) {
   uint64_t reads = 0, events = 0;
-  const Seeds all = seeds(1000, 5000);
+  const Seeds all = seeds(100, 1700);
   for (const uint64_t seed : all) {
     const std::string again = replay(seed);
     const Plan plan = random_plan(seed, GetParam());

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "tests/support/sweep.h"
+#include "tests/tables/sweep.h"
 
 namespace hemiola::oracle {
 namespace {

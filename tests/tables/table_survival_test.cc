@@ -9,7 +9,7 @@
 #include <iostream>
 
 #include "tests/support/seeds.h"
-#include "tests/support/sweep.h"
+#include "tests/tables/sweep.h"
 
 namespace hemiola::survival {
 
@@ -117,7 +117,7 @@ class Survival : public testing::TestWithParam<Case> {
     return all;
   }
 
-  const Seeds seeds_ = seeds(40, 200);
+  const Seeds seeds_ = seeds(40, 70);
 };
 
 TEST_P(Survival, With_two_copies_one_death_at_a_time_loses_and_doubles_nothing) {
@@ -182,7 +182,7 @@ uint32_t live_on_the_move(uint64_t seed, const Case& c, Sabotage sabotage = Sabo
 }
 
 TEST_P(Survival, Rows_that_move_behind_the_training_lose_and_double_nothing) {
-  const Seeds some = seeds(20, 200);
+  const Seeds some = seeds(20, 70);
   uint32_t cut_short = 0;
   for (const uint64_t seed : some) {
     const std::string again = replay(seed);

@@ -181,7 +181,7 @@ TEST(LookTest, A_file_that_is_no_text_is_refused) {
 }
 
 // The public data sets, by their names in ../shared/data.
-TEST(LookDataTest, Files_from_the_wild_are_what_they_are) {
+TEST(SlowLookDataTest, Files_from_the_wild_are_what_they_are) {
   const std::pair<const char*, Holds> files[] = {{"ml-100k/u.data.zst", Holds::ratings},
                                                  {"ml-1m/ratings.tsv.zst", Holds::ratings},
                                                  {"epinions/ratings.tsv.zst", Holds::ratings},

@@ -15,7 +15,7 @@ TEST(FashionMnist, What_is_missing_is_told_with_what_brings_it) {
             "dataset-fashion-mnist` brings it");
 }
 
-TEST(FashionMnist, It_is_as_published_and_can_be_written_unpacked) {
+TEST(SlowFashionMnist, It_is_as_published_and_can_be_written_unpacked) {
   if (!std::filesystem::exists(fashion_mnist_train())) {
     GTEST_SKIP() << "dataset-fashion-mnist is not installed";
   }

@@ -96,7 +96,7 @@ std::map<std::string, size_t> counts(const TripleData& data) {
 }
 
 // WN18RR chose its synsets by texts that are not available, so the graphs are only similar.
-TEST(WordnetOfDebian, It_has_the_shape_of_wn18rr) {
+TEST(SlowWordnetOfDebian, It_has_the_shape_of_wn18rr) {
   const std::string folder = test::shared_data("wn18rr");
   if (!has_wordnet() || folder.empty()) GTEST_SKIP() << "wordnet-base or WN18RR is not here";
   const TripleData published =

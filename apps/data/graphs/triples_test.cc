@@ -174,7 +174,7 @@ TEST(Triples, A_broken_line_in_a_late_chunk_is_counted_from_the_first) {
                 std::string(kSkipBad));
 }
 
-TEST(Triples, The_public_sets_are_read_whole) {
+TEST(SlowTriples, The_public_sets_are_read_whole) {
   struct Known {
     const char* folder;
     uint32_t entities, trained, relations;

@@ -219,7 +219,7 @@ TEST_F(LibsvmTest, Dense_examples_are_held_out_too_and_the_same_ones_in_any_orde
   EXPECT_EQ(held_out(), then);
 }
 
-TEST(LibsvmDataTest, Adult_has_its_published_counts) {
+TEST(SlowLibsvmDataTest, Adult_has_its_published_counts) {
   const std::string train = test::shared_data("a9a/a9a.zst");
   const std::string test = test::shared_data("a9a/a9a.t.zst");
   if (train.empty() || test.empty()) GTEST_SKIP() << "../shared/data/a9a is not here";

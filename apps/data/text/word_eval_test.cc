@@ -49,7 +49,7 @@ TEST(WordEval, A_line_of_another_kind_is_an_error_with_its_place) {
             s + ":1: expected `word word score`, found `a b much`");
 }
 
-TEST(WordEval, The_public_sets_have_the_sizes_that_their_page_says) {
+TEST(SlowWordEval, The_public_sets_have_the_sizes_that_their_page_says) {
   const std::string questions = test::shared_data("word-eval/questions-words.txt");
   if (questions.empty()) GTEST_SKIP() << "no ../shared/data/word-eval";
   EXPECT_EQ(read_analogies(questions, Dictionary()).unknown, 19'544u);

@@ -70,7 +70,7 @@ TEST(Ranking, What_cannot_be_is_told) {
 }
 
 // By chance the AUC is 0.5.
-TEST(Ranking, MovieLens_100k_is_ranked_well) {
+TEST(SlowRanking, MovieLens_100k_is_ranked_well) {
   const std::string path = test::shared_data("ml-100k/u.data.zst");
   if (path.empty()) GTEST_SKIP() << "../shared/data/ml-100k is not here";
   const Ratings all = read_ratings(path).train;

@@ -21,7 +21,7 @@ auto insist(F&& call) {
   return call();
 }
 
-TEST(EtcdClientTest, A_value_of_any_bytes_is_written_only_over_the_revision_that_was_read) {
+TEST(SlowEtcdClientTest, A_value_of_any_bytes_is_written_only_over_the_revision_that_was_read) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
   const std::atomic<bool> ended{false};
@@ -42,7 +42,7 @@ TEST(EtcdClientTest, A_value_of_any_bytes_is_written_only_over_the_revision_that
   }
 }
 
-TEST(EtcdClientTest, What_hangs_on_a_lease_stays_while_it_is_renewed_and_goes_then) {
+TEST(SlowEtcdClientTest, What_hangs_on_a_lease_stays_while_it_is_renewed_and_goes_then) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
   const std::atomic<bool> ended{false};
@@ -63,7 +63,7 @@ TEST(EtcdClientTest, What_hangs_on_a_lease_stays_while_it_is_renewed_and_goes_th
   EXPECT_FALSE(client.renew(*lease));
 }
 
-TEST(EtcdClientTest, Of_three_members_two_suffice_and_one_does_not) {
+TEST(SlowEtcdClientTest, Of_three_members_two_suffice_and_one_does_not) {
   SKIP_WITHOUT_ETCD();
   EtcdForTest etcd(3);
   const std::atomic<bool> ended{false};

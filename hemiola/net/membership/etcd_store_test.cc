@@ -90,7 +90,7 @@ Membership view_of(uint32_t generation, uint32_t node) {
   return {Generation{generation}, {{NodeId{node}, "unix:/x", 1, WorkerId{0}, 5}}};
 }
 
-TEST(EtcdStoreTest, Of_many_who_want_to_follow_the_same_view_one_wins_and_all_hear_who) {
+TEST(SlowEtcdStoreTest, Of_many_who_want_to_follow_the_same_view_one_wins_and_all_hear_who) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
   std::vector<std::unique_ptr<Listening>> all;
@@ -119,7 +119,7 @@ TEST(EtcdStoreTest, Of_many_who_want_to_follow_the_same_view_one_wins_and_all_he
   }
 }
 
-TEST(EtcdStoreTest, A_proposal_is_answered_even_when_it_changes_nothing) {
+TEST(SlowEtcdStoreTest, A_proposal_is_answered_even_when_it_changes_nothing) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
   Listening a(etcd);
@@ -132,7 +132,7 @@ TEST(EtcdStoreTest, A_proposal_is_answered_even_when_it_changes_nothing) {
   EXPECT_EQ(a.last().members[0].node, NodeId{1});
 }
 
-TEST(EtcdStoreTest, One_killed_member_of_three_is_not_even_a_loss_and_views_still_change) {
+TEST(SlowEtcdStoreTest, One_killed_member_of_three_is_not_even_a_loss_and_views_still_change) {
   SKIP_WITHOUT_ETCD();
   EtcdForTest etcd(3);
   Listening a(etcd);
@@ -154,7 +154,7 @@ TEST(EtcdStoreTest, One_killed_member_of_three_is_not_even_a_loss_and_views_stil
   }
 }
 
-TEST(EtcdStoreTest, An_etcd_that_was_away_still_knows_the_view_and_both_are_said_once) {
+TEST(SlowEtcdStoreTest, An_etcd_that_was_away_still_knows_the_view_and_both_are_said_once) {
   SKIP_WITHOUT_ETCD();
   EtcdForTest etcd;
   Listening a(etcd);
@@ -171,7 +171,7 @@ TEST(EtcdStoreTest, An_etcd_that_was_away_still_knows_the_view_and_both_are_said
   EXPECT_EQ(a.losses(), lost_before + 1);
 }
 
-TEST(EtcdStoreTest, When_the_job_is_over_its_leader_says_so_and_who_slept_hears_it) {
+TEST(SlowEtcdStoreTest, When_the_job_is_over_its_leader_says_so_and_who_slept_hears_it) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
   Listening leader(etcd), other(etcd), sleeper(etcd);
@@ -199,7 +199,7 @@ TEST(EtcdStoreTest, When_the_job_is_over_its_leader_says_so_and_who_slept_hears_
   EXPECT_EQ(next.last().members[0].node, NodeId{9});
 }
 
-TEST(EtcdStoreTest, A_forged_value_is_reported_once_as_no_view_and_can_be_repaired) {
+TEST(SlowEtcdStoreTest, A_forged_value_is_reported_once_as_no_view_and_can_be_repaired) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
   Listening a(etcd);
@@ -218,7 +218,7 @@ TEST(EtcdStoreTest, A_forged_value_is_reported_once_as_no_view_and_can_be_repair
   EXPECT_NE(Stranger(etcd).get().lease, 0) << "the repaired view would never expire";
 }
 
-TEST(EtcdStoreTest, The_end_of_an_earlier_run_cannot_be_replayed) {
+TEST(SlowEtcdStoreTest, The_end_of_an_earlier_run_cannot_be_replayed) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
   Stranger stranger(etcd);
@@ -239,7 +239,7 @@ TEST(EtcdStoreTest, The_end_of_an_earlier_run_cannot_be_replayed) {
       << "the same version of a new key";
 }
 
-TEST(EtcdStoreTest, Of_several_repairs_and_a_proposal_exactly_one_repair_wins) {
+TEST(SlowEtcdStoreTest, Of_several_repairs_and_a_proposal_exactly_one_repair_wins) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
   Listening a(etcd), b(etcd), c(etcd);
@@ -260,7 +260,7 @@ TEST(EtcdStoreTest, Of_several_repairs_and_a_proposal_exactly_one_repair_wins) {
   EXPECT_EQ(Stranger(etcd).get().version, version + 1);
 }
 
-TEST(EtcdStoreTest, A_node_that_has_missed_a_view_leaves_the_repair_to_the_others) {
+TEST(SlowEtcdStoreTest, A_node_that_has_missed_a_view_leaves_the_repair_to_the_others) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
   Listening member(etcd);
@@ -295,7 +295,7 @@ TEST(EtcdStoreTest, A_node_that_has_missed_a_view_leaves_the_repair_to_the_other
   EXPECT_TRUE(member.stores(Generation{0}, view_of(1000, 2)));
 }
 
-TEST(EtcdStoreTest, The_leader_records_the_end_of_the_job_over_a_forged_value) {
+TEST(SlowEtcdStoreTest, The_leader_records_the_end_of_the_job_over_a_forged_value) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
   Listening leader(etcd), sleeper(etcd);

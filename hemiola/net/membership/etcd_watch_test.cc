@@ -25,7 +25,7 @@ bool begins_to_hold(EtcdWatch& watch) {
   return false;
 }
 
-class WatchTest : public testing::Test {
+class SlowWatchTest : public testing::Test {
  protected:
   // Tries until the cluster has a majority.
   void write(EtcdForTest& etcd, const std::string& key) {
@@ -53,7 +53,7 @@ bool wakes(EtcdWatch& watch, const std::function<void()>& change) {
   return steady_clock::now() - begin < kLong;
 }
 
-TEST_F(WatchTest, Who_waits_for_a_key_wakes_when_it_changes_and_for_no_other) {
+TEST_F(SlowWatchTest, Who_waits_for_a_key_wakes_when_it_changes_and_for_no_other) {
   SKIP_WITHOUT_ETCD();
   EtcdForTest etcd;
   EtcdWatch watch({etcd.endpoints()}, "k");
@@ -68,7 +68,7 @@ TEST_F(WatchTest, Who_waits_for_a_key_wakes_when_it_changes_and_for_no_other) {
   EXPECT_TRUE(watch.holds());
 }
 
-TEST_F(WatchTest, When_the_member_that_tells_is_killed_another_one_does) {
+TEST_F(SlowWatchTest, When_the_member_that_tells_is_killed_another_one_does) {
   SKIP_WITHOUT_ETCD();
   EtcdForTest etcd(3);
   EtcdWatch watch({etcd.endpoints()}, "k");
@@ -80,7 +80,7 @@ TEST_F(WatchTest, When_the_member_that_tells_is_killed_another_one_does) {
   EXPECT_TRUE(wakes(watch, [&] { write(etcd, "k"); }));
 }
 
-TEST_F(WatchTest, Without_any_member_it_waits_as_long_as_it_is_told_and_can_be_woken) {
+TEST_F(SlowWatchTest, Without_any_member_it_waits_as_long_as_it_is_told_and_can_be_woken) {
   EtcdWatch watch({"http://127.0.0.1:1,http://127.0.0.1:2"}, "k");
   const auto begin = steady_clock::now();
   watch.wait(milliseconds(500));

@@ -1,4 +1,4 @@
-#include "tests/support/sweep.h"
+#include "tests/tables/sweep.h"
 
 #include "hemiola/table/state_machine.h"
 

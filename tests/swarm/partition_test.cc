@@ -1,4 +1,5 @@
-// Whole simulated jobs whose network is partitioned while every node keeps running (tests/swarm/swarm.h).
+// Whole simulated jobs whose network is partitioned while every node keeps running
+// (tests/swarm/swarm.h).
 #include <gtest/gtest.h>
 
 #include <bit>

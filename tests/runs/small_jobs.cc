@@ -1,4 +1,4 @@
-#include "tests/support/small_jobs.h"
+#include "tests/runs/small_jobs.h"
 
 #include <algorithm>
 #include <array>
