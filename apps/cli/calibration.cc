@@ -21,13 +21,13 @@ std::map<std::string, double> read_numbers(const std::string& path) {
 // Looking up rows costs more than indexing an array, so jobs on one node have their own key.
 std::string calibration_key(const Job& job) {
   std::string key = job.model_name;
-  for (const auto& [name, value] : job.values) {
+  for (const auto& [name, value] : job.engine.values()) {
     const bool costs = name.starts_with("model.") || name == "train.optimizer" ||
                        name == "data.kind" || name == "data.generator" || name == "data.train";
     if (!costs || value == find_known(name)->usual) continue;
     key += " " + name.substr(name.find('.') + 1) + "=" + value;
   }
-  return key + (job.cluster.nodes > 1 ? " nodes" : " node");
+  return key + (job.engine.nodes() > 1 ? " nodes" : " node");
 }
 
 std::optional<double> read_calibration(const std::string& path, const Job& job) {

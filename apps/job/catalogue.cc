@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "hemiola/core/check.h"
+#include "hemiola/core/text/renamed_settings.h"
 #include "job/file_job.h"
 #include "job/job.h"
 #include "models/list.h"
@@ -14,10 +15,6 @@ namespace hemiola {
 namespace {
 
 std::string section_of(const Setting& s) { return s.key().substr(0, s.key().find('.')); }
-
-ptrdiff_t place_of(const Setting& s) {
-  return std::find(kSections.begin(), kSections.end(), section_of(s)) - kSections.begin();
-}
 
 std::string usual_text(const Setting& s) {
   std::string text;
@@ -75,7 +72,7 @@ std::vector<KnownSetting> collect() {
   std::map<std::string, size_t> first;
   for (size_t i = 0; i < all.size(); ++i) first.emplace(all[i].setting.key(), i);
   const auto place = [&](const KnownSetting& k) {
-    return std::pair(place_of(k.setting), first.at(k.setting.key()));
+    return std::pair(section_index(k.setting), first.at(k.setting.key()));
   };
   std::stable_sort(all.begin(), all.end(),
                    [&](const auto& a, const auto& b) { return place(a) < place(b); });
@@ -84,14 +81,19 @@ std::vector<KnownSetting> collect() {
 
 }  // namespace
 
+size_t section_index(const Setting& setting) {
+  return static_cast<size_t>(std::ranges::find(kSections, section_of(setting)) - kSections.begin());
+}
+
 std::span<const KnownSetting> known_settings() {
   static const std::vector<KnownSetting> all = collect();
   return all;
 }
 
 const KnownSetting* find_known(std::string_view key) {
+  const std::string current = current_key(key);
   for (const KnownSetting& k : known_settings()) {
-    if (k.setting.entry_of(key)) return &k;
+    if (k.setting.entry_of(current)) return &k;
   }
   return nullptr;
 }
@@ -102,7 +104,7 @@ std::string in_force_text(Settings& settings, const std::function<bool(const Set
     if (shown(s)) all.push_back(&s);
   }
   std::stable_sort(all.begin(), all.end(),
-                   [](auto* a, auto* b) { return place_of(*a) < place_of(*b); });
+                   [](auto* a, auto* b) { return section_index(*a) < section_index(*b); });
   std::string text, section;
   for (const Setting* s : all) {
     const std::string value = s->written(usual_text(*s));

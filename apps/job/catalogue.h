@@ -15,6 +15,9 @@ namespace hemiola {
 inline constexpr std::array<std::string_view, 7> kSections = {
     "job", "data", "model", "train", "sync", "cluster", "checkpoint"};
 
+// The position in kSections of the section that the setting belongs to.
+size_t section_index(const Setting& setting);
+
 // Two models may give the same key other defaults or another meaning: then it is here twice.
 struct KnownSetting {
   Setting setting;                  // has no value

@@ -331,7 +331,7 @@ std::string job_file_text(const Job& job) {
   for (const char* section : {"job", "data", "model", "train", "sync", "cluster", "checkpoint"}) {
     const std::string begin = std::string(section) + ".";
     bool first = true;
-    for (const Job::Named& named : job.named) {
+    for (const NamedSetting& named : job.engine.named()) {
       if (!named.key.starts_with(begin)) continue;
       const Setting& setting = *settings.find(named.key).setting;
       if (!settings.unmet(setting).empty()) continue;

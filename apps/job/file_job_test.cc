@@ -36,10 +36,10 @@ TEST_F(FileJobTest, What_a_file_holds_chooses_model_and_settings) {
   EXPECT_EQ(ratings.said, path_ + " holds ratings: user_id, isbn, stars\n");
   EXPECT_EQ(ratings.question, "--user 'ann lee'");
   const Job job = make_job(ratings.text);
-  EXPECT_EQ(job.name, "a b");
+  EXPECT_EQ(job.engine.name(), "a b");
   EXPECT_EQ(job.model_name, "mf");
   EXPECT_EQ(job.data.train, path_);
-  EXPECT_EQ(job.text("data.hold_out"), "0.1");
+  EXPECT_EQ(job.engine.text("data.hold_out"), "0.1");
 
   const FileJob clicks = job_for("user_id,item_id,timestamp\nann,dune,99\n");
   EXPECT_EQ(clicks.said, path_ + " holds clicks: user_id, item_id\n");
@@ -49,27 +49,27 @@ TEST_F(FileJobTest, What_a_file_holds_chooses_model_and_settings) {
 
   EXPECT_EQ(make_job(job_for("a\tr\tb\n").text).model_name, "kge");
   EXPECT_EQ(job_for("a\tr\tb\n").question, "--head a --relation r");
-  EXPECT_EQ(make_job(job_for("1 2:1\n-1 3:1\n").text).text("model.loss"), "logistic");
-  EXPECT_EQ(make_job(job_for("1 2:1\n7 3:1\n").text).text("model.loss"), "squared");
+  EXPECT_EQ(make_job(job_for("1 2:1\n-1 3:1\n").text).engine.text("model.loss"), "logistic");
+  EXPECT_EQ(make_job(job_for("1 2:1\n7 3:1\n").text).engine.text("model.loss"), "squared");
   const FileJob table = job_for("age,rooms,bought\n41,8,no\n17,2,yes\n30,1,no\n");
   EXPECT_EQ(table.said, path_ +
                             " holds a table; learns bought from the other 2 columns; "
                             "data.columns.label names another column\n");
   EXPECT_TRUE(job_for("a,b,c\n1,2,3\n2,3,4\n")
                   .said.ends_with("another column, data.kind=ratings reads it otherwise\n"));
-  EXPECT_EQ(make_job(table.text).text("model.loss"), "logistic");
-  EXPECT_EQ(make_job(job_for("a,b\n1.5,2\n2.5,4\n3.5,6\n").text).text("model.loss"), "squared");
+  EXPECT_EQ(make_job(table.text).engine.text("model.loss"), "logistic");
+  EXPECT_EQ(make_job(job_for("a,b\n1.5,2\n2.5,4\n3.5,6\n").text).engine.text("model.loss"), "squared");
   const std::string fish = "1.5,7,a\n2.5,8,b\n4.5,9,c\n";
   const Job kinds = make_job(job_for("size,weight,kind\n" + fish + fish).text);
   EXPECT_EQ(kinds.model_name, "dense");
-  EXPECT_EQ(kinds.text("train.optimizer"), "adam");
+  EXPECT_EQ(kinds.engine.text("train.optimizer"), "adam");
   const Job text = make_job(job_for("What is this, if it is no text at all?\nIt is one.\n").text);
   EXPECT_EQ(text.model_name, "word2vec");
-  EXPECT_EQ(text.text("data.words"), "plain");
+  EXPECT_EQ(text.engine.text("data.words"), "plain");
 }
 
 TEST_F(FileJobTest, Overrides_count_and_say_how_to_read) {
-  EXPECT_EQ(make_job(job_for(ratings_, {"model.factors=4"}).text).text("model.factors"), "4");
+  EXPECT_EQ(make_job(job_for(ratings_, {"model.factors=4"}).text).engine.text("model.factors"), "4");
   const std::string numbers = "1 2 3\n4 5 6\n";
   EXPECT_EQ(job_for(numbers).said,
             path_ + " holds ratings: user, item, rating; data.kind=triples reads it otherwise\n");
@@ -81,12 +81,12 @@ TEST_F(FileJobTest, Overrides_count_and_say_how_to_read) {
 TEST_F(FileJobTest, A_run_that_goes_on_keeps_what_was_guessed_but_not_what_is_named) {
   const std::string run = folder_.write("job.toml", "[model]\nkind = \"mf\"\nfactors = 9\n");
   FileJob job = job_for(ratings_);
-  EXPECT_NE(make_job(job.text).text("model.factors"), "9");
+  EXPECT_NE(make_job(job.text).engine.text("model.factors"), "9");
   keep_guesses(run, job.text);
-  EXPECT_EQ(make_job(job.text).text("model.factors"), "9");
+  EXPECT_EQ(make_job(job.text).engine.text("model.factors"), "9");
   FileJob named = job_for(ratings_, {"model.factors=16"});
   keep_guesses(run, named.text);
-  EXPECT_EQ(make_job(named.text).text("model.factors"), "16");
+  EXPECT_EQ(make_job(named.text).engine.text("model.factors"), "16");
 }
 
 TEST_F(FileJobTest, Clicks_and_ratings_can_be_asked_for) {
@@ -146,7 +146,7 @@ TEST_F(FileJobTest, The_job_file_that_is_written_makes_the_same_job) {
   write_job_file(path, job);
   EXPECT_TRUE(is_job_file(path));
   const Job again = make_job(read_job_file(path));
-  EXPECT_EQ(again.values, job.values);
+  EXPECT_EQ(again.engine.values(), job.engine.values());
   EXPECT_TRUE(again.data.test.ends_with("/x.csv") && again.data.test.starts_with("/"));
 }
 

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "data/options.h"
-#include "hemiola/config/engine_config.h"
 #include "hemiola/core/text/settings.h"
+#include "hemiola/engine_settings.h"
 #include "models/model.h"
 
 namespace hemiola {
@@ -26,7 +26,8 @@ struct TrainOptions {
   bool scaling = true;  // of steps, by the number of workers
 };
 
-struct Job : EngineConfig {
+struct Job {
+  EngineSettings engine;  // also lists all settings by key, including those below
   DataOptions data;
   std::string model_name = "mf";
   std::shared_ptr<const Model> model;

@@ -10,13 +10,13 @@ namespace {
 
 TEST(Job, The_defaults_make_a_job) {
   const Job job = made({});
-  EXPECT_EQ(job.text("sync.scheme"), "shared");
-  EXPECT_EQ(job.text("sync.updates"), "lockfree");
-  EXPECT_EQ(job.text("data.examples"), "1000000");
+  EXPECT_EQ(job.engine.text("sync.scheme"), "shared");
+  EXPECT_EQ(job.engine.text("sync.updates"), "lockfree");
+  EXPECT_EQ(job.engine.text("data.examples"), "1000000");
 }
 
 TEST(Job, A_span_between_checkpoints_is_read_before_the_run_begins) {
-  EXPECT_EQ(made({"checkpoint.every=3 epochs"}).text("checkpoint.every"), "3 epochs");
+  EXPECT_EQ(made({"checkpoint.every=3 epochs"}).engine.text("checkpoint.every"), "3 epochs");
   EXPECT_NE(error_of({"checkpoint.every=often"}).find("\"10 min\""), std::string::npos);
 }
 
@@ -29,7 +29,7 @@ TEST(Job, Model_and_data_must_go_together) {
             "`data.train` is missing: data.kind is \"triples\", so it names the file to train on");
   EXPECT_EQ(error_of({"model.kind=kge", "data.kind=synthetic"}),
             "model.kind = \"kge\" learns from triples, but data.kind is \"synthetic\"");
-  EXPECT_EQ(made({"model.kind=linear", "data.train=x"}).text("data.kind"), "libsvm");
+  EXPECT_EQ(made({"model.kind=linear", "data.train=x"}).engine.text("data.kind"), "libsvm");
   EXPECT_EQ(error_of({"model.kind=word2vec", "data.kind=triples", "data.train=x"}),
             "model.kind = \"word2vec\" learns from text, but data.kind is \"triples\"");
   EXPECT_EQ(error_of({"data.kind=text", "data.train=x"}),
@@ -66,24 +66,24 @@ TEST(Job, What_the_model_or_the_scheme_cannot_honour_is_refused) {
 TEST(Job, What_the_command_line_chooses_outdates_settings_of_the_job_file) {
   JobText text = parse_job("[data]\nusers = 50\n", "a.toml");
   text.set("data.train=x");
-  EXPECT_EQ(make_job(text).text("data.kind"), "ratings");
+  EXPECT_EQ(make_job(text).engine.text("data.kind"), "ratings");
   text = parse_job("[model]\nfactors = 9\n[sync]\nplacement = \"intent\"\n", "a.toml");
   text.set("cluster.nodes=2");
   make_job(text);
   text.set("model.kind=linear");
   text.set("sync.scheme=gossip");
-  EXPECT_EQ(make_job(text).text("model.factors"), "");
+  EXPECT_EQ(make_job(text).engine.text("model.factors"), "");
 }
 
 TEST(Job, Vectors_have_the_defaults_of_their_model) {
   const Job kge = made({"model.kind=kge", "data.kind=triples", "data.train=x", "data.valid=y"});
-  EXPECT_EQ(kge.text("model.loss"), "softmax");
-  EXPECT_EQ(kge.text("model.sharing"), "shared");
-  EXPECT_EQ(kge.text("train.evaluate_on"), "valid");
-  EXPECT_EQ(kge.text("model.negatives"), "auto");
+  EXPECT_EQ(kge.engine.text("model.loss"), "softmax");
+  EXPECT_EQ(kge.engine.text("model.sharing"), "shared");
+  EXPECT_EQ(kge.engine.text("train.evaluate_on"), "valid");
+  EXPECT_EQ(kge.engine.text("model.negatives"), "auto");
   const Job words = made({"model.kind=word2vec", "data.kind=text", "data.train=x"});
-  EXPECT_EQ(words.text("model.negatives"), "5");
-  EXPECT_EQ(words.text("model.sharing"), "own");
+  EXPECT_EQ(words.engine.text("model.negatives"), "5");
+  EXPECT_EQ(words.engine.text("model.sharing"), "own");
 }
 
 TEST(Job, What_is_measured_needs_its_file) {
@@ -91,10 +91,10 @@ TEST(Job, What_is_measured_needs_its_file) {
                       "train.evaluate_on=both", "data.hold_out=0"}),
             "train.evaluate_on = \"both\" needs `data.test`, which is missing");
   const Job held = made({"model.kind=kge", "data.kind=triples", "data.train=x"});
-  EXPECT_EQ(held.text("train.evaluate_on"), "test");
-  EXPECT_EQ(held.text("data.hold_out"), "0.1");
+  EXPECT_EQ(held.engine.text("train.evaluate_on"), "test");
+  EXPECT_EQ(held.engine.text("data.hold_out"), "0.1");
   const Job none = made({"model.kind=kge", "data.kind=triples", "data.train=x", "data.hold_out=0"});
-  EXPECT_EQ(none.text("train.evaluate_on"), "none");
+  EXPECT_EQ(none.engine.text("train.evaluate_on"), "none");
 }
 
 TEST(Job, A_file_that_is_not_named_is_asked_for) {
@@ -118,7 +118,7 @@ TEST(Job, An_unknown_key_names_the_nearest_known_one_and_its_place) {
   EXPECT_EQ(error_in_file("sync.schem", "bsp"),
             "unknown key `sync.schem` in job.toml:12: did you mean `sync.scheme`?");
   EXPECT_EQ(error_in_file("job.colour", "blue"),
-            "unknown key `job.colour` in job.toml:12; `hemiola options` lists all keys");
+            "unknown key `job.colour` in job.toml:12; `hemiola options --all` lists all keys");
 }
 
 TEST(Job, A_wrong_type_says_what_would_be_right) {
@@ -153,13 +153,13 @@ TEST(Job, Numbers_out_of_range_are_refused) {
 TEST(Job, Overrides_take_the_type_of_their_setting) {
   const Job job = made({"sync.scheme=ssp(3)", "job.name=7", "data.examples=1e6",
                         "train.learning_rate=0.25", "sync.tables.factors=ssp(2)"});
-  EXPECT_EQ(job.sync.scheme->name(), "ssp(3)");
-  EXPECT_EQ(job.name, "7");
-  EXPECT_EQ(job.text("data.examples"), "1000000");
-  EXPECT_EQ(job.text("train.learning_rate"), "0.25");
-  EXPECT_EQ(job.text("sync.tables.factors"), "ssp(2)");
+  EXPECT_EQ(job.engine.scheme(), "ssp(3)");
+  EXPECT_EQ(job.engine.name(), "7");
+  EXPECT_EQ(job.engine.text("data.examples"), "1000000");
+  EXPECT_EQ(job.engine.text("train.learning_rate"), "0.25");
+  EXPECT_EQ(job.engine.text("sync.tables.factors"), "ssp(2)");
   EXPECT_EQ(
-      made({"train.learning_rate=0.25", "train.learning_rate=auto"}).text("train.learning_rate"),
+      made({"train.learning_rate=0.25", "train.learning_rate=auto"}).engine.text("train.learning_rate"),
       "auto");
 }
 
@@ -172,10 +172,10 @@ TEST(Job, What_was_named_makes_the_same_job_again) {
   const Job job = made({"sync.scheme=ssp(3)", "train.learning_rate=0.1", "sync.tables.factors=bsp",
                         "job.name=true", "cluster.nodes=2"});
   JobText again;
-  for (const Job::Named& n : job.named) again.add({n.key, n.text, false, n.where, ""});
-  EXPECT_EQ(make_job(again).values, job.values);
-  EXPECT_TRUE(job.has_named("train.learning_rate"));
-  EXPECT_FALSE(job.has_named("train.epochs"));
+  for (const NamedSetting& n : job.engine.named()) again.add({n.key, n.text, false, n.where, ""});
+  EXPECT_EQ(make_job(again).engine.values(), job.engine.values());
+  EXPECT_TRUE(job.engine.has_named("train.learning_rate"));
+  EXPECT_FALSE(job.engine.has_named("train.epochs"));
 }
 
 TEST(Job, A_run_prints_only_what_has_an_effect) {

@@ -79,6 +79,11 @@ void JobText::set(std::string_view assignment) {
        "the command line", ""});
 }
 
+void JobText::add(Entry entry) {
+  entry.use_current_names();
+  entries_.push_back(std::move(entry));
+}
+
 std::string JobText::last(std::string_view key) const {
   for (size_t i = entries_.size(); i-- > 0;) {
     if (entries_[i].key == key) return text_of(entries_[i].value);

@@ -7,20 +7,13 @@
 #include <string_view>
 #include <vector>
 
-#include "hemiola/core/text/settings.h"
+#include "hemiola/written_settings.h"
 
 namespace hemiola {
 
 class JobText {
  public:
-  struct Entry {
-    std::string key;
-    Written value;
-    bool typed = false;    // true: from a job file; false: text that the setting still has to parse
-    std::string where;     // "job.toml:12", "the command line"
-    std::string folder;    // where relative paths begin; empty: the working directory
-    bool guessed = false;  // by the program: the user has not named the setting
-  };
+  using Entry = WrittenSetting;
 
   JobText() = default;
   JobText(std::initializer_list<std::string> assignments);
@@ -28,7 +21,8 @@ class JobText {
 
   // "key=value", as on the command line. Throws Error for a text without `=`.
   void set(std::string_view assignment);
-  void add(Entry entry) { entries_.push_back(std::move(entry)); }
+  // An entry with an old name is stored under the current one.
+  void add(Entry entry);
 
   // The text of the last setting with this key; empty: there is none.
   std::string last(std::string_view key) const;

@@ -37,13 +37,13 @@ scheme = "ssp(3)"
 tables = { items = "ssp(2)" }
 )toml",
                          "jobs/clicks.toml");
-  EXPECT_EQ(job.name, "clicks");
-  EXPECT_EQ(job.seed, 7u);
+  EXPECT_EQ(job.engine.name(), "clicks");
+  EXPECT_EQ(job.engine.seed(), 7u);
   EXPECT_EQ(job.data.train, "jobs/a9a.gz");
   EXPECT_EQ(job.data.test, "");
-  EXPECT_EQ(job.text("train.learning_rate"), "1");
-  EXPECT_EQ(job.text("sync.scheme"), "ssp(3)");
-  EXPECT_EQ(job.text("sync.tables.items"), "ssp(2)");
+  EXPECT_EQ(job.engine.text("train.learning_rate"), "1");
+  EXPECT_EQ(job.engine.text("sync.scheme"), "ssp(3)");
+  EXPECT_EQ(job.engine.text("sync.tables.items"), "ssp(2)");
   EXPECT_EQ(job.train.epochs, 0u);
 }
 
@@ -63,9 +63,9 @@ similarity = "x.txt,y.txt"
 analogies = "q.txt"
 )toml",
                           "jobs/a.toml");
-  EXPECT_EQ(text.text("data.train"), "jobs/a.txt.gz,jobs/b*.txt,/c.txt");
-  EXPECT_EQ(text.text("data.similarity"), "jobs/x.txt,jobs/y.txt");
-  EXPECT_EQ(text.text("data.analogies"), "jobs/q.txt");
+  EXPECT_EQ(text.engine.text("data.train"), "jobs/a.txt.gz,jobs/b*.txt,/c.txt");
+  EXPECT_EQ(text.engine.text("data.similarity"), "jobs/x.txt,jobs/y.txt");
+  EXPECT_EQ(text.engine.text("data.analogies"), "jobs/q.txt");
   const Job triples =
       job_in("[model]\nkind = \"kge\"\n[data]\nkind = \"triples\"\ntrain = \"a,b\"\nvalid = \"v\"",
              "j/a.toml");

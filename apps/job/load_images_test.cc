@@ -63,8 +63,8 @@ TEST_F(LoadImages, Settings_become_layers_of_a_net) {
 
 TEST_F(LoadImages, Plain_steps_of_64_are_the_default_and_a_test_set_is_not_needed) {
   const Job plain = job({"data.test="});
-  EXPECT_EQ(plain.text("train.optimizer"), "sgd");
-  EXPECT_EQ(plain.text("train.batch_size"), "64");
+  EXPECT_EQ(plain.engine.text("train.optimizer"), "sgd");
+  EXPECT_EQ(plain.engine.text("train.batch_size"), "64");
   const LoadedTask loaded = load_task(plain, in_order);
   EXPECT_EQ(loaded.task->tables()[0].row_length, 3u);
   EXPECT_EQ(loaded.task->evaluation_parts(), 1u);
@@ -93,8 +93,8 @@ TEST_F(LoadImages, What_does_not_fit_is_told_before_training) {
 }
 
 TEST_F(LoadImages, The_rate_may_fall_by_a_factor_or_along_a_curve) {
-  EXPECT_EQ(job({"train.decay=0.5"}).text("train.decay"), "0.5");
-  EXPECT_EQ(job({"train.decay=cosine"}).text("train.decay"), "cosine");
+  EXPECT_EQ(job({"train.decay=0.5"}).engine.text("train.decay"), "0.5");
+  EXPECT_EQ(job({"train.decay=cosine"}).engine.text("train.decay"), "cosine");
   EXPECT_NE(error({"train.decay=2"}).find("`train.decay` is \"2\", but must be a factor"),
             std::string::npos);
 }

@@ -84,7 +84,7 @@ class Trials {
         continue;
       }
       ranges_.push_back(range);
-      const double value = std::strtod(job.text(range.key).c_str(), nullptr);
+      const double value = std::strtod(job.engine.text(range.key).c_str(), nullptr);
       const double at = std::log(value / range.low) / std::log(range.high / range.low);
       start_.push_back(value > 0 ? std::clamp(at, 0.0, 1.0) : 0.5);
     }
@@ -120,7 +120,7 @@ class Trials {
     for (const std::string& s : settings) text.set(s);
     const Job job = make_job(text);
     const auto tell = [this](const std::string& line) { events_.text(line + "\n"); };
-    const LoadedTask loaded = load_task(job, thread_runner(job.cluster.workers), {.say = tell});
+    const LoadedTask loaded = load_task(job, thread_runner(job.engine.workers()), {.say = tell});
     if (tuned_.trials++ == 0) begin(loaded);
     const double begun = passed_();
     TrialRun run = run_trial(
@@ -227,7 +227,7 @@ std::string to_json(const Tuned& tuned, const std::string& job_file) {
 Job tuned_job(JobText text, const Tuned& tuned) {
   for (const std::string& setting : tuned.best.settings) text.set(setting);
   const Job job = make_job(text);
-  if (job.data.valid.empty() || job.data.test.empty() || job.has_named("train.evaluate_on")) {
+  if (job.data.valid.empty() || job.data.test.empty() || job.engine.has_named("train.evaluate_on")) {
     return job;
   }
   // Training then ends by the data that the settings were chosen by, and test data stay new to it.

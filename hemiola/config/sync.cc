@@ -66,8 +66,8 @@ void complete_compression(SyncOptions& o) {
 }
 
 void complete_average(SyncOptions& o, const SyncContext& context) {
-  if (!context.can_average) {
-    throw Error("model.kind = \"" + context.model + "\" cannot be averaged, but sync.scheme = \"" +
+  if (!context.workload.can_average) {
+    throw Error(context.workload.name + " cannot be averaged, but sync.scheme = \"" +
                 o.scheme->name() + "\" averages; choose bsp, bsp strict, ssp(S), essp(S) or async");
   }
   if (o.strict && o.scheme->average->merges()) {
@@ -76,7 +76,7 @@ void complete_average(SyncOptions& o, const SyncContext& context) {
         "fastest node decides; write sync.scheme = \"local(64)\"");
   }
   o.average.rule = *o.scheme->average;
-  o.average.rest_counts = context.is_dense;
+  o.average.rest_counts = context.workload.is_dense;
   if (!o.average.topology.empty()) parse_topology(o.average.topology);
   if (o.updates == Updates::chosen) o.updates = Updates::lockfree;
   o.sampling = SamplingRule{};
@@ -85,16 +85,16 @@ void complete_average(SyncOptions& o, const SyncContext& context) {
 
 // Pieces travel as they are, and to nodes that chance picks.
 bool should_rotate(const SyncOptions& o, const SyncContext& context) {
-  return context.rotates && o.average.codec == CodecRule::Kind::none && !any_strict(o) &&
+  return context.workload.has_partitions && o.average.codec == CodecRule::Kind::none && !any_strict(o) &&
          o.placements.empty();
 }
 
 void check_rotation(const SyncOptions& o, const SyncContext& context) {
   const auto rotated = [](const auto& table) { return table.second.rotates(); };
   if (!o.placement->rotates() && std::ranges::none_of(o.placements, rotated)) return;
-  if (!context.rotates) {
-    throw Error("\"lend\" is for models whose blocks of data need few rows: mf, not " +
-                (context.model.empty() ? "a loop of your own" : context.model));
+  if (!context.workload.has_partitions) {
+    throw Error("\"lend\" needs blocks of data that each use few partitions of the rows, which " +
+                context.workload.name + " does not have");
   }
   if (o.average.codec == CodecRule::Kind::none) return;
   throw Error("under \"lend\" rows travel as they are; leave sync.compress out");
@@ -108,7 +108,7 @@ void complete_tables(SyncOptions& o, const SyncContext& context) {
     throw Error("sync.scheme = \"shared\" is for one node; with " + std::to_string(context.nodes) +
                 " nodes choose bsp, bsp strict, ssp(S), essp(S) or async");
   }
-  const bool lockfree = (scheme.shared || scheme.rotate) && context.can_average;
+  const bool lockfree = (scheme.shared || scheme.rotate) && context.workload.can_average;
   if (o.updates == Updates::chosen) o.updates = lockfree ? Updates::lockfree : Updates::exact;
   const bool rotates = scheme.rotate || (context.nodes > 1 && should_rotate(o, context));
   if (!o.placement) o.placement = parse_placement(rotates ? "lend" : "static");
@@ -116,7 +116,20 @@ void complete_tables(SyncOptions& o, const SyncContext& context) {
   complete_placement(o);
 }
 
+void refuse_inexact(const SyncOptions& o, const Workload& workload) {
+  const bool rounds = o.average.codec != CodecRule::Kind::none;
+  if (!rounds && o.updates == Updates::exact) return;
+  throw Error(workload.name + " needs exact counts, but " +
+              (rounds ? "sync.compress rounds them" : "sync.updates = \"lockfree\" loses some") +
+              "; leave it out");
+}
+
 }  // namespace
+
+bool SyncOptions::rotates() const {
+  if (placements.empty()) return placement->rotates();
+  return std::ranges::any_of(placements, [](const auto& table) { return table.second.rotates(); });
+}
 
 StalenessRule SyncOptions::staleness_of(const std::string& table) const {
   const auto own = tables.find(table);
@@ -174,10 +187,10 @@ constexpr std::string_view kOfTables[] = {"sync.updates",    "sync.tables",   "s
 // tables ask for tables, and so does a model whose replicas have no mean.
 std::string scheme_for(const SyncOptions& o, const SyncContext& context) {
   if (context.nodes == 1) return "shared";
-  if (context.names_tables || !context.can_average) return "essp(3)";
+  if (context.asks_for_tables || !context.workload.can_average) return "essp(3)";
   const bool packs = o.average.codec != CodecRule::Kind::none;
-  if (context.rotates) return packs ? "essp(3)" : "lend";
-  return context.is_dense && (packs || o.strict) ? "local(8)" : "local";
+  if (context.workload.has_partitions) return packs ? "essp(3)" : "lend";
+  return context.workload.is_dense && (packs || o.strict) ? "local(8)" : "local";
 }
 
 }  // namespace
@@ -197,6 +210,7 @@ void complete(SyncOptions& o, const SyncContext& context) {
     complete_tables(o, context);
   }
   complete_compression(o);
+  if (context.workload.needs_exact_sums) refuse_inexact(o, context.workload);
 }
 
 }  // namespace hemiola

@@ -9,6 +9,7 @@
 #include "hemiola/codec/row_coding.h"
 #include "hemiola/config/scheme.h"
 #include "hemiola/core/text/settings.h"
+#include "hemiola/engine_settings.h"
 #include "hemiola/table/rows/placement.h"
 #include "hemiola/table/rows/sampling.h"
 #include "hemiola/table/rows/staleness.h"
@@ -32,28 +33,24 @@ struct SyncOptions {
   AverageOptions average;  // its codec, sync.compress, is for tables too
 
   bool averages() const { return scheme->average.has_value(); }
-  // Only a model with one table can be lent.
-  bool rotates() const {
-    return (placements.empty() ? *placement : placements.begin()->second).rotates();
-  }
+  // Whether partitions rotate. If single tables have placements of their own, only those count,
+  // which is exact for a workload with one table; otherwise ask placement_of() for each table.
+  bool rotates() const;
   StalenessRule staleness_of(const std::string& table) const;
   Placement placement_of(const std::string& table) const;
 };
 
 void declare(Settings& s, SyncOptions& o);
 
-// What complete() has to know of the rest of the job.
+// What complete() has to know about the rest of the job.
 struct SyncContext {
+  Workload workload;
   uint32_t nodes = 1;
-  bool may_lose = false;  // nodes may be lost or join while the job runs
-  bool can_average = true;
-  bool is_dense = false;
-  bool rotates = false;  // as Model::lends
-  std::string model;
-  bool names_tables = false;  // somebody set what only tables have; see is_of_tables()
+  bool may_lose = false;         // nodes may be lost or join while the job runs
+  bool asks_for_tables = false;  // the user has written a setting that only tables have
 };
 
-// Of a setting's key.
+// Whether the setting with this key applies only to schemes with tables.
 bool is_of_tables(std::string_view key);
 
 // Chooses what the user left open. Throws Error for settings that contradict each other.

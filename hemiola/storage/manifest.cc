@@ -4,6 +4,7 @@
 
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/human.h"
+#include "hemiola/core/text/renamed_settings.h"
 #include "hemiola/io/safetensors.h"
 #include "hemiola/storage/json_fields.h"
 
@@ -316,6 +317,8 @@ Manifest parse_manifest(std::string_view text, const std::string& path, bool par
   manifest.version = head.version;
   fields(f, manifest);
   check(manifest, part, f);
+  manifest.settings = current_settings(manifest.settings);
+  manifest.scheme = current_scheme(manifest.scheme);
   return manifest;
 }
 

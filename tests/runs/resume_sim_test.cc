@@ -39,8 +39,8 @@ Job job_of(const Trial& trial) {
 ClusterOptions cluster_of(const Job& job, uint32_t node, const Resumed* resumed) {
   ClusterOptions o;
   o.self = NodeId{node};
-  o.nodes = job.cluster.nodes;
-  o.workers = job.cluster.workers;
+  o.nodes = job.engine.nodes();
+  o.workers = job.engine.workers();
   o.address = "sim:" + std::to_string(node);
   o.rendezvous = "sim:0";
   if (resumed) o.progress_log = resumed->checkpoint.manifest().progress_log;
@@ -74,7 +74,7 @@ std::optional<JobOver> live(const Trial& trial, const std::string& folder) {
   std::vector<std::unique_ptr<Checkpoints>> checkpoints;
   std::vector<std::unique_ptr<NodeLife>> lives;
   sim::World world(std::move(options));
-  for (uint32_t n = 0; n < job.cluster.nodes; ++n) {
+  for (uint32_t n = 0; n < job.engine.nodes(); ++n) {
     checkpoints.push_back(checkpoints_for(job, flags, loaded, resumed.get(), events));
     lives.push_back(std::make_unique<NodeLife>(job, loaded, settings, sampling, NodeId{n},
                                                std::vector<CodecSpeed>()));

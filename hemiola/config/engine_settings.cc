@@ -1,0 +1,196 @@
+#include "hemiola/engine_settings.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "hemiola/config/engine_config.h"
+#include "hemiola/core/text/settings.h"
+#include "hemiola/error.h"
+#include "hemiola/written_settings.h"
+
+namespace hemiola {
+namespace {
+
+void declare_tls(Settings& s, net::TlsSettings& o) {
+  using Use = net::TlsSettings::Use;
+  s.add("cluster.encrypt", o.use,
+        {{"auto", Use::automatic}, {"always", Use::always}, {"never", Use::never}},
+        "TLS between nodes; auto: on links that leave the machine");
+  s.add("cluster.cert", o.cert, "this node's certificate (PEM); needs key and ca").path();
+  s.add("cluster.key", o.key, "the certificate's private key (PEM)").path();
+  s.add("cluster.ca", o.ca, "certificate authority of the peers (PEM)").path();
+}
+
+void declare_etcd(Settings& s, net::EtcdAccess& o) {
+  s.add("cluster.etcd", o.endpoints,
+        "etcd endpoints that store the membership, http://HOST:2379 or https://HOST:2379, "
+        "separated by commas; by default the launcher stores it")
+      .only("cluster.on_loss=continue");
+  s.add("cluster.etcd_ca", o.ca, "certificate authority of etcd (PEM); by default the system's")
+      .path();
+  s.add("cluster.etcd_cert", o.cert, "client certificate for etcd (PEM); needs etcd_key").path();
+  s.add("cluster.etcd_key", o.key, "the client certificate's private key (PEM)").path();
+}
+
+void declare_connections(Settings& s, MeetingOptions& o) {
+  s.add("cluster.transport", o.tcp, {{"unix", false}, {"tcp", true}},
+        "kind of sockets between nodes on the same machine");
+  s.add("cluster.rendezvous", o.rendezvous,
+        "address of node 0, tcp:HOST:PORT; by default the launcher provides it");
+  s.add("cluster.secret_file", o.secret_file,
+        "file with the secret that all nodes share; needed on several machines")
+      .path();
+  declare_tls(s, o.tls);
+  declare_etcd(s, o.etcd);
+}
+
+void refuse_tls_without_etcd(const net::EtcdAccess& etcd) {
+  if (!etcd.endpoints.empty() || (etcd.ca + etcd.cert + etcd.key).empty()) return;
+  throw Error(
+      "`cluster.etcd_ca`, `cluster.etcd_cert` and `cluster.etcd_key` have no effect without "
+      "`cluster.etcd`; set it to https://HOST:2379, or leave them out");
+}
+
+// Whether the user has written a setting that only schemes with tables have. sync.copies does not
+// count for a workload with partitions, because its default scheme, rotate, has that setting too.
+bool asks_for_tables(const std::vector<NamedSetting>& named, const Workload& workload) {
+  return std::ranges::any_of(named, [&](const NamedSetting& setting) {
+    const bool fits_rotation = setting.key == "sync.copies" && workload.has_partitions;
+    return is_of_tables(setting.key) && setting.text != "auto" && !fits_rotation;
+  });
+}
+
+bool is_engine_key(std::string_view key) {
+  const std::string_view section = key.substr(0, key.find('.'));
+  return section == "job" || section == "sync" || section == "cluster" || section == "checkpoint";
+}
+
+// Throws for entries that `all` does not have, and for those that have no effect unless they only
+// repeat the default.
+void refuse_unused(const WrittenSettings& written, Settings& all) {
+  EngineSettings untouched;
+  Settings defaults;
+  untouched.declare(defaults);
+  std::vector<std::string_view> known;
+  for (const Setting& setting : all.all()) known.push_back(setting.key());
+  for (const WrittenSetting& entry : written.entries()) {
+    const Setting* setting = all.find(entry.key).setting;
+    if (!setting) refuse_unknown_key(entry, known);
+    const std::string condition = all.unmet(*setting), text = text_of(entry.value);
+    if (condition.empty() || text == "auto") continue;
+    const bool is_default = setting->kind() != Setting::Kind::table &&
+                            text == defaults.find(entry.key).setting->text();
+    if (!is_default) refuse_without_effect(entry, condition);
+  }
+}
+
+}  // namespace
+
+EngineSettings::EngineSettings() : config_(std::make_unique<EngineConfig>()) {}
+
+EngineSettings::EngineSettings(const EngineSettings& other)
+    : config_(std::make_unique<EngineConfig>(*other.config_)) {}
+
+EngineSettings& EngineSettings::operator=(const EngineSettings& other) {
+  *config_ = *other.config_;
+  return *this;
+}
+
+EngineSettings::~EngineSettings() = default;
+
+EngineSettings EngineSettings::parse(const std::vector<NamedSetting>& written) {
+  std::vector<WrittenSetting> entries;
+  for (const NamedSetting& setting : written) {
+    if (!is_engine_key(setting.key)) {
+      throw Error(fmt::format(
+          "`{}` in {} is not for a program of your own, which takes job.*, sync.*, cluster.* and "
+          "checkpoint.*",
+          setting.key, setting.where));
+    }
+    entries.push_back({.key = setting.key, .value = setting.text, .where = setting.where});
+  }
+  const WrittenSettings given(std::move(entries));
+  EngineSettings engine;
+  Settings all;
+  engine.declare(all);
+  engine.apply(given, all);
+  SyncOptions& sync = engine.config_->sync;
+  if (!sync.scheme) sync.scheme = parse_scheme(engine.max_nodes() == 1 ? "shared" : "ssp(3)");
+  if (!sync.averages() && !sync.scheme->rotate) {
+    if (!given.find("sync.updates")) sync.updates = SyncOptions::Updates::exact;
+    // The program's partitions are not known yet, so they rotate only if the user asks for it.
+    if (!sync.placement) sync.placement = parse_placement("static");
+  }
+  engine.complete({.has_partitions = true});
+  refuse_unused(given, all);
+  engine.record_values(all);
+  return engine;
+}
+
+void EngineSettings::declare(Settings& all) {
+  EngineConfig& c = *config_;
+  all.add("job.name", c.name, "name of the job; by default that of the job file");
+  all.add("job.seed", c.seed, "seed for initial values, the order of examples and generated data")
+      .from(0, 9e18);
+  hemiola::declare(all, c.sync);
+  hemiola::declare(all, c.cluster);
+  declare_connections(all, c.meeting);
+  hemiola::declare(all, c.checkpoint);
+}
+
+void EngineSettings::apply(const WrittenSettings& written, Settings& all) {
+  config_->named = written.apply(all);
+  config_->notices.clear();
+  for (const WrittenSetting& entry : written.entries()) {
+    if (!entry.notice.empty()) config_->notices.push_back(entry.notice);
+  }
+}
+
+void EngineSettings::complete(const Workload& workload) {
+  hemiola::complete(config_->sync, {.workload = workload,
+                                    .nodes = nodes(),
+                                    .may_lose = survives(),
+                                    .asks_for_tables = asks_for_tables(named(), workload)});
+  refuse_tls_without_etcd(config_->meeting.etcd);
+}
+
+void EngineSettings::record_values(Settings& all) {
+  config_->values.clear();
+  for (const Setting& setting : all.all()) {
+    for (auto& value : setting.values()) config_->values.push_back(std::move(value));
+  }
+}
+
+const std::string& EngineSettings::name() const { return config_->name; }
+uint64_t EngineSettings::seed() const { return config_->seed; }
+uint32_t EngineSettings::nodes() const { return config_->cluster.nodes; }
+uint32_t EngineSettings::workers() const { return config_->cluster.workers; }
+uint32_t EngineSettings::max_nodes() const { return config_->most_nodes(); }
+bool EngineSettings::survives() const { return config_->survives(); }
+bool EngineSettings::in_etcd() const { return config_->in_etcd(); }
+
+std::string EngineSettings::scheme() const { return config_->sync.scheme->name(); }
+bool EngineSettings::shares_memory() const { return config_->sync.scheme->shared; }
+bool EngineSettings::averages() const { return config_->sync.averages(); }
+bool EngineSettings::rotates() const { return config_->sync.rotates(); }
+bool EngineSettings::strict() const { return config_->sync.strict; }
+
+bool EngineSettings::merges() const {
+  return averages() && config_->sync.scheme->average->merges();
+}
+
+bool EngineSettings::has_outer_optimizer() const {
+  return averages() && config_->sync.scheme->average->kind == AverageRule::Kind::outer;
+}
+
+std::string EngineSettings::text(std::string_view key) const { return config_->text(key); }
+bool EngineSettings::has_named(std::string_view key) const { return config_->has_named(key); }
+const std::vector<NamedSetting>& EngineSettings::named() const { return config_->named; }
+const std::vector<std::string>& EngineSettings::notices() const { return config_->notices; }
+
+const std::vector<std::pair<std::string, std::string>>& EngineSettings::values() const {
+  return config_->values;
+}
+
+}  // namespace hemiola

@@ -1,0 +1,69 @@
+#include "hemiola/engine_settings.h"
+
+#include <gtest/gtest.h>
+
+#include "hemiola/config/engine_config.h"
+#include "hemiola/config/settings_for_test.h"
+
+namespace hemiola {
+namespace {
+
+TEST(EngineSettings, A_program_gets_exact_tables_that_stay_in_place_by_default) {
+  EXPECT_EQ(parsed({}).scheme(), "shared");
+  EXPECT_EQ(parsed({}).text("sync.updates"), "exact");
+  const EngineSettings four = parsed({"cluster.nodes=4"});
+  EXPECT_EQ(four.scheme(), "ssp(3)");
+  EXPECT_EQ(four.text("sync.updates"), "exact");
+  EXPECT_EQ(four.text("sync.placement"), "static");
+}
+
+TEST(EngineSettings, A_program_may_rotate_and_merge_on_any_number_of_nodes) {
+  for (const char* nodes : {"cluster.nodes=1", "cluster.nodes=4"}) {
+    EXPECT_TRUE(parsed({nodes, "sync.scheme=rotate"}).rotates());
+    EXPECT_EQ(parsed({nodes, "sync.scheme=rotate"}).text("sync.updates"), "lockfree");
+    EXPECT_TRUE(parsed({nodes, "sync.scheme=ssp(1)", "sync.placement=rotate"}).rotates());
+    EXPECT_TRUE(parsed({nodes, "sync.scheme=merge"}).merges());
+    EXPECT_FALSE(parsed({nodes, "sync.scheme=local(8)"}).merges());
+  }
+}
+
+TEST(EngineSettings, The_later_entry_wins_and_what_was_named_gives_the_same_settings) {
+  const EngineSettings first = parsed({"job.seed=3", "checkpoint.every=2 epochs", "job.seed=4"});
+  EXPECT_EQ(first.seed(), 4u);
+  EXPECT_EQ(EngineSettings::parse(first.named()).values(), first.values());
+}
+
+TEST(EngineSettings, A_copy_shares_nothing) {
+  const EngineSettings original = parsed({"job.seed=3"});
+  EngineSettings copy = original;
+  copy.config().seed = 4;
+  EXPECT_EQ(original.seed(), 3u);
+}
+
+TEST(EngineSettings, Unknown_keys_and_settings_without_effect_are_refused) {
+  EXPECT_EQ(parse_error({"sync.schem=bsp"}),
+            "unknown key `sync.schem` in the test: did you mean `sync.scheme`?");
+  EXPECT_NE(parse_error({"model.dim=8"}), "");
+  EXPECT_NE(parse_error({"sync.scheme=gossip", "sync.outer_rate=1"}), "");
+  EXPECT_EQ(parse_error({"sync.scheme=gossip", "sync.strict=false"}), "");
+}
+
+TEST(EngineSettings, An_old_name_works_with_one_notice) {
+  const EngineSettings old = parsed({"cluster.nodes=2", "sync.scheme=lend"});
+  EXPECT_EQ(old.scheme(), "rotate");
+  EXPECT_EQ(old.notices(),
+            std::vector<std::string>{"sync.scheme = \"lend\" in the test is now called \"rotate\"; "
+                                     "the old name stops working in the next version"});
+  EXPECT_TRUE(EngineSettings::parse(old.named()).notices().empty());
+  EXPECT_EQ(parsed({"sync.scheme=local"}).scheme(), "merge");
+  EXPECT_EQ(parsed({"sync.scheme=backup"}).scheme(), "backup_workers");
+  EXPECT_TRUE(parsed({"sync.scheme=local(8)"}).notices().empty());
+}
+
+TEST(EngineSettings, A_removed_setting_says_what_to_do) {
+  EXPECT_NE(parse_error({"sync.scheme=gossip", "sync.max_gap=8"}).find("no longer exists; leave"),
+            std::string::npos);
+}
+
+}  // namespace
+}  // namespace hemiola

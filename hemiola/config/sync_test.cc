@@ -1,0 +1,115 @@
+#include "hemiola/config/sync.h"
+
+#include <gtest/gtest.h>
+
+#include "hemiola/config/settings_for_test.h"
+
+namespace hemiola {
+namespace {
+
+TEST(Sync, Strict_is_a_kind_of_bsp) {
+  EXPECT_EQ(parsed({"sync.scheme=bsp", "sync.strict=true"}).text("sync.scheme"), "bsp strict");
+  EXPECT_TRUE(parsed({"sync.scheme=bsp strict"}).strict());
+  EXPECT_NE(parse_error({"sync.scheme=async", "sync.strict=true"}), "");
+}
+
+TEST(Sync, A_scheme_that_does_not_exist_is_refused_with_those_that_do) {
+  const std::string error = parse_error({"sync.scheme=allredoce"});
+  EXPECT_NE(error.find("allreduce"), std::string::npos) << error;
+  EXPECT_NE(error.find("essp"), std::string::npos) << error;
+  EXPECT_NE(parse_error({"sync.tables.factors=sspp(1)"}), "");
+}
+
+TEST(Sync, Averages_of_models_are_told_apart_from_schemes_of_tables) {
+  const EngineSettings job = parsed({"sync.scheme=groups(4,3)", "sync.topology=random(3)"});
+  EXPECT_TRUE(job.averages());
+  EXPECT_EQ(job.text("sync.scheme"), "groups(4, 3)");
+  EXPECT_FALSE(parsed({}).averages());
+  EXPECT_NE(parse_error({"sync.scheme=groups(4,5)"}).find("write groups(M)"), std::string::npos);
+  EXPECT_NE(parse_error({"sync.scheme=gossip", "sync.topology=rong"}).find("ring"), std::string::npos);
+  for (const char* setting : {"sync.placement=intent", "sync.placements.factors=nups",
+                              "sync.tables.factors=bsp", "sync.sampling=local"}) {
+    EXPECT_NE(parse_error({"sync.scheme=allreduce", setting}).find("only for sync.scheme = "),
+              std::string::npos)
+        << setting;
+  }
+}
+
+TEST(Sync, Runs_equal_bit_by_bit_are_there_for_exact_means_too) {
+  for (const char* scheme : {"allreduce", "local(4)", "outer(8)"}) {
+    const EngineSettings job = parsed({std::string("sync.scheme=") + scheme, "sync.strict=true"});
+    EXPECT_EQ(job.scheme(), scheme);
+    EXPECT_TRUE(job.strict());
+  }
+  EXPECT_NE(
+      parse_error({"sync.scheme=gossip", "sync.strict=true"}).find("only for sync.scheme = \"bsp\""),
+      std::string::npos);
+}
+
+TEST(Sync, A_codec_is_for_schemes_that_have_it) {
+  EXPECT_EQ(parsed({"sync.scheme=local(8)", "sync.compress=quantise(4)"}).text("sync.compress"),
+            "quantise(4)");
+  EXPECT_NE(parse_error({"sync.scheme=allreduce", "sync.compress=zip"}).find("bf16"),
+            std::string::npos);
+  EXPECT_NE(parse_error({"sync.compress=bf16"}).find("sync.scheme = \"shared\" has only one node"),
+            std::string::npos);
+  EXPECT_EQ(parsed({"sync.scheme=gossip", "sync.compress=topk(0.1)"}).text("sync.compress"),
+            "topk(0.1)");
+  EXPECT_NE(parse_error({"sync.scheme=local(8)", "sync.compress=auto"}).find("was removed"),
+            std::string::npos);
+  EXPECT_EQ(parsed({"sync.scheme=groups(4)", "sync.compress=bf16"}).text("sync.compress"), "bf16");
+  EXPECT_NE(parse_error({"sync.scheme=groups(4)", "sync.compress=topk(0.1)"}).find("quantise(8)"),
+            std::string::npos);
+  EXPECT_NE(parse_error({"sync.scheme=backup", "sync.compress=sign"}).find("quantise(2)"),
+            std::string::npos);
+}
+
+TEST(Sync, Tables_send_rows_in_codecs_that_work_on_one_row) {
+  EXPECT_EQ(parsed({"cluster.nodes=2", "sync.compress=quantise(8)"}).text("sync.compress"),
+            "quantise(8)");
+  EXPECT_EQ(parsed({"sync.scheme=ssp(2)", "sync.placement=intent", "sync.compress=bf16"})
+                .text("sync.compress"),
+            "bf16");
+  for (const char* codec : {"topk(0.1)", "sign", "lowrank(2)", "quantise(4, 1024)"}) {
+    const std::string setting = std::string("sync.compress=") + codec;
+    EXPECT_NE(parse_error({"sync.scheme=async", setting}).find("quantise(8)"), std::string::npos);
+  }
+  EXPECT_NE(parse_error({"sync.scheme=bsp strict", "sync.compress=bf16"}).find("bsp strict"),
+            std::string::npos);
+}
+
+TEST(Sync, The_placement_decides_how_negatives_are_drawn) {
+  EXPECT_EQ(parsed({}).text("sync.sampling"), "independent");
+  EXPECT_EQ(parsed({"sync.placement=intent"}).text("sync.sampling"), "local");
+  EXPECT_EQ(parsed({"sync.placements.factors=nups(100)"}).text("sync.sampling"), "local");
+  EXPECT_EQ(parsed({"sync.placement=nups", "sync.sampling=pool(4, 100)"}).text("sync.sampling"),
+            "pool(4, 100)");
+  EXPECT_NE(parse_error({"sync.sampling=pools"}).find("unknown sampling `pools`"), std::string::npos);
+}
+
+TEST(Sync, A_placement_that_does_not_exist_is_refused_with_those_that_do) {
+  for (const char* key : {"sync.placement=relocated", "sync.placements.factors=relocated"}) {
+    const std::string error = parse_error({key});
+    EXPECT_NE(error.find("`relocated`"), std::string::npos) << error;
+    EXPECT_NE(error.find("relocate, replicate"), std::string::npos) << error;
+  }
+}
+
+TEST(Sync, Strict_runs_need_rows_that_stay) {
+  const std::string error = parse_error({"sync.scheme=bsp strict", "sync.placement=intent"});
+  EXPECT_EQ(error,
+            "`bsp strict` needs placement \"static\", but it is \"intent\": if rows move or are "
+            "copied on demand, runs are not equal bit by bit");
+  EXPECT_EQ(parse_error({"sync.tables.a=bsp strict", "sync.placements.b=relocate"}), "");
+  EXPECT_NE(parse_error({"sync.tables.a=bsp strict", "sync.placements.a=relocate"})
+                .find("`bsp strict` of table `a`"),
+            std::string::npos);
+  EXPECT_NE(parse_error({"sync.tables.a=bsp strict", "sync.placement=replicate"}), "");
+  EXPECT_NE(parse_error({"sync.scheme=bsp strict", "sync.placements.a=nups"}), "");
+  EXPECT_NE(parse_error({"sync.scheme=bsp strict", "sync.sampling=local"}).find("independent or pool"),
+            std::string::npos);
+  EXPECT_EQ(parse_error({"sync.scheme=bsp strict", "sync.sampling=pool"}), "");
+}
+
+}  // namespace
+}  // namespace hemiola

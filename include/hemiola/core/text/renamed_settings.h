@@ -1,0 +1,29 @@
+// Settings that an earlier version spelled differently, or that no longer exist.
+//
+// Old names occur in job files, on command lines, and in the manifests of saved models and
+// checkpoints. They are translated where they enter the program, all by the same table, so the rest
+// of the program knows only the current names.
+#pragma once
+
+#include <map>
+#include <string>
+#include <string_view>
+
+namespace hemiola {
+
+// "train.learning_rate" for "train.rate". Any other key is returned unchanged.
+std::string current_key(std::string_view key);
+
+// "rotate" for the value "lend" of the key "sync.scheme". Any other value is returned unchanged.
+std::string current_value(std::string_view key, std::string_view value);
+
+// For a setting that was removed: what to do instead. Empty for any other key.
+std::string advice_for_removed(std::string_view key);
+
+// Translates the settings that were stored with a model or checkpoint, and drops removed ones.
+std::map<std::string, std::string> current_settings(const std::map<std::string, std::string>& old);
+
+// Translates a stored description of a scheme, such as "local" or "ssp(3) placement=lend".
+std::string current_scheme(std::string_view description);
+
+}  // namespace hemiola

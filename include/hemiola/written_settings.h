@@ -1,0 +1,56 @@
+// Settings as the user wrote them, before they are checked.
+//
+// The same key may be written in several places, such as a job file and the command line, and it
+// may have an old name. WrittenSettings reduces such a list to the last entry for each key, under
+// the current names, and copies the values into the declared settings (core/text/settings.h). Each
+// entry remembers where it was written, so that an error can point there.
+#pragma once
+
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "hemiola/core/text/settings.h"
+#include "hemiola/engine_settings.h"
+
+namespace hemiola {
+
+struct WrittenSetting {
+  std::string key;
+  Written value;
+  bool typed = false;    // true: from a job file; false: text that the setting still has to parse
+  std::string where;     // "job.toml:12", "the command line"
+  std::string folder;    // where relative paths begin; empty: the working directory
+  bool guessed = false;  // the program has chosen the value, not the user
+  std::string notice;    // tells the user that the entry had an old name; empty if it had not
+
+  // Replaces an old key or value by the current one, and sets `notice` if it did.
+  void use_current_names();
+};
+
+class WrittenSettings {
+ public:
+  // Throws Error for a setting that was removed.
+  explicit WrittenSettings(std::vector<WrittenSetting> written);
+
+  // The last entry for each key, in the order in which they were written.
+  const std::vector<WrittenSetting>& entries() const { return entries_; }
+  // The entry for `key`, or nullptr.
+  const WrittenSetting* find(std::string_view key) const;
+
+  // Sets the entries that `settings` has and returns them; the others are skipped. Throws Error for
+  // a value that its setting does not allow.
+  std::vector<NamedSetting> apply(Settings& settings) const;
+
+ private:
+  std::vector<WrittenSetting> entries_;
+};
+
+// Throws Error, which suggests the most similar of the `known` keys.
+[[noreturn]] void refuse_unknown_key(const WrittenSetting& entry,
+                                     std::span<const std::string_view> known);
+// Throws Error for an entry that has no effect. `condition` is the result of Settings::unmet().
+[[noreturn]] void refuse_without_effect(const WrittenSetting& entry, const std::string& condition);
+
+}  // namespace hemiola
