@@ -52,7 +52,7 @@ items = 300
 
 [model]
 kind = "mf"
-factors = 4
+dim = 4
 
 [train]
 epochs = 4

@@ -9,7 +9,7 @@
 
 namespace hemiola {
 
-// Jobs with the same key cost about the same. Example: "mf factors=16 adagrad nodes".
+// Jobs with the same key cost about the same. Example: "mf dim=16 adagrad nodes".
 std::string calibration_key(const Job& job);
 
 // nullopt: the file does not exist or has no such job. Throws Error for a file that is not

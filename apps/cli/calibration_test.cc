@@ -12,7 +12,7 @@ namespace {
 TEST(Calibration, What_was_written_is_read_for_jobs_of_the_same_kind) {
   const test::TempFolder folder;
   const std::string path = folder.path("new/c.json");
-  const Job mf = make_job({}), wider = make_job({"model.factors=32"}),
+  const Job mf = make_job({}), wider = make_job({"model.dim=32"}),
             several = make_job({"cluster.nodes=2"});
   EXPECT_EQ(read_calibration(path, mf), std::nullopt);
   write_calibration(path, mf, 40);

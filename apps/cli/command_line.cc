@@ -325,7 +325,7 @@ std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv
   CLI::App* sim = app.add_subcommand("sim", "train it in the simulator, in virtual time");
   CLI::App* calibrate =
       app.add_subcommand("calibrate", "measure this machine's speed for the simulator");
-  CLI::App* options = app.add_subcommand("options", "list all settings of a job");
+  CLI::App* options = app.add_subcommand("options", "list the settings of a job");
   CLI::App* data = app.add_subcommand("data", "make a data set from files of this machine");
   CLI::App* exported = app.add_subcommand("export", "convert a run's model to another format");
   CLI::App* predicted = app.add_subcommand("predict", "ask a run's model");
@@ -346,6 +346,7 @@ std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv
   add_running(*leave, command, "this node; else those that joined last");
   add_world(*sim, command, raw);
   options->add_option("model", command.model, "only settings for this model")->type_name("MODEL");
+  options->add_flag("--all", command.all_options, "every setting, not only the common ones");
   add_data(*data, command.data);
   add_export(*exported, command.exporting);
   add_predict(*predicted, command.predicting);

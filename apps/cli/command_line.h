@@ -45,6 +45,7 @@ struct Command {
   Verb verb{};
   std::string job_file;
   std::string model;                   // for Verb::options; empty: all models
+  bool all_options = false;            // for Verb::options: also the uncommon settings
   std::vector<std::string> overrides;  // "key=value"
   Flags flags;                         // `out` is empty if not given
   std::string calibration = "runs/calibration.json";

@@ -40,7 +40,7 @@ TEST(CommandLine, A_run_is_resumed_from_its_own_folder_or_from_another) {
 }
 
 TEST(CommandLine, A_search_for_settings_has_a_time) {
-  const Command c = std::get<Command>(parse({"tune", "a.csv", "model.factors=8", "--time", "2h"}));
+  const Command c = std::get<Command>(parse({"tune", "a.csv", "model.dim=8", "--time", "2h"}));
   EXPECT_EQ(c.verb, Verb::tune);
   EXPECT_EQ(c.tuning_time, seconds(7200));
   EXPECT_EQ(std::get<Command>(parse({"tune", "a.csv"})).tuning_time, seconds(600));

@@ -21,7 +21,7 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr const char* kRuns = "runs";
-constexpr const char* kPacked = ".packed";  // as data.packed has it, unless it is named
+constexpr const char* kPacked = ".packed";  // as data.cache has it, unless it is named
 
 struct Row {
   std::string name, size, result;

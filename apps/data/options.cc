@@ -66,7 +66,7 @@ void declare(Settings& s, DataOptions& o) {
   s.add("data.skip_bad", o.skip_bad, "skip and count lines that cannot be read")
       .only("data.kind=ratings|triples|table|libsvm");
   s.add(
-       "data.packed", o.packed,
+       "data.cache", o.packed,
        "folder for packed copies of files over 64 MB, which later runs need not parse; empty: none")
       .only("data.kind=ratings|libsvm|table|triples|text|bow|images");
   s.add("data.memory_mb", o.memory_mb,

@@ -1,7 +1,8 @@
 #include "job/catalogue.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
-#include <cstdio>
 #include <map>
 #include <utility>
 
@@ -79,6 +80,50 @@ std::vector<KnownSetting> collect() {
   return all;
 }
 
+struct CommonSetting {
+  std::string_view key;
+  std::string_view summary;  // only for settings whose meaning or default varies between jobs
+};
+
+// What `hemiola options` shows without --all.
+constexpr CommonSetting kCommonSettings[] = {
+    {"job.seed", ""},
+    {"data.train", "file, folder or pattern with the training data"},
+    {"data.test", "file with the data to evaluate on"},
+    {"data.columns", "which column has which role: { user = \"customer\", item = \"product\" }"},
+    {"model.kind", ""},
+    {"model.dim", "length of each embedding vector"},
+    {"model.l2", "weight of the L2 penalty"},
+    {"train.epochs", ""},
+    {"train.learning_rate", "step size of the optimiser"},
+    {"train.batch_size", "examples per step"},
+    {"sync.scheme", ""},
+    {"cluster.nodes", ""},
+    {"cluster.workers", ""},
+    {"cluster.secret_file", ""},
+    {"checkpoint.every", ""},
+};
+
+// The effect of a setting, its allowed words, and the conditions under which it applies.
+std::string description_of(const KnownSetting& known, const std::string& model) {
+  const Setting& s = known.setting;
+  std::string text = s.effect();
+  if (!s.unit().empty()) text += " (" + s.unit() + ")";
+  if (!s.words().empty()) text += ": " + words_text(s.words());
+  for (const std::string& m : known.models) {
+    const std::string preset = model.empty() || m == model ? preset_for_files(m, s.key()) : "";
+    if (preset.empty() || preset == known.usual) continue;
+    text += "; without a job file the default" + (model.empty() ? " of " + m : "") + " is " +
+            s.written(preset);
+  }
+  std::string only;
+  if (model.empty() && section_of(s) != "data" && known.models.size() < model_names().size()) {
+    for (const std::string& m : known.models) only += (only.empty() ? "model.kind=" : "|") + m;
+  }
+  if (!s.only().empty()) only += (only.empty() ? "" : " ") + s.only();
+  return only.empty() ? text : text + " [with " + only + "]";
+}
+
 }  // namespace
 
 size_t section_index(const Setting& setting) {
@@ -121,40 +166,33 @@ std::string in_force_text(Settings& settings, const std::function<bool(const Set
   return text.empty() ? text : text + "\n";
 }
 
-std::string settings_help(const std::string& model) {
+std::string settings_help(const std::string& model, bool all) {
   if (!model.empty() && !make_model(model)) {
     throw Error("there is no model.kind \"" + model + "\"; use " + words_text(model_names()));
   }
-  std::string text, section;
+  std::string text, section, previous_key;
   for (const KnownSetting& known : known_settings()) {
     const Setting& s = known.setting;
-    const auto& models = known.models;
-    if (!model.empty() && std::find(models.begin(), models.end(), model) == models.end()) continue;
+    if (!model.empty() && std::ranges::count(known.models, model) == 0) continue;
+    const auto common = std::ranges::find(kCommonSettings, s.key(), &CommonSetting::key);
+    if (!all && common == std::end(kCommonSettings)) continue;
+    // Without a model, the short list has one line for all variants of a setting.
+    const bool summarises = !all && model.empty() && !common->summary.empty();
+    if (summarises && s.key() == previous_key) continue;
+    previous_key = s.key();
     if (section_of(s) != section) {
       section = section_of(s);
       text += (text.empty() ? "[" : "\n[") + section + "]\n";
     }
-    char line[64];
-    std::snprintf(line, sizeof line, "  %-16s %-12s ", s.key().substr(section.size() + 1).c_str(),
-                  s.written(known.usual).c_str());
-    text += line + s.effect();
-    if (!s.unit().empty()) text += " (" + s.unit() + ")";
-    if (!s.words().empty()) text += ": " + words_text(s.words());
-    for (const std::string& m : models) {
-      const std::string preset = model.empty() || m == model ? preset_for_files(m, s.key()) : "";
-      if (preset.empty() || preset == known.usual) continue;
-      text += "; without a job file the default" + (model.empty() ? " of " + m : "") + " is " +
-              s.written(preset);
-    }
-    std::string only;
-    if (model.empty() && section != "data" && models.size() < model_names().size()) {
-      for (const std::string& m : models) only += (only.empty() ? "model.kind=" : "|") + m;
-    }
-    if (!s.only().empty()) only += (only.empty() ? "" : " ") + s.only();
-    if (!only.empty()) text += " [with " + only + "]";
-    text += "\n";
+    const bool varies = summarises && section != "data";
+    text += fmt::format("  {:<16} {:<12} {}\n", s.key().substr(section.size() + 1),
+                        varies ? "by model" : s.written(known.usual),
+                        summarises ? std::string(common->summary) : description_of(known, model));
   }
-  return text;
+  if (all) return text;
+  return text +
+         "\nThese are the common settings. Add --all for the rest, or name a model for its "
+         "defaults.\n";
 }
 
 }  // namespace hemiola

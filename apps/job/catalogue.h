@@ -33,8 +33,9 @@ const KnownSetting* find_known(std::string_view key);
 // One line for each section, with the settings that have an effect in this job and are `shown`.
 std::string in_force_text(Settings& settings, const std::function<bool(const Setting&)>& shown);
 
-// For people: all settings, or those of `model`, with defaults, units and effects. Throws Error
-// for an unknown model.
-std::string settings_help(const std::string& model = "");
+// The text of `hemiola options`: settings with their defaults, units and effects. It lists those of
+// `model`, or of every model if that is empty, and only the common ones unless `all` is set. Throws
+// Error for an unknown model.
+std::string settings_help(const std::string& model, bool all);
 
 }  // namespace hemiola

@@ -13,7 +13,7 @@ namespace {
 TEST(Catalogue, Every_key_is_in_one_of_the_sections_and_in_the_help) {
   const std::set<std::string> sections = {"job",  "data",    "model",     "train",
                                           "sync", "cluster", "checkpoint"};
-  const std::string help = settings_help();
+  const std::string help = settings_help("", true);
   for (const KnownSetting& known : known_settings()) {
     const std::string& key = known.setting.key();
     const size_t dot = key.find('.');
@@ -21,6 +21,14 @@ TEST(Catalogue, Every_key_is_in_one_of_the_sections_and_in_the_help) {
     EXPECT_FALSE(known.setting.effect().empty()) << key;
     EXPECT_NE(help.find(key.substr(dot + 1)), std::string::npos) << key;
   }
+}
+
+TEST(Catalogue, The_short_help_has_one_line_for_each_common_setting) {
+  const std::string help = settings_help("", false);
+  size_t lines = 0;
+  for (size_t at = help.find("\n  "); at != help.npos; at = help.find("\n  ", at + 1)) ++lines;
+  EXPECT_EQ(lines, 15u) << help;
+  EXPECT_EQ(settings_help("mf", false).find("regroup_every"), std::string::npos);
 }
 
 TEST(Catalogue, A_model_has_a_setting_once) {

@@ -40,7 +40,7 @@ struct Course {
 const std::vector<Course>& courses() {
   static const std::vector<Preset> kNet = {{"model.hidden", "64"}, {"train.optimizer", "adam"}};
   static const std::vector<Course> all = {
-      {"ratings", Holds::ratings, "mf", {{"model.factors", 32}}},
+      {"ratings", Holds::ratings, "mf", {{"model.dim", 32}}},
       {"ratings", Holds::clicks, "ranking", {}},
       {"triples", Holds::triples, "kge", {{"train.evaluate_every", 5}}},
       {"table", Holds::table, "dense", kNet},

@@ -58,7 +58,8 @@ TEST_F(FileJobTest, What_a_file_holds_chooses_model_and_settings) {
   EXPECT_TRUE(job_for("a,b,c\n1,2,3\n2,3,4\n")
                   .said.ends_with("another column, data.kind=ratings reads it otherwise\n"));
   EXPECT_EQ(make_job(table.text).engine.text("model.loss"), "logistic");
-  EXPECT_EQ(make_job(job_for("a,b\n1.5,2\n2.5,4\n3.5,6\n").text).engine.text("model.loss"), "squared");
+  EXPECT_EQ(make_job(job_for("a,b\n1.5,2\n2.5,4\n3.5,6\n").text).engine.text("model.loss"),
+            "squared");
   const std::string fish = "1.5,7,a\n2.5,8,b\n4.5,9,c\n";
   const Job kinds = make_job(job_for("size,weight,kind\n" + fish + fish).text);
   EXPECT_EQ(kinds.model_name, "dense");
@@ -69,7 +70,7 @@ TEST_F(FileJobTest, What_a_file_holds_chooses_model_and_settings) {
 }
 
 TEST_F(FileJobTest, Overrides_count_and_say_how_to_read) {
-  EXPECT_EQ(make_job(job_for(ratings_, {"model.factors=4"}).text).engine.text("model.factors"), "4");
+  EXPECT_EQ(make_job(job_for(ratings_, {"model.dim=4"}).text).engine.text("model.dim"), "4");
   const std::string numbers = "1 2 3\n4 5 6\n";
   EXPECT_EQ(job_for(numbers).said,
             path_ + " holds ratings: user, item, rating; data.kind=triples reads it otherwise\n");
@@ -79,14 +80,14 @@ TEST_F(FileJobTest, Overrides_count_and_say_how_to_read) {
 }
 
 TEST_F(FileJobTest, A_run_that_goes_on_keeps_what_was_guessed_but_not_what_is_named) {
-  const std::string run = folder_.write("job.toml", "[model]\nkind = \"mf\"\nfactors = 9\n");
+  const std::string run = folder_.write("job.toml", "[model]\nkind = \"mf\"\ndim = 9\n");
   FileJob job = job_for(ratings_);
-  EXPECT_NE(make_job(job.text).engine.text("model.factors"), "9");
+  EXPECT_NE(make_job(job.text).engine.text("model.dim"), "9");
   keep_guesses(run, job.text);
-  EXPECT_EQ(make_job(job.text).engine.text("model.factors"), "9");
-  FileJob named = job_for(ratings_, {"model.factors=16"});
+  EXPECT_EQ(make_job(job.text).engine.text("model.dim"), "9");
+  FileJob named = job_for(ratings_, {"model.dim=16"});
   keep_guesses(run, named.text);
-  EXPECT_EQ(make_job(named.text).engine.text("model.factors"), "16");
+  EXPECT_EQ(make_job(named.text).engine.text("model.dim"), "16");
 }
 
 TEST_F(FileJobTest, Clicks_and_ratings_can_be_asked_for) {

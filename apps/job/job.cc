@@ -154,7 +154,8 @@ Job make_job(const JobText& text) {
   declare_model_kind(choices, job);
   written.apply(choices);
   const std::shared_ptr<Model> model = make_model(job.model_name);
-  choose_source(job.data, model->form(), written.find("data.kind") != nullptr, written.find("data.generator") != nullptr);
+  choose_source(job.data, model->form(), written.find("data.kind") != nullptr,
+                written.find("data.generator") != nullptr);
   job.train.evaluate_every = model->usual_evaluate_every();
   Settings settings = settings_of(job, *model);
   job.engine.apply(written, settings);
@@ -162,7 +163,8 @@ Job make_job(const JobText& text) {
   if (is_on_command_line(written, "data.train") && !is_on_command_line(written, "data.source")) {
     job.data.source.clear();
   }
-  const std::string folder = std::filesystem::path("runs/" + job.engine.name()).lexically_normal().string();
+  const std::string folder =
+      std::filesystem::path("runs/" + job.engine.name()).lexically_normal().string();
   if (!folder.starts_with("runs/") || folder == "runs/") {
     throw Error(
         "job.name = \"" + job.engine.name() +
@@ -181,7 +183,7 @@ std::string data_settings(const Job& job) {
   std::string text;
   for (const auto& [key, value] : job.engine.values()) {
     const bool decides = key.starts_with("data.") || key == "model.kind" || key == "model.loss";
-    if (decides && key != "data.packed" && key != "data.memory_mb")
+    if (decides && key != "data.cache" && key != "data.memory_mb")
       text += key + " = " + value + "\n";
   }
   return text;
@@ -193,10 +195,11 @@ LoadedTask load_task(const Job& job, const Runner& run, CacheOptions packed, Lea
   if (job.engine.nodes() > 1) packed.from_bytes = std::min(packed.from_bytes, uint64_t{4} << 20);
   packed.settings = data_settings(job);
   packed.memory = uint64_t{job.data.memory_mb} << 20;
-  return job.model->load(job.data,
-                         {job.engine.seed(), job.engine.nodes() * job.engine.workers(), parallelism_of(job),
-                          job.train.epochs, std::move(packed), std::move(learnt)},
-                         run);
+  return job.model->load(
+      job.data,
+      {job.engine.seed(), job.engine.nodes() * job.engine.workers(), parallelism_of(job),
+       job.train.epochs, std::move(packed), std::move(learnt)},
+      run);
 } catch (const MissingFile& missing) {
   if (job.data.source.empty()) throw;
   throw Error(missing.what() + ("; get it from " + job.data.source));

@@ -67,12 +67,12 @@ TEST(Job, What_the_command_line_chooses_outdates_settings_of_the_job_file) {
   JobText text = parse_job("[data]\nusers = 50\n", "a.toml");
   text.set("data.train=x");
   EXPECT_EQ(make_job(text).engine.text("data.kind"), "ratings");
-  text = parse_job("[model]\nfactors = 9\n[sync]\nplacement = \"intent\"\n", "a.toml");
+  text = parse_job("[model]\ndim = 9\n[sync]\nplacement = \"intent\"\n", "a.toml");
   text.set("cluster.nodes=2");
   make_job(text);
   text.set("model.kind=linear");
   text.set("sync.scheme=gossip");
-  EXPECT_EQ(make_job(text).engine.text("model.factors"), "");
+  EXPECT_EQ(make_job(text).engine.text("model.dim"), "");
 }
 
 TEST(Job, Vectors_have_the_defaults_of_their_model) {
@@ -158,9 +158,9 @@ TEST(Job, Overrides_take_the_type_of_their_setting) {
   EXPECT_EQ(job.engine.text("data.examples"), "1000000");
   EXPECT_EQ(job.engine.text("train.learning_rate"), "0.25");
   EXPECT_EQ(job.engine.text("sync.tables.factors"), "ssp(2)");
-  EXPECT_EQ(
-      made({"train.learning_rate=0.25", "train.learning_rate=auto"}).engine.text("train.learning_rate"),
-      "auto");
+  EXPECT_EQ(made({"train.learning_rate=0.25", "train.learning_rate=auto"})
+                .engine.text("train.learning_rate"),
+            "auto");
 }
 
 TEST(Job, An_override_without_equals_sign_is_refused) {
@@ -178,10 +178,21 @@ TEST(Job, What_was_named_makes_the_same_job_again) {
   EXPECT_FALSE(job.engine.has_named("train.epochs"));
 }
 
+TEST(Job, Old_names_in_a_job_file_work_with_one_notice_each) {
+  JobText text = parse_job("[model]\nfactors = 9\n[train]\nrate = 0.5\nbatch = 7\n", "a.toml");
+  const Job old = make_job(text);
+  EXPECT_EQ(old.engine.text("model.dim"), "9");
+  EXPECT_EQ(old.engine.text("train.learning_rate"), "0.5");
+  EXPECT_EQ(old.engine.text("train.batch_size"), "7");
+  EXPECT_EQ(old.engine.notices().size(), 3u);
+  text.set("model.dim=4");
+  EXPECT_EQ(make_job(text).engine.text("model.dim"), "4");
+}
+
 TEST(Job, A_run_prints_only_what_has_an_effect) {
   const std::string text = made({"model.kind=linear", "data.generator=sparse"}).in_force;
   EXPECT_NE(text.find("loss = \"logistic\""), std::string::npos) << text;
-  EXPECT_EQ(text.find("factors"), std::string::npos) << text;
+  EXPECT_EQ(text.find("dim ="), std::string::npos) << text;
 }
 
 }  // namespace

@@ -30,7 +30,7 @@ Written written(const std::string& key, const toml::node& node, const std::strin
   if (const auto* s = node.as_string()) return s->get();
   const char* what = node.is_array() ? "a list" : node.is_table() ? "a table" : "a date or time";
   throw Error("`" + key + "` in " + where + " is " + what +
-              ", but must be a single value; `hemiola options` says which");
+              ", but must be a single value; `hemiola options --all` says which");
 }
 
 // A table below a section is a setting with entries; each entry is added as a setting.

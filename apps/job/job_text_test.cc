@@ -31,7 +31,7 @@ train = "a9a.gz"
 [model]
 kind = "linear"
 [train]
-rate = 1
+learning_rate = 1
 [sync]
 scheme = "ssp(3)"
 tables = { items = "ssp(2)" }
@@ -91,13 +91,14 @@ TEST(JobText, An_unknown_section_is_named_with_the_nearest) {
 }
 
 TEST(JobText, A_wrong_type_is_named_with_its_line) {
-  EXPECT_EQ(error_in("[train]\nrate = \"fast\"\n"),
+  EXPECT_EQ(error_in("[train]\nlearning_rate = \"fast\"\n"),
             "`train.learning_rate` in job.toml:2 is the text \"fast\", but must be a number from "
             "1e-12 to "
             "1e+06");
-  EXPECT_EQ(error_in("[train]\nepochs = [1]\n"),
-            "`train.epochs` in job.toml:2 is a list, but must be a single value; `hemiola options` "
-            "says which");
+  EXPECT_EQ(
+      error_in("[train]\nepochs = [1]\n"),
+      "`train.epochs` in job.toml:2 is a list, but must be a single value; `hemiola options --all` "
+      "says which");
 }
 
 TEST(JobText, Broken_TOML_is_told_with_its_line) {

@@ -13,27 +13,29 @@ TEST(JobSync, Partitions_rotate_under_each_scheme_of_tables_where_that_is_possib
         .engine.text("sync.placement");
   };
   for (const char* scheme : {"bsp", "ssp(3)", "essp(3)", "async"})
-    EXPECT_EQ(placement(scheme), "lend");
+    EXPECT_EQ(placement(scheme), "rotate");
   EXPECT_EQ(placement("bsp strict"), "static");
   for (const char* more : {"sync.compress=bf16", "model.kind=linear", "sync.placement=static"}) {
     EXPECT_EQ(placement("ssp(3)", more), "static") << more;
   }
-  EXPECT_EQ(error_of({"cluster.nodes=4", "sync.placement=lend", "model.kind=linear"}),
-            "\"lend\" needs blocks of data that each use few partitions of the rows, which model.kind = \"linear\" does not have");
-  EXPECT_EQ(error_of({"cluster.nodes=4", "sync.scheme=lend", "sync.compress=bf16"}),
-            "under \"lend\" rows travel as they are; leave sync.compress out");
+  EXPECT_EQ(error_of({"cluster.nodes=4", "sync.placement=rotate", "model.kind=linear"}),
+            "\"rotate\" needs blocks of data that each use few partitions of the rows, which "
+            "model.kind = \"linear\" does not have");
+  EXPECT_EQ(error_of({"cluster.nodes=4", "sync.scheme=rotate", "sync.compress=bf16"}),
+            "under \"rotate\" rows travel as they are; leave sync.compress out");
 }
 
 TEST(JobSync, Several_nodes_change_the_default_scheme) {
-  EXPECT_EQ(made({"cluster.nodes=4"}).engine.text("sync.scheme"), "lend");
+  EXPECT_EQ(made({"cluster.nodes=4"}).engine.text("sync.scheme"), "rotate");
   const Job job = made({"cluster.nodes=4", "model.kind=linear"});
-  EXPECT_EQ(job.engine.text("sync.scheme"), "local");
+  EXPECT_EQ(job.engine.text("sync.scheme"), "merge");
   EXPECT_EQ(made({"cluster.nodes=4", "model.kind=count"}).engine.text("sync.scheme"), "essp(3)");
-  EXPECT_EQ(made({"cluster.nodes=4", "model.kind=dense"}).engine.text("sync.scheme"), "local");
-  EXPECT_EQ(made({"cluster.nodes=4", "model.kind=dense", "sync.strict=true"}).engine.text("sync.scheme"),
-            "local(8)");
-  EXPECT_EQ(made({"cluster.nodes=4", "sync.placement=auto"}).engine.text("sync.scheme"), "lend");
-  EXPECT_THROW(made({"cluster.nodes=4", "sync.scheme=local", "sync.strict=true"}), Error);
+  EXPECT_EQ(made({"cluster.nodes=4", "model.kind=dense"}).engine.text("sync.scheme"), "merge");
+  EXPECT_EQ(
+      made({"cluster.nodes=4", "model.kind=dense", "sync.strict=true"}).engine.text("sync.scheme"),
+      "local(8)");
+  EXPECT_EQ(made({"cluster.nodes=4", "sync.placement=auto"}).engine.text("sync.scheme"), "rotate");
+  EXPECT_THROW(made({"cluster.nodes=4", "sync.scheme=merge", "sync.strict=true"}), Error);
   EXPECT_EQ(error_of({"cluster.nodes=4", "sync.scheme=shared"}),
             "sync.scheme = \"shared\" is for one node; with 4 nodes choose bsp, bsp strict, "
             "ssp(S), essp(S) or async");
@@ -45,13 +47,15 @@ TEST(JobSync, Settings_of_tables_ask_for_tables) {
         "sync.tables.factors=bsp", "sync.compress=bf16"}) {
     EXPECT_EQ(made({"cluster.nodes=4", setting}).engine.text("sync.scheme"), "essp(3)") << setting;
   }
-  EXPECT_EQ(made({"cluster.nodes=4", "sync.copies=2"}).engine.text("sync.scheme"), "lend");
-  EXPECT_EQ(made({"cluster.nodes=4", "sync.copies=1", "model.kind=linear"}).engine.text("sync.scheme"),
-            "essp(3)");
+  EXPECT_EQ(made({"cluster.nodes=4", "sync.copies=2"}).engine.text("sync.scheme"), "rotate");
+  EXPECT_EQ(
+      made({"cluster.nodes=4", "sync.copies=1", "model.kind=linear"}).engine.text("sync.scheme"),
+      "essp(3)");
 }
 
 TEST(JobSync, Delay_aware_steps_are_for_schemes_that_do_not_wait) {
-  EXPECT_EQ(made({"sync.scheme=gossip", "train.delay=drop(30)"}).engine.text("train.delay"), "drop(30)");
+  EXPECT_EQ(made({"sync.scheme=gossip", "train.delay=drop(30)"}).engine.text("train.delay"),
+            "drop(30)");
   EXPECT_EQ(made({"sync.scheme=groups(4, 3)", "train.delay=adaptive"}).engine.text("train.delay"),
             "adaptive");
   EXPECT_NE(error_of({"sync.scheme=gossip", "train.delay=drop"}).find("drop(R)"),

@@ -227,7 +227,8 @@ std::string to_json(const Tuned& tuned, const std::string& job_file) {
 Job tuned_job(JobText text, const Tuned& tuned) {
   for (const std::string& setting : tuned.best.settings) text.set(setting);
   const Job job = make_job(text);
-  if (job.data.valid.empty() || job.data.test.empty() || job.engine.has_named("train.evaluate_on")) {
+  if (job.data.valid.empty() || job.data.test.empty() ||
+      job.engine.has_named("train.evaluate_on")) {
     return job;
   }
   // Training then ends by the data that the settings were chosen by, and test data stay new to it.

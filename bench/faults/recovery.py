@@ -47,7 +47,7 @@ def measure(args, folder):
     log = folder / "log"
     command = [args.program, "train", ROOT / "examples" / "ratings.toml",
                f"data.examples={args.examples}", f"data.users={args.rows * 9 // 10}",
-               f"data.items={args.rows // 10}", "data.skew=0", "model.factors=14",
+               f"data.items={args.rows // 10}", "data.skew=0", "model.dim=14",
                "train.epochs=1000000", "train.evaluate_every=0", "train.save=false",
                "checkpoint.every=none", "sync.scheme=async", "--nodes", "4", "--workers", "1",
                "--out", folder / "run", *args.settings]

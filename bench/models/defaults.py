@@ -19,7 +19,7 @@ ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", ".."))
 SEEDS = (1, 2, 3)
 PROGRAM = [f"{ROOT}/build/hemiola"]
 # Their ranges are those of `hemiola tune`, and the data's kind of model decides which fit.
-MF = {"train.learning_rate": (0.01, 1), "model.l2": (0.005, 0.5), "model.factors": (8, 128)}
+MF = {"train.learning_rate": (0.01, 1), "model.l2": (0.005, 0.5), "model.dim": (8, 128)}
 KGE = {"train.learning_rate": (0.01, 1), "model.n3": (0.01, 1), "model.dim": (32, 256)}
 LINEAR = {"train.learning_rate": (0.05, 5), "model.l2": (1e-7, 1e-2)}
 # By name: files with training and test data (the same one: a fifth of its lines is for the test),

@@ -170,15 +170,15 @@ NETS = {"Fashion-MNIST, 32 hidden": ("fashion", "model.hidden=32", 0.82),
 def backup(lab):
     losses = {}
     for n in [1, 16] if lab.short else [1, 2, 4, 8, 16]:
-        words = [*data.images(lab, "fashion"), "sync.scheme=backup", f"--nodes={n}"]
+        words = [*data.images(lab, "fashion"), "sync.scheme=backup_workers", f"--nodes={n}"]
         losses[f"n = {n}"] = loss_by_round(
             lab.at_best("rounds", f"n = {n}", words, lambda s: soonest(loss_by_round(s), LOSS)))
     rounds = [reaches(points, LOSS) for points in losses.values()]
     panels = [lines("Fashion-MNIST, softmax: n workers", "rounds", "test loss", losses, LOSS, "x")]
-    table = [["seconds to the accuracy", "`consensus`", "`backup`", "times as soon"]]
+    table = [["seconds to the accuracy", "`consensus`", "`backup_workers`", "times as soon"]]
     for name, (kind, layers, target) in list(NETS.items())[:1 if lab.short else None]:
         curves = {}
-        for scheme in ("consensus", "backup"):
+        for scheme in ("consensus", "backup_workers"):
             words = [*data.images(lab, kind), layers, f"sync.scheme={scheme}"]
             run = lab.at_best("backup", f"{name}, {scheme}", words,
                               lambda s, goal=target: soonest(curve(s, "accuracy"), goal, True))
@@ -194,8 +194,8 @@ def backup(lab):
 
 
 SCHEMES = ["bsp", "ssp(3)", "essp(3)", "async", "allreduce", "+ bf16", "+ quantise(4)",
-           "+ topk(0.05)", "+ sign", "+ lowrank(2)", "local", "local(8)", "outer(8)",
-           "groups(4, 3)", "consensus", "backup", "gossip", "pushsum"]
+           "+ topk(0.05)", "+ sign", "+ lowrank(2)", "merge", "local(8)", "outer(8)",
+           "groups(4, 3)", "consensus", "backup_workers", "gossip", "pushsum"]
 
 
 def tradeoff(lab):

@@ -4,7 +4,7 @@
 usage: bench/scaling/backup_workers.py [--jobs NAMES] [--epochs N] [--real] [--set SETTING]...
                                [--program build/hemiola]
 
-Trains each job under `consensus` (everybody waits for all neighbours) and under `backup` (the
+Trains each job under `consensus` (everybody waits for all neighbours) and under `backup_workers` (the
 slowest neighbours are left out, their number chosen anew in every round) on the same random graph
 of degree 4. In the simulator, with real gradients and steps of 20 ms, give or take 30 %; with
 --real in ten processes on this machine whose delays are slept.
@@ -104,7 +104,7 @@ def main():
     for job in args.jobs.split(","):
         target = TARGETS[job]
         both = {}
-        for scheme in ("consensus", "backup"):
+        for scheme in ("consensus", "backup_workers"):
             summary = run(args, job, scheme)
             if summary is None:
                 print(f"skipped {job}: its data are not in {args.data}")
@@ -115,7 +115,7 @@ def main():
                   f"{f['accuracy']:.4f} |", flush=True)
         if len(both) < 2:
             continue
-        full, part = both["consensus"], both["backup"]
+        full, part = both["consensus"], both["backup_workers"]
         print(f"RESULT backup_{job}_round_cut {1 - part['round'] / full['round']:.3g} >=0.55")
         if full["target"] and part["target"]:
             print(f"RESULT backup_{job}_to_target {full['target'] / part['target']:.3g} x >=1.5")

@@ -29,7 +29,7 @@ SITUATIONS = {
 }
 SCHEMES = {
     "dense": ["bsp", "essp(3)", "async", "allreduce", "local(8)", "outer(8)", "groups(4, 3)",
-              "gossip", "pushsum", "consensus", "backup"],
+              "gossip", "pushsum", "consensus", "backup_workers"],
     "sparse": ["bsp", "essp(3)", "async", "async intent", "allreduce", "local(8)", "outer(8)",
                "gossip"],
 }
@@ -41,7 +41,7 @@ JOBS = {
                "model.hidden=32", "train.learning_rate=0.1", "train.batch_size=64", "train.epochs=3"], "20us"),
     "sparse": ("rmse", "1.6ms",
                ["data.generator=ratings", "data.examples=1000000", "data.users=20000",
-                "data.items=5000", "model.factors=8", "train.epochs=6"], "500ns"),
+                "data.items=5000", "model.dim=8", "train.epochs=6"], "500ns"),
 }
 
 

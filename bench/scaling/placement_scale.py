@@ -59,7 +59,7 @@ JOBS = {
         "cost": "100ns",
         "settings": ["data.kind=synthetic", "data.generator=ratings", "data.examples=20000000",
                      "data.users=200000", "data.items=20000", f"data.skew={SKEW}",
-                     "data.test_share=0.001", "model.kind=mf", "model.factors=64"],
+                     "data.test_share=0.001", "model.kind=mf", "model.dim=64"],
         "none": [("replicate", 64)],
         "says": "64 factors and biases, AdaGrad",
     },

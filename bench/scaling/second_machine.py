@@ -34,7 +34,7 @@ import time
 ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", ".."))
 CORES = sorted(os.sched_getaffinity(0))
 LOOPBACK = ["--latency", "20us", "--bandwidth", "40Gbit"]
-RIVALS = ["local", "local(8)", "async"]
+RIVALS = ["merge", "local(8)", "async"]
 
 
 class Jobs:
@@ -56,13 +56,13 @@ class Jobs:
         subprocess.run([self.program, "data", name, "--examples", examples, "--out", to],
                        check=True, stdout=subprocess.DEVNULL)
         return [f"data.train={to}/train.txt", f"data.test={to}/test.txt",
-                f"data.packed={self.folder}/packed"]
+                f"data.cache={self.folder}/packed"]
 
     def mf(self, size):
         data = (["data.examples=100000000", "data.users=500000", "data.items=20000",
                  "data.test_share=0.01"] if size == "long" else
                 [*self.made("ratings", "2e6" if size == "short" else "1e7"), "data.kind=ratings"])
-        return [*data, "model.factors=32", "train.epochs=20"]
+        return [*data, "model.dim=32", "train.epochs=20"]
 
     def kge(self, size):
         more = (["model.negatives=2000", "train.epochs=4"] if size == "long" else
@@ -218,7 +218,7 @@ def compare(name, settings, arguments):
     program, size = arguments.program, arguments.size
     real = {nodes: [] for nodes in {"usual": (1, 2, 4), "long": (1,)}.get(size, (1, 2))}
     crowded = []
-    for nodes in real if any(s.startswith("data.packed") for s in settings) else ():
+    for nodes in real if any(s.startswith("data.cache") for s in settings) else ():
         Run(program, [*settings, "train.epochs=1"], nodes)  # makes the packed copies
     for _ in range(1 if size == "long" else arguments.runs):
         for nodes, runs in real.items():
@@ -278,7 +278,7 @@ def compare_cpu(jobs, arguments):
     heading("job", "against", "its CPU s", "CPU s of 4 x 1", "times", "quality of both")
     case("`mf`, ml-1m", [f"data.train={jobs.unpacked('ml-1m/ratings.tsv.zst')}",
                          "data.kind=ratings", "data.fold_column=4", "data.test_fold=5",
-                         f"data.packed={jobs.folder}/packed", "model.factors=32",
+                         f"data.cache={jobs.folder}/packed", "model.dim=32",
                          "train.epochs=20"], 4)
     for negatives in (200, 1000):
         case(f"`kge`, {negatives} negatives",
@@ -287,7 +287,7 @@ def compare_cpu(jobs, arguments):
     case("`linear`, a9a", ["model.kind=linear", f"data.train={jobs.unpacked('a9a/a9a.zst')}",
                            f"data.test={jobs.unpacked('a9a/a9a.t.zst')}"], 1, epochs=40)
     net = [*jobs.dense("usual"), "train.epochs=3"]
-    for scheme in ("local", "local(8)", "allreduce"):
+    for scheme in ("merge", "local(8)", "allreduce"):
         case(f"`dense`, `{scheme}`", net, 4, [f"sync.scheme={scheme}"])
     for scheme in ("local(8)", "allreduce"):
         case(f"`dense`, `{scheme}`, steps of 64", net, 4,

@@ -54,7 +54,7 @@ void validate(const ClusterOptions& o) {
 }
 
 void declare(Settings& s, ClusterOptions& o) {
-  const char* const survives = "cluster.on_loss=go_on";
+  const char* const survives = "cluster.on_loss=continue";
   s.add("train.time", o.time_limit, parse_time_limit,
         "train so long, then end in order; --resume goes on: none, N s, N min, N h");
   s.add("cluster.nodes", o.nodes, "nodes (processes)").from(1, 4096);
@@ -76,7 +76,7 @@ void declare(Settings& s, ClusterOptions& o) {
       .from(0.5, 1e6)
       .unit("s")
       .only("cluster.on_silence=end");
-  s.add("cluster.on_loss", o.goes_on, {{"go_on", true}, {"end", false}},
+  s.add("cluster.on_loss", o.goes_on, {{"continue", true}, {"end", false}},
         "a node is lost: go on without it, or end the job");
   s.add("cluster.min_nodes", o.min_nodes, "the job ends with fewer nodes")
       .from(1, 4096)

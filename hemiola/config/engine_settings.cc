@@ -79,8 +79,8 @@ void refuse_unused(const WrittenSettings& written, Settings& all) {
     if (!setting) refuse_unknown_key(entry, known);
     const std::string condition = all.unmet(*setting), text = text_of(entry.value);
     if (condition.empty() || text == "auto") continue;
-    const bool is_default = setting->kind() != Setting::Kind::table &&
-                            text == defaults.find(entry.key).setting->text();
+    const bool is_default =
+        setting->kind() != Setting::Kind::table && text == defaults.find(entry.key).setting->text();
     if (!is_default) refuse_without_effect(entry, condition);
   }
 }

@@ -5,19 +5,19 @@
 namespace hemiola {
 
 std::string Scheme::name() const {
-  return average ? average->name() : shared ? "shared" : rotate ? "lend" : staleness.name();
+  return average ? average->name() : shared ? "shared" : rotate ? "rotate" : staleness.name();
 }
 
 Scheme parse_scheme(std::string_view text) {
   // Under averages the tables are only used at the end, when they receive the model.
   if (names_average(text)) return {false, parse_staleness("async"), parse_average(text)};
-  if (text == "lend") return {false, parse_staleness("async"), {}, true};
+  if (text == "rotate") return {false, parse_staleness("async"), {}, true};
   try {
     return {text == "shared", parse_staleness(text), {}};
   } catch (const Error& e) {
     throw Error(std::string(e.what()) +
-                "; lend; or, for averages of whole models, allreduce, local(H), outer(H), "
-                "groups(M, S), gossip, pushsum, consensus or backup");
+                "; rotate; or, for averages of whole models, merge, allreduce, local(H), outer(H), "
+                "groups(M, S), gossip, pushsum, consensus or backup_workers");
   }
 }
 

@@ -72,7 +72,7 @@ void complete_average(SyncOptions& o, const SyncContext& context) {
   }
   if (o.strict && o.scheme->average->merges()) {
     throw Error(
-        "`sync.strict` needs a number of steps between two means, since under \"local\" the "
+        "`sync.strict` needs a number of steps between two means, since under \"merge\" the "
         "fastest node decides; write sync.scheme = \"local(64)\"");
   }
   o.average.rule = *o.scheme->average;
@@ -85,19 +85,19 @@ void complete_average(SyncOptions& o, const SyncContext& context) {
 
 // Pieces travel as they are, and to nodes that chance picks.
 bool should_rotate(const SyncOptions& o, const SyncContext& context) {
-  return context.workload.has_partitions && o.average.codec == CodecRule::Kind::none && !any_strict(o) &&
-         o.placements.empty();
+  return context.workload.has_partitions && o.average.codec == CodecRule::Kind::none &&
+         !any_strict(o) && o.placements.empty();
 }
 
 void check_rotation(const SyncOptions& o, const SyncContext& context) {
   const auto rotated = [](const auto& table) { return table.second.rotates(); };
   if (!o.placement->rotates() && std::ranges::none_of(o.placements, rotated)) return;
   if (!context.workload.has_partitions) {
-    throw Error("\"lend\" needs blocks of data that each use few partitions of the rows, which " +
+    throw Error("\"rotate\" needs blocks of data that each use few partitions of the rows, which " +
                 context.workload.name + " does not have");
   }
   if (o.average.codec == CodecRule::Kind::none) return;
-  throw Error("under \"lend\" rows travel as they are; leave sync.compress out");
+  throw Error("under \"rotate\" rows travel as they are; leave sync.compress out");
 }
 
 void complete_tables(SyncOptions& o, const SyncContext& context) {
@@ -111,7 +111,7 @@ void complete_tables(SyncOptions& o, const SyncContext& context) {
   const bool lockfree = (scheme.shared || scheme.rotate) && context.workload.can_average;
   if (o.updates == Updates::chosen) o.updates = lockfree ? Updates::lockfree : Updates::exact;
   const bool rotates = scheme.rotate || (context.nodes > 1 && should_rotate(o, context));
-  if (!o.placement) o.placement = parse_placement(rotates ? "lend" : "static");
+  if (!o.placement) o.placement = parse_placement(rotates ? "rotate" : "static");
   check_rotation(o, context);
   complete_placement(o);
 }
@@ -145,8 +145,8 @@ void declare(Settings& s, SyncOptions& o) {
   const char* const tables = "sync.scheme=shared|bsp|ssp|essp|async";
   s.add("sync.scheme", o.scheme, parse_scheme,
         "how workers synchronise. Rows in tables: shared (one node), bsp, bsp strict, ssp(S), "
-        "essp(S), async. Averaged replicas: allreduce, local(H), outer(H), groups(M, S), gossip, "
-        "pushsum, consensus, backup. Rows that travel to who uses them: lend");
+        "essp(S), async. Averaged replicas: merge, allreduce, local(H), outer(H), groups(M, S), "
+        "gossip, pushsum, consensus, backup_workers. Partitions that move between nodes: rotate");
   s.add("sync.strict", o.strict, "runs are equal bit by bit")
       .only("sync.scheme=bsp|allreduce|local|outer");
   s.add("sync.updates", o.updates, {{"exact", Updates::exact}, {"lockfree", Updates::lockfree}},
@@ -156,7 +156,7 @@ void declare(Settings& s, SyncOptions& o) {
         "schemes of single tables: { items = \"ssp(2)\" }")
       .only(tables);
   s.add("sync.placement", o.placement, parse_placement,
-        "which node owns or copies a row: lend, static, relocate, replicate, replicate(N), nups, "
+        "which node owns or copies a row: rotate, static, relocate, replicate, replicate(N), nups, "
         "nups(N), "
         "intent")
       .only(tables);
@@ -182,15 +182,15 @@ namespace {
 constexpr std::string_view kOfTables[] = {"sync.updates",    "sync.tables",   "sync.placement",
                                           "sync.placements", "sync.sampling", "sync.copies"};
 
-// One process shares its memory. Where each block of data has rows of its own, nodes lend them.
+// One process shares its memory. Where each block of data has rows of its own, they rotate.
 // Else they merge their changes; codecs and equal bits need a fixed number of steps. Settings of
 // tables ask for tables, and so does a model whose replicas have no mean.
 std::string scheme_for(const SyncOptions& o, const SyncContext& context) {
   if (context.nodes == 1) return "shared";
   if (context.asks_for_tables || !context.workload.can_average) return "essp(3)";
   const bool packs = o.average.codec != CodecRule::Kind::none;
-  if (context.workload.has_partitions) return packs ? "essp(3)" : "lend";
-  return context.workload.is_dense && (packs || o.strict) ? "local(8)" : "local";
+  if (context.workload.has_partitions) return packs ? "essp(3)" : "rotate";
+  return context.workload.is_dense && (packs || o.strict) ? "local(8)" : "merge";
 }
 
 }  // namespace

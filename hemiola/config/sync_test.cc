@@ -26,7 +26,8 @@ TEST(Sync, Averages_of_models_are_told_apart_from_schemes_of_tables) {
   EXPECT_EQ(job.text("sync.scheme"), "groups(4, 3)");
   EXPECT_FALSE(parsed({}).averages());
   EXPECT_NE(parse_error({"sync.scheme=groups(4,5)"}).find("write groups(M)"), std::string::npos);
-  EXPECT_NE(parse_error({"sync.scheme=gossip", "sync.topology=rong"}).find("ring"), std::string::npos);
+  EXPECT_NE(parse_error({"sync.scheme=gossip", "sync.topology=rong"}).find("ring"),
+            std::string::npos);
   for (const char* setting : {"sync.placement=intent", "sync.placements.factors=nups",
                               "sync.tables.factors=bsp", "sync.sampling=local"}) {
     EXPECT_NE(parse_error({"sync.scheme=allreduce", setting}).find("only for sync.scheme = "),
@@ -41,9 +42,9 @@ TEST(Sync, Runs_equal_bit_by_bit_are_there_for_exact_means_too) {
     EXPECT_EQ(job.scheme(), scheme);
     EXPECT_TRUE(job.strict());
   }
-  EXPECT_NE(
-      parse_error({"sync.scheme=gossip", "sync.strict=true"}).find("only for sync.scheme = \"bsp\""),
-      std::string::npos);
+  EXPECT_NE(parse_error({"sync.scheme=gossip", "sync.strict=true"})
+                .find("only for sync.scheme = \"bsp\""),
+            std::string::npos);
 }
 
 TEST(Sync, A_codec_is_for_schemes_that_have_it) {
@@ -60,7 +61,7 @@ TEST(Sync, A_codec_is_for_schemes_that_have_it) {
   EXPECT_EQ(parsed({"sync.scheme=groups(4)", "sync.compress=bf16"}).text("sync.compress"), "bf16");
   EXPECT_NE(parse_error({"sync.scheme=groups(4)", "sync.compress=topk(0.1)"}).find("quantise(8)"),
             std::string::npos);
-  EXPECT_NE(parse_error({"sync.scheme=backup", "sync.compress=sign"}).find("quantise(2)"),
+  EXPECT_NE(parse_error({"sync.scheme=backup_workers", "sync.compress=sign"}).find("quantise(2)"),
             std::string::npos);
 }
 
@@ -84,7 +85,8 @@ TEST(Sync, The_placement_decides_how_negatives_are_drawn) {
   EXPECT_EQ(parsed({"sync.placements.factors=nups(100)"}).text("sync.sampling"), "local");
   EXPECT_EQ(parsed({"sync.placement=nups", "sync.sampling=pool(4, 100)"}).text("sync.sampling"),
             "pool(4, 100)");
-  EXPECT_NE(parse_error({"sync.sampling=pools"}).find("unknown sampling `pools`"), std::string::npos);
+  EXPECT_NE(parse_error({"sync.sampling=pools"}).find("unknown sampling `pools`"),
+            std::string::npos);
 }
 
 TEST(Sync, A_placement_that_does_not_exist_is_refused_with_those_that_do) {
@@ -106,8 +108,9 @@ TEST(Sync, Strict_runs_need_rows_that_stay) {
             std::string::npos);
   EXPECT_NE(parse_error({"sync.tables.a=bsp strict", "sync.placement=replicate"}), "");
   EXPECT_NE(parse_error({"sync.scheme=bsp strict", "sync.placements.a=nups"}), "");
-  EXPECT_NE(parse_error({"sync.scheme=bsp strict", "sync.sampling=local"}).find("independent or pool"),
-            std::string::npos);
+  EXPECT_NE(
+      parse_error({"sync.scheme=bsp strict", "sync.sampling=local"}).find("independent or pool"),
+      std::string::npos);
   EXPECT_EQ(parse_error({"sync.scheme=bsp strict", "sync.sampling=pool"}), "");
 }
 

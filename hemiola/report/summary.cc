@@ -62,11 +62,11 @@ std::vector<Metric> Summary::final_metrics() const {
 }
 
 bool Summary::has_replicas() const {
-  return sync == "local" || (!epochs.empty() && epochs.back().spread);
+  return sync == "merge" || (!epochs.empty() && epochs.back().spread);
 }
 
 uint32_t Summary::replicas_lost() const {
-  const uint32_t per_node = sync == "local" ? 1 : workers / nodes;
+  const uint32_t per_node = sync == "merge" ? 1 : workers / nodes;
   return has_replicas() ? totals.history.lost * per_node : 0;
 }
 

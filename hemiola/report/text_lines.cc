@@ -165,7 +165,7 @@ std::string result_lines(const Summary& s, const std::string& folder) {
                       s.workers / s.nodes, s.workers == s.nodes ? "" : "s");
   if (s.nodes > 1) text += ", " + human_count(s.totals.bytes_sent) + "B sent";
   text += "\n";
-  if (s.nodes > 1) text += locality_line(s.totals.tables.total(), s.sync.ends_with("lend"));
+  if (s.nodes > 1) text += locality_line(s.totals.tables.total(), s.sync.ends_with("rotate"));
   text += survived_line(s);
   text += rounds_line(s.totals.rounds);
   return folder.empty() ? text : text + "summary: " + folder + "/summary.json\n";

@@ -85,7 +85,7 @@ TEST_F(SafePointsTest, Points_of_a_node_become_safe_in_their_order) {
 }
 
 TEST_F(SafePointsTest, One_sweep_makes_all_earlier_points_safe_while_the_row_goes_on_changing) {
-  for (const char* placement : {"static", "lend"}) {
+  for (const char* placement : {"static", "rotate"}) {
     start({.nodes = 2, .copies = 2, .placement = placement});
     uint64_t last = 0;
     for (int i = 0; i < 20; ++i) last = secure(0, {Key{2}});
@@ -123,7 +123,7 @@ TEST_F(SafePointsTest, A_worker_that_waits_for_its_changes_goes_on_when_they_are
 }
 
 TEST_F(SafePointsTest, What_is_safe_outlives_the_node_wherever_its_rows_are) {
-  for (const char* placement : {"static", "relocate", "intent", "nups", "lend"}) {
+  for (const char* placement : {"static", "relocate", "intent", "nups", "rotate"}) {
     int died = 0;
     const Job job{.nodes = 3, .copies = 2, .placement = placement};
     EXPECT_EQ(lost_in(job, died), 0) << placement;

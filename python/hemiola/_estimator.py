@@ -29,7 +29,7 @@ from ._temp import own_folder, scratch
 ABOUT = "estimator.json"
 FACTS = "facts.tsv"
 KEPT = (ABOUT, FACTS, "summary.json", "metrics.jsonl")  # beside the model
-FORM_SETTINGS = ("model.factors", "model.dim", "model.scorer")  # a warm start keeps them
+FORM_SETTINGS = ("model.dim", "model.scorer")  # a warm start keeps them
 
 
 class NotFitted(Error, AttributeError):
@@ -89,7 +89,7 @@ def is_many(ids):
 
 @dataclasses.dataclass(kw_only=True, eq=False, repr=False)
 class Estimator:
-    """None leaves a value to the program. `settings` takes all that `hemiola options` lists.
+    """None leaves a value to the program. `settings` takes all that `hemiola options --all` lists.
 
     With `refit`, a fit that has held a part of the data out ends by training on all of them. With
     `warm_start`, a fit starts from what the estimator has already learnt.

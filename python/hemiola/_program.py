@@ -109,7 +109,7 @@ def in_program(path, words, run, bar, start, nodes):
         packed = stack.enter_context(scratch("packed"))
         path = os.path.expanduser(path)
         path = f"./{path}" if path.startswith("-") else path  # it must not pass for an option
-        command = [PROGRAM, "train", path, f"data.packed={packed}", *words,
+        command = [PROGRAM, "train", path, f"data.cache={packed}", *words,
                    "--out", str(run.path), *([] if bar.shows else ["--quiet"])]
         command += [f"--resume={start}"] if start else []
         if nodes > 1 and "ray" in sys.modules and sys.modules["ray"].is_initialized():
@@ -135,7 +135,7 @@ def train(source, settings, run, nodes, verbose, start=""):
     """
     for key in settings:
         if not re.fullmatch(r"\w[\w.]*", str(key)):  # it must not pass for an option
-            raise Error(f"{key!r} is no name of a setting; `hemiola options` lists them")
+            raise Error(f"{key!r} is no name of a setting; `hemiola options --all` lists them")
     words = [f"{key}={str(value).lower() if isinstance(value, bool) else value}"
              for key, value in settings.items()]
     bar = Bar(verbose)

@@ -90,8 +90,8 @@ class Node:
         self.wait(lambda: ray.wait([placed], timeout=0)[0], f"an actor of num_cpus={workers}")
         self.machine, host, port = ray.get(placed)
         settings = send_inputs(self.actor, order) | {"cluster.workers": str(workers)}
-        if order.names("data.packed") and order.setting("data.packed"):
-            settings["data.packed"] = "packed"
+        if order.names("data.cache") and order.setting("data.cache"):
+            settings["data.cache"] = "packed"
         if shared := order.setting("checkpoint.dir"):
             settings["checkpoint.dir"] = os.path.abspath(shared)
         else:

@@ -99,7 +99,7 @@ class Recommender(Estimator):
 
     _KINDS = ("mf", "ranking")
     _ROLES = ("user", "item", "rating")
-    _KEYS = Estimator._KEYS | {"factors": "model.factors", "regularization": "model.l2",
+    _KEYS = Estimator._KEYS | {"factors": "model.dim", "regularization": "model.l2",
                                "loss": "model.loss"}
 
     def fit(self, events: Any, *, columns: Sequence[str | int] | None = None,
@@ -133,7 +133,7 @@ class Recommender(Estimator):
                     source.add_events(part, [ids[0].spell, ids[1].spell, None])
             if is_guessed and not third_column.holds_ratings(names[2]):
                 warn_of_ignored_column(names.pop(), stacklevel=3)
-            usual = {"data.kind": "ratings", "model.factors": 32}
+            usual = {"data.kind": "ratings", "model.dim": 32}
             if weights is not None:
                 names, usual["model.weighted"] = names[:2], True
             if self.loss and len(names) == 3:

@@ -94,7 +94,8 @@ class Run:
 
     @property
     def settings(self) -> dict[str, str]:
-        return self._manifest["settings"]
+        """Under their current names, also if an earlier version has saved the model."""
+        return _core.current_settings(self._manifest["settings"])
 
     @property
     def tables(self) -> list[str]:

@@ -14,7 +14,7 @@ import stat
 import zlib
 from pathlib import Path
 
-from ._core import Error, is_learning_setting
+from ._core import Error, current_key, is_learning_setting
 
 MANIFEST = "manifest.json"
 # They say where and how visibly a fit runs, which is for the caller to decide.
@@ -120,9 +120,10 @@ def learning_parameters(cls, stored):
         if name in EXECUTION_PARAMETERS:
             continue
         if name == "settings" and is_pairs(value):
-            accepted[name] = [[key, setting] for key, setting in value if is_scalar(setting)
-                              and str(key).isascii() and is_learning_setting(str(key))]
-            ignored += [str(pair[0]) for pair in value if pair not in accepted[name]]
+            kept = [[key, setting] for key, setting in value if is_scalar(setting)
+                    and str(key).isascii() and is_learning_setting(str(key))]
+            accepted[name] = [[current_key(key), setting] for key, setting in kept]
+            ignored += [str(pair[0]) for pair in value if pair not in kept]
         elif name in types and has_type(value, type(None) if name == "settings" else types[name]):
             accepted[name] = value
         else:

@@ -109,7 +109,7 @@ def test_each_form_of_weights_gives_the_same_model():
         Recommender(epochs=2, settings=settings).fit(events, weights=weights)
         for events, weights, settings in [
             (table, table.plays, {}), (table, "plays", {}), (table.to_numpy(), 2, {}),
-            (table, "plays", {"data.packed": ""}), ("plays.csv", "plays", {}), ("plays.csv", 0, {}),
+            (table, "plays", {"data.cache": ""}), ("plays.csv", "plays", {}), ("plays.csv", 0, {}),
             (matrix, matrix.data, {})])
     for other in others:
         assert (values(other) == values(first)).all()

@@ -46,11 +46,11 @@ def learnt(name, refit=False, **settings):
 @pytest.mark.parametrize("held", [0, 0.2])
 @pytest.mark.parametrize("name", FITS)
 def test_it_needs_no_program_and_learns_what_that_does(monkeypatch, name, held):
-    by_program = learnt(name, **{"data.hold_out": held, "data.packed": ""})
+    by_program = learnt(name, **{"data.hold_out": held, "data.cache": ""})
     monkeypatch.setattr(hm._program, "PROGRAM", "/bin/false")
     assert learnt(name, **{"data.hold_out": held}) == by_program
     with pytest.raises(hm.Error):
-        learnt(name, **{"data.packed": ""})
+        learnt(name, **{"data.cache": ""})
 
 
 @pytest.mark.parametrize("name", FITS)

@@ -37,7 +37,7 @@ def test_only_learning_parameters_are_saved_and_come_back():
 @pytest.mark.parametrize("key, value", [
     ("--ssh", "touch ran"), ("--out", "elsewhere"), ("cluster.nodes", 2), ("job.name", "x"),
     ("cluster.etcd", "http://localhost:1"), ("checkpoint.dir", "elsewhere"), ("sync.copies", 1),
-    ("data.train", "diary"), ("data.test", "diary"), ("data.packed", "elsewhere"),
+    ("data.train", "diary"), ("data.test", "diary"), ("data.cache", "elsewhere"),
     ("model.l2=1 --ssh", "x"), ("model.l2", ["--ssh"]), (7, 7)])
 def test_a_stored_setting_that_is_not_about_learning_is_ignored(saved, key, value):
     edit_parameters(saved, nodes=2, workers=999, settings=[[key, value], ["model.l2", 0.5]])
@@ -55,7 +55,7 @@ def test_a_stored_parameter_of_another_name_or_type_is_ignored(saved, name, valu
     with pytest.warns(UserWarning, match=name):
         model = Recommender.load(saved)
     assert model.get_params().get(name) == Recommender().get_params().get(name)
-    assert model.factors == 3 and model.recommend(1)
+    assert model.dim == 3 and model.recommend(1)
 
 
 @pytest.mark.parametrize("text", ["[]", "{", '{"params": 1}'])

@@ -22,7 +22,7 @@ Duration transient(uint64_t seed, uint32_t n, WorkerId w, uint32_t step) {
 Trial backup_trial(uint64_t seed) {
   Trial trial;
   trial.seed = seed;
-  trial.options.rule = parse_average("backup");
+  trial.options.rule = parse_average("backup_workers");
   trial.options.topology = kTopologies[seed % std::size(kTopologies)];
   Random random(seed);
   trial.nodes = 1 + static_cast<uint32_t>(random.below(6));
@@ -162,7 +162,8 @@ TEST(AverageBackupTree, The_distributed_close_takes_whom_the_oracle_takes) {
   uint64_t compared = 0, close_calls = 0;
   for (uint64_t seed = 1; seed <= 100; ++seed) {
     const auto n = static_cast<uint32_t>(3 + seed % 8);
-    Trial trial = quick_trial("backup", seed, n, kTopologies[seed % std::size(kTopologies)]);
+    Trial trial =
+        quick_trial("backup_workers", seed, n, kTopologies[seed % std::size(kTopologies)]);
     trial.steps = 40;
     trial.time = [seed, n](WorkerId w, uint32_t step) {
       return Duration{100 * transient(seed, n, w, step).ns};
@@ -204,7 +205,7 @@ TEST(AverageBackup, Equal_speeds_give_what_consensus_gives_bit_by_bit) {
   for (const char* topology : {"ring", "random(3)", "complete", "star"}) {
     std::vector<std::vector<float>> values[2];
     for (const bool backup : {false, true}) {
-      const std::string rule = "backup";
+      const std::string rule = "backup_workers";
       Trial trial = quick_trial(backup ? rule : "consensus", 7, 8, topology);
       trial.change = [](WorkerId w, uint32_t step, std::span<float> x) {
         for (float& v : x) v += 0.1f * (static_cast<float>(w.value + step % 3) - v);
@@ -218,7 +219,7 @@ TEST(AverageBackup, Equal_speeds_give_what_consensus_gives_bit_by_bit) {
 }
 
 TEST(AverageBackup, Two_workers_wait_for_each_other) {
-  Trial trial = quick_trial("backup", 3, 2, "complete");
+  Trial trial = quick_trial("backup_workers", 3, 2, "complete");
   trial.time = [](WorkerId w, uint32_t step) { return transient(3, 2, w, step); };
   RoundsWatch watch(trial);
   ASSERT_TRUE(run(trial).outcome.finished);
@@ -232,7 +233,7 @@ TEST(AverageBackup, An_iteration_is_shorter_by_more_than_half_than_when_all_wait
   double length[2] = {}, speed[2] = {};
   for (uint64_t seed = 1; seed <= 5; ++seed) {
     for (const bool backup : {false, true}) {
-      const std::string rule = "backup";
+      const std::string rule = "backup_workers";
       Trial trial = quick_trial(backup ? rule : "consensus", seed, 10, "random(4)");
       trial.steps = 200;
       trial.network.latency = microseconds(20);

@@ -13,8 +13,8 @@ namespace {
 
 const char* const kLossy[] = {"bf16",        "quantise(8)", "quantise(4)",
                               "quantise(2)", "topk(0.1)",   "lowrank(2)"};
-const char* const kRules[] = {"consensus", "backup",    "gossip",
-                              "pushsum",   "groups(3)", "groups(4, 2)"};
+const char* const kRules[] = {"consensus", "backup_workers", "gossip",
+                              "pushsum",   "groups(3)",      "groups(4, 2)"};
 
 // The codecs that the rule accepts.
 std::vector<const char*> codecs_for(std::string_view rule) {

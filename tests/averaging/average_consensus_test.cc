@@ -156,7 +156,7 @@ TEST(AverageConsensus, A_slow_worker_holds_up_nobody_by_more_than_its_distance) 
 }
 
 TEST(AverageConsensus, One_worker_alone_is_plain_descent) {
-  for (const char* rule : {"consensus", "backup"}) {
+  for (const char* rule : {"consensus", "backup_workers"}) {
     Trial trial = consensus_trial(4);
     trial.nodes = trial.workers_per_node = 1;
     trial.floats = 3;

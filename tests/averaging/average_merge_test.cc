@@ -1,4 +1,4 @@
-// Simulated jobs under `local`. Each step adds 1/256 to each row. So small changes add up, and bf16
+// Simulated jobs under `merge`. Each step adds 1/256 to each row. So small changes add up, and bf16
 // holds them exactly: at the end of a pass a row says how many steps all workers have done.
 #include <gtest/gtest.h>
 
@@ -15,7 +15,7 @@ Trial merge_trial(uint32_t nodes, uint32_t rows, const std::function<float(uint3
   trial.nodes = nodes;
   trial.floats = rows;
   trial.steps = 16;
-  trial.options.rule = parse_average("local");
+  trial.options.rule = parse_average("merge");
   trial.options.merge.rule = MergePlan::Rule::short_sum;
   trial.options.merge_rounds = 8;
   trial.options.merge_after = 2;

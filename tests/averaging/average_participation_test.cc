@@ -93,7 +93,7 @@ TEST(AverageParticipation, All_come_to_the_optimum_of_all_where_all_wait) {
 }
 
 TEST(AverageParticipation, Who_is_slow_counts_less_unless_its_steps_are_made_up_for) {
-  for (const char* rule : {"backup"}) {
+  for (const char* rule : {"backup_workers"}) {
     const Outcome equal = mean_outcome({rule, 1});
     const Outcome plain = mean_outcome({rule, 6});
     const Outcome corrected = mean_outcome({rule, 6, true});
@@ -106,8 +106,8 @@ TEST(AverageParticipation, Who_is_slow_counts_less_unless_its_steps_are_made_up_
 
 // If the factor is bounded, part of the error remains.
 TEST(AverageParticipation, A_bound_on_the_correction_bounds_what_it_corrects) {
-  const Outcome plain = mean_outcome({"backup", 12});
-  const Outcome bounded = mean_outcome({"backup", 12, true, 2});
+  const Outcome plain = mean_outcome({"backup_workers", 12});
+  const Outcome bounded = mean_outcome({"backup_workers", 12, true, 2});
   EXPECT_LT(std::abs(bounded.error), 0.8 * std::abs(plain.error));
   EXPECT_GT(std::abs(bounded.error), 0.01);
 }
@@ -135,7 +135,7 @@ double variance_of_mean(const std::string& rule, uint32_t n) {
 }
 
 TEST(AverageParticipation, The_variance_of_the_mean_falls_with_the_number_of_workers) {
-  for (const char* rule : {"consensus", "backup"}) {
+  for (const char* rule : {"consensus", "backup_workers"}) {
     const double alone = variance_of_mean(rule, 1);
     for (const uint32_t n : {2u, 4u, 8u, 16u}) {
       const double times = alone / (n * variance_of_mean(rule, n));

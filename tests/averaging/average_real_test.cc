@@ -79,7 +79,7 @@ TEST_P(AverageReal, Workers_come_to_the_mean_of_what_they_began_with) {
 
 INSTANTIATE_TEST_SUITE_P(Schemes, AverageReal,
                          testing::Values("allreduce", "local(3)", "outer(3)", "groups(3, 2)",
-                                         "gossip", "pushsum", "consensus", "backup"),
+                                         "gossip", "pushsum", "consensus", "backup_workers"),
                          [](const auto& scheme) {
                            std::string name = scheme.param;
                            std::erase_if(name, [](char c) { return !std::isalnum(c); });

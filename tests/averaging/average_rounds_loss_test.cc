@@ -12,7 +12,7 @@ namespace hemiola::averaging {
 namespace {
 
 class AverageRoundsLoss : public testing::TestWithParam<const char*> {};
-INSTANTIATE_TEST_SUITE_P(Rules, AverageRoundsLoss, testing::Values("consensus", "backup"),
+INSTANTIATE_TEST_SUITE_P(Rules, AverageRoundsLoss, testing::Values("consensus", "backup_workers"),
                          [](const auto& at) { return std::string(at.param); });
 
 // Workers add whole numbers in each step of three passes, with different numbers of steps.

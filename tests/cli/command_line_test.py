@@ -15,7 +15,7 @@ from conftest import alive, children, end, free_port, nodes_of, time_limit, wait
 
 SCHEMES = ["bsp", "bsp strict", "ssp(3)", "essp(3)", "async"]
 AVERAGES = ["allreduce", "local(4)", "outer(4)", "groups(2, 2)", "gossip", "pushsum", "consensus",
-            "backup"]
+            "backup_workers"]
 LONG = ["train.epochs=1000000", "data.examples=200000", "--quiet"]
 
 
@@ -120,8 +120,8 @@ def test_four_nodes_reach_the_quality_of_one_under_every_scheme(hemiola, scheme,
     one = hemiola.summary("one")["final"]["metrics"][measure]
     four = hemiola.summary("four")
     assert four["final"]["metrics"][measure] < 1.02 * one
-    lent = model == "mf" and scheme != "bsp strict"
-    assert four["sync"] == scheme + " placement=lend" * lent
+    rotates = model == "mf" and scheme != "bsp strict"
+    assert four["sync"] == scheme + " placement=rotate" * rotates
     assert four["nodes"] == 4 and four["bytes_sent"] > 0
     assert four["samples"] == hemiola.summary("one")["samples"]
 
@@ -201,7 +201,11 @@ def test_what_was_calibrated_is_used_by_the_simulator(hemiola):
 
 
 def test_all_settings_are_listed_with_their_effect(hemiola):
-    listing = hemiola.run("options").stdout
+    short = hemiola.run("options").stdout
+    assert len({line.split()[0] for line in short.splitlines() if line.startswith("  ")}) == 15
+    assert "--all" in short and "regroup_every" not in short
+    listing = hemiola.run("options", "--all").stdout
+    assert "regroup_every" in listing
     for section in ["job", "data", "model", "train", "sync", "cluster"]:
         assert f"[{section}]" in listing
     assert re.search(r"epochs +0 +passes over the training data", listing)

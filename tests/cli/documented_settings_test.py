@@ -5,14 +5,14 @@ import re
 from conftest import ROOT
 
 # For each setting, its words that take arguments.
-WORDS = {"sync.scheme": "ssp|essp|local|outer|groups|gossip|pushsum|consensus|backup",
+WORDS = {"sync.scheme": "ssp|essp|local|outer|groups|gossip|pushsum|consensus",
          "sync.placement": "replicate|nups",
          "sync.sampling": "pool",
          "sync.compress": "quantise|topk|lowrank",
          "sync.topology": "random"}
 SCHEME_FOR = {"sync.compress": "allreduce", "sync.topology": "gossip"}
 # Values without arguments are only recognised behind their setting.
-ASSIGNMENT = re.compile(rf"""({"|".join(WORDS)}) ?= ?"?([a-z][a-z0-9]*)(?![\w(])""")
+ASSIGNMENT = re.compile(rf"""({"|".join(WORDS)}) ?= ?"?([a-z][a-z0-9_]*)(?![\w(])""")
 
 
 def documented_values():

@@ -15,7 +15,7 @@ hold_out = 0.1
 
 [model]
 kind = "mf"
-factors = 4
+dim = 4
 """
 
 

@@ -155,16 +155,17 @@ def test_test_data_that_choose_the_epoch_are_not_called_held_out(hemiola):
         assert "held-out" in measured_on("train", untouched)
 
 
-def test_options_tell_the_factors_that_a_file_trains_with(hemiola):
+def test_options_tell_the_dimension_that_a_file_trains_with(hemiola):
     hemiola.write("r.csv", "".join(f"u{n % 20},i{n % 21},{1 + n % 5}\n" for n in range(400)))
     assert hemiola.run("train", "r.csv", "train.epochs=1").returncode == 0
     manifest = json.loads((hemiola.run_in("runs/r") / "model/manifest.json").read_text())
     (line,) = [line for line in hemiola.run("options", "mf").stdout.splitlines()
-               if line.startswith("  factors ")]
-    assert line.split()[-1] == manifest["settings"]["model.factors"]
+               if line.startswith("  dim ")]
+    assert line.split()[-1] == manifest["settings"]["model.dim"]
 
 
-def test_the_other_name_for_the_length_of_vectors_is_answered_with_the_right_one(hemiola):
-    # Also with the default of another model, such as the 100 of word2vec.
-    for dim in (8, 100):
-        assert "`model.factors`" in hemiola.refused("train", "job.toml", f"model.dim={dim}")
+def test_an_old_name_of_a_setting_works_with_a_notice(hemiola):
+    done = hemiola.run("train", "job.toml", "model.factors=3", "train.epochs=1")
+    assert done.returncode == 0 and done.stderr.count("is now called `model.dim`") == 1
+    manifest = json.loads((hemiola.run_in() / "model/manifest.json").read_text())
+    assert manifest["settings"]["model.dim"] == "3"

@@ -51,7 +51,7 @@ def clicks(tmp_path_factory, request):
     yield from made(tmp_path_factory, request, "clicks", "6e5")
 
 
-SMALL = ["model.kind=mf", "model.factors=4", "train.epochs=1", "train.save=false",
+SMALL = ["model.kind=mf", "model.dim=4", "train.epochs=1", "train.save=false",
          "checkpoint.every=none", "--workers=1"]
 
 

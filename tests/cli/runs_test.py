@@ -56,7 +56,7 @@ def test_runs_simulations_and_calibrations_leave_each_other_alone(hemiola, at_on
 
 
 def test_a_run_that_is_killed_while_it_saves_its_model_damages_no_other(hemiola):
-    words = ["data.examples=30000", "data.users=60000", "data.items=60000", "model.factors=64",
+    words = ["data.examples=30000", "data.users=60000", "data.items=60000", "model.dim=64",
              "train.evaluate_every=0", "--nodes=2", "--quiet", "checkpoint.every=none"]
     hemiola.train(*words, "train.epochs=1")
     before = content(hemiola.folder / "runs/job/1")

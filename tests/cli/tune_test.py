@@ -32,7 +32,7 @@ def files(hemiola):
 def test_the_job_file_that_is_written_learns_as_well_as_promised(hemiola):
     write_ratings(hemiola)
     before = files(hemiola)
-    done = hemiola.run("tune", "books.csv", "model.factors=4", "--time", "20s", "--json")
+    done = hemiola.run("tune", "books.csv", "model.dim=4", "--time", "20s", "--json")
     assert done.returncode == 0, done.stderr
     assert files(hemiola) == sorted([*before, "books.tuned.toml"])
     found = json.loads(done.stdout)
@@ -76,9 +76,9 @@ def test_impossible_searches_are_refused(hemiola):
     write_ratings(hemiola)
     assert hemiola.refused("tune", "books.csv", "--time", "10") == (
         "`10` is no value for --time; write for example 10m")
-    assert hemiola.refused("tune", "books.csv", "train.learning_rate=1", "model.l2=1", "model.factors=2"
+    assert hemiola.refused("tune", "books.csv", "train.learning_rate=1", "model.l2=1", "model.dim=2"
                            ) == ("there is nothing to tune, because the job sets train.learning_rate and "
-                                 "model.l2 and model.factors; leave out what to search")
+                                 "model.l2 and model.dim; leave out what to search")
     assert "data.hold_out" in hemiola.refused("tune", "books.csv", "data.hold_out=0")
     assert "--time" in hemiola.refused("tune", "books.csv", "--time", "0s")
     assert "train.rte" in hemiola.refused("tune", "books.csv", "train.rte=1")

@@ -246,7 +246,7 @@ def test_a_graph_has_its_facts_and_opens_no_path_of_its_manifest(hemiola):
 def test_a_cache_from_elsewhere_is_made_anew(hemiola):
     """Several nodes cache files from 4 MB on."""
     hemiola.write("large.csv", RATINGS * 1300)
-    train = ["train", "large.csv", "--nodes", "2", "train.epochs=1", "model.factors=2", "--quiet"]
+    train = ["train", "large.csv", "--nodes", "2", "train.epochs=1", "model.dim=2", "--quiet"]
     succeed(hemiola, *train)
     cache = hemiola.folder / "runs/.packed"
     cache.rename(hemiola.folder / "archive")

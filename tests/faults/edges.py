@@ -25,14 +25,14 @@ import time
 EPOCHS = 4
 HANG = 120  # seconds
 COUNT = ["model.kind=count", "data.generator=numbers", "data.examples=4000"]
-RATINGS = ["data.examples=4000", "data.users=100", "data.items=80", "model.factors=4",
+RATINGS = ["data.examples=4000", "data.users=100", "data.items=80", "model.dim=4",
            "train.batch_size=64"]
 SCHEMES = [[f"sync.scheme={scheme}", f"sync.placement={placement}", *COUNT]
            for scheme in ("bsp", "ssp(2)", "essp(2)", "async")
            for placement in ("static", "relocate", "replicate", "nups", "intent")]
 SCHEMES += [[f"sync.scheme={scheme}", *RATINGS] for scheme in (
-    "bsp strict", "lend", "local", "local(4)", "allreduce", "outer(4)", "groups(2, 2)", "gossip",
-    "pushsum", "consensus", "backup")]
+    "bsp strict", "rotate", "merge", "local(4)", "allreduce", "outer(4)", "groups(2, 2)", "gossip",
+    "pushsum", "consensus", "backup_workers")]
 AIMS = ["start", "last epoch", "checkpoint", "model", "summary", "middle"]
 
 

@@ -161,7 +161,7 @@ def test_a_long_epoch_has_checkpoints_within_it(hemiola):
     assert hemiola.summary()["final"]["metrics"] == {"missing": 0, "repeated": 0}
 
 
-@pytest.mark.parametrize("scheme", ["lend", "local", "allreduce", "gossip", "backup", "bsp"])
+@pytest.mark.parametrize("scheme", ["rotate", "merge", "allreduce", "gossip", "backup_workers", "bsp"])
 def test_an_epoch_goes_on_after_each_checkpoint_within_it(hemiola, scheme):
     hemiola.train("train.batch_size=64", "--nodes=3", "train.epochs=1", "checkpoint.every=0.01 s",
                   f"sync.scheme={scheme}", *PACE)
@@ -172,7 +172,7 @@ def test_an_epoch_goes_on_after_each_checkpoint_within_it(hemiola, scheme):
 def test_equal_replicas_are_kept_once(hemiola):
     size = {}
     for scheme in ("allreduce", "gossip"):
-        hemiola.train(*RATINGS, "--nodes=2", "--workers=2", "model.factors=32", "train.epochs=1",
+        hemiola.train(*RATINGS, "--nodes=2", "--workers=2", "model.dim=32", "train.epochs=1",
                       f"sync.scheme={scheme}")
         size[scheme] = sum(file["bytes"] for file in newest(hemiola)["replicas"]) / (700 * 33 * 4)
     assert size["allreduce"] < 1.3 and size["gossip"] > 4

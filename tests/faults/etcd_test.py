@@ -145,7 +145,7 @@ def test_survivors_write_a_checkpoint_and_wait_for_etcd(hemiola, etcd, victim, p
         end(run)
 
 
-@pytest.mark.parametrize("scheme", ["lend", "local", "allreduce"])
+@pytest.mark.parametrize("scheme", ["rotate", "merge", "allreduce"])
 def test_if_etcd_stays_away_another_try_has_what_was_learnt(hemiola, etcd, scheme):
     words = ["--nodes=3", f"sync.scheme={scheme}", "train.epochs=12", "train.batch_size=64"]
     run = stranded(hemiola, etcd, 2, *words, *PACE, "cluster.patience_s=5")

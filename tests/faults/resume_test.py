@@ -197,7 +197,7 @@ train = "ratings.txt"
 test = "old.txt"
 [model]
 kind = "mf"
-factors = 4
+dim = 4
 """)
     hemiola.train(*then, "train.epochs=30")
     learnt = rmse_of(hemiola.summary())
@@ -421,13 +421,13 @@ def test_a_run_goes_on_with_fewer_nodes_and_then_with_more(hemiola):
 
 def test_another_job_is_refused_by_the_name_of_the_setting(hemiola):
     hemiola.train()
-    assert "model.factors = 4, but this job has 5" in hemiola.refused(
-        "train", hemiola.job, "model.factors=5", "--resume")
+    assert "model.dim = 4, but this job has 5" in hemiola.refused(
+        "train", hemiola.job, "model.dim=5", "--resume")
     assert "no checkpoint in runs/other to resume from" in hemiola.refused(
         "train", hemiola.job, "--resume", "--out", "runs/other")
 
 
-@pytest.mark.parametrize("victim, way", [(0, "static"), (1, "static"), (1, "lend")])
+@pytest.mark.parametrize("victim, way", [(0, "static"), (1, "static"), (1, "rotate")])
 def test_with_one_copy_the_rows_of_a_dead_node_come_from_the_last_checkpoint(hemiola, victim, way):
     run = hemiola.start("train", hemiola.job, *LONG, *PACE, "train.batch_size=1000", "sync.scheme=bsp",
                         f"sync.placement={way}")

@@ -17,7 +17,7 @@ SLOW = ["--nodes", "3", f"train.epochs={EPOCHS}", "data.examples=20000", "sync.c
         "train.batch_size=64", "train.evaluate_every=0", *PACE]
 SCHEMES = [["sync.scheme=bsp"], ["sync.scheme=essp(2)", "sync.placement=static"],
            ["sync.scheme=async", "sync.placement=intent"], ["sync.scheme=allreduce"],
-           ["sync.scheme=gossip"], ["sync.scheme=backup"]]
+           ["sync.scheme=gossip"], ["sync.scheme=backup_workers"]]
 
 
 def finish(hemiola, run, samples):
@@ -307,7 +307,7 @@ def test_a_worker_that_throws_ends_the_job_where_too_few_would_be_left(hemiola):
     assert "node 1, worker 1: step 60 throws, as --throw asks; 1 node is left" in run.stderr
 
 
-BIG = ["--nodes=4", "data.users=150000", "data.items=100000", "model.factors=32",
+BIG = ["--nodes=4", "data.users=150000", "data.items=100000", "model.dim=32",
        "data.examples=40000", "train.batch_size=64", "train.evaluate_every=0", "train.save=false",
        "sync.scheme=async", "checkpoint.every=2 s", *PACE]
 
@@ -366,7 +366,7 @@ def test_no_process_takes_more_memory_the_more_nodes_die(hemiola):
 
 def kill_while_lending(hemiola, epochs, *settings):
     """Kills a node after so many epochs. Returns what the run has said."""
-    run = hemiola.start("train", hemiola.job, "--nodes=3", "--workers=1", "sync.scheme=lend",
+    run = hemiola.start("train", hemiola.job, "--nodes=3", "--workers=1", "sync.scheme=rotate",
                         "train.epochs=100000", "train.evaluate_every=1", *settings)
     try:
         wait_until(lambda: hemiola.epochs_done() >= epochs, of=[run])
@@ -412,6 +412,6 @@ def test_rows_that_are_lost_after_the_last_epoch_show_in_the_result(hemiola):
 
 
 def test_a_death_under_local_is_not_said_to_cost_nothing(hemiola):
-    done = simulate(hemiola, "sync.scheme=local", "--kill=1:30ms")
+    done = simulate(hemiola, "sync.scheme=merge", "--kill=1:30ms")
     assert "updates that the lost nodes had not averaged are lost" in done.stdout
     assert hemiola.summary("runs/job/sim")["survived"]["replicas_lost"] == 1

@@ -169,7 +169,7 @@ def test_our_launcher_starts_any_command_line(hemiola):
 
 
 @pytest.mark.parametrize("how", ["sync.scheme=bsp", "sync.placement=intent", "sync.scheme=gossip",
-                                 "sync.scheme=local", "sync.placement=relocate"])
+                                 "sync.scheme=merge", "sync.placement=relocate"])
 def test_a_model_of_ones_own_has_the_command_line(built, tmp_path, how):
     mine = Hemiola(built / "own_model", tmp_path)
     draw = random.Random(1)

@@ -38,7 +38,7 @@ def test_every_node_saves_the_rows_that_it_owns(hemiola, verb, nodes):
     rows = model_rows(folder)
     assert len(rows) == USERS + ITEMS and all(len(r) == COLUMNS for r in rows)
     manifest = json.loads((folder / "manifest.json").read_text())
-    assert manifest["model"] == "mf" and manifest["settings"]["model.factors"] == "4"
+    assert manifest["model"] == "mf" and manifest["settings"]["model.dim"] == "4"
     assert manifest["facts"]["users"] == USERS and 1 < manifest["facts"]["mean"] < 5
     assert not any(key.startswith("cluster.") for key in manifest["settings"])
 
@@ -85,10 +85,10 @@ def small_disk():
 
 @pytest.mark.parametrize("nodes", ["1", "2"])
 def test_a_full_disk_leaves_the_earlier_model_and_no_pieces(hemiola, nodes):
-    hemiola.train("--quiet", "model.factors=16")
+    hemiola.train("--quiet", "model.dim=16")
     model = hemiola.run_in() / "model"
     before = model_rows(model)
-    process = hemiola.start("train", hemiola.job, "--nodes", nodes, "model.factors=16",
+    process = hemiola.start("train", hemiola.job, "--nodes", nodes, "model.dim=16",
                             "train.epochs=5", "--resume", preexec_fn=small_disk,
                             restore_signals=False)
     said, wrong = process.communicate(timeout=60)

@@ -28,7 +28,7 @@ def write_job(hemiola, common=0.0):
     hemiola.write("data.libsvm", "".join(
         f"{y} " + " ".join(f"{j + 1}:{v}" for j, v in enumerate(x)) + "\n" for y, x in rows))
     hemiola.write("job.toml", '[data]\ntrain = "data.libsvm"\nhold_out = 0\n'
-                              f'[model]\nkind = "lasso"\nl1 = {L1}\n[train]\nbatch = 10\n')
+                              f'[model]\nkind = "lasso"\nl1 = {L1}\n[train]\nbatch_size = 10\n')
     return rows
 
 

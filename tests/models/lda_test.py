@@ -40,7 +40,7 @@ def job(hemiola):
     hemiola.write("job.toml", f"""
 data = {{ kind = "bow", train = "train.txt", test = "test.txt", vocab = "vocab.txt" }}
 model = {{ kind = "lda", topics = {TOPICS} }}
-train = {{ epochs = 30, evaluate_every = 1, batch = 200 }}
+train = {{ epochs = 30, evaluate_every = 1, batch_size = 200 }}
 """)
 
 

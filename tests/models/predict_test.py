@@ -38,7 +38,7 @@ def test_ratings_are_clipped_and_listed_with_what_they_are_sorted_by(hemiola):
     hemiola.write("job.csv", "".join(f"u{u},i{i},{stars(u, i)}\n"
                                      for u in range(40) for i in range(40) if (u + i) % 3))
     hemiola.write("all.csv", "".join(f"u{u},i{i}\n" for u in range(40) for i in range(40)))
-    assert hemiola.run("train", "job.csv", "train.epochs=30", "model.factors=1").returncode == 0
+    assert hemiola.run("train", "job.csv", "train.epochs=30", "model.dim=1").returncode == 0
 
     def scores():
         return [float(line) for line in ask(hemiola, "--input", "all.csv").stdout.splitlines()]
@@ -74,7 +74,7 @@ def test_the_saved_model_is_the_one_that_was_measured(hemiola):
     hemiola.write("train.tsv", "\n".join(line for n, line in enumerate(lines) if n % 7) + "\n")
     hemiola.write("test.tsv", "\n".join(held) + "\n")
     hemiola.write("job.toml", '[data]\nkind = "ratings"\ntrain = "train.tsv"\ntest = "test.tsv"\n'
-                              '[model]\nkind = "mf"\nfactors = 4\n[train]\nepochs = 3\n')
+                              '[model]\nkind = "mf"\ndim = 4\n[train]\nepochs = 3\n')
     hemiola.train("--nodes", "2")
     forget_the_range_of_ratings(hemiola)
     pairs = [line.split("\t") for line in held]
@@ -327,8 +327,8 @@ def facts():
 
 
 MODELS = {
-    "mf": (ratings, 'kind = "mf"\nfactors = 4', 1),
-    "ranking": (clicks, 'kind = "ranking"\nfactors = 4', 1),
+    "mf": (ratings, 'kind = "mf"\ndim = 4', 1),
+    "ranking": (clicks, 'kind = "ranking"\ndim = 4', 1),
     "classes": (classes, 'kind = "linear"', 1),
     "numbers": (numbers, 'kind = "linear"\nloss = "squared"', 1),
     "net": (classes, 'kind = "dense"\nhidden = "8"', 2),
@@ -380,7 +380,7 @@ def test_what_has_no_rating_yet_is_scored_too(hemiola):
     heading, lines = ratings()
     hemiola.write("train.csv", "\n".join(heading + lines) + "\n")
     hemiola.write("job.toml", '[data]\ntrain = "train.csv"\ncolumns = { rating = "stars" }\n'
-                              '[model]\nkind = "mf"\nfactors = 4\n')
+                              '[model]\nkind = "mf"\ndim = 4\n')
     hemiola.train("--quiet")
     hemiola.write("new.csv", "film,reviewer\nfilm 3,ann1\nfilm 2,ann1\nfilm 3,bob\n")
     done = ask(hemiola, "--input", "new.csv")

@@ -21,7 +21,7 @@ CONTROLS = {
     "one group": ("groups", "one slow", r"groups\(.*", "groups(16)"),
     "nobody comes": ("groups", "lost and come", "^--restart.*", ""),
     "nobody to mix with": ("backup", "16 workers", "--nodes=16", "--nodes=1"),
-    "no backup workers": ("backup", "as consensus", "=backup$", "=consensus"),
+    "no backup workers": ("backup", "as consensus", "=backup_workers$", "=consensus"),
     "no codec": ("tradeoff", "quantise(4)", "^sync.compress.*", ""),
     "no local steps": ("tradeoff", "local(8)", r"local\(8\)", "local(1)"),
     "waiting for neighbours": ("tradeoff", "gossip", "=gossip$", "=consensus"),

@@ -38,7 +38,7 @@ negatives = 20
 
 [train]
 epochs = 40
-batch = 16
+batch_size = 16
 evaluate_every = 0
 """)
     return hemiola

@@ -77,7 +77,7 @@ class EveryScheme : public testing::TestWithParam<std::string> {
     folder_.write("t10k-labels-idx1-ubyte", few_labels);
     const std::string at = folder_.path("");
     return {
-        {"mf", {"data.examples=20000", "data.users=100", "data.items=60", "model.factors=4"}},
+        {"mf", {"data.examples=20000", "data.users=100", "data.items=60", "model.dim=4"}},
         {"linear",
          {"model.kind=linear", "data.generator=sparse", "data.examples=8000", "data.features=500",
           "data.nonzeros=10"}},
@@ -94,10 +94,10 @@ class EveryScheme : public testing::TestWithParam<std::string> {
           "data.test=" + at + "t10k-images-idx3-ubyte", "model.hidden=16", "train.batch_size=32"}},
         {"ranking",
          {"model.kind=ranking", "data.examples=40000", "data.users=100", "data.items=60",
-          "model.min_rating=4", "model.factors=4", "train.batch_size=32"}},
+          "model.min_rating=4", "model.dim=4", "train.batch_size=32"}},
         {"bpr",
          {"model.kind=ranking", "model.loss=bpr", "data.examples=40000", "data.users=100",
-          "data.items=60", "model.min_rating=4", "model.factors=4", "model.negatives=2",
+          "data.items=60", "model.min_rating=4", "model.dim=4", "model.negatives=2",
           "train.batch_size=32"}},
     };
   }
@@ -146,7 +146,7 @@ std::string scheme_name(const testing::TestParamInfo<std::string>& scheme) {
 INSTANTIATE_TEST_SUITE_P(Schemes, EveryScheme,
                          testing::Values("bsp", "bsp strict", "ssp(2)", "essp(2)", "async",
                                          "allreduce", "local(4)", "outer(4)", "gossip", "pushsum",
-                                         "consensus", "backup", "groups(2, 2)"),
+                                         "consensus", "backup_workers", "groups(2, 2)"),
                          scheme_name);
 
 // All codecs that a scheme accepts. One scheme of each kind is enough for codecs.
@@ -161,7 +161,7 @@ const Packed kPacked[] = {
      {"bf16", "quantise(8)", "quantise(4)", "quantise(2)", "topk(0.1)", "sign", "lowrank(2)"}},
     {"gossip", {"bf16", "quantise(4)", "topk(0.3)"}},
     {"pushsum", {"bf16", "quantise(8)", "quantise(4)", "quantise(2)", "topk(0.3)", "lowrank(2)"}},
-    {"backup", {"bf16", "quantise(4)", "topk(0.3)"}},
+    {"backup_workers", {"bf16", "quantise(4)", "topk(0.3)"}},
     {"groups(4, 2)", {"bf16", "quantise(8)", "quantise(4)"}},
 };
 
@@ -173,10 +173,10 @@ TEST_P(EveryCodec, Every_model_learns_and_sends_less) {
     if (packed.scheme != GetParam()) continue;
     for (Model model : models()) {
       const std::map<std::string, std::string> larger = {
-          {"mf", "model.factors=16"},   {"linear", "data.features=3000"},
+          {"mf", "model.dim=16"},       {"linear", "data.features=3000"},
           {"kge", "model.dim=64"},      {"word2vec", "model.dim=32"},
-          {"dense", "model.hidden=48"}, {"ranking", "model.factors=96"},
-          {"bpr", "model.factors=16"}};
+          {"dense", "model.hidden=48"}, {"ranking", "model.dim=96"},
+          {"bpr", "model.dim=16"}};
       model.settings.push_back(larger.at(model.name));
       if (!parse_scheme(GetParam()).average) model.settings.push_back("sync.placement=static");
       const double floats = run(model, GetParam()).at("bytes_sent");
@@ -195,7 +195,7 @@ TEST_P(EveryCodec, Every_model_learns_and_sends_less) {
 
 INSTANTIATE_TEST_SUITE_P(Schemes, EveryCodec,
                          testing::Values("ssp(2)", "async", "allreduce", "gossip", "pushsum",
-                                         "backup", "groups(4, 2)"),
+                                         "backup_workers", "groups(4, 2)"),
                          scheme_name);
 
 }  // namespace

@@ -28,7 +28,7 @@ struct Trial {
 };
 
 Job job_of(const Trial& trial) {
-  JobText text({"data.examples=1200", "data.users=40", "data.items=30", "model.factors=3",
+  JobText text({"data.examples=1200", "data.users=40", "data.items=30", "model.dim=3",
                 "train.batch_size=40", "train.optimizer=adagrad", "checkpoint.every=1 epoch",
                 "sync.strict=true"});
   for (const std::string& s : trial.settings) text.set(s);
@@ -120,7 +120,7 @@ std::vector<float> state_of(const Trial& trial, const std::string& folder) {
 TEST(ResumeMerging, AdaGrads_sums_of_before_count_once_and_not_once_for_each_node) {
   const TempFolder folder;
   const auto sums = [&](const std::string& name, uint32_t epochs) {
-    const Trial trial{{"sync.strict=false", "sync.scheme=local", "cluster.nodes=4"}, epochs};
+    const Trial trial{{"sync.strict=false", "sync.scheme=merge", "cluster.nodes=4"}, epochs};
     EXPECT_TRUE(live(trial, folder.path(name))->ok);
     const CheckpointReader reader(
         *newest_good(folder.path(name) + "/checkpoints", [](const std::string&) {}));

@@ -65,7 +65,7 @@ class SameLearning : public testing::TestWithParam<std::string> {
         {"mf",
          "rmse",
          false,
-         {"data.examples=40000", "data.users=400", "data.items=300", "model.factors=8",
+         {"data.examples=40000", "data.users=400", "data.items=300", "model.dim=8",
           "train.epochs=10"}},
         {"linear",
          "log_loss",
@@ -179,9 +179,9 @@ TEST_P(SameRegression, Merges_do_not_swing_whatever_the_unit_of_the_labels) {
   }
 }
 
-INSTANTIATE_TEST_SUITE_P(Merges, SameRegression, testing::Values("local"));
+INSTANTIATE_TEST_SUITE_P(Merges, SameRegression, testing::Values("merge"));
 INSTANTIATE_TEST_SUITE_P(Schemes, SameLearning,
-                         testing::Values("bsp", "ssp(3)", "essp(3)", "async", "allreduce", "local",
+                         testing::Values("bsp", "ssp(3)", "essp(3)", "async", "allreduce", "merge",
                                          "local(8)", "gossip", "pushsum"),
                          [](const auto& scheme) {
                            std::string name = scheme.param;

@@ -12,8 +12,8 @@ namespace {
 constexpr const char* kTables[] = {"bsp", "bsp strict", "ssp(2)", "essp(2)", "async"};
 constexpr const char* kPlacements[] = {"static", "relocate", "replicate",
                                        "nups",   "nups(4)",  "intent"};
-constexpr const char* kAverages[] = {"allreduce", "local",   "outer(3)",  "groups(2, 2)",
-                                     "gossip",    "pushsum", "consensus", "backup"};
+constexpr const char* kAverages[] = {"allreduce", "merge",   "outer(3)",  "groups(2, 2)",
+                                     "gossip",    "pushsum", "consensus", "backup_workers"};
 constexpr const char* kGraphs[] = {"ring", "torus", "complete", "star", "tree"};
 constexpr const char* kRowCodecs[] = {"bf16", "quantise(8)", "quantise(4)"};
 constexpr const char* kCodecs[] = {"bf16", "quantise(4)", "topk(0.2)"};
@@ -38,11 +38,11 @@ void draw_scheme(Trial& trial, Random& random) {
   if (of_graph && random.chance(0.5)) trial.topology = pick(kGraphs);
   const bool groups = trial.scheme == "groups(2, 2)";
   // These numbers are unused. They are drawn so that recorded seeds keep their other choices.
-  const bool draws = groups || trial.scheme == "gossip" || trial.scheme == "backup";
+  const bool draws = groups || trial.scheme == "gossip" || trial.scheme == "backup_workers";
   if (draws && random.chance(0.4)) random.below(4);
   const bool packs = !groups && trial.scheme != "pushsum";
   if (packs && random.chance(0.2)) trial.compress = pick(kCodecs);
-  if (trial.scheme == "local") trial.compress = "none";
+  if (trial.scheme == "merge") trial.compress = "none";
 }
 
 // Uses its own random numbers, so that everything else stays the same for a seed.
@@ -119,7 +119,7 @@ void Trial::be_calm() {
 void Trial::rotate() {
   model = "mf";
   if (averages() || scheme == "bsp strict") scheme = "async", copies = 2;
-  placement = "lend";
+  placement = "rotate";
   topology.clear();
   compress = "none";
 }
@@ -206,7 +206,7 @@ Job job_of(const Trial& trial) {
   if (trial.model == "mf") {
     for (const char* s :
          {"data.examples=800", "data.users=30", "data.items=20", "data.rank=2", "data.noise=0.1",
-          "model.factors=2", "train.batch_size=16", "train.learning_rate=0.15"}) {
+          "model.dim=2", "train.batch_size=16", "train.learning_rate=0.15"}) {
       set(s);
     }
   } else if (trial.model == "linear") {

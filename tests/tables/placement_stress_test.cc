@@ -153,7 +153,7 @@ TEST_P(PlacementStress, Many_workers_on_one_row_end_at_the_exact_total) {
 std::vector<Case> all_cases() {
   std::vector<Case> cases;
   for (const char* placement :
-       {"relocate", "replicate", "replicate(3)", "nups", "nups(3)", "intent", "lend"}) {
+       {"relocate", "replicate", "replicate(3)", "nups", "nups(3)", "intent", "rotate"}) {
     cases.push_back({placement, "async", 2, 2});
     cases.push_back({placement, "essp(2)", 4, 1});
   }

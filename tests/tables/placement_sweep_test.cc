@@ -142,7 +142,7 @@ TEST_P(PlacementSweep, Every_read_sees_what_the_scheme_promises_wherever_rows_ar
 std::vector<Case> all_cases() {
   std::vector<Case> cases;
   for (const char* placement :
-       {"static", "relocate", "replicate", "replicate(3)", "nups", "nups(3)", "intent", "lend"}) {
+       {"static", "relocate", "replicate", "replicate(3)", "nups", "nups(3)", "intent", "rotate"}) {
     for (const char* scheme : {"bsp", "ssp(2)", "essp(2)", "async"}) {
       cases.push_back({placement, scheme});
     }

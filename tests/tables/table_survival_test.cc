@@ -296,7 +296,7 @@ const Case kCases[] = {
     {"static", "bsp"},    {"static", "bsp strict"},   {"static", "ssp(2)"},   {"static", "essp(2)"},
     {"static", "async"},  {"relocate", "bsp"},        {"relocate", "ssp(2)"}, {"relocate", "async"},
     {"nups", "bsp"},      {"nups", "essp(2)"},        {"nups", "async"},      {"intent", "bsp"},
-    {"intent", "ssp(2)"}, {"intent", "essp(2)"},      {"lend", "async"},      {"lend", "ssp(2)"},
+    {"intent", "ssp(2)"}, {"intent", "essp(2)"},      {"rotate", "async"},    {"rotate", "ssp(2)"},
     {"intent", "async"},  {"replicate(3)", "ssp(2)"}, {"replicate", "async"}};
 
 INSTANTIATE_TEST_SUITE_P(Sweep, Survival, testing::ValuesIn(kCases), case_name);

@@ -30,7 +30,7 @@ void check_ids(const char* what, std::span<const uint32_t> ids, uint32_t count) 
 
 void check(const MfOptions& o) {
   if (o.factors == 0 || o.factors > 4096) {
-    throw Error("mf: model.factors must be between 1 and 4096, not " + std::to_string(o.factors));
+    throw Error("mf: model.dim must be between 1 and 4096, not " + std::to_string(o.factors));
   }
   if (!(o.rate >= 0) || !(o.bias_l2 >= 0))
     throw Error("mf: train.learning_rate must not be negative");

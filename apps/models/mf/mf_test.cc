@@ -284,7 +284,7 @@ TEST(Mf, Data_and_settings_that_cannot_be_are_errors_with_names) {
   };
   train.users[7] = 8;
   EXPECT_NE(make({}, 5).find("user 8 is out of range: there are 5"), std::string::npos);
-  EXPECT_NE(make({.factors = 0}, 9).find("model.factors"), std::string::npos);
+  EXPECT_NE(make({.factors = 0}, 9).find("model.dim"), std::string::npos);
   EXPECT_NE(make({.rate = -1}, 9).find("train.learning_rate"), std::string::npos);
   train = {};
   EXPECT_NE(make({}, 9).find("no ratings"), std::string::npos);

@@ -32,8 +32,7 @@ class MfModel final : public Model {
 
   void declare(Settings& s, const DataOptions& data) override {
     hemiola::declare(s, source_, data);
-    s.add("model.factors", options_.factors, "length of the vector of a user or item")
-        .from(1, 4096);
+    s.add("model.dim", options_.factors, "length of the vector of a user or item").from(1, 4096);
     s.add("model.bias", options_.biases, "learn a bias for each user and item");
     declare_l2(s, options_.l2);
     declare_descent(s, options_);
@@ -42,8 +41,7 @@ class MfModel final : public Model {
   bool rotates() const override { return true; }
   void complete(DataOptions& data) override { hemiola::check(source_, data); }
   std::vector<SearchRange> searched() const override {
-    return {
-        rates_around(options_.usual_rate()), {"model.l2", 0.005, 0.5}, {"model.factors", 8, 128}};
+    return {rates_around(options_.usual_rate()), {"model.l2", 0.005, 0.5}, {"model.dim", 8, 128}};
   }
 
   LoadedTask load(const DataOptions& data, const RunShape& shape,

@@ -121,7 +121,7 @@ class RankingModel final : public Model {
     hemiola::declare(s, source_, data);
     s.add("model.loss", loss_, {{"squared", RankingLoss::squared}, {"bpr", RankingLoss::bpr}},
           "squared: clicks shall score 1, all else 0; bpr: they shall rank above drawn items");
-    s.add("model.factors", options_.factors, "floats per user and per item").from(1, 4096);
+    s.add("model.dim", options_.factors, "floats per user and per item").from(1, 4096);
     s.add("model.unclicked", options_.unclicked, "weight of a pair without a click; a click has 1")
         .from(1e-6, 1)
         .only("model.loss=squared");
@@ -147,9 +147,8 @@ class RankingModel final : public Model {
   }
   std::vector<SearchRange> searched() const override {
     if (bpr())
-      return {
-          {"train.learning_rate", 0.02, 2}, {"model.l2", 0.003, 0.3}, {"model.factors", 8, 128}};
-    return {{"model.unclicked", 0.003, 0.5}, {"model.l2", 0.1, 2}, {"model.factors", 8, 128}};
+      return {{"train.learning_rate", 0.02, 2}, {"model.l2", 0.003, 0.3}, {"model.dim", 8, 128}};
+    return {{"model.unclicked", 0.003, 0.5}, {"model.l2", 0.1, 2}, {"model.dim", 8, 128}};
   }
 
   LoadedTask load(const DataOptions& data, const RunShape& shape,

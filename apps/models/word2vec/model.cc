@@ -98,7 +98,7 @@ class Word2VecModel final : public Model {
         .from(4);
     declare_batch(s, o.batch);
     declare_rate(s, o.rate);
-    s.add("train.rate_end", o.rate_end, "the rate falls linearly to this share of itself")
+    s.add("train.final_rate_share", o.rate_end, "the rate falls linearly to this share of itself")
         .from(0, 1);
     declare_lookahead(s, o.lookahead);
   }

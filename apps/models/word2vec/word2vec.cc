@@ -28,7 +28,8 @@ void check_options(const Word2VecOptions& o) {
   check_range("train.lookahead", o.lookahead, 0, 1U << 16);
   if (!(o.rate > 0) || !(o.rate_end >= 0 && o.rate_end <= 1)) {
     throw Error(
-        "word2vec: train.learning_rate must be above 0, and train.rate_end between 0 and 1");
+        "word2vec: train.learning_rate must be above 0, and train.final_rate_share between 0 and "
+        "1");
   }
   if (!(o.init_scale > 0)) throw Error("word2vec: model.init_scale must be above 0");
   if (!(o.subsample >= 0) || !std::isfinite(o.power)) {

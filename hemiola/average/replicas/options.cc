@@ -7,7 +7,7 @@ void declare(Settings& s, AverageOptions& o) {
         "which workers average with each other: ring, torus, exponential, one-peer, random(D), "
         "complete, star, tree, expander(D), file(PATH)")
       .automatic()
-      .only("sync.scheme=gossip|pushsum|consensus|backup|groups");
+      .only("sync.scheme=gossip|pushsum|consensus|backup_workers|groups");
   s.add("sync.outer_rate", o.outer_rate, "learning rate of the outer optimiser")
       .from(0, 10)
       .only("sync.scheme=outer");
@@ -24,7 +24,7 @@ void declare(Settings& s, AverageOptions& o) {
       .only("sync.scheme=groups");
   s.add("sync.participation", o.correct_participation, {{"plain", false}, {"corrected", true}},
         "corrected: steps of workers that missed rounds weigh more")
-      .only("sync.scheme=consensus|backup");
+      .only("sync.scheme=consensus|backup_workers");
   s.add(
        "train.delay", o.delay, parse_delay,
        "weight of a step computed on old values: fixed, adaptive (1 / delay), drop(R) (0 beyond R)")

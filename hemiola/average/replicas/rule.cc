@@ -19,13 +19,14 @@ struct Named {
 
 constexpr std::array kNames = {
     Named{Scheme::allreduce, "allreduce", "allreduce"},
-    Named{Scheme::local, "local", "local or local(H)"},
+    Named{Scheme::local, "merge", "merge"},
+    Named{Scheme::local, "local", "local(H), or merge"},
     Named{Scheme::outer, "outer", "outer(H)"},
     Named{Scheme::groups, "groups", "groups(M) or groups(M, S) with 1 < S <= M"},
     Named{Scheme::gossip, "gossip", "gossip or gossip(H)"},
     Named{Scheme::pushsum, "pushsum", "pushsum or pushsum(STEPS LATE)"},
     Named{Scheme::consensus, "consensus", "consensus"},
-    Named{Scheme::backup, "backup", "backup"},
+    Named{Scheme::backup, "backup_workers", "backup_workers"},
 };
 
 std::string_view trimmed(std::string_view text) {
@@ -80,8 +81,8 @@ bool read_arguments(const std::vector<std::string_view>& arguments, AverageRule&
     case Scheme::consensus:
       return n == 0;
     case Scheme::local:
-      if (n == 0) rule.every = 0;
-      return n == 0 || (n == 1 && read_count(arguments[0], rule.every));
+      if (rule.merges()) return n == 0;
+      return n == 1 && read_count(arguments[0], rule.every);
     case Scheme::outer:
       return n == 1 && read_count(arguments[0], rule.every);
     case Scheme::gossip:
@@ -109,7 +110,7 @@ std::string AverageRule::name() const {
   const auto with = [&](uint32_t n) { return text + "(" + std::to_string(n) + ")"; };
   switch (kind) {
     case Scheme::local:
-      return every == 0 ? text : with(every);
+      return merges() ? "merge" : with(every);
     case Scheme::outer:
       return with(every);
     case Scheme::gossip:
@@ -123,22 +124,27 @@ std::string AverageRule::name() const {
   }
 }
 
-bool names_average(std::string_view scheme) { return find(cut(scheme).word) != nullptr; }
+bool names_average(std::string_view scheme) {
+  const std::string_view word = cut(scheme).word;
+  // parse_average() answers the removed scheme backup(search) with advice.
+  return find(word) != nullptr || word == "backup";
+}
 
 AverageRule parse_average(std::string_view text) {
   const Parts parts = cut(text);
   const Named* named = find(parts.word);
-  if (!named) {
-    throw Error("\"" + std::string(text) +
-                "\" is no scheme of averaging; there are allreduce, local(H), outer(H), "
-                "groups(M, S), gossip, pushsum, consensus and backup");
-  }
   if (parts.word.starts_with("backup") && parts.arguments.size() == 1 &&
       parts.arguments[0] == "search") {
-    throw Error("\"" + std::string(text) + "\" was removed; write " + std::string(named->shape));
+    throw Error("\"" + std::string(text) + "\" was removed; write backup_workers");
+  }
+  if (!named) {
+    throw Error("\"" + std::string(text) +
+                "\" is no scheme of averaging; there are merge, allreduce, local(H), outer(H), "
+                "groups(M, S), gossip, pushsum, consensus and backup_workers");
   }
   AverageRule rule;
   rule.kind = named->kind;
+  if (named->word == "merge") rule.every = 0;
   if (!parts.whole || !read_arguments(parts.arguments, rule)) {
     throw Error("\"" + std::string(text) + "\" is not how this scheme is written; write " +
                 std::string(named->shape));

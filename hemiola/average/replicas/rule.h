@@ -26,7 +26,7 @@ struct AverageRule {
   uint32_t enough = 4;   // groups
   uint32_t late = 4;     // pushsum: how many steps a message may be behind
 
-  // local without a number: nodes merge their changes now and then (schemes/merging.h).
+  // The scheme `merge`: nodes merge their changes now and then (schemes/merging.h).
   bool merges() const { return kind == Kind::local && every == 0; }
 
   std::string name() const;  // "allreduce", "local(8)", "groups(4, 3)", ...

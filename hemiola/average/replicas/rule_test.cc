@@ -9,8 +9,8 @@ namespace {
 
 TEST(AverageRule, A_name_is_read_back) {
   for (const char* text :
-       {"allreduce", "local", "local(8)", "outer(500)", "groups(4, 3)", "groups(4, 4)", "gossip",
-        "gossip(2)", "pushsum(4)", "consensus", "backup"}) {
+       {"allreduce", "merge", "local(8)", "outer(500)", "groups(4, 3)", "groups(4, 4)", "gossip",
+        "gossip(2)", "pushsum(4)", "consensus", "backup_workers"}) {
     EXPECT_TRUE(names_average(text)) << text;
     EXPECT_EQ(parse_average(text).name(), text);
   }
@@ -25,9 +25,10 @@ TEST(AverageRule, Schemes_of_tables_are_none_of_these) {
 }
 
 TEST(AverageRule, What_cannot_be_is_refused_with_what_would_be_right) {
-  for (const char* text : {"outer", "local()", "local(0)", "local(x)", "local(3", "outer(1,2)",
-                           "groups", "groups(3,4)", "groups(4,1)", "groups(4,0)", "allreduce(2)",
-                           "backup(tree)", "consensus()", "pushsum(-1)", "gossip(99999999999)"}) {
+  for (const char* text :
+       {"outer", "local()", "local(0)", "local(x)", "local(3", "outer(1,2)", "groups",
+        "groups(3,4)", "groups(4,1)", "groups(4,0)", "allreduce(2)", "backup_workers(tree)",
+        "local", "merge(2)", "consensus()", "pushsum(-1)", "gossip(99999999999)"}) {
     try {
       parse_average(text);
       FAIL() << text;

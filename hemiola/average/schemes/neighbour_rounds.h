@@ -1,5 +1,5 @@
-// Rounds of mixing along the edges of a graph: `consensus` (D-PSGD: Lian et al. 2017) and `backup`
-// (dynamic backup workers: Xiong et al., arXiv 2102.06280, 2021).
+// Rounds of mixing along the edges of a graph: `consensus` (D-PSGD: Lian et al. 2017) and
+// `backup_workers` (dynamic backup workers: Xiong et al., arXiv 2102.06280, 2021).
 //
 // consensus: in each round a worker takes the weighted mean of its own replica and all neighbours'.
 //

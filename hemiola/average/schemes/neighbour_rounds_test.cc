@@ -1,5 +1,5 @@
-// One worker of two; the test plays the other. Whole jobs: tests/averaging/average_consensus_test.cc,
-// average_backup_test.cc, average_rounds_loss_test.cc.
+// One worker of two; the test plays the other. Whole jobs:
+// tests/averaging/average_consensus_test.cc, average_backup_test.cc, average_rounds_loss_test.cc.
 #include "hemiola/average/schemes/neighbour_rounds.h"
 
 #include <gtest/gtest.h>
@@ -57,7 +57,7 @@ struct One {
 using Kinds = std::vector<Kind>;
 
 TEST(NeighbourRounds, A_round_of_backup_is_done_and_close_and_mix) {
-  One one("backup");
+  One one("backup_workers");
   one.ends_step(8);
   EXPECT_EQ(one.sent(), Kinds{Kind::done});
   one.hears(Kind::done, 0);
@@ -69,7 +69,7 @@ TEST(NeighbourRounds, A_round_of_backup_is_done_and_close_and_mix) {
 }
 
 TEST(NeighbourRounds, Who_computes_when_a_round_is_closed_says_so_at_once_and_enters_the_next) {
-  One one("backup");
+  One one("backup_workers");
   one.hears(Kind::done, 0);
   EXPECT_TRUE(one.out.sends.empty());
   one.hears(Kind::close, 0);
@@ -90,7 +90,7 @@ TEST(NeighbourRounds, A_round_of_consensus_is_one_mix_each) {
 }
 
 TEST(NeighbourRounds, A_message_that_cannot_be_changes_nothing_and_leaves_a_line) {
-  One one("backup");
+  One one("backup_workers");
   one.ends_step(8);
   const auto refused = [&](Kind kind, uint32_t round, std::vector<float> floats = {},
                            uint32_t from = 1) {
@@ -116,7 +116,7 @@ TEST(NeighbourRounds, A_message_that_cannot_be_changes_nothing_and_leaves_a_line
 
 // It says again that it took part in the first round, that this is closed, and that it is ready.
 TEST(NeighbourRounds, When_a_link_is_back_what_may_be_lost_is_said_again) {
-  One one("backup");
+  One one("backup_workers");
   one.ends_step(8);
   one.hears(Kind::done, 0);
   one.hears(Kind::mix, 0, {2, 0});

@@ -7,9 +7,8 @@ namespace {
 
 TEST(RenamedSettings, Stored_settings_get_their_current_names) {
   const std::map<std::string, std::string> stored = {
-      {"train.rate", "0.1"},      {"model.factors", "8"},
-      {"sync.scheme", "local"},   {"sync.sampling", "local"},
-      {"sync.max_gap", "0"},      {"sync.placements.items", "lend"},
+      {"train.rate", "0.1"},      {"model.factors", "8"}, {"sync.scheme", "local"},
+      {"sync.sampling", "local"}, {"sync.max_gap", "0"},  {"sync.placements.items", "lend"},
       {"data.train", "backup"}};
   const std::map<std::string, std::string> current = {
       {"train.learning_rate", "0.1"}, {"model.dim", "8"},

@@ -40,7 +40,7 @@ std::string Placement::name() const {
     case Kind::intent:
       return "intent";
     case Kind::rotate:
-      return "lend";
+      return "rotate";
   }
   return {};
 }
@@ -50,13 +50,13 @@ Placement parse_placement(std::string_view text) {
   if (text == "static") return {};
   if (text == "relocate") return {By::relocate};
   if (text == "replicate") return {By::replicate, Placement::kAll};
-  if (text == "lend") return {By::rotate};
+  if (text == "rotate") return {By::rotate};
   if (text == "nups") return {By::nups};
   if (text == "intent") return {By::intent};
   if (const auto n = count_in(text, "replicate")) return {By::replicate, *n};
   if (const auto n = count_in(text, "nups")) return {By::nups, *n};
   throw Error("unknown placement `" + std::string(text) +
-              "`: use lend, static, relocate, replicate, replicate(N), nups, nups(N) or intent");
+              "`: use rotate, static, relocate, replicate, replicate(N), nups, nups(N) or intent");
 }
 
 }  // namespace hemiola

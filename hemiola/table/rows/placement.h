@@ -42,7 +42,7 @@ struct Placement {
   friend bool operator==(const Placement&, const Placement&) = default;
 };
 
-// Reads "static", "relocate", "replicate", "replicate(N)", "nups", "nups(N)", "intent", "lend";
+// Reads "static", "relocate", "replicate", "replicate(N)", "nups", "nups(N)", "intent", "rotate";
 // throws Error that lists them.
 Placement parse_placement(std::string_view text);
 

@@ -2,7 +2,7 @@
 // it may be, and what it does. A part declares its settings beside its options:
 //
 //   void declare(Settings& s, MfOptions& o) {
-//     s.add("model.factors", o.factors, "floats per user and per item").from(1, 4096);
+//     s.add("model.dim", o.factors, "floats per user and per item").from(1, 4096);
 //   }
 //
 // Job files, key=value overrides, `hemiola options` and the messages about mistakes follow from it.
