@@ -38,7 +38,7 @@ void declare_model_kind(Settings& s, Job& job) {
   s.add("model.kind", job.model_name, models, "what is learnt");
 }
 
-std::string is_text(const Setting& s) { return s.key() + " is \"" + s.text() + "\""; }
+std::string key_and_value(const Setting& s) { return s.key() + " is \"" + s.text() + "\""; }
 
 Parallelism parallelism_of(const Job& job) {
   const EngineSettings& engine = job.engine;
@@ -59,11 +59,12 @@ void complete(Settings& settings, Model& model, Job& job) {
   const bool made = job.data.kind == DataOptions::Kind::synthetic;
   if (!model.learns_from(job.data)) {
     throw Error("model.kind = \"" + job.model_name + "\" learns from " + name_of(model.form()) +
-                ", but " + is_text(made && can_be_made(model.form()) ? generator : kind));
+                ", but " + key_and_value(made && can_be_made(model.form()) ? generator : kind));
   }
   model.complete(job.data);
   if (!made && job.data.train.empty()) {
-    throw Error("`data.train` is missing: " + is_text(kind) + ", so it names the file to train on");
+    throw Error("`data.train` is missing: " + key_and_value(kind) +
+                ", so it names the file to train on");
   }
   job.engine.complete({.name = "model.kind = \"" + job.model_name + "\"",
                        .can_average = model.can_average(),
