@@ -15,7 +15,7 @@ std::string share_text(uint64_t part, uint64_t whole) {
 
 // Where the workers found the rows that they needed.
 std::string locality_line(const TableStats& rows, bool rotated) {
-  if (rotated) return "pieces:  lent " + human_count(rows.moved_rows) + " times\n";
+  if (rotated) return "rows:    " + human_count(rows.moved_rows) + " partition transfers\n";
   const uint64_t all = rows.local_rows + rows.remote_rows;
   if (all == 0) return "";
   const uint64_t missed = std::min(rows.missed_rows, rows.remote_rows);
