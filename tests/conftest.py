@@ -63,6 +63,10 @@ epochs = 4
 # one.
 PACE = ["--stall-chance=1", "--stall=1ms"]
 
+# The option with which a run records its events for Hemiola.events().
+EVENTS_FILE = "events.jsonl"
+EVENTS = f"--events={EVENTS_FILE}"
+
 
 class Hemiola:
     """Runs the program in a folder of its own."""
@@ -110,6 +114,20 @@ class Hemiola:
     def epochs_done(self, out="runs/job"):
         history = self.run_in(out) / "metrics.jsonl"
         return len(history.read_text().splitlines()) if history.exists() else 0
+
+    def events(self, kind=None, file=EVENTS_FILE):
+        """The events so far of the runs that were given EVENTS: all, or those of one kind."""
+        path = self.folder / file
+        lines = path.read_text().split("\n")[:-1] if path.exists() else []
+        return [event for event in map(json.loads, lines) if kind in (None, event["event"])]
+
+    def run_with_events(self, command, *words, **more):
+        """Returns the finished process and its events. Earlier events are discarded."""
+        (self.folder / EVENTS_FILE).unlink(missing_ok=True)
+        return self.run(command, EVENTS, *words, **more), self.events()
+
+    def failure_codes(self, file=EVENTS_FILE):
+        return {event["code"] for event in self.events("run_failed", file)}
 
     def refused(self, *words, status=1, env=None, timeout=60):
         """The one sentence with which the program refuses."""

@@ -8,9 +8,9 @@ namespace hemiola {
 
 std::string_view to_string(ErrorCode code) {
   static constexpr std::string_view kNames[] = {
-      "invalid_input", "interrupted", "diverged",   "disk_full", "unavailable",
-      "other_job",     "cut_off",     "state_lost", "rows_lost", "removed",
-      "left",          "job_over",    "job_failed"};
+      "invalid_input", "incompatible", "interrupted", "diverged",   "disk_full",
+      "unavailable",   "other_job",    "cut_off",     "state_lost", "rows_lost",
+      "removed",       "left",         "job_over",    "job_failed"};
   static_assert(std::size(kNames) == static_cast<size_t>(kLastErrorCode) + 1);
   return kNames[static_cast<size_t>(code)];
 }
@@ -30,6 +30,7 @@ int exit_code(ErrorCode code) {
     case ErrorCode::removed:
       return kAgainStatus;
     case ErrorCode::invalid_input:
+    case ErrorCode::incompatible:
     case ErrorCode::diverged:
     case ErrorCode::other_job:
     case ErrorCode::job_failed:

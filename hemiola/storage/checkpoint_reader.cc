@@ -69,7 +69,8 @@ bool same_shape(const StoredTable& a, const StoredTable& b) {
 
 void require_fits(const Manifest& manifest, const JobData& now) {
   const auto refuse = [](const std::string& then, const std::string& is) {
-    throw Error("the checkpoint belongs to other data: there " + then + ", here " + is);
+    throw Error("the checkpoint belongs to other data: there " + then + ", here " + is,
+                ErrorCode::incompatible);
   };
   const auto tables = stored_tables(now);
   if (manifest.tables.size() != tables.size()) {
@@ -97,7 +98,8 @@ CheckpointReader::CheckpointReader(GoodCheckpoint checkpoint, const JobData& now
   }
   if (!finds_any) {
     throw Error("the checkpoint belongs to other data: it has none of the rows of table `" +
-                spec(0).name + "`");
+                    spec(0).name + "`",
+                ErrorCode::incompatible);
   }
 }
 

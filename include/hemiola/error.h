@@ -11,6 +11,7 @@ namespace hemiola {
 
 enum class ErrorCode : uint8_t {
   invalid_input,  // a setting, a file or a call is wrong, so repeating the job will not help
+  incompatible,   // the checkpoint or model to continue from does not fit the job's tables
   interrupted,    // the job was asked to stop; what was done until then is saved
   diverged,       // the loss or a parameter is not a finite number
   disk_full,      // results cannot be written; a later attempt may find room

@@ -11,7 +11,7 @@
 //   });
 //
 // Each process has its own stream. Events about the whole job (epochs, membership, the result) come
-// from the process that leads the job at that moment. docs/events.md describes the JSON form.
+// from the process that leads the job at that moment. docs/reference/events.md has the JSON form.
 #pragma once
 
 #include <atomic>

@@ -8,6 +8,7 @@
 NB_MODULE(_core, m) {
   nanobind::set_leak_warnings(false);  // a daemon thread may hold a model when Python ends
   nanobind::exception<hemiola::Error>(m, "Error", PyExc_ValueError);
+  m.attr("Error").attr("code") = "invalid_input";  // a failed run replaces it with its own code
   m.attr("version") = HEMIOLA_VERSION;
   m.def("current_key", hemiola::current_key);
   m.def("current_settings", hemiola::current_settings);

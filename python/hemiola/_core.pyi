@@ -9,6 +9,7 @@ left_status: int  # of a node that has left its job in order
 
 class Error(ValueError):
     """Data, a setting or a question is wrong, or training has failed."""
+    code: str  # the cause, such as "diverged"; docs/reference/events.md lists them
 
 class ArrowRows:
     def __init__(self, capsule: object, /) -> None: ...
@@ -31,14 +32,12 @@ class Memory:
         """Those of apps/data/tabular/example_arrays.h."""
 
 class Training:
-    """One thread runs it, and others may call the rest meanwhile."""
-    def run(self, data: Memory, settings: Sequence[str], out: str, shows: bool, start: str,
+    """A run in this process. One thread calls run(), and any other may call end()."""
+    def run(self, data: Memory, settings: Sequence[str], out: str, events_file: str, start: str,
             /) -> int:
-        """Returns what would be the program's exit status. `start`: as for --resume, or empty."""
+        """Returns the exit status that the program would have. `start` is as for --resume."""
     def end(self) -> bool:
-        """Asks it to. False: it has not begun to learn."""
-    def output(self) -> str: ...
-    def log(self) -> str: ...
+        """Asks the run to stop gracefully. Returns False if training has not begun yet."""
 
 class Answerer:
     def answer(self, names: Sequence[bytes], top: int, /) -> list[tuple[str, float]]: ...

@@ -180,7 +180,7 @@ class Estimator:
         for key in FORM_SETTINGS:
             earlier, now = self.run_.settings.get(key, "auto"), str(settings.get(key, "auto"))
             if now != earlier and "auto" not in (earlier, now):
-                raise Error(self._in_own_words(
+                raise Error(self._with_parameter_names(
                     f"warm_start continues a model with {key}={earlier}, but this fit has "
                     f"{key}={now}; keep the earlier value, or set warm_start=False"))
 
@@ -222,7 +222,10 @@ class Estimator:
         try:
             return _program.train(source, settings, run, self.nodes, self.verbose, start)
         except Error as error:
-            raise Error(self._in_own_words(str(error))) from None
+            text = self._with_parameter_names(str(error))
+            if start and error.code == "incompatible":
+                text = f"warm_start cannot continue the earlier model: {text}"
+            raise _program.error_with_code(text, error.code) from None
 
     def _refit(self, source, settings, run, start):
         """Replaces the run's model by one trained on all data for the best number of epochs.
@@ -251,14 +254,12 @@ class Estimator:
             default=lambda value: value.item() if isinstance(value, np.generic) else str(value)))
         return json.dumps(about | {"params": learning_parameters(type(self), about["params"])[0]})
 
-    def _in_own_words(self, said):
-        """The program knows a parameter by its setting."""
+    def _with_parameter_names(self, text):
+        """Replaces the names of settings in a message by the estimator's parameters."""
         for name, key in self._KEYS.items():
             if key not in (self.settings or {}):
-                said = re.sub(rf"\b{re.escape(key)}\b", name, said)
-        return (said.replace(" in the command line", "")
-                .replace("the checkpoint belongs to other data",
-                         "warm_start cannot continue the earlier model")
+                text = re.sub(rf"\b{re.escape(key)}\b", name, text)
+        return (text.replace(" in the command line", "")
                 .replace("data.columns.user and data.columns.item", "columns=[...]"))
 
     def _take(self, run):

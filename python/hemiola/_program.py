@@ -1,6 +1,11 @@
-"""Trains: on data in memory in this process, on files by `hemiola train`."""
+"""Runs a training job: in a thread for data in memory, and as `hemiola train` for files.
+
+Either way the job appends its events to a file, one JSON object per line. This module follows that
+file to draw a progress bar, to issue warnings, and to raise an Error with the code of a failure.
+"""
 
 import contextlib
+import json
 import os
 import re
 import shutil
@@ -18,143 +23,198 @@ from ._core import Error
 from ._temp import scratch
 
 PROGRAM = str(Path(_core.__file__).parent / "bin" / "hemiola")
-EARLY = 130  # its exit status if it was asked to end, and has done so in order
+STOPPED_EARLY = 130  # the exit status of a job that was asked to stop and has shut down gracefully
+POLL_SECONDS = 0.1
 
 
 def environment():
-    """Without what says that this process is one of several, as under Slurm or torchrun."""
+    """The environment without the variables by which Slurm, torchrun and others assign ranks."""
     places = "(SLURM|OMPI|PMI|PET|SKYPILOT|MASTER|JOB|JOBSET)_|(RANK|WORLD_SIZE)$"
     return {key: text for key, text in os.environ.items() if not re.match(places, key)}
 
 
 def tied(command):
-    """The same command, whose process dies with the thread that starts it."""
+    """Wraps a command so that its process is killed when the thread that starts it ends."""
     return ["setpriv", "--pdeathsig", "KILL", *command] if shutil.which("setpriv") else command
 
 
-class Bar:
-    """Shows the program's newest line about an epoch, in a terminal or a notebook."""
+def error_with_code(text, code):
+    error = Error(text)
+    error.code = code
+    return error
+
+
+class ProgressBar:
+    """Shows the newest `progress` or `epoch_finished` event in a terminal or a notebook."""
 
     WIDTH = 20
 
     def __init__(self, verbose):
-        self.shows = self.is_seen() if verbose is None else bool(verbose)
+        self.enabled = self.is_interactive() if verbose is None else bool(verbose)
         self.out = sys.stdout if "ipykernel" in sys.modules else sys.stderr
-        self.rest, self.line, self.shown_at, self.longest = "", "", 0.0, 0
+        self.event, self.longest = None, 0
 
     @staticmethod
-    def is_seen():
+    def is_interactive():
         return "ipykernel" in sys.modules or (sys.stderr is not None and sys.stderr.isatty())
 
-    def hear(self, text):
-        *lines, self.rest = re.split(r"[\r\n]|\x1b\[K", self.rest + text)
-        for line in (re.sub(r"\x1b\[[\d;]*m", "", line) for line in lines):
-            if found := re.match(r"epoch +(\d+)(?:/(\d+))?(?: +(\d+) %)?", line):
-                share = int(found[3] or 100) / 100
-                if found[2]:
-                    share = (int(found[1]) - 1 + share) / int(found[2])
-                self.line = f"[{'#' * int(share * self.WIDTH):<{self.WIDTH}}] {line}"
-        if time.monotonic() > self.shown_at + 0.1:
-            self.show()
+    @classmethod
+    def line(cls, event):
+        share, text = event.get("epoch_share", 1), f"epoch {event['epoch']}"
+        if event["epochs"]:
+            text += f"/{event['epochs']}"
+        if "epoch_share" in event:
+            text += f" {100 * share:3.0f} %"
+        figures = {"loss": event["loss"] or None, **event.get("metrics", {})}
+        text += "".join(f"  {name} {value:.5g}" for name, value in figures.items()
+                        if value is not None)
+        if speed := event.get("samples_per_second"):
+            text += f"  {speed:,.0f} samples/s"
+        if seconds := event.get("seconds_left"):
+            text += f"  {seconds:,.0f} s left"
+        if event["epochs"]:
+            share = (event["epoch"] - 1 + share) / event["epochs"]
+        return f"[{'#' * int(share * cls.WIDTH):<{cls.WIDTH}}] {text}"
 
-    def show(self, end=""):
-        if self.line:
-            line = self.line[:shutil.get_terminal_size((120, 0)).columns - 1]
-            self.shown_at, self.longest = time.monotonic(), max(self.longest, len(line))
+    def draw(self, end=""):
+        if self.enabled and self.event:
+            line = self.line(self.event)[:shutil.get_terminal_size((120, 0)).columns - 1]
+            self.longest = max(self.longest, len(line))
             print("\r" + line.ljust(self.longest), end=end, file=self.out, flush=True)
 
 
-def follow(wait, end):
-    """Waits for the end. True if Ctrl-C has asked for it; a second one does not wait."""
+class EventReader:
+    """Reads the events of a running job, and keeps what the caller needs at the end."""
+
+    def __init__(self, file, bar):
+        self.file, self.bar = file, bar
+        self.partial_line = b""
+        self.warnings = []
+        self.failures = []  # the `run_failed` events
+
+    def poll(self):
+        """Handles the events that were appended since the last call."""
+        *lines, self.partial_line = (self.partial_line + self.file.read()).split(b"\n")
+        for line in lines:
+            try:
+                event = json.loads(line)
+            except ValueError:  # a full disk has cut the line short
+                continue
+            if event["event"] in ("progress", "epoch_finished"):
+                self.bar.event = event
+            elif event["event"] == "log" and event["level"] in ("warning", "error"):
+                self.warnings.append(event["text"])
+            elif event["event"] == "run_failed":
+                self.failures.append(event)
+        if lines:
+            self.bar.draw()
+
+    def follow(self, has_ended):
+        """Polls until has_ended(), which may itself wait for up to POLL_SECONDS."""
+        while not has_ended():
+            self.poll()
+        self.poll()
+
+
+def wait_or_stop(wait, stop):
+    """Waits for the job, and returns whether Ctrl-C has stopped it.
+
+    The first Ctrl-C calls stop() and waits for the job to save its model. A second one is raised.
+    """
     try:
         wait()
         return False
     except KeyboardInterrupt:
-        if end() is False:  # nothing was learnt
+        if stop() is False:  # training has not begun, so there is nothing to save
             raise
     wait()
     return True
 
 
-def in_thread(memory, words, run, bar, start):
-    """Returns the exit status, the warnings and errors, and whether Ctrl-C was heard."""
-    training, over, status = _core.Training(), threading.Event(), []
+def run_in_thread(memory, words, run, events, start):
+    """Returns the exit status, and whether Ctrl-C has stopped the job."""
+    training, ended, status = _core.Training(), threading.Event(), []
+    events_file = events.file.name
 
-    def work():  # it keeps the data and the run's folder, also if nobody waits for it
+    def work():  # its closure keeps the data and the run's folder alive if the caller gives up
         try:
-            status.append(training.run(memory, words, str(run.path), bar.shows, start))
+            status.append(training.run(memory, words, str(run.path), events_file, start))
         finally:
-            over.set()
+            ended.set()
 
-    def wait():
-        while not over.wait(0.1):
-            bar.hear(training.output())
-        bar.hear(training.output())
     try:
         threading.Thread(target=work, name="hemiola").start()
-        interrupted = follow(wait, training.end)
+        interrupted = wait_or_stop(lambda: events.follow(lambda: ended.wait(POLL_SECONDS)),
+                                   training.end)
     finally:
         training.end()
-    return status[0] if status else 1, training.log(), interrupted
+    return status[0] if status else 1, interrupted
 
 
-def in_program(path, words, run, bar, start, nodes):
-    """Returns what in_thread() does."""
-    def wait():
-        with contextlib.suppress(OSError):  # how a terminal says that it was closed
-            while text := os.read(output, 1 << 16):
-                bar.hear(text.decode(errors="replace"))
-        process.wait()
+def run_as_process(path, words, run, events, start, nodes, stderr):
+    """Returns the exit status, and whether Ctrl-C has stopped the job."""
+    def has_ended():
+        if process.poll() is None:
+            time.sleep(POLL_SECONDS / 4)
+        return process.poll() is not None
+
     with contextlib.ExitStack() as stack:
-        packed = stack.enter_context(scratch("packed"))
+        cache = stack.enter_context(scratch("cache"))
         path = os.path.expanduser(path)
-        path = f"./{path}" if path.startswith("-") else path  # it must not pass for an option
-        command = [PROGRAM, "train", path, f"data.cache={packed}", *words,
-                   "--out", str(run.path), *([] if bar.shows else ["--quiet"])]
+        path = f"./{path}" if path.startswith("-") else path  # it must not look like an option
+        command = [PROGRAM, "train", path, f"data.cache={cache}", *words,
+                   "--out", str(run.path), "--quiet", "--events", events.file.name]
         command += [f"--resume={start}"] if start else []
         if nodes > 1 and "ray" in sys.modules and sys.modules["ray"].is_initialized():
             from ._ray import Broker
             command += stack.enter_context(Broker()).words
-        errors = stack.enter_context(tempfile.TemporaryFile("a+", errors="replace"))
-        output, theirs = os.openpty() if bar.shows else os.pipe()
-        stack.callback(os.close, output)
-        with open(theirs, "wb") as file:
-            process = subprocess.Popen(tied(command), stdin=subprocess.DEVNULL, stdout=file,
-                                       stderr=errors, env=environment(), start_new_session=True)
+        process = subprocess.Popen(tied(command), stdin=subprocess.DEVNULL,
+                                   stdout=subprocess.DEVNULL, stderr=stderr, env=environment(),
+                                   start_new_session=True)
         stack.enter_context(process)
         stack.callback(process.kill)
-        interrupted = follow(wait, lambda: process.send_signal(signal.SIGINT))
-        errors.seek(0)
-        return process.returncode, errors.read(), interrupted
+        interrupted = wait_or_stop(lambda: events.follow(has_ended),
+                                   lambda: process.send_signal(signal.SIGINT))
+        return process.returncode, interrupted
 
 
 def train(source, settings, run, nodes, verbose, start=""):
-    """Trains into the run's folder. Returns whether it has ended early.
+    """Trains into the run's folder, and returns whether the job has ended early.
 
-    `start` is the folder of a model whose values it starts from.
+    `start` is the folder of a model that provides the initial values.
     """
     for key in settings:
-        if not re.fullmatch(r"\w[\w.]*", str(key)):  # it must not pass for an option
-            raise Error(f"{key!r} is no name of a setting; `hemiola options --all` lists them")
+        if not re.fullmatch(r"\w[\w.]*", str(key)):  # it must not look like an option
+            raise Error(f"{key!r} is no name of a setting; `hemiola options` lists them")
     words = [f"{key}={str(value).lower() if isinstance(value, bool) else value}"
              for key, value in settings.items()]
-    bar = Bar(verbose)
-    try:
-        if isinstance(source, _core.Memory):
-            status, said, interrupted = in_thread(source, words, run, bar, start)
-        else:
-            status, said, interrupted = in_program(source, words, run, bar, start, nodes)
-    finally:
-        bar.show("\n")
-    said = re.sub(r"(?m)^hemiola: ", "", re.sub(r"\x1b\[[\d;]*[mK]", "", said)).strip()
+    bar = ProgressBar(verbose)
+    with (scratch("events.jsonl") as path, open(str(path), "w+b", buffering=0) as file,
+          tempfile.TemporaryFile("a+", errors="replace") as stderr):
+        events = EventReader(file, bar)
+        try:
+            if isinstance(source, _core.Memory):
+                status, interrupted = run_in_thread(source, words, run, events, start)
+            else:
+                status, interrupted = run_as_process(source, words, run, events, start, nodes,
+                                                     stderr)
+        finally:
+            bar.draw("\n")
+        stderr.seek(0)
+        printed = stderr.read().strip()
+    # A process that crashes, or a node on another machine, cannot append to the events file. What
+    # it has printed is then passed on unchanged.
     has_model = (run.path / "model" / "manifest.json").exists()
     if interrupted and not has_model:
         raise KeyboardInterrupt
     if status < 0:
-        raise Error(f"signal {-status} has ended the training; if it is 9, the memory "
-                    f"may have been full. {said}".strip())
-    if not has_model or (status not in (0, EARLY) and not interrupted):
-        raise Error(said or "training has left no model")
-    if said and not interrupted:
-        warnings.warn(said, stacklevel=5)
+        raise error_with_code(f"signal {-status} has ended the training; if it is 9, the memory "
+                              f"may have been full. {printed}".strip(), "job_failed")
+    if not has_model or (status not in (0, STOPPED_EARLY) and not interrupted):
+        if not events.failures:
+            raise error_with_code(printed or "training has left no model", "job_failed")
+        texts = events.warnings + [failure["text"] for failure in events.failures]
+        raise error_with_code("\n".join(dict.fromkeys(texts)), events.failures[0]["code"])
+    if (warning := "\n".join(events.warnings) or printed) and not interrupted:
+        warnings.warn(warning, stacklevel=5)
     return status != 0

@@ -94,8 +94,8 @@ def test_ctrl_c_before_the_first_step_keeps_the_earlier_model(monkeypatch):
     model = hm.Recommender(epochs=2).fit(clicks())
     before = model.run_
     monkeypatch.setattr(threading.Thread, "start", lambda _: None)  # as if it loaded for long
-    heard = [KeyboardInterrupt, AssertionError("it still waits")]
-    monkeypatch.setattr(hm._program.Bar, "hear", unittest.mock.Mock(side_effect=heard))
+    polls = [KeyboardInterrupt, AssertionError("it still waits")]
+    monkeypatch.setattr(hm._program.EventReader, "poll", unittest.mock.Mock(side_effect=polls))
     with pytest.raises(KeyboardInterrupt):
         model.fit(clicks())
     assert model.run_ is before

@@ -285,6 +285,18 @@ def test_a_bar_is_shown_and_ctrl_c_keeps_what_was_learnt(nodes):
     assert out == b"10 True\n" and b"interrupted" in err, err
 
 
+@pytest.mark.parametrize("in_file", [False, True])
+def test_a_failed_fit_has_the_code_of_its_cause(in_file):
+    RATINGS.to_csv("r.csv", index=False)
+    data = "r.csv" if in_file else RATINGS
+    with pytest.raises(hm.Error) as wrong:
+        hm.Recommender(settings={"train.no_such_setting": 1}).fit(data)
+    assert wrong.value.code == "invalid_input"
+    with pytest.raises(hm.Error) as diverged:
+        hm.Recommender(epochs=3, learning_rate=100, settings={"train.optimizer": "sgd"}).fit(data)
+    assert diverged.value.code == "diverged"
+
+
 @pytest.mark.parametrize("nodes, how", [(1, signal.SIGKILL), (2, signal.SIGTERM)])
 def test_training_and_its_files_go_with_python(monkeypatch, nodes, how):
     with tempfile.TemporaryDirectory() as folder:

@@ -162,11 +162,11 @@ def test_nodes_that_a_launcher_has_started_find_each_other(hemiola, launcher):
     nodes = []
     for rank in range(3):
         env, words = LAUNCHERS[launcher](str(rank), "3", port)
-        nodes.append(hemiola.start("train", hemiola.job, *words, env=env))
+        nodes.append(hemiola.start("train", hemiola.job, *words, f"--events=events{rank}", env=env))
     said = [node.communicate(timeout=60) for node in nodes]
     assert [node.returncode for node in nodes] == [0, 0, 0], said
     assert hemiola.summary()["nodes"] == 3
-    assert "epoch 4/4" in said[0][0]
+    assert [e["epoch"] for e in hemiola.events("epoch_finished", "events0")] == [1, 2, 3, 4]
     assert said[1] == said[2] == ("", "")
 
 

@@ -5,7 +5,7 @@ import signal
 
 import pytest
 
-from conftest import PACE, end, nodes_of, wait_until
+from conftest import EVENTS, PACE, end, nodes_of, wait_until
 
 pytestmark = pytest.mark.slow
 
@@ -28,9 +28,10 @@ def write_regression_with_one_extreme_value(hemiola):
 def test_a_model_that_is_not_finite_is_neither_saved_nor_reported(hemiola, how):
     data = write_regression_with_one_extreme_value(hemiola)
     done = hemiola.run("train", data, "model.kind=linear", "model.loss=squared", "train.epochs=1",
-                       "data.hold_out=0", "--out", "out", *how)
+                       "data.hold_out=0", "--out", "out", EVENTS, *how)
     assert done.returncode == 1, done.stdout + done.stderr
-    assert "training diverged" in done.stderr and done.stderr.startswith("hemiola: node ")
+    assert hemiola.failure_codes() == {"diverged"}
+    assert done.stderr.startswith("hemiola: node ")
     assert not list((hemiola.folder / "out").rglob("manifest.json"))
     assert not (hemiola.folder / "out" / "summary.json").exists()
 
@@ -39,7 +40,8 @@ def test_a_run_that_had_to_reset_rows_exits_with_0_only_if_that_is_allowed(hemio
     hemiola.write("count.toml", "")
     words = ["sim", "count.toml", *COUNT, "--nodes=4", "train.epochs=4", "--cost-per-example=10us",
              "--kill=1:200ms", "--kill=2:200ms"]
-    refused = hemiola.run(*words, "--out", "refused")
+    refused = hemiola.run(*words, "--out", "refused", EVENTS)
+    assert hemiola.failure_codes() == {"rows_lost"}
     assert refused.returncode == 75 and "cluster.allow_row_reset" in refused.stderr
     assert not (hemiola.folder / "refused" / "model").exists()
     allowed = hemiola.run(*words, "cluster.allow_row_reset=true", "--out", "allowed")

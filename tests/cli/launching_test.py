@@ -142,7 +142,7 @@ def test_a_run_of_slurm_s_goes_on_without_a_task_and_ends_in_order_when_told_to(
     assert slurm.run("scancel", "--signal=TERM", job).returncode == 0
     wait_until(lambda: slurm.state(job) not in ("RUNNING", "COMPLETING"))
     said = (hemiola.folder / f"hemiola-{job}.log").read_text()
-    assert "node 2 was lost" in said and "going on with 3 nodes" in said, said
+    assert hemiola.summary()["survived"]["nodes_lost"] == 1, said
     assert hemiola.summary()["ended_early"], said
     assert (hemiola.run_in() / "model").exists()
 

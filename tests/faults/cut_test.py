@@ -99,7 +99,8 @@ class Cluster:
                    "MASTER_PORT": "29517"}
             self.nodes.append(subprocess.Popen(
                 ["ip", "netns", "exec", space, hemiola.program, "train", "job.toml", *JOB,
-                 "cluster.secret_file=secret", *settings, "--quiet", "--out", f"out{n}"],
+                 "cluster.secret_file=secret", *settings, "--quiet", "--out", f"out{n}",
+                 f"--events=events{n}"],
                 cwd=self.folder, env=hemiola.environment(env), text=True,
                 stdout=subprocess.DEVNULL, stderr=subprocess.PIPE))
 
@@ -134,7 +135,8 @@ def test_who_is_cut_from_the_leader_ends_and_says_so_and_the_others_go_on(hemiol
         assert "it kept the membership" in said, said
         said, status = cluster.ended(0, seconds=120)
         assert status == 0, said
-        assert "node 2 is silent for" in said and "going on with 2 nodes" in said, said
+        assert "node 2 is silent for" in said, said
+        assert hemiola.summary("out0")["survived"]["nodes_lost"] == 1, said
         # Each has a folder of its own here.
         assert "no checkpoints" not in said and "lacks the parts" not in said, said
     finally:
@@ -147,7 +149,7 @@ def test_a_leader_that_is_cut_off_alone_does_not_train_on_what_it_has(hemiola, n
         cluster.await_epochs(5)
         set_link(0, "down")
         said, status = cluster.ended(0, seconds=20)
-        assert status == 75 and "this side is cut off" in said, said
+        assert status == 75 and hemiola.failure_codes("events0") == {"cut_off"}, said
         for n in (1, 2):
             assert cluster.ended(n, seconds=20)[1] != 0
     finally:
@@ -163,7 +165,7 @@ def test_with_etcd_the_side_that_has_it_goes_on_whoever_led(hemiola, etcd_at_1, 
         cluster.await_epochs(5)
         cut()
         said, status = cluster.ended(0, seconds=30)  # 2 s of silence, and its patience
-        assert status == 75 and "this side is cut off" in said, said
+        assert status == 75 and hemiola.failure_codes("events0") == {"cut_off"}, said
         assert "the membership store has not answered for" in said, said
         said, status = cluster.ended(1, seconds=120)
         assert status == 0 and "going on with 2 nodes" in said, said

@@ -14,7 +14,7 @@ import time
 import pytest
 
 import edges
-from conftest import PACE, end, free_port, nodes_of, wait_until
+from conftest import EVENTS, PACE, end, free_port, nodes_of, wait_until
 from resume_test import checkpoints_of, kill_all, metrics_of, model_of
 
 COUNT = ["model.kind=count", "data.generator=numbers", "data.examples=40000"]
@@ -233,8 +233,8 @@ def test_a_model_that_does_not_fit_waits_for_room(hemiola, disk):
 
 
 def test_if_no_room_comes_the_run_is_to_be_tried_again(hemiola, disk):
-    said = ended(on_a_disk_that_fills(hemiola, disk, "cluster.patience_s=1"), 75)
-    assert re.search("the model was not saved: .*No space left on device", said), said
+    said = ended(on_a_disk_that_fills(hemiola, disk, "cluster.patience_s=1", EVENTS), 75)
+    assert hemiola.failure_codes() == {"disk_full"}, said
 
 
 def test_a_node_may_die_while_the_folder_for_temporary_files_is_full(hemiola, disk):

@@ -215,7 +215,9 @@ def test_nothing_is_lost_when_nodes_leave_with_the_only_copy(hemiola, scheme):
         summary = hemiola.summary("runs/count")
         assert summary["samples"] == 40_000 * EPOCHS, said
         assert summary["final"]["metrics"]["missing"] == 0, said
-        assert "left" in said and "lost" not in said, said
+        survived = summary["survived"]
+        assert survived["nodes_left"] > 0, said
+        assert survived["nodes_lost"] == survived["rows_lost"] == 0, said
     finally:
         end(run)
 

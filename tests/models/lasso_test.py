@@ -82,8 +82,8 @@ def test_workers_become_cautious_where_whole_moves_would_diverge(hemiola):
     at_once = ["--nodes=12", "sync.scheme=bsp strict"]
     one, many = simulate(hemiola, "--nodes=1"), simulate(hemiola, *at_once)
     assert many["objective"] == pytest.approx(one["objective"], rel=1e-8)
-    bold = hemiola.run("sim", hemiola.job, *SIM, *at_once, "train.learning_rate=1")
-    assert "diverged" in bold.stderr
+    hemiola.run_with_events("sim", hemiola.job, *SIM, *at_once, "train.learning_rate=1")
+    assert hemiola.failure_codes() == {"diverged"}
 
 
 def test_a_run_says_when_it_ends_before_the_solution(hemiola):
