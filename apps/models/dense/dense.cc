@@ -195,9 +195,10 @@ LossSum DenseTask::train(const Work& work, Parameters& params) const {
   }
   if (!std::isfinite(loss)) {
     throw Error("dense: the loss is not a finite number in epoch " +
-                std::to_string(work.epoch + 1) +
-                ": training diverged; lower train.learning_rate (it is " +
-                std::to_string(options_.rate) + ")");
+                    std::to_string(work.epoch + 1) +
+                    ": training diverged; lower train.learning_rate (it is " +
+                    std::to_string(options_.rate) + ")",
+                ErrorCode::diverged);
   }
   return {loss, static_cast<double>(end - begin)};
 }

@@ -220,8 +220,9 @@ LossSum KgeTask::train(const Work& work, Parameters& params) const {
   }
   if (!std::isfinite(loss.sum)) {
     throw Error("kge: the loss is not a finite number in epoch " + std::to_string(work.epoch + 1) +
-                ": training diverged; lower train.learning_rate (it is " +
-                std::to_string(options_.rate) + ")");
+                    ": training diverged; lower train.learning_rate (it is " +
+                    std::to_string(options_.rate) + ")",
+                ErrorCode::diverged);
   }
   return loss;
 }

@@ -204,7 +204,8 @@ void LassoTask::evaluate(uint32_t part, Parameters& params, std::span<double> su
       throw Error(
           "training diverged: the weights are no longer finite; leave train.learning_rate out, or "
           "take "
-          "fewer workers");
+          "fewer workers",
+          ErrorCode::diverged);
     }
     if (!is_rounding(fit.bias, fit.best_bias())) sums[kGain] += of_bias;
   }

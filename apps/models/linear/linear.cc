@@ -205,8 +205,9 @@ LossSum LinearTask::train(const Work& work, Parameters& params) const {
   const double sum = train_batches(examples, step_for(work), params);
   if (!std::isfinite(sum)) {
     throw Error("linear: the loss is not a finite number in epoch " + std::to_string(epoch + 1) +
-                ": training diverged; lower train.learning_rate (it is " +
-                std::to_string(options_.rate) + ") or scale the values of the data down");
+                    ": training diverged; lower train.learning_rate (it is " +
+                    std::to_string(options_.rate) + ") or scale the values of the data down",
+                ErrorCode::diverged);
   }
   return {sum, static_cast<double>(examples.size())};
 }

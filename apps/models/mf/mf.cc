@@ -311,8 +311,9 @@ LossSum MfTask::train(const Work& work, Parameters& params) const {
                                : train_fetched(block, step, params);
   if (!std::isfinite(sum)) {
     throw Error("mf: the loss is not a finite number in epoch " + std::to_string(epoch + 1) +
-                ": training diverged; lower train.learning_rate (it is " +
-                std::to_string(options_.rate) + ")");
+                    ": training diverged; lower train.learning_rate (it is " +
+                    std::to_string(options_.rate) + ")",
+                ErrorCode::diverged);
   }
   return {squared_units(sum), static_cast<double>(cut_.block(block).size())};
 }

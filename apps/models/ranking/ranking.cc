@@ -136,7 +136,9 @@ void RankingTask::find_rows(std::span<const Key> keys, Access access, Parameters
 LossSum RankingTask::finite(LossSum loss, const Work& work) {
   if (!std::isfinite(loss.sum)) {
     throw Error("ranking: the loss is not a finite number in epoch " +
-                std::to_string(work.epoch + 1) + ": training diverged; lower train.learning_rate");
+                    std::to_string(work.epoch + 1) +
+                    ": training diverged; lower train.learning_rate",
+                ErrorCode::diverged);
   }
   return loss;
 }

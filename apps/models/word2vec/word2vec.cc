@@ -178,9 +178,10 @@ LossSum Word2VecTask::train(const Work& work, Parameters& params) const {
   }
   if (!std::isfinite(loss)) {
     throw Error("word2vec: the loss is not a finite number in epoch " +
-                std::to_string(work.epoch + 1) +
-                ": training diverged; lower train.learning_rate (it is " +
-                std::to_string(options_.rate) + ")");
+                    std::to_string(work.epoch + 1) +
+                    ": training diverged; lower train.learning_rate (it is " +
+                    std::to_string(options_.rate) + ")",
+                ErrorCode::diverged);
   }
   return {loss, static_cast<double>(end - begin)};
 }
