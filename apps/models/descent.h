@@ -1,4 +1,4 @@
-// Settings of [train] and [model] that most models have.
+// Declares the settings of gradient descent in [train] and [model], which most models share.
 #pragma once
 
 #include "hemiola/core/text/settings.h"

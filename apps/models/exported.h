@@ -1,4 +1,4 @@
-// A table as other programs expect it.
+// Converts a saved table into the form that other programs expect.
 #pragma once
 
 #include "models/linear/softmax.h"

@@ -8,7 +8,7 @@
 
 namespace hemiola {
 
-// By one digit after the other, the last one first.
+// Least significant digit first.
 void sort_pairs(std::vector<UserItem>& pairs) {
   std::vector<UserItem> sorted(pairs.size());
   for (const auto id : {&UserItem::item, &UserItem::user}) {
@@ -60,7 +60,7 @@ KnownItems::KnownItems(std::string text, uint32_t users, uint32_t items)
   }
 }
 
-// Returns the place behind the line.
+// Calls use(item) for each item of the line, and returns the position after the line.
 template <class Use>
 const char* KnownItems::for_items(const char* at, Use use) const {
   const char* const end = text_.data() + text_.size();

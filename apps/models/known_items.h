@@ -1,4 +1,5 @@
-// What each user of a saved model rated or clicked.
+// The items that each user rated or clicked in the training data. They are saved with the model, so
+// that recommendations can leave them out.
 #pragma once
 
 #include <cstdint>
@@ -12,11 +13,11 @@ struct UserItem {
   uint32_t user, item;
   auto operator<=>(const UserItem&) const = default;
 };
-// As std::sort, but several times as fast.
+// A radix sort with the result of std::sort, but several times as fast.
 void sort_pairs(std::vector<UserItem>& pairs);
 
-// Which users rated or clicked which items in the training data: Task::known() has it as text, a
-// line "USER: ITEM ITEM ..." for each user, in any order.
+// An index into the text that Task::known() writes, which has a line "USER: ITEM ITEM ..." for each
+// user, in any order.
 class KnownItems {
  public:
   static std::string line(uint32_t user, std::span<const uint32_t> items);
@@ -25,7 +26,7 @@ class KnownItems {
   // ignored.
   explicit KnownItems(std::string text, uint32_t users = UINT32_MAX, uint32_t items = UINT32_MAX);
 
-  // False: the model was saved without such a text.
+  // False if the model was saved without such a text.
   bool there() const { return !text_.empty(); }
   bool has_user(uint32_t user) const { return user < begin_.size() && begin_[user] != kNone; }
   bool has_item(uint32_t item) const { return takers(item) > 0; }
@@ -33,9 +34,9 @@ class KnownItems {
   uint32_t takers(uint32_t item) const { return item < takers_.size() ? takers_[item] : 0; }
   std::vector<uint32_t> of(uint32_t user) const;
 
-  // All users have smaller numbers.
+  // One more than the largest number of a user.
   uint32_t users() const { return static_cast<uint32_t>(begin_.size()); }
-  // Of a user and an item.
+  // The number of (user, item) pairs.
   uint64_t pairs() const { return pairs_; }
 
  private:

@@ -1,5 +1,6 @@
-// All models. NAME stands for the folder models/NAME, whose NAME_model() makes the model with
-// default settings; model.kind = "NAME" chooses it.
+// The registry of models. For each NAME in HEMIOLA_MODELS, the folder models/NAME defines
+// NAME_model(), which makes the model with its default settings. A job chooses it with model.kind =
+// "NAME".
 #pragma once
 
 #include <memory>
@@ -18,7 +19,8 @@ namespace hemiola {
 HEMIOLA_MODELS(HEMIOLA_MAKER)
 #undef HEMIOLA_MAKER
 
-// A model of another program: model.kind = `name` chooses it.
+// A model that a user's program adds to the built-in ones. A job chooses it with model.kind =
+// `name`.
 struct ModelKind {
   std::string name;
   std::unique_ptr<Model> (*make)();
@@ -31,7 +33,7 @@ ModelKind model(std::string name) {
 void add_model(const ModelKind& kind);
 
 std::vector<std::string> model_names();
-// nullptr: there is no such model.
+// Returns nullptr if there is no such model.
 std::unique_ptr<Model> make_model(const std::string& name);
 
 }  // namespace hemiola

@@ -1,5 +1,11 @@
-// The interface of all models. Everything about one model is in its folder: its settings, how its
-// data are read, the task, the kernels, and its answers. To add a model, add a folder and a line in
+// A Model connects one value of `model.kind` with the rest of the program. It declares the model's
+// settings, loads the data and makes a Task of them (task.h), and predicts with a saved model.
+//
+// For training, the calls are declare(), then complete() and check() once the user's values are
+// set, then load(). For predictions they are declare(), and then predictor() or score() with the
+// settings that were saved.
+//
+// Everything about one model is in its own folder. To add a model, add a folder and a line in
 // models/list.h.
 #pragma once
 
@@ -22,14 +28,15 @@
 
 namespace hemiola {
 
-// What a resumed run knows already.
+// What a resumed run inherits from the earlier one. It is empty for a new run.
 struct Learnt {
-  // By table, the names of its rows. Those that no example has any more stay in the model
-  // (data/ratings/keep_names.h).
+  // For each table, the names of its rows. Rows that no longer occur in the data stay in the model
+  // (keep_names.h).
   std::vector<Dictionary> names;
-  std::map<std::string, double> facts;  // Task::facts of the run that it resumes
-  std::string model;                    // the folder of that run's model, which may not be there
-  std::map<std::string, std::string> settings = {};  // of that run, with the values that it chose
+  std::map<std::string, double> facts;  // Task::facts() of the earlier run
+  std::string model;                    // the folder of that run's model, which may not exist
+  // That run's settings, including the values that it chose for "auto".
+  std::map<std::string, std::string> settings = {};
 
   const Dictionary& rows(size_t table) const {
     static const Dictionary none;
@@ -37,13 +44,13 @@ struct Learnt {
   }
 };
 
-// What a model needs to know of the run.
+// What a model needs to know about the run in order to load its task.
 struct RunShape {
   uint64_t seed = 1;
   uint32_t workers = 1;     // on all nodes
-  Parallelism parallelism;  // of what these workers learn
+  Parallelism parallelism;  // how these workers share what they learn
   uint32_t epochs = 1;
-  CacheOptions packed;  // where packed copies of the data are kept
+  CacheOptions packed;  // where parsed data are cached
   Learnt learnt;
 };
 
@@ -55,9 +62,11 @@ struct LoadedTask {
   std::vector<RowNames> names;  // by table; empty where rows have only numbers
   std::string evaluated_on;     // what the metrics are of: "9.9 k held-out ratings"
   uint64_t digest = 0;          // of all examples, the same on nodes with the same data
-  std::function<void(uint64_t examples)> was_read;  // called after each block; may be empty
-  std::map<std::string, double> facts = {};         // more than Task::facts() has
-  bool solves = false;  // its metrics have to_gain, which ends a run (trainer/early_stopping.h)
+  // Called after each block, to release cached pages; may be empty.
+  std::function<void(uint64_t examples)> was_read;
+  std::map<std::string, double> facts = {};  // saved in addition to Task::facts()
+  // Whether the metrics include `to_gain`, which ends the run once the optimum is reached.
+  bool solves = false;
   // By key, the values that load() has chosen for settings that were left on "auto". They are saved
   // with checkpoints and the model as if the user had set them.
   std::map<std::string, std::string> chosen_settings = {};
@@ -68,58 +77,61 @@ struct LoadedTask {
   }
 };
 
-// A number in the job file that decides how well a model learns, and where its best values lie. The
-// middle (of the logarithms) is the first guess where the job has none.
+// A numeric setting that `hemiola tune` searches, and the range of its likely best values. If the
+// job does not set it, the search starts at the geometric mean of the bounds.
 struct SearchRange {
   std::string key;
   double low, high;
 };
 
-// One model's settings, and what it makes of them.
+// Holds the settings of one model, and makes tasks and predictors from them.
 class Model {
  public:
   virtual ~Model() = default;
 
+  // The form of data that it learns from, such as ratings or text.
   virtual DataForm form() const = 0;
   virtual bool learns_from(const DataOptions& data) const { return has_form(data, form()); }
   // Adds its settings in [model] and [train], and those in [data] that its reader needs.
   virtual void declare(Settings& s, const DataOptions& data) = 0;
-  // Chooses what the user left open. Throws Error for settings that contradict each other.
+  // Chooses values for settings that the user has left unset. Throws Error for settings that
+  // contradict each other.
   virtual void complete(DataOptions&) {}
   // Whether load() chooses this setting from the data when it is "auto". A resumed run must then
   // keep the value in Learnt::settings, because the data may have grown.
   virtual bool chooses_from_data(std::string_view /*key*/) const { return false; }
-  // Passes over the data, where nobody says how many. 0: until it predicts held-out data no better.
+  // The default of train.epochs. 0 means early stopping: train until the held-out metric no longer
+  // improves.
   virtual uint32_t usual_epochs() const { return 0; }
-  // Epochs between two evaluations, where nobody says how many.
+  // The default of train.evaluate_every.
   virtual uint32_t usual_evaluate_every() const { return 1; }
-  // Its rows hold whole numbers, of which none may be rounded or lost.
+  // Whether its rows hold counts, so that no update may be rounded or lost.
   virtual bool is_exact() const { return false; }
   // Whether the mean of several replicas is a sensible model.
   virtual bool can_average() const { return true; }
-  // Each step changes all values, not only a few rows.
+  // Whether each step changes all parameters, and not only a few rows.
   virtual bool is_dense() const { return false; }
-  // Its tasks have pieces, which workers can lend each other.
+  // Whether its tasks have partitions, as the scheme `rotate` requires.
   virtual bool rotates() const { return false; }
   // Which settings `hemiola tune` tries; those that matter most come first.
   virtual std::vector<SearchRange> searched() const { return {}; }
-  // Throws Error if workers that share in this way cannot learn it with these settings.
+  // Throws Error if the model cannot be trained with this kind of parallelism and these settings.
   virtual void check(const Parallelism&) const {}
 
   // Reads or generates the data. Throws Error with file and line.
   virtual LoadedTask load(const DataOptions& data, const RunShape& shape,
                           const Runner& run) const = 0;
 
-  // Answers questions to a saved model, whose settings `this` and `data` have. The default answers
-  // what all models can: neighbours and analogies. Throws Error for a question that this model
-  // cannot answer.
+  // Makes a predictor for a saved model. `this` and `data` hold the settings that it was trained
+  // with. The default implementation answers the queries that all models support: nearest
+  // neighbours and analogies. Throws Error for a query that this model does not support.
   virtual std::unique_ptr<Predictor> predictor(const DataOptions& data,
                                                const PredictOptions& question,
                                                const ModelReader& model) const;
 
-  // Scores the examples of a file, which is read as training data of this kind are; labels may be
-  // missing. `this` and `data` have the saved model's settings. The default throws Error: there
-  // is nothing to score. So does a file that cannot be read.
+  // Scores the examples of a file, which has the format of the training data but may lack labels.
+  // `this` and `data` hold the saved model's settings. Throws Error if the file cannot be read, or
+  // if the model has nothing to score, which is the default.
   virtual ScoredFile score(const DataOptions& data, const ModelReader& model,
                            const ScoreRequest& wanted) const;
 };

@@ -1,4 +1,4 @@
-// How a gradient changes a row.
+// The optimisers that the built-in models offer.
 #pragma once
 
 #include <cstdint>
@@ -6,9 +6,9 @@
 namespace hemiola {
 
 enum class Optimizer : uint8_t {
-  adagrad,  // own rate for each row or value: rate / sqrt(1 + sum of its squared gradients)
+  adagrad,  // a rate for each row or value: rate / sqrt(1 + sum of its squared gradients)
   sgd,      // the same rate for all
-  adam  // own rate for each value: running mean of its gradients / root of that of their squares
+  adam      // running mean of the gradients / root of the running mean of their squares
 };
 
 }  // namespace hemiola

@@ -13,7 +13,8 @@
 namespace hemiola {
 namespace {
 
-// The columns that say what a row is like. A bias does not: it is the same for all partners.
+// The number of columns that count for similarity. A bias does not, because it adds the same to all
+// scores of its row.
 uint32_t direction_columns(const ModelReader& model, const StoredTable& table) {
   const auto factors = model.manifest().facts.find("factors");
   const bool has_bias = model.manifest().model == "mf" && factors != model.manifest().facts.end();
@@ -121,9 +122,9 @@ class WordAnalogies : public Predictor {
   Directions directions_;
 };
 
-// Sets what the saved model was trained with. What an old manifest lacks stays. The manifest may
-// be a stranger's, so of a path only the file's name is used, and it is looked for in the run's
-// folder.
+// Restores the settings that the model was trained with; those that an old manifest lacks keep
+// their defaults. The manifest is untrusted, so of a path only the file's name is used, and the
+// file is looked for in the run's folder.
 void take_settings(Settings settings, const ModelReader& model) {
   for (const auto& [key, text] : model.manifest().settings) {
     const auto [setting, entry] = settings.find(key);

@@ -1,4 +1,9 @@
-// What a saved model can answer: similar rows, analogies, and questions of single models.
+// Queries to a saved model, as `hemiola predict` and the Python package ask them.
+//
+// Every model supports nearest neighbours and analogies, since these need only its vectors. Other
+// queries belong to particular models: the missing entity of a triple, the best items for a user,
+// or the words of a topic. predictor_for() makes the Predictor for one kind of query, which can
+// then answer any number of them.
 #pragma once
 
 #include <cstdint>
@@ -19,15 +24,15 @@ struct PredictOptions {
   std::string folder;  // of a run, or of its model
   std::string table;   // for `near` and `analogy`; empty: the first table
 
-  // The question. "-" means: read the value from the input, which asks one question per line. If
-  // several options are "-", a line has their values in this order, separated by tabs.
+  // The query. The value "-" stands for a value that is read from the input, which has one query
+  // per line. If several options are "-", a line has their values in this order, separated by tabs.
   std::optional<std::string> near;     // a name
   std::optional<std::string> analogy;  // "man king woman": man is to king as woman to ?
   std::optional<std::string> head, relation, tail;  // two of them; the answer is the third
   std::optional<std::string> user, item;            // both: a rating; only the user: the best items
   std::optional<std::string> topic;                 // a number: its words; "all": those of each
 
-  // Instead of a question: a file whose examples are scored; "-": standard input.
+  // Instead of a query: a file whose examples are scored, or "-" for the standard input.
   std::string input;
 
   // Leaves out known facts: those in the file `facts`, or if that is empty in the training data.
@@ -44,37 +49,38 @@ struct Answer {
   std::optional<double> rank_score = {};  // what the answers are sorted by, if that is not `score`
 };
 
-// Answers one kind of question about one saved model.
+// Answers one kind of query about one saved model.
 class Predictor {
  public:
   virtual ~Predictor() = default;
 
-  // What a score is: "cosine", "score", "rating".
+  // The name of its scores in the output: "cosine", "score" or "rating".
   virtual const char* measure() const = 0;
 
-  // The best answers first. `parts`: the values of the question, in the order of PredictOptions.
-  // Throws Error.
+  // Returns at most `top` answers, the best first. `parts` are the values of the query, in the
+  // order of PredictOptions. Throws Error, for example for an unknown name.
   virtual std::vector<Answer> answer(std::span<const std::string> parts, uint32_t top) = 0;
 };
 
-// Throws Error if the options are no question.
+// Throws Error unless the options describe exactly one query.
 void check(const PredictOptions& options);
 
-// Throws Error for a question that this model cannot answer.
+// Throws Error for a query that this model does not support.
 std::unique_ptr<Predictor> predictor_for(const PredictOptions& options, const ModelReader& model);
 
 // Scores the file `wanted.path`. Throws Error if the model cannot, or the file cannot be read.
 ScoredFile score_file(const ModelReader& model, const ScoreRequest& wanted);
 
-// The score of a row that is no answer.
+// The score that excludes a row from the answers.
 inline constexpr float kLeftOut = -std::numeric_limits<float>::infinity();
 
-// The rows with the largest scores; equal ones in order. scores[i] is that of row first + i.
-// `shown`: the answers' scores, if `scores` only decide the order and become their rank scores.
+// Returns the `top` rows with the largest scores; ties keep the order of the rows. scores[i]
+// belongs to row first + i. If `shown` is not empty, it gives the scores to report, and `scores`
+// only decide the order and are returned as Answer::rank_score.
 std::vector<Answer> best_rows(std::span<const float> scores, uint32_t first, uint32_t top,
                               const RowLabels& labels, std::span<const float> shown = {});
 
-// A number that Task::facts gave in training. Throws Error if it is missing.
+// A number that Task::facts() saved with the model. fact() throws Error if it is missing.
 double fact(const ModelReader& model, const std::string& name);
 double fact_or(const ModelReader& model, const std::string& name, double otherwise);
 

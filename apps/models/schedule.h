@@ -1,4 +1,4 @@
-// How the learning rate changes while a model learns.
+// Learning rate schedules: a linear warm-up, and a decay from epoch to epoch.
 #pragma once
 
 #include <cstdint>
@@ -7,11 +7,11 @@
 
 namespace hemiola {
 
-// How the rate falls from epoch to epoch.
+// How the learning rate falls from epoch to epoch.
 struct Decay {
-  float factor = 1;     // on the rate, each time that
-  uint32_t every = 1;   // so many epochs are over
-  bool cosine = false;  // instead: half a wave, which ends at 0 after the last epoch
+  float factor = 1;     // the rate is multiplied by this
+  uint32_t every = 1;   // after every so many epochs
+  bool cosine = false;  // instead: half a cosine wave, which reaches 0 after the last epoch
 
   std::string name() const;
 };
@@ -22,16 +22,16 @@ Decay parse_decay(std::string_view text);
 struct RateSchedule {
   Decay decay;
   float warmup = 0;     // epochs in which the rate rises from 0; may be a fraction
-  uint32_t epochs = 0;  // of the run; 0: nobody knows
+  uint32_t epochs = 0;  // the length of the run; 0 if it is not known in advance
 
   // Throws Error if the schedule needs to know the epochs and they are 0.
   void set_epochs(uint32_t of_the_run);
 
-  // The factor on the rate in a step at whose end this share of `epoch` (from 0) is done. Within an
-  // epoch it changes only while it rises.
+  // The factor on the learning rate for a step that ends when the share `done` of `epoch` (from 0)
+  // is complete. Within an epoch it changes only during the warm-up.
   float at(uint32_t epoch, double done) const;
 
-  // Then the blocks of an epoch must be dealt in order.
+  // Whether there is a warm-up. The blocks of an epoch must then be assigned in order.
   bool rises() const { return warmup > 0; }
 };
 

@@ -1,5 +1,6 @@
-// The area under the ROC curve, from counts that workers can add up. Scores are counted in bins, by
-// class; two scores in the same bin count as equal.
+// Computes the area under the ROC curve (AUC) in a distributed evaluation. The exact value would
+// need all scores in one place to sort them. Instead each worker counts the scores of either class
+// in fixed bins, and the histograms are added up. Two scores in the same bin count as a tie.
 #pragma once
 
 #include <span>

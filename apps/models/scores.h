@@ -1,4 +1,9 @@
-// Scores for a whole file: what `hemiola predict --input` prints.
+// Batch prediction: scoring every example of a file with a saved model, as `hemiola predict
+// --input` does.
+//
+// Each model implements Model::score() with the helpers here, which format the output and compute
+// it on several threads while keeping the order of the input. If the file has labels, the same pass
+// also evaluates the model on it.
 #pragma once
 
 #include <cstdint>
@@ -18,37 +23,39 @@ struct ScoreRequest {
   std::string path;  // of the file with the examples
   bool json = false;
   Runner run = in_order;
-  // Takes whole lines: one for each example, in order.
+  // Receives the output in whole lines, one for each example, in order.
   std::function<void(std::string_view)> write;
   // For knowledge graphs: files of further true triples, which filtered ranks leave out.
   std::vector<std::string> known_facts = {};
 };
 
+// A summary of the file that was scored.
 struct ScoredFile {
-  std::string examples;         // "ratings"
+  std::string examples;         // what the examples are called, such as "ratings"
   std::vector<Metric> quality;  // empty: the file has no labels
-  uint64_t measured = 0;        // the examples that `quality` is about
+  uint64_t measured = 0;        // the number of examples that `quality` covers
   uint64_t unscored = 0;        // examples with an unknown id: they get the baseline, or nan
-  std::string why;              // of the first one: "no user 17 in the training data"
+  std::string why;              // the reason for the first: "no user 17 in the training data"
   uint64_t unlabelled = 0;      // examples whose label the model does not have
-  std::string label;            // that of the first one, if it is known that it has any
-  std::string note;             // what else people should know
+  std::string label;            // the first such label, if it is known
+  std::string note;             // any further remark for the user
 };
 
-// The same, with an empty line between the scores for each gap in the file. Objects need none.
-// `gaps` must outlive it, and may still grow behind what was written.
+// Returns a request that also writes an empty line for each skipped line of the file, so that
+// output and input stay aligned. JSON output gets no empty lines. `gaps` must outlive the result,
+// and may still grow beyond the position that has been written.
 ScoreRequest with_gaps(const ScoreRequest& wanted, const Gaps& gaps);
 
-// Makes the lines: numbers with tabs between, or JSON objects.
+// Formats lines of output, as tab-separated numbers or as JSON objects.
 class ScoreLines {
  public:
   ScoreLines(std::vector<std::string> columns, bool json)
       : columns_(std::move(columns)), json_(json) {}
 
-  // Where the file names its columns, so does its first line of scores.
+  // The header line, for input files that have one.
   std::string heading() const;
 
-  // NaN stands for a score that there is not: `nan`, in JSON null.
+  // NaN stands for a missing score, and is written as `nan`, or in JSON as null.
   void add(std::string& to, std::initializer_list<float> scores) const;
   // The first column is a word.
   void add(std::string& to, std::string_view word, std::initializer_list<float> scores) const;
@@ -61,12 +68,13 @@ class ScoreLines {
   bool json_;
 };
 
-// Adds the lines of examples begin .. end - 1, and what is measured of them. Must not throw.
+// Appends the lines for examples begin .. end - 1, and adds their statistics to the last argument.
+// Must not throw.
 using ScorePart =
     std::function<void(size_t begin, size_t end, std::string& lines, std::span<double> measured)>;
 
-// Writes the lines of `count` examples, `in_part` at a time on each thread. Returns the `sums`
-// numbers that were measured, added up.
+// Writes the lines of `count` examples, in parts of `in_part` examples that are scored in parallel.
+// Returns the `sums` statistics, added up over all parts.
 std::vector<double> write_scores(size_t count, size_t in_part, size_t sums,
                                  const ScoreRequest& wanted, const ScorePart& score);
 

@@ -1,8 +1,8 @@
-// The order of n examples in an epoch: a shuffle of 0 .. n-1 that needs no memory, so that any
-// worker can compute any part of it.
+// A pseudo-random permutation of 0 .. n-1, which is the order of the examples in an epoch. It is
+// computed and not stored, so it needs no memory and any worker can evaluate any part of it.
 //
-// A Feistel network over pairs of digits, repeated until the result is below n (Black, Rogaway:
-// Ciphers with Arbitrary Finite Domains, CT-RSA 2002, method 3).
+// It is a Feistel network over pairs of digits, repeated until the result is below n (Black,
+// Rogaway: Ciphers with Arbitrary Finite Domains, CT-RSA 2002, method 3).
 #pragma once
 
 #include <array>

@@ -7,13 +7,15 @@
 namespace hemiola {
 namespace {
 
-// With fewer examples in a step, a core spends its time on reading weights.
+// With a smaller batch, a core spends most of its time reading the weights.
 constexpr uint32_t kLeastBatch = 16;
 
-// A worker hears of others between its steps. With fewer steps an epoch it learns from old rows.
+// A worker sees the updates of others only between its steps, so with fewer steps in an epoch it
+// would train on very stale rows.
 constexpr uint64_t kStepsInEpoch = 64;
 
-// The mean has only a part of what each replica learnt, so each must learn more.
+// Whether the learning rate must grow, because averaging keeps only a fraction of each replica's
+// updates.
 bool grows(const Parallelism& parallelism) {
   return parallelism.averages && !parallelism.outer && parallelism.scales;
 }
@@ -29,7 +31,8 @@ float first_squares(const Parallelism& parallelism) {
 StepScaling step_scaling_for_means(const Parallelism& parallelism, uint32_t batch, bool adaptive) {
   if (!parallelism.averages || !parallelism.scales) return {batch};
   const uint32_t share = std::max(std::min(batch, kLeastBatch), batch / parallelism.workers);
-  // More than a batch stands behind each change, so there are fewer changes, which must be larger.
+  // If the workers' batches add up to more than the one that was set, there are fewer updates, so
+  // each must be larger.
   const auto more =
       static_cast<float>(uint64_t{share} * parallelism.workers) / static_cast<float>(batch);
   return {share, more <= 1 ? 1 : adaptive ? std::sqrt(more) : more};
@@ -42,7 +45,7 @@ StepScaling step_scaling_for_rows(const Parallelism& parallelism, uint32_t batch
   const auto share =
       static_cast<uint32_t>(std::clamp<uint64_t>(few, std::min(batch, kLeastBatch), batch));
   if (!grows(parallelism) || (parallelism.merges && adagrad)) return {share};
-  // The sums of AdaGrad are means too, which makes up for the other half.
+  // AdaGrad's sums are averaged too, which already gives a factor of sqrt(workers).
   const auto workers = static_cast<float>(parallelism.workers);
   return {share, adagrad ? std::sqrt(workers) : workers};
 }

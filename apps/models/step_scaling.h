@@ -1,5 +1,10 @@
-// How the settings of the learning become the steps of one worker, so that a job learns the same on
-// any number of machines. docs/reference/steps.md has the rule, its reasons and its limits.
+// Adapts batch size and learning rate to the number of workers.
+//
+// Settings that suit one process go wrong on many: the effective batch grows with the workers, rows
+// are staler, and averaging replicas dilutes each worker's updates. So the user states the settings
+// for one process, and the functions here derive those of each worker, such that a job learns about
+// the same on any number of machines. docs/reference/steps.md has the rule, its reasons and its
+// limits.
 #pragma once
 
 #include <cstdint>
@@ -12,10 +17,10 @@ namespace hemiola {
 struct Parallelism {
   uint32_t workers = 1;   // on all nodes; 1 also for the threads of one process
   bool averages = false;  // each worker has a replica, and their mean is the model
-  bool merges = false;    // so that AdaGrad's steps are those of one process: local
-  bool outer = false;     // the mean then goes further in the direction that it took: outer(H)
-  uint32_t homes = 1;     // nodes that lend each other rows
-  bool scales = true;     // train.scaling; else each worker takes the steps that were set
+  bool merges = false;    // the scheme `merge`, in which AdaGrad takes the steps of one process
+  bool outer = false;     // outer(H): an outer optimiser extrapolates the change of the mean
+  uint32_t homes = 1;     // under the scheme `rotate`: the number of nodes
+  bool scales = true;     // train.scaling; if false, the settings are used as they are
 };
 
 // The steps of one worker.
@@ -24,27 +29,29 @@ struct StepScaling {
   float rate = 1;      // factor on the learning rate
 };
 
-// Where a mean over replicas has taken a part of each one's changes, it has taken that part of
-// AdaGrad's sums too. So sums begin at this share of what one process begins with. With more than 4
-// workers it grows again: no first step is more than 4 times that of one process.
+// The factor on AdaGrad's initial sum of squared gradients. Averaging n replicas divides each one's
+// additions to these sums by n, so the initial sum is divided by n as well. Beyond 4 workers the
+// factor grows again, so that no first step is more than 4 times that of one process.
 float first_squares(const Parallelism& parallelism);
 
-// For models that change all their values by the mean gradient of a batch. adaptive: steps do not
-// depend on how long gradients are, as with AdaGrad and Adam.
+// For dense models, which change all parameters by the mean gradient of a batch. `adaptive` says
+// that the size of a step does not depend on the gradient's norm, as with AdaGrad and Adam.
 StepScaling step_scaling_for_means(const Parallelism& parallelism, uint32_t batch, bool adaptive);
 
-// For models where each example changes a few rows. `examples`: in an epoch of all workers.
+// For sparse models, in which each example changes a few rows. `examples` is the size of the whole
+// training set.
 StepScaling step_scaling_for_rows(const Parallelism& parallelism, uint32_t batch, bool adagrad,
                                   uint64_t examples);
 
-// How often nodes merge rows in an epoch, from how often these are used: once for `once` uses,
-// twice for four times as many. For a given number of bytes that keeps the rows freshest.
+// Converts the number of uses of each row in an epoch into the number of times that nodes merge it:
+// once for `once` uses, twice for four times as many. For a given amount of traffic, this
+// square-root rule keeps the rows freshest.
 std::vector<float> merges_for(std::vector<float> uses, float once);
 
 std::string pace_text(const Parallelism& parallelism, uint32_t set, const StepScaling& pace);
 
-// Sets `batch` and `rate` of a model's options. Returns "each of 4 workers takes steps of 16
-// examples", or nothing if that is what was set.
+// Sets `batch` and `rate` in a model's options. Returns a sentence such as "each of 4 workers takes
+// steps of 16 examples", or an empty string if nothing has changed.
 template <class Options>
 std::string apply_step_scaling(Options& o, const StepScaling& pace) {
   const std::string text = pace_text(o.parallelism, o.batch, pace);

@@ -8,7 +8,7 @@ namespace {
 
 constexpr uint64_t kMostPairs = 200'000;
 
-// How much the share of all people who took an item counts beside that of similar ones.
+// The weight of an item's popularity, relative to the choices of similar users.
 constexpr float kCommon = 0.01F;
 
 }  // namespace

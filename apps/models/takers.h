@@ -1,5 +1,6 @@
-// Which items people take: ratings say how much an item is liked by those who chose it, not who
-// will choose it.
+// Estimates how likely a user is to choose each item. A model of ratings predicts only how much a
+// user would like an item after choosing it, so recommendations by that alone favour obscure items.
+// UserItems therefore combines both.
 #pragma once
 
 #include <cstdint>
@@ -10,16 +11,16 @@
 
 namespace hemiola {
 
-// Judges by the people who took the same things: the more alike two are, the more one's items count
-// for the other. Of large data it asks an even sample of the people, so that an answer takes about
-// a millisecond.
+// A user-based nearest-neighbour estimate: the items of another user count with the cube of the
+// cosine similarity between the two users' sets of items. On large data it uses an evenly spaced
+// sample of the users, so that a query takes about a millisecond.
 class Takers {
  public:
   // Items are numbered below `items`.
   Takers(const KnownItems& known, uint32_t items);
 
-  // By item: the logarithm of the chance that this user takes it. Who took nothing gets the items
-  // that most people took.
+  // Returns for each item the log probability that `user`, who has chosen the items `taken`,
+  // chooses it. For a user without items this follows popularity alone.
   std::vector<float> log_chances(uint32_t user, std::span<const uint32_t> taken) const;
 
  private:
@@ -29,7 +30,7 @@ class Takers {
   };
   std::vector<Person> people_;
   std::vector<uint32_t> taken_;
-  std::vector<float> common_;  // by item: the chance that does not depend on the user
+  std::vector<float> common_;  // by item: the part of the probability that is due to popularity
 };
 
 }  // namespace hemiola

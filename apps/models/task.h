@@ -1,8 +1,18 @@
-// A task: its tables, the blocks of its training data, training on a block, and evaluation. Each
-// model implements it.
+// A Task is one model together with its training data, in the form that the trainer can run.
 //
-// A task holds only data and settings; everything learnt is in the tables. All workers of a node
-// share one Task and call its const methods from several threads.
+// The trainer knows no model, and a model knows nothing of nodes, synchronisation or recovery. The
+// task declares its tables and divides its data into blocks. The trainer then calls train() for
+// each block that is assigned to a worker, and evaluate() for each part of an evaluation:
+//
+//   for each epoch:
+//     for each block of plan():     train(work, params)
+//     for each evaluation part:     evaluate(part, params, sums)
+//     add up the sums of all parts; metrics(sums)
+//
+// A task holds only data and settings. Everything that is learnt is in the tables, so any worker
+// can process any block, or repeat it after a failure.
+//
+// Thread safety: all workers of a node share one Task and call its const methods concurrently.
 #pragma once
 
 #include <cstdint>
@@ -25,7 +35,7 @@
 
 namespace hemiola {
 
-// The training loss, summed over examples; each is measured before its own update.
+// The training loss, summed over examples. The loss of each example is taken before its own update.
 struct LossSum {
   double sum = 0;
   double examples = 0;
@@ -35,53 +45,63 @@ class Task {
  public:
   virtual ~Task() = default;
 
-  // In order of TableId.
+  // The tables of the model, in the order of their TableIds.
   virtual std::vector<TableSpec> tables() const = 0;
 
-  // Under lend: how its only table is cut, so that a block needs one piece of each kind. The task
-  // then gets a table for each kind, whose rows are the pieces. Those of the first kind seldom
-  // move.
+  // Under the scheme `rotate`: how the task's only table is partitioned. There are several kinds of
+  // partitions, such as users and items, and a block needs one partition of each kind. The task
+  // then sees one table for each kind, in which a whole partition is one row. Partitions of the
+  // first kind seldom move between nodes. Empty under other schemes.
   virtual std::vector<RowPartitions> partitions() const { return {}; }
 
-  // What the rows of each table stand for; empty for tables whose rows do not depend on the data.
+  // For each table, what its rows stand for, such as users followed by items. A resumed run needs
+  // this to match rows when the data have grown. Empty for tables whose rows do not depend on the
+  // data.
   virtual std::vector<std::vector<RowKind>> row_kinds() const { return {}; }
 
-  // Numbers that users of the saved tables need, by name.
+  // Named numbers that are saved with the model because predictions need them, such as the mean
+  // rating.
   virtual std::map<std::string, double> facts() const { return {}; }
 
-  // Writes what the training data say, as text, for answers that leave it out. It is saved with the
-  // model, piece by piece: it may be as large as the data.
+  // Writes the text that is saved with the model as known.txt. It holds what predictions need to
+  // know of the training data, such as the items that each user has already rated. The text may be
+  // as large as the data, so `write` may be called many times.
   virtual void known(const std::function<void(std::string_view)>&) const {}
 
   // The distributions from which train() draws keys with Parameters::sample.
   virtual std::vector<SamplerSpec> samplers() const { return {}; }
 
-  // Whether the task uses Work::next. Then a worker is given its blocks one block earlier.
+  // Whether the task uses Work::next. If so, each worker is assigned its blocks one block ahead.
   virtual bool looks_ahead() const { return false; }
 
-  // The blocks of the training data: a pure function of data, settings and `workers`.
+  // The blocks of the training data. The result must depend only on the data, the settings and
+  // `workers`, because each node computes it separately.
   virtual BlockPlan plan(uint32_t workers) const = 0;
 
-  // Reads rows, changes them in place, and calls params.step() after each batch of the block.
+  // Trains on one block: reads rows, changes them in place, and calls params.step() after each
+  // batch.
   virtual LossSum train(const Work& work, Parameters& params) const = 0;
 
-  // Only under schemes of tables. run_hook() takes no step.
+  // Maintenance on the tables while nobody trains (core/work.h). Hooks run only under schemes with
+  // shared tables, not under those that average replicas. run_hook() must not call params.step().
   virtual uint32_t hook_rounds(Hook::When) const { return 0; }
   virtual void run_hook(const Hook&, Parameters&) const {}
 
-  // The loss of a model that only guesses; a run that ends no better has learnt nothing. 0:
-  // unknown.
+  // The mean loss of a trivial model, such as one that always predicts the mean label. A run that
+  // ends no better has learnt nothing. 0 if it is unknown.
   virtual double guessing() const { return 0; }
 
-  // How nodes merge what they have learnt.
+  // How nodes combine their updates under the scheme `merge`.
   virtual MergePlan merge_plan() const { return {}; }
-  // How a worker's steps differ from those that were set: StepScaling::text().
+  // A sentence for the user that says how batch size and learning rate were adapted to the number
+  // of workers (step_scaling.h). Empty if they were not.
   const std::string& pace() const { return pace_; }
 
-  // Evaluation has parts, which workers share. evaluate() adds to `sums`, which has metric_sums()
-  // entries and starts at zero. The sums over all parts give the metrics.
+  // An evaluation is divided into parts, which are shared out among the workers. evaluate() adds
+  // the statistics of one part to `sums`, which has metric_sums() entries and starts at zero.
+  // metrics() computes the metrics from the sums over all parts.
   virtual uint32_t evaluation_parts() const = 0;
-  // Of the first kind of partitions(), evaluate(part) reads only this one.
+  // Under the scheme `rotate`: the only partition of the first kind that evaluate(part) reads.
   virtual Key partition_for(uint32_t /*part*/) const { return {}; }
   virtual size_t metric_sums() const = 0;
   virtual void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const = 0;

@@ -14,10 +14,11 @@ namespace hemiola {
 namespace {
 
 constexpr size_t kPairsInPart = 1 << 16;
-constexpr size_t kMostScores = 1 << 23;  // of users who are served together
+constexpr size_t kMostScores = 1 << 23;  // for all users whose items are ranked together
 
-// What a rating that is better by its deviation adds to the logarithm of the chance that an item is
-// taken. docs/models/ranking.md has what it does.
+// The weight of the predicted rating in the ranking: a rating that is better by one standard
+// deviation counts as much as this increase in the log probability that the item is chosen.
+// docs/models/ranking.md shows its effect.
 constexpr double kLiking = 0.5;
 
 std::string unknown(const char* what, const std::string& name) {
@@ -109,8 +110,8 @@ uint32_t UserItems::item(const std::string& name) const {
   return knows_item(item) ? item : Dictionary::kNone;
 }
 
-// Near names help, near numbers do not. A row may be there all the same: of a user who is only in
-// the test set.
+// Suggests a similar name for an unknown one, but no similar number, which would not help. An
+// unknown name may still have a row, if it occurs only in the test set.
 std::string UserItems::near(const std::string& kind, const std::string& name) const {
   const bool there = labels_.row_of(kind + name) != Dictionary::kNone;
   return there || is_number(name) ? "" : labels_.near(kind + name);
@@ -173,7 +174,7 @@ std::vector<std::vector<Answer>> UserItems::recommend(std::span<const std::strin
   return all;
 }
 
-// With all items, user after user.
+// Computes the dot products of each user with all items, one user after another.
 void UserItems::products(std::span<float* const> users, std::span<float> out) const {
   const size_t items = rows_.rows - users_;
   const Arena<float> room(kRankedAtOnce * factors()), part(kRankedAtOnce * users.size());
@@ -216,14 +217,16 @@ std::vector<Answer> UserItems::best(const std::string& name, std::span<float> sc
   return clipped(best_rows(order, users_, top, labels_, scores));
 }
 
-// Whether the item of a user's name is this user. Words are no coincidence.
+// Whether the item that has this user's name is the same person. Equal words are taken to be so,
+// while equal numbers may be a coincidence.
 bool UserItems::is_same(const std::string& name) {
   if (!is_number(name)) return true;
   if (!users_are_items_) users_are_items_ = users_are_items();
   return *users_are_items_;
 }
 
-// If film 7 has nothing to do with user 7, some users have taken the item of their own number.
+// Guesses whether users and items share their numeric ids. If film 7 has nothing to do with user 7,
+// then some users will have chosen the item with their own number.
 bool UserItems::users_are_items() const {
   constexpr uint32_t kAsked = 10'000;
   double taken = 0, by_chance = 0;

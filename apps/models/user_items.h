@@ -1,5 +1,5 @@
-// What finished models of users and items answer. Their table "factors" has a row for each user,
-// then one for each item, and a score follows from two rows.
+// Predictions and recommendations from a saved `mf` or `ranking` model. Its table "factors" has a
+// row for each user, then one for each item, and a score is computed from two rows.
 //
 // A user or an item that the training data did not have gets the baseline prediction. For ratings
 // that is the mean rating plus the bias of whichever of the two is known. For clicks it is the
@@ -28,8 +28,9 @@ inline constexpr const char* kHighestRating = "highest_rating";
 uint32_t users_of(const ModelReader& model);
 KnownItems known_items_of(const ModelReader& model);
 
-// What users knew in the training of an earlier model, as these ratings number them; nothing if the
-// folder has no such model. New ratings may lack all of it.
+// The (user, item) pairs of an earlier model's training data, renumbered with the ids of `ratings`.
+// They are kept because the new data may no longer contain them. Empty if the folder has no such
+// model.
 std::vector<UserItem> known_to(const std::string& model, const RatingsSplit& ratings);
 
 // Restricts the items that are recommended. Names that the model does not know are ignored.
@@ -55,24 +56,25 @@ class UserItems : public Predictor {
     }
   };
 
-  // Without `stars` a score is the product.
+  // Without `stars`, a score is the dot product of the two rows.
   explicit UserItems(const ModelReader& model, std::optional<Stars> stars = {});
 
   const char* measure() const override { return stars_ ? "rating" : "score"; }
-  // A user: the best items, without those that the user is known to have rated or clicked, and
-  // without the user: items may be users too, such as friends. A user and an item: their score.
-  // An unknown name is an error here, because a person who asks one question has probably mistyped.
+  // For a user, returns the best items. It leaves out those that the user has already rated or
+  // clicked, and also the user, since items may be users too, such as friends. For a user and an
+  // item, returns their score. An unknown name is an error here, because a person who asks a single
+  // question has probably mistyped.
   std::vector<Answer> answer(std::span<const std::string> parts, uint32_t top) override;
 
-  // The best items of each user; several times faster than one by one. An unknown user gets the
-  // popular items.
+  // Returns the best items of each user, several times faster than one query after another. An
+  // unknown user gets the popular items.
   std::vector<std::vector<Answer>> recommend(std::span<const std::string> users, uint32_t top,
                                              const ItemFilter& filter = {});
   float score(const std::string& user, const std::string& item) const;
 
-  // Writes the score of each line of a file. The quality is that of the scores as guesses of the
-  // ratings. `columns`: those of the training data. Returns the users and items as they are
-  // numbered here; unknown ones get the numbers from users() and items() on.
+  // Writes the score of each line of a file, and evaluates the scores as predictions of its
+  // ratings. `columns` are those of the training data. Returns the file's ratings with this model's
+  // ids; unknown users and items get ids from users() and items() on.
   Ratings score(const ColumnNames& columns, const ScoreRequest& wanted, ScoredFile& scored) const;
 
   const KnownItems& known() const { return known_; }
@@ -110,9 +112,10 @@ class UserItems : public Predictor {
   const Matrix rows_;
   const KnownItems known_;
   const uint32_t users_;
-  uint32_t kept_users_, kept_items_;  // the first that only earlier data had
+  // The first user and item that occur only in the data of an earlier run.
+  uint32_t kept_users_, kept_items_;
   std::vector<uint32_t> unknown_items_;
-  std::optional<Takers> takers_;  // made when they are first needed, as is the next
+  std::optional<Takers> takers_;  // made on first use, as is the next field
   std::optional<bool> users_are_items_;
 };
 

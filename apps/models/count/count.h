@@ -1,8 +1,9 @@
-// Counts its examples: the result is known, so it shows whether a cluster loses anything. Each
-// example adds 1 to its own row, and to one of kHot rows that all share.
+// A test model that only counts its examples. The right result is known, so it shows whether a
+// cluster loses updates. Each example adds 1 to a row of its own, and to one of kHot rows that all
+// workers contend for.
 //
-// Floats are exact for whole numbers up to 2^24. If a node dies within a block, the block is done
-// again and part of it is counted twice; nothing may be missing.
+// Floats are exact for whole numbers up to 2^24. If a node fails within a block, the block is
+// repeated and part of it is counted twice, but no count may ever be missing.
 #pragma once
 
 #include "models/task.h"

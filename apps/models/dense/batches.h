@@ -1,4 +1,5 @@
-// Images for a net: normalised, and optionally shifted and flipped at random.
+// Makes batches of images for a net: normalised, and optionally augmented by random shifts and
+// flips.
 #pragma once
 
 #include <cstdint>
@@ -24,7 +25,7 @@ struct DenseScale {
   static DenseScale of(std::span<const uint8_t> pixels, uint32_t channels);
 };
 
-// What an epoch may do to images.
+// The random augmentation of training images.
 struct DenseChange {
   uint32_t shift = 0;  // an image moves up to this many pixels in each direction
   bool flip = false;   // mirrors half of the images

@@ -74,11 +74,11 @@ DenseStep::Kind kind_of(const DenseOptions& o) {
   return o.momentum == 0 ? Kind::sgd : o.nesterov ? Kind::nesterov : Kind::momentum;
 }
 
-// Between two merges a node is alone with its steps, and a net falls apart if these are too wild.
-// So steps are fitted to a limited number of nodes: 16 at the usual rate with momentum, 4 at twice
-// that rate. The rate itself stays at 0.2 for 16 examples, or below.
+// Between two merges a node trains alone, and the net diverges if its steps are too large. So steps
+// are scaled for a limited number of nodes: 16 at the default learning rate with momentum, and 4 at
+// twice that rate. The rate itself stays at or below 0.2 for 16 examples.
 Parallelism parallelism_for_steps(const DenseOptions& o) {
-  constexpr float kUsual = 0.2F / 64;  // what an example moves a weight, by its gradient
+  constexpr float kUsual = 0.2F / 64;  // the learning rate per example
   Parallelism parallelism = o.parallelism;
   if (!parallelism.merges || o.optimizer != Optimizer::sgd) return parallelism;
   const float room = kUsual * (1 - o.momentum) * static_cast<float>(o.batch) / o.rate;
@@ -149,8 +149,8 @@ std::map<std::string, double> DenseTask::facts() const {
   return facts;
 }
 
-// Blocks are equal, up to a batch, and each worker gets as many: who is alone at the end of an
-// epoch would take steps that nobody's mean makes smooth.
+// Blocks differ by at most one batch, and all workers get equally many. A worker that trained alone
+// at the end of an epoch would take noisy steps that no averaging smooths.
 size_t DenseTask::begin_of(size_t block) const {
   const size_t examples = input_.train->size();
   return std::min(examples, batches_of(examples, options_) * block / blocks_ * options_.batch);
@@ -203,8 +203,8 @@ LossSum DenseTask::train(const Work& work, Parameters& params) const {
   return {loss, static_cast<double>(end - begin)};
 }
 
-// A round costs about as much as a step. Many nodes take small steps at a high rate and drift apart
-// sooner, so they merge after 8 steps, two nodes after 32.
+// A merge costs about as much as a step. Many nodes take small batches at a high rate and drift
+// apart sooner, so they merge after 8 steps, while two nodes merge after 32.
 MergePlan DenseTask::merge_plan() const {
   return {.examples = uint64_t{options_.batch} * std::max(8U, 64 / options_.parallelism.workers)};
 }

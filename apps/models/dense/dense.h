@@ -1,8 +1,8 @@
-// Neural nets that tell classes: softmax regression, fully connected nets, and for images small
-// convolutional nets.
+// Neural network classifiers: softmax regression, multilayer perceptrons, and small convolutional
+// nets for images.
 //
-// One table for each layer: "conv1", "conv2", ..., "full1", ..., "output"; shape.h describes its
-// rows. Behind a row's values is the optimiser's state, see dense_state().
+// There is one table for each layer: "conv1", "conv2", ..., "full1", ..., "output". shape.h
+// describes their rows. In each row the optimiser's state follows the values; see dense_state().
 #pragma once
 
 #include <map>
@@ -27,10 +27,10 @@ struct DenseOptions {
   float rate = 0;  // 0: usual_rate()
   RateSchedule schedule;
   float l2 = 0;       // weight decay, also for biases
-  float clip = 0;     // longest gradient of a step; 0: any
+  float clip = 0;     // the largest norm of a step's gradient; 0: no clipping
   float dropout = 0;  // share of the outputs of hidden layers that a step leaves out
   uint32_t batch = 64;
-  DenseChange change;    // of training images
+  DenseChange change;    // the augmentation of training images
   uint32_t workers = 1;  // this many blocks can be trained at the same time
   Parallelism parallelism;
   uint64_t seed = 1;
@@ -47,19 +47,20 @@ struct DenseData {
   uint32_t classes = 0;
 };
 
-// What a net learns from, whatever it was.
+// The training input of a net, whether it came from images, a table or sparse examples.
 struct DenseInput {
   std::unique_ptr<const DenseExamples> train, test;
   DenseImageShape shape;  // of a table: a pixel with many channels
   uint32_t classes = 0;
-  // How an example becomes an input: predictions need it.
+  // How an example is converted into an input. This is saved with the model, because predictions
+  // need it.
   std::map<std::string, double> facts;
   std::string known;
   std::vector<RowKind> rows;  // of the first table; empty: they do not depend on the data
 };
 
-// accuracy (share of examples whose class has the highest score) and log_loss, from the number of
-// right ones, the sum of losses, and the number of examples; none without examples.
+// Computes accuracy and log_loss from three sums: the correct predictions, the losses and the
+// examples. Returns none if there are no examples.
 std::vector<Metric> dense_metrics(std::span<const double> sums);
 
 class DenseTask : public Task {
@@ -94,7 +95,7 @@ class DenseTask : public Task {
   const std::vector<DenseLayer>& layers() const { return layers_; }
 
  private:
-  // The first example of a block, which is that of a batch.
+  // The first example of a block. Blocks begin at the start of a batch.
   size_t begin_of(size_t block) const;
 
   DenseOptions options_;

@@ -21,13 +21,13 @@ class DenseExamples {
   // Examples first .. first + labels.size() - 1, in stored order.
   void fill(size_t first, std::span<uint8_t> labels, const DensePlanes& to) const;
 
-  // The same in the epoch's order, with random changes.
+  // The same in the epoch's shuffled order, with augmentation.
   void fill_shuffled(uint64_t seed, uint32_t epoch, size_t first, std::span<uint8_t> labels,
                      const DensePlanes& to) const;
 
  protected:
-  // Writes an example as number i of the batch. `chance`: the seed of random changes; none: as it
-  // is.
+  // Writes an example to position i of the batch. `chance` seeds the augmentation; without it the
+  // example is unchanged.
   virtual void put(size_t example, std::optional<uint64_t> chance, size_t i,
                    const DensePlanes& to) const = 0;
 

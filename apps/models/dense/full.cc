@@ -8,7 +8,7 @@
 namespace hemiola {
 namespace {
 
-// For so many examples, packing the weights costs more than it saves.
+// For at most this many examples, packing the weights costs more than it saves.
 constexpr size_t kFew = 32;
 
 std::vector<uint32_t> multiples(size_t n, size_t of) {

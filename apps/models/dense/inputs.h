@@ -1,4 +1,4 @@
-// How a saved net scales what it reads, for programs that use its layers.
+// How a saved net normalises its inputs, for other programs that use its exported layers.
 #pragma once
 
 #include <string>
@@ -13,7 +13,8 @@ struct NetInput {
   float mean = 0, deviation = 1;  // the net takes (value - mean) / deviation
 };
 
-// In the order of the first table's rows. Empty: no net, or one that learnt from images.
+// The inputs, in the order of the first table's rows. Empty if the model is not a net, or was
+// trained on images.
 std::vector<NetInput> net_inputs(const ModelReader& model);
 
 }  // namespace hemiola

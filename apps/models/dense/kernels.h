@@ -1,4 +1,5 @@
-// The arithmetic of neural nets, for each instruction set. kDensePlain is the tests' oracle.
+// The kernels of neural nets, for each instruction set. DenseKernels::plain is the scalar reference
+// for the tests.
 //
 // In a matrix product the left factor may lie anywhere (DenseCells), and the right one is packed.
 // So a convolution multiplies the image itself, without copying its patches. No inline functions
@@ -32,11 +33,11 @@ struct DenseStep {
   float shrink = 1;  // factor on the gradient
 };
 
-// Adam's running means keep these shares of themselves.
+// The decay rates of Adam's running means, beta1 and beta2.
 constexpr float kAdamMean = 0.9f, kAdamSquares = 0.999f;
 
-// Floats of state for a row of n values. Adam: means of gradients, means of their squares, and for
-// both the share that is not from the zeros of the beginning.
+// The floats of optimiser state for a row of n values. Adam has the running means of the gradients
+// and of their squares, and the bias correction of each.
 [[gnu::always_inline]] constexpr size_t dense_state(DenseStep::Kind kind, size_t n) {
   return kind == DenseStep::Kind::sgd ? 0 : kind == DenseStep::Kind::adam ? 2 * n + 2 : n;
 }

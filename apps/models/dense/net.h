@@ -1,5 +1,5 @@
-// Computes a net for a batch: class scores, the loss (softmax and cross-entropy), and the gradients
-// of all weights.
+// The forward and backward pass of a net for one batch: class scores, the softmax cross-entropy
+// loss, and the gradients of all weights.
 //
 // Thread safety: belongs to one worker. The constructor and the first use allocate all memory.
 #pragma once
@@ -12,8 +12,8 @@
 
 namespace hemiola {
 
-// Hidden full layers leave out this share of their outputs, and the others grow by as much. Which
-// ones is a pure function of the seed and the example's place.
+// Hidden fully connected layers drop this share of their outputs, and scale the others up to
+// compensate. Which are dropped is a pure function of the seed and the example's position.
 struct DenseDropout {
   float share = 0;
   uint64_t seed = 0;
@@ -27,8 +27,8 @@ class DenseNet {
   // Put the batch's images here, row by row.
   const DensePlanes& input() const { return planes_.front(); }
 
-  // Computes the scores of n examples. weights: the rows of each layer. The way back knows the
-  // dropout.
+  // Computes the scores of n examples. `weights` has the rows of each layer. backward() applies the
+  // same dropout.
   void forward(std::span<const RowPlaces> weights, size_t n, const DenseDropout& dropout = {});
   std::span<const float> scores(size_t i) const {
     return {planes_.back().begin(i), planes_.back().image()};
@@ -49,12 +49,12 @@ class DenseNet {
 
   // In rows like those of layer l.
   const float* gradient(size_t l) const { return works_[l]->gradient(); }
-  // The length of the gradient of all layers, after backward().
+  // The L2 norm of the gradient of all layers, after backward().
   float gradient_length() const;
 
  private:
   Outcome begin_backward(std::span<const uint8_t> labels);
-  // x: what layer l has put out for n examples, or its gradient.
+  // Applies dropout to x, which is the output of layer l for n examples, or its gradient.
   void drop(size_t l, float* x, size_t n) const;
 
   std::vector<DenseLayer> layers_;

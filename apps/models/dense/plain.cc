@@ -1,5 +1,5 @@
-// The tests' oracle for neural nets: one value at a time. A packed matrix has plain rows here, with
-// n rounded up.
+// Scalar reference versions of the neural net kernels, against which the tests check simd.cc. A
+// packed matrix has ordinary rows here, with n rounded up.
 #include <cmath>
 
 #include "models/dense/kernels.h"

@@ -1,4 +1,5 @@
-// The rows of all layers, wherever they are stored, and their updates.
+// Gives access to the weights of all layers, whether they are local or must be fetched, and updates
+// them.
 #pragma once
 
 #include <span>
@@ -21,7 +22,8 @@ class DenseRows {
   // The rows for one step.
   std::span<const RowPlaces> fetch(Access access);
 
-  // All rows are on this node, and changes need no latches: a matrix product may change them.
+  // Whether all rows are on this node and need no latches, so that a matrix product may update them
+  // in place.
   bool plain() const { return plain_; }
 
   // Updates layer l by its gradient, which has rows of `outputs` floats.

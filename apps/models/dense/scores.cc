@@ -147,7 +147,7 @@ ScoredFile dense_table_scores(const DenseOptions& options, const LibsvmOptions* 
       wanted.write(lines.heading());
     }
   }
-  // Each example needs a known class: else nothing can be said of all.
+  // Metrics are reported only if every example has a known class.
   uint64_t unlabelled = 0;
   for (const float label : file.test.label) {
     unlabelled += std::isnan(label);

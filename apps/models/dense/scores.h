@@ -1,4 +1,4 @@
-// Classes of the examples of a file, by a saved net.
+// Classifies the examples of a file with a saved net.
 #pragma once
 
 #include "data/tabular/libsvm.h"

@@ -222,7 +222,7 @@ struct AdamPart {
   float* squares;
   const float* gradient;
   float shrink, rate, kept;  // kept: of a value, after the weight decay
-  float unseen;              // 1 / the share of `squares` that has been seen
+  float unseen;              // Adam's bias correction for `squares`
 
   template <size_t W>
   HEMIOLA_INLINE void run(size_t i) {

@@ -99,7 +99,8 @@ DenseColumns::DenseColumns(const DenseTable& table) : form(table.form) {
     const double rows = std::max(1.0, static_cast<double>(examples.rows()) - of.missing);
     const double middle = of.values / rows;
     const double spread = std::sqrt(std::max(0.0, of.squares / rows - middle * middle));
-    // A feature that is nearly always 0 would be huge where it is not.
+    // Bound the deviation from below, or a feature that is nearly always 0 would become huge where
+    // it is not.
     const double least = 0.1 * std::sqrt(of.squares / std::max(1.0, of.filled));
     mean.push_back(static_cast<float>(middle));
     deviation.push_back(static_cast<float>(of.squares > 0 ? std::max(spread, least) : 1));

@@ -45,7 +45,7 @@ struct DenseColumns {
 
 class DenseRecords final : public DenseExamples {
  public:
-  // All must outlive this but `columns`. Features that it does not have are left out.
+  // `examples` and `classes` must outlive this. Features that `columns` does not have are ignored.
   DenseRecords(const SparseExamples& examples, std::span<const uint8_t> classes,
                const DenseColumns& columns);
 

@@ -1,4 +1,5 @@
-// Trains on one batch of triples: makes the questions, computes their loss, changes the rows.
+// Trains on one batch of triples: computes the question vectors and their loss, and updates the
+// rows.
 #pragma once
 
 #include <span>
@@ -17,7 +18,8 @@ struct KgeBatch {
   uint64_t seed = 0;  // for dropout
 };
 
-// What both ways to train have in common. Thread safety: belongs to one thread.
+// The base of the two trainers, KgeShared (shared.h) and KgeOwn (own.h). Thread safety: belongs to
+// one thread.
 class KgeTrainer {
  public:
   KgeTrainer(const KgeShape& shape, const KgeOptions& options, const KgeKernels& kernels);
@@ -29,9 +31,11 @@ class KgeTrainer {
   virtual double train(const KgeBatch& batch, Parameters& params) = 0;
 
  protected:
-  // In: scores. Out: the gradient of the loss by each score.
+  // Returns the loss of one question, and replaces each score by the derivative of the loss with
+  // respect to it.
   float loss(float* scores, size_t n, float* positive) const;
-  // For the rows of a table, still without weights for the penalties.
+  // The update parameters for the rows of a table, before the penalties are weighted by the uses of
+  // a row.
   KgeUpdate update_of(TableId table, float rate) const;
   // Puts the batch's relations into spread form (see KgeShape::spread), by slot.
   void spread(const KgeRows& relations);

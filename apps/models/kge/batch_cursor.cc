@@ -41,7 +41,8 @@ void KgeBatchCursor::take_over(const Work& work) {
     announced_ = std::move(prepared->samples);
     return;
   }
-  // Another block came instead. Drawing what was announced releases the tickets.
+  // The worker was assigned a different block. Draw the unused samples, which releases their
+  // tickets.
   for (uint32_t i = 0; i < prepared->samples.size(); ++i) {
     const uint64_t batch =
         std::min<uint64_t>(cut_.batch, cut_.triples_of(prepared->block) - uint64_t{i} * cut_.batch);

@@ -1,4 +1,6 @@
-// A worker's way through a block of triples, and what it announces ahead of time.
+// Iterates over the batches of a block of triples. It prefetches the rows and requests the
+// negatives of each batch several steps before they are needed, and near the end of a block it does
+// so for the worker's next block.
 #pragma once
 
 #include <algorithm>
@@ -32,7 +34,7 @@ class KgeBatchCursor {
  public:
   KgeBatchCursor(const KgeCut& cut, const TripleSpans& train, const KgeShape& shape,
                  const KgeOptions& options, const Work& work, Parameters& params);
-  // Stores in `params` what was announced for the next block.
+  // Stores the samples that were requested for the next block in Parameters::next_block_samples.
   ~KgeBatchCursor();
   KgeBatchCursor(const KgeBatchCursor&) = delete;
   KgeBatchCursor& operator=(const KgeBatchCursor&) = delete;
@@ -40,8 +42,8 @@ class KgeBatchCursor {
   uint32_t batches() const { return own_batches_; }
   std::span<const KgeTriple> batch(uint32_t number) const;
 
-  // Call it before training on batch `number`. Draws that batch's negatives, and announces rows and
-  // negatives of later batches within the lookahead.
+  // Call this before training on batch `number`. It returns that batch's negatives, and prefetches
+  // for the later batches within the lookahead.
   std::span<const Key> begin(uint32_t number);
 
  private:

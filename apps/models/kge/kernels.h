@@ -70,8 +70,9 @@ struct KgeKernels {
   // For l2: w /= distance. Returns the sum of w.
   float (*by_distance)(float* w, const float* scores, size_t n) = nullptr;
 
-  // In: scores. Out: the gradient of the loss by each. Returns the loss. A score of kKgeNoScore
-  // means that there is no negative; its gradient is 0. REQUIRES: n > 0.
+  // The losses of one question. Each returns the loss, and replaces the scores by the derivatives
+  // of the loss. A score of kKgeNoScore marks a negative to skip, whose derivative is 0. REQUIRES:
+  // n > 0.
   float (*softmax)(float* scores, size_t n, float* positive, const KgeLossStep& step) = nullptr;
   float (*logistic)(float* scores, size_t n, float* positive, const KgeLossStep& step) = nullptr;
   float (*self_adversarial)(float* scores, size_t n, float* positive,

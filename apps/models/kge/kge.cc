@@ -63,15 +63,16 @@ void check_options(const KgeOptions& o) {
   }
 }
 
-// Distances of a few units at first: a sum of `dim` moduli, or the length of a vector. With much
-// larger ones the first steps would only shrink rows.
+// The scale of the initial values. It is chosen so that initial distances (a sum of `dim` moduli,
+// or the length of a vector) are a few units, because with much larger ones the first steps would
+// only shrink the rows.
 float init_scale(const KgeOptions& o) {
   const auto dim = static_cast<float>(o.dim);
   if (o.scorer != KgeScorer::transe && o.scorer != KgeScorer::rotate) return 0.1f;
   return o.norm == 1 ? 4 / dim : 1 / std::sqrt(dim);
 }
 
-// With fewer triples in a step, its negatives cost more than they teach.
+// With a smaller batch, scoring the negatives costs more than it gains.
 constexpr uint32_t kLeastShare = 64;
 
 KgeOptions with_defaults(KgeOptions o, size_t triples, std::string& pace) {
@@ -80,7 +81,8 @@ KgeOptions with_defaults(KgeOptions o, size_t triples, std::string& pace) {
   if (o.batch > 0) {
     const bool adagrad = o.optimizer == Optimizer::adagrad;
     StepScaling own = step_scaling_for_rows(o.parallelism, o.batch, adagrad, triples);
-    // The negatives of a step are everywhere, so replicas share the batch out.
+    // The negatives of a step touch rows all over the table, so replicas divide the batch among
+    // themselves, as for a dense model.
     if (o.parallelism.merges && adagrad) {
       const uint32_t share = std::max(kLeastShare, o.batch / o.parallelism.workers);
       own.batch = o.parallelism.scales ? std::min(o.batch, share) : o.batch;
@@ -92,8 +94,8 @@ KgeOptions with_defaults(KgeOptions o, size_t triples, std::string& pace) {
   return o;
 }
 
-// Many blocks, so that workers share them evenly. But not too many: a worker may learn late what
-// the first steps of its next block need.
+// The number of batches in a block. Many blocks balance the load, but too many harm prefetching,
+// because a worker may learn late which block it gets next.
 uint32_t batches_for(const KgeData& data, const KgeOptions& o) {
   if (o.block > 0) return o.block;
   const size_t batches = (data.train.size() + o.batch - 1) / o.batch;
@@ -166,7 +168,8 @@ MergePlan KgeTask::merge_plan() const {
   // More nodes drift apart sooner, so they merge more often.
   const uint32_t nodes = std::clamp(options_.parallelism.workers, 2U, 16U);
   const float once = 1 / std::sqrt(static_cast<float>(nodes));
-  // Negatives are uses too, but more than 8 merges for their sake teach little.
+  // Being drawn as a negative also counts as a use, but more than 8 merges for that reason gain
+  // little.
   const float drawn = options_.negatives == 0 ? 1
                                               : static_cast<float>(options_.negatives) /
                                                     static_cast<float>(data_.entities);
@@ -196,7 +199,8 @@ BlockPlan KgeTask::plan(uint32_t) const {
 
 LossSum KgeTask::train(const Work& work, Parameters& params) const {
   HEMIOLA_CHECK(work.block < cut().blocks());
-  // Fresh memory for 2,000 negatives costs as much as a step.
+  // The trainer is kept between blocks, because allocating its buffers for 2,000 negatives costs as
+  // much as a step.
   auto trainer = std::static_pointer_cast<KgeTrainer>(params.scratch);
   if (!trainer && options_.sharing == KgeSharing::own) {
     trainer = std::make_shared<KgeOwn>(*shape_, options_, kernels_);
@@ -236,7 +240,7 @@ uint32_t KgeTask::evaluation_parts() const {
          (options_.evaluate_valid ? parts_of(data_.valid) : 0);
 }
 
-// First those for test, then those for valid.
+// The sums for the test set, then those for the validation set.
 size_t KgeTask::metric_sums() const { return 2 * KgeQuality::kSums; }
 
 void KgeTask::evaluate(uint32_t part, Parameters& params, std::span<double> sums) const {

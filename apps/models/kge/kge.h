@@ -1,4 +1,9 @@
-// Knowledge-graph embeddings: triples (head, relation, tail) are ranked by a score of their rows.
+// Knowledge-graph embeddings, which learn vectors for entities and relations such that true triples
+// (head, relation, tail) score higher than false ones.
+//
+// Each triple gives two queries, (h, r, ?) and (?, r, t), which this folder calls its questions. A
+// question is a vector computed from the two known rows, and its answers are entities. Training
+// scores the true answer against sampled negatives; evaluation ranks it among all entities.
 //
 // With q(h, r) a row made of head and relation, and q'(r, t) one made of relation and tail:
 //   complex   Re <h, r, conj t>     Trouillon et al., Complex Embeddings (ICML 2016)
@@ -48,8 +53,8 @@ enum class KgeLoss : uint8_t {
   self_adversarial  // logistic with a margin; hard negatives weigh more (Sun et al. 2019, eq. 5)
 };
 
-// Besides the drawn negatives a question has one more: the entity that it starts from. It would
-// often score best, but is hardly ever the answer.
+// Whether questions share their negative samples. Besides the sampled ones, each question has one
+// more negative: its own entity, which would often score best but is hardly ever the answer.
 enum class KgeSharing : uint8_t {
   shared,  // one set of negatives for all questions of a batch: allows matrix products
   own      // a set for each question
@@ -61,8 +66,9 @@ enum class KgeState : uint8_t { value, row };
 
 struct KgeOptions {
   KgeScorer scorer = KgeScorer::complex;
-  uint32_t dim = 128;       // floats in a row; for complex and rotate complex numbers, of 2 floats.
-                            // A relation of rescal has dim * dim
+  // Floats in a row, or complex numbers of 2 floats for complex and rotate. A relation of rescal
+  // has dim * dim.
+  uint32_t dim = 128;
   uint32_t norm = 1;        // for transe and rotate: 1 (rotate: the sum of moduli) or 2
   bool reciprocal = false;  // questions about heads have relations of their own
 
@@ -83,7 +89,7 @@ struct KgeOptions {
   uint32_t batch = 512;    // triples in a step
   uint32_t block = 0;      // steps in a block; 0: at most 16, fewer for small data
   float init_scale = 0;    // deviation of the normal initial values; 0: depends on the scorer
-  uint32_t lookahead = 4;  // rows and negatives are announced this many steps ahead
+  uint32_t lookahead = 4;  // rows and negatives are prefetched this many steps ahead
   Parallelism parallelism;
   uint64_t seed = 1;
 

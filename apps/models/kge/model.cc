@@ -1,4 +1,4 @@
-// model.kind = "kge": its settings, its data, and its answers.
+// model.kind = "kge": its settings, its data and its predictions.
 #include "data/graphs/triples.h"
 #include "data/hold_out.h"
 #include "data/ratings/keep_names.h"
@@ -142,7 +142,7 @@ class KgeModel final : public Model {
           "answers otherwise";
     }
     options.evaluate_test = wants(Measured::test);
-    // Where the run ends by itself, the test data shall not decide when.
+    // Early stopping must not be decided by the test data, so it uses the validation set.
     options.evaluate_valid =
         wants(Measured::valid) || (left_open_ && shape.epochs == 0 && triples->valid.size() > 0);
     const uint64_t measured = (options.evaluate_test ? triples->test.size() : 0) +
@@ -183,7 +183,7 @@ class KgeModel final : public Model {
   KgeOptions options_{.dim = 0};  // 0 stands for "auto"
   KgeDefaults defaults_;
   Measured measured_ = Measured::chosen;
-  bool left_open_ = false;  // what is measured
+  bool left_open_ = false;  // train.evaluate_on was not set
 };
 
 }  // namespace

@@ -1,5 +1,6 @@
-// KgeSharing::own: trains on one triple after the other and changes rows in place, like stochastic
-// gradient descent with batches of one. A batch only says which rows are fetched together.
+// The trainer for KgeSharing::own, in which each question has its own negatives. It updates the
+// rows in place after each triple, like stochastic gradient descent with batches of one. A batch
+// only determines which rows are fetched together.
 #pragma once
 
 #include "models/kge/batch.h"

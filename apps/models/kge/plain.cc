@@ -1,4 +1,4 @@
-// The tests' oracle for knowledge graphs: one number after the other, as in the formulas.
+// Scalar reference versions of the knowledge-graph kernels, against which the tests check simd.cc.
 #include <algorithm>
 #include <cmath>
 #include <vector>

@@ -1,4 +1,4 @@
-// Completes facts with a saved knowledge-graph model.
+// Link prediction with a saved knowledge-graph model.
 #pragma once
 
 #include <memory>
@@ -9,8 +9,9 @@
 
 namespace hemiola {
 
-// Finds the ends of facts with the best scores. Parts are {head, relation} to find tails, and
-// {relation, tail} to find heads. `options` and `data`: of the saved model.
+// Makes a predictor that finds the entities which best complete a triple. The parts of a query are
+// {head, relation} to find tails, or {relation, tail} to find heads. `options` and `data` are those
+// of the saved model.
 std::unique_ptr<Predictor> link_answers(const KgeOptions& options, const DataOptions& data,
                                         const PredictOptions& question, const ModelReader& model);
 

@@ -1,4 +1,5 @@
-// Makes a question from two rows of a triple, and computes their gradients from the question's.
+// Computes a question vector from an entity and a relation (see kge.h), and propagates its gradient
+// back to these two rows.
 #pragma once
 
 #include "models/kge/kernels.h"
@@ -12,7 +13,8 @@ class KgeQuestions {
   KgeQuestions(const KgeShape& shape, const KgeKernels& kernels)
       : shape_(shape), kernels_(kernels) {}
 
-  // `from`: the head for a question about the tail, else the tail.
+  // Computes the question vector q. `from` is the head if the question asks for the tail, and the
+  // tail otherwise.
   void ask(KgeSide side, const float* from, const float* relation, float* q) const;
   // Adds to the gradients of `from` and of the spread relation.
   void go_back(KgeSide side, const float* from, const float* relation, const float* dq,

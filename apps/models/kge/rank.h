@@ -1,4 +1,5 @@
-// Ranks the answers to questions among all entities.
+// Filtered ranking, the standard evaluation of link prediction: the true answer to a question is
+// ranked among all entities, except for the other answers that are known to be true.
 #pragma once
 
 #include <cstdint>
@@ -33,12 +34,12 @@ class KgeFilter {
   std::vector<uint32_t> answers_;
 };
 
-// What ranks are worth: mrr, hits1, hits3 and hits10, from sums that start at zero.
+// Computes mrr, hits1, hits3 and hits10 from ranks, using sums that start at zero.
 struct KgeQuality {
   static constexpr size_t kSums = 5;
 
   static void add(std::span<double> sums, double rank);
-  // `before`: what the names begin with. None without ranks.
+  // `before` is a prefix for the names of the metrics. Returns none if no rank was added.
   static std::vector<Metric> metrics(std::span<const double> sums, const std::string& before = "");
 };
 

@@ -1,4 +1,4 @@
-// The rows of a batch; each is fetched once.
+// Collects the distinct keys of a batch, so that each row is fetched and updated once.
 #pragma once
 
 #include <span>

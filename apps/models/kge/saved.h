@@ -16,8 +16,8 @@ struct SavedGraph {
   // `options`: those of the model.
   SavedGraph(const KgeOptions& options, const ModelReader& model);
 
-  // The triples of `file.train` with the rows that their names have here; Dictionary::kNone: there
-  // is no such name.
+  // Returns the triples of `file.train` with this model's row numbers. A name that the model does
+  // not have becomes Dictionary::kNone.
   Triples in_rows(const TripleData& file) const;
 };
 

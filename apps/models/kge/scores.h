@@ -1,4 +1,4 @@
-// Scores of the triples of a file by a saved model.
+// Scores the triples of a file with a saved model.
 #pragma once
 
 #include "data/options.h"
@@ -8,8 +8,8 @@
 
 namespace hemiola {
 
-// A line has the triple's score, and the ranks of its tail and its head among all entities. Known
-// facts are no rivals: those of the file itself, and those that were saved with the model.
+// Each line has the triple's score, and the ranks of its tail and its head among all entities. The
+// ranks are filtered by the triples of the file itself and by those that were saved with the model.
 ScoredFile link_scores(const KgeOptions& options, const DataOptions& data, const ModelReader& model,
                        const ScoreRequest& wanted);
 

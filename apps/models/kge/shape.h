@@ -1,4 +1,5 @@
-// What follows from the scorer: sizes of rows, and how questions and answers are compared.
+// The sizes of rows and the way that questions and answers are compared, which both follow from the
+// scorer.
 #pragma once
 
 #include <cstdint>
@@ -30,7 +31,9 @@ struct KgeShape {
   size_t dim = 0;
   size_t values = 0;           // of an entity's row
   size_t relation_values = 0;  // of a relation's row
-  size_t spread = 0;  // of a relation in spread form: phases of rotate become complex numbers
+  // Floats of a relation in spread form, in which the phases of rotate are expanded to complex
+  // numbers.
+  size_t spread = 0;
   uint32_t entities = 0;
   uint32_t relations = 0;  // in the data; with reciprocal the table has twice as many
 

@@ -9,7 +9,8 @@
 namespace hemiola {
 namespace {
 
-// Each chunk goes over all negatives, so the last is rather long than followed by a short one.
+// Each chunk makes a pass over all negatives, so one long last chunk is cheaper than a short
+// additional one.
 constexpr size_t kTriplesInChunk = 48, kInLastChunk = 80;
 constexpr size_t kQuestionsInChunk = 2 * kInLastChunk;
 constexpr size_t kAhead = 4;  // rows are prefetched this many ahead

@@ -1,5 +1,5 @@
-// KgeSharing::shared: one set of negatives for all questions of a batch. So the work is matrix
-// products, and each row changes once.
+// The trainer for KgeSharing::shared, in which all questions of a batch have the same negatives.
+// Scores and gradients are then matrix products, and each row is updated once in a batch.
 #pragma once
 
 #include "hemiola/core/memory/arena.h"

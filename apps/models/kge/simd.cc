@@ -91,7 +91,7 @@ float logistic(float* scores, size_t n, float* positive, const KgeLossStep&) {
   return loss + part.total.sum();
 }
 
-// How much each negative weighs, of all: the sum of exp(heat * score), and its terms as they come.
+// Computes the weights of the negatives: the terms exp(heat * score) and their sum.
 struct WeightPart {
   const float* scores;
   float heat, most;

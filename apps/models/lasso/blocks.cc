@@ -13,8 +13,9 @@ namespace {
 constexpr size_t kCompared = 2048;
 constexpr double kCorrelated = 0.5, kSuspected = 0.4;
 
-// A centred column whose examples are added into few places, with random signs. Its length is
-// kSketchLength, so the product of two estimates their correlation, give or take 0.09.
+// A count sketch of a centred column: its values are added into a few buckets with random signs.
+// Its norm is kSketchLength, so the product of two sketches estimates the columns' correlation, to
+// within about 0.09.
 using Sketch = std::array<int16_t, 128>;
 constexpr double kSketchLength = 1 << 14;
 
@@ -56,7 +57,7 @@ bool look_alike(const Sketch& a, const Sketch& b) {
   return std::abs(product) > kSuspected * kSketchLength * kSketchLength;
 }
 
-// `zeros`: one for each example; they are that again afterwards.
+// `zeros` is scratch space with a 0 for each example, and is all 0 again afterwards.
 double correlation(const FeatureColumns& columns, uint32_t a, uint32_t b, std::span<double> zeros) {
   columns.add(a, 1, zeros);
   const double product = columns.dot(b, zeros) / columns.examples;

@@ -1,6 +1,6 @@
-// Which features a worker moves in one step. Two workers that move correlated features at the same
-// time both correct the same error, so such features share a block. After STRADS (Lee et al., NIPS
-// 2014).
+// Groups the features into blocks, each of which one worker updates in one step. Two workers that
+// update correlated features at the same time would both correct the same error and overshoot, so
+// such features share a block. This follows STRADS (Lee et al., NIPS 2014).
 #pragma once
 
 #include <vector>
@@ -10,9 +10,10 @@
 
 namespace hemiola {
 
-// Each feature once, about `size` in a block. Of the 2,048 features that are most correlated with
-// the label, those with a correlation beyond 0.5 share a block, however large it gets. A sketch
-// finds them, which may miss a pair below 0.7. The same on all nodes.
+// Puts each feature into one block of about `size` features. Among the 2,048 features that are most
+// correlated with the label, those whose mutual correlation exceeds 0.5 share a block, however
+// large it gets. They are found with a sketch, which may miss a pair below 0.7. The result is the
+// same on all nodes.
 std::vector<std::vector<Key>> feature_blocks(const FeatureColumns& columns, uint32_t size);
 
 }  // namespace hemiola

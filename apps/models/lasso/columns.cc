@@ -9,7 +9,7 @@
 namespace hemiola {
 namespace {
 
-constexpr size_t kLanes = 8;  // sums that do not wait for each other
+constexpr size_t kLanes = 8;  // independent partial sums
 // Features that are filled together, so that the places to write to stay in the cache.
 constexpr uint32_t kStrip = 256;
 
@@ -56,7 +56,7 @@ void FeatureColumns::measure(const BigArray<float>& labels, const Runner& run) {
   run((all + kStrip - 1) / kStrip, [&](size_t strip) {
     for (auto j = static_cast<uint32_t>(strip * kStrip); j < std::min(all, (strip + 1) * kStrip);
          ++j) {
-      // Measured from one of its values, a column far from 0 loses no digits.
+      // Subtracting one of its own values keeps a column far from 0 from losing precision.
       const double origin = length(j) == examples ? value[first_value[j]] : 0;
       double sum = 0, squares = 0, products = 0;
       each(j, [&](size_t e, double x) {

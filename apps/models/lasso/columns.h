@@ -1,4 +1,4 @@
-// The training set by features, as coordinate descent reads it.
+// The training set in column-major form, since coordinate descent reads one feature at a time.
 #pragma once
 
 #include <cstdint>
@@ -36,7 +36,7 @@ struct FeatureColumns {
     }
   }
 
-  // dot() and add() measure values from here, so that a column far from 0 loses no digits.
+  // dot() and add() subtract this from the values, so that a column far from 0 loses no precision.
   double centre(uint32_t feature) const { return length(feature) == examples ? mean[feature] : 0; }
   double centred_mean(uint32_t feature) const { return mean[feature] - centre(feature); }
 

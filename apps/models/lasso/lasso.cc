@@ -13,18 +13,19 @@ namespace {
 constexpr TableId kWeights{0};
 constexpr uint32_t kLeastBatch = 256, kBlocksOfWorker = 2;
 constexpr double kPathFactor = 3, kLongestPath = 12;
-// A step goes over its weights that are not 0 until a sweep gains this share of what the first did.
+// A step sweeps over its non-zero weights until a sweep gains only this share of what the first one
+// did.
 constexpr double kSettled = 1e-3;
 constexpr int kMostSweeps = 50;
 
 enum Sum : size_t { kSquaredErrors, kNonzeros, kObjective, kGain, kSums };
 
-// Floats that travel as differences cannot be set more exactly than this.
+// Updates are sent as float differences, so a weight cannot be set more exactly than this.
 bool is_rounding(double from, double to) { return std::abs(to - from) <= 2e-7 * std::abs(from); }
 
 }  // namespace
 
-// What one worker has worked out from the weights.
+// One worker's residuals and related state, derived from the weights and kept between blocks.
 struct LassoTask::Fit {
   struct Objective {
     double smooth = INFINITY, absolutes = 0;
@@ -40,8 +41,9 @@ struct LassoTask::Fit {
 
   std::optional<uint32_t> epoch;  // of this worker's last step
   Objective at_first;             // before its first step in that epoch
-  // A worker takes it that others move the scores the same way, all together this many times as far
-  // as it does (CoCoA+, Ma et al. 2015). The number of blocks is always enough.
+  // A worker assumes that the others move the scores in the same direction, all together this many
+  // times as far as it does (CoCoA+, Ma et al. 2015). A factor equal to the number of blocks is
+  // always safe.
   double caution = 1;
 
   double best_bias() const { return offset + mean; }
@@ -92,8 +94,8 @@ double LassoTask::l1_in(uint32_t epoch) const {
   return epoch + 1 >= path ? l1() : l1() * std::pow(ratio, 1 - (epoch + 1) / path);
 }
 
-// Brings the worker's residuals up to the table. Each epoch begins anew, so that no rounding adds
-// up.
+// Updates the worker's residuals to match the table. They are recomputed in each epoch, so that
+// rounding errors do not accumulate.
 LassoTask::Fit& LassoTask::fit_of(Parameters& params, std::optional<uint32_t> epoch) const {
   if (!params.scratch) params.scratch = std::make_shared<Fit>();
   Fit& fit = *static_cast<Fit*>(params.scratch.get());
@@ -160,7 +162,7 @@ LossSum LassoTask::train(const Work& work, Parameters& params) const {
         std::clamp(fit.caution * (rose ? 2 : 0.95), 1.0, static_cast<double>(blocks_.size()));
     fit.at_first = before;
   }
-  // Each block adds to the bias what its own moves ask for. One also mends what was wrong before.
+  // Each block corrects the bias for its own updates. Block 0 also corrects any earlier error.
   double bias = work.block == 0 ? fit.best_bias() - fit.bias : 0;
   std::vector<float> weights;
   for (const Key j : block) weights.push_back(static_cast<float>(fit.weights[j.value]));

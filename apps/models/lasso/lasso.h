@@ -1,10 +1,10 @@
 // The Lasso by coordinate descent along a path of penalties (Friedman, Hastie and Tibshirani 2010).
 // Minimises mean (score - label)^2 / 2 + l1 |w| + l2 / 2 |w|^2, without penalties for the bias.
 //
-// One table, "weights": a row for each feature, then one for the bias. Each worker works out the
-// residuals from the weights that it sees, so no death or stale read can make the two disagree.
-// A block is some features and one step. Where other tasks count examples, this one counts
-// features.
+// There is one table, "weights", with a row for each feature and then one for the bias. Each worker
+// derives the residuals from the weights that it sees, so neither a failure nor a stale read can
+// make the two disagree. A block is a set of features, and is processed in one step. Where other
+// tasks count examples, this one counts features.
 #pragma once
 
 #include "data/tabular/examples.h"
@@ -17,7 +17,9 @@ struct LassoOptions {
   double l1 = 0;  // 0: a hundredth of the smallest penalty that leaves no weight
   double l2 = 0;
   double rate =
-      0;  // share of the best move that is taken; 0: all, but less when the objective rises
+      // The share of the exact coordinate step that is taken. 0 means all of it, or less when the
+      // objective rises.
+      0;
   uint32_t batch = 0;  // features in a block; 0: depends on `workers`
   uint32_t workers = 1;
   uint32_t epochs = 0;  // of the run; 0: as many as it takes
@@ -38,16 +40,18 @@ class LassoTask : public Task {
   BlockPlan plan(uint32_t workers) const override;
   LossSum train(const Work& work, Parameters& params) const override;
 
-  // rmse; nonzeros; objective; to_gain: by which share of itself the objective would fall if one
-  // weight took its best value, summed over all. It is 0 only at the solution.
+  // The metrics are rmse, nonzeros, objective and to_gain. The last is the relative decrease of the
+  // objective if one weight took its best value, summed over all weights. It is 0 only at the
+  // solution.
   uint32_t evaluation_parts() const override;
   size_t metric_sums() const override;
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
   std::vector<Metric> metrics(std::span<const double> sums) const override;
 
   double l1() const { return options_.l1; }
+  // The smallest penalty for which all weights are 0.
   double l1_for_none() const { return l1_for_none_; }
-  // Falls from l1_for_none() to l1(), in at most half of the run.
+  // The penalty in an epoch. It falls from l1_for_none() to l1() within the first half of the run.
   double l1_in(uint32_t epoch) const;
 
  private:

@@ -14,7 +14,7 @@ namespace {
 class LassoModel final : public Model {
  public:
   DataForm form() const override { return DataForm::examples; }
-  // In a mean of replicas a weight is 0 only if it is in all.
+  // Averaging would destroy sparsity, because a mean is 0 only if the weight is 0 in all replicas.
   bool can_average() const override { return false; }
 
   void declare(Settings& s, const DataOptions& data) override {

@@ -5,14 +5,14 @@
 namespace hemiola {
 namespace {
 
-// Each block moves the rows of its words, so there are few. But the counts of its documents should
-// stay in the caches.
+// Each block fetches the rows of all its words, so blocks should be large, but the topic counts of
+// its documents should fit into the CPU caches.
 constexpr uint64_t kBlockTokens = 1 << 21, kBlockCounts = 1 << 21;
 static_assert(LdaLayout::kTotalled + 2 * kBlockTokens + Documents::kLongest < 1 << 24);
 // A worker asks for two blocks at once if they are short, so there must be two for each.
 constexpr uint64_t kShortTokens = 1 << 19;
 
-// `earlier`: by word; gains the block's tokens.
+// `earlier` counts the tokens of each word in earlier blocks, and this block's are added to it.
 void sort_by_word(LdaBlock& block, const Documents& documents, std::span<const uint32_t> order,
                   size_t first_word, std::vector<uint32_t>& earlier) {
   const uint64_t begin = block.begin.front(), end = block.begin.back();

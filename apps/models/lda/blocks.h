@@ -1,5 +1,6 @@
-// A block is a range of documents, with its tokens sorted by word: it needs the row of a word in
-// one step only. Blocks begin at different words, so workers seldom use the same rows at once.
+// Divides a corpus into blocks for LDA. A block is a range of documents with its tokens sorted by
+// word, so that it needs the row of a word in only one step. Blocks start at different words, so
+// workers seldom use the same rows at the same time.
 #pragma once
 
 #include <span>
@@ -11,12 +12,13 @@
 namespace hemiola {
 
 struct LdaBlock {
-  std::span<const uint64_t> begin;  // of its documents, and the end, among all tokens
+  // The first token of each of its documents in the corpus, then the end.
+  std::span<const uint64_t> begin;
   std::vector<LdaToken> tokens;
   std::vector<uint32_t> words;
-  std::vector<uint32_t> first = {0};  // of each word in `tokens`, and the end
-  std::vector<uint32_t> earlier;      // tokens of each word in the blocks before
-  std::vector<uint32_t> steps = {0};  // where each begins in `words`, and the end
+  std::vector<uint32_t> first = {0};  // where each word begins in `tokens`, then the end
+  std::vector<uint32_t> earlier;      // for each word, the number of its tokens in earlier blocks
+  std::vector<uint32_t> steps = {0};  // where each step begins in `words`, then the end
 
   std::span<const LdaToken> tokens_of(size_t i) const {
     return {tokens.data() + first[i], tokens.data() + first[i + 1]};

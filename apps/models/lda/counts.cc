@@ -112,7 +112,7 @@ void LdaCounts::set_priors(const LdaPriors& priors) {
   set(LdaLayout::kPriors, rows(LdaLayout::kPriors, 0, 1, Access::write)[0], row);
 }
 
-// Neighbours with the same row have one key.
+// Consecutive words that share a row get one key.
 std::vector<Key> LdaCounts::keys_of(std::span<const uint32_t> words, bool rare) const {
   std::vector<Key> keys;
   for (const uint32_t w : words) {
@@ -164,7 +164,8 @@ std::span<const uint16_t> LdaCounts::list(uint32_t word, const float* row) {
 
 void LdaCounts::change_list(uint32_t word, float* row, uint32_t first,
                             std::span<const uint16_t> from, std::span<const uint16_t> to) {
-  // Each float changes once, so that nobody sees it between two topics.
+  // Each float is changed only once, so that no reader sees a token between its old and its new
+  // topic.
   const size_t floats = layout_.digits().floats(first + to.size());
   std::fill_n(floats_.begin(), floats, 0.0F);
   layout_.digits().add(floats_.data(), first, from, -1);

@@ -1,7 +1,7 @@
-// One worker reads and changes the tables of layout.h.
+// One worker's access to the tables of layout.h.
 //
-// Between two barriers only one worker changes the topic of a token. So however stale a row is, it
-// has this worker's tokens as they are, and no count in it is negative.
+// Between two barriers, only one worker changes the topic of a given token. So however stale a row
+// is, it counts this worker's own tokens correctly, and no count in it is negative.
 #pragma once
 
 #include <span>
@@ -17,34 +17,35 @@ class LdaCounts {
  public:
   LdaCounts(const LdaLayout& layout, Parameters& params) : layout_(layout), params_(params) {}
 
-  // Of any table, without a latch held.
+  // These work on rows of any table. REQUIRES: the caller holds no latch.
   std::vector<float*> rows(TableId table, std::span<const Key> keys, Access access);
   void copy(TableId table, const float* row, std::span<float> into);
   void add(TableId table, float* row, std::span<const float> change);
   // REQUIRES: nobody else changes the row.
   void set(TableId table, float* row, std::span<const float> values);
 
-  // Of tokens begin .. end - 1.
+  // The topics of tokens begin .. end - 1.
   std::vector<uint16_t> topics(uint64_t begin, uint64_t end);
   void change_topics(uint64_t begin, std::span<const uint16_t> from, std::span<const uint16_t> to);
 
   std::vector<double> totals();
-  // For the block that begins with this token.
+  // Adds to the totals on behalf of the block whose first token is `begin`.
   void add_totals(uint64_t begin, std::span<const float> change);
 
   LdaPriors priors();
   std::vector<float> evidence();
   void add_evidence(std::span<const float> sums);
-  void set_priors(const LdaPriors& priors);  // and forgets the evidence
+  void set_priors(const LdaPriors& priors);  // also clears the evidence
 
-  // These words and the totals will be used so many steps from now.
+  // Hints that these words and the totals will be used `step` steps from now.
   void prefetch(std::span<const uint32_t> words, uint32_t step);
-  // The row of each word, in whichever table, until the next step.
+  // The row of each word, in `words` or in `rare`. The pointers are valid until the next step.
   std::vector<float*> rows_of(std::span<const uint32_t> words, Access access);
-  // Both hold until the next call. list() is for rare words.
+  // The results are valid until the next call. list() is only for rare words.
   std::span<const float> counts(uint32_t word, const float* row);
   std::span<const uint16_t> list(uint32_t word, const float* row);
-  // From token `first` of the word on. `from` may be empty: they had no topics.
+  // Changes the topics of a rare word's tokens from token `first` on. `from` is empty if they had
+  // no topics.
   void change_list(uint32_t word, float* row, uint32_t first, std::span<const uint16_t> from,
                    std::span<const uint16_t> to);
 

@@ -11,7 +11,7 @@
 namespace hemiola {
 namespace {
 
-// Two less than a float has: sums of a value and changes on their way are exact too.
+// Two bits fewer than a float has, so that a value plus updates in flight is still exact.
 constexpr uint32_t kDigitBits = 22;
 
 template <uint32_t kIn>

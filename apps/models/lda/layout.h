@@ -1,14 +1,14 @@
-// Where LDA keeps what it learns. The topics of the tokens are the truth; all counts follow from
-// them. No table's shape depends on the number of workers.
+// The tables of LDA. The primary state is the topic of each token, and all counts can be recomputed
+// from it. No table's shape depends on the number of workers.
 //
-//   words   for each word a row: its tokens in each topic. Rows of rare words are set only when the
-//           model is saved
-//   priors  one row: alpha of each topic and beta; behind them the evidence of this epoch
-//   totals  the tokens in each topic: the sum of all rows, since a float counts only to 2^24
-//   rare    for each word with at most as many tokens as there are topics: the list of their
-//   topics,
-//           which is shorter than its counts
-//   tokens  the topic of each token, in the order of the documents
+//   words   A row for each word, with the number of its tokens in each topic. The rows of rare
+//           words are filled only when the model is saved.
+//   priors  One row: the alpha of each topic and beta, then this epoch's evidence (priors.h).
+//   totals  The number of tokens in each topic. It is the sum of all rows of this table, because
+//           a float counts exactly only up to 2^24.
+//   rare    For each word with at most as many tokens as there are topics: the list of its
+//           tokens' topics, which is shorter than a row of counts.
+//   tokens  The topic of each token, in the order of the documents.
 #pragma once
 
 #include <cstdint>
@@ -20,16 +20,17 @@
 
 namespace hemiola {
 
-// Topics as the digits of whole floats: topic + 1, so that 0 is none. To change a digit is to add
-// to its float, so workers may change different digits at once.
+// Packs several topics into one float, as the digits of a whole number. A digit is topic + 1, so
+// that 0 means no topic. Changing a digit is an addition to its float, so workers may change
+// different digits concurrently.
 class TopicDigits {
  public:
   explicit TopicDigits(uint32_t topics);
 
   uint32_t in_float() const { return in_float_; }
   uint64_t floats(uint64_t digits) const { return (digits + in_float_ - 1) / in_float_; }
-  // Digits from the first one on. A float that holds nonsense may give any topic, or none: one that
-  // is too large.
+  // Reads digits from the first one on. A corrupt float may give any topic, or a number that is too
+  // large to be one.
   void read(const float* from, std::span<uint16_t> topics) const;
   // Adds to the digits from `first` on; with sign = -1 subtracts.
   void add(float* to, uint32_t first, std::span<const uint16_t> topics, float sign) const;
@@ -44,7 +45,7 @@ class LdaLayout {
   static constexpr uint32_t kMostTopics = 32'768;
   static constexpr uint32_t kMostOfWord = 1 << 24;  // tokens
   static constexpr uint32_t kTokenRow = 1024;       // floats
-  // A row of totals counts the blocks that begin among so many tokens.
+  // Each row of `totals` counts the blocks that begin within one range of this many tokens.
   static constexpr uint64_t kTotalled = 1 << 22;
 
   struct Word {
@@ -65,7 +66,8 @@ class LdaLayout {
   uint32_t words() const { return static_cast<uint32_t>(words_.size()); }
   const Word& word(uint32_t w) const { return words_[w]; }
   bool is_rare(uint32_t w) const { return words_[w].tokens <= topics_; }
-  // All words, shuffled: any stretch has common and rare ones, and few rows of `rare`.
+  // All words in a shuffled order, in which any range has both common and rare words but touches
+  // few rows of `rare`.
   std::span<const uint32_t> order() const { return order_; }
 
  private:

@@ -97,7 +97,7 @@ class LdaSweep {
   std::vector<uint16_t> topics_, drawn_;
   LdaSampler sampler_;
   std::optional<LdaEvidence> evidence_;
-  const uint64_t measured_;  // the loss is of one token in so many
+  const uint64_t measured_;  // the loss is computed for one token in this many
   double loss_ = 0;
   std::vector<float> change_;
 };
@@ -166,7 +166,7 @@ void LdaTask::run_hook(const Hook& hook, Parameters& params) const {
   }
 }
 
-// The row is new, or was lost.
+// Initialises the priors if their row is new or was lost.
 void LdaTask::mend_priors(LdaCounts& counts) const {
   const LdaPriors priors = counts.priors();
   if (priors.beta > 0 && std::ranges::min(priors.alpha) > 0) return;
@@ -175,7 +175,7 @@ void LdaTask::mend_priors(LdaCounts& counts) const {
                      options_.beta > 0 ? options_.beta : 0.01F});
 }
 
-// Tokens get their first topics, and so do those whose row was lost.
+// Assigns a topic to each token that has none, because the run is new or its row was lost.
 void LdaTask::mend_topics(const Hook& hook, LdaCounts& counts) const {
   const auto keys = keys_for(hook, tables()[LdaLayout::kTokens.value].rows);
   const auto rows = counts.rows(LdaLayout::kTokens, keys, Access::write);
@@ -265,9 +265,9 @@ double LdaTask::miscounted(LdaCounts& counts) const {
 
 void LdaTask::evaluate(uint32_t part, Parameters& params, std::span<double> sums) const {
   LdaCounts counts(layout_, params);
-  // All in one part: between two parts a death may change the topics.
+  // This is done within one part, because a failure between two parts may change the topics.
   if (part == 0) sums[2] += miscounted(counts);
-  // Where nothing is held out, a thousand documents will do.
+  // Without held-out documents, a thousand training documents are enough.
   const bool held = data_.test.size() > 0;
   const Documents& documents = held ? data_.test : data_.train;
   const size_t apart = held ? 1 : documents.size() / 1000 + 1;

@@ -1,7 +1,9 @@
-// Latent Dirichlet allocation (Blei, Ng and Jordan, JMLR 2003) on tables. An example is a token.
+// Latent Dirichlet allocation (Blei, Ng and Jordan, JMLR 2003) by collapsed Gibbs sampling on
+// shared tables. An example is a token. layout.h describes the tables, and sampler.h the sampling.
 //
-// A death may leave any part of a block's changes in the tables. So at each start the workers count
-// anew from the topics of the tokens, of which any mixture of old and new ones is a valid state.
+// A failure may leave any part of a block's updates in the tables, so that the counts no longer
+// match the tokens' topics. But any mixture of old and new topics is a valid state. So whenever
+// training starts or restarts, a hook recomputes all counts from the topics of the tokens.
 #pragma once
 
 #include "data/text/documents.h"
@@ -22,7 +24,8 @@ struct LdaOptions {
 
 class LdaTask final : public Task {
  public:
-  // Priors are learnt after so many epochs: topics that are still random speak for large ones.
+  // Priors are learnt only after this many epochs, because topics that are still random would
+  // suggest too large values.
   static constexpr uint32_t kBurnIn = 10;
 
   // `data` must outlive it.
@@ -38,8 +41,8 @@ class LdaTask final : public Task {
   uint32_t hook_rounds(Hook::When when) const override;
   void run_hook(const Hook& hook, Parameters& params) const override;
 
-  // perplexity and log_loss (shares.h). miscounted: by how many tokens the counts of the words
-  // differ from the corpus and from the totals.
+  // The metrics are perplexity and log_loss (shares.h), and `miscounted`: the number of tokens by
+  // which the words' counts differ from the corpus and from the totals.
   uint32_t evaluation_parts() const override { return kParts; }
   size_t metric_sums() const override { return 3; }
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;

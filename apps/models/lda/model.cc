@@ -56,7 +56,7 @@ class LdaModel final : public Model {
                   const Runner& run) const override {
     auto set = std::make_shared<DocumentSet>();
     DataOptions files = data;
-    files.valid = reading_.vocab;  // a packed copy is out of date when this file changes too
+    files.valid = reading_.vocab;  // so that the cache is also invalidated when this file changes
     const uint64_t digest = read_cached(
         shape.packed, packed_from(files), run, *set,
         [&](DocumentSet& into, const Runner& r) { read_documents(data, reading_, r, into); });
@@ -101,7 +101,7 @@ class LdaModel final : public Model {
  private:
   LdaOptions options_;
   DocumentOptions reading_;
-  bool blind_ = false;  // nothing tells when to stop
+  bool blind_ = false;  // no held-out data can tell when to stop
 };
 
 }  // namespace

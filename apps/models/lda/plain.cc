@@ -1,4 +1,4 @@
-// The slow twins of simd.cc.
+// Scalar reference versions of the Gibbs sampling kernels, against which the tests check simd.cc.
 #include "models/lda/kernels.h"
 
 namespace hemiola {

@@ -1,14 +1,15 @@
-// What saved topics answer.
+// Predictions with a saved topic model.
 #pragma once
 
 #include "models/predictor.h"
 
 namespace hemiola {
 
-// To a topic's number: its likeliest words. To "all": each topic with its words, the largest first.
+// For the number of a topic, the predictor returns its likeliest words. For "all", it returns each
+// topic with its words, the largest topic first.
 std::unique_ptr<Predictor> topic_answers(const ModelReader& model);
 
-// For each document the shares of all topics.
+// Writes the topic proportions of each document in a file.
 ScoredFile score_documents(const ModelReader& model, const ScoreRequest& wanted);
 
 }  // namespace hemiola

@@ -47,7 +47,7 @@ LdaPriors better_priors(LdaPriors priors, std::span<const float> evidence,
   const double of_documents = evidence[topics], of_words = evidence[topics + 1];
   const double seen = evidence[topics + 2];
   const double tokens = std::accumulate(totals.begin(), totals.end(), 0.0);
-  // A few documents would speak against all topics that they do not have.
+  // Too small a sample would shrink the prior of every topic that it happens to lack.
   if (seen < tokens / 2 || of_documents <= 0) return priors;
   const auto scale = [](float& prior, double by) {
     prior = std::clamp(static_cast<float>(prior * by), LdaPriors::kLeast, LdaPriors::kMost);

@@ -21,8 +21,8 @@ struct LdaPriors {
 // 1/x + 1/(x + 1) + ... with n terms, which is digamma(x + n) - digamma(x).
 double reciprocals(double x, double n);
 
-// Sums over documents and tokens. Only their ratios count, so a block may be missing, or be in them
-// twice.
+// The statistics from which the priors are updated, summed over documents and tokens. Only their
+// ratios matter, so it does no harm if a block is missing or counted twice.
 class LdaEvidence {
  public:
   static uint32_t length(uint32_t topics) { return topics + 3; }
@@ -31,12 +31,12 @@ class LdaEvidence {
   explicit LdaEvidence(const LdaPriors& priors);
 
   void add_document(std::span<const uint16_t> topics);
-  // `count`: of the token's word in the token's topic, itself included.
+  // `count` is the number of tokens of this word in this token's topic, including the token itself.
   void add_token(float count) {
     const auto n = static_cast<size_t>(count);
     words_ += n < per_token_.size() ? per_token_[n] : most_ / count;
   }
-  // To be added to those of other blocks.
+  // The statistics as a row, which can be added to those of other blocks.
   std::vector<float> sums() const;
 
  private:
@@ -46,10 +46,11 @@ class LdaEvidence {
   double documents_ = 0, words_ = 0, tokens_ = 0;
   std::vector<float> seen_;       // zeros between documents
   std::vector<float> per_token_;  // by count n: reciprocals(beta, n) / n
-  float most_ = 0;                // reciprocals() hardly grows behind that table
+  float most_ = 0;                // used beyond that table, where reciprocals() hardly grows
 };
 
-// `totals`: the tokens of each topic. Without evidence the priors stay.
+// Returns the updated priors, or the same ones if there is no evidence. `totals` has the number of
+// tokens in each topic.
 LdaPriors better_priors(LdaPriors priors, std::span<const float> evidence,
                         std::span<const double> totals, uint32_t words);
 

@@ -83,7 +83,8 @@ double LdaSampler::likelihood(LdaToken token) {
 }
 
 void LdaSampler::sample(std::span<const LdaToken> tokens, Way way) {
-  // Costs of a token, in topics of the dense sampler.
+  // The sparse sampler's cost for each token and for each listed topic, in units of the dense
+  // sampler's cost for one topic.
   constexpr size_t kSparse = 32, kEntry = 3;
   if (way == Way::fastest) way = kSparse + kEntry * listed_ < count_ ? Way::sparse : Way::dense;
   way == Way::dense ? sample_dense(tokens) : sample_sparse(tokens);
@@ -109,7 +110,8 @@ void LdaSampler::sample_dense(std::span<const LdaToken> tokens) {
   }
 }
 
-// By document[k] + alpha[k]: the topic of another token of the document, or one by alpha.
+// Proposes topic k in proportion to document[k] + alpha[k]: either the topic of another token of
+// the document, or one that is drawn by alpha.
 uint32_t LdaSampler::propose(LdaToken token) {
   const uint32_t others = others_in(token.document);
   const double point = random_.uniform() * (others + double{alpha_through_.back()});
@@ -123,7 +125,8 @@ uint32_t LdaSampler::propose(LdaToken token) {
 }
 
 inline uint32_t LdaSampler::draw_sparse(LdaToken token) {
-  // Beside an empty topic most proposals fail. To give up changes no topic's chance.
+  // When a topic is empty, most proposals are rejected. Giving up after a few tries does not change
+  // the distribution.
   constexpr int kTries = 4;
   const LdaMasses masses{list_.data(), list_alpha_.data(), list_weight_.data(), scratch_.data(),
                          listed_};

@@ -19,7 +19,7 @@
 
 namespace hemiola {
 
-// Both count from the first of the sampler's documents.
+// A token's document and position, both counted from the start of the sampler's documents.
 struct LdaToken {
   uint32_t document = 0;
   uint32_t place = 0;
@@ -30,8 +30,8 @@ class LdaSampler {
  public:
   enum class Way : uint8_t { fastest, dense, sparse };
 
-  // `begin`: of each document and the end, among all tokens. `topics`: of these documents' tokens;
-  // sample() changes them. Both must outlive it.
+  // `begin` has the first token of each document in the corpus, and then the end. `topics` has the
+  // topics of these documents' tokens, which sample() changes. Both must outlive the sampler.
   LdaSampler(std::span<const uint64_t> begin, std::span<uint16_t> topics, const LdaPriors& priors,
              uint32_t words, uint64_t seed, const LdaKernels& kernels);
 
@@ -44,9 +44,10 @@ class LdaSampler {
 
   // Draws new topics for these tokens of the word. Then the next word must be set.
   void sample(std::span<const LdaToken> tokens, Way way = Way::fastest);
-  // Of this token of the word, given all other tokens.
+  // The likelihood of this token of the current word, given all other tokens.
   double likelihood(LdaToken token);
-  // Asks the caches for what a token needs. sample() does so for all but its first kAhead ones.
+  // expect() prefetches what a token needs into the CPU cache. sample() does so for all but its
+  // first kAhead tokens.
   static constexpr size_t kAhead = 4;
   [[gnu::always_inline]] void expect(LdaToken token) {
     __builtin_prefetch(&topics_[token.place]);
@@ -72,7 +73,7 @@ class LdaSampler {
   const LdaKernels& kernels_;
   const std::span<const uint64_t> begin_;
   const std::span<uint16_t> topics_;
-  const size_t count_, stride_;  // of topics; padded
+  const size_t count_, stride_;  // the number of topics, and that number padded
   const float beta_, all_beta_;
   Random random_;
   std::vector<float> documents_;  // a row of counts for each

@@ -1,6 +1,6 @@
-// The shares of the topics in a document that was not trained on, and how well they predict it:
-// document completion, as in Asuncion et al., "On Smoothing and Inference for Topic Models" (UAI
-// 2009).
+// Infers the topic proportions of a document that was not trained on, and evaluates how well they
+// predict it. The method is document completion, as in Asuncion et al., "On Smoothing and Inference
+// for Topic Models" (UAI 2009).
 #pragma once
 
 #include <functional>
@@ -16,16 +16,17 @@ namespace hemiola {
 class TopicShares {
  public:
   static constexpr int kSteps = 50;  // of expectation maximisation
-  // The tokens of a word in each topic; they must hold until the next call.
+  // Returns the number of a word's tokens in each topic. The result must stay valid until the next
+  // call.
   using Counts = std::function<std::span<const float>(uint32_t word)>;
 
   TopicShares(LdaPriors priors, std::span<const double> totals, uint32_t words, Counts counts);
 
-  // They add up to 1.
+  // The topic proportions of a document, which add up to 1.
   std::vector<float> of(std::span<const uint32_t> tokens) const;
   // Fits shares to tokens 0, 2, 4 and so on; returns -log of the likelihood of the others.
   LossSum complete(std::span<const uint32_t> tokens) const;
-  // The chance of the word in each topic.
+  // The probability of the word in each topic.
   void chances(uint32_t word, float* into) const;
 
   static std::vector<Metric> quality(const LossSum& loss);

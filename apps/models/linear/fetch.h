@@ -1,5 +1,5 @@
-// Fetches the rows for a batch of sparse examples, where a table is not all on this node. Each key
-// is fetched once; each entry of the batch knows the place of its key.
+// Fetches the rows for a batch of sparse examples, for tables that are not entirely on this node.
+// Each distinct key is fetched once, and each entry of the batch is mapped to the index of its key.
 #pragma once
 
 #include <cstdint>
@@ -17,8 +17,8 @@ struct SparseSpans {
   std::span<const uint32_t> index;
   std::span<const float> value;  // empty: all values are 1
   std::span<const float> label;
-  // Set if the examples lie in a packed copy: its rows are fetched and checked before they are
-  // read.
+  // Set if the examples are mapped from a cache file. Their pages must then be loaded and verified
+  // through it before they are read.
   const SparseExamples* on_disk = nullptr;
 
   size_t rows() const { return label.size(); }

@@ -50,7 +50,7 @@ LinearOptions with_defaults(LinearOptions o, size_t rows, std::string& pace) {
   if (!(o.l1 >= 0)) throw Error("linear: model.l1 must not be negative");
   if (o.rate == 0) o.rate = o.usual_rate();
   if (!(o.l2 >= 0)) o.l2 = o.loss == LinearLoss::logistic ? 3e-6f : 0;
-  // With long steps, workers that train on the same weights at the same time overshoot together.
+  // With large batches, workers that update the same weights at the same time overshoot together.
   if (o.batch == 0) o.batch = static_cast<uint32_t>(std::clamp<size_t>(rows / 2048, 64, 512));
   if (o.block_examples == 0) {
     o.block_examples = static_cast<uint32_t>(std::clamp<size_t>(rows / 256, 1024, 1 << 20));
@@ -62,7 +62,7 @@ LinearOptions with_defaults(LinearOptions o, size_t rows, std::string& pace) {
 
 }  // namespace
 
-// Goes through the data once: they may be larger than the memory.
+// Makes only one pass, because the data may be larger than the memory.
 void count(const LinearData& data, const LinearOptions& options, LinearCounts& counts) {
   constexpr size_t kAtOnce = 8192;
   const bool classes = options.loss == LinearLoss::logistic;
@@ -150,7 +150,8 @@ MergePlan LinearTask::merge_plan() const {
     curvature = mean_squares(data, sample, data_.features + 1);
     curvature.back() = 1;
     for (size_t k = 0; k < uses.size(); ++k) curvature[k] *= uses[k];
-    // These gradients have no bound, so many nodes swing unless they keep nearer to their mean.
+    // The gradients of the squared loss are unbounded, so many nodes oscillate unless they stay
+    // closer to their mean.
     alike *=
         std::clamp(std::sqrt(static_cast<float>(options_.parallelism.workers) / 4), 1.0F, 2.5F);
   }
@@ -220,7 +221,7 @@ double LinearTask::train_batch(std::span<const uint32_t> batch, size_t count,
   const size_t ahead = pass.ahead();
   double sum = 0, product = 1;
   for (size_t i = 0; i < count; ++i) {
-    // First where the example is, then the numbers of its rows, then the rows.
+    // Prefetch in three stages: the example's offset, then its row numbers, then its rows.
     if (i % 8 == 0 && i + 6 * ahead + 8 < batch.size()) {
       __builtin_prefetch(&data_.train.offset[batch[i + 6 * ahead + 8]]);
       __builtin_prefetch(&data_.train.label[batch[i + 6 * ahead + 8]]);

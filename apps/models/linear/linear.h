@@ -1,10 +1,12 @@
-// Linear models on sparse examples: logistic regression, and least squares.
+// Linear models with one output on sparse examples: binary logistic regression and least squares,
+// trained by stochastic gradient descent. options.h has an overview of all losses.
 //
-// One table, "weights": a row for each feature, then one for the bias. Columns: the weight, and
-// with AdaGrad the sum of its squared gradients.
-// Minimises mean loss + l1 |w| + l2 / 2 |w|^2, without penalties for the bias. An example pays
-// penalties only for its own features, times examples / examples with that feature. So each weight
-// pays its full share in an epoch.
+// There is one table, "weights", with a row for each feature and then one for the bias. A row has
+// the weight, and with AdaGrad the sum of its squared gradients.
+//
+// The objective is mean loss + l1 |w| + l2 / 2 |w|^2, without penalties for the bias. To keep
+// updates sparse, an example applies the penalties only to its own features, scaled by (all
+// examples / examples with that feature). Over an epoch each weight thus receives its full penalty.
 #pragma once
 
 #include <map>
@@ -24,12 +26,12 @@ struct LinearData {
   SparseSpans train;  // must outlive the task, like `test`
   SparseSpans test;
   uint32_t features = 0;
-  std::map<std::string, double> facts;  // what those need to know who use the model
+  std::map<std::string, double> facts;  // saved with the model; see Task::facts()
   std::string form;                     // ExamplesForm::text()
-  float unit = 1;  // about how far labels are from 0; AdaGrad's steps are of this size
+  float unit = 1;                       // the typical size of a label, which scales AdaGrad's steps
 };
 
-// What a pass over the data tells a task.
+// Statistics of the data, which take a pass over them and are therefore cached.
 struct LinearCounts {
   BigArray<uint32_t> uses;  // by feature: training examples that have it
   uint64_t longest = 0;     // entries in the longest example
@@ -48,7 +50,7 @@ class LinearTask : public Task {
   // REQUIRES: the loss is logistic or squared. Throws Error for impossible settings, and if there
   // are no examples.
   LinearTask(const LinearData& data, const LinearOptions& options, const LinearCounts& counts);
-  // Counts by itself.
+  // The same, but computes the counts itself.
   LinearTask(const LinearData& data, const LinearOptions& options);
 
   std::vector<TableSpec> tables() const override;
@@ -66,15 +68,17 @@ class LinearTask : public Task {
   // Throws Error if the loss is no longer finite.
   LossSum train(const Work& work, Parameters& params) const override;
 
-  // Those of LinearQuality; with l1 also nonzeros, the number of weights that are not 0.
+  // The loss of predicting the mean label, or the share of each class.
   double guessing() const override;
 
+  // The metrics are those of LinearQuality, and with l1 also `nonzeros`, the number of weights that
+  // are not 0.
   uint32_t evaluation_parts() const override;
   size_t metric_sums() const override;
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
   std::vector<Metric> metrics(std::span<const double> sums) const override;
 
-  // The minimised sum (see above), over the training data.
+  // The value of the objective (see above) on the training data.
   double objective(Parameters& params) const;
 
  private:
@@ -95,8 +99,9 @@ class LinearTask : public Task {
   LinearData data_;
   ExampleBlocks blocks_;
   const LinearKernels& kernels_;
-  size_t longest_;              // entries in the longest example
-  std::vector<uint32_t> uses_;  // by feature, where nodes merge: examples with it
+  size_t longest_;  // entries in the longest example
+  // By feature: the examples that have it; only under the scheme `merge`.
+  std::vector<uint32_t> uses_;
   std::vector<float> penalty_;  // by feature: examples / examples with it; empty: not needed
 };
 

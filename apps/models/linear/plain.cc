@@ -1,4 +1,4 @@
-// The tests' oracle for linear models: one entry after the other.
+// Scalar reference versions of the linear models' kernels, against which the tests check simd.cc.
 #include <cmath>
 
 #include "models/linear/kernels.h"

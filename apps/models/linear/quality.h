@@ -1,4 +1,4 @@
-// How good scores of sparse examples are: the loss of one, and what is measured over many.
+// The logistic and the squared loss of one example, and the metrics over many examples.
 #pragma once
 
 #include <algorithm>

@@ -50,7 +50,7 @@ class LinearScorer {
  private:
   const bool classes_;
   const Matrix weights_;
-  const double mean_;  // of the labels, which were trained without it
+  const double mean_;  // the mean label, which training has subtracted
 };
 
 // The rows of features that have names: their numbers in the file, ascending.
@@ -115,7 +115,7 @@ ScoredFile sparse_scores(LinearLoss loss, LibsvmOptions options, const ModelRead
     std::string text;
     std::vector<double> measured;
     uint64_t unlabelled = 0;
-    float label_unknown = 0;  // of the first of these
+    float label_unknown = 0;  // the first unknown label
   };
   SkippedLines skipped;
   skipped.gaps.emplace();
@@ -156,7 +156,7 @@ ScoredFile sparse_scores(LinearLoss loss, LibsvmOptions options, const ModelRead
           }
           const float label = label_of(part.label[example]);
           scorer.add(sum, label, part.text, part.measured);
-          // 0 may stand for a label that nobody knows.
+          // Files without real labels often have 0 in their place, so that is not reported.
           if (std::isnan(label) && part.label[example] != 0 && part.unlabelled++ == 0) {
             part.label_unknown = part.label[example];
           }

@@ -1,4 +1,4 @@
-// Scores of the examples of a file by a saved linear model.
+// Scores the examples of a file with a saved linear model.
 #pragma once
 
 #include "data/tabular/libsvm.h"
@@ -16,8 +16,8 @@ ScoredFile sparse_scores(LinearLoss loss, LibsvmOptions options, const ModelRead
 // The same for a table, under the logistic or the squared loss.
 ScoredFile table_scores(LinearLoss loss, const ModelReader& model, const ScoreRequest& wanted);
 
-// A model that takes the numbers of a table as they are has this fact for each: what a missing one
-// counts as.
+// The name of the fact that holds the mean of a numeric column, which replaces missing values. Only
+// models that use such columns unscaled have these facts.
 inline std::string mean_fact(size_t feature) { return "mean_" + std::to_string(feature); }
 
 }  // namespace hemiola

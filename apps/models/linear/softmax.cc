@@ -59,7 +59,7 @@ size_t SoftmaxForm::class_of(float label) const {
 void to_chances(std::span<float> scores) {
   const float most = std::ranges::max(scores);
   float sum = 0;
-  // Smaller numbers than these make processors slow.
+  // The lower bound avoids denormal numbers, which are slow.
   for (float& score : scores) sum += score = std::exp(std::max(score - most, -30.0F));
   for (float& score : scores) score /= sum;
 }
@@ -169,7 +169,7 @@ template <class Use>
 void SoftmaxTask::for_chances(const ExampleRows& set, std::span<const uint32_t> examples,
                               Access access, Parameters& params, Use use) const {
   const auto direct = params.direct(kLinearWeights);
-  const bool may_lack = &set != &train_;  // a feature that has a centre
+  const bool may_lack = &set != &train_;  // test examples may lack a centred feature
   const auto each_entry = [&](uint32_t e, auto&& take) {
     const float* const centre = may_lack || centred_.empty() ? nullptr : form_.centre.data();
     set.for_entries(e, [&](uint32_t f, float x) { take(f, centre ? x - centre[f] : x); });
@@ -220,7 +220,7 @@ void SoftmaxTask::learn(std::span<const Entry> entries, std::span<const float> s
     const float per = 1 / (root + rate * about.penalty);
     move_row(at.row, 1 - rate * about.penalty * per, -rate * x * about.per_size * per, by);
   };
-  // Two classes have one column. Knowing that, the compiler makes a loop of half the time.
+  // Two classes have one column. When the compiler knows that, the loop takes half the time.
   if (const float slope = slopes[0]; slopes.size() == 1 && !latches.needed()) {
     for (const Entry& at : entries) move(at, {&slope, 1});
     return;

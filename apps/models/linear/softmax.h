@@ -1,12 +1,17 @@
-// Logistic regression on sparse examples with weights, for two classes or many. It minimises
-// c * (sum of weight * log loss) + |w|^2 / 2, without a penalty for the bias, by AdaGrad (Duchi,
-// Hazan, Singer: Adaptive Subgradient Methods, JMLR 2011) with a rate that falls to 0.
+// The model `linear` with the softmax loss: logistic regression for two classes or many, on sparse
+// examples that may have weights. Like scikit-learn it minimises
 //
-// One table, "weights": a row for each feature, then one for the bias. Columns: a weight for each
-// class (of two classes only for the second), and the sum of the row's squared gradients.
+//   c * (sum of weight * log loss) + |w|^2 / 2,
 //
-// Nobody has to scale features: steps are measured in each one's usual size, and one that all
-// examples have counts from its mean. Neither changes the minimum.
+// without a penalty for the bias. It uses AdaGrad (Duchi, Hazan, Singer: Adaptive Subgradient
+// Methods, JMLR 2011) with a learning rate that falls linearly to 0.
+//
+// There is one table, "weights", with a row for each feature and then one for the bias. A row has a
+// weight for each class (with two classes, only for the second), and the sum of its squared
+// gradients.
+//
+// Features need no scaling by the user: steps are relative to each feature's typical size, and a
+// feature that all examples have is centred on its mean. Neither changes the minimum.
 #pragma once
 
 #include <span>
@@ -20,22 +25,22 @@
 
 namespace hemiola {
 
-// What one needs to know beside the weights. As text: a line of classes, then "FEATURE CENTRE" for
-// each centre that is not 0.
+// What predictions need besides the weights. Its text has a line with the classes, then a line
+// "FEATURE CENTRE" for each centre that is not 0.
 struct SoftmaxForm {
-  std::vector<float> classes;  // labels, rising
-  std::vector<float> centre;   // by feature: what is taken off its values
+  std::vector<float> classes;  // the labels, in ascending order
+  std::vector<float> centre;   // by feature: what is subtracted from its values
 
   static SoftmaxForm parse(const std::string& text, uint32_t features);
   std::string text() const;
   size_t columns() const { return classes.size() == 2 ? 1 : classes.size(); }
-  size_t class_of(float label) const;  // classes.size(): none
+  size_t class_of(float label) const;  // classes.size() if the label is unknown
 };
 
-// Scores by class become probabilities.
+// Replaces the scores of the classes by their probabilities (the softmax function).
 void to_chances(std::span<float> scores);
 
-// The quality of probabilities: log_loss and accuracy.
+// Computes the metrics log_loss and accuracy.
 struct SoftmaxQuality {
   static constexpr size_t kSums = 3;  // the first counts the examples
   static void add(std::span<double> sums, std::span<const float> chances, size_t right);
@@ -73,8 +78,8 @@ class SoftmaxTask : public Task {
 
  private:
   struct Feature {
-    float per_size = 1;  // 1 / the usual distance of its values from their centre
-    float penalty = 0;   // the share that one example pays, for the weight times that distance
+    float per_size = 1;  // 1 / the typical distance of its values from their centre
+    float penalty = 0;   // one example's share of the L2 penalty, in units of that distance
     float uses = 0;
   };
   struct Entry {
@@ -96,7 +101,7 @@ class SoftmaxTask : public Task {
   LinearOptions options_;
   const uint32_t features_;
   const ExampleBlocks blocks_;
-  const float in_example_;  // entries, with the bias
+  const float in_example_;  // the mean number of entries in an example, including the bias
   float mean_weight_ = 1;
   SoftmaxForm form_;
   std::vector<Feature> about_;  // by row

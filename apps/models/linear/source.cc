@@ -24,7 +24,8 @@ std::string form_with(const Classes& classes) {
   return form.text();
 }
 
-// A run that goes on on more data reads numbers as it did before, so it has a copy of its own.
+// A run that is resumed on more data must encode numeric columns as it did before, so it gets a
+// cache entry of its own.
 CacheSource packed_like(const DataOptions& data, const Dictionary& before, TableUse use) {
   CacheSource from = packed_from(data);
   if (data.kind != DataOptions::Kind::table) return from;

@@ -1,4 +1,5 @@
-// Where linear models get their examples: from a file in LIBSVM's format, a table or a generator.
+// Loads the examples of the models `linear` and `lasso`, from a file in LIBSVM's format, a table or
+// a generator, and scores files of the same format with a saved model.
 #pragma once
 
 #include "data/generated/synthetic.h"
@@ -16,11 +17,13 @@ struct LoadedExamples {
   uint64_t digest = 0;
   std::map<std::string, double> facts;  // what ExampleSource::score needs of the saved model
 
-  uint32_t plain_numbers = 0;  // the first features: numbers of a table, as they are
+  // How many of the first features are unscaled numeric columns of a table.
+  uint32_t plain_numbers = 0;
 
-  // For a packed copy of what a pass over the training set gives.
+  // Identifies the cache entry for data that are derived from the training set.
   CacheSource worked_out(const std::string& name) const;
-  // The task's first table has a row for each feature, then one for the bias.
+  // Combines these examples with their task. REQUIRES: the task's first table has a row for each
+  // feature, then one for the bias.
   LoadedTask with(std::unique_ptr<const Task> task) const;
 };
 

@@ -26,8 +26,9 @@ std::vector<uint32_t> uses_in(const SparseSpans& data, std::span<const uint32_t>
   return uses;
 }
 
-// The largest eigenvalue of their correlations, by power iteration. Each feature is scaled by the
-// root of its squares, as AdaGrad does. `number`: the uses of each.
+// The largest eigenvalue of the frequent features' correlation matrix, by power iteration. Each
+// feature is scaled by the root of its sum of squares, as in AdaGrad. `number` has the uses of each
+// feature.
 float frequent_alike(const SparseSpans& data, std::span<const uint32_t> examples,
                      std::vector<uint32_t> number) {
   constexpr int kIterations = 6;

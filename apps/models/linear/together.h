@@ -1,5 +1,5 @@
-// How the features of some examples go together. Nodes that merge a linear model need to know it:
-// where many weights correct the same error, the nodes' changes must not add up.
+// Estimates how redundant the features are, from a sample of the examples. The scheme `merge` needs
+// this: when many weights correct the same error, adding up the nodes' updates would overshoot.
 #pragma once
 
 #include <span>
@@ -17,7 +17,8 @@ std::vector<float> mean_example(const SparseSpans& data, std::span<const uint32_
 std::vector<float> mean_squares(const SparseSpans& data, std::span<const uint32_t> examples,
                                 uint32_t features);
 
-// About how many features say the same: 1 if they are independent, 30 for 30 copies of one.
+// About how many features carry the same information: 1 if they are independent, and 30 for 30
+// copies of one.
 float features_alike(const SparseSpans& data, std::span<const uint32_t> examples,
                      uint32_t features);
 

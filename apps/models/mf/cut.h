@@ -1,8 +1,9 @@
-// Cuts ratings into a grid of blocks: groups of users times groups of items.
+// Divides ratings into a grid of blocks, with one block for each group of users and group of items.
 //
-// Blocks with different users and different items share no rows. Of n groups, row r is in group
-// r mod n. So rows with near numbers, which are often similarly popular, are in different groups,
-// and a row's key follows from its number within the group.
+// Blocks in different rows and different columns of the grid share no parameters, so workers can
+// train on them in parallel. With n groups, id r is in group r mod n. Neighbouring ids, which are
+// often similarly popular, thus land in different groups, and a row's key follows from its index
+// within its group.
 #pragma once
 
 #include <cstdint>

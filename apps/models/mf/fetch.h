@@ -1,4 +1,6 @@
-// Fetches the rows of a block batch by batch, where a table is not all on this node.
+// Fetches the rows of a block batch by batch, for tables that are not entirely on this node. Ids
+// within a block are small indices into its two groups, so duplicates are found with an array and
+// need no hashing.
 #pragma once
 
 #include <span>

@@ -14,9 +14,9 @@ namespace hemiola {
 namespace {
 
 constexpr TableId kFactors{0};
-constexpr TableId kStaying{0}, kTravelling{1};  // under lend
+constexpr TableId kStaying{0}, kTravelling{1};  // under the scheme `rotate`
 constexpr size_t kTestRatingsInPart = 8192;
-constexpr double kBlockRatings = 20'000;  // beside so many, dealing a block costs little
+constexpr double kBlockRatings = 20'000;  // enough to make the cost of assigning a block negligible
 constexpr double kCacheBytes = 512 << 10;
 
 void check_ids(const char* what, std::span<const uint32_t> ids, uint32_t count) {
@@ -49,13 +49,15 @@ uint32_t most_groups(const MfData& data, const MfOptions& o) {
   return static_cast<uint32_t>(std::clamp(wanted, least, std::max(least, most))) | 1U;
 }
 
-// The same under lend, for the side that stays and the one that travels. A node goes through all
-// its rows for each piece that comes, so few pieces travel: a worker has one and awaits the next.
+// The numbers of partitions under the scheme `rotate`, for the side that stays and the side that
+// moves. A node passes over all its own rows for each partition that arrives, so few partitions
+// should move: enough that a worker can use one while it waits for the next.
 std::pair<uint32_t, uint32_t> partitions_for(const MfData& data, const MfOptions& o) {
   const double blocks = static_cast<double>(data.train.size()) / kBlockRatings;
   const uint32_t homes = o.parallelism.homes;
   const double row_bytes = 4.0 * (o.factors + 2);
-  // A piece is one message. A node holds a dozen of them, which should be little beside its rows.
+  // A partition is sent as one message. A node holds about a dozen of them, which should take
+  // little memory compared with its own rows.
   const double largest =
       std::clamp((0.0 + data.users + data.items) * row_bytes / homes / 128, 2e6, 16e6);
   const auto count = [&](double rows, double least, double most) {
@@ -81,7 +83,7 @@ RowPlaces places(const Parameters::Direct& rows, const MfGroup& group) {
   return {nullptr, rows.base + group.first * rows.stride, group.apart * rows.stride};
 }
 
-// With one request to each node.
+// Fetches all rows of a table, with one request to each node.
 void fetch_all(TableId table, uint32_t rows, Parameters& params) {
   std::vector<Key> keys(rows);
   std::vector<float*> at(rows);
@@ -207,7 +209,7 @@ void MfTask::known(const std::function<void(std::string_view)>& write) const {
       rated.push_back(
           {users.first + r.user * users.apart, items.first + r.item * items.apart - users_});
     }
-    // All blocks with these users are one after the other.
+    // The blocks of one group of users are consecutive, so wait for the last of them.
     if (cut_.item_group(b) + 1 < cut_.item_groups()) continue;
     const auto& more = others[cut_.user_group(b)];
     rated.insert(rated.end(), more.begin(), more.end());
@@ -271,7 +273,7 @@ std::array<Key, 2> MfTask::pieces_of(uint32_t block) const {
   return items_stay_ ? std::array{items, users} : std::array{users, items};
 }
 
-// The users and the items of a block, until the next step.
+// Returns the rows in the two partitions of a block. They are valid until the next step.
 std::pair<RowPlaces, RowPlaces> MfTask::borrow(uint32_t block, Access access,
                                                Parameters& params) const {
   const auto keys = pieces_of(block);
@@ -282,7 +284,8 @@ std::pair<RowPlaces, RowPlaces> MfTask::borrow(uint32_t block, Access access,
 }
 
 double MfTask::train_rotating(const Work& work, const MfStep& step, Parameters& params) const {
-  constexpr size_t kLatched = 1024;  // ratings, after which others get their turn
+  // Ratings after which the latches are released for other workers.
+  constexpr size_t kLatched = 1024;
   const auto now = pieces_of(work.block), later = pieces_of(work.last_known.value_or(work.block));
   for (const uint32_t t : {0, 1}) params.prefetch(TableId{t}, std::array{now[t], later[t]}, 0, 1);
   double sum = 0;

@@ -1,8 +1,13 @@
-// Matrix factorisation: rating = mean + unit * (user's bias + item's bias + user's row . item's
-// row).
+// Matrix factorisation by stochastic gradient descent, which predicts ratings as
 //
-// One table, "factors": a row for each user, then one for each item. Columns: the factors, the
-// bias, and with AdaGrad the sum of the row's squared gradients (the kernels name the paper).
+//   mean + unit * (user's bias + item's bias + user's row . item's row).
+//
+// There is one table, "factors", with a row for each user and then one for each item. A row has the
+// factors, the bias, and with AdaGrad the sum of its squared gradients (simd.cc cites the paper).
+//
+// The ratings are divided into a grid of blocks (cut.h). A block reaches its rows in one of three
+// ways: directly if the whole table is on this node, by fetching them for each batch (fetch.h), or
+// as two whole partitions under the scheme `rotate`.
 #pragma once
 
 #include <array>
@@ -22,7 +27,7 @@
 
 namespace hemiola {
 
-// So that stars from 1 to 5 and points up to 100 need the same settings.
+// Normalises the ratings, so that stars from 1 to 5 and points up to 100 need the same settings.
 struct MfScale {
   float mean = 0;
   float unit = 1;  // a power of two near the ratings' deviation
@@ -37,9 +42,11 @@ struct MfOptions {
   float l2 = 0.05f;          // each rating adds this penalty for its two rows
   float bias_l2 = 0.02f;     // the same for their biases
   float init_scale = 0.03f;  // range of initial factors; larger: faster at first, worse in the end
-  std::optional<MfScale> scale;  // of the run that is resumed; none: that of the ratings
-  uint32_t batch = 0;    // ratings in a step; 0: a block, or with several workers about 1 % of a
-                         // worker's ratings, so that stale rows do no harm
+  // That of the resumed run; if there is none, it is computed from the ratings.
+  std::optional<MfScale> scale;
+  // Ratings in a step. 0 means a whole block, or with several workers about 1 % of a worker's
+  // ratings, which limits the harm of stale rows.
+  uint32_t batch = 0;
   uint32_t groups = 0;   // of users, and of items; 0: depends on `workers` and the data
   uint32_t workers = 1;  // for groups = 0: this many blocks can be trained at the same time
   Parallelism parallelism;
@@ -53,16 +60,17 @@ struct MfData {
   RatingSpans test;   // must outlive the task
   uint32_t users = 0;
   uint32_t items = 0;
-  bool knows_test = false;           // users know the items of `test` too
-  std::vector<UserItem> known = {};  // which they know besides
+  bool knows_test = false;           // whether the items of `test` also count as already rated
+  std::vector<UserItem> known = {};  // further pairs that count as already rated
 };
 
-// Between nodes that lend, the larger side stays and the other one travels. Mostly users stay.
+// Under the scheme `rotate`, the partitions of the larger side stay on their nodes and those of the
+// other side move. Returns whether the items are the side that stays; usually the users are.
 bool items_stay(const MfData& data, const MfOptions& options);
 // The numbers of groups of users and of items.
 std::pair<uint32_t, uint32_t> groups_for(const MfData& data, const MfOptions& options);
-// Cut the ratings for a task, those to train on and those to test on, each in one pass. Throw
-// Error for an id out of range.
+// These divide the training ratings and the test ratings into blocks, each in one pass. They throw
+// Error for an id that is out of range.
 void cut_for(const MfData& data, const MfOptions& options, MfCut& cut);
 void cut_test_for(const MfData& data, const MfOptions& options, MfCut& cut);
 
@@ -80,7 +88,7 @@ class MfTask : public Task {
   std::vector<RowPartitions> partitions() const override;
   // users, items, factors, biases (0 or 1), mean, unit.
   std::map<std::string, double> facts() const override;
-  // As KnownItems reads it.
+  // Writes the rated items of each user, in the format of KnownItems.
   void known(const std::function<void(std::string_view)>& write) const override;
   // Depends on MfOptions::workers, not on the argument.
   BlockPlan plan(uint32_t workers) const override;
@@ -93,7 +101,7 @@ class MfTask : public Task {
     return {MergePlan::Rule::adagrad, 2 * options_.rate, 1};
   }
 
-  // Parts of each group that stays.
+  // Each group of the side that stays is evaluated in one or more parts.
   uint32_t evaluation_parts() const override { return staying_groups() * parts_of_group_; }
   Key partition_for(uint32_t part) const override { return Key{part / parts_of_group_}; }
   size_t metric_sums() const override { return 2; }
@@ -125,7 +133,7 @@ class MfTask : public Task {
 
   MfOptions options_;
   MfCut cut_;
-  MfCut test_cut_;  // empty: the task is measured on the training data
+  MfCut test_cut_;  // empty if the task is evaluated on the training data
   bool items_stay_;
   uint32_t parts_of_group_ = 1;
   MfScale scale_;

@@ -1,4 +1,4 @@
-// model.kind = "mf": its settings, its data, and its answers.
+// model.kind = "mf": its settings, its data and its predictions.
 #include <algorithm>
 
 #include "data/ratings/ratings_source.h"
@@ -82,7 +82,8 @@ class MfModel final : public Model {
     auto task = std::make_unique<MfTask>(spans_of, options, std::move(cut), std::move(test));
     const auto was_read = memory_limit(
         shape.packed, [cut = &task->cut()](DataFields& f) { cut->fields(f); }, train.size());
-    // The task has the ratings in another order. If it is measured on them, it needs their number.
+    // The task has its own reordered copy of the ratings, so these can be freed. An evaluation on
+    // the training data uses only their number.
     ratings->train.user = {}, ratings->train.item = {}, ratings->train.value = {};
     return {ratings,
             std::move(task),

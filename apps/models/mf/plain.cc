@@ -1,5 +1,6 @@
-// The tests' oracle for matrix factorisation: one step after the other, as in text books. Gradients
-// of ((value - mean) * per_unit - p.q - bp - bq)^2 / 2 + l2 / 2 (p.p + q.q) + ...
+// Scalar reference versions of the matrix factorisation kernels, against which the tests check
+// simd.cc. They follow the gradients of ((value - mean) * per_unit - p.q - bp - bq)^2 / 2 + l2 / 2
+// (p.p + q.q) + ...
 #include <cmath>
 
 #include "models/mf/kernels.h"

@@ -1,4 +1,4 @@
-// Ratings by a saved model.
+// Predicts ratings with a saved matrix factorisation.
 #pragma once
 
 #include <memory>

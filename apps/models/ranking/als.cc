@@ -40,7 +40,7 @@ BlockPlan AlsTask::plan(uint32_t) const {
   return plan;
 }
 
-// It has the rows that stand still in this epoch, but for those without clicks.
+// Returns the solver for this epoch, to which all fixed rows that have clicks were added.
 LeastSquares& AlsTask::squares_for(uint32_t epoch, Parameters& params) const {
   struct OfEpoch : LeastSquares {
     using LeastSquares::LeastSquares;

@@ -1,6 +1,6 @@
-// Ranking by alternating least squares. Epochs take turns: one fits each user's row to those of the
-// items (least_squares.h), the next each item's row to those of the users. So nobody reads a row
-// that another worker changes, and any number of workers learn the same.
+// Ranking by alternating least squares. Epochs alternate: one fits each user's row while the items
+// are fixed (least_squares.h), and the next fits each item's row while the users are fixed. No
+// worker reads a row that another one changes, so the result is the same for any number of workers.
 #pragma once
 
 #include "models/ranking/least_squares.h"
@@ -13,7 +13,8 @@ class AlsTask final : public RankingTask {
   AlsTask(Clicks clicks, std::optional<Clicks> tested, const RankingOptions& options);
 
   std::map<std::string, double> facts() const override;
-  // This rule keeps a change that only one node has made. Nobody needs it before the epoch ends.
+  // This rule keeps an update that only one node has made. Nodes need not merge before the end of
+  // an epoch.
   MergePlan merge_plan() const override {
     return {.rule = MergePlan::Rule::short_sum, .times = {std::vector<float>(users_ + items_)}};
   }
@@ -26,11 +27,12 @@ class AlsTask final : public RankingTask {
   LeastSquares& squares_for(uint32_t epoch, Parameters& params) const;
 
   Clicks by_item_;
-  // What only options.known has. A row with new clicks is fitted to these too, else it would forget
-  // them. Blocks do not depend on them, since a node may not see the resumed model.
+  // The clicks that only the resumed run had (options.known). A row with new clicks is fitted to
+  // these too, or it would forget them. The blocks do not depend on them, because a node may not
+  // have access to the resumed model.
   Clicks earlier_, earlier_by_item_;
-  // l2 times the mean of two roots: of the clicks that a user has, and of those that an item has.
-  // The singular values of random clicks grow so, and the penalty cuts small singular values off.
+  // l2 times the mean of sqrt(clicks per user) and sqrt(clicks per item). The singular values of a
+  // random click matrix grow in this way, and the penalty suppresses the small singular values.
   float penalty_ = 0;
 };
 

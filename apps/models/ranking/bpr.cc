@@ -25,7 +25,7 @@ void step_down(const RankingKernels& kernels, const std::array<float*, 3>& rows,
   }
 }
 
-// The place of the highest score that is allowed; scores.size(): there is none.
+// The index of the highest score that is allowed, or scores.size() if there is none.
 template <class Allowed>
 size_t best_of(std::span<float> scores, Allowed allowed) {
   for (;;) {

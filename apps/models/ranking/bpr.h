@@ -4,7 +4,7 @@
 // Of several drawn items the one that scores highest is the wrong one: Zhang et al., Optimizing
 // Top-N Collaborative Filtering via Dynamic Negative Item Sampling (SIGIR 2013).
 //
-// Behind its factors a row has AdaGrad's sum of squared gradients.
+// In each row, AdaGrad's sum of squared gradients follows the factors.
 #pragma once
 
 #include "models/ranking/ranking.h"

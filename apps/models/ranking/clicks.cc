@@ -8,7 +8,7 @@
 
 namespace hemiola {
 
-// Sorts by counting, so that it needs no memory beside its own.
+// A counting sort, which needs no memory besides the result.
 template <class EachClick>
 void Clicks::fill(uint32_t users, uint32_t items, const EachClick& each_click) {
   item_count_ = items;

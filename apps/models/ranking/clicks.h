@@ -1,4 +1,4 @@
-// Who clicked what.
+// The click matrix in compressed sparse row form: for each user, the sorted list of clicked items.
 #pragma once
 
 #include <algorithm>
@@ -10,8 +10,8 @@
 
 namespace hemiola {
 
-// How many of the rising values are at most this one. It searches without jumps, which a processor
-// could not guess.
+// Returns how many of the sorted values are at most `value`. The binary search is branch-free,
+// because its branches could not be predicted.
 template <class T>
 size_t count_up_to(std::span<const T> rising, T value) {
   if (rising.empty()) return 0;
@@ -24,14 +24,14 @@ size_t count_up_to(std::span<const T> rising, T value) {
 class Clicks {
  public:
   Clicks() {}
-  // Ratings of at least `least`, but for the clicks that `others` has too.
+  // Takes the ratings of at least `least` as clicks, except for those that `others` has too.
   Clicks(const Ratings& ratings, float least, const Clicks& others = {});
 
   // The value of each rating is the weight of its click, and the weights of a repeated click add
   // up. Throws Error if a weight is missing or negative.
   static Clicks with_weights(const Ratings& ratings, float least);
 
-  // The same clicks, in which users and items have changed places.
+  // The same clicks with users and items exchanged.
   Clicks turned() const;
 
   uint32_t items() const { return item_count_; }
@@ -57,7 +57,7 @@ class Clicks {
   float weight(uint32_t user, uint32_t item) const {
     return weights_.empty() ? 1 : weights_[place_of(user, item)];
   }
-  // With all clicks in the order of their users: the first user who begins at this one or later.
+  // The first user whose clicks begin at or after this position in the list of all clicks.
   uint32_t user_from(size_t click) const {
     return static_cast<uint32_t>(std::ranges::lower_bound(first_, click) - first_.begin());
   }
@@ -70,7 +70,7 @@ class Clicks {
   }
 
   uint32_t item_count_ = 0;
-  std::vector<size_t> first_;  // of a user's items, and the end
+  std::vector<size_t> first_;  // where each user's items begin, then the end
   std::vector<uint32_t> items_;
   std::vector<float> weights_;  // one for each of items_, or none
 };

@@ -139,7 +139,7 @@ class GrownModel {
     }
   }
 
-  // The model has all clicks of a user, so it can learn the row anew.
+  // Resets a user's row. The model has all of the user's clicks, so the row can be fitted again.
   void forget(uint32_t user) {
     learnt_[user] = false;
     std::ranges::fill(rows_.row(user), 0.0F);
@@ -184,8 +184,8 @@ class GrownModel {
     std::ranges::copy(squares_->way_down(at(row), others, rows_.columns).change, at(row));
   }
 
-  // The steps of bpr.h, on this row only. An item is also drawn against the clicks on others,
-  // as often as in training: else it would come first for everybody.
+  // The updates of bpr.h, applied only to this row. A new item is also used as a negative for
+  // clicks on other items, as often as in training, or it would rank first for everybody.
   void learn_pairs(uint32_t row, std::span<const Event> events) {
     constexpr size_t kEpochs = 20;
     const bool is_user = row < users_;
@@ -215,7 +215,8 @@ class GrownModel {
     }
   }
 
-  // Of this row and some drawn ones the best that the user has not seen, or Dictionary::kNone.
+  // Among this item and some sampled ones, returns the best that the user has not seen, or
+  // Dictionary::kNone.
   uint32_t wrong_item(uint32_t user, uint32_t item) {
     uint32_t wrong = Dictionary::kNone;
     float most = kLeftOut;

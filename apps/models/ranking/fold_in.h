@@ -1,6 +1,6 @@
-// Gives new users and new items their rows in a saved model of clicks or ratings, without training
-// anew: each new row minimises the model's loss while the old rows stay as they are. A user with a
-// new click on an old item is learnt anew in the same way.
+// Adds new users and items to a saved model of clicks or ratings without retraining it. Each new
+// row minimises the model's loss while the old rows stay fixed. A known user with a new click on a
+// known item is refitted in the same way.
 #pragma once
 
 #include <string>
@@ -10,8 +10,9 @@
 
 namespace hemiola {
 
-// Writes the larger model into `folder`, which is there and empty. Users who are not new have seen
-// the items of their new events. Throws Error if a model of ratings gets events without any.
+// Writes the extended model into `folder`, which must exist and be empty. The items in a known
+// user's new events count as already seen. Throws Error if a model of ratings gets events without
+// ratings.
 void fold_in(const ModelReader& model, const RatingsSplit& events, const std::string& folder);
 
 }  // namespace hemiola

@@ -29,8 +29,9 @@ struct RankingKernels {
   // sum += weights[i] * rows[i], for n rows.
   void (*add)(const float* weights, float* const* rows, size_t n, size_t factors,
               float* sum) = nullptr;
-  // A step on the rows of the user, the clicked item and the wrong one, which is added to the three
-  // of `to`: the same rows, or others. `pull`: minus the loss' slope by the difference of scores.
+  // Computes a gradient step for the rows of the user, the clicked item and the negative item, and
+  // adds it to the three rows of `to`, which may be the same ones. `pull` is minus the derivative
+  // of the loss with respect to the difference of the scores.
   void (*step)(float* const* rows, float pull, const RankingStep& step, float* const* to) = nullptr;
 };
 

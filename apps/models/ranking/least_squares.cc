@@ -9,8 +9,8 @@
 namespace hemiola {
 namespace {
 
-constexpr size_t kAtOnce = 128;  // rows, which stay in the nearest cache
-constexpr float kFlat = 1e-12F;  // a squared slope that is not worth a step
+constexpr size_t kAtOnce = 128;  // rows that fit into the L1 cache together
+constexpr float kFlat = 1e-12F;  // a squared gradient norm that is not worth a step
 
 }  // namespace
 

@@ -1,5 +1,5 @@
-// The best row for a user while the rows of all items stand still, or the other way round. With s
-// the row's score for one of these others, its loss is
+// Finds the best row for a user while the rows of all items are fixed, or the other way round. With
+// s the row's score for one of the fixed rows, its loss is
 //
 //   sum over its clicks of weight * (1 - s)^2  +  unclicked * sum over the rest of s^2
 //     +  penalty * |row|^2
@@ -9,7 +9,7 @@
 // A few conjugate gradients come near enough: Takacs, Pilaszy, Tikk, Applications of the Conjugate
 // Gradient Method for Implicit Feedback Collaborative Filtering (RecSys 2011).
 //
-// For one thread.
+// Thread safety: belongs to one thread.
 #pragma once
 
 #include <span>
@@ -24,14 +24,16 @@ class LeastSquares {
   LeastSquares(size_t factors, float unclicked, float penalty);
   LeastSquares(const LeastSquares&) = delete;
 
+  // Adds fixed rows.
   void add_others(Rows others);
 
   struct Way {
     std::span<const float> change;  // valid until the next call
     float loss;                     // before the change, without the penalty
   };
-  // As many `steps` as there are factors reach the minimum. REQUIRES: `clicked` were added.
-  // `weights` are those of the first clicks; the others have the weight 1.
+  // Returns the change of `row` after `steps` conjugate gradient steps; as many steps as there are
+  // factors reach the minimum. `weights` are those of the first clicks, and the others have the
+  // weight 1. REQUIRES: the rows `clicked` were passed to add_others().
   Way way_down(const float* row, Rows clicked, size_t steps, std::span<const float> weights = {});
 
  private:

@@ -1,4 +1,4 @@
-// model.kind = "ranking": its settings, its data, and what a finished one recommends.
+// model.kind = "ranking": its settings, its data and its recommendations.
 #include <algorithm>
 #include <cmath>
 
@@ -38,7 +38,7 @@ std::string advice_on(const RankingOptions& options) {
          "add model.loss=bpr";
 }
 
-// Empties the ratings as early as it can.
+// Makes the task, and frees the ratings as early as possible.
 std::unique_ptr<RankingTask> task_of(RatingsSplit& ratings, bool bpr,
                                      const RankingOptions& options) {
   Clicks clicks = options.weighted ? Clicks::with_weights(ratings.train, options.min_rating)
@@ -73,7 +73,7 @@ Matrix rows_with_baselines(const UserItems& model, uint32_t users, uint32_t item
   return rows;
 }
 
-// The quality of a file's clicks, measured like that of a test set in training.
+// Evaluates the model on a file's clicks, in the same way as on a test set in training.
 std::vector<Metric> quality_of(const Ratings& clicks, const UserItems& model,
                                RankingOptions options, const Runner& run) {
   if (!model.known().there()) return {};

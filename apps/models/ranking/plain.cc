@@ -1,4 +1,4 @@
-// The tests' oracle for ranking: one value after the other.
+// Scalar reference versions of the ranking kernels, against which the tests check simd.cc.
 #include <algorithm>
 #include <cmath>
 #include <numeric>

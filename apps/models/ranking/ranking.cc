@@ -14,7 +14,8 @@ namespace hemiola {
 namespace {
 
 constexpr uint32_t kUsersInPart = 256;
-// Users: each is compared with all items. With many items fewer are enough.
+// The number of users to evaluate. Each is scored against all items, so with many items fewer users
+// are taken.
 uint32_t most_measured(uint32_t items) {
   return static_cast<uint32_t>(std::clamp(2e8 / (items + 1.0), 1000.0, 10'000.0));
 }
@@ -23,7 +24,7 @@ constexpr float kNoScore = -std::numeric_limits<float>::infinity();
 
 enum Sum : size_t { kUsers, kAuc, kHit, kNdcg, kSums };
 
-// How high a user's wanted items rank: below others of the same score.
+// Computes the ranks of a user's test items. In a tie they rank below the other items.
 class Ranks {
  public:
   explicit Ranks(std::vector<float> wanted) : wanted_(std::move(wanted)), better_(wanted_.size()) {
@@ -60,7 +61,7 @@ class Ranks {
   size_t others_ = 0;
 };
 
-// `items` rise. `scores` are those of the items from `first` on.
+// Excludes `items`, which are sorted. `scores` are those of the items from `first` on.
 void leave_out(std::span<const uint32_t> items, uint32_t first, std::span<float> scores) {
   auto at = std::ranges::lower_bound(items, first);
   for (; at != items.end() && *at - first < scores.size(); ++at) scores[*at - first] = kNoScore;

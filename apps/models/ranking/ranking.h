@@ -1,5 +1,6 @@
-// Recommendations from clicks: an item's score for a user is the product of their rows, and
-// clicked items shall score higher. als.h and bpr.h are two ways to learn that.
+// Recommendation from implicit feedback, which this folder calls clicks. An item's score for a user
+// is the dot product of their rows, and clicked items should score higher than others. RankingTask
+// has the tables and the evaluation; als.h and bpr.h are two ways to train it.
 //
 // One table, "factors": first a row for each user, then one for each item.
 #pragma once
@@ -18,15 +19,15 @@ namespace hemiola {
 // The defaults are those of als.h.
 struct RankingOptions {
   uint32_t factors = 32;
-  float min_rating = 0;         // a rating below it is no click
-  bool weighted = false;        // a rating is the weight of its click
-  float unclicked = 0.1f;       // als: the weight of a pair without a click
-  uint32_t negatives = 8;       // bpr: drawn for each click
-  float l2 = 0.7f;              // see AlsTask::penalty_; bpr: for each click's three rows
-  float rate = 1;               // als: the part of the way to a row's best values
-  uint32_t batch = 4096;        // clicks in a step
-  bool knows_test = false;      // users know the items of their test clicks too
-  std::vector<UserItem> known;  // in order: which they know besides
+  float min_rating = 0;     // a rating below this does not count as a click
+  bool weighted = false;    // a rating is the weight of its click
+  float unclicked = 0.1f;   // als: the weight of a pair without a click
+  uint32_t negatives = 8;   // bpr: drawn for each click
+  float l2 = 0.7f;          // see AlsTask::penalty_; bpr: for each click's three rows
+  float rate = 1;           // als: the share of the step towards a row's best values that is taken
+  uint32_t batch = 4096;    // clicks in a step
+  bool knows_test = false;  // whether test clicks also count as already seen
+  std::vector<UserItem> known;  // further pairs that count as already seen, sorted
   Parallelism parallelism;
   uint64_t seed = 1;
 };
@@ -45,16 +46,17 @@ class RankingTask : public Task {
     return {{{"user", users_}, {"item", items_}}};
   }
   std::map<std::string, double> facts() const override;
-  // As KnownItems reads it.
+  // Writes the clicked items of each user, in the format of KnownItems.
   void known(const std::function<void(std::string_view)>& write) const override;
 
-  // The items that a user clicked in the test set are ranked among those that others clicked in the
-  // training set, and not the user. At most 10,000 users are measured.
+  // The evaluation ranks each user's test items among the items that other users, but not this one,
+  // clicked in the training set. It uses at most 10,000 users.
 
   uint32_t evaluation_parts() const override;
   size_t metric_sums() const override;
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
-  // auc; hit10: the share of users with such an item among their first ten; ndcg10.
+  // The metrics are auc, ndcg10 and hit10, the share of users with a test item among their first
+  // ten.
   std::vector<Metric> metrics(std::span<const double> sums) const override;
 
   const Clicks& clicks() const { return clicks_; }
@@ -66,7 +68,7 @@ class RankingTask : public Task {
   Key item_key(uint32_t item) const { return Key{users_ + item}; }
   static void find_rows(std::span<const Key> keys, Access access, Parameters& params,
                         std::vector<float*>& out);
-  static LossSum finite(LossSum loss, const Work& work);  // throws Error if it is not
+  static LossSum finite(LossSum loss, const Work& work);  // throws Error if the loss is not finite
 
   RankingOptions options_;
   const uint32_t users_, items_;
@@ -76,7 +78,7 @@ class RankingTask : public Task {
  private:
   std::optional<Clicks> test_;
   std::vector<bool> offered_;       // by item: somebody clicked it in the training set
-  std::vector<uint32_t> measured_;  // users
+  std::vector<uint32_t> measured_;  // the users that are evaluated
 };
 
 }  // namespace hemiola

@@ -1,4 +1,4 @@
-// The loss of word vectors on sentences that nobody has trained on.
+// Evaluates the training loss of word vectors on held-out sentences.
 #pragma once
 
 #include <cstdint>
@@ -14,14 +14,14 @@ namespace hemiola {
 
 class HeldOutText {
  public:
-  // `windows`: of these sentences. Each pair of words is set against draws from `negatives`, always
-  // the same ones.
+  // `windows` are those of the held-out sentences. Each pair of words gets `draws` negative
+  // samples, which are the same in every evaluation.
   HeldOutText(Word2VecWindows windows, const SamplerSpec& negatives, uint32_t draws, uint32_t dim,
               uint64_t seed, const Word2VecKernels& kernels);
 
-  // At most 100,000 words are measured. 0: there are none.
+  // The number of evaluation parts, which cover at most 100,000 words. It is 0 if there are none.
   uint32_t parts() const;
-  static constexpr size_t kSums = 2;  // the loss, and the words that it is of
+  static constexpr size_t kSums = 2;  // the loss, and the number of words
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const;
 
  private:

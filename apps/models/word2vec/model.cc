@@ -16,7 +16,7 @@ struct LoadedText {
   Corpus corpus;
   Analogies analogies;
   std::vector<Similarities> similarities;
-  uint32_t kept = 0;  // words of before that are not in the text
+  uint32_t kept = 0;  // words of the resumed run that are not in this text
 
   std::string description() const {
     std::string text = human_count(corpus.words_read) + " words to train on, " +
@@ -46,7 +46,7 @@ struct LoadedText {
   }
 };
 
-// Answers questions about plain words, however they are written.
+// Normalises the words of a query as the training text was normalised (data.words = "plain").
 class PlainAnswers final : public Predictor {
  public:
   explicit PlainAnswers(std::unique_ptr<Predictor> words) : words_(std::move(words)) {}
@@ -107,7 +107,7 @@ class Word2VecModel final : public Model {
     return {{"train.learning_rate", 0.0025, 0.25}};
   }
 
-  // The rate falls to its end over all epochs, so that their number must be known.
+  // The learning rate falls over the whole run, so the number of epochs must be known.
   uint32_t usual_epochs() const override { return 5; }
 
   LoadedTask load(const DataOptions& data, const RunShape& shape,

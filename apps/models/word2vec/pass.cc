@@ -59,7 +59,7 @@ void Word2VecPass::prefetch(const Block& block, const Word2VecSpan& span, size_t
 void Word2VecPass::announce(size_t ahead) {
   const size_t step = now_ + ahead;
   if (step >= block_.steps()) {
-    // The next block announces its own draws: a ticket does not outlive a block.
+    // The next block requests its own samples, because tickets are not kept between blocks.
     const size_t later = step - block_.steps();
     if (later < next_.steps()) prefetch(next_, span_of_step(next_, later), ahead);
     return;

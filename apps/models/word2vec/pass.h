@@ -1,4 +1,5 @@
-// One worker's training on one block of text. It announces rows and negatives some steps ahead.
+// One worker's training on one block of text. It prefetches rows and requests negative samples
+// several steps ahead.
 #pragma once
 
 #include <deque>

@@ -1,4 +1,5 @@
-// The tests' oracle for word2vec: one step after the other, by equation 4 of the paper.
+// Scalar reference versions of the word2vec kernels, against which the tests check simd.cc. They
+// follow equation 4 of the paper.
 #include <cmath>
 
 #include "models/word2vec/kernels.h"

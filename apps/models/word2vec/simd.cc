@@ -196,7 +196,7 @@ double train_all(const Word2VecGroups& groups, Rows input, Rows output, const Wo
       Change<J> change{x, y, gains, width};
       sweep<kWidth>(dim, 0, change);
     }
-    if (g % 256 == 255) {  // floats lose what is small beside their sum
+    if (g % 256 == 255) {  // a float sum would lose small terms
       sum += sum_of<kLanes>(loss);
       loss = Lanes{};
     }

@@ -58,7 +58,8 @@ const Word2VecData& checked(const Word2VecData& data, const Word2VecOptions& opt
 
 Word2VecOptions with_defaults(Word2VecOptions o, size_t tokens, std::string& pace) {
   StepScaling own = step_scaling_for_rows(o.parallelism, o.batch, false, tokens);
-  // Merged changes add up, but long ones are cut: 4 nodes take 1.26 times the rate, 16 take 1.59.
+  // A merge adds the nodes' updates but clips large ones, so the rate grows only slowly: by a
+  // factor of 1.26 on 4 nodes and 1.59 on 16.
   if (o.parallelism.merges) own.rate = std::pow(own.rate, 1.0F / 6);
   pace = apply_step_scaling(o, own);
   if (o.block == 0) {
@@ -68,7 +69,8 @@ Word2VecOptions with_defaults(Word2VecOptions o, size_t tokens, std::string& pac
   return o;
 }
 
-// In a small text each word is a large share of it, but none is too common.
+// In a small text every word has a large share, although none is too common, so the threshold is
+// raised.
 double subsample_for(const Word2VecOptions& o, size_t tokens) {
   constexpr double kWords = 100;
   return o.subsample > 0 ? std::max<double>(o.subsample, kWords / static_cast<double>(tokens)) : 0;
@@ -93,7 +95,7 @@ Word2VecTask::Word2VecTask(const Word2VecData& data, const Word2VecOptions& opti
   }
   weights_ = std::make_shared<const std::vector<float>>(std::move(weights));
   if (data.held_tokens.empty()) return;
-  // So that a word is as often left out as in training.
+  // Scale the threshold so that a word is dropped as often as in training.
   const double share =
       static_cast<double>(data.tokens.size()) / static_cast<double>(data.held_tokens.size());
   held_out_.emplace(Word2VecWindows(data.held_tokens, data.held_ends, data.counts,
@@ -131,7 +133,7 @@ std::vector<SamplerSpec> Word2VecTask::samplers() const {
 
 MergePlan Word2VecTask::merge_plan() const {
   constexpr float kUses = 2;
-  constexpr uint64_t kLeastRounds = 32;  // the most common words swing with fewer
+  constexpr uint64_t kLeastRounds = 32;  // with fewer, the most common words oscillate
   const std::vector<float> times = merges_for(uses_, kUses);
   return {.rule = MergePlan::Rule::short_sum,
           .examples = std::min(uint64_t{8} * options_.batch,

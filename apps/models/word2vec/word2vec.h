@@ -42,7 +42,7 @@ struct Word2VecOptions {
   float rate_end = 1e-4f;   // `rate` falls linearly to this share of itself over all epochs
   uint32_t epochs = 5;      // the rate depends on it
   uint32_t batch = 2048;    // words of the text in a step
-  uint32_t lookahead = 8;   // rows and negatives are announced this many steps ahead
+  uint32_t lookahead = 8;   // rows and negatives are prefetched this many steps ahead
   uint32_t block = 0;       // words in a block; 0: depends on `workers` and the text
   uint32_t workers = 1;     // for block = 0
   uint32_t analogy_words = 30'000;  // analogies are limited to the most frequent words
@@ -57,7 +57,7 @@ struct Word2VecData {
                                             // them. Empty: there is one sentence
   std::span<const uint64_t> counts;         // by word: how often it is in the text; not rising
   WordQuestions questions;
-  std::span<const uint32_t> held_tokens = {};  // sentences that are only measured
+  std::span<const uint32_t> held_tokens = {};  // sentences that are held out for evaluation
   std::span<const uint64_t> held_ends = {};
 };
 
