@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs benches one after another and holds their figures against their budgets.
+"""Runs benchmarks one after another and compares their results with their budgets.
 
 usage: bench/compare.py [NAME...] [--build DIR]     default: every program in build/bench
 

@@ -1,4 +1,4 @@
-# One program per question: bench/*/NAME.cc becomes build/bench/NAME. Real node processes are
+# One program per benchmark: bench/*/NAME.cc becomes build/bench/NAME. Real node processes are
 # shared by benches and tests.
 add_library(hemiola_processes STATIC ${PROJECT_SOURCE_DIR}/bench/support/processes.cc)
 hemiola_link_protocols(hemiola_processes)

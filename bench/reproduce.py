@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Do the claims of the five works hold here? Makes the pictures and tables of docs/reference/reproduction.md.
+"""Checks the claims of the five papers, and generates the figures and tables of
+docs/reference/reproduction.md.
 
 Each run is kept in bench-results/reproduction until the program or its job changes, so the command
 goes on where it stopped. Exit code 1: a claim does not hold, or a run failed.

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs what is missing on Debian 12 or newer. Where all is there it says and changes nothing.
+# Installs what is missing on Debian 12 or newer. If nothing is missing, it does nothing.
 #
 #   scripts/setup.sh          for the program and its demo: compiler, libraries, WordNet's files
 #   scripts/setup.sh --python also for `pip install .`: Python's headers, virtual environments

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Adds up what ctest has run: what failed, what was skipped, and one closing line.
+"""Summarises a run of ctest: lists the failed and the skipped tests, and prints the totals.
 
 usage: tally.py FOLDER...   with ctest.xml in each, and NAME.xml of each test program in it
 
@@ -12,7 +12,7 @@ from pathlib import Path
 
 
 def outcome(case):
-    """passed, failed or skipped: pytest and GoogleTest each say it in their own way."""
+    """passed, failed or skipped: pytest and GoogleTest report it differently."""
     if case.find("failure") is not None or case.find("error") is not None:
         return "failed"
     if case.find("skipped") is not None or case.get("result") in ("skipped", "suppressed"):

@@ -1,4 +1,4 @@
-"""The program under test, and how the tests here run it."""
+"""Fixtures and helpers for the tests that run the built program."""
 
 import json
 import os

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Clones the repository into a new folder and runs the two commands of the README there, timed;
-# each must end well within 10 minutes. The data beside the repository, if any, are linked in.
+# each should finish within 10 minutes. The data beside the repository, if any, are linked in.
 #
 # usage: tests/fresh_clone.sh [-k]     -k: keep the folder
 set -eu

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What does a loop of one's own cost? examples/library/ratings.cc against the built-in `mf`.
+"""What does a user's training loop cost? Compares examples/library/ratings.cc with `mf`.
 
 usage: bench/engine/own_loop.py FOLDER_OF_THE_BUILT_EXAMPLES [--nodes N] [--runs 5]
 

@@ -1,8 +1,8 @@
 // How many protocol events a second does the simulator handle?
 //
-// Nodes ask each other through the whole path: fiber, call, loop, network, machine, and back. The
-// reference is a bare event loop with a std::priority_queue that holds as many events and does
-// nothing else.
+// Nodes send each other requests through the whole path: fiber, call, event loop, network, state
+// machine, and back. The reference is a bare event loop with a std::priority_queue that holds as
+// many events and does nothing else.
 #include <algorithm>
 #include <memory>
 #include <queue>

@@ -1,14 +1,14 @@
 #!/usr/bin/env python3
-"""What does it cost that nodes are killed all the time?
+"""How much throughput is lost when nodes are killed at regular intervals?
 
 usage: bench/faults/chaos.py [--jobs kge,2nn,count] [--every 15] [--seconds 300] [--nodes 4]
                       [--data ../shared/data] [--program build/hemiola]
 
-Trains each job twice on nodes of one worker, on this machine: undisturbed, for about so many
-seconds, and the same epochs while a node that chance picks is killed with SIGKILL every 15 seconds.
-Goodput is the time of the one over that of the other, from the begin of training to the end of the
-last epoch. A pause is what an epoch in which a node was killed or came again took longer than the
-median of the others. The count job adds up whole numbers: none may be missing at the end.
+Trains each job twice on this machine, with one worker per node: first undisturbed for about
+--seconds, then for the same number of epochs while a random node gets SIGKILL every 15 seconds.
+Goodput is the training time of the first run divided by that of the second. A pause is the time by
+which an epoch with a failure or a restart exceeds the median of the other epochs. The job `count`
+adds up integers, none of which may be missing at the end.
 """
 
 import argparse

@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-"""What does a death cost the other nodes of a large table, in time and in memory?
+"""How much time and memory do the surviving nodes need to recover a large table after a failure?
 
 usage: bench/faults/recovery.py [--rows 10000000] [--examples 20000] [--program build/hemiola]
                          [SETTING ...]
 
 Four processes train `mf` on rows of 16 floats. After two epochs one is killed; the launcher starts
-it again, and it joins. The bench prints the longest pause of the others, and their peak of memory
-over their peak before. With few examples most rows keep their initial values and need no backup;
-with as many examples as rows most have changed.
+it again, and it joins. The bench prints the longest pause of the others, and the ratio of their peak
+memory to their peak before the failure. With few examples most rows keep their initial values and
+need no backup, whereas with as many examples as rows most have changed.
 """
 
 import argparse

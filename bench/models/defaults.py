@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Are settings that name only the data as good as those of a search? For each data set: trains with
-the defaults and with random settings, takes those that do best on the held-out part, and compares
-both on test data that neither has seen, as the mean of three seeds.
+"""Are the default settings as good as those of a search? For each data set, this trains with the
+defaults and with random settings, picks the settings that do best on held-out data, and compares
+both on unseen test data, as the mean of three seeds.
 
     bench/models/defaults.py [--data ../shared/data] [--only ml-100k,a9a] [--trials 50]
                       [--program build/hemiola]

@@ -3,7 +3,7 @@
 //   dense_single_node        samples per second of softmax regression, a net with two hidden
 //                            layers, and a small convolutional net, in steps of 64 examples
 //
-// bench/peers/dense_peer.py runs PyTorch for comparison. The images are generated: speed is all.
+// bench/peers/dense_peer.py runs PyTorch for comparison. Generated images suffice for speed.
 #include <cstdio>
 #include <string>
 #include <vector>

@@ -1,5 +1,5 @@
-// Runs Gloo for bench/engine/allreduce.py, which builds it: gloo::allreduce in place (its ring), or the
-// older class for halving-doubling, over TCP on the loopback.
+// Runs Gloo for bench/engine/allreduce.py, which builds it: gloo::allreduce in place (a ring), or
+// the older class for halving-doubling, over TCP on the loopback interface.
 //
 // usage: allreduce_gloo ring|halving_doubling RANK NODES FOLDER BYTES...
 #include <gloo/allreduce.h>

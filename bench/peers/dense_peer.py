@@ -1,10 +1,12 @@
 #!/usr/bin/env python3
 """Trains the nets of bench/models/dense_single_node.cc with PyTorch, in steps of 64, on one thread.
 
-usage: bench/peers/dense_peer.py [BENCH]    with the path of dense_single_node, also the ratios to it
+usage: bench/peers/dense_peer.py [BENCH]
+
+BENCH is the path of dense_single_node; with it, the ratios to Hemiola are printed too.
 
 Both sides count CPU seconds, and take the best of several passes; they take turns, so that a busy
-machine slows both. Ours shuffles and normalises bytes; PyTorch gets floats that lie ready, in
+machine slows both. Ours shuffles and normalises bytes; PyTorch gets prepared floats, in
 order. Needs Debian's python3-torch.
 """
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The estimators beside what people would take instead: CPU and memory of `fit`, to equal quality.
+"""Compares the estimators with other libraries: CPU time and memory of `fit` at equal quality.
 
 `make bench-peers` installs all of them and runs this. Each has one thread, and the same data in
 memory. The goal is the quality of a task's first peer at its usual effort, less a small tolerance.

@@ -1,4 +1,4 @@
-"""What libraries.py compares: data, split and measure, and how each program is called."""
+"""The tasks that libraries.py compares: data, split, metric, and how each library is called."""
 
 import bz2
 import collections

@@ -1,4 +1,4 @@
-// Measures rounds of an all-reduce: the same code for us and for the others.
+// Times the rounds of an all-reduce, with the same code for Hemiola and for the other libraries.
 #pragma once
 
 #include <algorithm>

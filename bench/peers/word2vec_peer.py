@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
 """Trains gensim's word2vec with the settings of bench/models/word2vec_single_node.cc.
 
-usage: bench/peers/word2vec_peer.py speed [BENCH]          one thread, the first 15 MB; with the path of
-                                                     word2vec_single_node, also the ratio to it
-       bench/peers/word2vec_peer.py train EPOCHS FILE [SEED]   all of wiki100m, vectors saved as text
+usage: bench/peers/word2vec_peer.py speed [BENCH]
+       bench/peers/word2vec_peer.py train EPOCHS FILE [SEED]
+
+`speed` trains on the first 15 MB with one thread; given the path of word2vec_single_node, it also
+prints the ratio to Hemiola. `train` uses all of wiki100m and saves the vectors as text.
 
 Needs Debian's python3-gensim.
 """

@@ -1,4 +1,4 @@
-"""One function for each of the five works. With lab.short it does only the runs that decide."""
+"""One function for each of the five papers. With lab.short it does only the decisive runs."""
 
 from collections import namedtuple
 from statistics import median

@@ -17,7 +17,8 @@ TRAIN, TEST = 10_000, 2_000  # images: a curve has a point for each epoch, so ep
 def found(folder, pattern):
     for path in sorted(folder.rglob(pattern)):
         return path
-    raise Failed(f"{folder} has no {pattern}; docs/reference/reproduction.md says which data are needed")
+    raise Failed(f"{folder} has no {pattern}; "
+                 "docs/reference/reproduction.md says which data are needed")
 
 
 def blogs(lab):

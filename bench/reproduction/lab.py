@@ -1,4 +1,4 @@
-"""Simulates the jobs of this folder, each once, and keeps their best rates."""
+"""Simulates the jobs of this folder, caches the results, and records the best learning rates."""
 
 import hashlib
 import json

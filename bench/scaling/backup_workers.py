@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What do backup workers buy? Ten workers, of which one in ten steps takes six times as long.
+"""What do backup workers gain? Ten workers train, and one step in ten takes six times as long.
 
 usage: bench/scaling/backup_workers.py [--jobs NAMES] [--epochs N] [--real] [--set SETTING]...
                                [--program build/hemiola]

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """What does it cost in CPU time to train on four processes instead of one?
 
-usage: bench/scaling/placement_cost.py [--data ../shared/data] [--jobs kge,word2vec,traffic] [--nodes 4]
-                               [--program build/hemiola]
+usage: bench/scaling/placement_cost.py [--data ../shared/data] [--jobs kge,word2vec,traffic]
+                                       [--nodes 4] [--program build/hemiola]
 
 Trains on 1 node of N workers and on N nodes of 1 worker, all on this machine. CPU seconds of an
 epoch are those of a run of three less those of a run of one, over two: loading drops out. Local is

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""How does training scale with the nodes, by where rows are? Simulated: 10 Gbit/s, 50 us.
+"""How does training scale under each placement? The simulated network has 10 Gbit/s and 50 us.
 
-usage: bench/scaling/placement_scale.py [--jobs kge,word2vec,mf] [--placements NAMES] [--nodes 8,16,64]
-                                [--program build/hemiola] [--again] [--plot]
+usage: bench/scaling/placement_scale.py [--jobs kge,word2vec,mf] [--placements NAMES]
+                                        [--nodes 8,16,64] [--program build/hemiola] [--again] [--plot]
 
 Trains each job in the simulator on 1, 8, 16 and 64 nodes of 8 workers under each placement. Its
 data are made here, with keys drawn by a power law of exponent 1.1. The speed-up is the time of the

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """All-reduce of 16 MB over a link of 1 Gbit/s: floats as they are against a codec.
 
-usage: sudo bench/scaling/slow_link.py [--build DIR] [--rate 1gbit] [--codec 'quantise(4)'] [--turns N]
+usage: sudo bench/scaling/slow_link.py [--build DIR] [--rate 1gbit] [--codec 'quantise(4)']
+                                       [--turns N]
 
 Makes two network namespaces joined by a pair of virtual interfaces, both shaped by `tc tbf`, runs
-bench/allreduce with a process in each, and takes all down again. The two kinds take turns; the
+build/bench/allreduce with a process in each, and removes them. The two variants take turns; the
 ratio is the median over the turns. Needs root, iproute2.
 """
 import argparse

@@ -1,4 +1,4 @@
-// Simulated jobs under backup workers, whose rounds do not wait for late workers.
+// Simulated jobs under the scheme `backup_workers`, whose rounds do not wait for stragglers.
 #include <gtest/gtest.h>
 
 #include <algorithm>

@@ -1,5 +1,6 @@
-// Simulated jobs whose workers exchange encoded values (consensus, backup, gossip, pushsum).
-// Whatever a codec drops and whatever happens to messages: the sum stays, and all reach the mean.
+// Simulated jobs whose workers exchange compressed values with their neighbours. Whatever a codec
+// drops and whatever happens to messages, the sum over all replicas is preserved and every replica
+// converges to the mean.
 #include <gtest/gtest.h>
 
 #include <cmath>

@@ -1,4 +1,5 @@
-// Simulated jobs under consensus: what must hold when all neighbours mix.
+// Simulated jobs under the scheme `consensus`, in which each worker averages with all its
+// neighbours in every round.
 #include <gtest/gtest.h>
 
 #include <cmath>

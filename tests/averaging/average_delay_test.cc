@@ -1,5 +1,5 @@
-// Delay-aware steps. One of eight workers is ten times slower. The rate is so high that steps which
-// count in full never converge, but steps weighted by their delay do.
+// Delay-aware steps. One of eight workers is ten times slower than the others. The learning rate is
+// so high that training diverges unless each step is weighted by its delay.
 #include <gtest/gtest.h>
 
 #include <array>

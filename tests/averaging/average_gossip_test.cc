@@ -1,4 +1,5 @@
-// Simulated jobs under gossip: the mean stays, all reach it, and nobody gets stuck on any graph.
+// Simulated jobs under gossip. The mean of the replicas is preserved, every replica converges to
+// it, and no topology leads to a deadlock.
 #include <gtest/gtest.h>
 
 #include "hemiola/average/schemes/gossip.h"

@@ -1,5 +1,6 @@
-// Simulated jobs under `merge`. Each step adds 1/256 to each row. So small changes add up, and bf16
-// holds them exactly: at the end of a pass a row says how many steps all workers have done.
+// Simulated jobs under the scheme `merge`. Each step adds 1/256 to each row. Changes this small are
+// summed by a merge, and bf16 represents them exactly, so at the end of a pass each row shows how
+// many steps all workers have taken.
 #include <gtest/gtest.h>
 
 #include "tests/averaging/average_troubles.h"

@@ -1,4 +1,5 @@
-// Where replicas converge if some workers take part less often, and how much n workers help.
+// Checks the point to which replicas converge when some workers take part less often than others,
+// and how much training gains from more workers.
 #include <gtest/gtest.h>
 
 #include <algorithm>

@@ -1,5 +1,5 @@
-// Simulated jobs under push-sum: mass is neither lost nor made, all reach the mean, and no worker's
-// mass vanishes.
+// Simulated jobs under push-sum. The total mass is conserved, every replica converges to the mean,
+// and no worker's mass vanishes.
 #include <gtest/gtest.h>
 
 #include <cmath>

@@ -1,5 +1,5 @@
-// Every scheme of averages with real processes and threads. Workers start from different values,
-// average while they work at different speeds, and must all reach the mean of the initial values.
+// Runs every averaging scheme with real processes and threads. Workers start from different values
+// and work at different speeds, and must all converge to the mean of the initial values.
 #include <gtest/gtest.h>
 
 #include <cmath>

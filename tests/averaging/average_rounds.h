@@ -1,5 +1,5 @@
-// Watches rounds between neighbours in a simulated job. Each worker records with whom it mixed its
-// values in which round; this class repeats the mixing in a simple way, in double.
+// An oracle for rounds between neighbours in a simulated job. Each worker records with whom it
+// averaged in each round, and the oracle repeats the computation in double precision.
 #pragma once
 
 #include <cstdint>

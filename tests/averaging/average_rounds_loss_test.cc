@@ -1,5 +1,5 @@
-// consensus and backup: nothing that a worker adds is lost or counted twice,
-// however unequal the work, and whatever happens to messages.
+// Under `consensus` and `backup_workers`, no update is lost or counted twice, however unevenly the
+// work is distributed and whatever happens to messages.
 #include <gtest/gtest.h>
 
 #include <cmath>

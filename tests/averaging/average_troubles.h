@@ -1,4 +1,5 @@
-// Troubles for simulated jobs of replicas, and checks of what must hold in spite of them.
+// Injects faults into simulated jobs that average replicas, and checks the invariants that must
+// hold in spite of them.
 #pragma once
 
 #include <vector>

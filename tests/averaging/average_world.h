@@ -1,5 +1,5 @@
-// A simulated job of workers that average replicas, without a model: the test defines what a worker
-// does in a step. The results are returned for checks.
+// A simulated job whose workers average replicas. It has no model: the test defines what a worker
+// does in a step, and checks the results that are returned.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-"""Four real nodes learn what one does, with the same settings and the default scheme."""
+"""With the default scheme and the same settings, four real nodes reach the quality of one."""
 
 import random
 

@@ -1,4 +1,4 @@
-"""Every mistake of a user is one clear sentence and the right exit status."""
+"""Each kind of bad input produces one clear sentence and the right exit code."""
 
 import gzip
 import os

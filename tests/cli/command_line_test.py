@@ -1,4 +1,4 @@
-"""What a user sees of the program: runs of every kind, their output and their end."""
+"""The command line as a user sees it: the kinds of runs, their output, and how they end."""
 
 import json
 import os
@@ -39,8 +39,6 @@ def test_a_run_shows_its_settings_its_epochs_its_quality_and_where_the_summary_i
 
 
 @pytest.mark.parametrize("scheme", AVERAGES)
-@pytest.mark.slow
-@pytest.mark.quick
 def test_replicas_learn_and_agree_under_every_scheme_of_averages(hemiola, scheme):
     done = hemiola.train("sync.scheme=" + scheme, "--nodes", "2", "--workers", "2")
     summary = hemiola.summary()

@@ -1,4 +1,4 @@
-"""Nodes that have no folder in common: only some see the data, and the run is with node 0."""
+"""Nodes without a shared file system: only some have the data, and node 0 has the run folder."""
 
 import json
 

@@ -1,4 +1,4 @@
-"""A file of data is all that somebody has: it is trained, asked and trained again."""
+"""Training, prediction and retraining from a data file alone, without a job file."""
 
 import json
 import os

@@ -1,5 +1,5 @@
-"""Every way to launch a run that examples/launch/ and docs/guides/launching.md tell of: for real where
-what it takes is on this machine, else with a stand-in."""
+"""Every launcher in examples/launch/ and docs/guides/launching.md. A test uses the real launcher
+if it is installed, and otherwise a stand-in."""
 import os
 import pathlib
 import re

@@ -1,4 +1,4 @@
-"""Nodes that read their data slowly, not at all, or differently."""
+"""Nodes that load their data slowly, fail to load it, or load different data."""
 import os
 import signal
 import threading

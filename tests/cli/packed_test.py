@@ -1,4 +1,4 @@
-"""Data that are larger than the memory: a packed copy is made once, and mapped."""
+"""Data sets that exceed the memory are parsed once into a cache, which is then memory-mapped."""
 
 import os
 import pathlib

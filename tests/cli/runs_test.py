@@ -1,4 +1,4 @@
-"""Each run has a folder of its own, and nothing that others do changes it."""
+"""Each run has a folder of its own, which other runs never change."""
 import os
 import shutil
 import signal

@@ -1,4 +1,4 @@
-"""Settings are searched, and written into a job file that keeps what was promised."""
+"""`hemiola tune` searches settings and writes a job file that reaches the reported quality."""
 
 import json
 import random

@@ -1,4 +1,4 @@
-"""Models, checkpoints, run folders and caches from a stranger are only data (SECURITY.md)."""
+"""Untrusted models, checkpoints, run folders and caches are treated only as data (SECURITY.md)."""
 
 import json
 import os

@@ -1,4 +1,5 @@
-"""Nodes in network namespaces that a link is taken from: each side of a cut does what it should."""
+"""Network partitions between real nodes in network namespaces: which side continues, which
+exits."""
 
 import os
 import shutil

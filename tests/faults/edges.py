@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
-"""Kills or freezes a node of a small run at an awkward moment, and judges how the run ends.
+"""Kills or freezes a node of a small run at a critical moment, and checks how the run ends.
 
 usage: tests/faults/edges.py LOG [--trials 1000] [--first 0] [--at-once 4] [--program build/hemiola]
 
-Each trial adds a line to LOG, and the same command goes on where it stopped. The number of a trial
-decides scheme, victim, fault and moment. A run must end with 0, with a summary of all its epochs, a
-whole model and a last checkpoint, and must say what it has lost. Folders of failed trials stay.
+Each trial adds a line to LOG, so the same command resumes where it stopped. The number of a trial
+determines the scheme, the victim, the fault and its moment. A run must exit with 0, leave a summary
+of all its epochs, a complete model and a final checkpoint, and report what it has lost. The folders
+of failed trials are kept.
 """
 
 import argparse

@@ -1,4 +1,5 @@
-"""The edges of a run: its first and last moments, orderly ends, full disks, and what it shows."""
+"""Edge cases of a run: faults near its start and end, graceful shutdowns, full disks, and the
+progress output."""
 import concurrent.futures
 import fcntl
 import json

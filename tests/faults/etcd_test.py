@@ -1,4 +1,4 @@
-"""Runs whose view an etcd keeps, of three members that are killed."""
+"""Runs that keep their membership in an etcd cluster of three members, which the tests kill."""
 
 import base64
 import json

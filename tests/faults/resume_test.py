@@ -1,4 +1,4 @@
-"""Runs that go on from their checkpoints: what they come to, and what they say."""
+"""Runs that resume from their checkpoints: their results and their messages."""
 import json
 import os
 import random

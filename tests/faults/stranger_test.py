@@ -1,4 +1,4 @@
-"""On one machine nothing has to be set, and still only the user who runs a job can join it."""
+"""On one machine no secret has to be configured, and yet other users cannot join a job."""
 
 import os
 import pwd

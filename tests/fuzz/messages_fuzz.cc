@@ -1,6 +1,6 @@
-// Message bodies from peers. Every decoder must survive any bytes, and what it accepts must be the
-// same bytes when encoded again. A node must survive any messages about rows, whether they may move
-// or not.
+// Fuzzes the bodies of messages from peers. Every decoder must survive arbitrary bytes, and what it
+// accepts must encode to the same bytes again. A node must survive arbitrary messages about rows,
+// whether or not its placement lets rows migrate.
 #include <algorithm>
 #include <functional>
 #include <vector>

@@ -1,4 +1,5 @@
-// Files from anywhere. A reader either understands a file or throws a Error that says why not.
+// Fuzzes the readers of data files. A reader either parses a file or throws an Error that explains
+// why it cannot.
 #include <sys/mman.h>
 #include <unistd.h>
 

@@ -1,4 +1,4 @@
-"""What a run leaves behind: its model, and what it is exported to."""
+"""The model that a run saves, and its export to other formats."""
 
 import csv
 import json

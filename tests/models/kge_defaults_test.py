@@ -1,4 +1,4 @@
-"""Settings of kge that follow the graph, and the facts that filtered ranks leave out."""
+"""The defaults of `kge` that depend on the graph, and the facts that filtered ranking excludes."""
 
 import json
 

@@ -1,4 +1,4 @@
-"""The Lasso finds the one solution, however its work is shared."""
+"""The Lasso converges to its unique solution, however the work is distributed."""
 
 import csv
 import json

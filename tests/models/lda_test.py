@@ -1,4 +1,5 @@
-"""Topics, from the file to the answers. Counts are compared with the saved topics of the tokens."""
+"""LDA from the input file to predictions. The counts in the tables are compared with the saved
+topic assignments of the tokens."""
 import json
 import math
 import os

@@ -1,4 +1,4 @@
-"""What a saved model answers when it is asked."""
+"""Predictions of saved models."""
 
 import csv
 import json

@@ -1,4 +1,5 @@
-"""The short form of docs/reference/reproduction.md: each claim holds, and fails without its mechanism."""
+"""A short form of docs/reference/reproduction.md. Each claim of the papers must hold, and must
+fail when the mechanism behind it is switched off."""
 
 import math
 import sys
@@ -44,9 +45,10 @@ def find(request, tmp_path_factory):
 @pytest.mark.parametrize("work", WORKS)
 def test_the_claims_hold_as_the_page_says(find, work):
     finding = find(work)
+    page = (ROOT / "docs/reference/reproduction.md").read_text(encoding="utf-8")
     for claim, holds in finding.holds.items():
         assert holds, (claim, finding.tables)
-        assert f"Holds: {claim}." in (ROOT / "docs/reference/reproduction.md").read_text(encoding="utf-8")
+        assert f"Holds: {claim}." in page
         assert any(of == work and words in claim for of, words, *_ in CONTROLS.values())
     assert ElementTree.fromstring(finding.picture).tag.endswith("svg")
 

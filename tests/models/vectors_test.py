@@ -1,4 +1,4 @@
-"""Whole runs of models that learn vectors for names: graphs of facts, and texts."""
+"""Complete runs of the embedding models, on knowledge graphs and on texts."""
 
 import pathlib
 import random

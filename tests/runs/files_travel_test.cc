@@ -1,4 +1,4 @@
-// Files travel between nodes: in the simulator over links that break, and between processes.
+// File transfer between nodes: in the simulator over links that fail, and between real processes.
 #include <gtest/gtest.h>
 #include <signal.h>
 #include <sys/wait.h>

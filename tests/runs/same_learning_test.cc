@@ -1,5 +1,6 @@
-// A person who changes the number of nodes gets the same model. Each model is trained with the same
-// settings on one node, and under each scheme on 4 and 16 simulated ones: docs/reference/steps.md.
+// Changing the number of nodes must not change the quality of the model. Each model is trained with
+// the same settings on one node, and under each scheme on 4 and 16 simulated nodes.
+// docs/reference/steps.md explains how the steps are scaled.
 #include <gtest/gtest.h>
 
 #include <cmath>

@@ -1,4 +1,4 @@
-// Small jobs, one for each model, on data that are made for them.
+// Generates small data sets that the models can learn within a test.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-"""Saved models: what their files hold, read without the program, and how the program is asked."""
+"""Helpers that read a saved model's files without the program, and query the model with it."""
 
 import json
 import pathlib

@@ -1,5 +1,6 @@
-// A storm on one table: workers add to rows with all kinds of calls, announce uses rightly and
-// wrongly, and check in every read what must hold under any placement.
+// A "storm" is a randomised workload on one table. Workers update rows through every kind of call,
+// announce correct and incorrect intents, and check in every read the invariants that must hold
+// under any placement.
 //
 // Source: four stress ideas in the tests of Renz-Wieland et al., "Good Intentions". (a) Values are
 // right while rows move. (b) Values that only grow are never seen to shrink. (c) Taking everything

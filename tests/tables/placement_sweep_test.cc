@@ -1,6 +1,6 @@
-// Seeds x placements x schemes: simulated runs with delays, lost connections, one-way cuts, freezes
-// and slow nodes, in which rows move, are taken away and are copied. Also deliberate defects, which
-// must be noticed.
+// Runs many seeds for each placement and scheme in the simulator, with delays, lost connections,
+// one-way partitions, frozen nodes and slow nodes, while rows migrate and are replicated. Negative
+// controls check that the oracles notice deliberate defects.
 #include <gtest/gtest.h>
 
 #include <algorithm>

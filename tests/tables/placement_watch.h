@@ -1,5 +1,5 @@
-// Looks at the tables of all simulated nodes after every event: each row has one owner, and copies
-// exist only as long as their placement allows.
+// Inspects the tables of all simulated nodes after every event. Each row must have one owner, and
+// replicas may exist only as long as their placement allows.
 #pragma once
 
 #include <cstdint>

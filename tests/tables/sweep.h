@@ -1,4 +1,4 @@
-// Runs the visibility oracle in the simulator: one seed, one run.
+// Runs the visibility oracle in the simulator. A seed determines the job and its faults.
 #pragma once
 
 #include <functional>

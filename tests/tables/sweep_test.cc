@@ -1,5 +1,6 @@
-// Seeds x schemes: the visibility oracle in simulated runs with delays, lost connections, one-way
-// cuts, freezes and slow nodes. Also deliberate defects, which it must notice.
+// Runs the visibility oracle with many seeds for each scheme in the simulator, with delays, lost
+// connections, one-way partitions, frozen nodes and slow nodes. Negative controls check that it
+// notices deliberate defects.
 #include "tests/tables/sweep.h"
 
 #include <gtest/gtest.h>

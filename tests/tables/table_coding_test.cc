@@ -1,6 +1,6 @@
-// Rows that are sent in fewer bytes. Whatever a coding drops from updates: after a barrier every
-// row is its initial value plus all that was added, whoever sent it and wherever the row moved.
-// Reads are near that, and the number of bytes falls as expected.
+// Tables whose rows are compressed on the wire. Whatever a codec drops from updates, after a
+// barrier every row equals its initial value plus all updates, wherever the row has migrated. Reads
+// are close to that value, and the traffic falls as expected.
 #include <gtest/gtest.h>
 
 #include <array>

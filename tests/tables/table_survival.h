@@ -1,5 +1,5 @@
-// Storms of updates on tables whose nodes die and join, generation by generation, and a count of
-// what must be in the rows afterwards.
+// Runs random updates on tables whose nodes fail and join, one membership generation after another,
+// and checks afterwards which updates the rows contain.
 //
 // A row has a cell for each worker that ever lives. A worker adds 1 to its own cell, by pushes and
 // in place. So each cell shows how many updates by which worker are in; each must be there once.

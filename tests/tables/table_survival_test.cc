@@ -1,6 +1,6 @@
-// Seeds x placements x schemes: storms of updates in which a node dies at any moment, its rows are
-// restored from backups, another node dies meanwhile, and new nodes join. Also deliberate defects,
-// which must be noticed.
+// Runs many seeds for each placement and scheme. A node fails at a random moment during updates and
+// its rows are restored from backups, while another node may fail and new nodes join. Negative
+// controls check that the oracle notices deliberate defects.
 #include "tests/tables/table_survival.h"
 
 #include <gtest/gtest.h>
