@@ -15,11 +15,11 @@
 #include "hemiola/io/publish.h"
 #include "hemiola/io/safetensors.h"
 #include "hemiola/io/untrusted.h"
-#include "hemiola/storage/model_labels.h"
-#include "hemiola/storage/model_store.h"
+#include "hemiola/storage/model_reader.h"
 #include "models/dense/inputs.h"
 #include "models/exported.h"
 #include "models/predictor.h"
+#include "models/row_labels.h"
 
 namespace hemiola {
 namespace {

@@ -42,8 +42,8 @@ std::string manifest_in(const std::string& folder) {
 
 void write_run(const Manifest& m, std::ostream& out) {
   out << "  epoch " << m.epoch();
-  if (!m.progress_log.done().empty()) {
-    out << " and " << count(m.progress_log.done().size(), "block") << " of the next";
+  if (m.unfinished_blocks() > 0) {
+    out << " and " << count(m.unfinished_blocks(), "block") << " of the next";
   }
   if (!m.epochs.empty()) {
     out << ", loss " << short_text(m.epochs.back().loss);

@@ -20,7 +20,7 @@
 #include "data/hold_out.h"
 #include "data/options.h"
 #include "hemiola/core/text/settings.h"
-#include "hemiola/storage/model_store.h"
+#include "hemiola/storage/model_reader.h"
 #include "models/predictor.h"
 #include "models/scores.h"
 #include "models/step_scaling.h"

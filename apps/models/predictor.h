@@ -14,8 +14,8 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/storage/model_labels.h"
-#include "hemiola/storage/model_store.h"
+#include "hemiola/storage/model_reader.h"
+#include "models/row_labels.h"
 #include "models/scores.h"
 
 namespace hemiola {

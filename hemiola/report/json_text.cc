@@ -2,6 +2,7 @@
 
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/json.h"
+#include "hemiola/report/summary.h"
 
 namespace hemiola {
 namespace {

@@ -5,6 +5,7 @@
 #include <limits>
 
 #include "hemiola/core/check.h"
+#include "hemiola/report/summary.h"
 #include "hemiola/report/summary_for_test.h"
 
 namespace hemiola {

@@ -234,8 +234,8 @@ void Checkpoints::begin_writing(const Point& point, uint32_t sequence, const Con
   manifest.workers = place.workers_per_node;
   manifest.examples = point.examples;
   manifest.progress_log = point.log;
-  manifest.progress_log.history().resumed_at = seconds(point.elapsed);
-  manifest.progress_log.history().resume_with(point.recovered);
+  manifest.progress_log->history().resumed_at = seconds(point.elapsed);
+  manifest.progress_log->history().resume_with(point.recovered);
   manifest.cut = point.cut;
   manifest.epochs = point.epochs();
   writing->path = path_of(sequence);

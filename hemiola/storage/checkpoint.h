@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "hemiola/average/replicas/replica.h"
+#include "hemiola/cluster/progress_log.h"
 #include "hemiola/core/state_machine.h"
 #include "hemiola/core/worker_port.h"
 #include "hemiola/io/file_store.h"

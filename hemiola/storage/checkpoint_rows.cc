@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "hemiola/cluster/progress_log.h"
 #include "hemiola/core/check.h"
 
 namespace hemiola {
@@ -11,8 +12,8 @@ namespace {
 // True if `newer` descends from `old`. Then both agree, to the last bit of the times, on everything
 // that both still remember: the totals of passes, the records of loops and the finished epochs.
 bool is_before(const Manifest& old, const Manifest& newer) {
-  const ProgressLog& a = old.progress_log;
-  const ProgressLog& b = newer.progress_log;
+  const ProgressLog& a = *old.progress_log;
+  const ProgressLog& b = *newer.progress_log;
   if (old.sequence > newer.sequence || a.pass() > b.pass()) return false;
   if (a.pass() == b.pass() && a.last_pass_ended() != b.last_pass_ended()) return false;
   for (const auto& [pass, x] : a.totals()) {

@@ -30,7 +30,7 @@ std::vector<uint32_t> sequences(const std::string& folder) {
 void expect_one_generation(const GoodCheckpoint& good) {
   const CheckpointReader reader(good);
   const Manifest& m = good.manifest;
-  EXPECT_EQ(m.progress_log.pass(), 2 * m.epoch());
+  EXPECT_EQ(m.progress_log->pass(), 2 * m.epoch());
   for (uint32_t t = 0; t < m.tables.size(); ++t) {
     std::vector<float> row(m.tables[t].row_length());
     for (uint32_t k = 0; k < m.tables[t].rows; ++k) {
@@ -176,7 +176,7 @@ TEST_P(Crash, At_every_write_boundary_a_good_checkpoint_loads) {
       (good->manifest.epoch() == 2 ? old_one : new_one) = true;
       // The next run writes its checkpoints beside what the crash left, and removes that.
       CheckpointedJob next(folder.path("c"), nodes, calm);
-      next.progress_log = good->manifest.progress_log;
+      next.progress_log = *good->manifest.progress_log;
       next.whole_epoch();
       next.whole_epoch();
       ASSERT_TRUE(next.said.empty()) << next.said[0];

@@ -2,6 +2,7 @@
 
 #include <set>
 
+#include "hemiola/cluster/progress_log.h"
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/human.h"
 #include "hemiola/core/text/renamed_settings.h"
@@ -182,11 +183,11 @@ void fields(F& f, RunOf& run) {
   f("averages", m.averages), f("replicas", m.replicas);
   f("epochs", m.epochs);
   if constexpr (F::kReads) {
-    Version2Log old{m.progress_log};
+    Version2Log old{*m.progress_log};
     if (m.version < 3) f("agenda", old);
   }
-  if (!F::kReads || m.version >= 3) f("progress", m.progress_log);
-  f.maybe("cut", m.cut, !m.progress_log.done().empty());
+  if (!F::kReads || m.version >= 3) f("progress", *m.progress_log);
+  f.maybe("cut", m.cut, !m.progress_log->done().empty());
 }
 
 template <class F>
@@ -256,6 +257,22 @@ void check(const Manifest& m, bool part, const JsonReader& f) {
 }
 
 }  // namespace
+
+StoredProgress::StoredProgress() : StoredProgress(ProgressLog()) {}
+
+StoredProgress::StoredProgress(ProgressLog log)
+    : log_(std::make_unique<ProgressLog>(std::move(log))) {}
+
+StoredProgress::StoredProgress(const StoredProgress& other) : StoredProgress(*other) {}
+
+StoredProgress& StoredProgress::operator=(const StoredProgress& other) {
+  *log_ = *other;
+  return *this;
+}
+
+StoredProgress::~StoredProgress() = default;
+
+size_t Manifest::unfinished_blocks() const { return progress_log->done().size(); }
 
 std::vector<StoredFile> Manifest::files() const {
   std::vector<StoredFile> files = replicas;

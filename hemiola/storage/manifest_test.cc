@@ -5,6 +5,7 @@
 #include <cmath>
 #include <limits>
 
+#include "hemiola/cluster/progress_log.h"
 #include "hemiola/core/random.h"
 #include "hemiola/io/safetensors.h"
 #include "hemiola/storage/model_for_test.h"
@@ -40,11 +41,11 @@ Manifest example_checkpoint() {
   m.seed = 9'000'000'000'000'000'001U;
   m.data = UINT64_MAX;
   for (uint32_t pass = 0; pass < 4; ++pass) {
-    m.progress_log.close(pass, {{0.1 * pass, 5}, {1e-9}, 1.0 / (3 + pass)});
+    m.progress_log->close(pass, {{0.1 * pass, 5}, {1e-9}, 1.0 / (3 + pass)});
   }
-  m.progress_log.add(RestartPoint{1, 1, "", "a"});
-  m.progress_log.add(RestartPoint{1, 3, std::string("\0\xff\"", 3), "b"});
-  m.progress_log.add(4, {7, {0.25, 100}});
+  m.progress_log->add(RestartPoint{1, 1, "", "a"});
+  m.progress_log->add(RestartPoint{1, 3, std::string("\0\xff\"", 3), "b"});
+  m.progress_log->add(4, {7, {0.25, 100}});
   m.clock = 1234;
   m.nodes = 2;
   m.workers = 3;
@@ -74,15 +75,15 @@ TEST(Manifest, What_is_written_is_read_back) {
     EXPECT_EQ(read.seed, m.seed);
     EXPECT_EQ(read.data, m.data);
     EXPECT_EQ(read.epoch(), m.epoch());
-    EXPECT_EQ(read.progress_log.pass(), m.progress_log.pass());
-    EXPECT_EQ(read.progress_log.done(), m.progress_log.done());
-    EXPECT_EQ(read.progress_log.restart_points(), m.progress_log.restart_points());
-    EXPECT_EQ(read.progress_log.totals().size(), m.progress_log.totals().size());
-    EXPECT_EQ(read.progress_log.last_pass_ended(), m.progress_log.last_pass_ended());
+    EXPECT_EQ(read.progress_log->pass(), m.progress_log->pass());
+    EXPECT_EQ(read.progress_log->done(), m.progress_log->done());
+    EXPECT_EQ(read.progress_log->restart_points(), m.progress_log->restart_points());
+    EXPECT_EQ(read.progress_log->totals().size(), m.progress_log->totals().size());
+    EXPECT_EQ(read.progress_log->last_pass_ended(), m.progress_log->last_pass_ended());
   }
   const Manifest read = parse_manifest(to_json(example_checkpoint()), "m.json");
   EXPECT_EQ(read.epochs[0].loss, 1.0 / 3);
-  EXPECT_EQ(read.progress_log.totals(3)->ended, 1.0 / 6);
+  EXPECT_EQ(read.progress_log->totals(3)->ended, 1.0 / 6);
   EXPECT_FALSE(read.epochs[0].spread);
   EXPECT_EQ(example().bytes(), 300U + 200 + 30 + 100 + 7);
 }
@@ -98,11 +99,11 @@ TEST(Manifest, A_checkpoint_of_version_2_is_read) {
   const Manifest read =
       parse_manifest(text + ",\n  \"checksum\": " + std::to_string(sum) + "\n}\n", "m.json");
   EXPECT_EQ(read.version, 2u);
-  EXPECT_EQ(read.progress_log.pass(), 2u);
-  EXPECT_EQ(read.progress_log.totals(1)->reduced, std::vector<double>{3});
-  EXPECT_EQ(read.progress_log.last_pass_ended(), 1.5);
-  EXPECT_TRUE(read.progress_log.has(7));
-  EXPECT_EQ(read.progress_log.elapsed(), seconds(2));
+  EXPECT_EQ(read.progress_log->pass(), 2u);
+  EXPECT_EQ(read.progress_log->totals(1)->reduced, std::vector<double>{3});
+  EXPECT_EQ(read.progress_log->last_pass_ended(), 1.5);
+  EXPECT_TRUE(read.progress_log->has(7));
+  EXPECT_EQ(read.progress_log->elapsed(), seconds(2));
   EXPECT_EQ(parse_manifest(to_json(read), "m.json").version, Manifest::kVersion);
 }
 

@@ -13,7 +13,8 @@
 
 #include "hemiola/core/check.h"
 #include "hemiola/io/temp_folder.h"
-#include "hemiola/storage/model_store.h"
+#include "hemiola/storage/model_reader.h"
+#include "hemiola/storage/model_saver.h"
 
 namespace hemiola {
 
@@ -23,6 +24,25 @@ struct TestTable {
   std::vector<std::string> names;        // empty: none
   uint32_t state_columns = 0;            // row k's are all -k
 };
+
+inline std::vector<TestTable> example_model(uint32_t rows = 7) {
+  TestTable words{"words", {}, {}, 2};
+  TestTable plain{"plain", {{1}, {2}, {3}}, {}, 0};
+  for (uint32_t r = 0; r < rows; ++r) {
+    words.rows.push_back({static_cast<float>(r), 0.5f, -static_cast<float>(r * r)});
+    words.names.push_back("word " + std::to_string(r));
+  }
+  return {words, plain};
+}
+
+inline Manifest example_manifest() {
+  Manifest m;
+  m.job = "job";
+  m.model = "word2vec";
+  m.settings = {{"model.dim", "3"}};
+  m.facts = {{"mean", 1.5}};
+  return m;
+}
 
 // The tables as one node of several holds them.
 inline std::unique_ptr<TableSet> test_tables(const std::vector<TestTable>& tables, uint32_t self,

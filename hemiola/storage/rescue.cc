@@ -3,6 +3,7 @@
 #include <cstring>
 #include <deque>
 
+#include "hemiola/cluster/progress_log.h"
 #include "hemiola/core/check.h"
 #include "hemiola/io/safetensors.h"
 #include "hemiola/storage/checkpoint_folder.h"
@@ -102,7 +103,7 @@ std::string rescue(const std::string& folder, const std::vector<std::string>& fi
   if (nodes < manifest.nodes) throw Error("some rows were only on lost nodes");
   const auto newest = newest_good(folder, [](const std::string&) {});
   if (newest && newest->manifest.data == manifest.data &&
-      newest->manifest.progress_log.pass() > manifest.progress_log.pass()) {
+      newest->manifest.progress_log->pass() > manifest.progress_log->pass()) {
     throw Error("other nodes have gone on, and have written " + newest->path);
   }
   manifest.averages = false;

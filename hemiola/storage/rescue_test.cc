@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "hemiola/cluster/progress_log.h"
 #include "hemiola/storage/checkpoint_reader.h"
 #include "hemiola/storage/model_for_test.h"
 
@@ -44,9 +45,9 @@ TEST_F(Rescue, There_is_no_checkpoint_if_rows_were_only_on_lost_nodes) {
 }
 
 TEST_F(Rescue, A_side_that_was_left_behind_does_not_hide_the_checkpoint_of_the_others) {
-  manifest.progress_log.close(0, PassTotals{});
+  manifest.progress_log->close(0, PassTotals{});
   run();
-  manifest.progress_log = {};
+  manifest.progress_log = ProgressLog();
   EXPECT_THROW(run(), Error);
   EXPECT_EQ(checkpoints_in(folder.path("")).size(), 1U);
 }

@@ -43,7 +43,7 @@ ClusterOptions cluster_of(const Job& job, uint32_t node, const Resumed* resumed)
   o.workers = job.engine.workers();
   o.address = "sim:" + std::to_string(node);
   o.rendezvous = "sim:0";
-  if (resumed) o.progress_log = resumed->checkpoint.manifest().progress_log;
+  if (resumed) o.progress_log = *resumed->checkpoint.manifest().progress_log;
   return o;
 }
 

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "hemiola/storage/model_labels.h"
 #include "models/dense/table.h"
+#include "models/row_labels.h"
 
 namespace hemiola {
 

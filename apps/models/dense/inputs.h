@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/storage/model_store.h"
+#include "hemiola/storage/model_reader.h"
 
 namespace hemiola {
 

@@ -2,9 +2,9 @@
 #pragma once
 
 #include "data/graphs/triples.h"
-#include "hemiola/storage/model_labels.h"
-#include "hemiola/storage/model_store.h"
+#include "hemiola/storage/model_reader.h"
 #include "models/kge/shape.h"
+#include "models/row_labels.h"
 
 namespace hemiola {
 

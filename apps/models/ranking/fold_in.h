@@ -6,7 +6,7 @@
 #include <string>
 
 #include "data/ratings/ratings.h"
-#include "hemiola/storage/model_store.h"
+#include "hemiola/storage/model_reader.h"
 
 namespace hemiola {
 

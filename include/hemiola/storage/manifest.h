@@ -13,12 +13,12 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "hemiola/cluster/progress_log.h"
-#include "hemiola/report/summary.h"
+#include "hemiola/events.h"
 #include "hemiola/storage/row_names.h"
 
 namespace hemiola {
@@ -56,6 +56,26 @@ struct StoredTable {
   bool operator==(const StoredTable&) const = default;
 };
 
+class ProgressLog;
+
+// Holds the engine's record of finished work by value, without exposing its definition.
+class StoredProgress {
+ public:
+  StoredProgress();
+  StoredProgress(ProgressLog log);
+  StoredProgress(const StoredProgress& other);
+  StoredProgress& operator=(const StoredProgress& other);
+  ~StoredProgress();
+
+  ProgressLog& operator*() { return *log_; }
+  const ProgressLog& operator*() const { return *log_; }
+  ProgressLog* operator->() { return log_.get(); }
+  const ProgressLog* operator->() const { return log_.get(); }
+
+ private:
+  std::unique_ptr<ProgressLog> log_;  // never null
+};
+
 struct Manifest {
   static constexpr uint32_t kVersion = 3;
 
@@ -82,7 +102,7 @@ struct Manifest {
   uint64_t data = 0;                 // their digest
   bool averages = false;             // has replicas instead of shards
   std::vector<StoredFile> replicas;  // by node
-  ProgressLog progress_log;          // which work is done
+  StoredProgress progress_log;       // which work is done
   uint64_t cut = 0;  // hash of the plan of blocks, if the log has some of an unfinished epoch
   std::vector<EpochRecord> epochs;  // finished ones, for people
 
@@ -93,6 +113,8 @@ struct Manifest {
   bool has_other_data(uint64_t digest, uint64_t example_count) const {
     return version >= 3 ? data != digest : examples != example_count;
   }
+  // How many blocks of the unfinished epoch were done when the checkpoint was taken.
+  size_t unfinished_blocks() const;
   uint32_t epoch() const { return static_cast<uint32_t>(epochs.size()); }
 };
 

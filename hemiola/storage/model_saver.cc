@@ -1,4 +1,4 @@
-#include "hemiola/storage/model_store.h"
+#include "hemiola/storage/model_saver.h"
 
 #include <algorithm>
 #include <filesystem>
@@ -6,14 +6,11 @@
 #include <utility>
 
 #include "hemiola/core/check.h"
-#include "hemiola/core/text/nearest.h"
 #include "hemiola/io/file_store.h"
 #include "hemiola/io/publish.h"
-#include "hemiola/io/untrusted.h"
 #include "hemiola/storage/checkpoint_folder.h"
 #include "hemiola/storage/names_file.h"
 #include "hemiola/storage/shard.h"
-#include "hemiola/storage/stored_rows.h"
 
 namespace hemiola {
 namespace {
@@ -232,59 +229,5 @@ void ModelSaver::write_known() {
   drafts_.push_back(std::move(file));
   manifest_.known = stored;
 }
-
-ModelReader::ModelReader(const std::string& folder) : folder_(folder), run_folder_(folder) {
-  const std::string manifest(kManifestFile);
-  while (folder_.size() > 1 && folder_.ends_with('/')) folder_.pop_back();
-  if (!fs::exists(folder_)) throw Error("there is no folder " + folder_);
-  if (fs::exists(folder_ + "/model/" + manifest)) {
-    run_folder_ = folder_;
-    folder_ += "/model";
-    refuse_special_file(folder_);
-  } else if (fs::exists(folder_ + "/" + manifest)) {
-    run_folder_ = folder_;
-  } else {
-    throw Error("there is no saved model in " + folder_ + ": neither model/" + manifest + " nor " +
-                manifest +
-                " is there (a run saves its model when it ends, unless "
-                "train.save is false)");
-  }
-  manifest_ = read_manifest(folder_);
-  if (manifest_.averages) {
-    throw Error(folder_ +
-                " is a checkpoint with the replicas of workers, not a model; finish the run "
-                "with `train --resume` to get one");
-  }
-}
-
-const StoredTable& ModelReader::table(std::string_view name) const {
-  std::vector<std::string_view> known;
-  for (const StoredTable& t : manifest_.tables) {
-    if (t.name == name) return t;
-    known.push_back(t.name);
-  }
-  std::string text = "there is no table `" + std::string(name) + "` in " + folder_;
-  if (const auto near = nearest_name(name, known)) {
-    throw Error(text + ": did you mean `" + *near + "`?");
-  }
-  for (size_t i = 0; i < known.size(); ++i) {
-    text += (i == 0 ? "; its tables are `" : ", `") + std::string(known[i]) + "`";
-  }
-  throw Error(text);
-}
-
-Matrix ModelReader::values(const StoredTable& table) const {
-  for (const Shard& s : table.shards) verify_file(folder_ + "/" + s.file.name, s.file);
-  const StoredRows rows(folder_, table);
-  Matrix matrix(table.rows, table.columns);
-  for (uint32_t r = 0; r < table.rows; ++r) rows.copy(r, matrix.row(r));
-  return matrix;
-}
-
-std::string ModelReader::known() const {
-  return manifest_.known.name.empty() ? "" : read_file(folder_, manifest_.known);
-}
-
-Dictionary ModelReader::names(const StoredTable& table) const { return read_names(folder_, table); }
 
 }  // namespace hemiola

@@ -1,10 +1,8 @@
-// Summaries and their numbers as JSON.
+// Reads and writes flat sets of named numbers as JSON, such as those in a run's summary.json.
 #pragma once
 
 #include <map>
 #include <string>
-
-#include "hemiola/report/summary.h"
 
 namespace hemiola {
 

@@ -1,4 +1,4 @@
-#include "hemiola/storage/model_labels.h"
+#include "models/row_labels.h"
 
 #include <gtest/gtest.h>
 

@@ -1,0 +1,121 @@
+#include "hemiola/storage/model_saver.h"
+
+#include <gtest/gtest.h>
+
+#include <set>
+
+#include "hemiola/storage/model_for_test.h"
+#include "hemiola/storage/model_reader.h"
+
+namespace hemiola {
+namespace {
+
+namespace fs = std::filesystem;
+
+std::set<std::string> files_in(const std::string& folder) {
+  std::set<std::string> names;
+  for (const auto& entry : fs::directory_iterator(folder)) names.insert(entry.path().filename());
+  return names;
+}
+
+TEST(ModelSaver, What_any_number_of_nodes_wrote_is_read_as_one) {
+  for (const uint32_t nodes : {1U, 2U, 3U, 8U}) {
+    const test::TempFolder folder;
+    const auto tables = example_model();
+    save_model(folder.path("model"), example_manifest(), tables, nodes);
+    const ModelReader model(folder.path(""));
+    EXPECT_EQ(model.manifest().model, "word2vec");
+    EXPECT_EQ(model.manifest().settings, example_manifest().settings);
+    EXPECT_EQ(model.manifest().facts, example_manifest().facts);
+    ASSERT_EQ(model.manifest().tables.size(), 2U);
+    for (const TestTable& t : tables) {
+      const StoredTable& stored = model.table(t.name);
+      EXPECT_EQ(stored.shards.size(), nodes);
+      const Matrix values = model.values(stored);
+      ASSERT_EQ(values.rows, t.rows.size());
+      for (uint32_t r = 0; r < values.rows; ++r) {
+        EXPECT_TRUE(std::equal(t.rows[r].begin(), t.rows[r].end(), values.row(r).begin())) << r;
+      }
+    }
+    const Dictionary names = model.names(model.table("words"));
+    ASSERT_EQ(names.size(), 7U);
+    EXPECT_EQ(names.name(6), "word 6");
+    EXPECT_EQ(model.names(model.table("plain")).size(), 0U);
+  }
+}
+
+TEST(ModelSaver, What_was_known_in_training_is_kept_and_goes_with_its_model) {
+  const test::TempFolder folder;
+  save_model(folder.path("model"), example_manifest(), example_model(), 2, "3 5\n\n7\n");
+  EXPECT_EQ(ModelReader(folder.path("")).known(), "3 5\n\n7\n");
+  save_model(folder.path("model"), example_manifest(), example_model(), 2);
+  EXPECT_EQ(ModelReader(folder.path("")).known(), "");
+  EXPECT_FALSE(fs::exists(folder.path("model/known.txt")));
+}
+
+TEST(ModelSaver, A_new_model_takes_the_place_of_the_old_one_and_nothing_else) {
+  const test::TempFolder folder;
+  save_model(folder.path("model"), example_manifest(), example_model(), 3);
+  folder.write("model/notes.txt", "mine");
+  save_model(folder.path("model"), example_manifest(), {{"words", {{4, 5}}, {}}}, 1);
+  EXPECT_EQ(files_in(folder.path("model")),
+            (std::set<std::string>{"manifest.json", "notes.txt", "words.0.safetensors"}));
+  const ModelReader model(folder.path(""));
+  EXPECT_EQ(model.values(model.table("words")).row(0)[1], 5);
+}
+
+TEST(ModelSaver, A_manifest_that_is_none_is_replaced_too) {
+  const test::TempFolder folder;
+  fs::create_directories(folder.path("model"));
+  folder.write("model/manifest.json", "{ half of");
+  save_model(folder.path("model"), example_manifest(), example_model(), 2);
+  EXPECT_EQ(ModelReader(folder.path("")).manifest().tables.size(), 2U);
+}
+
+TEST(ModelSaver, A_node_that_wakes_in_the_middle_of_saving_leaves_the_later_model_whole) {
+  for (uint32_t frozen_at = 0; frozen_at < ModelSaver::kSteps; ++frozen_at) {
+    const test::TempFolder folder;
+    const auto tables = example_model();
+    const auto set = test_tables(tables, 0, 1);
+    ModelSaver sleeper(folder.path("model"), example_manifest(), test_data(tables), *set);
+    sleeper.fence();
+    std::vector<double> sums;
+    for (uint32_t s = 0; s < ModelSaver::kSteps; ++s) {
+      sums = sleeper.step(s, sums);
+      if (s != frozen_at) continue;
+      ModelSaver(folder.path("model"), example_manifest(), test_data(tables), *set).fence();
+      save_model(folder.path("model"), example_manifest(), example_model(9), 2);
+    }
+    EXPECT_THROW(sleeper.finish(sums), Error);
+    const ModelReader model(folder.path(""));
+    EXPECT_EQ(model.values(model.table("words")).rows, 9U);
+  }
+}
+
+// The other nodes hear of the failure, the old model stays, and no files are left over.
+TEST(ModelSaver, When_one_node_fails_the_old_model_stays_as_it_was) {
+  const test::TempFolder folder;
+  save_model(folder.path("model"), example_manifest(), {{"words", {{4, 5}}, {}}}, 1);
+  const auto before = files_in(folder.path("model"));
+  folder.write("file", "no folder");
+  const auto tables = example_model();
+  const auto set0 = test_tables(tables, 0, 2), set1 = test_tables(tables, 1, 2);
+  std::vector<std::unique_ptr<ModelSaver>> nodes;
+  nodes.push_back(std::make_unique<ModelSaver>(folder.path("model"), example_manifest(),
+                                               test_data(tables), *set0));
+  nodes.push_back(std::make_unique<ModelSaver>(folder.path("file/x"), example_manifest(),
+                                               test_data(tables), *set1));
+  std::vector<double> sums;
+  take_steps(nodes, sums);
+  nodes[0]->finish(sums);
+  EXPECT_EQ(nodes[0]->bytes(), 0U);
+  EXPECT_EQ(refusal_of([&] { nodes[1]->finish(sums); }),
+            "the model was not saved: cannot make the folder " + folder.path("file/x") +
+                ": Not a directory");
+  EXPECT_EQ(files_in(folder.path("model")), before);
+  const ModelReader old(folder.path(""));
+  EXPECT_EQ(old.values(old.table("words")).row(0)[1], 5);
+}
+
+}  // namespace
+}  // namespace hemiola
