@@ -30,8 +30,8 @@ constexpr const char* kRuns = "runs";
 // What a run makes before its first result.
 constexpr const char* kFirst[] = {"/metrics.jsonl", "/checkpoints"};
 // Processes that were killed take a moment to let go of their locks.
-constexpr std::chrono::milliseconds kLook(50);
-constexpr int kLooks = 100;
+constexpr std::chrono::milliseconds kLockPoll(50);
+constexpr int kLockAttempts = 100;
 
 // 0: the name is no number.
 uint32_t number_of(const std::string& path) {
@@ -209,9 +209,9 @@ RunFolder RunFolder::begin(const std::string& folder) {
 
 RunFolder RunFolder::resume(const std::string& folder) {
   RunFolder run(folder);
-  for (int looks = 0; !run.open(false); ++looks) {
-    if (looks == kLooks) throw Error(alive(folder));
-    std::this_thread::sleep_for(kLook);
+  for (int attempts = 0; !run.open(false); ++attempts) {
+    if (attempts == kLockAttempts) throw Error(alive(folder));
+    std::this_thread::sleep_for(kLockPoll);
   }
   run.settle(run.mark_.empty() ? new_mark() : run.mark_);
   return run;
