@@ -39,6 +39,19 @@ TEST(Job, Model_and_data_must_go_together) {
   EXPECT_EQ(error_of({"model.kind=linear", "data.generator=lasso", "model.loss=squared"}), "");
 }
 
+TEST(Job, Softmax_is_a_loss_of_linear_and_its_old_name_keeps_its_defaults) {
+  const Job job = made({"model.kind=softmax", "data.train=x", "model.c=2"});
+  EXPECT_EQ(job.model_name, "linear");
+  EXPECT_EQ(job.engine.text("model.loss"), "softmax");
+  EXPECT_EQ(job.engine.text("train.batch_size"), "256");
+  EXPECT_EQ(job.train.epochs, 10U);
+  EXPECT_EQ(job.engine.notices().size(), 1U);
+  EXPECT_NE(error_of({"model.kind=linear", "model.loss=softmax"}), "");  // generated data
+  EXPECT_NE(error_of({"model.kind=linear", "model.loss=softmax", "data.train=x", "model.l1=1"}),
+            "");
+  EXPECT_NE(error_of({"model.kind=linear", "data.train=x", "model.c=2"}), "");
+}
+
 TEST(Job, Words_of_other_models_are_refused) {
   EXPECT_EQ(error_of({"model.kind=linear", "model.loss=bpr"}),
             "`model.loss` in the command line is the text \"bpr\", but must be \"logistic\", "

@@ -41,8 +41,11 @@ void WrittenSetting::use_current_names() {
   auto* text = std::get_if<std::string>(&value);
   if (!text) return;
   if (const std::string renamed = current_value(key, *text); renamed != *text) {
-    notice = fmt::format("{} = \"{}\" in {} is now called \"{}\"; {}", key, *text, where, renamed,
-                         kDeadline);
+    const auto implied = implied_setting(key, *text);
+    const std::string with =
+        implied ? fmt::format(" with {} = \"{}\"", implied->first, implied->second) : "";
+    notice = fmt::format("{} = \"{}\" in {} is now called \"{}\"{}; {}", key, *text, where, renamed,
+                         with, kDeadline);
     *text = renamed;
   }
 }

@@ -335,6 +335,7 @@ Manifest parse_manifest(std::string_view text, const std::string& path, bool par
   fields(f, manifest);
   check(manifest, part, f);
   manifest.settings = current_settings(manifest.settings);
+  manifest.model = current_value("model.kind", manifest.model);
   manifest.scheme = current_scheme(manifest.scheme);
   return manifest;
 }

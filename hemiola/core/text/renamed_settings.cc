@@ -18,12 +18,17 @@ constexpr RenamedKey kRenamedKeys[] = {
 struct RenamedValue {
   std::string_view key;  // also stands for its entries, such as sync.placements.items
   std::string_view old_value, value;
+  std::string_view implied_key = {}, implied_value = {};  // see implied_setting()
 };
 
 constexpr RenamedValue kRenamedValues[] = {
-    {"sync.scheme", "lend", "rotate"},           {"sync.scheme", "local", "merge"},
-    {"sync.scheme", "backup", "backup_workers"}, {"sync.placement", "lend", "rotate"},
-    {"sync.placements", "lend", "rotate"},       {"cluster.on_loss", "go_on", "continue"},
+    {"sync.scheme", "lend", "rotate"},
+    {"sync.scheme", "local", "merge"},
+    {"sync.scheme", "backup", "backup_workers"},
+    {"sync.placement", "lend", "rotate"},
+    {"sync.placements", "lend", "rotate"},
+    {"cluster.on_loss", "go_on", "continue"},
+    {"model.kind", "softmax", "linear", "model.loss", "softmax"},
 };
 
 constexpr std::string_view kRemovedGapKeys[] = {"sync.max_gap", "sync.skip"};
@@ -46,6 +51,16 @@ std::string current_value(std::string_view key, std::string_view value) {
   return std::string(value);
 }
 
+std::optional<std::pair<std::string, std::string>> implied_setting(std::string_view key,
+                                                                   std::string_view old_value) {
+  for (const RenamedValue& renamed : kRenamedValues) {
+    if (renamed.key != key || renamed.old_value != old_value || renamed.implied_key.empty())
+      continue;
+    return std::pair(std::string(renamed.implied_key), std::string(renamed.implied_value));
+  }
+  return std::nullopt;
+}
+
 std::string advice_for_removed(std::string_view key) {
   if (std::ranges::count(kRemovedGapKeys, key) == 0) return "";
   return "leave it out, or choose sync.scheme = \"ssp(S)\" to bound how far workers drift apart";
@@ -55,6 +70,7 @@ std::map<std::string, std::string> current_settings(const std::map<std::string, 
   std::map<std::string, std::string> settings;
   for (const auto& [key, value] : old) {
     if (advice_for_removed(key).empty()) settings[current_key(key)] = current_value(key, value);
+    if (const auto implied = implied_setting(key, value)) settings.insert(*implied);
   }
   return settings;
 }

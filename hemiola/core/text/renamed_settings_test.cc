@@ -18,6 +18,13 @@ TEST(RenamedSettings, Stored_settings_get_their_current_names) {
   EXPECT_EQ(current_settings(current), current);
 }
 
+TEST(RenamedSettings, An_old_value_may_stand_for_two_settings) {
+  const std::map<std::string, std::string> current = {{"model.kind", "linear"},
+                                                      {"model.loss", "softmax"}};
+  EXPECT_EQ(current_settings({{"model.kind", "softmax"}}), current);
+  EXPECT_EQ(current_settings(current), current);
+}
+
 TEST(RenamedSettings, A_stored_scheme_gets_its_current_name) {
   EXPECT_EQ(current_scheme("local"), "merge");
   EXPECT_EQ(current_scheme("backup compress=bf16"), "backup_workers compress=bf16");

@@ -6,8 +6,10 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 namespace hemiola {
 
@@ -16,6 +18,11 @@ std::string current_key(std::string_view key);
 
 // "rotate" for the value "lend" of the key "sync.scheme". Any other value is returned unchanged.
 std::string current_value(std::string_view key, std::string_view value);
+
+// Some old values stand for two current settings: model.kind = "softmax" is model.kind = "linear"
+// with model.loss = "softmax". Returns the key and the value of the second one, if there is one.
+std::optional<std::pair<std::string, std::string>> implied_setting(std::string_view key,
+                                                                   std::string_view old_value);
 
 // For a setting that was removed: what to do instead. Empty for any other key.
 std::string advice_for_removed(std::string_view key);
