@@ -1,5 +1,7 @@
 #include "models/predictor.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 #include <numeric>
@@ -89,9 +91,9 @@ std::vector<std::string> three_names(const std::string& text) {
   }
   if (names.size() != 3) {
     throw Error(
-        "an analogy is three names, such as \"man king woman\" (separated by tabs if names have "
-        "blanks), but there are " +
-        std::to_string(names.size()) + " in \"" + text + "\"");
+        fmt::format("an analogy is three names, such as \"man king woman\" (separated by tabs if "
+                    "names have blanks), but there are {} in \"{}\"",
+                    names.size(), text));
   }
   return names;
 }

@@ -1,5 +1,7 @@
 #include "models/row_labels.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -42,7 +44,7 @@ std::string RowLabels::label(uint32_t row) const {
   if (first_index_) return row + 1 == rows_ ? "bias" : std::to_string(row + *first_index_);
   if (users_ == 0) return std::to_string(row);
   return row < users_ ? std::string(kUser) + std::to_string(row)
-                      : std::string(kItem) + std::to_string(row - users_);
+                      : fmt::format("{}{}", kItem, row - users_);
 }
 
 RowLabels::Range RowLabels::kin(uint32_t row) const {
@@ -78,12 +80,13 @@ uint32_t RowLabels::find(std::string_view label) const {
     throw Error("no row of table `" + table_ + "` is called " + quoted + near(label));
   }
   if (users_ == 0) {
-    throw Error(quoted + " is no row of table `" + table_ + "`: they have no names, only " +
-                "numbers from 0 to " + std::to_string(rows_ - 1));
+    throw Error(
+        fmt::format("{} is no row of table `{}`: they have no names, only numbers from 0 to {}",
+                    quoted, table_, rows_ - 1));
   }
-  throw Error(quoted + " is no row of table `" + table_ + "`: its rows are `user 0` to `user " +
-              std::to_string(users_ - 1) + "` and `item 0` to `item " +
-              std::to_string(rows_ - users_ - 1) + "`");
+  throw Error(fmt::format(
+      "{} is no row of table `{}`: its rows are `user 0` to `user {}` and `item 0` to `item {}`",
+      quoted, table_, users_ - 1, rows_ - users_ - 1));
 }
 
 // The nearest first: equal except for capitals, then longer names with this beginning, then names

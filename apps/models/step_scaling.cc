@@ -1,8 +1,9 @@
 #include "models/step_scaling.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
-#include <cstdio>
 
 namespace hemiola {
 namespace {
@@ -57,12 +58,10 @@ std::vector<float> merges_for(std::vector<float> uses, float once) {
 
 std::string pace_text(const Parallelism& parallelism, uint32_t set, const StepScaling& pace) {
   if (pace.batch == set && pace.rate == 1) return "";
-  char times[64] = "";
-  if (pace.rate != 1) {
-    std::snprintf(times, sizeof times, " at %.3g times the rate", static_cast<double>(pace.rate));
-  }
-  return "each of " + std::to_string(parallelism.workers) + " workers takes steps of " +
-         std::to_string(pace.batch) + " examples" + times;
+  const std::string times =
+      pace.rate == 1 ? "" : fmt::format(" at {:.3g} times the rate", pace.rate);
+  return fmt::format("each of {} workers takes steps of {} examples{}", parallelism.workers,
+                     pace.batch, times);
 }
 
 }  // namespace hemiola

@@ -1,5 +1,7 @@
 #include "models/count/count.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 
@@ -11,10 +13,10 @@ CountTask::CountTask(const CountOptions& options) : options_(options) {
   constexpr double kExact = 1 << 24;
   const double most = expected(kShared, Key{0});
   if (most >= kExact) {
-    throw Error("model.kind = \"count\" would count to " +
-                std::to_string(static_cast<uint64_t>(most)) +
-                " in one row, and counts exactly only to 16777216; lower train.epochs or "
-                "data.examples");
+    throw Error(
+        fmt::format("model.kind = \"count\" would count to {} in one row, and counts exactly only "
+                    "to 16777216; lower train.epochs or data.examples",
+                    static_cast<uint64_t>(most)));
   }
 }
 

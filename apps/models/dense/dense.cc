@@ -1,5 +1,7 @@
 #include "models/dense/dense.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 
@@ -17,9 +19,9 @@ void check_labels(const char* what, const DenseImages& images, const DenseData& 
   HEMIOLA_CHECK(images.pixels.size() == images.size() * data.shape.values());
   for (size_t i = 0; i < images.size(); ++i) {
     if (images.labels[i] >= data.classes) {
-      throw Error("dense: label " + std::to_string(images.labels[i]) + " of " + what + " image " +
-                  std::to_string(i) + " is out of range: there are " +
-                  std::to_string(data.classes) + " classes");
+      throw Error(
+          fmt::format("dense: label {} of {} image {} is out of range: there are {} classes",
+                      images.labels[i], what, i, data.classes));
     }
   }
 }
@@ -37,23 +39,23 @@ DenseInput input_of(const DenseData& data, const DenseOptions& options) {
                    {},
                    {}};
   for (size_t c = 0; c < scale.mean.size(); ++c) {
-    input.facts["mean_" + std::to_string(c)] = scale.mean[c];
-    input.facts["deviation_" + std::to_string(c)] = scale.deviation[c];
+    input.facts[fmt::format("mean_{}", c)] = scale.mean[c];
+    input.facts[fmt::format("deviation_{}", c)] = scale.deviation[c];
   }
   return input;
 }
 
 void check(const DenseOptions& o) {
   if (o.batch == 0 || o.batch > 65'536) {
-    throw Error("dense: train.batch_size must be between 1 and 65536, not " +
-                std::to_string(o.batch));
+    throw Error(
+        fmt::format("dense: train.batch_size must be between 1 and 65536, not {}", o.batch));
   }
   if (!(o.rate >= 0) || !(o.l2 >= 0) || !(o.clip >= 0)) {
     throw Error("dense: train.learning_rate, model.l2 and train.clip must not be negative");
   }
   if (!(o.momentum >= 0 && o.momentum < 1)) {
-    throw Error("dense: train.momentum must be at least 0 and below 1, not " +
-                std::to_string(o.momentum));
+    throw Error(
+        fmt::format("dense: train.momentum must be at least 0 and below 1, not {:f}", o.momentum));
   }
   if (o.nesterov && o.momentum == 0) {
     throw Error("dense: train.nesterov needs train.momentum; 0.9 is usual");
@@ -119,9 +121,9 @@ std::vector<TableSpec> DenseTask::tables() const {
     TableSpec spec;
     const bool last = specs.size() + 1 == layers_.size();
     if (layer.kind == DenseLayer::Kind::conv) {
-      spec.name = "conv" + std::to_string(++convs);
+      spec.name = fmt::format("conv{}", ++convs);
     } else {
-      spec.name = last ? "output" : "full" + std::to_string(++fulls);
+      spec.name = last ? "output" : fmt::format("full{}", ++fulls);
     }
     spec.rows = layer.rows();
     spec.value_columns = layer.outputs;
@@ -194,10 +196,9 @@ LossSum DenseTask::train(const Work& work, Parameters& params) const {
     params.step(n);
   }
   if (!std::isfinite(loss)) {
-    throw Error("dense: the loss is not a finite number in epoch " +
-                    std::to_string(work.epoch + 1) +
-                    ": training diverged; lower train.learning_rate (it is " +
-                    std::to_string(options_.rate) + ")",
+    throw Error(fmt::format("dense: the loss is not a finite number in epoch {}: training "
+                            "diverged; lower train.learning_rate (it is {:f})",
+                            work.epoch + 1, options_.rate),
                 ErrorCode::diverged);
   }
   return {loss, static_cast<double>(end - begin)};

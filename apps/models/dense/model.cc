@@ -1,4 +1,6 @@
 // model.kind = "dense": its settings and its data.
+#include <fmt/core.h>
+
 #include "data/generated/fashion_mnist.h"
 #include "data/hold_out.h"
 #include "data/images/images.h"
@@ -20,11 +22,10 @@ struct ImageSets {
 
   void fields(DataFields& f) { f("train", train), f("test", test); }
   std::string description() const {
-    return human_count(train.size()) + " images to train on, " + human_count(test.size()) +
-           " to test; " + std::to_string(train.height) + " x " + std::to_string(train.width) +
-           " pixels, " +
-           (train.channels == 1 ? "grey" : std::to_string(train.channels) + " colours") + ", " +
-           std::to_string(train.classes) + " classes";
+    return fmt::format(
+        "{} images to train on, {} to test; {} x {} pixels, {}, {} classes",
+        human_count(train.size()), human_count(test.size()), train.height, train.width,
+        (train.channels == 1 ? "grey" : fmt::format("{} colours", train.channels)), train.classes);
   }
 };
 
@@ -146,10 +147,10 @@ class DenseModel final : public Model {
         [&](DenseTable& into, const Runner& r) { read_dense_table(data, libsvm_, r, into); });
     const SparseExamples &train = table->train, &test = table->test;
     LoadedTask loaded{table, std::make_unique<DenseTask>(input_of(*table), options)};
-    loaded.description = human_count(train.rows()) + " examples to train on, " +
-                         human_count(test.rows()) + " to test; " + human_count(train.features) +
-                         " inputs, " + std::to_string(table->classes.size()) + " classes" +
-                         table->about + table->skipped.text();
+    loaded.description = fmt::format(
+        "{} examples to train on, {} to test; {} inputs, {} classes{}{}", human_count(train.rows()),
+        human_count(test.rows()), human_count(train.features), table->classes.size(), table->about,
+        table->skipped.text());
     if (table->names.size() > 0) loaded.names = {names_of(table->names)};
     loaded.evaluated_on = measured_text(test.rows(), "examples");
     loaded.digest = digest;

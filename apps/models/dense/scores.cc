@@ -1,5 +1,7 @@
 #include "models/dense/scores.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 
@@ -103,16 +105,15 @@ ScoredFile dense_scores(const DenseOptions& options, const ModelReader& model,
   const DenseImageShape& shape = saved.shape;
   if (set.height != shape.height || set.width != shape.width || set.channels != shape.channels) {
     const auto text = [](const auto& s) {
-      return std::to_string(s.height) + " x " + std::to_string(s.width) + " x " +
-             std::to_string(s.channels);
+      return fmt::format("{} x {} x {}", s.height, s.width, s.channels);
     };
     throw Error("images of " + wanted.path + " are " + text(set) + ", but the model learnt " +
                 text(shape));
   }
   DenseScale scale;
   for (uint32_t c = 0; c < shape.channels; ++c) {
-    scale.mean.push_back(static_cast<float>(fact(model, "mean_" + std::to_string(c))));
-    scale.deviation.push_back(static_cast<float>(fact(model, "deviation_" + std::to_string(c))));
+    scale.mean.push_back(static_cast<float>(fact(model, fmt::format("mean_{}", c))));
+    scale.deviation.push_back(static_cast<float>(fact(model, fmt::format("deviation_{}", c))));
   }
   const ScoreLines lines({"class", "probability"}, wanted.json);
   ScoredFile scored =

@@ -1,5 +1,7 @@
 #include "models/dense/shape.h"
 
+#include <fmt/core.h>
+
 #include <string>
 
 #include "hemiola/core/check.h"
@@ -11,8 +13,8 @@ constexpr uint32_t kWidestLayer = 65'536;
 
 void check_width(const char* setting, uint32_t width) {
   if (width > 0 && width <= kWidestLayer) return;
-  throw Error(std::string("dense: each number of ") + setting + " must be between 1 and " +
-              std::to_string(kWidestLayer) + ", not " + std::to_string(width));
+  throw Error(fmt::format("dense: each number of {} must be between 1 and {}, not {}", setting,
+                          kWidestLayer, width));
 }
 
 }  // namespace
@@ -25,9 +27,10 @@ std::vector<DenseLayer> dense_layers(const DenseImageShape& image,
   for (const uint32_t count : filters) {
     check_width("model.filters", count);
     if (in.height < 2 || in.width < 2) {
-      throw Error("dense: images of " + std::to_string(image.height) + " x " +
-                  std::to_string(image.width) + " pixels are too small for the " +
-                  std::to_string(filters.size()) + " layers of model.filters: each halves them");
+      throw Error(
+          fmt::format("dense: images of {} x {} pixels are too small for the {} layers of "
+                      "model.filters: each halves them",
+                      image.height, image.width, filters.size()));
     }
     layers.push_back({DenseLayer::Kind::conv, in, count, true});
     in = layers.back().out();

@@ -1,5 +1,7 @@
 #include "models/dense/table.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 #include <limits>
@@ -22,9 +24,10 @@ void name_classes(const std::string& path, DenseTable& into) {
     for (const float label : set->label) {
       labels.insert(label);
       if (labels.size() <= kMostClasses) continue;
-      throw Error(path + " has more than " + std::to_string(kMostClasses) +
-                  " different labels, which are too many classes; model.kind=linear with "
-                  "model.loss=squared learns numbers");
+      throw Error(
+          fmt::format("{} has more than {} different labels, which are too many classes; "
+                      "model.kind=linear with model.loss=squared learns numbers",
+                      path, kMostClasses));
     }
   }
   for (const float label : labels) into.classes.add(number_text(label));
@@ -56,9 +59,9 @@ void read_dense_table(const DataOptions& data, const LibsvmOptions& libsvm, cons
     name_classes(data.train, into);
   }
   if (into.train.features > kMostInputs) {
-    throw Error(data.train + " has " + std::to_string(into.train.features) +
-                " features, but a net has at most " + std::to_string(kMostInputs) +
-                " inputs; model.kind=linear takes any number");
+    throw Error(fmt::format(
+        "{} has {} features, but a net has at most {} inputs; model.kind=linear takes any number",
+        data.train, into.train.features, kMostInputs));
   }
   for (const float c : into.train.label) into.train_class.push_back(static_cast<uint8_t>(c));
   for (const float c : into.test.label) into.test_class.push_back(static_cast<uint8_t>(c));
@@ -109,7 +112,7 @@ DenseColumns::DenseColumns(const DenseTable& table) : form(table.form) {
 
 // The numbers of classes and inputs, a line for each of them, and the form.
 std::string DenseColumns::text() const {
-  std::string text = std::to_string(classes.size()) + " " + std::to_string(mean.size()) + "\n";
+  std::string text = fmt::format("{} {}\n", classes.size(), mean.size());
   for (const std::string& name : classes) text += name + "\n";
   for (size_t i = 0; i < mean.size(); ++i) {
     text += number_text(mean[i]) + " " + number_text(deviation[i]) + "\n";

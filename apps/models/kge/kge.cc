@@ -1,5 +1,7 @@
 #include "models/kge/kge.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 #include <string>
@@ -22,8 +24,8 @@ void check_ids(const char* set, const char* what, std::span<const uint32_t> ids,
   HEMIOLA_CHECK(ids.size() == triples);
   for (const uint32_t id : ids) {
     if (id >= count) {
-      throw Error(std::string("kge: ") + what + " " + std::to_string(id) + " of the " + set +
-                  " set is out of range: there are " + std::to_string(count));
+      throw Error(fmt::format("kge: {} {} of the {} set is out of range: there are {}", what, id,
+                              set, count));
     }
   }
 }
@@ -44,8 +46,7 @@ void check_data(const KgeData& data) {
 void check_options(const KgeOptions& o) {
   const uint32_t most = o.scorer == KgeScorer::rescal ? 1024 : 8192;
   if (o.dim == 0 || o.dim > most) {
-    throw Error("kge: model.dim must be between 1 and " + std::to_string(most) + ", not " +
-                std::to_string(o.dim));
+    throw Error(fmt::format("kge: model.dim must be between 1 and {}, not {}", most, o.dim));
   }
   if (o.norm != 1 && o.norm != 2) throw Error("kge: model.norm must be 1 or 2");
   if (o.batch == 0) throw Error("kge: train.batch_size must be at least 1");
@@ -223,9 +224,9 @@ LossSum KgeTask::train(const Work& work, Parameters& params) const {
     loss.examples += static_cast<double>(batch.triples.size());
   }
   if (!std::isfinite(loss.sum)) {
-    throw Error("kge: the loss is not a finite number in epoch " + std::to_string(work.epoch + 1) +
-                    ": training diverged; lower train.learning_rate (it is " +
-                    std::to_string(options_.rate) + ")",
+    throw Error(fmt::format("kge: the loss is not a finite number in epoch {}: training diverged; "
+                            "lower train.learning_rate (it is {:f})",
+                            work.epoch + 1, options_.rate),
                 ErrorCode::diverged);
   }
   return loss;

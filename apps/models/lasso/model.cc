@@ -1,5 +1,6 @@
 // model.kind = "lasso": its settings and its data.
-#include <cstdio>
+
+#include <fmt/core.h>
 
 #include "hemiola/core/check.h"
 #include "models/descent.h"
@@ -51,9 +52,9 @@ class LassoModel final : public Model {
     options.workers = shape.workers;
     options.epochs = shape.epochs;
     auto task = std::make_unique<LassoTask>(*from.set, std::move(columns), options);
-    char penalty[96];
-    std::snprintf(penalty, sizeof penalty, "; model.l1 is %.3g, and from %.3g on no weight is left",
-                  task->l1(), task->l1_for_none());
+    const std::string penalty =
+        fmt::format("; model.l1 is {:.3g}, and from {:.3g} on no weight is left", task->l1(),
+                    task->l1_for_none());
     LoadedTask loaded = from.with(std::move(task));
     loaded.description += penalty;
     loaded.facts = std::move(facts);

@@ -1,5 +1,7 @@
 #include "models/lda/layout.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 #include <bit>
@@ -65,10 +67,10 @@ LdaLayout::LdaLayout(const Documents& documents, const Dictionary& words, uint32
       order_(words.size()) {
   for (const uint32_t w : documents.tokens) {
     if (++words_[w].tokens <= kMostOfWord) continue;
-    throw Error("the word " + shown(words.name(w)) + " occurs more than " +
-                std::to_string(kMostOfWord) +
-                " times, which lda cannot count exactly; take it out, from text with "
-                "data.drop_common");
+    throw Error(
+        fmt::format("the word {} occurs more than {} times, which lda cannot count exactly; take "
+                    "it out, from text with data.drop_common",
+                    shown(words.name(w)), kMostOfWord));
   }
   std::iota(order_.begin(), order_.end(), 0U);
   Random random(1);

@@ -1,5 +1,7 @@
 #include "models/lda/predictor.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <numeric>
 
@@ -39,8 +41,8 @@ class TopicAnswers final : public Predictor {
     if (parts[0] == "all") return all_topics(top);
     uint32_t topic = 0;
     if (parse_all(parts[0], topic) && topic < saved_.totals.size()) return words_of(topic, top);
-    throw Error("there is no topic " + shown(parts[0]) + "; write a number from 0 to " +
-                std::to_string(saved_.totals.size() - 1) + ", or all");
+    throw Error(fmt::format("there is no topic {}; write a number from 0 to {}, or all",
+                            shown(parts[0]), saved_.totals.size() - 1));
   }
 
  private:
@@ -57,7 +59,7 @@ class TopicAnswers final : public Predictor {
     const double tokens = std::accumulate(saved_.totals.begin(), saved_.totals.end(), 0.0);
     std::vector<Answer> topics;
     for (uint32_t k = 0; k < saved_.totals.size(); ++k) {
-      topics.push_back({std::to_string(k) + ":", saved_.totals[k] / tokens});
+      topics.push_back({fmt::format("{}:", k), saved_.totals[k] / tokens});
       for (const Answer& word : words_of(k, top)) topics.back().name += " " + word.name;
     }
     std::ranges::stable_sort(topics, std::greater(), &Answer::score);
@@ -103,8 +105,9 @@ ScoredFile score_documents(const ModelReader& model, const ScoreRequest& wanted)
   ScoredFile scored{.examples = "documents", .measured = static_cast<uint64_t>(sums[kMeasured])};
   if (scored.measured > 0) scored.quality = TopicShares::quality({sums[kLoss], sums[kTokens]});
   if (sums[kEmpty] > 0) {
-    scored.note = "no known word in " + std::to_string(static_cast<uint64_t>(sums[kEmpty])) +
-                  " of the documents: their shares are those of the prior";
+    scored.note =
+        fmt::format("no known word in {} of the documents: their shares are those of the prior",
+                    static_cast<uint64_t>(sums[kEmpty]));
   }
   return scored;
 }

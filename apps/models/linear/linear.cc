@@ -1,5 +1,7 @@
 #include "models/linear/linear.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 #include <string>
@@ -28,20 +30,20 @@ size_t run_for(size_t rows, size_t block_examples) {
 void check_row(const char* which, const SparseSpans& data, size_t row, uint32_t features,
                bool classes) {
   const auto fail = [&](const std::string& what) {
-    throw Error("linear: " + std::string(which) + " example " + std::to_string(row) + what);
+    throw Error(fmt::format("linear: {} example {}{}", which, row, what));
   };
   const uint64_t begin = data.offset[row], end = data.offset[row + 1];
   HEMIOLA_CHECK(begin <= end && end <= data.index.size());
   for (uint64_t i = begin; i < end; ++i) {
     if (data.index[i] >= features) {
-      fail(" has feature " + std::to_string(data.index[i]) + ", but there are " +
-           std::to_string(features));
+      fail(fmt::format(" has feature {}, but there are {}", data.index[i], features));
     }
     if (i > begin && data.index[i] <= data.index[i - 1]) fail(": its features must ascend");
   }
   if (classes && data.label[row] != 1 && data.label[row] != -1) {
-    fail(" has the label " + std::to_string(data.label[row]) +
-         "; the logistic loss needs -1 or 1 (model.loss = \"squared\" takes any)");
+    fail(fmt::format(
+        " has the label {:f}; the logistic loss needs -1 or 1 (model.loss = \"squared\" takes any)",
+        data.label[row]));
   }
 }
 
@@ -205,10 +207,11 @@ LossSum LinearTask::train(const Work& work, Parameters& params) const {
   const auto examples = examples_of(block, epoch);
   const double sum = train_batches(examples, step_for(work), params);
   if (!std::isfinite(sum)) {
-    throw Error("linear: the loss is not a finite number in epoch " + std::to_string(epoch + 1) +
-                    ": training diverged; lower train.learning_rate (it is " +
-                    std::to_string(options_.rate) + ") or scale the values of the data down",
-                ErrorCode::diverged);
+    throw Error(
+        fmt::format("linear: the loss is not a finite number in epoch {}: training diverged; lower "
+                    "train.learning_rate (it is {:f}) or scale the values of the data down",
+                    epoch + 1, options_.rate),
+        ErrorCode::diverged);
   }
   return {sum, static_cast<double>(examples.size())};
 }

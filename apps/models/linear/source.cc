@@ -1,5 +1,7 @@
 #include "models/linear/source.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 
@@ -33,7 +35,7 @@ CacheSource packed_like(const DataOptions& data, const Dictionary& before, Table
   if (use == TableUse::plain || before.size() == 0) return from;
   uint64_t digest = before.size();
   for (uint32_t f = 0; f < before.size(); ++f) digest = mix(digest, hash_of(before.name(f)));
-  from.name += "-" + std::to_string(digest);
+  from.name += fmt::format("-{}", digest);
   return from;
 }
 

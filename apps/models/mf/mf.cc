@@ -1,5 +1,7 @@
 #include "models/mf/mf.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 #include <cmath>
@@ -22,15 +24,14 @@ constexpr double kCacheBytes = 512 << 10;
 void check_ids(const char* what, std::span<const uint32_t> ids, uint32_t count) {
   for (const uint32_t id : ids) {
     if (id >= count) {
-      throw Error(std::string("mf: ") + what + " " + std::to_string(id) +
-                  " is out of range: there are " + std::to_string(count));
+      throw Error(fmt::format("mf: {} {} is out of range: there are {}", what, id, count));
     }
   }
 }
 
 void check(const MfOptions& o) {
   if (o.factors == 0 || o.factors > 4096) {
-    throw Error("mf: model.dim must be between 1 and 4096, not " + std::to_string(o.factors));
+    throw Error(fmt::format("mf: model.dim must be between 1 and 4096, not {}", o.factors));
   }
   if (!(o.rate >= 0) || !(o.bias_l2 >= 0))
     throw Error("mf: train.learning_rate must not be negative");
@@ -313,9 +314,9 @@ LossSum MfTask::train(const Work& work, Parameters& params) const {
                      : direct  ? train_direct(block, step, *direct, params)
                                : train_fetched(block, step, params);
   if (!std::isfinite(sum)) {
-    throw Error("mf: the loss is not a finite number in epoch " + std::to_string(epoch + 1) +
-                    ": training diverged; lower train.learning_rate (it is " +
-                    std::to_string(options_.rate) + ")",
+    throw Error(fmt::format("mf: the loss is not a finite number in epoch {}: training diverged; "
+                            "lower train.learning_rate (it is {:f})",
+                            epoch + 1, options_.rate),
                 ErrorCode::diverged);
   }
   return {squared_units(sum), static_cast<double>(cut_.block(block).size())};

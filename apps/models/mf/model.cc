@@ -1,4 +1,6 @@
 // model.kind = "mf": its settings, its data and its predictions.
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "data/ratings/ratings_source.h"
@@ -65,8 +67,7 @@ class MfModel final : public Model {
                           train.users,     train.items,
                           loaded.held_out, known_to(shape.learnt.model, *ratings)};
     const auto [users, items] = groups_for(spans_of, options);
-    const std::string cut_name = "cut-" + std::to_string(users) + "x" + std::to_string(items) +
-                                 "-" + std::to_string(options.seed);
+    const std::string cut_name = fmt::format("cut-{}x{}-{}", users, items, options.seed);
     const uint64_t bytes = loaded.digest != 0 ? train.size() * sizeof(MfRating) : 0;
     MfCut cut;
     read_cached(shape.packed, cache_source_of_set(cut_name, loaded.digest, bytes), run, cut,

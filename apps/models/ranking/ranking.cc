@@ -1,5 +1,7 @@
 #include "models/ranking/ranking.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 #include <limits>
@@ -136,9 +138,9 @@ void RankingTask::find_rows(std::span<const Key> keys, Access access, Parameters
 
 LossSum RankingTask::finite(LossSum loss, const Work& work) {
   if (!std::isfinite(loss.sum)) {
-    throw Error("ranking: the loss is not a finite number in epoch " +
-                    std::to_string(work.epoch + 1) +
-                    ": training diverged; lower train.learning_rate",
+    throw Error(fmt::format("ranking: the loss is not a finite number in epoch {}: training "
+                            "diverged; lower train.learning_rate",
+                            work.epoch + 1),
                 ErrorCode::diverged);
   }
   return loss;

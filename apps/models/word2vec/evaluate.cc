@@ -1,5 +1,7 @@
 #include "models/word2vec/evaluate.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 #include <limits>
@@ -80,8 +82,8 @@ WordEvaluation::WordEvaluation(const WordQuestions& questions, TableId table, ui
       kernels_(kernels) {
   const auto check = [&](uint32_t word) {
     if (word < words) return;
-    throw Error("word2vec: a question asks for word " + std::to_string(word) + "; there are only " +
-                std::to_string(words) + " words");
+    throw Error(
+        fmt::format("word2vec: a question asks for word {}; there are only {} words", word, words));
   };
   const auto take = [&](std::span<const Four> kind) {
     for (const Four& four : kind) {

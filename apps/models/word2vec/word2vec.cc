@@ -1,5 +1,7 @@
 #include "models/word2vec/word2vec.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 #include <string>
@@ -15,8 +17,8 @@ constexpr uint32_t kLargestBlock = 65'536;
 
 void check_range(const char* setting, uint32_t value, uint32_t least, uint32_t most) {
   if (value >= least && value <= most) return;
-  throw Error(std::string("word2vec: ") + setting + " must be between " + std::to_string(least) +
-              " and " + std::to_string(most) + ", not " + std::to_string(value));
+  throw Error(
+      fmt::format("word2vec: {} must be between {} and {}, not {}", setting, least, most, value));
 }
 
 void check_options(const Word2VecOptions& o) {
@@ -41,8 +43,8 @@ void check_text(const Word2VecData& data) {
   if (data.tokens.empty()) throw Error("word2vec: there are no words to train on");
   for (const uint32_t token : data.tokens) {
     if (token >= data.counts.size()) {
-      throw Error("word2vec: word " + std::to_string(token) + " is out of range: there are " +
-                  std::to_string(data.counts.size()) + " words");
+      throw Error(fmt::format("word2vec: word {} is out of range: there are {} words", token,
+                              data.counts.size()));
     }
   }
   const auto& ends = data.sentence_ends;
@@ -179,10 +181,9 @@ LossSum Word2VecTask::train(const Work& work, Parameters& params) const {
     params.step(std::min<uint64_t>(options_.batch, end - place));
   }
   if (!std::isfinite(loss)) {
-    throw Error("word2vec: the loss is not a finite number in epoch " +
-                    std::to_string(work.epoch + 1) +
-                    ": training diverged; lower train.learning_rate (it is " +
-                    std::to_string(options_.rate) + ")",
+    throw Error(fmt::format("word2vec: the loss is not a finite number in epoch {}: training "
+                            "diverged; lower train.learning_rate (it is {:f})",
+                            work.epoch + 1, options_.rate),
                 ErrorCode::diverged);
   }
   return {loss, static_cast<double>(end - begin)};
