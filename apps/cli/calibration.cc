@@ -24,7 +24,7 @@ std::string calibration_key(const Job& job) {
   for (const auto& [name, value] : job.engine.values()) {
     const bool costs = name.starts_with("model.") || name == "train.optimizer" ||
                        name == "data.kind" || name == "data.generator" || name == "data.train";
-    if (!costs || value == find_known(name)->usual) continue;
+    if (!costs || value == find_known(name)->default_text) continue;
     key += " " + name.substr(name.find('.') + 1) + "=" + value;
   }
   return key + (job.engine.nodes() > 1 ? " nodes" : " node");

@@ -1,5 +1,6 @@
-// What computing costs on this machine: nanoseconds per example, by kind of job, in a small JSON
-// file. The simulator uses it.
+// The measured cost of computing on this machine, in nanoseconds per example for each kind of job.
+// `hemiola calibrate` stores it in a small JSON file, and the simulator uses it to advance virtual
+// time.
 #pragma once
 
 #include <optional>
@@ -12,10 +13,9 @@ namespace hemiola {
 // Jobs with the same key cost about the same. Example: "mf dim=16 adagrad nodes".
 std::string calibration_key(const Job& job);
 
-// nullopt: the file does not exist or has no such job. Throws Error for a file that is not
-// valid.
+// Returns nullopt if the file does not exist or has no such job. Throws Error for an invalid file.
 std::optional<double> read_calibration(const std::string& path, const Job& job);
-// Entries of other jobs stay.
+// Keeps the entries of other jobs.
 void write_calibration(const std::string& path, const Job& job, double ns_per_example);
 
 // From the summary of a real run: training time without waits, divided by examples.

@@ -1,5 +1,7 @@
 #include "cli/data_sets.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 #include <filesystem>
@@ -19,31 +21,32 @@
 namespace hemiola {
 namespace {
 
-std::string make_wordnet(const std::string& folder, const DataSetOptions& asked) {
+std::string make_wordnet(const std::string& folder, const DataSetOptions& requested) {
   WordnetOptions options;
-  options.seed = asked.seed;
+  options.seed = requested.seed;
   const Wordnet wordnet = read_wordnet(options);
   write_wordnet(folder, wordnet);
   const TripleData& data = wordnet.data;
-  return std::to_string(data.train.size()) + " triples to train on, " +
-         std::to_string(data.valid.size()) + " to try settings, " +
-         std::to_string(data.test.size()) + " to test; " + std::to_string(data.entities.size()) +
-         " entities, " + std::to_string(data.relations.size()) + " relations\n" + folder +
-         "/train.txt, valid.txt, test.txt: triples\n" + folder +
-         "/synsets.tsv: what the entities are\n";
+  return fmt::format(
+      "{1} triples to train on, {2} to try settings, {3} to test; {4} entities, {5} relations\n"
+      "{0}/train.txt, valid.txt, test.txt: triples\n"
+      "{0}/synsets.tsv: what the entities are\n",
+      folder, data.train.size(), data.valid.size(), data.test.size(), data.entities.size(),
+      data.relations.size());
 }
 
 std::string make_fashion_mnist(const std::string& folder, const DataSetOptions&) {
   const FashionMnist data = read_fashion_mnist();
   write_fashion_mnist(folder, data);
-  return std::to_string(data.train.size()) + " images to train on, " +
-         std::to_string(data.test.size()) + " to test; " + std::to_string(data.train.classes) +
-         " classes\n" + folder + "/train-images-idx3-ubyte, t10k-images-idx3-ubyte: images\n" +
-         folder + "/train-labels-idx1-ubyte, t10k-labels-idx1-ubyte: their labels\n";
+  return fmt::format(
+      "{1} images to train on, {2} to test; {3} classes\n"
+      "{0}/train-images-idx3-ubyte, t10k-images-idx3-ubyte: images\n"
+      "{0}/train-labels-idx1-ubyte, t10k-labels-idx1-ubyte: their labels\n",
+      folder, data.train.size(), data.test.size(), data.train.classes);
 }
 
-// Makes rows in parts, so that memory does not bound their number. `make(first, rows)` returns the
-// part's rows to train on, and those to test on.
+// Generates the examples in parts, so that memory does not limit their number. `make(first, rows)`
+// returns the training rows and the test rows of one part.
 template <class Make>
 std::string write_parts(const std::string& folder, double examples, const Make& make) {
   constexpr uint64_t kPart = 128 * 8192;
@@ -60,7 +63,7 @@ std::string write_parts(const std::string& folder, double examples, const Make& 
   }
   train.commit();
   test.commit();
-  return std::to_string(rows) + " examples in " + folder + "/train.txt and test.txt\n";
+  return fmt::format("{} examples in {}/train.txt and test.txt\n", rows, folder);
 }
 
 std::string make_rating_files(const std::string& folder, const DataSetOptions& o) {
@@ -92,13 +95,13 @@ struct DataSet {
 };
 
 constexpr std::array<DataSet, 4> kDataSets = {
-    {{"wordnet", "knowledge graph of English words, of Debian's package wordnet-base",
+    {{"wordnet", "knowledge graph of English words, from Debian's package wordnet-base",
       make_wordnet},
-     {"fashion-mnist", "pictures of clothes, of Debian's package dataset-fashion-mnist",
+     {"fashion-mnist", "images of clothes, from Debian's package dataset-fashion-mnist",
       make_fashion_mnist},
-     {"ratings", "ratings drawn from a known model, as many as --examples says", make_rating_files},
-     {"clicks",
-      "advertisements of 39 features that were clicked or not, as many as --examples says",
+     {"ratings", "synthetic ratings from a known model; --examples sets their number",
+      make_rating_files},
+     {"clicks", "synthetic clicks on advertisements with 39 features; --examples sets their number",
       make_click_files}}};
 
 }  // namespace

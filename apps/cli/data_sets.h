@@ -1,4 +1,4 @@
-// Data sets that `hemiola data NAME` makes, some from files of this machine.
+// `hemiola data NAME`: writes example data sets, generated or converted from Debian packages.
 #pragma once
 
 #include <cstdint>
@@ -13,7 +13,7 @@ struct DataSetOptions {
   std::string name;  // empty: list the data sets
   std::string out;   // the folder; empty: runs/NAME
   uint64_t seed = 1;
-  double examples = 1e6;  // of sets that are drawn
+  double examples = 1e6;  // only for generated sets
 };
 
 // Writes the data set to its folder and returns a description. Throws Error for an unknown name

@@ -28,7 +28,7 @@ TEST(DataSets, An_unknown_name_is_told_with_the_nearest) {
 
 TEST(DataSets, All_of_them_are_listed) {
   EXPECT_NE(data_sets_help().find("wordnet  knowledge graph"), std::string::npos);
-  EXPECT_NE(data_sets_help().find("fashion-mnist  pictures"), std::string::npos);
+  EXPECT_NE(data_sets_help().find("fashion-mnist  images"), std::string::npos);
 }
 
 TEST(DataSets, Wordnet_is_made_as_files_that_can_be_trained_on) {

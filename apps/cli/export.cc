@@ -26,30 +26,30 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// A text file, written piece by piece. It appears when it is complete.
-class TextFile {
+// A text file that appears under its name only when commit() has completed it.
+class BufferedTextFile {
  public:
-  explicit TextFile(std::string path) : file_(std::move(path)) {}
+  explicit BufferedTextFile(std::string path) : file_(std::move(path)) {}
 
-  TextFile& operator<<(std::string_view text) {
+  BufferedTextFile& operator<<(std::string_view text) {
     buffer_ += text;
-    if (buffer_.size() >= kBytes) drain();
+    if (buffer_.size() >= kBytes) flush();
     return *this;
   }
   // The shortest text that gives the same float when read.
-  TextFile& operator<<(float value) {
+  BufferedTextFile& operator<<(float value) {
     char text[32];
     return *this << std::string_view(text, std::to_chars(text, text + sizeof text, value).ptr);
   }
   void commit() {
-    drain();
+    flush();
     file_.commit();
   }
 
  private:
   static constexpr size_t kBytes = 1 << 20;
 
-  void drain() {
+  void flush() {
     file_.write(buffer_.data(), buffer_.size());
     buffer_.clear();
   }
@@ -66,7 +66,7 @@ std::string csv_field(const std::string& text) {
   return quoted + "\"";
 }
 
-// Readers of the format end a word at the first blank.
+// Replaces white space, because readers of the word2vec format end a word at the first blank.
 std::string word_of(std::string label) {
   const auto is_blank = [](char c) { return static_cast<unsigned char>(c) <= ' '; };
   std::replace_if(label.begin(), label.end(), is_blank, '_');
@@ -81,42 +81,43 @@ bool serves_only_training(const ModelReader& model, const StoredTable& table) {
   return model.manifest().model == "lda" && table.name != "words" && table.name != "priors";
 }
 
-struct Loaded {
+struct TableContents {
   Matrix values;
   RowLabels labels;
 
-  Loaded(const ModelReader& model, const StoredTable& table)
+  TableContents(const ModelReader& model, const StoredTable& table)
       : values(exported_values(model, table)), labels(model, table) {}
 };
 
 class Exporter {
  public:
-  Exporter(const ModelReader& model, const ExportOptions& options, std::ostream& said)
-      : model_(model), options_(options), said_(said) {}
+  Exporter(const ModelReader& model, const ExportOptions& options, std::ostream& out)
+      : model_(model), options_(options), out_(out) {}
 
   void run() {
     const std::string& format = options_.format;
-    const auto tables = chosen();
+    const auto tables = chosen_tables();
     const bool one = tables.size() == 1 || format == "safetensors";
     if (options_.table.empty() && !is_word2vec()) {
-      write_inputs(fs::path(place(one, file_stem(tables))).replace_filename("inputs.csv"));
+      write_inputs(fs::path(output_path(one, file_stem(tables))).replace_filename("inputs.csv"));
     }
-    if (format == "safetensors") return write_safetensors(tables, place(one, file_stem(tables)));
+    if (format == "safetensors")
+      return write_safetensors(tables, output_path(one, file_stem(tables)));
     for (const StoredTable* table : tables) {
-      const Loaded loaded(model_, *table);
-      const std::string path = place(one, table->name);
+      const TableContents contents(model_, *table);
+      const std::string path = output_path(one, table->name);
       uint32_t changed = 0;
       if (format == "npy") {
-        write_npy(loaded, path);
+        write_npy(contents, path);
       } else if (format == "csv") {
-        write_csv(loaded, path);
+        write_csv(contents, path);
       } else {
-        changed = write_word2vec(loaded, path);
+        changed = write_word2vec(contents, path);
       }
-      say(path, *table);
-      if (changed > 0) said_ << changed << " names have _ instead of blanks\n";
-      if (format == "npy" && loaded.labels.has_names()) {
-        write_names(loaded.labels, fs::path(path).replace_extension(".names.txt"));
+      report(path, *table);
+      if (changed > 0) out_ << changed << " names have _ instead of blanks\n";
+      if (format == "npy" && contents.labels.has_names()) {
+        write_names(contents.labels, fs::path(path).replace_extension(".names.txt"));
       }
     }
   }
@@ -124,7 +125,7 @@ class Exporter {
  private:
   bool is_word2vec() const { return options_.format.starts_with("word2vec"); }
 
-  std::vector<const StoredTable*> chosen() const {
+  std::vector<const StoredTable*> chosen_tables() const {
     if (!options_.table.empty()) return {&model_.table(options_.table)};
     std::vector<const StoredTable*> all;
     for (const StoredTable& t : model_.manifest().tables) {
@@ -138,21 +139,22 @@ class Exporter {
     return tables.size() == 1 ? tables[0]->name : "model";
   }
 
-  std::string ending() const {
+  std::string extension() const {
     if (options_.format == "word2vec") return ".txt";
     if (options_.format == "word2vec-binary") return ".bin";
     return "." + options_.format;
   }
 
-  // The file's path; makes its folder. `only`: there is one file, so --out may name it.
-  std::string place(bool only, const std::string& stem) const {
+  // Returns the path of an output file and creates its folder. If there is a single file, --out may
+  // name the file itself instead of a folder.
+  std::string output_path(bool single_file, const std::string& stem) const {
     std::string path = options_.out;
-    const bool is_folder = !only || path.ends_with('/') || fs::is_directory(path);
+    const bool is_folder = !single_file || path.ends_with('/') || fs::is_directory(path);
     if (path.empty()) {
       refuse_special_file(model_.run_folder() + "/export");
-      path = model_.run_folder() + "/export/" + stem + ending();
+      path = model_.run_folder() + "/export/" + stem + extension();
     } else if (is_folder) {
-      path += (path.ends_with('/') ? "" : "/") + stem + ending();
+      path += (path.ends_with('/') ? "" : "/") + stem + extension();
     } else {
       path = behind_links(path);
     }
@@ -163,47 +165,47 @@ class Exporter {
     return path;
   }
 
-  void say(const std::string& path, const StoredTable& table) const {
-    said_ << path << ": " << table.rows << " x " << table.columns << " floats, " << size_of(path)
-          << "\n";
+  void report(const std::string& path, const StoredTable& table) const {
+    out_ << path << ": " << table.rows << " x " << table.columns << " floats, " << size_of(path)
+         << "\n";
   }
   static std::string size_of(const std::string& path) { return human_bytes(fs::file_size(path)); }
 
-  static void write_npy(const Loaded& loaded, const std::string& path) {
-    NpyWriter file(path, loaded.values.rows, loaded.values.columns);
-    for (uint32_t r = 0; r < loaded.values.rows; ++r) file.write(loaded.values.row(r));
+  static void write_npy(const TableContents& contents, const std::string& path) {
+    NpyWriter file(path, contents.values.rows, contents.values.columns);
+    for (uint32_t r = 0; r < contents.values.rows; ++r) file.write(contents.values.row(r));
     file.commit();
   }
 
   void write_names(const RowLabels& labels, const std::string& path) const {
-    TextFile file(path);
+    BufferedTextFile file(path);
     for (uint32_t r = 0; r < labels.rows(); ++r) file << labels.label(r) << "\n";
     file.commit();
-    said_ << path << ": " << labels.rows() << " names, a line each, " << size_of(path) << "\n";
+    out_ << path << ": " << labels.rows() << " names, a line each, " << size_of(path) << "\n";
   }
 
-  // Without them nobody else can use a net.
+  // Writes how the inputs of a neural net are standardised, which another program needs to use it.
   void write_inputs(const std::string& path) const {
     const std::vector<NetInput> inputs = net_inputs(model_);
     if (inputs.empty()) return;
-    TextFile file(path);
+    BufferedTextFile file(path);
     file << "input,mean,deviation\n";
     for (const NetInput& i : inputs) {
       file << csv_field(i.name) << "," << i.mean << "," << i.deviation << "\n";
     }
     file.commit();
-    said_ << path << ": mean and deviation of " << inputs.size() << " inputs, " << size_of(path)
-          << "\n";
+    out_ << path << ": mean and deviation of " << inputs.size() << " inputs, " << size_of(path)
+         << "\n";
   }
 
-  static void write_csv(const Loaded& loaded, const std::string& path) {
-    TextFile file(path);
-    file << (loaded.labels.has_names() ? "name" : "row");
-    for (uint32_t c = 0; c < loaded.values.columns; ++c) file << ",v" << std::to_string(c);
+  static void write_csv(const TableContents& contents, const std::string& path) {
+    BufferedTextFile file(path);
+    file << (contents.labels.has_names() ? "name" : "row");
+    for (uint32_t c = 0; c < contents.values.columns; ++c) file << ",v" << std::to_string(c);
     file << "\n";
-    for (uint32_t r = 0; r < loaded.values.rows; ++r) {
-      file << csv_field(loaded.labels.label(r));
-      for (const float v : loaded.values.row(r)) file << "," << v;
+    for (uint32_t r = 0; r < contents.values.rows; ++r) {
+      file << csv_field(contents.labels.label(r));
+      for (const float v : contents.values.row(r)) file << "," << v;
       file << "\n";
     }
     file.commit();
@@ -211,20 +213,20 @@ class Exporter {
 
   // The binary format has the floats after the word and a blank, then a line end, which readers
   // skip; word2vec itself writes it so. Returns how many names had to be changed.
-  uint32_t write_word2vec(const Loaded& loaded, const std::string& path) const {
+  uint32_t write_word2vec(const TableContents& contents, const std::string& path) const {
     const bool binary = options_.format == "word2vec-binary";
     uint32_t changed = 0;
-    TextFile file(path);
-    file << std::to_string(loaded.values.rows) << " " << std::to_string(loaded.values.columns)
+    BufferedTextFile file(path);
+    file << std::to_string(contents.values.rows) << " " << std::to_string(contents.values.columns)
          << "\n";
-    for (uint32_t r = 0; r < loaded.values.rows; ++r) {
-      const std::string label = loaded.labels.label(r), word = word_of(label);
+    for (uint32_t r = 0; r < contents.values.rows; ++r) {
+      const std::string label = contents.labels.label(r), word = word_of(label);
       changed += word != label;
       file << word;
       if (binary) {
-        file << " " << bytes_of(loaded.values.row(r));
+        file << " " << bytes_of(contents.values.row(r));
       } else {
-        for (const float v : loaded.values.row(r)) file << " " << v;
+        for (const float v : contents.values.row(r)) file << " " << v;
       }
       file << "\n";
     }
@@ -245,11 +247,11 @@ class Exporter {
       for (uint32_t r = 0; r < values.rows; ++r) file.write(std::span<const float>(values.row(r)));
     }
     file.commit();
-    said_ << path << ":";
+    out_ << path << ":";
     for (const StoredTable* t : tables) {
-      said_ << " " << t->name << " " << t->rows << " x " << t->columns << ",";
+      out_ << " " << t->name << " " << t->rows << " x " << t->columns << ",";
     }
-    said_ << " " << size_of(path) << "\n";
+    out_ << " " << size_of(path) << "\n";
     for (const StoredTable* t : tables) {
       const RowLabels labels(model_, *t);
       if (labels.has_names()) {
@@ -260,12 +262,12 @@ class Exporter {
 
   const ModelReader& model_;
   const ExportOptions& options_;
-  std::ostream& said_;
+  std::ostream& out_;
 };
 
 }  // namespace
 
-void export_model(const ExportOptions& options, std::ostream& said) {
+void export_model(const ExportOptions& options, std::ostream& out) {
   static constexpr std::string_view kFormats[] = {"npy", "csv", "word2vec", "word2vec-binary",
                                                   "safetensors"};
   if (std::find(std::begin(kFormats), std::end(kFormats), options.format) == std::end(kFormats)) {
@@ -273,7 +275,7 @@ void export_model(const ExportOptions& options, std::ostream& said) {
                 options.format + "`");
   }
   const ModelReader model(options.folder);
-  Exporter(model, options, said).run();
+  Exporter(model, options, out).run();
 }
 
 }  // namespace hemiola

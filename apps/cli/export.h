@@ -13,7 +13,7 @@ struct ExportOptions {
   std::string out;     // file, or folder for several; empty: `export` in the run's folder
 };
 
-// Writes a line to `said` for each file. Throws Error.
-void export_model(const ExportOptions& options, std::ostream& said);
+// Writes a line to `out` for each file. Throws Error.
+void export_model(const ExportOptions& options, std::ostream& out);
 
 }  // namespace hemiola

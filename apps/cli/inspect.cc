@@ -1,8 +1,8 @@
 #include "cli/inspect.h"
 
+#include <fmt/core.h>
 #include <sys/stat.h>
 
-#include <cstdio>
 #include <ctime>
 #include <filesystem>
 #include <optional>
@@ -16,15 +16,11 @@
 namespace hemiola {
 namespace {
 
-std::string count(uint64_t n, const std::string& what) {
-  return std::to_string(n) + " " + what + (n == 1 ? "" : "s");
+std::string count_text(uint64_t n, const std::string& what) {
+  return fmt::format("{} {}{}", n, what, n == 1 ? "" : "s");
 }
 
-std::string short_text(double value) {
-  char text[32];
-  std::snprintf(text, sizeof text, "%.6g", value);
-  return text;
-}
+std::string short_text(double value) { return fmt::format("{:.6g}", value); }
 
 // REQUIRES: the file exists.
 std::string written_at(const std::string& path) {
@@ -43,7 +39,7 @@ std::string manifest_in(const std::string& folder) {
 void write_run(const Manifest& m, std::ostream& out) {
   out << "  epoch " << m.epoch();
   if (m.unfinished_blocks() > 0) {
-    out << " and " << count(m.unfinished_blocks(), "block") << " of the next";
+    out << " and " << count_text(m.unfinished_blocks(), "block") << " of the next";
   }
   if (!m.epochs.empty()) {
     out << ", loss " << short_text(m.epochs.back().loss);
@@ -52,8 +48,8 @@ void write_run(const Manifest& m, std::ostream& out) {
     }
   }
   out << "\n  under " << m.scheme << ", seed " << m.seed << ", clock " << m.clock << "\n  "
-      << count(m.nodes, "node") << " x " << count(m.workers, "worker") << ", "
-      << count(m.examples, "example") << " an epoch\n";
+      << count_text(m.nodes, "node") << " x " << count_text(m.workers, "worker") << ", "
+      << count_text(m.examples, "example") << " an epoch\n";
 }
 
 void write_tables(const Manifest& m, std::ostream& out) {
@@ -69,7 +65,7 @@ void write_tables(const Manifest& m, std::ostream& out) {
 
 // Describes the model or checkpoint in `path` and, unless `fast`, verifies its files. Returns
 // whether they are good.
-bool write_about(const std::string& path, bool fast, std::ostream& out) {
+bool describe_folder(const std::string& path, bool fast, std::ostream& out) {
   out << path << "\n";
   try {
     const Manifest manifest = read_manifest(path);
@@ -86,8 +82,8 @@ bool write_about(const std::string& path, bool fast, std::ostream& out) {
   }
 }
 
-// `folder` is a model, or a run that contains one.
-std::optional<std::string> model_meant(const std::string& folder) {
+// Finds the model if `folder` is one or is a run that contains one.
+std::optional<std::string> find_model(const std::string& folder) {
   for (const std::string& at : {folder, folder + "/model"}) {
     if (at != folder) refuse_special_file(at);
     const bool is_checkpoint = std::filesystem::path(at).filename().string().starts_with("ckpt-");
@@ -101,17 +97,17 @@ std::optional<std::string> model_meant(const std::string& folder) {
 int inspect(const InspectOptions& options, std::ostream& out) {
   std::string folder = options.folder;
   while (folder.size() > 1 && folder.ends_with('/')) folder.pop_back();
-  const auto model = model_meant(folder);
-  bool newest = true;
+  const auto model = find_model(folder);
+  bool newest_is_intact = true;
   if (!model || std::filesystem::exists(folder + "/checkpoints")) {
     for (const CheckpointPlace& place : checkpoints_meant(folder)) {
-      // A leader that was lost before anybody wrote leaves an empty folder.
+      // The folder is empty if the leader failed before any node had written its part.
       if (model && names_in(place.path).empty()) continue;
-      newest = write_about(place.path, options.fast, out);
+      newest_is_intact = describe_folder(place.path, options.fast, out);
     }
   }
-  const bool whole = !model || write_about(*model, options.fast, out);
-  return newest && whole ? 0 : 1;
+  const bool model_is_intact = !model || describe_folder(*model, options.fast, out);
+  return newest_is_intact && model_is_intact ? 0 : 1;
 }
 
 }  // namespace hemiola

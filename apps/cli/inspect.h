@@ -11,8 +11,8 @@ struct InspectOptions {
   bool fast = false;  // do not verify checksums
 };
 
-// Writes a paragraph for each. Returns 0 if the newest checkpoint and the model are whole, else 1.
-// Throws Error if there are none.
+// Writes a paragraph for each checkpoint and for the model. Returns 0 if the newest checkpoint and
+// the model are intact, and 1 otherwise. Throws Error if the folder has neither.
 int inspect(const InspectOptions& options, std::ostream& out);
 
 }  // namespace hemiola

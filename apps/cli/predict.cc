@@ -1,8 +1,9 @@
 #include "cli/predict.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <charconv>
-#include <cstdio>
 #include <string_view>
 #include <thread>
 #include <utility>
@@ -19,22 +20,22 @@
 namespace hemiola {
 namespace {
 
-constexpr std::string_view kFromLine = "-";
+constexpr std::string_view kFromInput = "-";
 constexpr const char* kRankScore = "rank_score";
 
-std::vector<std::string> split(const std::string& text, char by) {
-  std::vector<std::string> pieces;
+std::vector<std::string> split_fields(const std::string& text, char by) {
+  std::vector<std::string> fields;
   for (size_t at = 0; at <= text.size();) {
     const size_t end = std::min(text.find(by, at), text.size());
     // Several blanks separate like one, but between two tabs there is an empty name.
-    if (end > at || by == '\t') pieces.push_back(text.substr(at, end - at));
+    if (end > at || by == '\t') fields.push_back(text.substr(at, end - at));
     at = end + 1;
   }
-  return pieces;
+  return fields;
 }
 
 // Scores are floats: print as many digits as a float needs.
-Json number(double score) {
+Json json_score(double score) {
   char text[32];
   const char* end = std::to_chars(text, text + sizeof text, static_cast<float>(score)).ptr;
   double shown = score;
@@ -48,20 +49,16 @@ std::string column(const std::string& text) {
   return std::string(kWidth - std::min(kWidth, text.size()), ' ') + text + "  ";
 }
 
-std::string column(double score) {
-  char text[48];
-  std::snprintf(text, sizeof text, "%.4f", score);
-  return column(text);
-}
+std::string column(double score) { return column(fmt::format("{:.4f}", score)); }
 
-// A part of a question: the option and its text.
-struct Part {
+// One option of a query, such as --user, and its argument.
+struct QueryPart {
   std::string option;
   std::string text;
 };
 
-std::vector<Part> parts_of(const PredictOptions& o) {
-  std::vector<Part> parts;
+std::vector<QueryPart> parts_of(const PredictOptions& o) {
+  std::vector<QueryPart> parts;
   const auto add = [&](const char* option, const std::optional<std::string>& text) {
     if (text) parts.push_back({option, *text});
   };
@@ -76,58 +73,60 @@ std::vector<Part> parts_of(const PredictOptions& o) {
   return parts;
 }
 
-// True facts that the filter does not know count as wrong answers in a graph's ranks.
+// Filtered ranks in a knowledge graph count a true fact as a wrong answer if the filter does not
+// know it, so the user is warned when the model was trained without validation facts.
 bool lacks_validation_facts(const ModelReader& model) {
   const auto& settings = model.manifest().settings;
   const auto valid = settings.find("data.valid");
   return model.manifest().model == "kge" && (valid == settings.end() || valid->second.empty());
 }
 
-class Dialogue {
+class PredictCommand {
  public:
-  Dialogue(const PredictOptions& options, std::istream& in, std::ostream& out, std::ostream& wrong)
-      : options_(options), in_(in), out_(out), wrong_(wrong), parts_(parts_of(options)) {}
+  PredictCommand(const PredictOptions& options, std::istream& in, std::ostream& out,
+                 std::ostream& errors)
+      : options_(options), in_(in), out_(out), errors_(errors), parts_(parts_of(options)) {}
 
   int run() {
     check(options_);
     const ModelReader model(options_.folder);
     if (!options_.input.empty()) return score_input(model);
     const auto predictor = predictor_for(options_, model);
-    const auto asks_lines = [](const Part& p) { return p.text == kFromLine; };
-    fields_ = static_cast<size_t>(std::count_if(parts_.begin(), parts_.end(), asks_lines));
+    const auto comes_from_input = [](const QueryPart& p) { return p.text == kFromInput; };
+    fields_ = static_cast<size_t>(std::count_if(parts_.begin(), parts_.end(), comes_from_input));
     if (fields_ > 0) return answer_lines(*predictor);
-    say(parts_, answer(*predictor, parts_), predictor->measure());
+    print_answers(parts_, answer(*predictor, parts_), predictor->measure());
     return 0;
   }
 
  private:
-  // The scores go to the output, and what they are worth to the errors.
+  // Scores go to standard output; metrics and remarks go to standard error.
   int score_input(const ModelReader& model) {
-    const bool is_stream = options_.input == kFromLine;
+    const bool is_stream = options_.input == kFromInput;
     const ScoredFile scored = scores_of(model, is_stream ? "/dev/stdin" : options_.input);
     if (!out_.flush()) throw Error("cannot write the scores: the output is full or closed");
     const std::string source = is_stream ? " of standard input" : " of " + options_.input;
     if (!scored.quality.empty()) {
-      wrong_ << human_count(static_cast<double>(scored.measured)) << " " << scored.examples
-             << source << ":" << metrics_text(scored.quality) << "\n";
+      errors_ << human_count(static_cast<double>(scored.measured)) << " " << scored.examples
+              << source << ":" << metrics_text(scored.quality) << "\n";
     }
     if (scored.unlabelled > 0) {
-      wrong_ << "not measured: " << human_count(static_cast<double>(scored.unlabelled))
-             << (scored.unlabelled == 1 ? " line" : " lines") << source << ", with labels that are "
-             << (scored.label.empty() ? "missing or " : "") << "none of the model's"
-             << (scored.label.empty() ? "" : ": " + scored.label) << "\n";
+      errors_ << "not measured: " << human_count(static_cast<double>(scored.unlabelled))
+              << (scored.unlabelled == 1 ? " line" : " lines") << source
+              << ", with labels that are " << (scored.label.empty() ? "missing or " : "")
+              << "none of the model's" << (scored.label.empty() ? "" : ": " + scored.label) << "\n";
     }
     if (scored.unscored > 0) {
       // Only models of users and items have a baseline prediction (models/user_items.h).
       const bool has_baseline = scored.examples == "ratings" || scored.examples == "clicks";
-      wrong_ << (has_baseline ? "the baseline prediction for " : "no score for ")
-             << human_count(static_cast<double>(scored.unscored))
-             << (scored.unscored == 1 ? " line" : " lines") << source
-             << "; the first: " << scored.why << "\n";
+      errors_ << (has_baseline ? "the baseline prediction for " : "no score for ")
+              << human_count(static_cast<double>(scored.unscored))
+              << (scored.unscored == 1 ? " line" : " lines") << source
+              << "; the first: " << scored.why << "\n";
     }
-    if (!scored.note.empty()) wrong_ << scored.note << "\n";
+    if (!scored.note.empty()) errors_ << scored.note << "\n";
     if (!scored.quality.empty() && options_.facts.empty() && lacks_validation_facts(model)) {
-      wrong_
+      errors_
           << "the ranks leave out only the facts of this input and those that the model was "
              "given; if there is a validation set, name it with --facts, or the MRR is too low\n";
     }
@@ -146,15 +145,15 @@ class Dialogue {
                                 .known_facts = known_facts});
     } catch (const Error& error) {
       std::string text = error.what();
-      // Each line is to have a score, so none can be skipped.
+      // Drop the advice to skip bad lines, because every input line must get a score.
       if (text.ends_with(kSkipBad)) text.resize(text.size() - kSkipBad.size());
       throw Error(text);
     }
   }
 
-  std::vector<Answer> answer(Predictor& predictor, const std::vector<Part>& parts) const {
+  std::vector<Answer> answer(Predictor& predictor, const std::vector<QueryPart>& parts) const {
     std::vector<std::string> texts;
-    for (const Part& p : parts) texts.push_back(p.text);
+    for (const QueryPart& p : parts) texts.push_back(p.text);
     return predictor.answer(texts, options_.top);
   }
 
@@ -166,10 +165,10 @@ class Dialogue {
       if (line.empty()) continue;
       try {
         const auto parts = with_fields_of(line);
-        say(parts, answer(predictor, parts), predictor.measure());
+        print_answers(parts, answer(predictor, parts), predictor.measure());
       } catch (const Error& error) {
-        wrong_ << "hemiola: line " << number << ": " << error.what() << "\n";
-        if (options_.json) say_error(line, error.what());
+        errors_ << "hemiola: line " << number << ": " << error.what() << "\n";
+        if (options_.json) print_error(line, error.what());
         status = 1;
       }
       out_.flush();
@@ -177,14 +176,14 @@ class Dialogue {
     return status;
   }
 
-  std::vector<Part> with_fields_of(const std::string& line) const {
+  std::vector<QueryPart> with_fields_of(const std::string& line) const {
     const char by = line.find('\t') != line.npos ? '\t' : ' ';
-    const auto fields = fields_ == 1 ? std::vector{line} : split(line, by);
-    std::vector<Part> parts = parts_;
+    const auto fields = fields_ == 1 ? std::vector{line} : split_fields(line, by);
+    std::vector<QueryPart> parts = parts_;
     std::string wanted;
     size_t next = 0;
-    for (Part& p : parts) {
-      if (p.text != kFromLine) continue;
+    for (QueryPart& p : parts) {
+      if (p.text != kFromInput) continue;
       if (next < fields.size()) p.text = fields[next];
       ++next;
       wanted += (wanted.empty() ? "" : " and ") + p.option;
@@ -195,15 +194,15 @@ class Dialogue {
     return parts;
   }
 
-  void say(const std::vector<Part>& parts, const std::vector<Answer>& answers,
-           const std::string& measure) {
+  void print_answers(const std::vector<QueryPart>& parts, const std::vector<Answer>& answers,
+                     const std::string& measure) {
     if (options_.json) {
       Json::Object json;
-      for (const Part& p : parts) json.emplace_back(p.option, p.text);
+      for (const QueryPart& p : parts) json.emplace_back(p.option, p.text);
       Json::Array list;
       for (const Answer& a : answers) {
-        Json::Object entry{{"name", a.name}, {measure, number(a.score)}};
-        if (a.rank_score) entry.emplace_back(kRankScore, number(*a.rank_score));
+        Json::Object entry{{"name", a.name}, {measure, json_score(a.score)}};
+        if (a.rank_score) entry.emplace_back(kRankScore, json_score(*a.rank_score));
         list.push_back(std::move(entry));
       }
       json.emplace_back("answers", std::move(list));
@@ -223,23 +222,23 @@ class Dialogue {
     }
   }
 
-  void say_error(const std::string& line, const std::string& error) {
+  void print_error(const std::string& line, const std::string& error) {
     out_ << to_text(Json::Object{{"line", line}, {"error", error}}) << "\n";
   }
 
   const PredictOptions& options_;
   std::istream& in_;
   std::ostream& out_;
-  std::ostream& wrong_;
-  const std::vector<Part> parts_;
-  size_t fields_ = 0;  // in a line of the input; 0: no input is read
+  std::ostream& errors_;
+  const std::vector<QueryPart> parts_;
+  size_t fields_ = 0;  // expected in each input line; 0: no input is read
 };
 
 }  // namespace
 
 int predict(const PredictOptions& options, std::istream& in, std::ostream& out,
-            std::ostream& wrong) {
-  return Dialogue(options, in, out, wrong).run();
+            std::ostream& errors) {
+  return PredictCommand(options, in, out, errors).run();
 }
 
 }  // namespace hemiola

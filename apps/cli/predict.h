@@ -10,8 +10,8 @@
 namespace hemiola {
 
 // Returns the exit status: 1 if some lines of the input could not be answered. Those are reported
-// to `wrong`, the others are answered. Throws Error for all other mistakes.
+// to `errors`, and the others are answered. Throws Error for all other mistakes.
 int predict(const PredictOptions& options, std::istream& in, std::ostream& out,
-            std::ostream& wrong);
+            std::ostream& errors);
 
 }  // namespace hemiola

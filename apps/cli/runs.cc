@@ -1,7 +1,8 @@
 #include "cli/runs.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
-#include <cstdio>
 #include <filesystem>
 #include <map>
 #include <optional>
@@ -21,16 +22,16 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr const char* kRuns = "runs";
-constexpr const char* kPacked = ".packed";  // as data.cache has it, unless it is named
+constexpr const char* kCacheFolder = ".packed";  // the default folder of data.cache, below runs/
 
-struct Row {
+struct ListedRun {
   std::string name, size, result;
 };
 
 using Numbers = std::map<std::string, double>;
 
-// None: the text is damaged.
-std::optional<Numbers> numbers_of(const std::string& text) {
+// Returns nullopt if the text is damaged.
+std::optional<Numbers> try_parse_numbers(const std::string& text) {
   try {
     return numbers_in_json(text, "");
   } catch (const Error&) {
@@ -38,13 +39,13 @@ std::optional<Numbers> numbers_of(const std::string& text) {
   }
 }
 
-struct Generation {
-  Numbers numbers;       // empty: there is none
-  bool damaged = false;  // a line before it, or behind it, cannot be read
+struct EpochLine {
+  Numbers numbers;       // empty if no epoch has finished
+  bool damaged = false;  // the line that was asked for is unreadable, so this is an earlier one
 };
 
-// The last that can be read of so many lines of metrics.jsonl; 0: of all.
-Generation last_epoch(const std::string& run, double lines) {
+// The last readable epoch among the first `lines` lines of metrics.jsonl; 0 means all lines.
+EpochLine last_epoch(const std::string& run, double lines) {
   const auto for_lines = [&](const auto& use) {
     std::istringstream file(read_regular_file(run + "/metrics.jsonl"));
     std::string line;
@@ -53,27 +54,27 @@ Generation last_epoch(const std::string& run, double lines) {
   std::string text;
   for_lines([&](const std::string& line) { text = line; });
   const auto fits = [](const auto& n) { return n && n->contains("epoch") && n->contains("loss"); };
-  Generation epoch;
+  EpochLine epoch;
   if (text.empty()) return epoch;
-  if (const auto numbers = numbers_of(text); fits(numbers)) return {*numbers};
+  if (const auto numbers = try_parse_numbers(text); fits(numbers)) return {*numbers};
   epoch.damaged = true;
   for_lines([&](const std::string& line) {
-    if (const auto numbers = numbers_of(line); fits(numbers)) epoch.numbers = *numbers;
+    if (const auto numbers = try_parse_numbers(line); fits(numbers)) epoch.numbers = *numbers;
   });
   return epoch;
 }
 
 // The epoch whose model was kept, or else the last one: "epoch 4: loss 0.83, rmse 0.924".
 std::string result_epoch(const std::string& run) {
-  const Numbers summary = numbers_of(read_regular_file(run + "/summary.json")).value_or(Numbers());
+  const Numbers summary =
+      try_parse_numbers(read_regular_file(run + "/summary.json")).value_or(Numbers());
   const auto kept = summary.find("final/epoch");
   const auto [numbers, damaged] = last_epoch(run, kept == summary.end() ? 0 : kept->second);
   const std::string note = damaged ? "; a line of metrics.jsonl is damaged" : "";
   if (numbers.empty()) return "no epoch yet" + note;
   std::string text;
   const auto add = [&](const std::string& name, double value) {
-    char number[32];
-    std::snprintf(number, sizeof number, "%.5g", value);
+    const std::string number = fmt::format("{:.5g}", value);
     text += (text.empty() ? "" : text.ends_with(':') ? " " : ", ") + name + " " + number;
   };
   add("epoch", numbers.at("epoch"));
@@ -92,75 +93,76 @@ std::string result_of(const std::string& run) {
   return is_there(run + "/summary.json") ? epoch : "stopped, " + epoch;
 }
 
-// As commands take it: a/7 for runs/a/7.
-std::string name_of(const std::string& run) { return fs::path(run).lexically_relative(kRuns); }
+// The name that commands accept: a/7 for runs/a/7.
+std::string short_name(const std::string& run) { return fs::path(run).lexically_relative(kRuns); }
 
-// Those in `folder`, then those in its folders: a job's name may have slashes, and simulations have
-// a folder of their own.
-void add_rows(const std::string& folder, std::vector<Row>& rows) {
+// Adds the runs in `folder` and in its subfolders. Subfolders exist because a job's name may
+// contain slashes, and because simulations have a folder of their own.
+void add_rows(const std::string& folder, std::vector<ListedRun>& rows) {
   const std::vector<std::string> runs = runs_in(folder);
   for (const std::string& run : runs) {
     try {
-      rows.push_back({name_of(run), human_bytes(size_of_run(run)), result_of(run)});
+      rows.push_back({short_name(run), human_bytes(size_of_run(run)), result_of(run)});
     } catch (const Error& refusal) {
-      rows.push_back({name_of(run), "?", refusal.what()});
+      rows.push_back({short_name(run), "?", refusal.what()});
     }
   }
   std::error_code error;
   for (const std::string& name : names_in(folder)) {
-    if (name == kPacked) continue;
+    if (name == kCacheFolder) continue;
     const std::string path = folder + "/" + name;
     const bool is_folder = fs::is_directory(path, error) && !fs::is_symlink(path, error);
     if (is_folder && std::find(runs.begin(), runs.end(), path) == runs.end()) add_rows(path, rows);
   }
 }
 
-void write(const std::vector<Row>& rows, std::ostream& out) {
+void write_listing(const std::vector<ListedRun>& rows, std::ostream& out) {
   size_t names = 0, sizes = 0;
-  for (const Row& r : rows) {
+  for (const ListedRun& r : rows) {
     names = std::max(names, r.name.size());
     sizes = std::max(sizes, r.size.size());
   }
-  for (const Row& r : rows) {
+  for (const ListedRun& r : rows) {
     out << r.name << std::string(names - r.name.size() + 2, ' ')
         << std::string(sizes - r.size.size(), ' ') << r.size << "  " << r.result << "\n";
   }
 }
 
-// A name alone means none of several runs. It means one that lies in the job's folder itself, as
-// earlier versions made it.
-std::string exactly(const std::string& said) {
-  for (const std::string& place : {kRuns + ("/" + said), said}) {
+// Finds the run to delete. Unlike in other commands, a job's name alone does not stand for its
+// newest run. It only matches a run stored in the job's folder itself, as earlier versions did.
+std::string find_single_run(const std::string& name) {
+  for (const std::string& place : {kRuns + ("/" + name), name}) {
     const std::vector<std::string> runs = runs_in(place);
     std::error_code error;
     if (runs.empty()) continue;
     if (fs::equivalent(runs.back(), place, error)) return runs.back();
-    throw Error(said + " may be several runs: name one, for example " +
-                (runs[0].starts_with("runs/") ? name_of(runs[0]) : runs[0]));
+    throw Error(name + " may be several runs: name one, for example " +
+                (runs[0].starts_with("runs/") ? short_name(runs[0]) : runs[0]));
   }
-  throw Error("there is no run " + said);
+  throw Error("there is no run " + name);
 }
 
 }  // namespace
 
 void runs(const RunsOptions& options, std::ostream& out) {
-  const std::string packed = std::string(kRuns) + "/" + kPacked;
+  const std::string cache = std::string(kRuns) + "/" + kCacheFolder;
   if (options.remove.empty()) {
-    std::vector<Row> rows;
+    std::vector<ListedRun> rows;
     add_rows(kRuns, rows);
-    if (const uint64_t bytes = size_of(packed); bytes > 0) {
-      rows.push_back({kPacked, human_bytes(bytes), "packed copies of data, made anew when needed"});
+    if (const uint64_t bytes = size_of(cache); bytes > 0) {
+      rows.push_back(
+          {kCacheFolder, human_bytes(bytes), "cached copies of data, rebuilt when needed"});
     }
-    return write(rows, out);
+    return write_listing(rows, out);
   }
-  for (const std::string& said : options.remove) {
-    if (said == kPacked && fs::exists(packed)) {
-      const uint64_t bytes = size_of(packed);
-      fs::remove_all(packed);
-      out << "deleted " << packed << ": " << human_bytes(bytes) << "\n";
+  for (const std::string& name : options.remove) {
+    if (name == kCacheFolder && fs::exists(cache)) {
+      const uint64_t bytes = size_of(cache);
+      fs::remove_all(cache);
+      out << "deleted " << cache << ": " << human_bytes(bytes) << "\n";
       continue;
     }
-    const std::string run = exactly(said);
+    const std::string run = find_single_run(name);
     const uint64_t bytes = size_of_run(run);
     RunFolder::remove(run);
     out << "deleted " << run << ": " << human_bytes(bytes) << "\n";

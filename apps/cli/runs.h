@@ -12,7 +12,7 @@ struct RunsOptions {
   std::vector<std::string> remove;  // NAME/7 or a folder; empty: list all
 };
 
-// Throws Error for a run that is alive, or not there.
+// Throws Error if a run to delete is still running or does not exist.
 void runs(const RunsOptions& options, std::ostream& out);
 
 }  // namespace hemiola

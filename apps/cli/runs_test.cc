@@ -70,7 +70,7 @@ TEST_F(Runs, One_is_deleted_when_it_is_named_in_full) {
 TEST_F(Runs, Packed_data_are_listed_and_can_be_deleted) {
   fs::create_directories("runs/.packed/x");
   folder_.write("runs/.packed/x/a", "123");
-  EXPECT_EQ(said(), ".packed  3 B  packed copies of data, made anew when needed\n");
+  EXPECT_EQ(said(), ".packed  3 B  cached copies of data, rebuilt when needed\n");
   EXPECT_EQ(said({{".packed"}}), "deleted runs/.packed: 3 B\n");
   EXPECT_EQ(said(), "");
 }

@@ -17,7 +17,7 @@ namespace {
 
 std::string section_of(const Setting& s) { return s.key().substr(0, s.key().find('.')); }
 
-std::string usual_text(const Setting& s) {
+std::string value_text(const Setting& s) {
   std::string text;
   for (const auto& [key, value] : s.values()) {
     if (s.kind() != Setting::Kind::table) return value;
@@ -27,20 +27,21 @@ std::string usual_text(const Setting& s) {
 }
 
 void merge(std::vector<KnownSetting>& all, const Setting& setting, const std::string& model) {
-  const std::string usual = usual_text(setting);
+  const std::string default_text = value_text(setting);
   const auto known = std::find_if(all.begin(), all.end(), [&](const KnownSetting& k) {
     return k.setting.key() == setting.key() && k.setting.effect() == setting.effect() &&
            k.setting.only() == setting.only() &&
-           (k.usual == usual || setting.key() == "data.kind" || setting.key() == "data.generator");
+           (k.default_text == default_text || setting.key() == "data.kind" ||
+            setting.key() == "data.generator");
   });
   if (known == all.end()) {
-    all.push_back({setting, usual, {model}});
+    all.push_back({setting, default_text, {model}});
   } else if (known->models.back() != model) {
     known->models.push_back(model);
   }
 }
 
-// All kinds of data, and all generators.
+// One DataOptions for each kind of data and each generator.
 std::vector<DataOptions> sources() {
   using Kind = DataOptions::Kind;
   using Generator = DataOptions::Generator;
@@ -112,7 +113,7 @@ std::string description_of(const KnownSetting& known, const std::string& model) 
   if (!s.words().empty()) text += ": " + words_text(s.words());
   for (const std::string& m : known.models) {
     const std::string preset = model.empty() || m == model ? preset_for_files(m, s.key()) : "";
-    if (preset.empty() || preset == known.usual) continue;
+    if (preset.empty() || preset == known.default_text) continue;
     text += "; without a job file the default" + (model.empty() ? " of " + m : "") + " is " +
             s.written(preset);
   }
@@ -152,7 +153,7 @@ std::string in_force_text(Settings& settings, const std::function<bool(const Set
                    [](auto* a, auto* b) { return section_index(*a) < section_index(*b); });
   std::string text, section;
   for (const Setting* s : all) {
-    const std::string value = s->written(usual_text(*s));
+    const std::string value = s->written(value_text(*s));
     if (!settings.unmet(*s).empty() || value == "\"\"" || value == "{}") continue;
     if (section_of(*s) != section) {
       section = section_of(*s);
@@ -186,7 +187,7 @@ std::string settings_help(const std::string& model, bool all) {
     }
     const bool varies = summarises && section != "data";
     text += fmt::format("  {:<16} {:<12} {}\n", s.key().substr(section.size() + 1),
-                        varies ? "by model" : s.written(known.usual),
+                        varies ? "by model" : s.written(known.default_text),
                         summarises ? std::string(common->summary) : description_of(known, model));
   }
   if (all) return text;

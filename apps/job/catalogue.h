@@ -1,4 +1,6 @@
-// Every setting that some job may have.
+// The catalogue of all settings that any job can have, collected from every model and every kind of
+// data. It serves `hemiola options`, and tells a misspelled key from one that belongs to another
+// model.
 #pragma once
 
 #include <array>
@@ -11,23 +13,24 @@
 
 namespace hemiola {
 
-// Of a job file, in the order in which people read them.
+// The sections of a job file, in the order in which they are printed.
 inline constexpr std::array<std::string_view, 7> kSections = {
     "job", "data", "model", "train", "sync", "cluster", "checkpoint"};
 
 // The position in kSections of the section that the setting belongs to.
 size_t section_index(const Setting& setting);
 
-// Two models may give the same key other defaults or another meaning: then it is here twice.
+// A key occurs more than once if models give it different defaults or descriptions.
 struct KnownSetting {
-  Setting setting;                  // has no value
-  std::string usual;                // its default
+  Setting setting;                  // only the declaration; its variable no longer exists
+  std::string default_text;         // its default
   std::vector<std::string> models;  // models that have the setting
 };
 
 std::span<const KnownSetting> known_settings();
 
-// The setting that `key` belongs to: sync.tables for "sync.tables.items". nullptr: there is none.
+// The setting that `key` belongs to: sync.tables for "sync.tables.items". Old names are accepted.
+// Returns nullptr for an unknown key.
 const KnownSetting* find_known(std::string_view key);
 
 // One line for each section, with the settings that have an effect in this job and are `shown`.

@@ -1,5 +1,7 @@
 #include "job/file_job.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 #include <filesystem>
@@ -13,8 +15,10 @@
 #include "data/tabular/table_plan.h"
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/json.h"
+#include "hemiola/core/text/number_text.h"
 #include "hemiola/io/publish.h"
 #include "hemiola/io/untrusted.h"
+#include "job/catalogue.h"
 #include "models/list.h"
 
 namespace hemiola {
@@ -28,18 +32,18 @@ struct Preset {
   Written value;
 };
 
-// What is learnt from a kind of data, and how, unless somebody says otherwise.
-struct Course {
+// A model for a kind of data, with the settings that it gets unless the user overrides them.
+struct Recipe {
   std::string_view kind;  // data.kind
   Holds holds;
   std::string model;
   std::vector<Preset> settings;
 };
 
-// Of courses that fit, the last one is taken.
-const std::vector<Course>& courses() {
+// If several recipes fit, the last one is taken.
+const std::vector<Recipe>& recipes() {
   static const std::vector<Preset> kNet = {{"model.hidden", "64"}, {"train.optimizer", "adam"}};
-  static const std::vector<Course> all = {
+  static const std::vector<Recipe> all = {
       {"ratings", Holds::ratings, "mf", {{"model.dim", 32}}},
       {"ratings", Holds::clicks, "ranking", {}},
       {"triples", Holds::triples, "kge", {{"train.evaluate_every", 5}}},
@@ -54,7 +58,7 @@ const std::vector<Course>& courses() {
   return all;
 }
 
-// "ratings" of "data/ratings.csv.gz", "data/ratings/" and "data/ratings/*.csv".
+// The job name: "ratings" for "data/ratings.csv.gz", "data/ratings/" and "data/ratings/*.csv".
 std::string name_of_files(const std::string& list) {
   fs::path path = list.substr(0, list.find(','));
   if (!path.has_filename()) path = path.parent_path();
@@ -62,8 +66,8 @@ std::string name_of_files(const std::string& list) {
     path = fs::absolute(path).parent_path();
   }
   fs::path name = fs::absolute(path).lexically_normal().filename();
-  for (const char* packed : {".gz", ".zst", ".bz2"}) {
-    if (name.extension() == packed) name = name.stem();
+  for (const char* compressed : {".gz", ".zst", ".bz2"}) {
+    if (name.extension() == compressed) name = name.stem();
   }
   return name.stem().string();
 }
@@ -74,11 +78,11 @@ std::string list_of(const std::vector<std::string>& names) {
   return text;
 }
 
-// No data.kind of a job, which has them as ratings.
+// Accepted as data.kind only for a data file. The job itself reads clicks as the kind "ratings".
 constexpr std::string_view kClicks = "clicks";
 
-// The kind of data that the command line asks for; empty: none.
-std::string kind_asked(const JobText& overrides) {
+// The kind of data that the command line asks for, or an empty text.
+std::string requested_kind(const JobText& overrides) {
   if (const std::string kind = overrides.last("data.kind"); !kind.empty()) {
     return kind == kClicks ? "ratings" : kind;
   }
@@ -95,40 +99,40 @@ std::string kind_asked(const JobText& overrides) {
   return "";
 }
 
-[[noreturn]] void refuse(const std::string& path) {
+[[noreturn]] void refuse_unknown_format(const std::string& path) {
   throw Error(path +
               " holds neither ratings, triples, a table, libsvm nor text, as far as its first "
               "lines tell; if it does, say so with data.kind and data.columns");
 }
 
-Course course_for(const std::string& path, const JobText& typed, const DetectedFormat& look) {
-  const std::string kind = kind_asked(typed), model = typed.last("model.kind");
-  const Course* best = nullptr;
-  for (const Course& course : courses()) {
-    const bool fits = course.holds == look.holds;
-    if (!(kind.empty() ? fits || !model.empty() : course.kind == kind)) continue;
-    if (!model.empty() && course.model != model) continue;
-    if (!best || fits) best = &course;
+Recipe recipe_for(const std::string& path, const JobText& typed, const DetectedFormat& format) {
+  const std::string kind = requested_kind(typed), model = typed.last("model.kind");
+  const Recipe* best = nullptr;
+  for (const Recipe& recipe : recipes()) {
+    const bool fits = recipe.holds == format.holds;
+    if (!(kind.empty() ? fits || !model.empty() : recipe.kind == kind)) continue;
+    if (!model.empty() && recipe.model != model) continue;
+    if (!best || fits) best = &recipe;
   }
   if (best) return *best;
-  // A model of another program has no course: it learns from what the file holds, as it is set.
+  // A model that a user has registered has no recipe, so it is trained with its own defaults.
   if (const auto other = make_model(model); other && kind.empty()) {
     DataOptions data{.train = path};
     choose_source(data, other->form(), false, false);
     Settings names;
     declare(names, data);
-    for (const Course& course : courses()) {
-      if (course.kind == names.find("data.kind").setting->text()) {
-        return {course.kind, course.holds, model, {}};
+    for (const Recipe& recipe : recipes()) {
+      if (recipe.kind == names.find("data.kind").setting->text()) {
+        return {recipe.kind, recipe.holds, model, {}};
       }
     }
   }
-  if (kind.empty() && model.empty()) refuse(path);
+  if (kind.empty() && model.empty()) refuse_unknown_format(path);
   throw Error((kind.empty() ? "model.kind=" + model : "data.kind=" + kind) +
               " needs a job file, but " + path + " is none");
 }
 
-std::string quoted(const std::string& word) {
+std::string shell_quoted(const std::string& word) {
   const bool plain = std::all_of(word.begin(), word.end(), [](unsigned char c) {
     return std::isalnum(c) ||
            std::string_view("-_.:/@+,").find(static_cast<char>(c)) != std::string_view::npos;
@@ -139,73 +143,75 @@ std::string quoted(const std::string& word) {
   return text + "'";
 }
 
-// Something that the finished model can be asked.
-std::string question_for(const Course& course, const DetectedFormat& look) {
-  if (course.model == "lda") return "--topic all";
-  if (std::ranges::find(courses(), course.model, &Course::model) == courses().end()) return "";
-  if (course.holds != look.holds || look.first.empty() || look.first[0].empty()) return "";
-  const std::string first = quoted(look.first[0]);
-  if (look.holds == Holds::ratings || look.holds == Holds::clicks) return "--user " + first;
-  if (look.holds == Holds::triples)
-    return "--head " + first + " --relation " + quoted(look.first[1]);
-  return look.holds == Holds::text ? "--near " + first : "";
+// Options for `hemiola predict` that work with the finished model, as a hint for the user.
+std::string example_query(const Recipe& recipe, const DetectedFormat& format) {
+  if (recipe.model == "lda") return "--topic all";
+  if (std::ranges::find(recipes(), recipe.model, &Recipe::model) == recipes().end()) return "";
+  if (recipe.holds != format.holds || format.first.empty() || format.first[0].empty()) return "";
+  const std::string first = shell_quoted(format.first[0]);
+  if (format.holds == Holds::ratings || format.holds == Holds::clicks) return "--user " + first;
+  if (format.holds == Holds::triples)
+    return "--head " + first + " --relation " + shell_quoted(format.first[1]);
+  return format.holds == Holds::text ? "--near " + first : "";
 }
 
-std::string said_of(const std::string& path, const Course& course, const DetectedFormat& look) {
-  if (course.kind == "bow") return path + " holds documents\n";
-  const bool clicks = course.holds == Holds::clicks;
-  std::string text = path + " holds " + (clicks ? "clicks" : std::string(course.kind));
-  if (course.holds != look.holds) return text + "\n";
-  std::vector<std::string> names = look.columns.names;
+std::string describe_data(const std::string& path, const Recipe& recipe,
+                          const DetectedFormat& format) {
+  if (recipe.kind == "bow") return path + " holds documents\n";
+  const bool clicks = recipe.holds == Holds::clicks;
+  std::string text = path + " holds " + (clicks ? "clicks" : std::string(recipe.kind));
+  if (recipe.holds != format.holds) return text + "\n";
+  std::vector<std::string> names = format.columns.names;
   if (clicks) names.resize(2);
-  // No heading says which columns these are.
-  const bool told = !look.named.empty() && look.columns.heading == 0;
-  for (size_t r = 0; r < names.size() && told; ++r) {
-    const bool there = look.columns.places[r] != Columns::kNone;
-    if (there) names[r] += " in column " + look.columns.called(r);
+  // Without a header line, the user needs the positions to check the guess.
+  const bool shows_positions = !format.named.empty() && format.columns.heading == 0;
+  for (size_t r = 0; r < names.size() && shows_positions; ++r) {
+    const bool is_present = format.columns.places[r] != Columns::kNone;
+    if (is_present) names[r] += " in column " + format.columns.called(r);
   }
   if (!names.empty()) text += ": " + list_of(names);
-  if (told) text += "; data.columns names others";
-  if (!look.no_ratings.empty()) {
-    const std::string name = look.columns.called(2);
-    text += (look.columns.heading > 0 ? "; " : "; column ") + name + " " + look.no_ratings +
-            ", data.columns.rating=" + quoted(name) + " reads it as ratings";
+  if (shows_positions) text += "; data.columns names others";
+  if (!format.no_ratings.empty()) {
+    const std::string name = format.columns.called(2);
+    text += (format.columns.heading > 0 ? "; " : "; column ") + name + " " + format.no_ratings +
+            ", data.columns.rating=" + shell_quoted(name) + " reads it as ratings";
   }
-  if (look.ambiguous) {
-    text += std::string("; data.kind=") + (look.holds == Holds::triples ? "ratings" : "triples") +
+  if (format.ambiguous) {
+    text += std::string("; data.kind=") + (format.holds == Holds::triples ? "ratings" : "triples") +
             " reads it otherwise";
   }
   return text + "\n";
 }
 
-std::string said_of(const std::string& path, const TablePlan& table, const DetectedFormat& look) {
-  const std::string other = look.columns.count == 2 ? "clicks" : "ratings";
+std::string describe_data(const std::string& path, const TablePlan& table,
+                          const DetectedFormat& format) {
+  const std::string other = format.columns.count == 2 ? "clicks" : "ratings";
   return path + " holds a table; learns " + table.text() +
          "; data.columns.label names another column" +
-         (look.ambiguous ? ", data.kind=" + other + " reads it otherwise\n" : "\n");
+         (format.ambiguous ? ", data.kind=" + other + " reads it otherwise\n" : "\n");
 }
 
 bool is_text(const TableColumn& column) { return column.kind == TableColumn::Kind::text; }
 
-double one_digit(double value) {
-  char text[32];
-  std::snprintf(text, sizeof text, "%.0e", value);
-  return std::strtod(text, nullptr);
+double round_to_one_digit(double value) {
+  double rounded = value;
+  parse_all(fmt::format("{:.0e}", value), rounded);
+  return rounded;
 }
 
-ColumnNames columns_asked(const JobText& overrides, std::span<const ColumnRole> roles) {
-  ColumnNames asked;
+ColumnNames requested_columns(const JobText& overrides, std::span<const ColumnRole> roles) {
+  ColumnNames requested;
   for (const ColumnRole& role : roles) {
     const std::string column = overrides.last("data.columns." + std::string(role.name));
-    if (!column.empty()) asked[std::string(role.name)] = {column};
+    if (!column.empty()) requested[std::string(role.name)] = {column};
   }
-  return asked;
+  return requested;
 }
 
-DetectedFormat look_as_asked(const std::string& path, const JobText& typed) {
-  const DetectedFormat look = look_at(path);
-  if (kind_asked(typed) != "ratings") return look;
-  return detect_ratings_format(path, look, columns_asked(typed, rating_roles()),
+DetectedFormat detect_format_with_hints(const std::string& path, const JobText& typed) {
+  const DetectedFormat format = look_at(path);
+  if (requested_kind(typed) != "ratings") return format;
+  return detect_ratings_format(path, format, requested_columns(typed, rating_roles()),
                                typed.last("data.kind") == kClicks);
 }
 
@@ -233,57 +239,58 @@ bool is_job_file(const std::string& path) {
 }
 
 FileJob job_for_file(std::string path, std::vector<std::string> overrides) {
-  // A shell makes several words of `parts/*.csv`.
+  // The shell expands `parts/*.csv` to several words.
   const auto is_file = [](const std::string& word) {
     return word.find('=') == word.npos && fs::exists(word);
   };
   for (const std::string& word : overrides) path += is_file(word) ? "," + word : "";
   std::erase_if(overrides, is_file);
   const JobText typed(overrides);
-  const DetectedFormat look = look_as_asked(path, typed);
-  Course course = course_for(path, typed, look);
+  const DetectedFormat format = detect_format_with_hints(path, typed);
+  Recipe recipe = recipe_for(path, typed, format);
   FileJob job;
   std::optional<TablePlan> table;
-  if (course.kind == "table") {
-    ColumnNames asked = columns_asked(typed, table_roles());
+  if (recipe.kind == "table") {
+    ColumnNames requested = requested_columns(typed, table_roles());
     if (const std::string list = typed.last("data.columns." + std::string(kIgnored));
         !list.empty()) {
-      asked[kIgnored] = {list};
+      requested[kIgnored] = {list};
     }
-    const bool linear = typed.last("model.kind") == "linear" || course.model == "lasso";
-    table = plan_table(path, asked, linear ? TableUse::linear : TableUse::net);
+    const bool linear = typed.last("model.kind") == "linear" || recipe.model == "lasso";
+    table = plan_table(path, requested, linear ? TableUse::linear : TableUse::net);
     if (typed.last("model.kind").empty()) {
-      // A linear model tells two classes.
+      // More than two classes get a neural net by default.
       const char* model = table->classes > 2 ? "model.kind=dense" : "model.kind=linear";
-      course = course_for(path, JobText({"data.kind=table", model}), look);
+      recipe = recipe_for(path, JobText({"data.kind=table", model}), format);
     }
   }
-  job.said = table ? said_of(path, *table, look) : said_of(path, course, look);
+  job.said = table ? describe_data(path, *table, format) : describe_data(path, recipe, format);
   std::vector<std::string> left_out;
   (void)listed_files(path, &left_out);
   if (!left_out.empty()) job.said += "leaves out " + list_of(left_out) + "\n";
-  job.question = question_for(course, look);
+  job.question = example_query(recipe, format);
   // Absolute paths, so that the job file that is written finds the data.
   const std::string here = fs::current_path().string();
   const auto add = [&](std::string_view key, Written value) {
     job.text.add({std::string(key), std::move(value), true, path, here, true});
   };
   add("job.name", name_of_files(path));
-  add("data.kind", std::string(course.kind));
+  add("data.kind", std::string(recipe.kind));
   add("data.train", path);
-  add("model.kind", std::string(course.model));
-  if (course.model == "linear") {
-    const bool classes = table ? table->classes == 2 : look.two_classes;
+  add("model.kind", std::string(recipe.model));
+  if (recipe.model == "linear") {
+    const bool classes = table ? table->classes == 2 : format.two_classes;
     add("model.loss", std::string(classes ? "logistic" : "squared"));
-    // Words that are rare say little: each weight has a normal prior, as in most such programs.
+    // Rare features carry little evidence, so each weight gets a normal prior, which is an L2
+    // penalty inversely proportional to the number of lines.
     const double lines = table ? 1.0 + static_cast<double>(table->lines) : 0;
-    // A text has many words, and each of them says something.
+    // Text columns get a weaker penalty, because their signal is spread over many words.
     const bool text = table && std::any_of(table->columns.begin(), table->columns.end(), is_text);
-    if (table) add("model.l2", one_digit((text ? 0.3 : classes ? 10 : 2) / lines));
+    if (table) add("model.l2", round_to_one_digit((text ? 0.3 : classes ? 10 : 2) / lines));
   }
-  for (const Preset& given : course.settings) add(given.key, given.value);
-  if (course.holds == look.holds) {
-    for (const auto& [role, column] : look.named) add("data.columns." + role, column.text);
+  for (const Preset& given : recipe.settings) add(given.key, given.value);
+  if (recipe.holds == format.holds) {
+    for (const auto& [role, column] : format.named) add("data.columns." + role, column.text);
   }
   for (JobText::Entry entry : typed.entries()) {
     if (entry.key == "data.kind" && text_of(entry.value) == kClicks) continue;
@@ -294,9 +301,9 @@ FileJob job_for_file(std::string path, std::vector<std::string> overrides) {
 }
 
 std::string preset_for_files(const std::string& model, const std::string& key) {
-  for (const Course& course : courses()) {
-    for (const Preset& preset : course.settings) {
-      if (course.model == model && preset.key == key) return text_of(preset.value);
+  for (const Recipe& recipe : recipes()) {
+    for (const Preset& preset : recipe.settings) {
+      if (recipe.model == model && preset.key == key) return text_of(preset.value);
     }
   }
   return "";
@@ -304,7 +311,7 @@ std::string preset_for_files(const std::string& model, const std::string& key) {
 
 void keep_guesses(const std::string& job_file, JobText& text) {
   if (!is_regular_file(job_file)) return;
-  std::map<std::string, bool> guessed;  // by key: the last word is the program's
+  std::map<std::string, bool> guessed;  // by key: whether the winning entry was guessed
   for (const JobText::Entry& entry : text.entries()) guessed[entry.key] = entry.guessed;
   const JobText before = read_job_file(job_file);
   for (JobText::Entry entry : before.entries()) {
@@ -328,7 +335,7 @@ std::string job_file_text(const Job& job) {
   const std::unique_ptr<Model> model = make_model(job.model_name);
   Settings settings = settings_of(copy, *model);
   std::string text;
-  for (const char* section : {"job", "data", "model", "train", "sync", "cluster", "checkpoint"}) {
+  for (const std::string_view section : kSections) {
     const std::string begin = std::string(section) + ".";
     bool first = true;
     for (const NamedSetting& named : job.engine.named()) {
@@ -338,7 +345,7 @@ std::string job_file_text(const Job& job) {
       if (std::exchange(first, false)) {
         text += (text.empty() ? "[" : "\n[") + std::string(section) + "]\n";
       }
-      // A string of JSON is one of TOML.
+      // A JSON string is also a valid TOML string.
       const Written value = setting.typed(named.text);
       const auto* string = std::get_if<std::string>(&value);
       text += named.key.substr(begin.size()) + " = " +

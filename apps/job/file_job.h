@@ -1,4 +1,6 @@
-// A file of data as a job: what it holds says which model learns it, and with which settings.
+// Training without a job file: `hemiola train ratings.csv`. The format of the data is detected from
+// their first lines, and decides the model and its preset settings. The result is an ordinary
+// JobText, which the run saves as its job file.
 #pragma once
 
 #include <string>
@@ -9,7 +11,7 @@
 
 namespace hemiola {
 
-// By its name or its first line; a file that cannot be read is none.
+// Tells a job file from a data file by its name or its first line.
 bool is_job_file(const std::string& path);
 
 struct FileJob {
@@ -18,21 +20,21 @@ struct FileJob {
   std::string question;  // options of `hemiola predict` that fit the data: "--user 196"
 };
 
-// `path`: as listed_files() takes it. `overrides`: more files, and key=value, as on the command
-// line. Throws Error when no model learns from such a file.
+// `path` is a list of files as for listed_files(). `overrides` are the remaining words of the
+// command line: more files, and key=value. Throws Error if no model can be trained on such a file.
 FileJob job_for_file(std::string path, std::vector<std::string> overrides);
 
 // The value that a setting of this model gets when `hemiola train` is given a file of data instead
 // of a job file; empty if the setting has no such preset.
 std::string preset_for_files(const std::string& model, const std::string& key);
 
-// A run that goes on keeps what was guessed when it began: the file may hold more by now.
-// `job_file`: that of the run.
+// For resuming: restores the guessed model settings from the run's `job_file`. Guessing again could
+// give other values, because the data file may have grown.
 void keep_guesses(const std::string& job_file, JobText& text);
 
-// A job file that makes the same job again, wherever it lies.
+// The text of a job file that reproduces this job.
 std::string job_file_text(const Job& job);
-// Makes the folder too, if it is missing.
+// Writes that text, and creates the folder if it is missing.
 void write_job_file(const std::string& path, const Job& job);
 
 }  // namespace hemiola

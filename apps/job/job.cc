@@ -18,24 +18,23 @@ namespace {
 
 void declare(Settings& s, TrainOptions& o) {
   s.add("train.epochs", o.epochs,
-        "passes over the training data; 0: until the model predicts the held-out part no better, "
-        "and "
-        "the best one is kept")
+        "passes over the training data; 0: stop when the held-out metric no longer improves, and "
+        "keep the best model")
       .from(0, 1e6);
   s.add("train.evaluate_every", o.evaluate_every,
         "epochs between two evaluations; 0: only the last epoch")
       .from(0, 1e6);
   s.add("train.save", o.save, "save the model in the run's folder");
   s.add("train.scaling", o.scaling, {{"auto", true}, {"none", false}},
-        "fit the steps of a worker to the number of workers; none: each takes the steps as set");
+        "adapt batch size and learning rate to the number of workers; none: use them as set");
 }
 
 void declare_model_kind(Settings& s, Job& job) {
   Words<std::string> models;
-  // Words only borrow their texts. No model is added once a job was made.
+  // Static, because Words only refers to its texts. No model is registered after the first job.
   static const std::vector<std::string> names = model_names();
   for (const std::string& name : names) models.emplace_back(name, name);
-  s.add("model.kind", job.model_name, models, "what is learnt");
+  s.add("model.kind", job.model_name, models, "the model to train");
 }
 
 std::string key_and_value(const Setting& s) { return s.key() + " is \"" + s.text() + "\""; }
@@ -56,13 +55,14 @@ Parallelism parallelism_of(const Job& job) {
 void complete(Settings& settings, Model& model, Job& job) {
   const Setting &kind = *settings.find("data.kind").setting,
                 &generator = *settings.find("data.generator").setting;
-  const bool made = job.data.kind == DataOptions::Kind::synthetic;
+  const bool generated = job.data.kind == DataOptions::Kind::synthetic;
   if (!model.learns_from(job.data)) {
     throw Error("model.kind = \"" + job.model_name + "\" learns from " + name_of(model.form()) +
-                ", but " + key_and_value(made && can_be_made(model.form()) ? generator : kind));
+                ", but " +
+                key_and_value(generated && can_be_made(model.form()) ? generator : kind));
   }
   model.complete(job.data);
-  if (!made && job.data.train.empty()) {
+  if (!generated && job.data.train.empty()) {
     throw Error("`data.train` is missing: " + key_and_value(kind) +
                 ", so it names the file to train on");
   }
@@ -76,16 +76,17 @@ void complete(Settings& settings, Model& model, Job& job) {
 }
 
 std::string unusual_text(Settings& settings, const Job& job) {
-  Job plain;
+  Job defaults;
   const auto model = make_model(job.model_name);
-  // Models have defaults for each kind of data.
-  plain.data = {.kind = job.data.kind, .generator = job.data.generator};
-  Settings usual = settings_of(plain, *model);
-  plain.data.kind = DataOptions().kind, plain.data.generator = DataOptions().generator;
+  // A model's defaults depend on the kind of data.
+  defaults.data = {.kind = job.data.kind, .generator = job.data.generator};
+  Settings default_settings = settings_of(defaults, *model);
+  defaults.data.kind = DataOptions().kind, defaults.data.generator = DataOptions().generator;
   return in_force_text(settings, [&](const Setting& s) {
-    const auto sets = [&](const NamedSetting& n) { return s.entry_of(n.key).has_value(); };
-    const Setting* same = usual.find(s.key()).setting;
-    return std::ranges::any_of(job.engine.named(), sets) && (!same || same->values() != s.values());
+    const auto is_written = [&](const NamedSetting& n) { return s.entry_of(n.key).has_value(); };
+    const Setting* same = default_settings.find(s.key()).setting;
+    return std::ranges::any_of(job.engine.named(), is_written) &&
+           (!same || same->values() != s.values());
   });
 }
 
@@ -120,7 +121,7 @@ void refuse_unused(const WrittenSettings& written, Settings& settings, const Job
       keys.push_back(known.setting.key());
       if (!known.setting.entry_of(entry.key)) continue;
       models.insert(known.models.begin(), known.models.end());
-      is_default = is_default || known.usual == text_of(entry.value);
+      is_default = is_default || known.default_text == text_of(entry.value);
       if (condition.empty()) condition = settings.unmet(known.setting);
     }
     if (models.empty()) refuse_unknown_key(entry, keys);
@@ -149,7 +150,7 @@ Settings settings_of(Job& job, Model& model) {
 Job make_job(const JobText& text) {
   const WrittenSettings written(text.entries());
   Job job;
-  // The other settings depend on the model and its data.
+  // Read the model and the kind of data first, because they decide which other settings exist.
   Settings choices;
   declare(choices, job.data);
   declare_model_kind(choices, job);
@@ -160,7 +161,7 @@ Job make_job(const JobText& text) {
   job.train.evaluate_every = model->usual_evaluate_every();
   Settings settings = settings_of(job, *model);
   job.engine.apply(written, settings);
-  // Where to get the job file's data does not help with other data.
+  // data.source says where to get the job file's data, which does not apply to other data.
   if (is_on_command_line(written, "data.train") && !is_on_command_line(written, "data.source")) {
     job.data.source.clear();
   }
@@ -190,16 +191,16 @@ std::string data_settings(const Job& job) {
   return text;
 }
 
-LoadedTask load_task(const Job& job, const Runner& run, CacheOptions packed, Learnt learnt) try {
-  packed.folder = job.data.packed;
-  // Several nodes on a machine share a copy, which one of them makes.
-  if (job.engine.nodes() > 1) packed.from_bytes = std::min(packed.from_bytes, uint64_t{4} << 20);
-  packed.settings = data_settings(job);
-  packed.memory = uint64_t{job.data.memory_mb} << 20;
+LoadedTask load_task(const Job& job, const Runner& run, CacheOptions cache, Learnt learnt) try {
+  cache.folder = job.data.packed;
+  // Nodes on the same machine share one cache file, so caching already pays for smaller inputs.
+  if (job.engine.nodes() > 1) cache.from_bytes = std::min(cache.from_bytes, uint64_t{4} << 20);
+  cache.settings = data_settings(job);
+  cache.memory = uint64_t{job.data.memory_mb} << 20;
   return job.model->load(
       job.data,
       {job.engine.seed(), job.engine.nodes() * job.engine.workers(), parallelism_of(job),
-       job.train.epochs, std::move(packed), std::move(learnt)},
+       job.train.epochs, std::move(cache), std::move(learnt)},
       run);
 } catch (const MissingFile& missing) {
   if (job.data.source.empty()) throw;

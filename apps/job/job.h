@@ -1,5 +1,10 @@
-// A job: all settings of a run, as values. make_job() makes it from what somebody wrote
-// (job_text.h); it does not change afterwards.
+// A job of the built-in trainer: the engine's settings, the data, the model and the training
+// schedule, as checked and complete values.
+//
+// make_job() builds it from what the user wrote (job_text.h), and it does not change afterwards:
+//
+//   const Job job = make_job({"model.kind=mf", "data.train=ratings.csv", "cluster.nodes=4"});
+//   const LoadedTask task = load_task(job, runner);
 #pragma once
 
 #include <algorithm>
@@ -20,10 +25,10 @@ namespace hemiola {
 class JobText;
 
 struct TrainOptions {
-  uint32_t epochs = 0;          // 0: until the model predicts held-out data no better
+  uint32_t epochs = 0;          // 0: stop early, when the held-out metric no longer improves
   uint32_t evaluate_every = 1;  // epochs; 0: only the last
   bool save = true;
-  bool scaling = true;  // of steps, by the number of workers
+  bool scaling = true;  // adapt batch size and learning rate to the number of workers
 };
 
 struct Job {
@@ -32,8 +37,8 @@ struct Job {
   std::string model_name = "mf";
   std::shared_ptr<const Model> model;
   TrainOptions train;
-  std::string in_force;
-  std::string unusual;  // those of in_force that somebody has set to another value than the default
+  std::string in_force;  // for printing: all settings that have an effect, a line per section
+  std::string unusual;   // the same, but only those that the user has changed from the default
 };
 
 // Throws Error for an unknown key, an impossible value, or settings that contradict each other.
@@ -43,12 +48,12 @@ Job make_job(const JobText& text);
 // The settings that decide what is read, as lines "key = value".
 std::string data_settings(const Job& job);
 
-// Reads or makes the data and sets up the task. `packed`: what the job does not say itself;
-// `learnt`: as in RunShape. Throws Error.
-LoadedTask load_task(const Job& job, const Runner& run, CacheOptions packed = {},
+// Reads or generates the data and sets up the task. `cache` supplies the cache options that are not
+// settings of the job; `learnt` is passed on in RunShape. Throws Error.
+LoadedTask load_task(const Job& job, const Runner& run, CacheOptions cache = {},
                      Learnt learnt = {});
 
-// All settings that a job with this model has. They point into `job` and `model`, which must
+// Declares all settings of a job with this model. They point into `job` and `model`, which must
 // outlive them. REQUIRES: data.kind and data.generator are set.
 Settings settings_of(Job& job, Model& model);
 

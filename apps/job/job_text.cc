@@ -1,5 +1,7 @@
 #include "job/job_text.h"
 
+#include <fmt/core.h>
+
 #define TOML_EXCEPTIONS 0
 #define TOML_ENABLE_FORMATTERS 0
 #include <toml++/toml.h>
@@ -21,10 +23,10 @@ namespace hemiola {
 namespace {
 
 std::string line_of(const std::string& path, const toml::node& node) {
-  return path + ":" + std::to_string(node.source().begin.line);
+  return fmt::format("{}:{}", path, node.source().begin.line);
 }
 
-Written written(const std::string& key, const toml::node& node, const std::string& where) {
+Written toml_value(const std::string& key, const toml::node& node, const std::string& where) {
   if (const auto* b = node.as_boolean()) return b->get();
   if (const auto* i = node.as_integer()) return i->get();
   if (const auto* d = node.as_floating_point()) return d->get();
@@ -46,7 +48,7 @@ void read_into(JobText& job, const std::string& prefix, const toml::table& table
       read_into(job, key, *below, path, folder);
     } else {
       const bool unknown = below && !known;  // make_job() reports it
-      job.add({key, unknown ? Written(false) : written(key, node, where), true, where, folder});
+      job.add({key, unknown ? Written(false) : toml_value(key, node, where), true, where, folder});
     }
   }
 }
@@ -102,8 +104,8 @@ JobText parse_job(std::string_view text, const std::string& path) {
   const toml::parse_result parsed = toml::parse(text, path);
   if (!parsed) {
     const auto& error = parsed.error();
-    throw Error(path + ":" + std::to_string(error.source().begin.line) +
-                " is not TOML: " + std::string(error.description()));
+    throw Error(
+        fmt::format("{}:{} is not TOML: {}", path, error.source().begin.line, error.description()));
   }
   JobText job;
   const std::filesystem::path file(path);

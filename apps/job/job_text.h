@@ -1,5 +1,5 @@
-// A job as somebody wrote it: a list of settings from a job file and from key=value overrides. If a
-// setting occurs more than once, the last one counts.
+// A job as the user wrote it: a list of settings from a job file and from key=value overrides. If a
+// setting occurs more than once, the last one wins.
 #pragma once
 
 #include <initializer_list>
@@ -24,7 +24,7 @@ class JobText {
   // An entry with an old name is stored under the current one.
   void add(Entry entry);
 
-  // The text of the last setting with this key; empty: there is none.
+  // The text of the last setting with this key, or an empty text if there is none.
   std::string last(std::string_view key) const;
 
   const std::vector<Entry>& entries() const { return entries_; }

@@ -22,7 +22,7 @@ TEST(JobSync, Partitions_rotate_under_each_scheme_of_tables_where_that_is_possib
             "\"rotate\" needs blocks of data that each use few partitions of the rows, which "
             "model.kind = \"linear\" does not have");
   EXPECT_EQ(error_of({"cluster.nodes=4", "sync.scheme=rotate", "sync.compress=bf16"}),
-            "under \"rotate\" rows travel as they are; leave sync.compress out");
+            "under \"rotate\" partitions are sent uncompressed; leave sync.compress out");
 }
 
 TEST(JobSync, Several_nodes_change_the_default_scheme) {

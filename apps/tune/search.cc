@@ -9,10 +9,11 @@ namespace {
 constexpr double kFirstStep = 0.2, kLastStep = 0.04;
 constexpr double kGrowth = 1.4, kShrinkage = 0.25;
 
-// Where a parabola is lowest that has these values at -1, 0 and 1. REQUIRES: `middle` is least.
-double lowest(double left, double middle, double right) {
-  const double bend = left + right - 2 * middle;
-  return std::isfinite(bend) && bend > 0 ? (left - right) / (2 * bend) : 0;
+// The position of the minimum of the parabola with these values at -1, 0 and 1.
+// REQUIRES: `middle` is the smallest.
+double parabola_minimum(double left, double middle, double right) {
+  const double curvature = left + right - 2 * middle;
+  return std::isfinite(curvature) && curvature > 0 ? (left - right) / (2 * curvature) : 0;
 }
 
 }  // namespace
@@ -20,13 +21,13 @@ double lowest(double left, double middle, double right) {
 Point search(Point start, const std::function<double(const Point&)>& value) {
   Point best = std::move(start);
   double least = value(best);
-  // Goes there if it is better.
-  const auto look = [&](size_t i, double at) {
+  // Evaluates `best` with coordinate i set to `at`, and moves there if that is better.
+  const auto try_point = [&](size_t i, double at) {
     if (at < 0 || at > 1 || at == best[i]) return kNoValue;
-    Point there = best;
-    there[i] = at;
-    const double found = value(there);
-    if (is_less(found, least)) least = found, best = std::move(there);
+    Point candidate = best;
+    candidate[i] = at;
+    const double found = value(candidate);
+    if (is_less(found, least)) least = found, best = std::move(candidate);
     return found;
   };
   std::vector<double> steps(best.size(), kFirstStep);
@@ -34,17 +35,17 @@ Point search(Point start, const std::function<double(const Point&)>& value) {
   for (size_t i = 0; std::any_of(steps.begin(), steps.end(), matters); i = (i + 1) % steps.size()) {
     double& step = steps[i];
     const double from = best[i], before = least;
-    const double ahead = look(i, from + step);
+    const double ahead = try_point(i, from + step);
     if (least < before) {
       step *= kGrowth;
       continue;
     }
-    const double behind = look(i, from - step);
+    const double behind = try_point(i, from - step);
     if (least < before) {
       step *= -kGrowth;
       continue;
     }
-    look(i, from + step * lowest(behind, before, ahead));
+    try_point(i, from + step * parabola_minimum(behind, before, ahead));
     step *= kShrinkage;
   }
   return best;

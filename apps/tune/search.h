@@ -1,7 +1,9 @@
-// Looks for the least value of a function that is expensive to ask, such as the error of a model by
-// its settings. Asks for one coordinate after the other: a step up, a step down, and if neither is
-// better, the lowest point of the parabola through the three values. Steps that succeed grow,
-// others shrink, until they are too small to matter.
+// Minimises a function that is expensive to evaluate and has no gradient, such as the validation
+// error of a model as a function of its hyperparameters.
+//
+// It is a coordinate search. For one coordinate after the other it tries a step forward, a step
+// back, and, if neither is better, the minimum of the parabola through the three values. A step
+// size grows after a success and shrinks after a failure; the search ends when all are too small.
 //
 // Source: Hooke, Jeeves: "Direct Search" Solution of Numerical and Statistical Problems (JACM
 // 1961), the exploratory moves.
@@ -14,18 +16,18 @@
 
 namespace hemiola {
 
-// Coordinates from 0 to 1.
+// Every coordinate is between 0 and 1.
 using Point = std::vector<double>;
 
-// Worse than all values. If all further ones are this, a search soon ends.
+// Worse than any real value. A caller ends the search early by returning only this.
 inline constexpr double kNoValue = std::numeric_limits<double>::infinity();
 
-// Whether a value is less by more than chance. Nothing is changed for less.
+// Whether `value` is lower by at least 0.05 %. Smaller differences are treated as noise.
 inline bool is_less(double value, double than) {
   return than == kNoValue ? value < than : value < than - 5e-4 * std::abs(than);
 }
 
-// Asks for `start` first, and never outside of 0 to 1. Returns the best point.
+// Evaluates `start` first, and never a point outside the unit cube. Returns the best point.
 Point search(Point start, const std::function<double(const Point&)>& value);
 
 }  // namespace hemiola

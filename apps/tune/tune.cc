@@ -1,8 +1,9 @@
 #include "tune/tune.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
-#include <cstdio>
 #include <cstdlib>
 #include <map>
 #include <span>
@@ -21,11 +22,11 @@
 namespace hemiola {
 namespace {
 
-// Where the time is short, all trials end after as many epochs as the first one had in this part of
-// it.
-constexpr double kPartForFirst = 1.0 / 8;
-// With fewer than these a trial only shows what learns fastest at first.
-constexpr size_t kFewestEpochs = 3;
+// If the first trial uses more than this share of the time, the epochs that it has finished become
+// the limit for all trials.
+constexpr double kFirstTrialTimeShare = 1.0 / 8;
+// A shorter trial would only show which settings learn fastest at the start.
+constexpr size_t kMinTrialEpochs = 3;
 
 bool is_named(const JobText& text, const std::string& key) {
   const auto& all = text.entries();
@@ -33,17 +34,19 @@ bool is_named(const JobText& text, const std::string& key) {
                      [&](const auto& entry) { return entry.key == key && !entry.guessed; });
 }
 
-// Settings describe the learning, not the machines, so one process is enough to try them.
+// The job for a trial. The searched settings do not depend on the cluster, so one process is
+// enough.
 JobText trial_text(const JobText& text, const Job& job) {
   JobText trial;
   for (const JobText::Entry& entry : text.entries()) {
-    const bool machines = entry.key.starts_with("sync.") || entry.key.starts_with("checkpoint.") ||
-                          entry.key.starts_with("cluster.");
-    if (!machines || entry.key == "cluster.workers") trial.add(entry);
+    const bool is_about_nodes = entry.key.starts_with("sync.") ||
+                                entry.key.starts_with("checkpoint.") ||
+                                entry.key.starts_with("cluster.");
+    if (!is_about_nodes || entry.key == "cluster.workers") trial.add(entry);
   }
   trial.set("train.save=false");
   if (!is_named(text, "train.evaluate_every")) trial.set("train.evaluate_every=1");
-  // Test data are for the end.
+  // Keep the test data out of the search if there are validation data.
   if (!job.data.valid.empty()) trial.set("train.evaluate_on=valid");
   return trial;
 }
@@ -54,11 +57,10 @@ std::string list_of(const std::vector<std::string>& words, const char* between) 
   return text;
 }
 
-// As "key=value", with two digits.
+// The setting at position `at` (0 to 1) of its range as "key=value", with two significant digits.
 std::string setting_text(const SearchRange& range, double at) {
-  char digits[32];
-  std::snprintf(digits, sizeof digits, "%.1e", range.low * std::pow(range.high / range.low, at));
-  const double value = std::strtod(digits, nullptr);
+  double value = range.low * std::pow(range.high / range.low, at);
+  parse_all(fmt::format("{:.1e}", value), value);
   const bool whole = find_known(range.key)->setting.kind() == Setting::Kind::whole;
   return range.key + "=" + number_text(whole ? std::round(value) : value);
 }
@@ -111,20 +113,22 @@ class Trials {
     }
     if (passed_() >= 1) return kNoValue;
     const auto [known, is_new] = errors_.emplace(settings, kNoValue);
-    if (is_new) known->second = try_out(settings);
+    if (is_new) known->second = run_one(settings);
     return known->second;
   }
 
-  double try_out(const std::vector<std::string>& settings) {
+  double run_one(const std::vector<std::string>& settings) {
     JobText text = text_;
     for (const std::string& s : settings) text.set(s);
     const Job job = make_job(text);
-    const auto tell = [this](const std::string& line) { events_.text(line + "\n"); };
-    const LoadedTask loaded = load_task(job, thread_runner(job.engine.workers()), {.say = tell});
+    const auto print_line = [this](const std::string& line) { events_.text(line + "\n"); };
+    const LoadedTask loaded =
+        load_task(job, thread_runner(job.engine.workers()), {.say = print_line});
     if (tuned_.trials++ == 0) begin(loaded);
     const double begun = passed_();
     TrialRun run = run_trial(
-        job, loaded, [&](auto epochs) { return goes_on(epochs, passed_() - begun); }, events_);
+        job, loaded, [&](auto epochs) { return should_continue(epochs, passed_() - begun); },
+        events_);
     if (!run.failed.empty() && failed_.empty()) failed_ = run.failed;
     if (!run.result) return kNoValue;
     const Tuned::Trial trial{settings, deciding(run.result->metrics)};
@@ -134,7 +138,7 @@ class Trials {
     least_ = error;
     best_epochs_ = std::move(run.epochs);
     tuned_.best = trial;
-    say(trial);
+    print_trial(trial);
     return error;
   }
 
@@ -153,27 +157,27 @@ class Trials {
     events_.text(loaded.description + "\ntries " + list_of(keys, ", ") + "\n");
   }
 
-  void say(const Tuned::Trial& trial) const {
-    char line[128];
-    std::snprintf(line, sizeof line, "trial %-3u %s %-8.5g %8s  ", tuned_.trials,
-                  trial.quality.name.c_str(), trial.quality.value,
-                  human_seconds(best_epochs_.back().elapsed).c_str());
+  void print_trial(const Tuned::Trial& trial) const {
+    const std::string line =
+        fmt::format("trial {:<3} {} {:<8.5g} {:>8}  ", tuned_.trials, trial.quality.name,
+                    trial.quality.value, human_seconds(best_epochs_.back().elapsed));
     const std::string settings = list_of(trial.settings, " ");
     events_.text(line + (settings.empty() ? "the job as it is" : settings) + "\n");
   }
 
-  // `taken`: the part of the time that this trial has had.
-  bool goes_on(std::span<const EpochRecord> epochs, double taken) {
+  // `time_share` is the share of the time budget that this trial has used.
+  bool should_continue(std::span<const EpochRecord> epochs, double time_share) {
     if (passed_() >= 1) return false;
-    if (epochs.size() < kFewestEpochs) return true;
+    if (epochs.size() < kMinTrialEpochs) return true;
     const bool first = best_epochs_.empty();
-    if (first && taken > kPartForFirst && least_error(epochs) < kNoValue) {
+    if (first && time_share > kFirstTrialTimeShare && least_error(epochs) < kNoValue) {
       tuned_.epochs = static_cast<uint32_t>(epochs.size());
     }
     return (tuned_.epochs == 0 || epochs.size() < tuned_.epochs) && !is_behind(epochs);
   }
 
-  // It is worse than the best trial was at half its age, and will hardly overtake that.
+  // Whether the trial is worse than the best one was after half as many epochs. It is then unlikely
+  // to catch up.
   bool is_behind(std::span<const EpochRecord> epochs) const {
     const std::span best(best_epochs_);
     return least_error(epochs) > least_error(best.first(std::min(best.size(), epochs.size() / 2)));
@@ -188,7 +192,7 @@ class Trials {
   std::map<std::vector<std::string>, double> errors_;  // by settings
   double least_ = kNoValue;
   std::vector<EpochRecord> best_epochs_;
-  std::string failed_;  // why the first trial failed that did
+  std::string failed_;  // the error of the first trial that failed
   Tuned tuned_;
 };
 
@@ -204,8 +208,8 @@ std::string result_text(const Tuned& tuned) {
   std::string text = "result:  " + quality(best);
   if (!tuned.evaluated_on.empty()) text += " on " + tuned.evaluated_on;
   if (tuned.trials == 1) return text + "; there was no time for a second trial\n";
-  text += " after " + std::to_string(tuned.trials) + " trials";
-  if (tuned.epochs > 0) text += " of " + std::to_string(tuned.epochs) + " epochs";
+  text += fmt::format(" after {} trials", tuned.trials);
+  if (tuned.epochs > 0) text += fmt::format(" of {} epochs", tuned.epochs);
   if (best.settings.empty()) return text + "; no other settings were better\n";
   return text + "; before: " + (first.quality.name.empty() ? "none" : quality(first)) + "\n";
 }
@@ -231,7 +235,7 @@ Job tuned_job(JobText text, const Tuned& tuned) {
       job.engine.has_named("train.evaluate_on")) {
     return job;
   }
-  // Training then ends by the data that the settings were chosen by, and test data stay new to it.
+  // Early stopping then uses the validation data, as the search did, so the test data stay unseen.
   text.set("train.evaluate_on=both");
   return make_job(text);
 }

@@ -1,5 +1,7 @@
-// Finds good values for the settings that decide how well a model learns (Model::searched), by
-// training with them.
+// `hemiola tune`: hyperparameter search. Each model lists the settings worth searching and their
+// ranges (Model::searched). A coordinate search (search.h) moves through them on a logarithmic
+// scale, and each trial trains the model and evaluates it on held-out data. Trials that fall far
+// behind the best one are stopped early.
 #pragma once
 
 #include <cstdint>
@@ -16,21 +18,21 @@ namespace hemiola {
 
 struct Tuned {
   struct Trial {
-    std::vector<std::string> settings;  // beside those of the job: "train.learning_rate=0.12"
-    Metric quality;                     // without a name: training failed
+    std::vector<std::string> settings;  // in addition to the job's: "train.learning_rate=0.12"
+    Metric quality;                     // has no name if training failed
   };
   Trial first, best;  // the first one has the job's own settings
   uint32_t trials = 0;
-  uint32_t epochs = 0;       // in each, where the time did not allow more; 0: as many as help
+  uint32_t epochs = 0;       // limit per trial, if time was short; 0: no limit
   std::string evaluated_on;  // "9966 held-out ratings"
 };
 
-// The part of the time for the search that has passed; from 1 on it ends.
+// Returns the fraction of the time budget that has been used. The search ends at 1.
 using TimePassed = std::function<double()>;
 
-// Trains in this process, whatever the job says about machines, and writes nothing but a line for
-// each trial that is better than all before. Searches what the user has not named. Throws Error
-// if there is nothing to search, nothing to judge by, or no result.
+// Searches the settings that the user has not written. Trials run in this process, whatever the job
+// says about nodes. They write no files, and print one line for each new best result. Throws Error
+// if there is nothing to search, no held-out data, or no result.
 Tuned tune(const JobText& text, const TimePassed& passed, EventStream& events);
 
 // The same job with the best settings.

@@ -1,6 +1,6 @@
-// The engine's settings for one job, as typed values: the sections [job], [sync], [cluster] and
-// [checkpoint]. It describes how the nodes work together and says nothing about a model or its
-// data.
+// The engine's settings for one job as typed values: the sections [job], [sync], [cluster] and
+// [checkpoint]. Applications see them only through EngineSettings (hemiola/engine_settings.h),
+// which fills this struct in, so that the options of the protocols can stay private.
 #pragma once
 
 #include <algorithm>
@@ -24,7 +24,7 @@ struct MeetingOptions {
   bool tcp = false;        // also between nodes on one machine, instead of Unix sockets
   std::string rendezvous;  // tcp:HOST:PORT, where node 0 of a launched job listens
   std::string secret_file;
-  net::EtcdAccess etcd;  // no endpoints: the launcher stores the membership
+  net::EtcdAccess etcd;  // without endpoints, the launcher stores the membership
   net::TlsSettings tls;
 };
 
@@ -38,6 +38,7 @@ struct EngineConfig {
   MeetingOptions meeting;
   CheckpointOptions checkpoint;
 
+  // The settings that the user has written. This list and the next include the application's.
   std::vector<Named> named;
   // All settings as key and text, including defaults.
   std::vector<std::pair<std::string, std::string>> values;

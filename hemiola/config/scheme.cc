@@ -9,7 +9,7 @@ std::string Scheme::name() const {
 }
 
 Scheme parse_scheme(std::string_view text) {
-  // Under averages the tables are only used at the end, when they receive the model.
+  // An averaging scheme uses tables only at the end, to receive the finished model.
   if (names_average(text)) return {false, parse_staleness("async"), parse_average(text)};
   if (text == "rotate") return {false, parse_staleness("async"), {}, true};
   try {

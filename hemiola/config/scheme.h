@@ -1,4 +1,6 @@
-// sync.scheme: how workers synchronise, by rows in tables or by averaging whole models.
+// The setting sync.scheme, which says how workers synchronise. There are two families: workers
+// either read and update single rows of shared tables, within a staleness bound, or each has a
+// replica of the whole model and the replicas are averaged.
 #pragma once
 
 #include <optional>
@@ -12,14 +14,14 @@ namespace hemiola {
 
 struct Scheme {
   bool shared = false;                 // one node, whose workers update the same rows directly
-  StalenessRule staleness;             // of tables
-  std::optional<AverageRule> average;  // empty: the scheme uses tables
-  bool rotate = false;                 // async, with the placement of that name
+  StalenessRule staleness;             // how old a row may be when it is read
+  std::optional<AverageRule> average;  // empty if the scheme uses tables
+  bool rotate = false;                 // "rotate": async with the placement rotate
 
   std::string name() const;
 };
 
-// Throws Error with a list of the schemes.
+// Throws Error, which lists the schemes, if `text` is none of them.
 Scheme parse_scheme(std::string_view text);
 
 }  // namespace hemiola

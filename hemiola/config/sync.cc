@@ -1,5 +1,7 @@
 #include "hemiola/config/sync.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <set>
 
@@ -13,7 +15,7 @@ namespace {
 
 CodecRule parse_codec(std::string_view text) { return text; }
 
-using Draws = SamplingRule::Kind;
+using SamplingKind = SamplingRule::Kind;
 using Updates = SyncOptions::Updates;
 
 // A strict table adds up its rows in a fixed order on a fixed node, so rows must not move.
@@ -35,8 +37,10 @@ void complete_placement(SyncOptions& o) {
     adapts = adapts || o.placement_of(table).adapts();
     refuse_strict(o.staleness_of(table), o.placement_of(table), " of table `" + table + "`");
   }
-  if (!o.sampling) o.sampling = SamplingRule{adapts ? Draws::local : Draws::independent};
-  if (o.strict && (o.sampling->kind == Draws::postponed || o.sampling->kind == Draws::local)) {
+  if (!o.sampling)
+    o.sampling = SamplingRule{adapts ? SamplingKind::local : SamplingKind::independent};
+  if (o.strict &&
+      (o.sampling->kind == SamplingKind::postponed || o.sampling->kind == SamplingKind::local)) {
     throw Error("sync.sampling = \"" + o.sampling->name() +
                 "\" prefers local rows, so runs under `bsp strict` would not be equal bit by "
                 "bit; use independent or pool");
@@ -83,7 +87,8 @@ void complete_average(SyncOptions& o, const SyncContext& context) {
   o.placement = Placement{};
 }
 
-// Pieces travel as they are, and to nodes that chance picks.
+// Whether rotation is the default placement. Partitions cannot be compressed, and the order in
+// which they visit the nodes depends on timing, which rules out strict runs.
 bool should_rotate(const SyncOptions& o, const SyncContext& context) {
   return context.workload.has_partitions && o.average.codec == CodecRule::Kind::none &&
          !any_strict(o) && o.placements.empty();
@@ -97,7 +102,7 @@ void check_rotation(const SyncOptions& o, const SyncContext& context) {
                 context.workload.name + " does not have");
   }
   if (o.average.codec == CodecRule::Kind::none) return;
-  throw Error("under \"rotate\" rows travel as they are; leave sync.compress out");
+  throw Error("under \"rotate\" partitions are sent uncompressed; leave sync.compress out");
 }
 
 void complete_tables(SyncOptions& o, const SyncContext& context) {
@@ -105,8 +110,10 @@ void complete_tables(SyncOptions& o, const SyncContext& context) {
   if (scheme.staleness.name() == "bsp") scheme.staleness.strict = o.strict;
   o.strict = o.strict || scheme.staleness.strict;
   if (scheme.shared && context.nodes > 1) {
-    throw Error("sync.scheme = \"shared\" is for one node; with " + std::to_string(context.nodes) +
-                " nodes choose bsp, bsp strict, ssp(S), essp(S) or async");
+    throw Error(
+        fmt::format("sync.scheme = \"shared\" is for one node; with {} nodes choose bsp, bsp "
+                    "strict, ssp(S), essp(S) or async",
+                    context.nodes));
   }
   const bool lockfree = (scheme.shared || scheme.rotate) && context.workload.can_average;
   if (o.updates == Updates::chosen) o.updates = lockfree ? Updates::lockfree : Updates::exact;
@@ -147,32 +154,31 @@ void declare(Settings& s, SyncOptions& o) {
         "how workers synchronise. Rows in tables: shared (one node), bsp, bsp strict, ssp(S), "
         "essp(S), async. Averaged replicas: merge, allreduce, local(H), outer(H), groups(M, S), "
         "gossip, pushsum, consensus, backup_workers. Partitions that move between nodes: rotate");
-  s.add("sync.strict", o.strict, "runs are equal bit by bit")
+  s.add("sync.strict", o.strict, "deterministic mode: two runs give the same result bit by bit")
       .only("sync.scheme=bsp|allreduce|local|outer");
   s.add("sync.updates", o.updates, {{"exact", Updates::exact}, {"lockfree", Updates::lockfree}},
         "lockfree: threads of a node may overwrite each other's updates")
       .only(tables);
   s.add("sync.tables", o.tables, parse_staleness,
-        "schemes of single tables: { items = \"ssp(2)\" }")
+        "overrides the scheme for single tables: { items = \"ssp(2)\" }")
       .only(tables);
   s.add("sync.placement", o.placement, parse_placement,
         "which node owns or copies a row: rotate, static, relocate, replicate, replicate(N), nups, "
-        "nups(N), "
-        "intent")
+        "nups(N), intent")
       .only(tables);
   s.add("sync.placements", o.placements, parse_placement,
-        "placements of single tables: { relations = \"replicate\" }")
+        "overrides the placement for single tables: { relations = \"replicate\" }")
       .only(tables);
   s.add("sync.sampling", o.sampling, parse_sampling,
-        "how negatives are drawn: independent, pool, pool(U, G), postponed, local")
+        "how negative samples are drawn: independent, pool, pool(U, G), postponed, local")
       .only(tables);
   s.add("sync.copies", o.copies,
-        "nodes that store each row: with 2 no row is lost when a node dies; else 2 if the job "
+        "nodes that store each row: with 2, no row is lost when a node fails; auto: 2 if the job "
         "survives lost nodes")
       .from(1, 2)
       .automatic();
   s.add("sync.compress", o.average.codec, parse_codec,
-        "codec for messages between nodes: none, bf16, quantise(2|4|8); replicas also: "
+        "codec for messages between nodes: none, bf16, quantise(2|4|8); for replicas also "
         "topk(SHARE), sign, lowrank(R)");
   declare(s, o.average);
 }
@@ -182,15 +188,16 @@ namespace {
 constexpr std::string_view kOfTables[] = {"sync.updates",    "sync.tables",   "sync.placement",
                                           "sync.placements", "sync.sampling", "sync.copies"};
 
-// One process shares its memory. Where each block of data has rows of its own, they rotate.
-// Else they merge their changes; codecs and equal bits need a fixed number of steps. Settings of
-// tables ask for tables, and so does a model whose replicas have no mean.
-std::string scheme_for(const SyncOptions& o, const SyncContext& context) {
+// A single node shares its memory. Several nodes use tables if the user has written a setting for
+// tables or if replicas cannot be averaged. Otherwise they rotate partitions where the workload has
+// them, and merge their changes where it has not. Rotation cannot compress, and a dense workload
+// that is compressed or strict needs a fixed number of steps between averages.
+std::string default_scheme(const SyncOptions& o, const SyncContext& context) {
   if (context.nodes == 1) return "shared";
   if (context.asks_for_tables || !context.workload.can_average) return "essp(3)";
-  const bool packs = o.average.codec != CodecRule::Kind::none;
-  if (context.workload.has_partitions) return packs ? "essp(3)" : "rotate";
-  return context.workload.is_dense && (packs || o.strict) ? "local(8)" : "merge";
+  const bool compresses = o.average.codec != CodecRule::Kind::none;
+  if (context.workload.has_partitions) return compresses ? "essp(3)" : "rotate";
+  return context.workload.is_dense && (compresses || o.strict) ? "local(8)" : "merge";
 }
 
 }  // namespace
@@ -202,7 +209,7 @@ bool is_of_tables(std::string_view key) {
 }
 
 void complete(SyncOptions& o, const SyncContext& context) {
-  if (!o.scheme) o.scheme = parse_scheme(scheme_for(o, context));
+  if (!o.scheme) o.scheme = parse_scheme(default_scheme(o, context));
   if (o.copies == 0) o.copies = !o.averages() && context.may_lose ? 2 : 1;
   if (o.averages()) {
     complete_average(o, context);

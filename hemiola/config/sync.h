@@ -1,4 +1,9 @@
-// [sync]: how workers synchronise, which node holds a row, and how messages are compressed.
+// The section [sync]: how workers synchronise, which node holds a row, and how messages are
+// compressed.
+//
+// Most of these settings depend on each other and on the workload, so they start out unset.
+// declare() binds them to their keys, the user's values are stored, and complete() then chooses the
+// rest and refuses combinations that cannot work.
 #pragma once
 
 #include <map>
@@ -24,13 +29,13 @@ struct SyncOptions {
   std::optional<Placement> placement;
   std::optional<SamplingRule> sampling;
   Updates updates = Updates::chosen;
-  uint32_t copies = 0;  // of each row: 2 if a node may be lost
+  uint32_t copies = 0;  // nodes that store each row; by default 2 if a node may be lost
 
   bool strict = false;                          // two runs give the same result bit by bit
-  std::map<std::string, StalenessRule> tables;  // for single tables, like `placements`
-  std::map<std::string, Placement> placements;
-  RowCoding coding;        // of rows in tables
-  AverageOptions average;  // its codec, sync.compress, is for tables too
+  std::map<std::string, StalenessRule> tables;  // overrides the scheme for single tables
+  std::map<std::string, Placement> placements;  // overrides the placement for single tables
+  RowCoding coding;        // compression of table rows, derived from average.codec
+  AverageOptions average;  // its codec (sync.compress) also applies to tables
 
   bool averages() const { return scheme->average.has_value(); }
   // Whether partitions rotate. If single tables have placements of their own, only those count,

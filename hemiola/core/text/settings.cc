@@ -116,7 +116,7 @@ Written Setting::typed(const std::string& text) const {
   if (parse_all(text, whole)) return whole;
   double real = 0;
   if (!parse_all(text, real)) return text;
-  // 1e6 is how people write a large whole number.
+  // Accept 1e6 as a whole number, because people write large ones that way.
   const bool is_whole = real == std::floor(real) && std::abs(real) < 9e15;
   if (kind_ == Kind::whole && is_whole) return static_cast<int64_t>(real);
   return real;

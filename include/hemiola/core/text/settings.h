@@ -1,11 +1,16 @@
-// What people may tell a part of the program: for each setting its key, where its value lives, what
-// it may be, and what it does. A part declares its settings beside its options:
+// Declarations of settings: for each one its key, the variable that holds its value, the values it
+// accepts, and a description.
+//
+// A setting can be written in a job file or as key=value on the command line, is listed by `hemiola
+// options`, and needs a good error message when it is wrong. All of this follows from a single
+// declaration, which a component writes beside its struct of options:
 //
 //   void declare(Settings& s, MfOptions& o) {
-//     s.add("model.dim", o.factors, "floats per user and per item").from(1, 4096);
+//     s.add("model.dim", o.dim, "floats per user and per item").from(1, 4096);
 //   }
 //
-// Job files, key=value overrides, `hemiola options` and the messages about mistakes follow from it.
+// The default is the value that the variable has when it is declared. A Setting points to its
+// variable, so the options must not move or be destroyed while the Settings are in use.
 #pragma once
 
 #include <cstdint>
@@ -22,10 +27,10 @@
 
 namespace hemiola {
 
-// A value as a job file has it, with its type.
+// A value as the user wrote it. A job file gives it a type; the command line gives only text.
 using Written = std::variant<bool, int64_t, double, std::string>;
 
-// The words of a setting that is one of several things.
+// The choices of an enumerated setting: each word with the value that it stands for.
 template <class E>
 using Words = std::vector<std::pair<std::string_view, E>>;
 
@@ -34,16 +39,20 @@ class Setting {
   enum class Kind : uint8_t { flag, whole, real, text, table };
   enum class Path : uint8_t { none, one, several };
 
-  // Limits of a number.
+  // The following functions refine a declaration and can be chained.
+  // The smallest and the largest value of a number.
   Setting& from(double low, double high = 4294967295.0) { return low_ = low, high_ = high, *this; }
   Setting& unit(std::string_view unit) { return unit_ = unit, *this; }
-  // "train.optimizer=adagrad|sgd": has an effect only then; of several conditions, all.
+  // The setting has an effect only under this condition, such as "train.optimizer=adagrad|sgd".
+  // Several conditions are separated by spaces, and all of them must hold.
   Setting& only(std::string_view when) { return only_ = when, *this; }
-  // "auto" stands for the value 0, which the part replaces by what fits.
+  // The setting accepts "auto", which is stored as 0 (or as an empty text). The component that
+  // declared it then chooses a value.
   Setting& automatic() { return automatic_ = true, *this; }
-  // A text that may also be a number, and is then written without quotes: 0.9 or "cosine".
+  // The setting is a text that may also be a number, which needs no quotes: 0.9 or "cosine".
   Setting& or_number() { return or_number_ = true, *this; }
-  // Names a file, or several with commas between: relative to the folder of the job file.
+  // The setting names a file, or several separated by commas. In a job file, relative paths begin
+  // at the folder of that file.
   Setting& path(bool several = false) { return path_ = several ? Path::several : Path::one, *this; }
 
   const std::string& key() const { return key_; }
@@ -52,33 +61,34 @@ class Setting {
   const std::string& only() const { return only_; }
   const std::vector<std::string>& words() const { return words_; }
   Kind kind() const { return kind_; }
-  Path names() const { return path_; }
+  Path names() const { return path_; }  // whether the value names files
 
   // The value as key=value would set it: "3", "true", "ssp(3)", "auto".
   std::string text() const;
-  // What a right value looks like: "a whole number from 1 to 4096".
+  // Describes the valid values: "a whole number from 1 to 4096".
   std::string wanted() const;
-  // A text from the command line as the type that is wanted.
+  // Converts a text from the command line to this setting's type, if that is possible.
   Written typed(const std::string& text) const;
-  // Whether the type, the limits and the words allow it.
+  // Whether the value has the right type and is within the limits or among the words.
   bool allows(const Written& value) const;
-  // REQUIRES: allowed. `entry`: of a table. Throws Error when the text cannot be understood.
+  // Stores the value; for a table, in its entry `entry`. Throws Error if a text cannot be parsed.
+  // REQUIRES: allows(value).
   void set(const Written& value, const std::string& entry = {});
-  // The entry that a key names: `items` of "sync.tables.items", "" of the setting's own key; none
-  // for the key of another setting.
+  // The table entry that `key` names, such as "items" for "sync.tables.items". Returns "" for the
+  // setting's own key, and nullopt for the key of another setting.
   std::optional<std::string> entry_of(std::string_view key) const;
-  // A value's text as a job file has it: with quotes where it is a text.
+  // Formats a value for a job file, that is, with quotes if it is a text.
   std::string written(const std::string& text) const;
-  // The key and its text; of a table those of each entry.
+  // The key and the text of the value. A table returns one pair for each entry.
   std::vector<std::pair<std::string, std::string>> values() const;
 
  private:
   friend class Settings;
   using Entries = std::map<std::string, std::string>;
-  struct Parsed {  // a value that is more than a number or a text
+  struct Parsed {  // accessors for a value that has its own notation
     std::function<std::string()> text;
     std::function<void(const std::string&)> read;
-    std::function<Entries()> entries;  // of tables, and their way in
+    std::function<Entries()> entries;  // this and read_entry are set only for tables
     std::function<void(const std::string&, const std::string&)> read_entry;
   };
   using Place = std::variant<bool*, int32_t*, uint32_t*, uint64_t*, float*, double*, std::string*,
@@ -93,7 +103,8 @@ class Setting {
   Path path_ = Path::none;
 };
 
-// The settings of a job, bound to its options. REQUIRES: the options stay where they are.
+// A list of declared settings. Each add() binds `key` to the variable `place`; `effect` is the
+// description that users see. The returned reference is valid until the next add().
 class Settings {
  public:
   // A bool, a number, a text, a list of sizes ("256, 128"), or a Duration in seconds.
@@ -119,8 +130,8 @@ class Settings {
     for (const auto& [word, value] : words) added.words_.emplace_back(word);
     return added;
   }
-  // A value with a notation of its own, such as ssp(3). An optional one is "auto" while it is
-  // empty.
+  // A value with its own notation, such as ssp(3), which `parse` reads and T::name() writes. An
+  // empty optional is written as "auto".
   template <class T>
   Setting& add(std::string_view key, T& place, T (*parse)(std::string_view),
                std::string_view effect) {
@@ -141,7 +152,7 @@ class Settings {
                Setting::Parsed{[&place] { return place ? place->name() : "auto"; }, read, {}, {}},
                effect);
   }
-  // Such values by name: `{ items = "ssp(2)" }`.
+  // A table of such values by name: `{ items = "ssp(2)" }`.
   template <class T>
   Setting& add(std::string_view key, std::map<std::string, T>& place, T (*parse)(std::string_view),
                std::string_view effect) {
@@ -156,16 +167,17 @@ class Settings {
     return add(key, Setting::Parsed{{}, {}, entries, read}, effect);
   }
 
-  // The setting that a key sets; of "sync.tables.items" that is sync.tables, and the entry `items`.
+  // The setting that a key belongs to, or nullptr. For "sync.tables.items" that is the setting
+  // sync.tables and the entry "items".
   struct Found {
     Setting* setting = nullptr;
     std::string entry;
   };
   Found find(std::string_view key);
 
-  // The first condition of Setting::only() that does not hold, for people: `train.optimizer =
-  // "sgd", but that is "adagrad"`; empty: all do, and the setting is in force. A word such as
-  // `outer` also stands for outer(8).
+  // Describes the first condition of Setting::only() that does not hold: `train.optimizer = "sgd",
+  // but that is "adagrad"`. Returns an empty text if all hold, so that the setting has an effect.
+  // In a condition, a word such as `outer` also matches outer(8).
   std::string unmet(const Setting& setting);
 
   std::vector<Setting>& all() { return all_; }
@@ -176,11 +188,12 @@ class Settings {
   std::vector<Setting> all_;
 };
 
-// "3", "true", "ssp(3)"; and the same for a message: `the text "abc"`.
+// "3", "true", "ssp(3)".
 std::string text_of(const Written& value);
+// The same for an error message, where a text is marked as one: `the text "abc"`.
 std::string shown_as_written(const Written& value);
 
-// "a, b or c" of words in quotes.
+// Lists words in quotes: "a", "b" or "c".
 std::string words_text(const std::vector<std::string>& words);
 
 }  // namespace hemiola
