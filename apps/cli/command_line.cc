@@ -15,7 +15,8 @@
 namespace hemiola {
 namespace {
 
-// Texts as typed. They are converted after parsing, so that errors are in our words.
+// Arguments as the user typed them. They are converted after CLI11 has parsed the command line, so
+// that we control the error messages.
 struct Raw {
   std::optional<uint32_t> nodes, workers, min_nodes, max_nodes;
   std::optional<uint64_t> seed;
@@ -27,17 +28,16 @@ struct Raw {
 };
 
 void add_run_options(CLI::App& app, Command& command, Raw& raw) {
-  app.add_option("job", command.job_file, "the job file (TOML), or a file of data to learn from")
+  app.add_option("job", command.job_file, "the job file (TOML), or a data file to train on")
       ->required()
       ->type_name("FILE");
   app.add_option("settings", command.overrides, "settings that override the job file's")
       ->type_name("key=value");
-  app.add_option("--nodes", raw.nodes, "node processes (cluster.nodes)")->type_name("N");
+  app.add_option("--nodes", raw.nodes, "number of node processes (cluster.nodes)")->type_name("N");
   app.add_option("--workers", raw.workers, "worker threads per node (cluster.workers)")
       ->type_name("W");
-  app.add_option("--seed", raw.seed, "seed of everything random (job.seed)")->type_name("S");
-  app.add_flag("--json", command.flags.json,
-               "print the summary's JSON, and nothing else, on stdout");
+  app.add_option("--seed", raw.seed, "seed for all random choices (job.seed)")->type_name("S");
+  app.add_flag("--json", command.flags.json, "print only the summary, as JSON, on standard output");
   app.add_flag("-q,--quiet", command.flags.quiet, "print only warnings and errors");
   app.add_flag("-v,--verbose", command.flags.verbose, "also print the log of the nodes");
 }
@@ -96,11 +96,12 @@ void add_running(CLI::App& app, Command& command, const char* which) {
 
 void add_stalls(CLI::App& app, Command& command, Raw& raw) {
   app.add_option("--stall-chance", command.flags.stall_chance,
-                 "probability that a step stalls, to see the effect of stragglers")
+                 "probability that a step stalls, which imitates stragglers")
       ->check(CLI::Range(0.0, 1.0))
       ->type_name("P");
-  app.add_option("--stall", raw.stall, "how long it stalls; else 50ms")->type_name("TIME");
-  app.add_option("--throw", raw.throws, "workers of this node throw an exception in this step")
+  app.add_option("--stall", raw.stall, "duration of a stall (default: 50ms)")->type_name("TIME");
+  app.add_option("--throw", raw.throws,
+                 "make the workers of this node throw an exception in this step")
       ->type_name("NODE:STEP");
 }
 
@@ -109,44 +110,47 @@ void add_inspect(CLI::App& app, InspectOptions& options) {
                  "a run: NAME, NAME/7 or its folder; or the folder of checkpoints or of a model")
       ->required()
       ->type_name("RUN");
-  app.add_flag("--fast", options.fast, "do not read the files to verify their checksums");
+  app.add_flag("--fast", options.fast, "skip verifying the checksums of the files");
 }
 
 void add_time(CLI::App& app, Raw& raw) {
-  app.add_option("--time", raw.time, "ends after this time, if not before; else 10m")
-      ->type_name("TIME");
+  app.add_option("--time", raw.time, "time budget of the search (default: 10m)")->type_name("TIME");
 }
 
 void add_world(CLI::App& app, Command& command, Raw& raw) {
-  app.add_option("--latency", raw.latency, "of a message, one way; else 50us")->type_name("TIME");
-  app.add_option("--jitter", raw.jitter, "random extra latency, at most; else 10us")
+  app.add_option("--latency", raw.latency, "one-way latency of a message (default: 50us)")
       ->type_name("TIME");
-  app.add_option("--bandwidth", raw.bandwidth, "of each node and direction; else 10Gbit")
+  app.add_option("--jitter", raw.jitter, "maximum random extra latency (default: 10us)")
+      ->type_name("TIME");
+  app.add_option("--bandwidth", raw.bandwidth, "bandwidth per node and direction (default: 10Gbit)")
       ->type_name("RATE");
-  app.add_option("--slow-node", raw.slow_nodes, "this node computes this many times slower")
+  app.add_option("--slow-node", raw.slow_nodes, "slow a node down by a factor, such as 3:6x")
       ->type_name("NODE:TIMESx")
       ->allow_extra_args(false);  // the next word is a setting, not another node
-  app.add_option("--kill", raw.kills, "this node dies at this time")
+  app.add_option("--kill", raw.kills, "kill a node at this virtual time")
       ->type_name("NODE:TIME")
       ->allow_extra_args(false);
-  app.add_option("--restart", raw.restarts, "a node that was killed joins again at this time")
+  app.add_option("--restart", raw.restarts, "let a killed node rejoin at this virtual time")
       ->type_name("NODE:TIME")
       ->allow_extra_args(false);
   app.add_option("--spread", command.flags.spread,
-                 "a step takes up to this share longer or shorter; else 0")
+                 "vary the duration of steps by up to this fraction (default: 0)")
       ->type_name("SHARE")
       ->check(CLI::Range(0.0, 0.99));
-  app.add_option("--cost-per-example", raw.cost, "time to compute an example; else as calibrated")
+  app.add_option("--cost-per-example", raw.cost,
+                 "time to compute one example (default: as calibrated)")
       ->type_name("TIME");
-  app.add_option("--calibration", command.calibration, "file of `hemiola calibrate`")
+  app.add_option("--calibration", command.calibration, "file written by `hemiola calibrate`")
       ->type_name("FILE");
 }
 
 void add_data(CLI::App& app, DataSetOptions& options) {
-  app.add_option("name", options.name, "which one; else lists them")->type_name("NAME");
-  app.add_option("--out", options.out, "folder; else runs/ and the name")->type_name("DIR");
-  app.add_option("--seed", options.seed, "seed of random choices; else 1")->type_name("S");
-  app.add_option("--examples", options.examples, "of ratings and clicks; else 1e6")->type_name("N");
+  app.add_option("name", options.name, "the data set; without a name, list them")
+      ->type_name("NAME");
+  app.add_option("--out", options.out, "output folder (default: runs/NAME)")->type_name("DIR");
+  app.add_option("--seed", options.seed, "seed for random choices (default: 1)")->type_name("S");
+  app.add_option("--examples", options.examples, "number of ratings or clicks (default: 1e6)")
+      ->type_name("N");
 }
 
 void add_run(CLI::App& app, std::string& run) {
@@ -158,8 +162,9 @@ void add_export(CLI::App& app, ExportOptions& options) {
   app.add_option("--to", options.format, "npy, csv, word2vec, word2vec-binary or safetensors")
       ->required()
       ->type_name("FORMAT");
-  app.add_option("--table", options.table, "only this table")->type_name("NAME");
-  app.add_option("--out", options.out, "the file, or the folder; else export in the run's folder")
+  app.add_option("--table", options.table, "export only this table")->type_name("NAME");
+  app.add_option("--out", options.out,
+                 "output file or folder (default: export/ in the run's folder)")
       ->type_name("PATH");
 }
 
@@ -169,32 +174,34 @@ void add_predict(CLI::App& app, PredictOptions& options) {
                         const char* type = "NAME") {
     app.add_option(flag, text, what)->type_name(type);
   };
-  part("--near", options.near, "the rows that are most like this one");
+  part("--near", options.near, "the rows most similar to this one");
   part("--analogy", options.analogy, "what is to C as B is to A", "\"A B C\"");
-  part("--head", options.head, "with --relation: the best tails");
-  part("--relation", options.relation, "with --head or --tail: the best other ends");
-  part("--tail", options.tail, "with --relation: the best heads");
+  part("--head", options.head, "with --relation: the most likely tails of this head");
+  part("--relation", options.relation, "the relation for --head or --tail");
+  part("--tail", options.tail, "with --relation: the most likely heads of this tail");
   part("--user", options.user, "the best items for this user", "ID");
-  part("--item", options.item, "with --user: the rating of this one", "ID");
-  part("--topic", options.topic, "the likeliest words of this topic; all: of each", "NUMBER");
+  part("--item", options.item, "with --user: the predicted rating of this item", "ID");
+  part("--topic", options.topic, "the most likely words of this topic; `all` lists every topic",
+       "NUMBER");
   app.add_option("--input", options.input,
-                 "score each example of this file, which is like the training data; -: of the "
+                 "score each example of this file, in the format of the training data; - reads "
                  "standard input")
       ->type_name("FILE");
   app.add_flag("--new", options.only_new, "leave out known facts");
-  app.add_option("--facts", options.facts,
-                 "file of known triples; with --new: instead of the training data; with --input: "
-                 "further facts that ranks leave out, such as the validation set")
+  app.add_option(
+         "--facts", options.facts,
+         "file of known triples; with --new it replaces the training data, and with --input "
+         "it adds facts for filtered ranks, such as the validation set")
       ->type_name("FILE");
-  app.add_option("--table", options.table, "rows of this table; else of the first")
+  app.add_option("--table", options.table, "the table to search (default: the first)")
       ->type_name("NAME");
-  app.add_option("--top", options.top, "how many answers; else 10")
+  app.add_option("--top", options.top, "number of answers (default: 10)")
       ->check(CLI::Range(1U, 1'000'000U))
       ->type_name("N");
-  app.add_flag("--json", options.json, "answers as JSON, an object for each question");
+  app.add_flag("--json", options.json, "print one JSON object for each query");
   app.footer(
-      "A name of - is read from standard input, one question per line; several, separated by "
-      "tabs.");
+      "With - in place of a name, queries are read from standard input, one per line. Separate "
+      "several names in a line by tabs.");
 }
 
 // The word after --resume may be a setting instead of a folder.
@@ -298,7 +305,7 @@ std::variant<Command, Stop> with_words(Command command, std::vector<std::string>
   return command;
 }
 
-// Help that was asked for, or a mistake.
+// Turns an exception of CLI11 into the help text that was requested, or into a usage error.
 Stop stop_with(const CLI::App& app, const CLI::ParseError& error) {
   std::ostringstream out, wrong;
   app.exit(error, out, wrong);

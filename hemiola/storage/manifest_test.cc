@@ -206,5 +206,16 @@ TEST(Manifest, Tables_are_told_by_their_shape) {
   EXPECT_EQ(tables[1], (StoredTable{"b", 2, 3, 0, {}, {}, {}}));
 }
 
+TEST(Manifest, Settings_and_schemes_of_an_earlier_version_are_read_under_their_current_names) {
+  Manifest old = example_checkpoint();
+  old.settings = {{"model.factors", "8"}, {"train.rate", "0.1"}, {"sync.scheme", "lend"}};
+  old.scheme = "lend";
+  const Manifest read = parse_manifest(to_json(old), "manifest.json");
+  const std::map<std::string, std::string> current = {
+      {"model.dim", "8"}, {"train.learning_rate", "0.1"}, {"sync.scheme", "rotate"}};
+  EXPECT_EQ(read.settings, current);
+  EXPECT_EQ(read.scheme, "rotate");
+}
+
 }  // namespace
 }  // namespace hemiola
