@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs the wheel and the libraries that people would take instead, and runs bench/peers/libraries.py.
+# Installs the wheel and the libraries to compare with, and runs bench/peers/libraries.py.
 set -eu
 cd "$(dirname "$0")/.."
 scripts/setup.sh --python

@@ -12,8 +12,8 @@ set(slow_tests
     average_real_test averages_test every_scheme_test kge_umls_test partition_test
     placement_stress_test placement_sweep_test real_oracle_test resume_sim_test same_learning_test
     table_coding_test table_survival_test
-    auto_nodes_test.py cut_test.py edges_test.py etcd_test.py library_test.py packed_test.py
-    reproduction_test.py ray)
+    auto_nodes_test.py data_cache_test.py edges_test.py etcd_test.py library_test.py
+    network_partition_test.py reproduction_test.py ray)
 
 # The two lists below have the longest tests in the order in which they start, so that none of them
 # starts last. Simulations only compute. They are assigned to the processors in turn and run at a
@@ -21,8 +21,8 @@ set(slow_tests
 set(long_simulations same_learning_test swarm_test placement_sweep_test averages_test
     partition_test table_survival_test every_scheme_test sweep_test)
 set(long_real_tests wheel survival_test.py library_test.py reproduction_test.py resume_test.py
-    etcd_test.py cut_test.py edges_test.py command_line_test.py auto_nodes_test.py
-    placement_stress_test launching_test.py)
+    etcd_test.py network_partition_test.py edges_test.py command_line_test.py
+    auto_nodes_test.py placement_stress_test launching_test.py)
 
 function(hemiola_spanning_test name library)
   if(name IN_LIST long_simulations)

@@ -15,8 +15,9 @@ import subprocess
 import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-SAME = ("model.dim=64 model.bias=false train.optimizer=sgd train.learning_rate=0.02 train.epochs=20 "
-        "train.evaluate_every=0 train.save=false checkpoint.every=none cluster.workers=1").split()
+SAME = ("model.dim=64 model.bias=false train.optimizer=sgd train.learning_rate=0.02 "
+        "train.epochs=20 train.evaluate_every=0 train.save=false checkpoint.every=none "
+        "cluster.workers=1").split()
 
 
 def cpu_and_rmse(words, folder):

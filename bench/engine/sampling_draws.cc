@@ -60,7 +60,7 @@ double draw_ns(Client& client) {
   return (cpu_seconds() - start) * 1e9 / kDraws;
 }
 
-// Rows are dealt out in turn, so that each of n nodes has every n-th.
+// Rows are assigned round-robin, so that each of n nodes has every n-th.
 void measure(const SamplerSpec& spec, const std::string& rule, uint32_t nodes) {
   TableOptions table;
   table.spec = {"rows", spec.count, 1, 0, {}};

@@ -4,7 +4,7 @@
 usage: bench/scaling/backup_workers.py [--jobs NAMES] [--epochs N] [--real] [--set SETTING]...
                                [--program build/hemiola]
 
-Trains each job under `consensus` (everybody waits for all neighbours) and under `backup_workers` (the
+Trains each job under `consensus` (each waits for all neighbours) and under `backup_workers` (the
 slowest neighbours are left out, their number chosen anew in every round) on the same random graph
 of degree 4. In the simulator, with real gradients and steps of 20 ms, give or take 30 %; with
 --real in ten processes on this machine whose delays are slept.

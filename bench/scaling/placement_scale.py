@@ -2,7 +2,8 @@
 """How does training scale under each placement? The simulated network has 10 Gbit/s and 50 us.
 
 usage: bench/scaling/placement_scale.py [--jobs kge,word2vec,mf] [--placements NAMES]
-                                        [--nodes 8,16,64] [--program build/hemiola] [--again] [--plot]
+                                        [--nodes 8,16,64] [--program build/hemiola]
+                                        [--again] [--plot]
 
 Trains each job in the simulator on 1, 8, 16 and 64 nodes of 8 workers under each placement. Its
 data are made here, with keys drawn by a power law of exponent 1.1. The speed-up is the time of the
@@ -50,8 +51,8 @@ JOBS = {
     "word2vec": {
         "cost": "1us",
         "settings": ["data.kind=text", "data.train={data}/text.txt", "data.min_count=1",
-                     "model.kind=word2vec", "model.dim=100", "train.batch_size=256", "train.learning_rate=0.002",
-                     "sync.updates=lockfree"],
+                     "model.kind=word2vec", "model.dim=100", "train.batch_size=256",
+                     "train.learning_rate=0.002", "sync.updates=lockfree"],
         "none": [("replicate", 64)],
         "says": "skip-gram, 100 floats, window 5, 5 negatives",
     },

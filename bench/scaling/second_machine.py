@@ -86,8 +86,8 @@ class Jobs:
                 "data.hold_out=0.02", f"train.epochs={epochs}"]
 
     def dense(self, size):
-        more = (["model.filters=16,32", "model.hidden=128", "train.learning_rate=0.03"] if size == "long"
-                else ["model.hidden=256,128", "train.learning_rate=0.1"])
+        more = (["model.filters=16,32", "model.hidden=128", "train.learning_rate=0.03"]
+                if size == "long" else ["model.hidden=256,128", "train.learning_rate=0.1"])
         return ["data.kind=images", f"data.train={self.data}/mnist/train-images-idx3-ubyte.gz",
                 f"data.test={self.data}/mnist/t10k-images-idx3-ubyte.gz", "model.kind=dense",
                 "train.epochs=8", *more]
@@ -219,7 +219,7 @@ def compare(name, settings, arguments):
     real = {nodes: [] for nodes in {"usual": (1, 2, 4), "long": (1,)}.get(size, (1, 2))}
     crowded = []
     for nodes in real if any(s.startswith("data.cache") for s in settings) else ():
-        Run(program, [*settings, "train.epochs=1"], nodes)  # makes the packed copies
+        Run(program, [*settings, "train.epochs=1"], nodes)  # fills the data cache
     for _ in range(1 if size == "long" else arguments.runs):
         for nodes, runs in real.items():
             runs.append(Run(program, settings, nodes))

@@ -58,7 +58,7 @@ TEST(AverageMean, Workers_with_unequal_work_come_to_the_end_of_each_pass) {
 }
 
 // Each joins when its step ends, and its values count by what it has done.
-TEST(AverageMean, Under_local_without_a_number_nobody_waits_for_a_slow_worker) {
+TEST(AverageMean, Under_merge_nobody_waits_for_a_slow_worker) {
   Trial trial = mean_trial("merge", 7);
   trial.nodes = 4;
   trial.workers_per_node = 1;

@@ -32,7 +32,8 @@ TEST(AverageMerge, Each_change_reaches_each_node_once_whatever_the_speeds_and_li
   for (uint64_t seed = 1; seed <= 300; ++seed) {
     Random random(seed);
     const auto up_to = [&](uint32_t n) { return 1 + static_cast<uint32_t>(random.below(n)); };
-    const uint32_t rows = seed % 50 == 0 ? 400'000 : up_to(40);  // more pieces than set out at once
+    const uint32_t rows =
+        seed % 50 == 0 ? 400'000 : up_to(40);  // more chunks than are sent at once
     Trial trial = merge_trial(up_to(5), rows, [&](uint32_t) { return up_to(10) - 1; });
     trial.seed = seed;
     trial.passes = 3;

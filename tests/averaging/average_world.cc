@@ -14,7 +14,7 @@ struct Job {
   std::vector<std::unique_ptr<ReplicaSet>> sets;
 };
 
-// Lets Trial::meddle change what a machine sends.
+// Lets Trial::meddle change what a state machine sends.
 class Meddled : public StateMachine {
  public:
   Meddled(std::unique_ptr<StateMachine> inner, const Trial& trial)

@@ -237,7 +237,7 @@ IN_ORDER = [["sync.scheme=bsp"], ["sync.scheme=bsp", "sync.strict=true"], ["sync
 @pytest.mark.parametrize("settings", IN_ORDER, ids=" ".join)
 @pytest.mark.slow
 @pytest.mark.quick
-def test_the_first_interrupt_ends_a_run_in_order(hemiola, settings):
+def test_the_first_interrupt_shuts_a_run_down_gracefully(hemiola, settings):
     run = hemiola.start("train", hemiola.job, "--nodes", "4", *LONG, *settings)
     try:
         wait_until(lambda: trains(hemiola))
@@ -258,7 +258,7 @@ def test_the_first_interrupt_ends_a_run_in_order(hemiola, settings):
         end(run)
 
 
-def test_the_first_interrupt_ends_a_run_of_one_process_in_order(hemiola):
+def test_the_first_interrupt_shuts_a_single_process_down_gracefully(hemiola):
     run = hemiola.start("train", hemiola.job, *LONG[:-1], stderr=subprocess.DEVNULL)
     try:
         wait_until(lambda: trains(hemiola))

@@ -130,7 +130,7 @@ def test_slurm_runs_a_job_on_the_nodes_that_it_gives(hemiola, slurm):
     whole(hemiola.summary(), nodes=4)
 
 
-def test_a_run_of_slurm_s_goes_on_without_a_task_and_ends_in_order_when_told_to(hemiola, slurm):
+def test_a_slurm_run_survives_a_lost_task_and_shuts_down_gracefully(hemiola, slurm):
     job = submit(slurm, hemiola, hemiola.job, *LONG)
     wait_until(lambda: hemiola.epochs_done() >= 2)
     ours = [pid for pid in descendants(slurm.daemons[1].pid, "hemiola")
@@ -256,7 +256,7 @@ def test_hosts_are_reached_over_ssh(hemiola, path):
     whole(hemiola.summary(), nodes=2)
 
 
-def test_a_run_over_ssh_takes_a_lost_node_in_again_and_ends_in_order(hemiola, path):
+def test_a_run_over_ssh_takes_a_lost_node_in_again_and_shuts_down_gracefully(hemiola, path):
     ssh = pathlib.Path(hemiola.write("ssh", STAND_IN.replace("exec sh", "sh")))
     ssh.chmod(0o755)
     run = subprocess.Popen([hemiola.program, "train", hemiola.job, *LONG, "--hosts=localhost",
@@ -390,7 +390,7 @@ def test_the_manifest_of_kubernetes_holds_together():
             assert ("PersistentVolumeClaim", volume["persistentVolumeClaim"]["claimName"]) in parts
 
 
-def test_pods_of_the_manifest_die_come_again_and_change_in_number(hemiola):
+def test_pods_of_the_manifest_fail_restart_and_change_in_number(hemiola):
     needs("etcd", package="etcd-server")
     parts = manifest()
     container, = parts["Job", "hemiola"]["spec"]["template"]["spec"]["containers"]
@@ -419,7 +419,7 @@ def test_pods_of_the_manifest_die_come_again_and_change_in_number(hemiola):
         assert set(pods.join().values()) == {0}, pods.said
         summary = hemiola.summary()
         assert [e["epoch"] for e in summary["epochs"]] == list(range(1, 81))
-        # A death, three that joined, three that left; some at once.
+        # One failure, three joins and three leaves, some of them at the same time.
         assert summary["view_changes"] >= 4
         once = summary["epochs"][0]["samples"]
         assert all(e["samples"] == once for e in summary["epochs"])
@@ -453,7 +453,7 @@ def test_a_leader_that_slept_through_the_end_of_the_job_does_not_go_on_alone(hem
         etcd.stop()
 
 
-def test_a_node_joins_by_hand_where_etcd_keeps_the_view(hemiola):
+def test_a_node_joins_by_hand_where_etcd_has_the_membership(hemiola):
     needs("etcd", package="etcd-server")
     etcd = Etcd(hemiola.folder)
     port = free_port()
@@ -477,7 +477,7 @@ def test_a_node_joins_by_hand_where_etcd_keeps_the_view(hemiola):
         etcd.stop()
 
 
-def test_a_job_whose_every_process_has_died_begins_anew_where_etcd_keeps_the_view(hemiola):
+def test_a_job_whose_every_process_has_failed_begins_anew_where_etcd_has_the_membership(hemiola):
     needs("etcd", package="etcd-server")
     etcd = Etcd(hemiola.folder)
     port = free_port()

@@ -77,8 +77,9 @@ def test_impossible_searches_are_refused(hemiola):
     assert hemiola.refused("tune", "books.csv", "--time", "10") == (
         "`10` is no value for --time; write for example 10m")
     assert hemiola.refused("tune", "books.csv", "train.learning_rate=1", "model.l2=1", "model.dim=2"
-                           ) == ("there is nothing to tune, because the job sets train.learning_rate and "
-                                 "model.l2 and model.dim; leave out what to search")
+                           ) == ("there is nothing to tune, because the job sets "
+                                 "train.learning_rate and model.l2 and model.dim; "
+                                 "leave out what to search")
     assert "data.hold_out" in hemiola.refused("tune", "books.csv", "data.hold_out=0")
     assert "--time" in hemiola.refused("tune", "books.csv", "--time", "0s")
     assert "train.rte" in hemiola.refused("tune", "books.csv", "train.rte=1")

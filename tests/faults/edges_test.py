@@ -238,7 +238,7 @@ def test_if_no_room_comes_the_run_is_to_be_tried_again(hemiola, disk):
     assert hemiola.failure_codes() == {"disk_full"}, said
 
 
-def test_a_node_may_die_while_the_folder_for_temporary_files_is_full(hemiola, disk):
+def test_a_node_may_fail_while_the_folder_for_temporary_files_is_full(hemiola, disk):
     if subprocess.run(["unshare", "-m", "true"], check=False).returncode != 0:
         pytest.skip("needs a namespace of mounts")
     # The test's own folder may be below /tmp, and the program too.

@@ -71,7 +71,7 @@ def etcd_of_three(hemiola):
     etcd.stop()
 
 
-def test_training_goes_on_while_members_of_etcd_die_and_nodes_too(hemiola, etcd):
+def test_training_goes_on_while_members_of_etcd_fail_and_nodes_too(hemiola, etcd):
     (hemiola.folder / "count.toml").touch()
     run = hemiola.start("train", "count.toml", *JOB, "cluster.etcd=" + ",".join(etcd.urls),
                         f"train.epochs={EPOCHS}", "--quiet")
@@ -159,7 +159,7 @@ def test_if_etcd_stays_away_another_try_has_what_was_learnt(hemiola, etcd, schem
     assert hemiola.summary()["resumed"]["epoch"] >= 5 and max(losses[5:]) < losses[3]
 
 
-def test_when_all_nodes_die_the_job_begins_again_from_the_newest_checkpoint(hemiola, etcd):
+def test_when_all_nodes_fail_the_job_begins_again_from_the_newest_checkpoint(hemiola, etcd):
     run = hemiola.start("train", hemiola.job, *JOB, "cluster.etcd=" + ",".join(etcd.urls),
                         "train.epochs=10", "checkpoint.every=2 epochs", "--quiet")
     try:

@@ -324,7 +324,7 @@ def test_a_job_whose_every_process_is_killed_again_and_again_ends_as_if_nothing_
 
 @pytest.mark.parametrize("scheme", [["async"], ["essp(2)"], ["async", "sync.placement=relocate"]],
                          ids=" ".join)
-def test_what_a_run_began_with_survives_a_death_right_behind_the_start(hemiola, scheme):
+def test_what_a_run_began_with_survives_a_failure_right_behind_the_start(hemiola, scheme):
     (hemiola.folder / "count.toml").touch()
     words = ["count.toml", "--nodes=3", "data.kind=synthetic", "data.generator=numbers",
              "data.examples=20000", "model.kind=count", "checkpoint.every=1 epoch",
@@ -428,9 +428,9 @@ def test_another_job_is_refused_by_the_name_of_the_setting(hemiola):
 
 
 @pytest.mark.parametrize("victim, way", [(0, "static"), (1, "static"), (1, "rotate")])
-def test_with_one_copy_the_rows_of_a_dead_node_come_from_the_last_checkpoint(hemiola, victim, way):
-    run = hemiola.start("train", hemiola.job, *LONG, *PACE, "train.batch_size=1000", "sync.scheme=bsp",
-                        f"sync.placement={way}")
+def test_with_one_copy_a_failed_nodes_rows_come_from_the_last_checkpoint(hemiola, victim, way):
+    run = hemiola.start("train", hemiola.job, *LONG, *PACE, "train.batch_size=1000",
+                        "sync.scheme=bsp", f"sync.placement={way}")
     try:
         wait_until(lambda: good_epoch(hemiola) >= 3, of=[run])
         os.kill(nodes_of(run.pid)[victim], signal.SIGKILL)

@@ -25,7 +25,7 @@ def finish(hemiola, run, samples):
     assert run.returncode == 0, said
     summary = hemiola.summary()
     assert [e["epoch"] for e in summary["epochs"]] == list(range(1, EPOCHS + 1))
-    # Each block counts once in each epoch, whoever died.
+    # Each block counts once in each epoch, whichever node failed.
     assert summary["samples"] == samples, said
     return said, summary
 
@@ -100,7 +100,7 @@ def test_a_frozen_node_is_left_behind_and_told_so_when_it_wakes(hemiola, undistu
         end(run)
 
 
-def test_the_run_goes_on_without_the_keeper_of_views_and_with_the_next_one(hemiola, undisturbed):
+def test_the_run_goes_on_without_the_membership_store_and_with_the_next_one(hemiola, undisturbed):
     run = hemiola.start("train", hemiola.job, *SLOW, "sync.scheme=essp(2)")
     try:
         wait_until(lambda: hemiola.epochs_done() >= 2)
@@ -154,7 +154,7 @@ def test_nothing_that_counts_as_done_is_lost_with_its_node(hemiola, scheme):
         assert run.returncode == 0, said
         summary = hemiola.summary("runs/count")
         assert summary["samples"] == 40_000 * EPOCHS, said
-        # What a dead node had done of a block is there twice. Nothing is missing.
+        # A failed node's partial block is counted twice. Nothing is missing.
         assert summary["final"]["metrics"]["missing"] == 0, said
         assert summary["survived"]["nodes_lost"] == 4, said
         assert summary["survived"]["rows_lost"] == 0, said
@@ -222,7 +222,7 @@ def test_nothing_is_lost_when_nodes_leave_with_the_only_copy(hemiola, scheme):
         end(run)
 
 
-def test_who_would_leave_too_few_is_refused_and_a_signal_ends_the_run_in_order(hemiola):
+def test_who_would_leave_too_few_is_refused_and_a_signal_ends_the_run_gracefully(hemiola):
     run = hemiola.start("train", hemiola.job, *SLOW, "--min-nodes=3")
     try:
         wait_until(lambda: hemiola.epochs_done() >= 2)
@@ -264,7 +264,7 @@ def kill_all_at_once(run):
             os.kill(node, signal_)
 
 
-def test_where_all_nodes_die_at_once_the_job_goes_on_from_its_last_checkpoint(hemiola, undisturbed):
+def test_if_all_nodes_fail_at_once_the_job_resumes_from_its_last_checkpoint(hemiola, undisturbed):
     run = hemiola.start("train", hemiola.job, *SLOW, "sync.scheme=essp(2)",
                         "checkpoint.every=2 epochs")
     try:
@@ -278,7 +278,7 @@ def test_where_all_nodes_die_at_once_the_job_goes_on_from_its_last_checkpoint(he
         end(run)
 
 
-def test_where_all_nodes_die_before_any_checkpoint_the_job_begins_again(hemiola, undisturbed):
+def test_where_all_nodes_fail_before_any_checkpoint_the_job_begins_again(hemiola, undisturbed):
     hemiola.train(*SLOW[2:], "train.epochs=1", "--quiet")  # another run's checkpoint
     run = hemiola.start("train", hemiola.job, *SLOW, "sync.scheme=bsp")
     try:
@@ -357,10 +357,10 @@ def peaks_of(hemiola, epochs, kills):
         end(run)
 
 
-def test_no_process_takes_more_memory_the_more_nodes_die(hemiola):
+def test_no_process_takes_more_memory_the_more_nodes_fail(hemiola):
     calm = peaks_of(hemiola, 10, 0)
     storm = peaks_of(hemiola, 40, 5)
-    # While a view changes the rows of before and of after are there, and messages between them.
+    # During a membership change a node holds its old rows, its new rows, and those in transit.
     assert storm["node"] < 2.2 * calm["node"] + 32, (calm, storm)
     assert storm["launcher"] < 1.2 * calm["launcher"] + 2, (calm, storm)
     assert storm["keeper"] < 1.2 * calm["keeper"] + 2, (calm, storm)
@@ -381,13 +381,13 @@ def kill_while_lending(hemiola, epochs, *settings):
         end(run)
 
 
-def test_a_death_while_lent_rows_are_measured_takes_no_other_node_with_it(hemiola):
+def test_a_failure_while_rotated_rows_are_measured_takes_no_other_node_with_it(hemiola):
     said = kill_while_lending(hemiola, 10, "data.examples=1000000", "data.test_share=0.9",
                               "data.users=5000", "data.items=2000")
     assert hemiola.summary()["survived"]["nodes_lost"] == 1, said
 
 
-def test_lent_rows_of_a_dead_node_keep_what_they_have_learnt(hemiola):
+def test_rotated_rows_of_a_failed_node_keep_what_they_have_learnt(hemiola):
     kill_while_lending(hemiola, 60, "data.examples=50000", "data.users=1000", "data.items=500")
     losses = [epoch["loss"] for epoch in hemiola.summary()["epochs"]]
     assert max(losses[59:]) < losses[50]
@@ -413,7 +413,7 @@ def test_rows_that_are_lost_after_the_last_epoch_show_in_the_result(hemiola):
     assert summary["final"]["metrics"]["rmse"] > whole["final"]["metrics"]["rmse"]
 
 
-def test_a_death_under_local_is_not_said_to_cost_nothing(hemiola):
+def test_a_failure_under_merge_is_not_said_to_cost_nothing(hemiola):
     done = simulate(hemiola, "sync.scheme=merge", "--kill=1:30ms")
     assert "updates that the lost nodes had not averaged are lost" in done.stdout
     assert hemiola.summary("runs/job/sim")["survived"]["replicas_lost"] == 1

@@ -84,7 +84,7 @@ def small_disk():
 
 
 @pytest.mark.parametrize("nodes", ["1", "2"])
-def test_a_full_disk_leaves_the_earlier_model_and_no_pieces(hemiola, nodes):
+def test_a_full_disk_leaves_the_earlier_model_and_no_partial_files(hemiola, nodes):
     hemiola.train("--quiet", "model.dim=16")
     model = hemiola.run_in() / "model"
     before = model_rows(model)

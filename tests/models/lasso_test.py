@@ -89,7 +89,8 @@ def test_workers_become_cautious_where_whole_moves_would_diverge(hemiola):
 def test_a_run_says_when_it_ends_before_the_solution(hemiola):
     write_job(hemiola)
     for workers in (1, 2):
-        said = hemiola.train("train.learning_rate=0.001", "train.save=false", f"--workers={workers}").stderr
+        said = hemiola.train("train.learning_rate=0.001", "train.save=false",
+                             f"--workers={workers}").stderr
         assert "not the exact solution" in said
         assert ("fewer workers" in said) == (workers > 1)
     assert "not the exact solution" not in hemiola.train().stderr

@@ -77,7 +77,7 @@ SCHEMES = [*((s, "static") for s in ("bsp", "bsp strict", "ssp(3)", "essp(3)", "
 
 @pytest.mark.parametrize("scheme, placement", SCHEMES)
 @pytest.mark.quick
-def test_counts_are_exact_under_every_scheme_also_when_a_node_dies(hemiola, scheme, placement):
+def test_counts_are_exact_under_every_scheme_also_when_a_node_fails(hemiola, scheme, placement):
     sync = [f"sync.scheme={scheme}", f"sync.placement={placement}"]
     seconds = simulate(hemiola, *sync)["seconds"]
     for copies, victim in ((1, 1), (2, 0)):

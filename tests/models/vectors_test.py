@@ -145,8 +145,8 @@ def test_strict_runs_of_a_graph_are_equal_bit_by_bit(circle):
 
 
 def test_a_graph_is_learnt_in_the_simulator_too(circle):
-    done = circle.run("sim", circle.job, "--nodes", "4", "--out", "sim", "train.batch_size=4", "--quiet",
-                      "--cost-per-example", "1us")
+    done = circle.run("sim", circle.job, "--nodes", "4", "--out", "sim", "train.batch_size=4",
+                      "--quiet", "--cost-per-example", "1us")
     assert done.returncode == 0, done.stderr
     assert mrr(circle, "sim") > 0.8
 
@@ -194,7 +194,8 @@ def test_nations_reach_their_known_quality(hemiola):
     if not (SHARED / "nations").exists():
         pytest.skip(f"{SHARED}/nations is not here")
     hemiola.train("--quiet", "data.kind=triples", "model.kind=kge", "model.dim=32",
-                  "model.negatives=0", "model.dropout=0.3", "train.epochs=30", "train.batch_size=32",
+                  "model.negatives=0", "model.dropout=0.3", "train.epochs=30",
+                  "train.batch_size=32",
                   *[f"data.{part}={SHARED}/nations/{part}.txt.zst"
                     for part in ["train", "valid", "test"]])
     assert mrr(hemiola) > 0.7

@@ -27,7 +27,7 @@ TableOptions options(const Case& c, uint32_t rows, uint32_t length) {
   table.spec = {.name = "rows", .rows = rows, .row_length = length};
   table.spec.init = {.kind = Initialiser::Kind::uniform, .a = -1, .b = 1, .seed = 9};
   table.placement = parse_placement(c.placement);
-  if (table.placement.rotates()) table.large_bytes = 0;  // rows are long, as pieces are
+  if (table.placement.rotates()) table.large_bytes = 0;  // rows are long, like partitions
   table.staleness = parse_staleness(c.scheme);
   return table;
 }

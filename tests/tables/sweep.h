@@ -10,7 +10,7 @@
 
 namespace hemiola::oracle {
 
-// A simulated job without a cluster machine; all nodes have the same tables and the same work.
+// A simulated job without a cluster state machine. All nodes have the same tables and work.
 struct SimulatedJob {
   using Nodes = std::vector<TableSet*>;
 

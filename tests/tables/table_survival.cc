@@ -12,13 +12,13 @@ namespace {
 
 constexpr TableId kTable{0};
 
-// Tells the town when a push is handled.
+// Tells the cluster when a push is handled.
 class Watched : public StateMachine {
  public:
-  Watched(std::unique_ptr<TableStateMachine> machine, Town& town, uint32_t first_cell,
-          WorkerId first_worker)
+  Watched(std::unique_ptr<TableStateMachine> machine, SimulatedCluster& cluster,
+          uint32_t first_cell, WorkerId first_worker)
       : machine_(std::move(machine)),
-        town_(town),
+        town_(cluster),
         first_cell_(first_cell),
         first_worker_(first_worker) {}
 
@@ -41,16 +41,16 @@ class Watched : public StateMachine {
 
  private:
   std::unique_ptr<TableStateMachine> machine_;
-  Town& town_;
+  SimulatedCluster& town_;
   uint32_t first_cell_;
   WorkerId first_worker_;
 };
 
-// Tells the town when a push is posted.
+// Tells the cluster when a push is posted.
 class WatchedPort : public WorkerPort {
  public:
-  WatchedPort(WorkerPort& port, Town& town, uint32_t cell)
-      : port_(port), town_(town), cell_(cell) {}
+  WatchedPort(WorkerPort& port, SimulatedCluster& cluster, uint32_t cell)
+      : port_(port), town_(cluster), cell_(cell) {}
 
   WorkerId worker() const override { return port_.worker(); }
   void post(Call& call) override {
@@ -66,27 +66,28 @@ class WatchedPort : public WorkerPort {
 
  private:
   WorkerPort& port_;
-  Town& town_;
+  SimulatedCluster& town_;
   uint32_t cell_;
 };
 
 class Worker {
  public:
-  Worker(WorkerPort& port, TableSet& tables, Town& town, uint32_t cell, uint64_t seed)
-      : port_(port, town, cell),
-        town_(town),
-        story_(town.story()),
+  Worker(WorkerPort& port, TableSet& tables, SimulatedCluster& cluster, uint32_t cell,
+         uint64_t seed)
+      : port_(port, cluster, cell),
+        town_(cluster),
+        scenario_(cluster.scenario()),
         client_(tables, port_),
         random_(seed),
         cell_(cell) {}
 
   void run() {
-    for (uint32_t clock = 0; clock < story_.clocks; ++clock) {
-      for (uint32_t i = 0; i < story_.calls; ++i) {
+    for (uint32_t clock = 0; clock < scenario_.clocks; ++clock) {
+      for (uint32_t i = 0; i < scenario_.calls; ++i) {
         one_call();
         port_.spend(microseconds(static_cast<int64_t>(random_.below(300))));
       }
-      if (story_.barrier_every != 0 && clock % story_.barrier_every == 1) {
+      if (scenario_.barrier_every != 0 && clock % scenario_.barrier_every == 1) {
         client_.barrier();
       } else {
         client_.tick();
@@ -104,7 +105,7 @@ class Worker {
  private:
   void one_call() {
     std::vector<Key> keys(1 + random_.below(3));
-    for (Key& key : keys) key = Key{static_cast<uint32_t>(random_.below(story_.rows))};
+    for (Key& key : keys) key = Key{static_cast<uint32_t>(random_.below(scenario_.rows))};
     const uint64_t kind = random_.below(8);
     if (kind == 0) {
       const Clock first = client_.clock() + static_cast<int32_t>(random_.below(3));
@@ -117,10 +118,10 @@ class Worker {
   }
 
   void pull(const std::vector<Key>& keys) {
-    std::vector<float> out(keys.size() * story_.cells());
+    std::vector<float> out(keys.size() * scenario_.cells());
     client_.pull(kTable, keys, out);
     for (size_t i = 0; i < keys.size(); ++i) {
-      town_.check_read(cell_, keys[i], out.data() + i * story_.cells());
+      town_.check_read(cell_, keys[i], out.data() + i * scenario_.cells());
     }
   }
 
@@ -136,8 +137,8 @@ class Worker {
   }
 
   void push(const std::vector<Key>& keys) {
-    std::vector<float> deltas(keys.size() * story_.cells());
-    for (size_t i = 0; i < keys.size(); ++i) deltas[i * story_.cells() + cell_] = 1;
+    std::vector<float> deltas(keys.size() * scenario_.cells());
+    for (size_t i = 0; i < keys.size(); ++i) deltas[i * scenario_.cells() + cell_] = 1;
     for (const Key key : keys) ++town_.count(cell_, key).in_doubt;
     client_.push(kTable, keys, deltas);
     for (const Key key : keys) {
@@ -147,8 +148,8 @@ class Worker {
   }
 
   WatchedPort port_;
-  Town& town_;
-  const Story& story_;
+  SimulatedCluster& town_;
+  const Scenario& scenario_;
   Client client_;
   Random random_;
   uint32_t cell_;
@@ -156,7 +157,7 @@ class Worker {
 
 }  // namespace
 
-std::vector<TableOptions> Story::make_tables() const {
+std::vector<TableOptions> Scenario::make_tables() const {
   TableOptions storm = table;
   storm.spec = {.name = "storm", .rows = rows, .row_length = cells()};
   if (seed % 2 == 0 && !table.coding.lossy()) {
@@ -168,25 +169,25 @@ std::vector<TableOptions> Story::make_tables() const {
   return {storm};
 }
 
-Town::Town(Story story)
-    : story_(std::move(story)),
-      counts_(size_t{story_.cells()} * story_.rows),
-      start_(size_t{story_.rows} * story_.cells()) {
-  const auto tables = story_.make_tables();
-  for (uint32_t k = 0; k < story_.rows; ++k) {
+SimulatedCluster::SimulatedCluster(Scenario scenario)
+    : scenario_(std::move(scenario)),
+      counts_(size_t{scenario_.cells()} * scenario_.rows),
+      start_(size_t{scenario_.rows} * scenario_.cells()) {
+  const auto tables = scenario_.make_tables();
+  for (uint32_t k = 0; k < scenario_.rows; ++k) {
     initialise_row(tables[0].spec, Key{k},
-                   {start_.data() + size_t{k} * story_.cells(), story_.cells()});
+                   {start_.data() + size_t{k} * scenario_.cells(), scenario_.cells()});
   }
-  for (uint32_t n = 0; n < story_.nodes; ++n) join(n);
+  for (uint32_t n = 0; n < scenario_.nodes; ++n) join(n);
 }
 
-void Town::work(WorkerPort& port, TableSet& tables, uint32_t cell) {
-  Worker(port, tables, *this, cell, mix(story_.seed, generation_, cell)).run();
+void SimulatedCluster::work(WorkerPort& port, TableSet& tables, uint32_t cell) {
+  Worker(port, tables, *this, cell, mix(scenario_.seed, generation_, cell)).run();
 }
 
-void Town::check_read(uint32_t cell, Key key, const float* row) {
+void SimulatedCluster::check_read(uint32_t cell, Key key, const float* row) {
   ++reads_;
-  for (uint32_t c = 0; c < story_.cells(); ++c) {
+  for (uint32_t c = 0; c < scenario_.cells(); ++c) {
     const Count& count = this->count(c, key);
     const auto in = static_cast<int64_t>(row[c] - start(key, c));
     // The node's loop may note a push before its worker does.
@@ -200,14 +201,14 @@ void Town::check_read(uint32_t cell, Key key, const float* row) {
   }
 }
 
-uint32_t Town::rank_of(uint32_t name) const {
-  const auto at = std::find_if(citizens_.begin(), citizens_.end(),
-                               [&](const Citizen& c) { return c.name == name; });
-  return static_cast<uint32_t>(at - citizens_.begin());
+uint32_t SimulatedCluster::rank_of(uint32_t name) const {
+  const auto at = std::find_if(present_nodes_.begin(), present_nodes_.end(),
+                               [&](const ClusterNode& c) { return c.name == name; });
+  return static_cast<uint32_t>(at - present_nodes_.begin());
 }
 
-bool Town::is_needed(uint32_t name) const {
-  const auto dead = [&](uint32_t n) { return n == name || rank_of(n) == citizens_.size(); };
+bool SimulatedCluster::is_needed(uint32_t name) const {
+  const auto dead = [&](uint32_t n) { return n == name || rank_of(n) == present_nodes_.size(); };
   for (const auto& ring : rings_) {
     for (size_t n = 0; n < ring.size(); ++n) {
       if (dead(ring[n]) && dead(ring[(n + 1) % ring.size()])) return true;
@@ -216,22 +217,24 @@ bool Town::is_needed(uint32_t name) const {
   return false;
 }
 
-Town::Ending Town::live(sim::WorldOptions options, const std::vector<Kill>& kills, Instant end) {
+SimulatedCluster::Ending SimulatedCluster::run_generation(sim::WorldOptions options,
+                                                          const std::vector<Kill>& kills,
+                                                          Instant end) {
   ++generation_;
-  const auto nodes = static_cast<uint32_t>(citizens_.size());
-  const uint32_t each = story_.workers_per_node;
+  const auto nodes = static_cast<uint32_t>(present_nodes_.size());
+  const uint32_t each = scenario_.workers_per_node;
   const bool first = generation_ == 1;
   started_ = false;
   options.deadline = end;
   sets_.clear();
   std::vector<TableStateMachine*> machines;
-  Homes homes{{}, story_.nodes, !first};
-  for (const Citizen& citizen : citizens_) homes.nodes.push_back(citizen.name);
+  Homes homes{{}, scenario_.nodes, !first};
+  for (const ClusterNode& node_state : present_nodes_) homes.nodes.push_back(node_state.name);
   for (uint32_t rank = 0; rank < nodes; ++rank) {
     const Place place{NodeId{rank}, nodes, each};
-    sets_.push_back(std::make_unique<TableSet>(story_.make_tables(), place, Sampling{},
-                                               story_.copies, homes,
-                                               tables_of(citizens_[rank].handover_state)));
+    sets_.push_back(std::make_unique<TableSet>(scenario_.make_tables(), place, Sampling{},
+                                               scenario_.copies, homes,
+                                               tables_of(present_nodes_[rank].handover_state)));
   }
   std::vector<Kill> due = kills;
   sim::World* running = nullptr;
@@ -245,7 +248,7 @@ Town::Ending Town::live(sim::WorldOptions options, const std::vector<Kill>& kill
       fault.at = running->now();
       fault.a = NodeId{rank_of(kill.name)};
       running->inject(fault);
-      died_ = fault.at;
+      failed_at_ = fault.at;
       return true;
     });
   };
@@ -253,15 +256,16 @@ Town::Ending Town::live(sim::WorldOptions options, const std::vector<Kill>& kill
   running = &world;
   Membership membership{Generation{static_cast<uint32_t>(generation_)}, {}};
   for (uint32_t rank = 0; rank < nodes; ++rank) {
-    Citizen& citizen = citizens_[rank];
+    ClusterNode& node_state = present_nodes_[rank];
     TableSet& tables = *sets_[rank];
     auto machine =
-        first ? std::make_unique<TableStateMachine>(tables)
-              : std::make_unique<TableStateMachine>(
-                    tables, TableRestore{std::move(citizen.handover_state), ranks_now_, nullptr});
+        first
+            ? std::make_unique<TableStateMachine>(tables)
+            : std::make_unique<TableStateMachine>(
+                  tables, TableRestore{std::move(node_state.handover_state), ranks_now_, nullptr});
     machines.push_back(machine.get());
     auto core = std::make_unique<NodeCore>(NodeId{rank});
-    const uint32_t first_cell = citizen.name * each;
+    const uint32_t first_cell = node_state.name * each;
     const WorkerId first_worker = tables.place().first_worker();
     core->add(StateMachineId::table,
               std::make_unique<Watched>(std::move(machine), *this, first_cell, first_worker));
@@ -276,13 +280,14 @@ Town::Ending Town::live(sim::WorldOptions options, const std::vector<Kill>& kill
   count_remembered(machines, world, left_);
   whole_ = started_ && std::ranges::all_of(machines, &TableStateMachine::whole_backups);
   moving_ = started_ && std::ranges::any_of(sets_, &TableSet::any_due);
-  if (story_.copies == 1) count_lost_rows(machines, world);
+  if (scenario_.copies == 1) count_lost_rows(machines, world);
   settle(world, machines);
   return {outcome.finished, outcome.stuck_reason, outcome.events};
 }
 
-void Town::count_remembered(const std::vector<TableStateMachine*>& machines, sim::World& world,
-                            TableStateMachine::Remembered& most) const {
+void SimulatedCluster::count_remembered(const std::vector<TableStateMachine*>& machines,
+                                        sim::World& world,
+                                        TableStateMachine::Remembered& most) const {
   for (uint32_t n = 0; n < machines.size(); ++n) {
     if (!world.alive(NodeId{n})) continue;
     const auto now = machines[n]->remembered();
@@ -293,47 +298,48 @@ void Town::count_remembered(const std::vector<TableStateMachine*>& machines, sim
 }
 
 // The node's last updates may be lost.
-void Town::count_out(uint32_t name, Instant died) {
-  for (uint32_t w = 0; w < story_.workers_per_node; ++w) {
-    for (uint32_t k = 0; k < story_.rows; ++k) {
-      Count& count = this->count(name * story_.workers_per_node + w, Key{k});
+void SimulatedCluster::count_out(uint32_t name, Instant died) {
+  for (uint32_t w = 0; w < scenario_.workers_per_node; ++w) {
+    for (uint32_t k = 0; k < scenario_.rows; ++k) {
+      Count& count = this->count(name * scenario_.workers_per_node + w, Key{k});
       const auto old = std::count_if(count.when.begin(), count.when.end(),
-                                     [&](Instant at) { return at + story_.lag < died; });
+                                     [&](Instant at) { return at + scenario_.lag < died; });
       count.may_lack = std::max(count.may_lack, count.added - old);
     }
   }
 }
 
 // Rows that no survivor has may lack any update.
-void Town::count_lost_rows(const std::vector<TableStateMachine*>& machines, sim::World& world) {
-  for (uint32_t k = 0; k < story_.rows; ++k) {
+void SimulatedCluster::count_lost_rows(const std::vector<TableStateMachine*>& machines,
+                                       sim::World& world) {
+  for (uint32_t k = 0; k < scenario_.rows; ++k) {
     bool here = false;
     for (uint32_t n = 0; n < machines.size(); ++n) {
       here |= world.alive(NodeId{n}) && sets_[n]->rows(kTable).owns(Key{k});
     }
-    for (uint32_t c = 0; c < story_.cells() && !here; ++c) count(c, Key{k}).may_lack = 1'000'000;
+    for (uint32_t c = 0; c < scenario_.cells() && !here; ++c) count(c, Key{k}).may_lack = 1'000'000;
   }
 }
 
 // Decides which updates of each survivor must be there from now on, and takes its salvage. Updates
-// of dead nodes may be lost.
-void Town::settle(sim::World& world, const std::vector<TableStateMachine*>& machines) {
-  const uint32_t each = story_.workers_per_node;
-  std::vector<Citizen> left;
+// of failed nodes may be lost.
+void SimulatedCluster::settle(sim::World& world, const std::vector<TableStateMachine*>& machines) {
+  const uint32_t each = scenario_.workers_per_node;
+  std::vector<ClusterNode> left;
   if (started_ || generation_ == 1) {
     if (whole_) rings_.clear();
     rings_.emplace_back();
-    for (const Citizen& citizen : citizens_) rings_.back().push_back(citizen.name);
+    for (const ClusterNode& node_state : present_nodes_) rings_.back().push_back(node_state.name);
   }
-  ranks_now_.assign(citizens_.size(), std::nullopt);
+  ranks_now_.assign(present_nodes_.size(), std::nullopt);
   for (uint32_t rank = 0; rank < machines.size(); ++rank) {
-    Citizen& citizen = citizens_[rank];
+    ClusterNode& node_state = present_nodes_[rank];
     const bool lives = world.alive(NodeId{rank});
     lost_ +=
         machines[rank]->rows_recovered().initial + machines[rank]->rows_recovered().from_checkpoint;
     for (uint32_t w = 0; w < each; ++w) {
-      for (uint32_t k = 0; k < story_.rows; ++k) {
-        Count& count = this->count(citizen.name * each + w, Key{k});
+      for (uint32_t k = 0; k < scenario_.rows; ++k) {
+        Count& count = this->count(node_state.name * each + w, Key{k});
         count.added -= std::exchange(count.under_way, 0);
         // An interrupted push may have arrived in part.
         count.added += count.in_doubt;
@@ -341,30 +347,30 @@ void Town::settle(sim::World& world, const std::vector<TableStateMachine*>& mach
         if (lives) std::fill(count.when.begin(), count.when.end(), Instant{INT64_MIN / 2});
       }
     }
-    if (!lives) count_out(citizen.name, died_);
+    if (!lives) count_out(node_state.name, failed_at_);
     if (!lives) continue;
-    citizen.handover_state = machines[rank]->handover_state();
+    node_state.handover_state = machines[rank]->handover_state();
     ranks_now_[rank] = NodeId{static_cast<uint32_t>(left.size())};
-    left.push_back(std::move(citizen));
+    left.push_back(std::move(node_state));
   }
-  citizens_ = std::move(left);
+  present_nodes_ = std::move(left);
 }
 
-void Town::check_rows(sim::WorldOptions world) {
-  story_.clocks = 0;
-  const Ending rest = live(std::move(world), {}, Instant{seconds(600).ns});
+void SimulatedCluster::check_rows(sim::WorldOptions world) {
+  scenario_.clocks = 0;
+  const Ending rest = run_generation(std::move(world), {}, Instant{seconds(600).ns});
   if (!rest.finished) throw Violation("stuck at the end: " + rest.stuck);
-  for (uint32_t k = 0; k < story_.rows; ++k) {
+  for (uint32_t k = 0; k < scenario_.rows; ++k) {
     const Key key{k};
     const float* row = nullptr;
-    for (const Citizen& citizen : citizens_) {
-      const Rows& rows = *citizen.handover_state.generations.back()->tables[0];
+    for (const ClusterNode& node_state : present_nodes_) {
+      const Rows& rows = *node_state.handover_state.generations.back()->tables[0];
       if (!rows.owns(key)) continue;
       if (row != nullptr) throw Violation("row " + std::to_string(k) + " has two owners");
       row = rows.adapts() ? rows.row_slots().value(rows.row_slots().find(key)) : rows.owned(key);
     }
     if (row == nullptr) throw Violation("row " + std::to_string(k) + " has no owner");
-    for (uint32_t c = 0; c < story_.cells(); ++c) {
+    for (uint32_t c = 0; c < scenario_.cells(); ++c) {
       const Count& count = this->count(c, key);
       const auto in = static_cast<int64_t>(row[c] - start(key, c));
       const int64_t least = std::max<int64_t>(0, count.added - count.may_lack);

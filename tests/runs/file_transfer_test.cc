@@ -69,7 +69,7 @@ TEST(Carry, Files_arrive_whole_in_the_simulator_though_links_break) {
       EXPECT_TRUE(served.read(mark + std::string("long")) == kLong) << "seed " << seed;
       EXPECT_TRUE(served.has(mark + std::string("empty")));
     }
-    EXPECT_EQ(names_in(served.path("")).size(), 6u);  // no pieces are left
+    EXPECT_EQ(names_in(served.path("")).size(), 6u);  // no partial files are left
     for (const uint32_t n : {0, 1, 2}) lost += world.counters(NodeId{n}).messages_lost;
   }
   EXPECT_GT(lost, 10u);
@@ -142,7 +142,7 @@ TEST_F(TransferProcesses, Files_arrive_whole) {
   EXPECT_EQ(names_in(served_.path("")).size(), 4u);
 }
 
-TEST_F(TransferProcesses, A_sender_that_dies_leaves_nothing) {
+TEST_F(TransferProcesses, A_sender_that_fails_leaves_nothing) {
   const pid_t client = start_client([](const Ask& ask) {
     for (const auto what : {FileRequest::What::create, FileRequest::What::write}) {
       AskFile half;
