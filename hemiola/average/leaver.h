@@ -1,4 +1,7 @@
-// The average machine of a node that leaves. Its replicas still count in the others' mean.
+// The averaging state machine of a node that leaves the job gracefully.
+//
+// Such a node no longer trains, but its progress should not be lost. It therefore contributes its
+// replicas to the mean with which the next membership begins (schemes/mean_at_start.h).
 #pragma once
 
 #include "hemiola/average/schemes/mean_at_start.h"
@@ -8,13 +11,14 @@ namespace hemiola {
 
 class AverageLeaver : public StateMachine {
  public:
-  // `replicas` outlives the machine. REQUIRES: replicas.place().leaves().
+  // `replicas` must outlive this object. REQUIRES: replicas.place().leaves().
   explicit AverageLeaver(ReplicaSet& replicas)
       : self_(replicas.place().self),
         streams_(replicas.place().parties(), 0, Kind::average_acked),
         mean_(replicas) {}
 
-  // Tells StateReady when the mean is there. Until all nodes have it, they may need its messages.
+  // Reports StateReady when this node has the mean. It must keep running until all nodes have it,
+  // because they may need retransmissions.
   void on(Event& event, Instant now, Outbox& out) override;
 
  private:

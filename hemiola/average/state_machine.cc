@@ -35,7 +35,7 @@ AverageStateMachine::AverageStateMachine(ReplicaSet& replicas, bool again)
 }
 
 void AverageStateMachine::settle_replicas() {
-  if (at_start_ && !ready_) return;  // they are as the last change of the view left them
+  if (at_start_ && !ready_) return;  // unchanged since the last membership change
   strategy_->settle();
   for (const WorkerId w : replica_group_.local()) {
     replica_group_.give_out(w, strategy_->mass(w));
@@ -68,8 +68,9 @@ void AverageStateMachine::on(Event& event, Instant now, Outbox& out) {
   const size_t first = out.sends.size();
   handle(event, now, out);
   streams_.send_all(replica_group_.place().self, first, out);
-  // The pieces of means go both ways and acknowledge each other. Nothing follows an `accept`, and
-  // its sender would keep a model for each partner.
+  // The chunks of a mean travel in both directions and so acknowledge each other. An `accept` is
+  // acknowledged at once, because no reply follows it and its sender would otherwise keep a whole
+  // model in memory for each partner.
   if (!arrived || kind == Kind::part || kind == Kind::total) return;
   streams_.acknowledge(arrived->envelope.from, kind == Kind::accept, out);
 }
@@ -130,8 +131,8 @@ void AverageStateMachine::on_call(AverageCall& call, Instant now, Outbox& out) {
   }
 }
 
-// A new strategy may take the values of its first worker here as a reference, which must be equal
-// on all nodes. So these values are the mean while the strategy is made.
+// A new strategy may use the values of the node's first worker as a reference, which must be equal
+// on all nodes. These values are therefore replaced by the mean while the strategy is constructed.
 void AverageStateMachine::resume(StateFields* fields) {
   const ReplicaLayout& layout = replicas_.layout();
   const std::span<float> first = replica_group_.values(replica_group_.local()[0]);
@@ -180,9 +181,10 @@ void AverageStateMachine::on_rested(const Envelope& message) {
   rested_[head.pass].insert(head.worker);
 }
 
-// Tells the other nodes that a worker rests, once nothing that it began is in flight. So when every
-// node has heard this of every worker, nothing at all is in flight.
-// Merging begins nothing without all nodes, so there only node 0 hears of it, and tells the others.
+// Announces that a worker rests once no exchange that it began is in flight. A node that has
+// received this announcement for every worker therefore knows that nothing is in flight. Under
+// `merge` every round involves all nodes, so it is enough to inform node 0, which informs the
+// others.
 void AverageStateMachine::tell_rest(Outbox& out) {
   const NodeId self = replica_group_.place().self;
   const bool star = replica_group_.options().rule.merges();

@@ -1,17 +1,22 @@
-// The average machine of a node. It adds what workers have changed to their values and lets the
-// strategy average them. It notices when all workers of the job rest, which ends a pass over the
-// data, and then takes the exact mean of all replicas.
+// The state machine that keeps the workers' replicas of a model close to each other.
 //
-// A training step: the worker posts a StepCall; its changes are added to its values; the strategy
-// sends and receives; it releases the worker, which continues from the values as they are then.
+// Under the averaging schemes every worker trains its own copy of the whole model
+// (replicas/replica.h). The schemes differ in who averages with whom and when, which is the task of
+// a Strategy (replicas/strategy.h). This class, of which each node has one, does what all schemes
+// have in common:
 //
-// All messages to other nodes go through one Streams, so each arrives once and in order.
+// - Steps. After each training step a worker posts a StepCall and blocks. The strategy exchanges
+//   messages as it needs to and then releases the worker, which continues from the averaged values.
+// - The end of a pass over the data. A worker that has no work left posts a RestCall; it is then
+//   said to rest. The pass ends when all workers of the job rest and no message is in flight.
+// - The exact mean of all replicas (MeanCall), which is the model that is evaluated and saved.
+// - Reliable delivery. All messages go through Streams, so each arrives once and in order.
 //
-// When the membership changes, the replicas stay and a new machine is made. Before any worker
-// continues, the mean of all replicas is taken, and nodes that have joined start with it. Under
-// rules that keep all replicas equal, every node does, because the interrupted round may have
-// reached only some. Under other rules replicas stay as they are unless a node leaves
-// (mean_at_start.h).
+// When the membership changes, the replicas are kept and a new state machine is created. It
+// computes the mean of all replicas before any worker continues, and nodes that have joined start
+// from that mean. Under schemes that keep all replicas equal, every node starts from it, because
+// the interrupted round may have reached only some of them. Under the other schemes the replicas
+// stay as they are unless a node leaves (schemes/mean_at_start.h).
 #pragma once
 
 #include <map>
@@ -30,18 +35,21 @@ namespace hemiola {
 
 class AverageStateMachine : public StateMachine {
  public:
-  // `replicas` is shared with the workers of this node and outlives the machine. `again`: the job
-  // continues under another view. Throws Error for options that do not fit.
+  // `replicas` is shared with the workers of this node and must outlive this object. Throws Error
+  // if its options are inconsistent.
   explicit AverageStateMachine(ReplicaSet& replicas, bool again = false);
 
-  // Makes the replicas whole models, before the view changes and while no worker runs.
+  // Turns each replica into a self-contained model, by folding in state that only the strategy
+  // knows, such as push-sum weights and codec residuals. Called before the membership changes,
+  // while no worker runs.
   void settle_replicas();
 
   void on(Event& event, Instant now, Outbox& out) override;
 
-  // Called before any event. The workers of this node start with the replicas in their rows().
-  // REQUIRES: mean() holds the same bits on all nodes, such as the mean of all replicas. `fields`:
-  // what the strategy saved under the same settings and number of nodes; nullptr: it starts anew.
+  // Resumes from a checkpoint, before any event: the workers start from what is in their rows().
+  // `fields` is the state that the strategy saved with the same settings and number of nodes, or
+  // nullptr to start the strategy afresh.
+  // REQUIRES: ReplicaSet::mean() is bitwise equal on all nodes.
   void resume(StateFields* fields);
 
   const Strategy& strategy() const { return *strategy_; }
@@ -69,12 +77,12 @@ class AverageStateMachine : public StateMachine {
   Streams streams_;
   std::unique_ptr<Strategy> strategy_;
   Reduction mean_;
-  std::optional<MeanAtStart> at_start_;  // if the job continues under another view
-  std::vector<float> sum_;               // for the mean
+  std::optional<MeanAtStart> at_start_;  // only after a membership change
+  std::vector<float> sum_;               // the buffer of mean_
   uint32_t pass_ = 0;
-  std::map<uint32_t, std::set<WorkerId>> rested_;  // by pass
+  std::map<uint32_t, std::set<WorkerId>> rested_;  // the workers known to rest, by pass
   bool saying_ = false;
-  bool merges_ = false;  // Strategy::show_all() has begun
+  bool merges_ = false;  // Strategy::merge_all() has begun a round
   bool ready_ = false;
 };
 

@@ -1,13 +1,21 @@
-// Codecs: send a vector of floats in fewer bytes, with a known error.
+// Codecs: lossy compression of float vectors, for networks that are slower than the computation.
 //
-// A codec has no state and works in any thread; a CodecMemory holds what an encoder must remember.
-// Both ends know the vector's length and the codec, so a message has neither. For one seed all
-// machines write the same bytes and decode the same floats, whatever their instruction set:
-// replicas stay equal bit by bit.
+// A Codec is immutable and may be used by any thread. What an encoder must remember between
+// messages is in a separate CodecMemory. Both ends know the codec and the length of the vector, so
+// a message contains neither. kinds.h describes the individual codecs.
 //
-// If a value is not finite, its whole bucket (quantise, sign) or matrix (lowrank) decodes to values
-// that are not finite. Decoding trusts nothing: a message of the wrong size, or with places outside
-// the vector, is refused and changes nothing.
+//   const auto codec = make_codec("quantise(4)");
+//   std::vector<std::byte> message(codec->bytes_for(x.size()));
+//   message.resize(codec->encode(x, memory, random, message));
+//   const Refusal refusal = codec->decode(message, y);  // empty on success
+//
+// Guarantees:
+// - For a given seed, all machines write the same bytes and decode the same floats, whatever their
+//   instruction set, so replicas stay bitwise equal.
+// - If a value is not finite, its whole bucket (quantise, sign) or matrix (lowrank) decodes to
+//   values that are not finite.
+// - Decoding validates its input. A message of the wrong size, or with indices outside the vector,
+//   is refused and changes nothing.
 #pragma once
 
 #include <cstddef>
@@ -32,13 +40,14 @@ struct CodecMemory {
 // Why a message was refused; empty when it was not.
 using Refusal = std::string_view;
 
-// A codec by name. Texts such as "quantise(4)" convert to it; they throw Error if they cannot.
+// The name and parameters of a codec. A string such as "quantise(4)" converts to it, and the
+// conversion throws Error for an unknown codec.
 struct CodecRule {
   enum class Kind : uint8_t { none, bf16, quantise, topk, sign, lowrank };
 
   Kind kind = Kind::none;
   uint32_t bits = 0, bucket = 0;  // quantise
-  double share = 0;               // topk: of the values that are sent
+  double share = 0;               // topk: the fraction of the values that are sent
   uint32_t rank = 0;              // lowrank
 
   CodecRule(Kind k = Kind::none) : kind(k) {}
@@ -73,10 +82,9 @@ class Codec {
 
   // The largest message for a vector of n.
   virtual size_t bytes_for(size_t n) const = 0;
-  // The squared length of the error (for an unbiased codec: its mean) is at most this times that of
-  // a vector of n values.
+  // For vectors of n values, an upper bound on |error|^2 / |x|^2 (in expectation, if unbiased).
   virtual double error_bound(size_t n) const = 0;
-  // The mean of decoded vectors differs from what was encoded: sums need error feedback.
+  // Whether the expected decoded vector differs from the input, so that error feedback is needed.
   virtual bool biased() const = 0;
 };
 
@@ -86,8 +94,8 @@ struct MatrixShape {
   size_t columns = 0;
 };
 
-// lowrank cuts a vector into matrices of these `shapes` if their total size fits, else makes it
-// nearly square.
+// `lowrank` treats a vector as matrices of these `shapes` if their sizes add up to its length, and
+// otherwise as one nearly square matrix.
 std::unique_ptr<const Codec> make_codec(const CodecRule& rule,
                                         std::vector<MatrixShape> shapes = {});
 

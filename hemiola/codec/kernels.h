@@ -1,6 +1,7 @@
-// The inner loops of the codecs, once per instruction set. All sets give the same bytes and the
-// same floats, so that replicas on unlike machines stay equal. Includes nothing that defines inline
-// functions, so that the files compiled per instruction set leak none of them.
+// The inner loops of the codecs, compiled once per instruction set (hemiola/kernels/vec.h).
+//
+// All variants produce the same bytes and floats, so that replicas on different hardware stay
+// equal. Like hemiola/kernels/vec_kernels.h, this header must not include any inline functions.
 #pragma once
 
 #include <cstddef>
@@ -8,15 +9,15 @@
 
 namespace hemiola {
 
-// How decoded values meet those that are there: they replace them, or are added with a weight.
+// Where decoded values go: they replace the values at `out`, or are added to them with a weight.
 struct DecodeInto {
   float* out = nullptr;
   bool add = false;
   float weight = 1;
 };
 
-// Some rows of a table, and the same rows of its base. Row k is at keys[k] * stride, or without
-// keys at k * stride. In a message they have no gaps.
+// Some rows of a table, and the same rows of the base from which changes are measured. Row k is at
+// keys[k] * stride, or at k * stride if `keys` is null. In a message the rows have no padding.
 struct BasedRows {
   float *values, *base;
   const uint32_t* keys;
@@ -25,16 +26,16 @@ struct BasedRows {
 
 // Messages need no alignment. `bits` is 2, 4 or 8; a bucket is a multiple of kCodecBlock values.
 //
-// Packing: 8 words of 32 bits hold a block of 8 * 32 / bits values; value i is in word i % 8, at
-// bit i / 8 * bits. The values behind the last whole block of a bucket follow one another, lowest
-// bits first. `steps` has a float for each bucket.
+// Packing: a block of 8 words of 32 bits holds 8 * 32 / bits values, with value i in word i % 8 at
+// bit i / 8 * bits. The values after the last whole block of a bucket are packed consecutively,
+// lowest bits first. `steps` holds the scale of each bucket as a float.
 struct CodecKernels {
   static const CodecKernels plain, baseline, avx2, avx512;  // kernels/vec.h
 
-  // Code of x: the signed level nearest below or above x / step, drawn so that the mean is x, to
-  // within 2^-24 of a step. Draws are a function of `key` and the place. The step is the largest
-  // magnitude over 2^(bits-1) - 1, but at least 2^-100 over that; 0 where all are 0; NaN where one
-  // is not finite.
+  // Stochastic rounding: the code of x is the signed level just below or above x / step, drawn so
+  // that its expectation is x to within 2^-24 of a step. The random numbers depend only on `key`
+  // and the index. The step is max(largest magnitude, 2^-100) / (2^(bits-1) - 1). It is 0 if all
+  // values are 0, and NaN if one is not finite.
   void (*quantise)(const float* x, size_t n, unsigned bits, size_t bucket, uint64_t key,
                    unsigned char* steps, unsigned char* codes) = nullptr;
   void (*dequantise)(const unsigned char* steps, const unsigned char* codes, size_t n,
@@ -50,12 +51,12 @@ struct CodecKernels {
   // bfloat16, to the nearest, ties to even; NaN stays NaN.
   void (*to_bf16)(const float* x, size_t n, unsigned char* halves) = nullptr;
   void (*from_bf16)(const unsigned char* halves, size_t n, const DecodeInto& into) = nullptr;
-  // Of values - base.
+  // Encodes values - base.
   void (*changes_to_bf16)(const BasedRows& rows, unsigned char* halves) = nullptr;
-  // The base gets the changes, and the values become the base.
+  // Adds the changes to the base, and sets the values to the new base.
   void (*changes_from_bf16)(const unsigned char* halves, const BasedRows& rows) = nullptr;
 
-  // Sixteen sums side by side, then one.
+  // Accumulates sixteen partial sums, whatever the register width, and then adds them.
   float (*dot)(const float* x, const float* y, size_t n) = nullptr;
   // y[j] += a * x[j].
   void (*axpy)(float* y, float a, const float* x, size_t n) = nullptr;

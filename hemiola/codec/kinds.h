@@ -1,28 +1,28 @@
-// The codecs one by one; make_codec in codec.h picks among them.
+// The individual codecs, among which make_codec() in codec.h chooses.
 #pragma once
 
 #include "hemiola/codec/codec.h"
 
 namespace hemiola {
 
-// The same bits for each value; its bucket holds what they are multiplied by. bits_codec(32, 0)
-// sends the floats as they are, bits_codec(16, 0) their upper halves, rounded to the nearest: 8
-// bits of precision.
+// A codec that spends the same number of bits on each value.
 //
-// 8, 4 and 2 bits: unbiased. Each value is rounded up or down at random to one of 2^bits - 1 levels
-// between plus and minus the largest magnitude of its bucket. That scale is never larger than the
-// Euclidean norm of the bucket, so the bounds of QSGD hold (Alistarh, Grubic, Li, Tomioka,
-// Vojnovic: QSGD, NIPS 2017, theorem 3.2), and far fewer bits are spent on values that do not
-// occur.
+// - 32 bits: the floats as they are.
+// - 16 bits: bfloat16, rounded to nearest, with 8 bits of precision.
+// - 8, 4 and 2 bits: unbiased quantisation. Values are grouped into buckets, and each is rounded up
+//   or down at random to one of 2^bits - 1 levels between plus and minus the largest magnitude in
+//   its bucket. That scale never exceeds the bucket's Euclidean norm, so the bounds of QSGD hold
+//   (Alistarh, Grubic, Li, Tomioka, Vojnovic: QSGD, NIPS 2017, theorem 3.2), and fewer levels are
+//   wasted on values that do not occur.
+// - 1 bit: the signs, times the mean magnitude of the bucket. Karimireddy, Rebjock, Stich, Jaggi:
+//   Error Feedback Fixes SignSGD (ICML 2019).
 //
-// 1 bit: the signs, times the mean magnitude of the bucket. Karimireddy, Rebjock, Stich, Jaggi:
-// Error Feedback Fixes SignSGD (ICML 2019).
-// REQUIRES: bucket is a multiple of kCodecBlock, and 0 for 32 and 16 bits only.
+// REQUIRES: `bucket` is a multiple of kCodecBlock, and is 0 only for 32 and 16 bits.
 std::unique_ptr<const Codec> bits_codec(unsigned bits, size_t bucket);
 
-// The share * n largest values, rounded up; of equal ones the first. The gaps between them take a
-// byte for each 7 bits. Stich, Cordonnier, Jaggi: Sparsified SGD with Memory (NeurIPS 2018).
-// REQUIRES: 0 < share <= 1.
+// Sends the ceil(share * n) values of largest magnitude, preferring the first among equals. The
+// gaps between their indices are varints. Stich, Cordonnier, Jaggi: Sparsified SGD with Memory
+// (NeurIPS 2018). REQUIRES: 0 < share <= 1.
 std::unique_ptr<const Codec> topk_codec(double share);
 
 // Two thin factors for each matrix, by one step of a subspace iteration that resumes from the last

@@ -1,5 +1,5 @@
-// The codec of two thin factors. For each matrix a message has the left factor (`rank` values for
-// each row) and the right one (`rank` rows of the matrix's width), or the matrix itself.
+// The low-rank codec. For each matrix a message holds either the left factor (`rank` values per
+// row) and the right factor (`rank` rows of the matrix's width), or the matrix itself.
 #include <algorithm>
 #include <cmath>
 #include <cstring>
@@ -70,7 +70,8 @@ class LowrankCodec final : public Codec {
         at = put(at, matrix, part.size);
       }
     }
-    // Values that are not finite would stay in the memory for ever: the next message begins anew.
+    // Values that are not finite would stay in the memory for ever, so the next message starts
+    // afresh.
     const auto finite = [](float v) { return std::isfinite(v); };
     if (!std::all_of(memory.warm.begin(), memory.warm.end(), finite)) memory.warm.clear();
     return static_cast<size_t>(at - out.data());
@@ -81,7 +82,7 @@ class LowrankCodec final : public Codec {
     if (message.size() != bytes_for(n)) {
       return "a lowrank message must have two factors for each matrix";
     }
-    std::vector<float> floats(message.size() / sizeof(float));  // bytes need not lie as floats must
+    std::vector<float> floats(message.size() / sizeof(float));  // the message may be unaligned
     if (!floats.empty()) std::memcpy(floats.data(), message.data(), message.size());
     const float* at = floats.data();
     const float one = 1;
@@ -153,7 +154,7 @@ class LowrankCodec final : public Codec {
     return left;
   }
 
-  // A column of zeros would stay so: it begins at random, as in the first message.
+  // A column of zeros would stay zero, so it is initialised at random, as in the first message.
   void start_empty(float* right, size_t columns, Random& random) const {
     for (size_t k = 0; k < rank_; ++k) {
       float* column = right + k * columns;

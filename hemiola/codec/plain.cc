@@ -1,4 +1,4 @@
-// The oracle of the codec kernels: value by value, as the formats are described.
+// The scalar reference implementation of the codec kernels, against which tests compare the others.
 #include <algorithm>
 #include <bit>
 #include <cmath>
@@ -20,7 +20,8 @@ void put(const DecodeInto& into, size_t i, float value) {
   }
 }
 
-// Where the code of value i in a bucket of n is: a whole block's values are spread over its words.
+// The bit offset of value i in a bucket of n values. The values of a whole block are interleaved
+// across its words.
 size_t bit_of(size_t i, size_t n, unsigned bits) {
   const size_t block = 8 * (32 / bits), start = i / block * block;
   if (start + block > n) return i * bits;

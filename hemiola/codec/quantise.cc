@@ -66,7 +66,7 @@ class BitsCodec final : public Codec {
     if (bits_ == 16) return kernels_.from_bf16(codes, n, into);
     if (bits_ == 1) return kernels_.from_signs(steps, codes, n, bucket_, into);
     if (bits_ < 16) return kernels_.dequantise(steps, codes, n, bits_, bucket_, into);
-    float piece[1024];  // bytes need not lie as floats must
+    float piece[1024];  // the message may be unaligned
     for (size_t i = 0, here; i < n; i += here) {
       here = into.add ? std::min(std::size(piece), n - i) : n;
       auto* to = reinterpret_cast<unsigned char*>(into.add ? piece : into.out + i);

@@ -18,14 +18,14 @@ constexpr int kZero = 127, kNotFinite = 255;
 
 size_t bytes_of_levels(uint32_t n, uint32_t bits) { return (size_t{n} * bits + 7) / 8; }
 
-// 2^exponent is the least power of two that times `most` is not below `largest`.
+// Returns the smallest exponent for which 2^exponent * most >= largest.
 int step_exponent(float largest, int most) {
   int exponent = 0;
   const float part = std::frexp(largest / static_cast<float>(most), &exponent);
   return part == 0.5f ? exponent - 1 : exponent;
 }
 
-// Levels are from -most to most, and are put as 0 to 2 * most.
+// The levels -most .. most are stored as 0 .. 2 * most.
 template <uint32_t kBits>
 void put_levels(const float* x, uint32_t n, unsigned char* to) {
   constexpr int kMost = (1 << (kBits - 1)) - 1;
@@ -45,7 +45,7 @@ void put_levels(const float* x, uint32_t n, unsigned char* to) {
     uint32_t bits = 0;
     for (uint32_t i = 0; i < levels; ++i) {
       const float value = x[byte * kPerByte + i];
-      // Half a step up for every sign: to the nearest.
+      // Rounds to nearest, with ties away from zero.
       const auto steps = static_cast<int>(std::copysign(0.5f, value) + value * per_step);
       bits |= static_cast<uint32_t>(std::clamp(steps, -kMost, kMost) + kMost) << (i * kBits);
     }

@@ -1,13 +1,14 @@
-// How rows travel: as floats, or in fewer bytes with a known error.
+// Compression of individual table rows.
 //
-// bf16: each value to the nearest number of 8 bits. quantise(B): each value to the nearest multiple
-// of a step that is a power of two, the least with which the row's largest value fits in B bits.
-// Both send columns of optimiser state as bf16 rounded towards zero: a sum that only grows never
-// arrives larger than it is, and small values are not lost beside large ones.
+// Messages of tables hold many short rows, so each row is encoded on its own and has a fixed size.
+// `bf16` rounds each value to 8 significant bits. `quantise(B)` rounds each value to the nearest
+// multiple of a step, which is the smallest power of two for which the row's largest value fits in
+// B bits. Both send optimiser state as bf16 rounded towards zero, so that a growing sum is never
+// overestimated and small sums are not lost next to large ones.
 //
-// All are pure functions, alike on every machine, so both ends know to the bit what was sent. What
-// an update drops stays in the copy that was changed, and goes with the copy's next update
-// (table/keeper/holder.h). What a fetched row drops is made good by the next fetch.
+// The codings are deterministic and equal on every machine, so the sender knows exactly what the
+// receiver gets. The rounding error of an update stays in the sender's cached copy and is sent with
+// the next update (row_packer.h). The error of a fetched row is corrected by the next fetch.
 #pragma once
 
 #include <cstddef>
@@ -25,18 +26,18 @@ struct RowCoding {
   uint32_t bits = 0;  // quantise: 2, 4 or 8
 
   bool lossy() const { return kind != Kind::floats; }
-  // For rows that are fetched: not coarser than 8 bits.
+  // The coding of fetched rows, which is never coarser than 8 bits.
   RowCoding of_reads() const { return {kind, bits == 0 ? 0u : 8u}; }
 };
 
 // none, bf16, quantise(2), quantise(4), quantise(8). Throws Error that names them.
 RowCoding parse_row_coding(std::string_view text);
 
-// The rows of one table under a coding. Every row takes the same number of bytes, a multiple of 4.
+// The wire format of one table's rows. Every row takes the same number of bytes, a multiple of 4.
 class RowForm {
  public:
   explicit RowForm(uint32_t row_length) : RowForm(row_length, row_length, {}) {}
-  // `values` columns are the model, the others state.
+  // The first `values` columns belong to the model, and the others are optimiser state.
   RowForm(uint32_t row_length, uint32_t values, RowCoding coding);
 
   uint32_t row_length() const { return row_length_; }

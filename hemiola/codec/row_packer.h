@@ -1,4 +1,5 @@
-// Writes rows into messages, in the form of their table, while others may change them.
+// Writes table rows into messages in their wire format (row_coding.h) and reads them back. Other
+// threads may change a row while it is written.
 #pragma once
 
 #include <vector>
@@ -12,9 +13,9 @@ class RowPacker {
   // `to` has room for form.bytes(). Throws NonFiniteValue.
   void put(const RowForm& form, const float* row, std::byte* to);
 
-  // Writes `delta`, a copy's unsent change, which the caller has added to `base`. Takes out of
-  // `base` what the form drops, so that value - base is still what is unsent. False: the form
-  // dropped all, and nothing need be sent.
+  // Writes `delta`, the unsent change of a cached row, which the caller has already added to
+  // `base`. Subtracts the rounding error from `base`, so that value - base is still the unsent
+  // change. Returns false if everything was rounded away and nothing needs to be sent.
   bool put_change(const RowForm& form, const float* delta, float* base, std::byte* to);
 
   // The row's floats, valid until the next call.

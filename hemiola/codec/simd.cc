@@ -40,7 +40,7 @@ struct Add {
   HEMIOLA_INLINE void one(float* to, float y) const { *to += weight * y; }
 };
 
-// Calls decode with how its values are put.
+// Calls `decode` with a function object that stores or adds the decoded values.
 template <class Decode>
 HEMIOLA_INLINE void put_into(const DecodeInto& into, const Decode& decode) {
   if (into.add) {
@@ -155,7 +155,7 @@ HEMIOLA_INLINE void unpack_block(const unsigned char* in, const Value& value, co
   }
 }
 
-// The values of the last block that is not whole: packed aside, then put one behind the other.
+// The values of an incomplete last block are packed into a buffer and then stored consecutively.
 template <unsigned B, class Code>
 void pack_rest(const float* x, size_t n, unsigned place, const Code& code, unsigned char* out) {
   float padded[kWords * 32 / B] = {};
@@ -205,7 +205,8 @@ HEMIOLA_INLINE void unpack_bucket(const unsigned char* in, size_t n, const Value
 // ---- what a bucket is divided by -----------------------------------------------------------
 
 HEMIOLA_INLINE float largest_in(const float* x, size_t n) {
-  // As integers magnitudes have the order of the floats, and what is not finite is above them all.
+  // Magnitudes compare as integers in the same order as floats, and values that are not finite
+  // compare highest.
   I most{};
   size_t i = 0;
   for (; i + W <= n; i += W) {
@@ -346,7 +347,7 @@ void from_bf16(const unsigned char* halves, size_t n, const DecodeInto& into) {
   });
 }
 
-// f(value, base, place in the message).
+// Visits each value with its base and its index in the message.
 template <class Each>
 HEMIOLA_INLINE void each_value(const BasedRows r, const Each& f) {
   const auto run = [&](size_t from, size_t at, size_t n) {

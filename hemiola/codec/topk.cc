@@ -1,6 +1,6 @@
-// The codec of the largest values. A message has the values in the order of their places, then for
-// each the gap to the one before, as in LEB128: 7 bits a byte, lowest first; the top bit says that
-// more follow.
+// The top-k codec. A message holds the selected values in index order, followed by the gap from
+// each index to the previous one in LEB128 (7 bits per byte, lowest first, with the top bit set if
+// more follow).
 #include <algorithm>
 #include <array>
 #include <bit>
@@ -14,7 +14,7 @@
 namespace hemiola {
 namespace {
 
-// Magnitudes have the order of their bits; what is not finite is largest.
+// Magnitudes are ordered like their bits, and values that are not finite are the largest.
 uint32_t magnitude(float x) { return std::bit_cast<uint32_t>(x) & 0x7fffffffu; }
 
 constexpr unsigned kBinShift = 20;  // by exponent and three bits: an eighth of an octave
@@ -28,7 +28,8 @@ struct Cut {
 // The highest bin with at least k values in it and above. In short vectors all are candidates.
 Cut cut_for(std::span<const float> x, size_t k) {
   if (x.size() <= 2 * kBins) return {0, x.size()};
-  // Four counters for each bin: neighbours mostly share a bin, and would wait for each other.
+  // Each bin has four counters, because consecutive values often fall into the same bin and their
+  // increments would otherwise be serialised.
   std::vector<std::array<uint32_t, 4>> count(kBins);
   for (size_t i = 0; i < x.size(); ++i) ++count[magnitude(x[i]) >> kBinShift][i % 4];
   size_t sum = 0;
@@ -39,10 +40,10 @@ Cut cut_for(std::span<const float> x, size_t k) {
   HEMIOLA_CHECK(false);
 }
 
-// Places of the k largest, of equal ones the first, in ascending order.
+// The indices of the k largest magnitudes in ascending order. Among equals the first are taken.
 std::vector<uint32_t> largest_places(std::span<const float> x, size_t k) {
   const Cut cut = cut_for(x, k);
-  std::vector<uint32_t> places(cut.candidates + 1);  // one more: written before it is kept
+  std::vector<uint32_t> places(cut.candidates + 1);  // a slot is written before it is counted
   size_t count = 0;
   for (size_t i = 0; i < x.size(); ++i) {
     places[count] = static_cast<uint32_t>(i);
@@ -102,7 +103,7 @@ class TopkCodec final : public Codec {
     if (k == 0) return 0;
     std::byte* value = out.data();
     std::byte* gap = value + k * sizeof(float);
-    uint32_t next = 0;  // the place behind the last one
+    uint32_t next = 0;  // the index after the previous one
     for (const uint32_t place : largest_places(x, k)) {
       std::memcpy(value, &x[place], sizeof(float));
       value += sizeof(float);
@@ -122,7 +123,7 @@ class TopkCodec final : public Codec {
     return {};
   }
 
-  // A gap of j + 1 bytes passes at least 128^j places.
+  // A gap that takes j + 1 bytes skips at least 128^j indices.
   size_t bytes_for(size_t n) const override {
     const size_t k = count_of(n);
     size_t bytes = k * sizeof(float) + k;

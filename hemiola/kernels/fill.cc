@@ -7,7 +7,7 @@
 namespace hemiola {
 namespace {
 
-// The same as in fill_simd.h, which has reasons and sources; repeated here as the tests' oracle.
+// The scalar reference for tests. fill_simd.cc explains the methods and gives their sources.
 uint32_t draw(uint32_t column, uint64_t place) {
   uint32_t x = column * 0x9e3779b1u + static_cast<uint32_t>(place);
   x = (x ^ x >> 17) * 0xed5ad4bbu;

@@ -1,5 +1,5 @@
-// The kernels of chance. Products are not fused into sums (-ffp-contract=off), else instruction
-// sets would differ in the last bit.
+// The vectorised random number kernels. Multiplications and additions are not fused
+// (-ffp-contract=off), because instruction sets would otherwise differ in the last bit.
 #include "hemiola/kernels/fill_kernels.h"
 #include "hemiola/kernels/vec_pack.h"
 
@@ -86,7 +86,7 @@ struct Kept {
   HEMIOLA_INLINE F operator()(U bits) const { return (I)(bits >> 8) < limit ? F{} : F{} + grow; }
 };
 
-// With kTimes the values are factors on what is there.
+// With kTimes the existing floats are multiplied by the values instead of being replaced.
 template <bool kTimes = false, class Value>
 HEMIOLA_INLINE void fill(float* out, size_t n, unsigned long place, const Value& value) {
   U column = columns();

@@ -1,4 +1,4 @@
-// The float kernels.
+// The vectorised implementation of VecKernels, compiled once per instruction set.
 #include "hemiola/kernels/vec_kernels.h"
 #include "hemiola/kernels/vec_pack.h"
 
@@ -149,7 +149,7 @@ void add_and_scale(float* to, float* also, const float* x, const float* y, float
   sweep<kWidth>(n, 0, part);
 }
 
-// Four chains for long rows: a chain of dependent additions would take four cycles a step.
+// Long rows use four accumulators, because each dependent addition takes four cycles.
 float dot(const float* x, const float* y, size_t n) {
   constexpr size_t W = kWidth;
   Dot parts[4] = {{x, y}, {x, y}, {x, y}, {x, y}};
@@ -163,7 +163,7 @@ float dot(const float* x, const float* y, size_t n) {
   return parts[0].total.sum();
 }
 
-// Not memcmp, which the thread sanitizer watches.
+// Avoids memcmp, because the thread sanitizer would report the intended races on rows.
 bool equal(const float* x, const float* y, size_t n) {
   int any = 0;
   for (size_t i = 0; i < n; ++i)

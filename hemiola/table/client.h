@@ -1,4 +1,16 @@
-// What a worker calls: to read rows, to add to them, and to end its clock.
+// A worker's access to the distributed tables of a parameter server.
+//
+// The rows of a table are spread over the nodes, and a worker should not wait for the network at
+// every access. A Client therefore works on the node's memory, which holds the rows that the node
+// owns and cached copies of others. It blocks only if a row is missing or its copy is too stale
+// (rows/staleness.h). It records which rows the worker has changed, and the node's
+// TableStateMachine sends the changes to the owners after the worker advances its clock with
+// tick().
+//
+//   client.prefetch(table, keys);       // optional
+//   client.pull(table, keys, values);   // or rows(), to work in place
+//   client.push(table, keys, deltas);
+//   client.tick();
 //
 // Thread safety: a Client belongs to one worker. Calls may block. They throw JobEnded when the job
 // is over, and Error for an invalid key or length.
@@ -72,14 +84,14 @@ class Client final : public SampledRows {
   // Returns when all workers of the job have called it; reads then see every update from before.
   void barrier();
 
-  // With backups: returns a growing number for all that this worker has changed so far. Once
-  // safe_point() has reached it, the changes are on two nodes and survive the death of one. wait:
-  // returns only then. Without backups: returns 0.
+  // With backups, returns an increasing number that stands for all changes of this worker so far.
+  // Once safe_point() has reached it, the changes are on two nodes and survive the failure of one.
+  // With `wait` it returns only then. Without backups it returns 0.
   uint64_t secure(bool wait);
   uint64_t safe_point() const { return tables_.safe_point.load(std::memory_order_acquire); }
 
-  // Returns when this node has all its rows. After a change of the membership some may still be
-  // due.
+  // Returns when this node has all its rows, some of which may still be in transit after a
+  // membership change.
   void await_rows();
 
   // By table.

@@ -1,8 +1,11 @@
-// The clocks of all nodes as one node knows them: how far everybody is, and who is at a barrier.
+// One node's knowledge of the clocks of all nodes, and of who has reached a barrier.
 //
-// A node's clock is that of its slowest worker that is not at a barrier. A mark of a node with
-// clock c arrives behind all of its updates of clocks below c. So our rows are complete through the
-// smallest mark. Between two barriers marks only grow. Nodes are at most one barrier apart.
+// Bounded staleness needs to know which updates a row is certain to contain. Each node therefore
+// broadcasts a mark with its clock, which is that of its slowest worker that is not at a barrier. A
+// mark with clock c arrives after all of that node's updates of clocks below c, so this node's rows
+// contain all updates below the smallest mark.
+//
+// Invariants: between two barriers marks only grow, and nodes are at most one barrier apart.
 #pragma once
 
 #include <string>

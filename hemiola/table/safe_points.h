@@ -1,6 +1,9 @@
-// Safe points: all that this node's workers changed before one is on another node too, and survives
-// the death of this one. Changes of own rows are with their backups, others with the rows' owners
-// and the backups of those.
+// Tracks when a worker's updates have become durable against the failure of one node.
+//
+// A block of data may be reported as done only when its updates cannot be lost any more. The worker
+// therefore asks for a numbered point that follows all changes made on this node so far. The point
+// becomes safe when the changes to this node's own rows have reached its backup, and the changes to
+// other rows have reached their owners and the owners' backups. Points become safe in order.
 #pragma once
 
 #include <cstdint>

@@ -46,7 +46,7 @@ void TableStateMachine::on(Event& event, Instant now, Outbox& out) {
     on_notice(*notice, now, out);
   }
   restore_more(out);
-  // While slices move, new backups of all pieces would stand beside all old ones.
+  // While slices move, new backups of all partitions would stand beside all old ones.
   const bool slices_move = restore_ && !restore_->whole();
   safe_points_.settle();
   if (!slices_move) backups_.catch_up(now, safe_points_.waited_for());

@@ -1,10 +1,15 @@
-// The table machine of a node: joins keeper, backups and clocks. All that they send to another
-// node goes over one stream (core/streams.h), so none of them knows of lost links.
+// The state machine that serves the distributed tables on one node.
 //
-// The life of a clock: a worker's TickCall brings the keys that it may have changed. Their
-// differences go to the owners, and behind them a mark to all nodes. When the marks of all nodes
-// have passed a clock, our rows are complete through it: the machine answers waiting asks,
-// refreshes holders, and releases workers that were too far ahead.
+// It connects three parts: the Keeper, which holds and moves rows, the Backups, which copy changed
+// rows to another node, and the ClockBoard, which tracks the progress of all workers. Everything
+// that they send to a node goes over one reliable, ordered stream (core/streams.h), so none of them
+// deals with broken connections.
+//
+// The order of that stream is what bounds staleness. When a worker ticks, its TickCall lists the
+// keys that it may have changed. The changes are sent to the rows' owners, followed by a clock mark
+// to all nodes. Once the marks of all nodes have passed a clock, this node's rows contain every
+// update before that clock. It then answers the requests that were waiting for it, refreshes the
+// copies on other nodes, and releases workers that were too far ahead.
 #pragma once
 
 #include <deque>
@@ -23,14 +28,14 @@ namespace hemiola {
 
 class TableStateMachine : public TableSurvivor {
  public:
-  // The tables are shared with the workers of this node and outlive the machine.
+  // The tables are shared with the workers of this node and must outlive this object.
   explicit TableStateMachine(TableSet& tables);
 
   ~TableStateMachine() override;
 
-  // For a later generation: resumes from what the nodes have saved. All nodes of the membership
-  // must use this constructor. Once told Connected it trades with the others, and tells StateReady
-  // when workers may start; rows may still be due then.
+  // For a later generation: resumes from the nodes' handover state. All nodes of the membership
+  // must use this constructor. After Connected it exchanges rows with the others, and reports
+  // StateReady when workers may start, which can be before all rows have arrived.
   TableStateMachine(TableSet& tables, TableRestore restore);
 
   // The rows came from a checkpoint, so they need backups before workers start. To be called before
@@ -49,7 +54,8 @@ class TableStateMachine : public TableSurvivor {
     return restore_ ? restore_->recovered() : RowsRecovered{};
   }
 
-  // What this node remembers in case another dies; little, once all is quiet.
+  // What this node retains in case another fails. It shrinks to little when no updates are in
+  // flight.
   struct Remembered {
     size_t units = 0;          // updates known to be in rows
     size_t journal_bytes = 0;  // own updates that might have to be sent again

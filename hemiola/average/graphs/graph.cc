@@ -130,8 +130,8 @@ double contraction_of(const Graph& graph) {
   if (n < 2) return 0;
   std::vector<MixRow> rows;
   for (uint32_t i = 0; i < n; ++i) rows.push_back(metropolis_row(graph, i));
-  // A random start, which no symmetry of a usual graph leaves unchanged. Only operations that give
-  // the same bits on every machine: nodes choose graphs by the result.
+  // The start is random, so that no symmetry of the graph leaves it unchanged. Only operations that
+  // round alike on every machine are used, because nodes choose graphs by the result.
   std::vector<double> x(n), mixed(n);
   Random random(n);
   for (double& v : x) v = random.uniform(-1, 1);

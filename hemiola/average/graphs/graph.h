@@ -1,5 +1,7 @@
-// Who may average with whom: a graph of the workers 0 .. n-1, its distances, trees and weights.
-// Pure functions, so that every node finds the same by itself.
+// The communication graph of the workers 0 .. n-1, which says who may average with whom, together
+// with its distances, spanning trees and mixing weights.
+//
+// All functions are deterministic, so the nodes compute the same results without communicating.
 #pragma once
 
 #include <compare>
@@ -17,12 +19,12 @@ struct Edge {
   friend auto operator<=>(const Edge&, const Edge&) = default;
 };
 
-// Invariants: lists are sorted, without the worker itself and without duplicates; `near` is
-// symmetric, and is the union of `out` and its reverse.
+// Adjacency lists by worker. They are sorted and contain neither duplicates nor the worker itself.
+// `neighbours` is symmetric: it is the union of `out` and its reverse.
 struct Graph {
   bool directed = false;
-  std::vector<std::vector<uint32_t>> near;  // its neighbours, in either direction
-  std::vector<std::vector<uint32_t>> out;   // to whom it sends; `near` if undirected
+  std::vector<std::vector<uint32_t>> near;  // in either direction
+  std::vector<std::vector<uint32_t>> out;   // receivers; all neighbours if undirected
 
   uint32_t size() const { return static_cast<uint32_t>(near.size()); }
 
@@ -40,35 +42,36 @@ std::vector<std::vector<uint32_t>> in_lists(const Graph& graph);
 
 inline constexpr uint32_t kNoWay = std::numeric_limits<uint32_t>::max();
 
-// The number of edges of `near` from `from` to each worker; kNoWay if there is no way.
+// The length of the shortest path from `from` to each worker, ignoring directions, or kNoWay.
 std::vector<uint32_t> hops_from(const Graph& graph, uint32_t from);
 
-// Over `near`; a graph of no or one worker is connected.
+// Ignores directions. A graph of at most one worker is connected.
 bool connected(const Graph& graph);
 
-// Breadth-first from worker 0, lower numbers first: the same tree everywhere, with n-1 edges.
-// REQUIRES: connected.
+// The breadth-first tree from worker 0, which visits lower numbers first.
+// REQUIRES: the graph is connected.
 Graph spanning_tree(const Graph& graph);
 
-// The weights of a worker's own replica and of those of near[i], in order. own + sum(of) = 1.
+// A row of the mixing matrix: the weight of the worker's own replica, and in of[i] that of its i-th
+// neighbour. The weights add up to 1.
 struct MixRow {
   double own = 1;
   std::vector<double> of;
 };
 
-// Metropolis weights: 1 / (1 + the larger degree of both ends) for an edge of `near`, the rest for
-// the worker itself. Symmetric, not negative, doubly stochastic, and own > 0.
+// Metropolis weights: an edge gets 1 / (1 + the larger degree of its ends), and the worker keeps
+// the rest. The matrix is symmetric and doubly stochastic, and own > 0.
 MixRow metropolis_row(const Graph& graph, uint32_t worker);
 
-// The same if only some edges are used this round: used[j] for the one to near[worker][j]. The
-// weight of an unused edge returns to the worker. Symmetric and doubly stochastic as long as both
-// ends of each edge agree on it. Degrees are those of the whole graph, so nobody needs to know who
-// else is active.
+// The weights for a round in which only the edges with used[i] != 0 take part. The worker keeps the
+// weight of an unused edge. The matrix stays symmetric and doubly stochastic if both ends of each
+// edge agree on its use. Degrees are those of the whole graph, so a worker need not know which
+// other edges are used.
 MixRow metropolis_row(const Graph& graph, uint32_t worker, std::span<const uint8_t> used);
 
-// One round of Metropolis mixing multiplies the distance from the mean by this at most: the second
-// largest eigenvalue in magnitude. Found by power iteration from below, to about three digits. 0
-// for one worker. REQUIRES: connected, for less than 1.
+// The largest factor by which a round of Metropolis mixing multiplies the distance from the mean,
+// that is, the magnitude of the second largest eigenvalue. Power iteration approaches it from
+// below, to about three digits. It is 0 for one worker, and below 1 if the graph is connected.
 double contraction_of(const Graph& graph);
 
 }  // namespace hemiola

@@ -74,7 +74,7 @@ Graph random_regular(uint32_t n, uint32_t degree, uint64_t seed) {
     for (uint32_t i = 0; i < n * n; ++i) all.push_back({i / n, i % n});
     return graph_of_edges(n, std::move(all));
   }
-  if (degree == 2) {  // nearly all such graphs fall apart: take a random circle
+  if (degree == 2) {  // almost all 2-regular graphs are disconnected, so use a random cycle
     std::vector<uint32_t> order(n);
     std::iota(order.begin(), order.end(), 0u);
     shuffle(order, random);

@@ -1,5 +1,7 @@
-// Topologies by name: which graph the workers of a job form. Pure functions of the number of
-// workers, the round and the seed: no message is needed to agree on them.
+// The named topologies of `sync.topology`, and the graphs that they stand for.
+//
+// A graph is a deterministic function of the topology, the number of workers, the round and the
+// seed, so the nodes agree on it without exchanging messages.
 #pragma once
 
 #include <string>
@@ -22,24 +24,24 @@ struct Topology {
     complete,
     star,      // worker 0 in the middle
     tree,      // binary, worker 0 at the root
-    expander,  // of 16 random regular graphs the one that mixes fastest
+    expander,  // the fastest mixing of 16 random regular graphs
     file,      // undirected edges from a file
   };
 
   Kind kind = Kind::ring;
-  uint32_t degree = 0;      // neighbours of each, of random and expander
-  std::string path;         // of file
-  std::vector<Edge> edges;  // of file: what parse_edges found there
+  uint32_t degree = 0;      // for random and expander
+  std::string path;         // for file
+  std::vector<Edge> edges;  // for file: the result of parse_edges
 
   std::string text() const;
   bool directed() const { return kind == Kind::exponential || kind == Kind::one_peer; }
 };
 
-// Throws Error that names what is valid. Of file(PATH) only the path is read, not the file.
+// Throws an Error that lists the valid topologies. For file(PATH) it does not read the file.
 Topology parse_topology(std::string_view text);
 
-// Each line has two numbers of workers; blank lines and what follows a # are ignored. Throws
-// Error with `name`, the line and what is wrong with it.
+// Parses a list of edges, with two worker numbers on each line. Blank lines and text after # are
+// ignored. Throws an Error with `name` and the number of the invalid line.
 std::vector<Edge> parse_edges(std::string_view text, std::string_view name);
 
 // The graph of one round, of n workers. It is connected, except that of one-peer, whose rounds are
@@ -50,7 +52,7 @@ Graph graph_of(const Topology& topology, uint32_t n, uint64_t round, uint64_t se
 // After how many rounds the graphs repeat: 1, and ceil(log2 n) for one-peer.
 uint32_t period_of(const Topology& topology, uint32_t n);
 
-// The edges of all rounds together, for trees, distances and weights. Connected.
+// The union of the graphs of all rounds, which is connected.
 Graph base_graph(const Topology& topology, uint32_t n, uint64_t seed);
 
 }  // namespace hemiola

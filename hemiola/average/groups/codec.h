@@ -1,14 +1,14 @@
-// What members of groups send each other with a codec.
+// Compression of the messages within and between worker groups (groups.h).
 //
-// To the owner of a block goes the difference from what the owner has been told of it. Both ends
-// keep what this decodes to (as in link_copies.h, but block by block), and what the codec leaves
-// out is in the next difference. Back from the owner comes the delta itself. The owner chooses its
-// own delta so that all deltas add up to zero; the sum over the group is unchanged, whatever the
-// codec leaves out. Nobody remembers that on the way back, so require_codec_fits() wants precise
-// codecs.
+// A member sends the owner of a block the difference from what the owner already knows of that
+// block. Both ends keep the decoded sum, as in schemes/link_copies.h, so the codec's error is part
+// of the next difference. The owner returns encoded deltas, and chooses its own delta so that all
+// add up to zero. The sum over the group is therefore preserved whatever the codec drops. There is
+// no error feedback on the way back, which is why require_codec_fits() allows only precise codecs.
 //
-// In a trade the difference of the two groups' means goes to all members of both. Both owners of a
-// stretch encode it with the same random draws, so both groups take the same.
+// In a trade, the difference between the two groups' means goes to all members of both. The two
+// owners of a range encode it with the same random numbers, so both groups apply the same
+// difference.
 #pragma once
 
 #include <map>
@@ -24,16 +24,17 @@ namespace hemiola {
 
 class GroupCodec {
  public:
-  // `basis` outlives this.
+  // `basis` must outlive this object.
   GroupCodec(LinkBasis& basis, WorkerId self);
 
   using Message = std::vector<std::byte>;
 
   // Encodes the block's values for a worker of another node.
   Message tell(WorkerId to, const Block& of, std::span<const float> values);
-  // The block as `from` told it, as floats. Throws std::runtime_error for an invalid message.
+  // Decodes a message and returns the sender's block as floats. Throws std::runtime_error if the
+  // message is invalid.
   Bytes hear(WorkerId from, const Block& of, std::span<const std::byte> message);
-  // The group has changed: forgets what was told.
+  // Resets the copies, when the group has changed.
   void forget();
 
   // Encodes x, and replaces it by what the message decodes to.
@@ -41,7 +42,7 @@ class GroupCodec {
   Message pack(std::span<float> x, Random& random);
   // Throws std::runtime_error for an invalid message.
   void unpack(std::span<const std::byte> message, std::span<float> x) const;
-  // For what two workers must encode alike.
+  // Random numbers for data that two workers must encode identically.
   Random draws_of(uint64_t what, uint64_t stretch) const {
     return Random(mix(basis_->seed, what, stretch));
   }

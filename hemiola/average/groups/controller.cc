@@ -139,8 +139,9 @@ void GroupController::on_done(Place& place, const GroupHead& head, Instant now) 
   try_close_trade();
 }
 
-// All members have all deltas, so all take them. A mean can be traded if its values held all deltas
-// of the last trade. While this group asks or trades, owners keep the mean that they have.
+// Commits the round, now that all participants have all deltas. Its mean can be traded only if the
+// values included all deltas of the last trade. While this group proposes or runs a trade, the
+// owners keep their previous mean.
 void GroupController::end_round(Instant now) {
   const Fuse fuse = std::move(*std::exchange(fuse_, std::nullopt));
   const bool open = trade_ && trade_->stage != TradeStage::wanted;
@@ -191,8 +192,8 @@ bool GroupController::idle() const {
                      [](const Place& p) { return p.taken == p.round; });
 }
 
-// Tells no member that it may rest while anything is in flight that this group began. So when all
-// are at rest, nothing is in flight anywhere.
+// Members may rest only when nothing that this group began is in flight. When all workers rest,
+// nothing is therefore in flight anywhere.
 void GroupController::let_rest() {
   if (!idle()) return;
   for (Place& p : places_) {

@@ -1,5 +1,9 @@
-// The controller of a group decides when a round is closed and with whom the group trades. It makes
-// sure that all members take a result, or none. It holds no values. See groups.h.
+// The controller of a worker group (groups.h), which coordinates the group but holds no values.
+//
+// It decides when a round begins, who takes part, and with which other group to trade. Rounds and
+// trades are committed in two phases, so that either all participants apply their deltas or none:
+// members send `done` when they have all deltas, the controller answers `close`, and they confirm
+// with `ended` when they have applied them.
 #pragma once
 
 #include <optional>
@@ -14,8 +18,8 @@ namespace hemiola {
 
 struct GroupSettings {
   uint32_t enough = 1;
-  uint32_t trade_every = 1;  // rounds; 0: never
-  Duration patience{};       // then two ready members are enough; 0: no limit
+  uint32_t trade_every = 1;  // in rounds; 0: never
+  Duration patience{};       // after this time two ready members suffice; 0: no timeout
   uint64_t seed = 1;
   bool model_to_all = false;  // sabotage: members that were not ready get the model too
 };
@@ -25,32 +29,33 @@ class GroupController {
   // What the controller knows of one member.
   struct Place {
     WorkerId worker;
-    uint32_t said = 0;        // the last seat
+    uint32_t said = 0;        // the number of its last member_ready
     bool ready = false;       // waits for a round
     bool rests = false;       // in pass `pass`
     uint32_t pass = 0;        // of its last message
-    uint32_t may_rest = 0;    // the last seat for which it was told that it may rest
+    uint32_t may_rest = 0;    // the last sequence number answered with may_rest
     bool was_ready = false;   // when the last round began
     bool has_deltas = false;  // in the current round
     uint32_t round = 0;       // the last one it took part in
     uint32_t taken = 0;       // the last round whose deltas are in its values
     bool has_trade = false, took_trade = false;
     Instant ready_since;
-    std::optional<Instant> released;  // it computes since then
-    Duration computed;                // in `steps`
+    std::optional<Instant> released;  // when its current step began
+    Duration computed;                // the total duration of `steps`
     uint32_t steps = 0;
   };
 
   GroupController(GroupPost& post, WorkerId self, GroupSettings settings, const GroupPlan& plan,
                   uint32_t group);
 
-  // Throws std::runtime_error for an invalid message. REQUIRES: it is of this plan.
+  // Throws std::runtime_error for an invalid message. REQUIRES: it belongs to this plan.
   void on_message(const GroupMessage& message, Instant now);
-  // Answers that the group is busy. Also for an older plan, so that the other group does not wait.
+  // Declines a proposed trade. Also used for proposals of an older plan, so that the other group
+  // does not wait for ever.
   static void turn_down(GroupPost& post, const GroupHead& proposal);
   void on_timer(Instant now) { try_close(now); }
 
-  // Begins nothing more. Once nothing is in flight, idle() is true and stays so.
+  // Starts no further rounds or trades. Once nothing is in flight, idle() stays true.
   void freeze();
   bool idle() const;
 
@@ -58,18 +63,18 @@ class GroupController {
   const std::vector<Place>& places() const { return places_; }
   // The reasons for the decisions since the last call.
   std::vector<std::string> take_reasons() { return std::exchange(reasons_, {}); }
-  // When it wants on_timer, if it does.
+  // When on_timer should be called next, if at all.
   std::optional<Instant> take_alarm() { return std::exchange(alarm_, std::nullopt); }
   std::string waits_for() const;
 
  private:
   struct Fuse {
-    std::vector<WorkerId> taken;  // members that take part, rising
+    std::vector<WorkerId> taken;  // the participants, in ascending order
     size_t left = 0;              // members that lack deltas
-    uint32_t trades = 0;          // that had begun before
+    uint32_t trades = 0;          // the number of trades begun before this round
     bool in_trade = false;        // a trade was running
   };
-  // wanted: the other group asks, and this one has no mean yet.
+  // `wanted` means that the other group has proposed a trade, but this one has no mean yet.
   enum class TradeStage : uint8_t { proposed, wanted, running, closed };
   struct Trade {
     TradeStage stage{};
@@ -128,7 +133,8 @@ class GroupController {
   bool frozen_ = false;
   std::optional<Fuse> fuse_;
   std::optional<Trade> trade_;
-  std::optional<Mean> mean_;  // can be traded: it holds no trade's deltas in part
+  // The last mean that can be traded, which it cannot if only some members had applied a trade.
+  std::optional<Mean> mean_;
   std::vector<std::string> reasons_;
   std::optional<Instant> alarm_;
 };

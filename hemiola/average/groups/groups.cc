@@ -122,7 +122,7 @@ void GroupRounds::after_control(LocalSeat& s, Instant now, Outbox& out) {
   }
 }
 
-// A step that has not ended counts if it has taken longer than the average.
+// Reports the members' mean step times. A step in progress counts if it has already taken longer.
 void GroupRounds::report(LocalSeat& s, Instant now) {
   s.reported = s.controller->round();
   std::vector<StepTime> times;

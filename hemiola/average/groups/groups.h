@@ -1,23 +1,29 @@
-// groups(M, S): workers form groups of about M. As soon as S members of a group are ready, these
-// take their mean. Groups also trade with each other, and nobody waits for that. Yan, Shao:
-// Asynchronous Distributed Data Parallelism for Machine Learning (LearningSys 2015); the blocks of
-// a round as in US patent 11,373,116, claim 1.
+// groups(M, S): synchronous averaging within small groups of workers, and asynchronous averaging
+// between the groups.
 //
-// A round: members tell the group's controller when they are ready. It closes the round and names
-// the members that take part. Each of them sends the others their blocks of its values, averages
-// its own block, and returns to each the delta from what it sent to the mean. When all have all
-// deltas, all add them to their values and continue. A late member keeps its values.
+// Waiting for all workers is slow when some straggle, so workers form groups of about M, and a
+// group averages as soon as S of its members are ready. See Yan, Shao: Asynchronous Distributed
+// Data Parallelism for Machine Learning (LearningSys 2015); the blocks of a round are as in US
+// patent 11,373,116, claim 1. Each worker is a GroupMember, and the first worker of each group also
+// runs its GroupController.
 //
-// A trade: the owners of the blocks of two groups' last means exchange the parts that overlap. Each
-// sends its own group the delta to the mean of both, weighted by the groups' sizes. All members of
-// both groups take it, or none.
+// A round within a group (`fuse`). Members report to the controller when they are ready, and it
+// announces who takes part. Each participant owns one block of the values. It receives that block
+// from the others, averages it, and returns to each of them the delta from what it sent to the
+// mean. When all have all deltas, they add them to their values and continue. The values of a late
+// member are not touched.
 //
-// All deltas add up to zero over the workers that take them, whatever else changed the values
-// meanwhile. So the mean over all workers stays.
+// An exchange between two groups (`trade`), for which nobody waits. The owners of the blocks of the
+// two groups' last means exchange the parts that overlap. Each sends its own group the delta to the
+// mean of both groups, weighted by their sizes. Either all members of both groups apply it, or
+// none.
 //
-// Regrouping by speed: controllers report their members' step times to worker 0, which sends them a
-// new plan if that is worth it. A controller lets its members change groups once nothing is in
-// flight in its own. Messages of an older plan change nothing.
+// The deltas of a round or a trade add up to zero over the workers that apply them, whatever else
+// has changed the values meanwhile. The mean over all workers is therefore preserved.
+//
+// Regrouping by speed. Controllers report their members' step times to worker 0, which sends them a
+// new plan if that promises enough gain. A controller lets its members change groups once nothing
+// is in flight in its group. Messages that belong to an older plan are ignored.
 #pragma once
 
 #include <memory>
@@ -44,7 +50,7 @@ class GroupRounds final : public Strategy {
   std::string waits_for(WorkerId worker) const override;
 
   WorkerId first() const { return replica_group_.local()[0]; }
-  // REQUIRES below: the worker is on this node.
+  // The following functions require a worker of this node.
   const GroupPlan& plan(WorkerId worker) const { return seat(worker).member.plan(); }
   std::span<const float> values(WorkerId worker) const { return replica_group_.values(worker); }
   uint64_t stale() const { return stale_; }  // messages of older plans
@@ -53,9 +59,9 @@ class GroupRounds final : public Strategy {
   struct LocalSeat {
     GroupMember member;
     std::optional<GroupController> controller;
-    std::optional<GroupPlan> next;    // entered once nothing is in flight in its group
-    uint32_t reported = 0;            // up to this round of the controller
-    std::vector<GroupMessage> later;  // of plans that the worker has not entered yet
+    std::optional<GroupPlan> next;    // adopted once nothing is in flight in its group
+    uint32_t reported = 0;            // the round of the last report of speeds
+    std::vector<GroupMessage> later;  // messages of plans that the worker has not adopted yet
   };
 
   LocalSeat& seat(WorkerId w) { return seats_[w.value - replica_group_.local()[0].value]; }

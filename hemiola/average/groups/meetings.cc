@@ -9,8 +9,9 @@ GroupMeetings::GroupMeetings(uint32_t members) : circle_(members) {
   std::iota(circle_.begin(), circle_.end(), 0u);
 }
 
-// Forgets all when all have met, so that they must meet again. Also after some time: with a silent
-// member they never all meet, and the others could split.
+// Clears the history when all members have met, so that they must meet again. It is also cleared
+// after some rounds, because with one silent member they never all meet, and the others could split
+// unnoticed.
 void GroupMeetings::met(std::span<const uint32_t> members) {
   uint32_t first = circle_[members[0]];
   for (const uint32_t m : members) first = std::min(first, circle_[m]);

@@ -1,5 +1,9 @@
-// Which members of a group have met in its rounds. If half of a group is enough for a round, two
-// halves may take turns for ever and never meet. Trades do not help: they move both halves alike.
+// Detects when a worker group has split into parts that never average with each other.
+//
+// If half of a group is enough for a round, two halves may alternate for ever and drift apart.
+// Trades do not help, because they move both halves alike. The controller therefore tracks which
+// members have met in a round, directly or through others, and delays a round that would prolong a
+// split.
 #pragma once
 
 #include <cstdint>
@@ -21,10 +25,12 @@ class GroupMeetings {
   bool apart(std::span<const uint32_t> members) const;
 
  private:
-  static constexpr uint32_t kLongest = 4;  // rounds for each member, until all is forgotten
+  // Rounds per member after which the history is cleared.
+  static constexpr uint32_t kLongest = 4;
 
-  std::vector<uint32_t> circle_;  // by member: the lowest that it has met, directly or not
-  uint32_t rounds_ = 0;           // since all were forgotten
+  // By member: the lowest member that it has met, directly or not.
+  std::vector<uint32_t> circle_;
+  uint32_t rounds_ = 0;  // since the history was cleared
 };
 
 }  // namespace hemiola

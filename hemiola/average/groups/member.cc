@@ -264,7 +264,7 @@ void GroupMember::send_packed_deltas(const Work& work, const GroupHead& head) {
   post_.send(Kind::block_delta, head_to(self_, head), std::as_bytes(std::span<const float>(own)));
 }
 
-// Both groups move to the mean of all their members.
+// Computes the delta that moves this group to the mean of both groups, and sends it to all members.
 void GroupMember::weigh(Work& work, const GroupHead& head) {
   if (codec_) return weigh_packed(work, head);
   const Block own = block(work.index, work.owners);
@@ -285,7 +285,8 @@ void GroupMember::weigh(Work& work, const GroupHead& head) {
   }
 }
 
-// For each stretch that two owners share: the lower group's mean minus the higher group's.
+// Encodes, for each range that two owners share, the mean of the lower-numbered group minus that of
+// the other.
 void GroupMember::weigh_packed(Work& work, const GroupHead& head) {
   const Block own = block(work.index, work.owners);
   const bool low = group_ < plan_->group_of(work.others[0]);

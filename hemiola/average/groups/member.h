@@ -1,5 +1,8 @@
-// A worker's part in its group: it sends blocks of its values to their owners, averages the block
-// that it owns, and adds the deltas that it gets to its values. See groups.h.
+// One worker's part in the rounds and trades of its group (groups.h).
+//
+// A member sends the blocks of its values to their owners, averages the block that it owns, and
+// collects the deltas that the owners return. It adds them to its values when the controller
+// commits the exchange.
 #pragma once
 
 #include <map>
@@ -17,18 +20,19 @@ namespace hemiola {
 
 class GroupMember {
  public:
-  // The seat of a member that gets the mean itself and takes all of it: for sabotage only.
+  // For sabotage only: the sequence number that marks a member whose values the mean overwrites.
   static constexpr uint32_t kTakesAll = UINT32_MAX;
 
-  // `basis` outlives this; nullptr: values are not encoded.
+  // `basis` must outlive this object, or be nullptr if values are not encoded.
   GroupMember(ReplicaGroup& replica_group, GroupPost& post, WorkerId self,
               std::shared_ptr<const GroupPlan> plan, LinkBasis* basis);
 
-  // The worker has ended a step, or all its work of the pass.
+  // Reports to the controller that the worker has finished a step, or all its work in this pass.
   void say_ready(bool rests, uint32_t pass);
-  // Joins its group in the next plan and repeats its last word. REQUIRES: nothing is in flight.
+  // Joins its group in the next plan and repeats its last report to the new controller.
+  // REQUIRES: nothing is in flight.
   void enter(std::shared_ptr<const GroupPlan> plan);
-  // Throws std::runtime_error for an invalid message. REQUIRES: it is of this plan.
+  // Throws std::runtime_error for an invalid message. REQUIRES: it belongs to this plan.
   void on_message(const GroupMessage& message, Outbox& out);
 
   // Nothing that the worker or its group began is in flight. REQUIRES: it rests.
@@ -42,22 +46,23 @@ class GroupMember {
   static constexpr uint32_t kNobody = UINT32_MAX;
   using WorkKey = std::tuple<GroupWork, uint32_t, uint32_t>;
 
-  // Parts and deltas are listed by sender. An owner whose block is empty gets and sends nothing.
+  // A round or a trade in progress. Parts and deltas are indexed by sender. The owner of an empty
+  // block receives and sends nothing.
   struct Work {
     bool announced = false;
     std::vector<GroupMessage> early;  // came before the controller announced the work
     std::vector<WorkerId> owners;     // of the blocks, in this group
     uint32_t index = kNobody;         // of this worker among them
-    std::vector<Bytes> parts;         // for this worker's block: by owners, or by others
+    std::vector<Bytes> parts;         // of this worker's block, indexed like `owners` or `others`
     size_t parts_left = 0;
     std::vector<Bytes> deltas;
     size_t deltas_left = 0;
     Bytes mean;  // of this worker's block
-    // fuse
-    uint32_t seat = 0;                  // this worker's, when the round began
+    // Only in a round:
+    uint32_t seat = 0;                  // of this worker's report when the round began
     std::vector<WorkerId> overwritten;  // for sabotage only
-    // trade
-    std::vector<WorkerId> others;  // own the blocks in the other group
+    // Only in a trade:
+    std::vector<WorkerId> others;  // the owners of the blocks in the other group
     double weight = 0;             // of the other group
   };
 

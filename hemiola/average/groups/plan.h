@@ -1,6 +1,5 @@
-// Worker groups as pure functions: who is in which group, when a group closes a round, with whom it
-// trades, and whether regrouping by speed is worth it. Yan, Shao: Asynchronous Distributed Data
-// Parallelism for Machine Learning (LearningSys 2015).
+// The decisions of the scheme `groups` (groups.h) as pure functions: who is in which group, when a
+// group begins a round, with whom it trades, and whether regrouping by speed is worthwhile.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +16,7 @@ namespace hemiola {
 using Groups = std::vector<std::vector<uint32_t>>;
 
 struct GroupPlan {
-  uint32_t number = 0;  // of regroupings before it
+  uint32_t number = 0;  // how many regroupings came before it
   Groups groups;        // each sorted; its first worker is its controller
 
   uint32_t group_of(WorkerId worker) const;
@@ -30,12 +29,12 @@ struct GroupPlan {
 // workers share a group, so those of a node do. REQUIRES: n > 0, members > 0.
 GroupPlan first_plan(uint32_t n, uint32_t members);
 
-// The same sizes, but equally fast workers together; ties are broken at random. `step_seconds`: by
-// worker. REQUIRES: one for each worker of the plan before.
+// A plan with the same group sizes in which workers of similar speed share a group. Ties are broken
+// at random. REQUIRES: `step_seconds` has an element for each worker.
 GroupPlan plan_by_speed(const GroupPlan& before, std::span<const double> step_seconds,
                         uint64_t seed);
 
-// Every worker is in it once. Checks plans that come in messages.
+// Whether each of the n workers is in exactly one group. Used for plans received in messages.
 bool valid_plan(const GroupPlan& plan, uint32_t n);
 
 // Steps per second of all workers, if each waits for `enough` of its group.
@@ -59,7 +58,7 @@ struct GroupState {
   uint32_t ready = 0;    // have ended a step and wait
   uint32_t resting = 0;  // have no work left
   uint32_t enough = 0;
-  bool apart = false;       // these and the others have split (meetings.h)
+  bool apart = false;       // the available members have split from the others (meetings.h)
   bool asked = false;       // another group waits for this one's mean
   bool time_is_up = false;  // a ready member has waited too long
 };
@@ -69,10 +68,11 @@ struct CloseDecision {
   std::string reason;
 };
 
-// Members at rest take part in every round, but start none unless another group asked.
+// Resting members take part in every round, but start one only when another group needs their mean.
 CloseDecision decide_close(const GroupState& state);
 
-// The group to trade with in round `round`, or the group itself: none. The pairs are random.
+// The group to trade with in this round, or `group` itself if there is none. Groups are paired at
+// random.
 uint32_t trade_partner(uint32_t group, uint32_t groups, uint64_t round, uint64_t seed);
 
 // A part of the values.

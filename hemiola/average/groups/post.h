@@ -1,4 +1,4 @@
-// Messages between the workers of `groups`.
+// The messages of the scheme `groups` (groups.h), and how they are sent.
 #pragma once
 
 #include <span>
@@ -11,24 +11,35 @@ namespace hemiola {
 
 // What members of a group do together.
 enum class GroupWork : uint32_t {
-  fuse,   // the mean of the ready members
-  trade,  // of the group's mean with another group's
+  fuse,   // a round: the ready members take their mean
+  trade,  // the group's mean is averaged with another group's
 };
 
-// Begins every message. What follows it, between members and the controller of their group:
-//   member_ready: to the controller: ReadyTail
-//   fuse:         to members: a Seat for each that takes part
-//   done:         to the controller: I have all deltas; close: to members: take them
-//   ended:        to the controller: I have taken them
-//   may_rest:     to a member at rest: nothing is in flight; `id` is that of the seat
-//   regrouped:    to a member: its new plan: number, sizes and workers of all groups
-// between members: block: floats, to the block's owner; block_delta: floats, from it
-// between controllers of two groups:
-//   propose, accept: size of the group, workers that own the blocks of its mean; busy
-//   done, close, ended: as above, for whole groups
-//   trade:        to members: TradeTail, workers that own blocks in this and in the other group
-//   block_mean:   between owners of the two groups: floats, where their blocks overlap
-// speeds: to worker 0: seconds per step, by member; regroup: the new plan, from it to controllers
+// The header of every message. The messages and their payloads are:
+//
+// Between the members and the controller of a group:
+//   member_ready  to the controller: a ReadyTail
+//   fuse          to members: a round begins; a Participant for each member in it
+//   trade         to members: a TradeTail, then the owners of blocks in this and the other group
+//   done          to the controller: the member has all deltas
+//   close         to members: apply the deltas
+//   ended         to the controller: the member has applied them
+//   may_rest      to a resting member: nothing is in flight; `id` is its sequence number
+//   regrouped     to members: the number of the new plan and the workers of all its groups
+//
+// Between members:
+//   block         to the owner of a block: the sender's values
+//   block_delta   from the owner: the delta
+//   block_mean    between owners in two groups: their means where their blocks overlap
+//
+// Between the controllers of two groups:
+//   propose, accept      the size of the group and the owners of the blocks of its mean
+//   busy                 the proposal is declined
+//   done, close, ended   as above, for a whole group
+//
+// Between controllers and worker 0:
+//   speeds        to worker 0: the step time of each member
+//   regroup       from worker 0: the new plan
 struct GroupHead {
   WorkerId from;
   WorkerId to;

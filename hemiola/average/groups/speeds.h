@@ -1,4 +1,5 @@
-// How fast workers are, as controllers report it to worker 0, and the best plan for these speeds.
+// Collects on worker 0 the step times that the group controllers report, and decides when to
+// regroup the workers by speed.
 #pragma once
 
 #include <memory>
@@ -19,9 +20,9 @@ class GroupSpeeds {
  public:
   GroupSpeeds(GroupPlan plan, uint32_t enough, uint64_t seed);
 
-  // The times of one group; nothing changes if they are of another plan. Returns true if there is a
-  // better plan: it is plan() from now on, and all speeds must be measured again. Throws
-  // std::runtime_error for an unknown worker.
+  // Records the times of one group, unless they belong to another plan. Returns true if it has
+  // found a better plan, which plan() returns from then on; all speeds must then be measured again.
+  // Throws std::runtime_error for an unknown worker.
   bool report(uint32_t plan, std::span<const StepTime> times);
 
   const GroupPlan& plan() const { return plan_; }

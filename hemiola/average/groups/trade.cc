@@ -6,7 +6,7 @@
 
 namespace hemiola {
 
-// Does not wait for a busy group: asks another one after the next round.
+// If the other group is busy, this one does not wait but tries another after its next round.
 void GroupController::propose() {
   const auto groups = static_cast<uint32_t>(plan_.groups.size());
   if (trade_ || !mean_ || frozen_) return;
@@ -74,8 +74,8 @@ void GroupController::turn_down(GroupPost& post, const GroupHead& proposal) {
   post.send(Kind::busy, head);
 }
 
-// If two groups ask each other at the same time, the lower one's question counts. The higher one
-// drops its own, and the lower one does not answer that.
+// If two groups propose to each other at the same time, the proposal of the lower-numbered group
+// wins. The other group drops its own, which is not answered.
 void GroupController::on_proposal(const GroupMessage& message, Instant now) {
   const uint32_t other = plan_.group_of(message.head.from);
   if (message.head.group != other) refuse("a trade that somebody else began");
@@ -119,8 +119,8 @@ void GroupController::run_trade() {
   }
 }
 
-// Two steps, so that both groups take their deltas or none: the group that was asked says that its
-// members have theirs; the group that asked closes for both.
+// Commits in two phases, so that both groups apply their deltas or neither does. The responding
+// group reports that its members have theirs, and the proposing group then commits for both.
 void GroupController::try_close_trade() {
   if (trade_->left > 0) return;
   const bool mine = trade_->by == group_;

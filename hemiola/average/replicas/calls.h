@@ -1,4 +1,6 @@
-// The calls of a worker to the average machine. It waits in each, so the loop may use its replica.
+// The calls that a worker makes to the averaging state machine (average/state_machine.h).
+//
+// The worker is blocked during each call, so the event loop may use its replica without a lock.
 #pragma once
 
 #include <cstdint>
@@ -19,34 +21,36 @@ struct AverageCall : Call {
   AverageOp op;
 };
 
-// The worker has ended a step. Done when it may start the next one, from what is in its replica.
+// The worker has finished a step. Completes when it may start the next one from its replica.
 struct StepCall : AverageCall {
   StepCall() : AverageCall(AverageOp::step) {}
   uint64_t examples = 1;  // in
   // Out: how often others changed the worker's values during the step.
   uint32_t delay = 0;
-  uint64_t may_skip = 0;  // out: examples for which short steps need not call
+  // Out: the worker may process this many examples in short steps without posting a call.
+  uint64_t may_skip = 0;
 };
 
-// The worker has no work left in this pass over the data; nobody waits for it. Done when all
-// workers of the job rest and nothing is in flight between them.
+// The worker has no work left in this pass over the data, so nobody should wait for it. Completes
+// when all workers of the job rest and no message between them is in flight.
 struct RestCall : AverageCall {
   RestCall() : AverageCall(AverageOp::rest) {}
 };
 
-// All workers of the job call it while they rest. Done when the exact mean of all replicas is in
-// ReplicaSet::mean() on every node. Replicas do not change.
-// Nodes that merge do so once more instead, for all rows.
+// Posted by all workers of the job after a pass. Completes when the exact mean of all replicas is
+// in ReplicaSet::mean() on every node; the replicas do not change. Under `merge` the nodes merge
+// all rows once more instead.
 struct MeanCall : AverageCall {
   MeanCall() : AverageCall(AverageOp::mean) {}
   double distance2 = 0;      // out: |this worker's replica - mean|^2
   double norm2 = 0;          // out: |mean|^2
   uint64_t fingerprint = 0;  // out: hash of this worker's replica
-  // Out: why rounds on this node have ended so far, as reason in words and count.
+  // Out: how many rounds on this node have ended for each reason.
   std::map<std::string, uint64_t> reasons;
 };
 
-// While all workers rest: gives `fields` what the strategy keeps, to be read before any goes on.
+// For checkpoints, while all workers rest: lists the strategy's state in `fields`. The fields must
+// be read before any worker continues.
 struct KeepCall : AverageCall {
   KeepCall() : AverageCall(AverageOp::keep) {}
   StateFields* fields = nullptr;

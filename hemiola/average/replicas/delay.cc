@@ -10,7 +10,7 @@
 namespace hemiola {
 namespace {
 
-constexpr uint32_t kParts = 8;  // ranges in a doubling
+constexpr uint32_t kParts = 8;  // buckets per power of two
 
 // Delays up to 15 have a bucket each, longer ones share eight buckets for each doubling.
 size_t bucket_of(uint32_t delay) {

@@ -1,10 +1,14 @@
-// Delay-aware steps, for schemes under which others change a worker's values while it computes. The
-// delay of a step is the number of changes that it has missed.
+// Delay-aware step sizes for the asynchronous schemes.
 //
-// adaptive: a step counts in inverse proportion to its delay, but at most once. Mishchenko, Bach,
-// Even, Woodworth: Asynchronous SGD Beats Minibatch SGD Under Arbitrary Delays (NeurIPS 2022);
-// Koloskova, Stich, Jaggi (NeurIPS 2022). drop: steps with a long delay are dropped. Maranjyan,
-// Tyurin, Richtarik: Ringmaster ASGD (ICML 2025).
+// Under gossip, push-sum and groups, exchanges change a worker's values while it computes a step,
+// so the step is based on an outdated model. The delay of a step is the number of such changes. A
+// DelayRule gives steps with a long delay less weight:
+//
+// - adaptive: the weight is inversely proportional to the delay, but at most 1. See Mishchenko,
+//   Bach, Even, Woodworth: Asynchronous SGD Beats Minibatch SGD Under Arbitrary Delays (NeurIPS
+//   2022), and Koloskova, Stich, Jaggi (NeurIPS 2022).
+// - drop(R): steps with a delay above R are discarded. See Maranjyan, Tyurin, Richtarik: Ringmaster
+//   ASGD (ICML 2025).
 #pragma once
 
 #include <array>
@@ -33,8 +37,8 @@ struct DelayRule {
 // "fixed", "adaptive" or "drop(R)". Throws Error.
 DelayRule parse_delay(std::string_view text);
 
-// Delays up to 15 are counted one by one, longer ones in ranges of an eighth of their size. So a
-// quantile is at most an eighth too large.
+// A histogram of delays. Delays up to 15 have a bucket each, and longer ones share buckets whose
+// width is an eighth of their value. A quantile is therefore at most an eighth too large.
 class DelayHistogram {
  public:
   static constexpr size_t kBuckets = 128;
@@ -42,14 +46,14 @@ class DelayHistogram {
   void add(uint32_t delay);
 
   uint64_t count() const;
-  double mean() const;  // 0 without steps, as quantile() is
+  double mean() const;  // 0 if empty, as is quantile()
   // The delay that this share of all steps does not exceed, rounded up to the end of its range.
   uint64_t quantile(double share) const;
   uint64_t max() const { return quantile(1); }
 
   DelayHistogram& operator+=(const DelayHistogram& other);
 
-  // For sums over workers: the sum of packed histograms unpacks to the histogram of all.
+  // A flat form for collectives: the sum of packed histograms unpacks to the combined histogram.
   static constexpr size_t kPacked = kBuckets + 1;
   std::vector<double> pack() const;
   static DelayHistogram unpack(std::span<const double> packed);  // REQUIRES: kPacked of them

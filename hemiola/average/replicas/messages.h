@@ -1,4 +1,5 @@
-// Heads of the average machine's messages. What follows a head is described where it is sent.
+// The headers of the messages of the averaging schemes. The payload that follows a header is
+// described where it is sent.
 #pragma once
 
 #include <stdexcept>
@@ -9,7 +10,7 @@
 
 namespace hemiola {
 
-// For a message that cannot be. The machine drops it and says why.
+// Rejects an invalid message. The state machine drops it and logs the reason.
 [[noreturn]] inline void refuse(std::string_view why) {
   throw std::runtime_error(std::string(why));
 }
@@ -25,7 +26,8 @@ struct WorkerMessage {
   Head head;
   Bytes tail;
 
-  // Refuses it unless it is from a worker of the sender to one of this node.
+  // Parses a message. Rejects it unless it is from a worker of the sending node to a worker of this
+  // node.
   static WorkerMessage of(const Envelope& message, const Place& place) {
     Reader reader(message.body);
     const auto read = reader.get<Head>();
@@ -37,7 +39,7 @@ struct WorkerMessage {
   }
 };
 
-// A body of `head` and room for `count` floats, which `fill(float*)` writes.
+// Builds a message of `head` and `count` floats, which `fill(float*)` writes.
 template <Packed Head, class Fill>
 Bytes with_floats(const Head& head, size_t count, Fill&& fill) {
   static_assert(sizeof(Head) % sizeof(float) == 0);
@@ -54,23 +56,25 @@ Bytes with_floats(const Head& head, std::span<const float> floats) {
   });
 }
 
-// rested: the worker has no work left in pass `pass`, and nothing in flight. kNoWorker: all.
+// Kind::rested: the worker has no work left in pass `pass` and no exchange in flight. kNoWorker
+// stands for all workers.
 struct RestedHead {
   uint32_t pass = 0;
   WorkerId worker;
 };
 
-// part: a node's part of a piece of a sum, to the piece's owner; without floats if it has none.
-// total: the mean of the piece, from its owner to all nodes.
+// Kind::part: a node's contribution to one chunk of a mean, sent to the owner of the chunk. It has
+// no floats if its weight is 0.
+// Kind::total: the mean of the chunk, sent by its owner to all nodes.
 struct PieceHead {
-  uint32_t lane = 0;  // tells a node's reductions apart
+  uint32_t lane = 0;  // distinguishes concurrent reductions
   uint32_t round = 0;
   uint32_t piece = 0;
   uint32_t zero = 0;
-  double weight = 0;  // part: of the node; total: of all
+  double weight = 0;  // part: the node's weight; total: the sum of all weights
 };
 
-// Between two workers: mix, skip, done, propose, accept, ...
+// The header of a message between two workers, such as mix, skip, done, propose or accept.
 struct PeerHead {
   WorkerId from;
   WorkerId to;

@@ -1,4 +1,4 @@
-// Settings of a run under averaging; the same on all nodes.
+// The settings of a run under an averaging scheme. All nodes must use the same.
 #pragma once
 
 #include <cstdint>
@@ -15,12 +15,12 @@
 
 namespace hemiola {
 
-// Deliberate defects: the tests of invariants switch one on and must then fail.
+// Deliberate defects, used as negative controls: a test of an invariant must fail with them.
 enum class AverageSabotage : uint8_t {
   none,
-  pull_only,       // gossip: only the asker takes the mean; the other worker stays as it was
-  hold_and_wait,   // gossip: a worker that waits for an answer does not answer others
-  fastest_only,    // backup: each worker mixes with the neighbour that was first
+  pull_only,       // gossip: only the proposer takes the mean
+  hold_and_wait,   // gossip: a worker that awaits an answer answers nobody
+  fastest_only,    // backup workers: each mixes with its fastest neighbour
   restarted_mass,  // pushsum: the mass is 1 again after every step
   lost_shares,     // pushsum: some messages are thrown away
   bare_quotient,   // pushsum: a worker's model is its values / mass, however small its mass
@@ -30,9 +30,9 @@ enum class AverageSabotage : uint8_t {
 
 struct AverageOptions {
   AverageRule rule;
-  // A graph: "ring", "random(4)", ...; empty: the one that suits the rule.
+  // The communication graph, such as "ring" or "random(4)". Empty selects the scheme's default.
   std::string topology;
-  std::vector<Edge> edges;  // of topology file(PATH): what parse_edges found there
+  std::vector<Edge> edges;  // the parsed edges of topology file(PATH)
   uint64_t seed = 1;
 
   CodecRule codec;
@@ -41,35 +41,38 @@ struct AverageOptions {
   double outer_rate = 0.7;
   double outer_momentum = 0.9;
 
-  // groups: rounds between two trades of a group with others (0: never), and between two reports of
-  // its workers' speeds, by which workers are regrouped (0: groups stay as they are).
+  // groups: the rounds between two exchanges with another group (0: never), and between two reports
+  // of the workers' speeds, by which they are regrouped (0: the groups are fixed).
   uint32_t group_trade_every = 1;
   uint32_t group_regroup_every = 16;
-  // groups: once a member has waited this long, two ready members are enough for a round. 0: no
-  // limit; then no result depends on a clock.
+  // groups: once a member has waited this long, two ready members are enough for a round. With 0
+  // there is no timeout, and no result depends on the time.
   double group_patience_seconds = 0;
 
-  // How much a step counts if others changed the worker's values during it.
+  // The weight of a step during which others changed the worker's values.
   DelayRule delay;
 
-  // A worker that missed rounds takes larger steps, so that slow workers' data weigh as much as
-  // others'. The factor multiplies the learning rate, so it is at most `correction_most`.
+  // Whether a worker that missed rounds takes larger steps, so that the data of slow workers weigh
+  // as much as those of others. The factor acts like a higher learning rate, so it is capped at
+  // `correction_most`.
   bool correct_participation = false;
   double correction_most = 4;
 
-  // A worker at rest counts in an exact mean. Else the last of n workers ends the epoch with steps
-  // that count n times as much: a net loses by that, rare rows gain.
+  // Whether resting workers count in an exact mean. If they do not, the steps of the last of n
+  // workers have n times the usual weight at the end of an epoch. That harms a neural network, but
+  // helps rarely used rows.
   bool rest_counts = false;
 
-  // local without a number, see schemes/merging.h.
+  // The scheme `merge`; see schemes/merging.h.
   MergePlan merge;
-  uint32_t merge_rounds = 1;  // in a pass
+  uint32_t merge_rounds = 1;  // rounds per pass
   uint64_t merge_after = 1;   // a node's examples between two rounds
 
   AverageSabotage sabotage = AverageSabotage::none;
 };
 
-// [sync] and [train] of a job; the rule, the codec and the seed are declared with it.
+// Declares the settings of averaging. The scheme, the codec and the seed are declared by the
+// caller.
 void declare(Settings& s, AverageOptions& o);
 
 }  // namespace hemiola

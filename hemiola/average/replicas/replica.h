@@ -1,10 +1,13 @@
-// Replicas: whole models, one for each worker, and where in them the averaged numbers are.
+// Replicas: the copies of the whole model that workers train under the averaging schemes.
 //
-// The worker trains in rows(). Others see its values(): the model's own numbers, packed, without
-// padding and optimiser state. A strategy reads and changes values() only.
+// A worker wants its rows padded and next to their optimiser state, whereas an exchange wants one
+// flat vector without either. A replica therefore has two representations. The worker trains in
+// rows(), and strategies read and change only values(). take_in() and give_out() convert between
+// them. Where the two layouts are equal and nobody changes the values during a step, they are the
+// same memory and nothing is copied.
 //
-// Thread safety: rows() belongs to the worker, all else to the loop. take_in() and give_out() are
-// called while the worker waits in a call.
+// Thread safety: rows() belongs to the worker and everything else to the event loop. take_in() and
+// give_out() are called while the worker is blocked in a call.
 #pragma once
 
 #include <cstdint>
@@ -21,25 +24,26 @@ namespace hemiola {
 
 class ReplicaLayout {
  public:
-  // whole_rows: optimiser state counts as values.
+  // With `whole_rows` the optimiser state is averaged too.
   explicit ReplicaLayout(std::span<const TableSpec> tables, bool whole_rows = false);
 
-  size_t floats() const { return floats_; }  // of a replica
-  size_t values() const { return values_; }  // those that are averaged
+  size_t floats() const { return floats_; }  // the size of a replica
+  size_t values() const { return values_; }  // how many floats are averaged
   // Row k of a table is at table_at(table) + k * stride(table).
   size_t table_at(TableId table) const { return tables_[table.value].at; }
   size_t stride(TableId table) const { return tables_[table.value].stride; }
-  // Where row k's values begin among all values.
+  // The offset of row k in the vector of values.
   size_t value_at(TableId table, Key k) const {
     return tables_[table.value].value_at + size_t{k.value} * tables_[table.value].width;
   }
   size_t width(TableId table) const { return tables_[table.value].width; }  // values of a row
   std::span<const TableSpec> tables() const { return specs_; }
 
-  // In a replica the values are contiguous.
+  // Whether the values are contiguous within a replica.
   bool plain() const { return runs_.size() == 1 && runs_[0].times == 1; }
 
-  // Calls f(float* in the replica, size_t at among the values, size_t count) for each run.
+  // Calls f(pointer into the replica, offset in the vector of values, count) for each contiguous
+  // run of values.
   template <class F>
   void for_each_run(float* replica, F&& f) const {
     size_t at = 0;
@@ -50,7 +54,7 @@ class ReplicaLayout {
     }
   }
 
-  // Initial values of all rows, states included.
+  // Writes the initial values of all rows, including the optimiser state.
   void initialise(float* replica) const;
 
  private:
@@ -69,17 +73,18 @@ class ReplicaLayout {
 
 class Replica {
  public:
-  // floating: others may change values() while the worker computes; its own changes are then added.
+  // `floating` means that exchanges may change values() while the worker computes. The worker's
+  // changes are then added to the values instead of replacing them.
   Replica(const ReplicaLayout& layout, bool floating);
 
   float* rows() const { return rows_.data(); }
   std::span<float> values() { return values_; }
 
-  // Adds to values() what the worker has changed since the last give_out(), times `times`.
+  // Transfers the worker's changes since the last give_out() to values(), multiplied by `times`.
   // REQUIRES: floating, or times == 1.
   void take_in(float times = 1);
-  // The worker continues from values() * scale + own * the model that it got the last time.
-  // REQUIRES: floating, or the defaults.
+  // Sets the worker's model to scale * values() + own * (the model of the last give_out()).
+  // REQUIRES: floating, or the default arguments.
   void give_out(float scale = 1, float own = 0);
 
  private:
@@ -102,29 +107,30 @@ class ReplicaSet {
 
   // The membership has changed: the workers of this node keep their replicas and get new numbers.
   void move_to(Place place) { place_ = place; }
-  // This node joined a running job: its replicas mean nothing until they hold a mean.
+  // Whether this node has joined a running job and has not yet received the mean of the others.
   bool knows_nothing() const { return knows_nothing_; }
   void set_knows_nothing(bool nothing) { knows_nothing_ = nothing; }
 
-  // Values that all workers know: the initial ones, or the mean at the last change of the view.
+  // Values that all workers know, from which difference coding starts: the initial values, or the
+  // mean at the last membership change.
   std::span<const float> common_start() const { return common_start_; }
   void set_common_start(std::span<const float> values) {
     common_start_.assign(values.begin(), values.end());
   }
 
-  // As long as the values; see ReplicaGroup::carried().
+  // Empty, or one float for each value; see ReplicaGroup::carried().
   std::span<const float> carried() const { return carried_; }
   void set_carried(std::span<const float> values) { carried_.assign(values.begin(), values.end()); }
 
   bool here(WorkerId worker) const { return place_.node_of(worker) == place_.self; }
-  // The workers of a node share one replica.
+  // Whether the workers of a node share one replica, as they do under `merge`.
   bool shared() const { return options_.rule.merges(); }
   Replica& of(WorkerId worker) const {
     return *replicas_[shared() ? 0 : worker.value - place_.first_worker().value];
   }
 
-  // Laid out like a replica, but only if shared() with meaningful optimiser state. Written while
-  // all workers of the node wait in a MeanCall.
+  // The mean of all replicas, laid out like a replica. Its optimiser state is meaningful only if
+  // shared(). It is written while all workers of the node are blocked in a call.
   float* mean() const { return mean_.data(); }
 
  private:
@@ -141,9 +147,9 @@ class ReplicaSet {
 // A hash of the bits: other values nearly always have another one.
 uint64_t fingerprint_of(std::span<const float> values);
 
-// Whether others change a worker's values while it computes.
+// Whether under this scheme exchanges change a worker's values while it computes.
 bool floats_under(const AverageRule& rule);
-// Whether a strategy hands momentum, as long as the values, on to the next view.
+// Whether the scheme has momentum that must survive a membership change.
 bool carries_over(const AverageRule& rule);
 
 }  // namespace hemiola

@@ -1,10 +1,19 @@
-// A strategy decides who averages with whom, when, and who waits for whom. Each node has one, for
-// its own workers. It sends messages between workers, also between those of one node. Those
-// from one node to another arrive once and in order, even if links are lost.
+// The interface between the averaging state machine and the individual schemes.
 //
-// For each worker come stepped(), ReplicaGroup::go_on(), stepped(), ..., and at the end of a pass
-// rested(). A worker without work left still takes part in rounds, with unchanged values, so that
-// nobody waits for it. It never starts a round, so rounds stop when all workers are done.
+// A Strategy decides who averages with whom, when, and who waits for whom. Each node has one, which
+// acts for all workers of that node. It sees the workers through a ReplicaGroup, and it sends
+// messages between workers even if they are on the same node. Messages from one node to another
+// arrive exactly once and in order, also when connections break.
+//
+// For each worker the calls alternate until the worker runs out of data:
+//
+//   Strategy::stepped()       the worker has finished a step and is blocked
+//   ReplicaGroup::release()   the strategy lets it continue, at once or after an exchange
+//   ...
+//   Strategy::rested()        the worker has no work left in this pass over the data
+//
+// A resting worker still takes part in rounds, so that nobody waits for it. It never starts a
+// round, so the rounds stop when all workers rest.
 #pragma once
 
 #include <map>
@@ -36,30 +45,32 @@ class ReplicaGroup {
   float* mean() const { return replicas_.mean(); }
   std::span<const float> common_start() const { return replicas_.common_start(); }
 
-  // What the strategy of the previous view left beside the values (momentum), as the mean over all
-  // nodes; empty: nothing. Only under rules that carries_over() names.
+  // The momentum that the strategy saved before the last membership change, averaged over all
+  // nodes. Empty if there is none; see carries_over().
   std::span<const float> carried() const { return replicas_.carried(); }
   void carry(std::span<const float> values) { replicas_.set_carried(values); }
 
-  // REQUIRES below: the worker is on this node.
+  // The following functions require a worker of this node.
   std::span<float> values(WorkerId worker) { return replicas_.of(worker).values(); }
   Replica& replica(WorkerId worker) { return replicas_.of(worker); }
-  // Between stepped() and go_on().
+  // Whether the worker is blocked between stepped() and release().
   bool waits(WorkerId worker) const { return state(worker).step != nullptr; }
   bool rests(WorkerId worker) const { return state(worker).rest != nullptr; }
   Instant since(WorkerId worker) const { return state(worker).since; }
-  // In the step that has just ended.
+  // The number of examples in the step that has just ended.
   uint64_t examples(WorkerId worker) const { return state(worker).step->examples; }
 
   void may_skip(WorkerId worker, uint64_t examples) { state(worker).step->may_skip = examples; }
 
-  // Others have changed the worker's values; the step that it computes now has missed that.
+  // Records that an exchange has changed the worker's values, which adds one to the delay of the
+  // step that it is computing.
   void others_changed(WorkerId worker) { ++state(worker).changes; }
 
-  // The worker may start its next step, from the model that give_out() makes.
+  // Lets the worker start its next step from the model values() / mass; see give_out().
   // REQUIRES: waits(worker).
   void go_on(WorkerId worker, Outbox& out, double mass = 1);
-  // Its model is as it left it: nothing is copied. REQUIRES: !floats_under() the rule.
+  // Lets the worker continue from its rows as they are, without copying.
+  // REQUIRES: floats_under() is false for the scheme.
   void go_on_alone(WorkerId worker, Outbox& out);
 
  private:
@@ -70,15 +81,15 @@ class ReplicaGroup {
     RestCall* rest = nullptr;
     MeanCall* mean = nullptr;
     bool told = false;     // other nodes know that it rests
-    uint32_t changes = 0;  // by others, since it was released
-    Instant since;         // of the call
+    uint32_t changes = 0;  // exchanges since the worker was released
+    Instant since;         // when the current call was posted
     Instant said;
   };
   State& state(WorkerId worker) { return states_[worker.value - local_[0].value]; }
   const State& state(WorkerId worker) const { return states_[worker.value - local_[0].value]; }
 
-  // The worker's model becomes values() / mass. Mass that is missing to 1 is filled up with the
-  // model that it had, so that what a step adds to values() never moves the model by more.
+  // Sets the worker's model to values() / mass. If the mass is below 1, the missing share is taken
+  // from the worker's previous model instead, because the division would amplify its steps.
   void give_out(WorkerId worker, double mass);
 
   ReplicaSet& replicas_;
@@ -91,41 +102,45 @@ class Strategy {
   explicit Strategy(ReplicaGroup& replica_group) : replica_group_(replica_group) {}
   virtual ~Strategy() = default;
 
-  // The worker has ended a step and waits. Its changes are in its values if floats_under() the
-  // rule, else only in its rows until Replica::take_in().
+  // The worker has finished a step and is blocked. If floats_under() is true for the scheme, its
+  // changes have been added to its values. Otherwise they are only in its rows until the strategy
+  // calls Replica::take_in().
   virtual void stepped(WorkerId worker, Instant now, Outbox& out) = 0;
-  // The same, and the worker has no steps left in this pass.
+  // The worker has no steps left in this pass.
   virtual void rested(WorkerId worker, Instant now, Outbox& out) = 0;
   // All workers of the job rest; the next pass begins.
   virtual void all_rest() {}
-  // Where nodes merge, the model is no mean: begins the round that ends a pass. False: it is a
-  // mean.
+  // Under `merge` a pass ends with a round over all rows instead of a mean. Begins that round and
+  // returns true; has_merged() says when it is complete. All other schemes return false.
   virtual bool merge_all(Outbox&) { return false; }
   virtual bool has_merged() const { return false; }
   virtual void on_message(const Envelope& message, Instant now, Outbox& out) = 0;
   virtual void on_timer(uint64_t, Instant, Outbox&) {}
 
-  // Nothing that this worker began is in flight. Asked while it rests.
+  // Whether all exchanges that this resting worker began are complete.
   virtual bool settled(WorkerId) const { return true; }
-  // Nothing that others began is in flight either. Asked when all workers of the job are settled.
+  // Whether this node has also completed the exchanges that others began. Called when all workers
+  // of the job are settled.
   virtual bool all_settled() const { return true; }
   // The worker's model is its values divided by this (push-sum's mass).
   virtual double mass(WorkerId) const { return 1; }
-  // A factor for the step that the worker has just ended. REQUIRES: floats_under() the rule.
+  // The factor by which the step that has just ended is multiplied.
+  // REQUIRES: floats_under() is true for the scheme.
   virtual float times(WorkerId) const { return 1; }
   // How often others change a worker's values during a step if all workers are equally fast.
   virtual double usual_delay() const { return 1; }
   // Whom the worker waits for, as part of a sentence: "worker 3".
   virtual std::string waits_for(WorkerId) const = 0;
 
-  // The last call before the membership changes, while no worker runs. Adds to the values what
-  // codecs have left out of them, and gives the crew what the next view's strategy needs.
+  // The last call before the membership changes, while no worker runs. Adds the residuals of codecs
+  // to the values, and stores in the ReplicaGroup what the next strategy needs.
   virtual void settle() {}
 
-  // Names what must be saved beside the values when all workers rest. Most strategies have nothing.
+  // Lists the state that a checkpoint must hold in addition to the values. Called while all workers
+  // rest. Most strategies have none.
   virtual void state(StateFields&) {}
 
-  // Why rounds were ended: reason in words, and how often.
+  // For the summary: how many rounds ended for each reason.
   const std::map<std::string, uint64_t>& reasons() const { return reasons_; }
 
  protected:
@@ -140,7 +155,7 @@ class Strategy {
 // Throws Error if workers cannot use this codec under the rule.
 void require_codec_fits(const AverageRule& rule, const CodecRule& codec);
 
-// The strategy of the crew's rule. Throws Error for options that do not fit.
+// Creates the strategy for the group's scheme. Throws Error for inconsistent options.
 std::unique_ptr<Strategy> make_strategy(ReplicaGroup& replica_group);
 
 }  // namespace hemiola

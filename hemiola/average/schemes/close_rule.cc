@@ -52,7 +52,8 @@ bool TreeRule::on_note(uint32_t from, Kind kind, uint32_t round, uint32_t extra)
   return false;
 }
 
-// Ends the epoch, or tells the parent, once all edges below were used in the epoch.
+// Once all edges of this subtree have been used in the cycle, the root begins the next cycle and
+// any other worker reports to its parent.
 void TreeRule::look_around() {
   if (told_ || edges_.empty()) return;
   uint32_t before = 0;

@@ -1,9 +1,16 @@
-// When a round may be closed though not all workers are ready: the threshold rule of dynamic backup
-// workers (Xiong, Yan, Singh, Li, arXiv 2102.06280, 2021; DTUR), decided by the workers themselves.
+// The rule that decides when a round of `backup_workers` closes although not all workers are ready.
 //
-// Rounds form epochs. Each round is closed by an edge that was not used in the epoch yet. So the
-// edges used in an epoch connect all workers, and no worker misses rounds for longer than two
-// epochs. Each worker has its own rule, which knows what the worker has seen; rules exchange notes.
+// Closing early avoids waiting for stragglers, but the replicas converge only if information keeps
+// flowing between all workers. Rounds are therefore grouped into cycles. A round closes as soon as
+// both ends of a spanning-tree edge are ready that has not yet been used in the cycle, and the
+// cycle ends when every tree edge has been used. With n workers a cycle lasts at most n - 1 rounds,
+// and a worker misses at most 2 n - 4 consecutive rounds.
+//
+// This is a decentralised form of the threshold rule DTUR (Xiong, Yan, Singh, Li, arXiv 2102.06280,
+// 2021). Each worker has its own TreeRule and knows only when its own edges were last used. It
+// sends `whole` to its parent when all edges of its subtree have been used in the cycle. The root
+// then sends `cycle` down the tree to begin the next cycle with the round after the last of those
+// uses. Until then no unused edge is left, so no round of the new cycle can close prematurely.
 #pragma once
 
 #include <cstdint>
@@ -27,30 +34,24 @@ struct Note {
   friend bool operator==(const Note&, const Note&) = default;
 };
 
-// Each edge of a spanning tree closes one round in an epoch. An epoch lasts at most n - 1 rounds,
-// and a worker misses at most 2 n - 4 rounds in a row.
-//
-// Both ends of an edge know when it was last used; nobody needs to know of other edges. A worker
-// tells its parent when all edges of its subtree were used in the epoch (`whole`). The root then
-// begins the next epoch, with the round after the last of those uses (`epoch`). Until then no edge
-// is left to close a round, so no round of the new epoch has been closed before.
+// The state of one worker.
 class TreeRule {
  public:
   // REQUIRES: the tree's edges are edges of the graph.
   TreeRule(const Graph& graph, const Graph& tree, uint32_t worker);
 
-  // The reason in words why the worker's current round may be closed; empty: not yet. REQUIRES: the
-  // worker is ready; ready[i] tells whether near[i] is.
+  // Returns the reason why the worker's current round may close, or an empty string if it may not.
+  // ready[i] says whether the i-th neighbour is ready. REQUIRES: the worker itself is ready.
   std::string_view closes(std::span<const uint8_t> ready) const;
 
-  // The worker has ended a round; used[i] tells whether the edge to near[i] was used in it. Both
-  // ends of an edge are told the same.
+  // The worker has finished a round. used[i] says whether the edge to the i-th neighbour was used
+  // in it; both ends of an edge get the same answer.
   void ended(uint32_t round, std::span<const uint8_t> used);
 
-  // A note of another worker's rule. Returns false for an invalid one.
+  // Handles a message from another worker's rule. Returns false if it is invalid.
   bool on_note(uint32_t from, Kind kind, uint32_t round, uint32_t extra);
 
-  // The first round of the epoch, as far as this worker was told.
+  // The first round of the current cycle, as far as this worker knows.
   uint32_t epoch() const { return epoch_; }
 
   std::vector<Note> take_notes() { return std::exchange(notes_, {}); }
@@ -58,11 +59,11 @@ class TreeRule {
  private:
   struct TreeEdge {
     uint32_t other = 0;
-    size_t at = 0;              // among the graph's neighbours
+    size_t at = 0;              // the index of `other` among the graph's neighbours
     bool up = false;            // to the parent
     uint32_t used_before = 0;   // the round after its last use; 0: never used
     uint32_t whole_before = 0;  // the round after the last use below it
-    bool whole = false;         // down: all edges below the child were used in this epoch
+    bool whole = false;         // all edges below this child were used in this cycle
   };
 
   bool established(const TreeEdge& e) const { return e.used_before > epoch_; }
@@ -73,7 +74,7 @@ class TreeRule {
   std::vector<Note> notes_;
   bool root_ = false;
   uint32_t epoch_ = 0;
-  bool told_ = false;  // the parent knows that the subtree is whole in this epoch
+  bool told_ = false;  // `whole` has been sent in this cycle
 };
 
 }  // namespace hemiola

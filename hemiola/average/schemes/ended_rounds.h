@@ -1,6 +1,10 @@
-// How a worker learns that all workers have ended all rounds before a given one. It asks along a
-// tree. A worker answers when this is true for itself and for all that lie beyond it. Workers ask
-// only at the end of a pass, so that no exchange is in flight when all rest.
+// Termination detection for neighbour_rounds.h: lets a worker learn that all workers have finished
+// all rounds before a given one.
+//
+// A pass may end only when no exchange is in flight, but each worker sees only its neighbours. A
+// worker that runs out of work therefore sends a query along a spanning tree. The receiver forwards
+// it to its other tree neighbours, and answers when the statement holds for itself and for all of
+// them.
 #pragma once
 
 #include <cstdint>
@@ -11,20 +15,20 @@
 
 namespace hemiola {
 
-// One worker's part.
+// The state of one worker.
 class EndedRounds {
  public:
   // REQUIRES: `tree` is a tree.
   EndedRounds(const Graph& tree, uint32_t worker);
 
-  // This worker has ended all rounds before `round`, which never falls.
+  // This worker has finished all rounds before `round`, which never decreases.
   void reached(uint32_t round);
   // Asks whether all have ended the rounds before `round`.
   void ask(uint32_t round);
-  // All have ended the rounds before `round`, as far as this worker was told.
+  // Whether this worker knows that all have finished the rounds before `round`.
   bool all(uint32_t round) const;
 
-  // A note of another worker: ask_ended or ended. Returns false for an invalid one.
+  // Handles ask_ended or ended from another worker. Returns false if the message is invalid.
   bool on_note(uint32_t from, Kind kind, uint32_t round);
 
   std::vector<Note> take_notes() { return std::exchange(notes_, {}); }
@@ -32,7 +36,7 @@ class EndedRounds {
  private:
   struct Side {
     uint32_t other = 0;
-    uint32_t ended = 0;     // all beyond have ended the rounds before this
+    uint32_t ended = 0;     // all workers on that side have finished the rounds before this
     uint32_t asked = 0;     // what this worker asked of them
     uint32_t wanted = 0;    // what they asked of this worker
     uint32_t answered = 0;  // what this worker answered

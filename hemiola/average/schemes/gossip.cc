@@ -94,7 +94,8 @@ void Gossip::on_answer(const PeerMessage& answer, Outbox& out) {
   for (const PeerMessage& question : std::exchange(m.held, {})) on_question(question, out);
 }
 
-// If most workers are busy, fewer questions lead to more exchanges.
+// Backs off exponentially, because fewer proposals lead to more exchanges when most workers are
+// busy.
 void Gossip::on_busy(Member& m) {
   m.was_busy = std::exchange(m.asked, std::nullopt);
   m.sent = {};

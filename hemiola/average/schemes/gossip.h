@@ -1,19 +1,24 @@
-// gossip(H): after every H steps a worker averages with one other, and nobody waits for anybody.
-// Lian, Zhang, Zhang, Liu: Asynchronous Decentralized Parallel Stochastic Gradient Descent (ICML
-// 2018); with H > 1: Nadiradze et al., SwarmSGD (NeurIPS 2021).
+// gossip(H): asynchronous pairwise averaging, in which nobody waits for anybody.
 //
-//   propose: the asker's values
-//   accept:  the other's values from before the exchange; busy: ask another worker
+// After every H steps a worker averages with one random neighbour, and goes on computing meanwhile.
+// See Lian, Zhang, Zhang, Liu: Asynchronous Decentralized Parallel Stochastic Gradient Descent
+// (ICML 2018), and for H > 1 Nadiradze et al., SwarmSGD (NeurIPS 2021). The messages are:
 //
-// Each side adds half the difference of the two values sent. So steps made meanwhile stay, and the
-// sum over both is unchanged. A worker that waits for an answer itself answers busy instead of
-// making the asker wait, so there is no deadlock on any graph. If two workers ask each other at the
-// same time, each takes the other's question for the answer. A question of the partner always
-// has crossed the open one: an answer would have arrived before it.
+//   propose   the proposer's values
+//   accept    the partner's values from before the exchange
+//   busy      the partner declines, and the proposer tries another worker later
 //
-// With a codec, values between nodes are messages of LinkCopies. A question changes the copy even
-// if it is answered busy. Workers mix the copies as of the question and its answer: until a worker
-// has both, it sends that partner nothing else.
+// Each side adds half the difference between the two vectors that were sent. Steps made in the
+// meantime are therefore kept, and the sum of both replicas does not change.
+//
+// A worker that is itself waiting for an answer replies `busy` instead of making the proposer wait,
+// so there is no deadlock on any graph. If two workers propose to each other at the same time, each
+// treats the other's proposal as the answer. This is safe because messages are ordered: had the
+// partner answered first, the answer would have arrived before its proposal.
+//
+// With a codec, values travel between nodes by difference coding (link_copies.h), and a proposal
+// updates the public copy even if it is declined. Both workers mix the copies as they were after
+// the proposal and its answer, because a worker sends its partner nothing else until it has both.
 #pragma once
 
 #include <optional>
@@ -36,7 +41,7 @@ class Gossip final : public Strategy {
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
   bool settled(WorkerId worker) const override { return !member(worker).asked; }
   std::string waits_for(WorkerId) const override { return "nobody"; }
-  // After H steps: one exchange that the worker asked for, and one that it was asked for.
+  // In H steps a worker proposes one exchange and, on average, accepts one.
   double usual_delay() const override { return 2.0 / replica_group_.options().rule.every; }
 
   // For each step, how many exchanges changed the worker's values while it computed.
@@ -46,13 +51,13 @@ class Gossip final : public Strategy {
   struct Member {
     std::vector<WorkerId> partners;
     Random draws{0};
-    uint32_t due = 0;  // steps to the next question
+    uint32_t due = 0;  // steps until the next proposal
     uint32_t busy_in_a_row = 0;
-    std::optional<WorkerId> asked;  // and has not answered yet
-    Bytes sent;                     // the values in that question
+    std::optional<WorkerId> asked;  // the partner whose answer is awaited
+    Bytes sent;                     // the values in that proposal
     std::optional<WorkerId> was_busy;
     uint32_t mixes = 0;             // since the worker was last released
-    std::vector<PeerMessage> held;  // for sabotage only: questions that wait
+    std::vector<PeerMessage> held;  // for sabotage only: queued proposals
   };
 
   Member& member(WorkerId worker) {

@@ -12,7 +12,7 @@ constexpr uint64_t kCodecDraws = 0x117c;
 
 struct LinkHead {
   float scale = 1;  // for the decoded difference
-  float share = 1;  // of the difference's squared length that gets across
+  float share = 1;  // of the difference's squared norm that the message removes
 };
 
 // Passes values that are not finite on as they are, so that the receiver notices them.
@@ -29,7 +29,7 @@ LinkHead fit_of(std::span<const float> change, std::span<const float> decoded) {
   return {static_cast<float>(dq / qq), static_cast<float>(std::min(1.0, dq / qq * (dq / dd)))};
 }
 
-// One function for both ends, so that their copies are the same bits.
+// Both ends run the same machine code, so that their copies stay bitwise equal.
 [[gnu::noinline]] void add_scaled(std::span<float> copy, std::span<const float> decoded,
                                   float scale) {
   for (size_t i = 0; i < copy.size(); ++i) copy[i] += scale * decoded[i];

@@ -1,17 +1,21 @@
-// Sends values between two workers by difference coding: Koloskova, Stich, Jaggi: Decentralized
-// Stochastic Optimization and Gossip Algorithms with Compressed Communication (ICML 2019; CHOCO);
-// Richtarik, Sokolov, Fatkhullin: EF21 (NeurIPS 2021).
+// Compressed exchange of replicas between two workers, by difference coding.
 //
-// Both ends of a link keep a public copy of each end's values. A worker sends C(values - its copy),
-// and both ends add the decoded difference to that copy. Workers mix the copies, not the values, so
-// one end gains exactly, to the bit, what the other loses, whatever the codec leaves out. What it
-// leaves out remains in the difference and is sent later.
+// Mixing lossily compressed replicas directly would change the mean of all replicas. Instead, both
+// ends of a link keep a public copy of each end's values. A worker sends the encoded difference
+// between its values and its public copy, and both ends add the decoded difference to that copy.
+// The workers then mix the public copies. One end therefore gains exactly what the other loses, and
+// the codec's error stays in the difference and is sent later. See Koloskova, Stich, Jaggi:
+// Decentralized Stochastic Optimization and Gossip Algorithms with Compressed Communication (ICML
+// 2019; CHOCO), and Richtarik, Sokolov, Fatkhullin: EF21 (NeurIPS 2021).
 //
-// The decoded difference q of d is scaled by d.q / q.q, which brings the copy nearer under every
-// codec, biased or not. A share s of |d|^2 then gets across. A mix is weighted by agreement(): s^2,
-// of the direction with the smaller s. With a larger weight, values that arrive late are exchanged
-// again and again and overshoot (with s alone, topk(0.1) diverges on a complete graph of six). Both
-// numbers are measured for each message and sent with it, so there is nothing to tune.
+// Two numbers are measured for each message and sent with it, so there is nothing to tune:
+//
+// - A difference d that decodes to q is applied as (d.q / q.q) q. This moves the copy towards the
+//   values under every codec, biased or not.
+// - The share s of |d|^2 that the message removes. A mix is weighted by s^2, using the smaller s of
+//   the two directions; see agreement(). With a larger weight, values that arrive late are
+//   exchanged repeatedly and overshoot: with s alone, topk(0.1) diverges on a complete graph of six
+//   workers.
 #pragma once
 
 #include <algorithm>
@@ -27,16 +31,16 @@
 
 namespace hemiola {
 
-// What the links of a node share. Only its owner's thread uses it.
+// The codec and the buffers that all links of a node share. Used only by the event loop.
 struct LinkBasis {
   std::unique_ptr<const Codec> codec;
-  std::vector<float> start;  // the same for all workers; copies begin with it
+  std::vector<float> start;  // the initial public copy, equal for all workers
   uint64_t seed = 1;
 
   std::vector<float> change, decoded;  // of the message that is being encoded
 };
 
-// For the crew's codec; nullptr if no values are encoded. REQUIRES: the run has not begun.
+// Returns nullptr if the group uses no codec. REQUIRES: training has not begun.
 std::unique_ptr<LinkBasis> link_basis(ReplicaGroup& replica_group);
 
 // One end of the link between two workers. Takes no memory before the first message.
@@ -45,22 +49,23 @@ class LinkCopies {
   // `basis` outlives this.
   LinkCopies(LinkBasis& basis, WorkerId own, WorkerId peer);
 
-  // Appends the next message to the peer, and updates the copy of `values` by it.
+  // Appends the next message for the peer to `out`, and applies it to this end's public copy.
   void encode(std::span<const float> values, Writer& out);
 
-  // Checks a message of the peer and keeps it until it is taken.
+  // Validates and decodes a message from the peer, and queues it for take().
   [[nodiscard]] Refusal hold(std::span<const std::byte> message);
   // Adds the oldest held message to theirs(). REQUIRES: there is one.
   void take();
 
   size_t bytes_for_message() const;  // at most
 
-  // After the last encode(), and after the last take(). REQUIRES: there was one.
+  // The public copies after the last encode() and the last take(). Empty before the first call.
   std::span<const float> mine() const { return mine_; }
   std::span<const float> theirs() const { return theirs_; }
   // From 0 to 1: the share of the difference that the last encode() sent.
   float share_sent() const { return my_share_; }
-  // From 0 to 1; the same at both ends once both have the same messages.
+  // The weight of a mix, from 0 to 1. It is equal at both ends once they have applied the same
+  // messages.
   float agreement() const {
     const float share = std::min(my_share_, their_share_);
     return share * share;
@@ -80,17 +85,18 @@ class LinkCopies {
   std::vector<Held> held_;  // oldest first
 };
 
-// How the workers of a node send their values to others: encoded between nodes, if there is a
-// codec.
+// The links from the workers of a node to all others. Values are encoded only between different
+// nodes, and only if there is a codec.
 class ReplicaGroupLinks {
  public:
   explicit ReplicaGroupLinks(ReplicaGroup& replica_group)
       : replica_group_(replica_group), basis_(link_basis(replica_group)) {}
 
   LinkCopies* of(WorkerId own, WorkerId peer);  // nullptr: values travel as floats
-  // The head, and behind it the values of `head.from`.
+  // Builds a message of `head` and the values of worker `head.from`.
   Bytes message(const PeerHead& head);
-  // Refuses a tail that is no such values. Returns of(own, peer), which then holds them.
+  // Rejects a payload that is not a valid vector of values. Returns of(own, peer), in which encoded
+  // values are then queued.
   LinkCopies* hold(WorkerId own, WorkerId peer, const Bytes& tail);
 
  private:

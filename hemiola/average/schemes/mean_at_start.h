@@ -1,8 +1,12 @@
-// The mean of all replicas when the view has changed, before any worker continues; see machine.h.
+// The mean of all replicas with which a new membership begins, before any worker continues.
 //
-// Replicas of leaving nodes count too. Under rules that let replicas differ, the mean must then not
-// change: each replica that stays is shifted by the difference between the mean of all and the mean
-// of those that stay. Momentum that a rule hands on is averaged as well.
+// Nodes that have just joined need a model, and the progress of nodes that leave should not be
+// lost. All nodes, including those that leave, therefore run one all-reduce. New nodes take the
+// mean, and so does everybody under schemes that keep all replicas equal.
+//
+// Under the other schemes the replicas keep their differences. If a node leaves, each remaining
+// replica is shifted by the mean of all replicas minus the mean of the remaining ones, so that the
+// overall mean does not change. The momentum of outer(H) is averaged as well.
 #pragma once
 
 #include <span>
@@ -15,7 +19,7 @@ namespace hemiola {
 
 class MeanAtStart {
  public:
-  // `replicas`: of a node that stays or leaves; outlives this.
+  // `replicas` may belong to a node that stays or leaves, and must outlive this object.
   explicit MeanAtStart(ReplicaSet& replicas);
 
   static constexpr uint32_t kLane = 2;  // of its messages part and total
@@ -28,7 +32,7 @@ class MeanAtStart {
 
   // REQUIRES: the mean is complete.
   std::span<const float> mean() const { return std::span(sum_).first(values()); }
-  // On a node that stays: sets its replicas to what they start the next view with.
+  // On a node that stays: sets the replicas to the values with which they start the new membership.
   void give_to_replicas();
 
  private:
@@ -40,8 +44,8 @@ class MeanAtStart {
 
   ReplicaSet& replicas_;
   const bool all_alike_;
-  // The sum, later the mean. Behind it, if keeps_mean(): that of the replicas that stay, and their
-  // share of the weight; if carries(): that of the momentum.
+  // The sum of the replicas, and later their mean. If keeps_mean(), it is followed by the sum of
+  // the remaining replicas and their count; if carries(), by the sum of the momentum.
   std::vector<float> sum_;
   Reduction reduction_;
 };

@@ -57,7 +57,8 @@ void MeanRounds::on_message(const Envelope& message, Instant, Outbox& out) {
   try_round(out);
 }
 
-// Once none of its workers computes, a node takes part if one waits or another node has begun.
+// A node joins a round when none of its workers is computing, provided that one of them waits for
+// the round or another node has begun it.
 void MeanRounds::try_round(Outbox& out) {
   if (reduction_.busy()) return;
   size_t resting = 0;

@@ -1,8 +1,12 @@
-// allreduce, local(H) and outer(H): after every H steps all workers take the exact mean of their
-// replicas. After a round all replicas are the same bits, also with a codec.
+// The synchronous schemes allreduce, local(H) and outer(H).
 //
-// outer uses the mean change since the last round as the gradient for Nesterov's method (Douillard
-// et al., DiLoCo, 2023); with rate 1 and no momentum it is local(H). A codec encodes these changes.
+// After every H steps (1 for allreduce) all workers replace their replicas by the exact mean. A
+// node first sums the replicas of its own workers and then takes part in an all-reduce
+// (reduction.h). After a round all replicas are bitwise equal, also with a codec.
+//
+// outer(H) treats the mean change since the last round as a gradient for Nesterov momentum
+// (Douillard et al., DiLoCo, 2023). With rate 1 and no momentum it equals local(H). With a codec,
+// too, the nodes average changes rather than values.
 #pragma once
 
 #include <string>

@@ -11,14 +11,15 @@
 namespace hemiola {
 namespace {
 
-// Of the steps that would close the gap if examples wanted only this. With 0.05 a linear model
-// swings, with 0.6 it learns less.
+// An empirical factor on c, since examples also pull a row in other directions. With 0.05 training
+// oscillates, and with 0.6 it learns less.
 constexpr float kWanted = 0.2F;
 
-// Vectors of words have lengths of 2 to 4. With 0.3 they learn less, with 2 they swing.
+// The norm to which short_sum clips. Word vectors have norms of 2 to 4; with 0.3 they learn less,
+// and with 2 they oscillate.
 constexpr float kShort = 1.2F;
 
-constexpr size_t kLooked = 16;  // of many sums in a row, a few tell enough
+constexpr size_t kLooked = 16;  // this many of a row's sums suffice for an estimate
 constexpr float kTiny = 1e-30F;
 
 }  // namespace
@@ -69,7 +70,8 @@ void MergeRule::begin(const TableSpec& table, std::span<const float> before,
   steps_.resize(rows_);
 }
 
-// A linear model has a million rows of one value, so these have loops of their own.
+// Computes c for each row. Rows of one value have their own loops, because a table can have
+// millions of them.
 void MergeRule::find_steps(const float* changes, const std::vector<float>& shares) {
   const size_t looked = std::min(width_ - values_, kLooked);
   const float rate =
@@ -97,7 +99,7 @@ void MergeRule::find_steps(const float* changes, const std::vector<float>& share
   }
 }
 
-// f(value of sum_, its place, root of its sum of squares with the change)
+// Calls f(element of sum_, its index, sqrt(S + dS)) for each value of a row.
 template <class F>
 void MergeRule::each_with_root(size_t row, const float* changes, F&& f) {
   const size_t at = row * width_, n = values_;

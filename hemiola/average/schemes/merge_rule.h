@@ -1,17 +1,19 @@
-// Makes one change of what several nodes have done to the same rows. It is between their sum and
-// their mean. Where a node has done little to a row, others' changes add to its own; where it has
-// come near to what its examples want, each of the others has come there too.
+// Combines the changes that several nodes have made to the same rows into one change.
 //
-// mean       The mean, in which a node counts by its examples.
-// adagrad    AdaGrad's sum S estimates the curvature. Steps that added dS to it would have closed
-//            the gap c = rate * dS / sqrt(S + dS) times over, and did close c / (1 + c) of it. The
-//            sum of changes is scaled to what one process would have closed with all these steps.
-//            AdaGrad's sums add up. In vectors with a sum for each value, a node's change counts by
-//            the root of its S + dS, since AdaGrad's first step is as long for a tiny gradient as
-//            for a large one. Under a squared loss dS is small where the fit is good, however large
-//            the curvature; so there the caller names that, and it takes the place of the first dS.
-// short_sum  For vectors of words, which have no such sums. Changes add up while their sum is short
-//            beside a vector. A longer sum is cut, but not below the longest change of one node.
+// The right result lies between the sum and the mean of the changes. If each node has moved a row
+// only a little, the changes should add up. If each node has already brought the row close to its
+// optimum, they are the same change and should count once. MergePlan::Rule selects the estimate:
+//
+// - mean: the mean, weighted by each node's number of examples.
+// - adagrad: AdaGrad's sum of squared gradients S estimates the curvature. Steps that added dS to
+//   it have a total length of c = rate * dS / sqrt(S + dS) times the distance to the optimum, and
+//   cover about c / (1 + c) of that distance. The sum of the changes is scaled to the distance that
+//   one process would have covered with all these steps. The sums S themselves are added. If a
+//   vector has one sum per value, a node's change is weighted by sqrt(S + dS), because AdaGrad's
+//   first step is as long for a tiny gradient as for a large one. If the caller provides the
+//   curvature, it replaces dS in the numerator of c.
+// - short_sum: for embeddings without such sums. Changes add up while their sum is short compared
+//   with a typical vector. A longer sum is clipped, but not below the longest change of one node.
 #pragma once
 
 #include <span>
@@ -25,16 +27,18 @@ namespace hemiola {
 // Throws Error if the plan does not fit the tables.
 void check_merge_plan(const MergePlan& plan, std::span<const TableSpec> tables);
 
-// All spans have the same rows of one table, side by side.
+// Used as begin(), add() for each node, end(). All spans hold the same rows of one table, without
+// padding.
 class MergeRule {
  public:
   explicit MergeRule(const MergePlan& plan) : plan_(plan) {}
 
-  // `before`: the rows without the changes; it lives until end(), and only adagrad reads it.
-  // `curvature`: by row, of all nodes' examples; only for rows of one value and its sum.
+  // `before` holds the rows without the changes. It must stay valid until end(), and only `adagrad`
+  // reads it. `curvature` is by row and covers the examples of all nodes; it requires rows of one
+  // value and one sum.
   void begin(const TableSpec& table, std::span<const float> before,
              std::span<const float> curvature = {});
-  // One node's changes. share: its part of all nodes' examples.
+  // Adds one node's changes. `share` is its fraction of all nodes' examples.
   void add(std::span<const float> changes, float share);
   std::span<const float> end();
 
@@ -46,12 +50,15 @@ class MergeRule {
   const MergePlan& plan_;
   size_t rows_ = 0, width_ = 0, values_ = 0;
   std::span<const float> before_, curvature_;
-  std::vector<float> shares_, all_shares_;  // then, by row: of the node, or nodes, that changed it
+  // With a curvature, by row: the share of the examples of the current node, and of all nodes, that
+  // changed the row.
+  std::vector<float> shares_, all_shares_;
   std::vector<float> sum_;
-  std::vector<float> apart_;      // by row, over the nodes: sum of c / (1 + c), or largest square
+  // By row: the sum of c / (1 + c) over the nodes, or their largest squared change.
+  std::vector<float> apart_;
   std::vector<float> steps_;      // by row: c
-  bool by_sums_ = false;          // changes count by the roots of their sums
-  std::vector<float> all_steps_;  // then, by row: the sum of c over the nodes
+  bool by_sums_ = false;          // changes are weighted by the roots of their sums
+  std::vector<float> all_steps_;  // if by_sums_, by row: the sum of c over the nodes
 };
 
 }  // namespace hemiola

@@ -14,7 +14,7 @@ namespace hemiola {
 namespace {
 
 constexpr size_t kPiece = 32 << 10, kSlice = 2 << 10;  // floats
-constexpr uint32_t kAhead = 2;                         // pieces on their way to each node
+constexpr uint32_t kAhead = 2;                         // chunks in flight to each node
 constexpr size_t kHalf = 2;                            // bytes of a bf16
 constexpr double kLeastWeight = 1e-6;  // if no node has done anything, all count alike
 
@@ -53,7 +53,7 @@ Merging::List Merging::list_of(float times) const {
     }
     floats += (keys ? keys->size() : tables[t].rows) * tables[t].row_length;
   }
-  // Each node has a piece, perhaps an empty one: so it hears that a round has begun.
+  // Every node gets a chunk, even an empty one, because that is how it learns that a round began.
   const uint32_t nodes = replica_group_.place().nodes;
   list.pieces = static_cast<uint32_t>(floats / kPiece / nodes + 1) * nodes;
   return list;
@@ -64,7 +64,8 @@ void Merging::plan_round() {
   const AverageOptions& o = replica_group_.options();
   const bool settles = o.merge.rule == MergePlan::Rule::adagrad && !o.merge.times.empty();
   const double usual = 1.0 / o.merge_rounds;  // of a pass
-  // A linear model has one minimum. Vectors drift apart: with 8, WordNet loses 2 % of its mrr.
+  // The interval may grow up to this factor. A prediction that is linear in the rows has a single
+  // minimum, whereas embeddings drift apart: with 8, WordNet loses 2 % of its MRR.
   const double most = o.merge.mean_example.empty() ? 2.5 : 8;
   const double longer =
       settles ? std::clamp(2 * std::sqrt(passes_ + in_pass_) + usual, 0.125, most) : 1;
@@ -75,7 +76,7 @@ void Merging::plan_round() {
     lists_[l].since =
         std::min(1.0F, (merged ? 0 : lists_[l].since) + static_cast<float>(longer * usual));
   }
-  // A round just before the one that ends the pass would be in vain.
+  // A round shortly before the one that ends the pass would be wasted.
   if (std::abs(1 - in_pass_) < longer * usual / 4) share_ *= 2;
   const uint32_t number = round_ / kLists + 1;
   auto level = std::min<uint32_t>(std::countr_zero(number), lists_.size() - 1);
@@ -154,7 +155,8 @@ bool Merging::merge_all(Outbox& out) {
 void Merging::begin_round(Outbox& out) {
   const Place& place = replica_group_.place();
   const uint32_t pieces = open_ = list(round_).pieces;
-  // A node that is alone gets each answer at once, and sends nothing upon it.
+  // A single node gets each answer immediately and sends no further chunk in response, so it must
+  // send all chunks here.
   const uint32_t ahead = place.nodes == 1 ? pieces : std::min(pieces, kAhead * place.nodes);
   for_intercept_.resize(pieces);
   if (pieces == 1) return send_part(0, out);
@@ -201,7 +203,7 @@ void Merging::on_message(const Envelope& message, Instant, Outbox& out) {
   try_round(out);
 }
 
-// Of the examples since each row's last round.
+// The curvature of the loss over the examples since each row was last merged.
 std::span<const float> Merging::curvature_of(const Slice& slice) {
   const MergePlan& plan = replica_group_.options().merge;
   curvature_.resize(plan.curvature.empty() || slice.table.value != 0 ? 0 : slice.rows);
@@ -259,7 +261,8 @@ void Merging::take_part(NodeId from, const PieceHead& head, Bytes body, Outbox& 
   auto& parts = parts_[{head.round, head.piece}];
   parts[from] = std::move(body);
   if (parts.size() < place.nodes) return;
-  PieceHead answer{.round = head.round, .piece = head.piece};  // its weight is for the bias
+  // Its weight carries the intercept's correction.
+  PieceHead answer{.round = head.round, .piece = head.piece};
   const Bytes total = message_of(answer, [&](const Slice& slice, unsigned char* to) {
     halves().to_bf16(merge(slice, parts, answer.weight), slice.floats(), to);
   });

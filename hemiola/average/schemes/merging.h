@@ -1,20 +1,27 @@
-// local: the workers of a node share one model, and in rounds the nodes merge what they have
-// changed. The first node that has done its share of the examples begins a round, and the others
-// join after the steps that they are in. So nobody waits for a slow node.
+// The scheme `merge`: the workers of a node share one model, and the nodes periodically combine the
+// changes that they have made to it. It suits large sparse models, whose rows are used at very
+// different rates.
 //
-// Rows travel by frequency. The busiest are in each round, others in each second, fourth, ... one,
-// and all in the round that ends a pass. All nodes know these lists, so no keys travel.
+// The first node that has processed its quota of examples begins a round, and the others join as
+// soon as their current steps end. Nobody therefore waits for a slow node to fill its quota.
 //
-// AdaGrad's steps shrink with the root of the time, and the time between rounds grows with it: half
-// of the first pass's rounds are in its first quarter, and the second pass has 0.4 times as many.
+// Frequently used rows are merged more often (MergePlan::times). The busiest take part in every
+// round, others in every second, fourth, ... round, and all in the round that ends a pass. Every
+// node derives the same lists of rows from the plan, so messages contain no keys.
 //
-// The rows of a round are cut into pieces, which are dealt to the nodes in turn. Each node sends
-// its changes of a piece there, as bf16, and gets back one change (merge_rule.h). It adds that to
-// ReplicaSet::mean(), which so has the same bits everywhere, and goes on from there.
+// The rows of a round are cut into chunks, which are assigned to the nodes in turn. Each node sends
+// its changes of a chunk, as bf16, to the chunk's node and gets one combined change back
+// (merge_rule.h). It adds that change to ReplicaSet::mean(), which thus stays bitwise equal on all
+// nodes, and continues from there.
 //
-// When all scores of a linear model are too high, each node lowers them by small changes of many
-// rows. Added up, these would overshoot more in each round. So the bias takes back what a merge
-// does to the mean score.
+// AdaGrad's steps shrink with the square root of time, so the interval between rounds grows at that
+// rate: half of the first pass's rounds fall in its first quarter, and the second pass has 0.4
+// times as many rounds.
+//
+// If the first table has an intercept (MergePlan::mean_example) and all predictions are too high,
+// each node lowers them through small changes to many rows. The sum of these changes would
+// overshoot more in every round, so the intercept cancels the excess effect of a merge on the mean
+// prediction.
 #pragma once
 
 #include <map>
@@ -41,11 +48,11 @@ class Merging final : public Strategy {
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
   bool all_settled() const override { return open_ == 0 && !wanted(); }
   std::string waits_for(WorkerId worker) const override;
-  // The next view begins with the mean of the nodes' models.
+  // The next membership begins with the mean of the nodes' models.
   void settle() override { replica_group_.replica(replica_group_.local()[0]).take_in(); }
 
  private:
-  // A round is named by its number in the pass, times kLists, plus the number of its list.
+  // The id of a round is its number within the pass times kLists, plus the index of its list.
   static constexpr uint32_t kLists = 32;
   static constexpr uint32_t kLast = 0;  // the round that ends a pass
 
@@ -53,15 +60,16 @@ class Merging final : public Strategy {
   struct List {
     std::vector<std::optional<std::vector<uint32_t>>> keys;  // by table; nullopt: all
     uint32_t pieces = 0;
-    float times = 0;  // that its rows wish at least
-    float since = 0;  // 0 .. 1: the part of a pass from their last round to the next round
+    float times = 0;  // the least MergePlan::times of its rows
+    // The fraction of a pass between the last merge of its rows and the next round.
+    float since = 0;
   };
-  // Rows of one table that are in a piece, few enough for the cache.
+  // Some rows of one table within a chunk, few enough to fit in the cache.
   struct Slice {
     TableId table;
     const uint32_t* keys;  // nullptr: the rows from `first` on
     size_t first, rows, width;
-    size_t at;  // where they are in a message
+    size_t at;  // their offset in a message, in bytes
 
     size_t key(size_t k) const { return keys ? keys[k] : first + k; }
     size_t floats() const { return rows * width; }
@@ -88,18 +96,22 @@ class Merging final : public Strategy {
   void take_total(const PieceHead& head, const Bytes& body, Outbox& out);
 
   MergeRule rule_;
-  std::vector<List> lists_;  // of each round, each second, each fourth, ..., all rows
-  List last_;                // all nodes know when it begins, so one of them merges a small model
-  uint32_t round_ = kLast;   // the one that is under way, or the next
-  uint32_t open_ = 0;        // its pieces that are not merged yet
-  uint64_t done_ = 0;        // examples of this node since the last round
-  uint64_t share_ = 0;       // after so many it begins the next
-  uint32_t passes_ = 0;      // that have ended under this membership
-  double in_pass_ = 0;       // 0 .. 1: when the round is expected
+  // For every round, every second, every fourth, ...; the last has all rows.
+  std::vector<List> lists_;
+  // The list of round kLast. All nodes know when that round begins, so a single node can merge a
+  // small model.
+  List last_;
+  uint32_t round_ = kLast;  // the one that is under way, or the next
+  uint32_t open_ = 0;       // its chunks that are not merged yet
+  uint64_t done_ = 0;       // examples of this node since the last round
+  uint64_t share_ = 0;      // the quota: examples after which it begins a round
+  uint32_t passes_ = 0;     // completed under this membership
+  double in_pass_ = 0;      // when the round is expected, as a fraction of the pass
   std::vector<WorkerId> due_;
-  // By round and piece, then by node.
+  // The changes received, by round and chunk, and then by node.
   std::map<std::pair<uint32_t, uint32_t>, std::map<NodeId, Bytes>> parts_;
-  std::vector<double> for_intercept_;  // by piece, so that all nodes add them in the same order
+  // Corrections of the intercept, by chunk so that all nodes add them in the same order.
+  std::vector<double> for_intercept_;
   std::vector<float> before_, changes_, example_, curvature_;  // of a slice
 };
 

@@ -144,7 +144,7 @@ void NeighbourRounds::advance(Member& m, Outbox& out) {
   send_notes(m, out);
 }
 
-// A worker at rest becomes ready only when another one asks, so workers at rest start no round.
+// A resting worker becomes ready only when another worker needs it, so it never starts a round.
 bool NeighbourRounds::becomes_ready(const Member& m) const {
   if (replica_group_.waits(m.id)) return true;
   if (!replica_group_.rests(m.id)) return false;
@@ -178,7 +178,8 @@ void NeighbourRounds::ask_rule(Member& m, Outbox& out) {
   raise_closed(m, m.round + 1, m.id, out);
 }
 
-// Passes on that a round is closed. A worker that is not ready for it says so by its `skip`.
+// Forwards the decision that a round is closed. A worker that is not ready for the round sends
+// `skip` instead, which implies it.
 void NeighbourRounds::raise_closed(Member& m, uint32_t closed, WorkerId heard_from, Outbox& out) {
   if (closed <= m.closed) return;
   m.closed = closed;
@@ -196,7 +197,8 @@ void NeighbourRounds::skip_round(Member& m, Outbox& out) {
   next_round(m);
 }
 
-// Sends the replicas that are due. Returns true if this worker has all that it waits for.
+// Sends the replica along the edges that are known to be used. Returns true once every neighbour
+// has sent its replica or skipped the round.
 bool NeighbourRounds::exchange(Member& m, Outbox& out) {
   bool all = true;
   for (Neighbour& n : m.near) {
@@ -225,7 +227,7 @@ void NeighbourRounds::mix_and_end(Member& m, Outbox& out) {
   if (replica_group_.waits(m.id)) replica_group_.go_on(m.id, out);
 }
 
-// Adds weighted differences, so one end gains, to the bit, what the other loses.
+// Adds weighted differences, so that one end of an edge gains exactly what the other loses.
 void NeighbourRounds::mix(Member& m, const MixRecord& record) {
   const std::span<float> values = replica_group_.values(m.id);
   struct Used {

@@ -1,21 +1,22 @@
-// Rounds of mixing along the edges of a graph: `consensus` (D-PSGD: Lian et al. 2017) and
-// `backup_workers` (dynamic backup workers: Xiong et al., arXiv 2102.06280, 2021).
+// Decentralised SGD in rounds, in which each worker mixes its replica with those of its neighbours
+// in a graph.
 //
-// consensus: in each round a worker takes the weighted mean of its own replica and all neighbours'.
+// Under `consensus` (D-PSGD: Lian et al. 2017) a worker waits for all its neighbours in every
+// round, so one straggler slows down the whole graph.
 //
-// backup: the TreeRule of any worker may close a round, and all workers hear of it along the
-// graph. Workers that are ready by then mix with those neighbours that are ready too. The others
-// compute on, on replicas that nobody changes, and take part in the first round that is closed
-// after they are done. Once a round is closed, nobody waits for a computation.
+// Under `backup_workers` (Xiong et al., arXiv 2102.06280, 2021) any worker's TreeRule may close a
+// round early, and the decision is flooded along the graph. The workers that are ready by then mix
+// with those of their neighbours that are also ready. The others continue computing on unchanged
+// replicas, and take part in the first round that closes after they finish. Once a round is closed,
+// nobody waits for a computation.
 //
-// In each round a worker tells each neighbour one of `done` (it takes part, whenever the round is
-// closed) and `skip` (the round was closed too early for it). So both ends know whether their edge
-// is used: if both said done. Only then `mix` carries replicas.
+// Both ends of an edge must agree on whether it is used. In each round a worker therefore sends
+// each neighbour either `done` (it takes part) or `skip` (the round closed before it was ready). An
+// edge is used if both ends sent `done`, and only then do they send their replicas in `mix`.
 //
-// Weights are the Metropolis weights of the whole graph. The weight of an unused edge stays with
-// both its ends, so every round keeps the mean of all replicas.
-//
-// With a codec, `mix` between nodes carries a message of LinkCopies, and workers mix the copies.
+// The weights are the Metropolis weights of the whole graph. Both ends keep the weight of an unused
+// edge, so every round preserves the mean of all replicas. With a codec, workers on different nodes
+// mix public copies instead of their values (link_copies.h).
 #pragma once
 
 #include <deque>
@@ -31,15 +32,15 @@
 
 namespace hemiola {
 
-// The graph of the options. Default: a ring for up to four workers, else a random graph with four
-// neighbours each. Throws Error for a directed graph.
+// The graph that the options name. The default is a ring for up to four workers, and otherwise a
+// random graph of degree four. Throws Error for a directed graph.
 Graph mixing_graph(const ReplicaGroup& replica_group);
 
 // A round in which a worker took part, as this worker saw it.
 struct MixRecord {
   uint32_t round = 0;
-  uint32_t epoch = 0;         // the first round of its epoch, as far as the worker knew
-  std::vector<uint8_t> used;  // by neighbour; 0: it was a backup worker
+  uint32_t epoch = 0;         // the first round of its cycle, as far as the worker knew
+  std::vector<uint8_t> used;  // by neighbour; 0 if the neighbour missed the round
   MixRow row;
 };
 
@@ -48,7 +49,7 @@ class NeighbourRounds final : public Strategy {
   // How often a worker took part. The fewer its rounds, the less its data weigh in the result.
   struct Participation {
     uint64_t taken = 0, missed = 0;
-    uint32_t longest_gap = 0;  // missed in a row
+    uint32_t longest_gap = 0;  // the most consecutive rounds missed
   };
 
   explicit NeighbourRounds(ReplicaGroup& replica_group);
@@ -62,7 +63,7 @@ class NeighbourRounds final : public Strategy {
 
   const Graph& graph() const { return graph_; }
   const Graph& tree() const { return tree_; }
-  // REQUIRES below: the worker is on this node.
+  // The following functions require a worker of this node.
   const Participation& participation(WorkerId worker) const { return member(worker).part; }
   std::span<const float> values(WorkerId worker) const { return replica_group_.values(worker); }
   uint32_t round(WorkerId worker) const { return member(worker).round; }
@@ -72,21 +73,22 @@ class NeighbourRounds final : public Strategy {
  private:
   static constexpr size_t kRecent = 8;
 
-  // No worker gets further ahead: an epoch needs every worker, and at most two have open rounds.
+  // An upper bound on how many rounds another worker can be ahead: a cycle needs every worker, and
+  // at most two cycles have open rounds.
   uint32_t furthest() const { return 4 * replica_group_.size() + 64; }
 
-  // What a neighbour has said about one round.
+  // The messages received from a neighbour for one round.
   struct Word {
     bool done = false, skips = false;
     Bytes mix;
   };
   struct Neighbour {
     WorkerId id;
-    std::map<uint32_t, Word> words;  // about this round and later ones
-    bool sent = false;               // this worker's replica, in this round
+    std::map<uint32_t, Word> words;  // for the current and later rounds
+    bool sent = false;               // this worker has sent its replica in this round
   };
-  // All rounds before `closed` are closed. Invariant: closed <= round, except while the worker ends
-  // a round in which it takes part, and until advance() runs.
+  // A worker of this node. All rounds before `closed` are closed. Invariant: closed <= round,
+  // except until advance() runs and while the worker finishes a round in which it takes part.
   struct Member {
     WorkerId id;
     std::vector<Neighbour> near;
@@ -95,7 +97,7 @@ class NeighbourRounds final : public Strategy {
     uint32_t round = 0;
     uint32_t closed = 0;
     uint32_t decided = 0;  // the round after the last that this worker closed
-    uint32_t wanted = 0;   // at rest: all workers must end the rounds before this
+    uint32_t wanted = 0;   // when resting: all workers must finish the rounds before this
     bool ready = false;    // takes part in this round
     uint32_t missed = 0;   // rounds since it last took part
     Participation part;

@@ -12,7 +12,7 @@
 namespace hemiola {
 namespace {
 
-// One function for both ends of a share, so that one gains exactly what the other loses.
+// Both ends of a share run the same machine code, so one gains exactly what the other loses.
 [[gnu::noinline]] void add_times(std::span<float> values, float times, std::span<const float> x) {
   for (size_t i = 0; i < values.size(); ++i) values[i] += times * x[i];
 }
@@ -25,7 +25,7 @@ PushSum::PushSum(ReplicaGroup& replica_group) : Strategy(replica_group), links_(
   topology.edges = options.edges;
   for (uint32_t step = 0; step < period_of(topology, replica_group.size()); ++step) {
     graphs_.push_back(graph_of(topology, replica_group.size(), step, options.seed));
-    // The proof that nobody waits for ever needs this (pushsum.h).
+    // The proof that there is no deadlock (pushsum.h) needs equal in- and out-degrees.
     const auto in = in_lists(graphs_.back());
     for (uint32_t w = 0; w < replica_group.size(); ++w) {
       HEMIOLA_CHECK(in[w].size() == graphs_.back().out[w].size());
@@ -76,8 +76,8 @@ void PushSum::stepped(WorkerId worker, Instant, Outbox& out) {
   go_on(worker, out);
 }
 
-// Nothing is in flight when all rest, so steps may count from 0 again. Values are kept too: they
-// cannot be computed from the model, which is rounded.
+// Nothing is in flight when all workers rest, so the steps may count from 0 after a restart. The
+// values are saved because rounding prevents recomputing them exactly from the model.
 void PushSum::state(StateFields& fields) {
   for (const WorkerId w : replica_group_.local()) {
     const std::string name = std::to_string(w.value);
@@ -105,7 +105,8 @@ void PushSum::push(WorkerId worker, Outbox& out) {
   if (!encoded.empty()) give_packed(worker, encoded, mass, out);
 }
 
-// The worker keeps what it has not given, no computed share: the sum stays, up to the last bit.
+// The worker subtracts what it has sent rather than computing its own share, so that the sum is
+// preserved up to the last bit.
 void PushSum::give_plain(WorkerId worker, std::span<const WorkerId> to, float part, double mass,
                          Outbox& out) {
   const std::span<float> values = replica_group_.values(worker);

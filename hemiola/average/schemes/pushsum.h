@@ -1,36 +1,36 @@
-// pushsum(N): workers send shares of their values along a directed graph, with their mass.
-// Assran, Loizou, Ballas, Rabbat: Stochastic Gradient Push (ICML 2019); the sums are those of
-// Kempe, Dobra, Gehrke (FOCS 2003).
+// pushsum(N): averaging along a directed graph, where no worker answers the messages that it gets.
 //
-// values() are the numerator x, w is the worker's mass, and its model is x / w. If w is below 1,
-// the model is x + (1 - w) times its previous model: x / w would move by 1 / w of each step, and
-// diverge. With a constant w this is descent with momentum 1 - w (Defazio: Momentum via Primal
-// Averaging, 2020). x holds each step in full, so all workers' data weigh the same.
+// One-way messages would skew the mean, so each worker also has a scalar weight w, its mass, which
+// travels along with its values x. After each step the worker splits x and w into equal shares,
+// keeps one, and sends one to each out-neighbour of that step. The receiver adds a share as soon as
+// it arrives. The sums of x and of w over all workers and all messages in flight therefore never
+// change, whatever the graph and the delays. See Assran, Loizou, Ballas, Rabbat: Stochastic
+// Gradient Push (ICML 2019), and Kempe, Dobra, Gehrke (FOCS 2003).
 //
-// When a step ends, the worker splits x and w into equal shares: it keeps one and sends one to each
-// out-neighbour of that step. The receiver adds a share as soon as it arrives. So the sums of x and
-// of w over all workers and messages in flight never change, on any graph and however late messages
-// are.
+// The worker's model is x / w. If w is below 1, it is instead x + (1 - w) times the previous model,
+// because x / w would amplify each step by 1 / w and diverge. For a constant w this is descent with
+// momentum 1 - w (Defazio: Momentum via Primal Averaging, 2020). Each step is added to x in full,
+// so the data of all workers have the same weight.
 //
-// A worker begins step t + 1 only when it has all messages of steps up to t - N, so that it never
-// gives away much more than it gets. A worker at rest has no steps of its own: it pushes up to the
-// latest step of which it got a message, under the same rule. So others neither run dry nor wait
-// for it for ever.
+// Bounded delay. A worker begins step t + 1 only when it has all messages of the steps up to t - N,
+// so it never sends much more mass than it receives. A resting worker takes no steps of its own,
+// but pushes up to the latest step for which it has received a message, under the same rule. The
+// others therefore neither run out of mass nor wait for it for ever.
 //
-// No deadlock: let s be the earliest step whose message somebody waits for. Workers that still
-// compute wait for nothing earlier, so they will push s. Let R be the workers at rest that have not
-// pushed s. If the message must come from R, an edge leaves R in the graph of s. As many edges
-// enter R as leave it, so a worker in R gets a message of s from outside, and pushes s too, since
-// it waits for nothing earlier. So R shrinks until the message is sent.
+// No deadlock. Let s be the earliest step for whose message somebody waits. Workers that still
+// compute wait for nothing earlier, so they will push s. Let R be the resting workers that have not
+// pushed s. If the message must come from R, an edge leaves R in the graph of step s. As many edges
+// enter R as leave it, so a worker in R receives a message of step s from outside. It then pushes s
+// too, since it waits for nothing earlier. R thus shrinks until the message is sent.
 //
-// With a codec, the model x / w goes between nodes by LinkCopies, in one direction. A worker sends
-// the difference between its model and its public copy c. Then mass m and values m c move to the
-// receiver, where m is the share of its mass times share_sent() squared. So both sums stay, and
-// what the codec leaves out stays with the worker.
+// Termination. If a message makes a resting worker push, the worker acknowledges it only after its
+// own pushes have been acknowledged (Dijkstra, Scholten: Termination Detection for Diffusing
+// Computations, 1980). When no worker waits for an acknowledgement, nothing is in flight.
 //
-// If a message makes a worker at rest push, the worker acknowledges it only after its own pushes
-// were acknowledged (Dijkstra, Scholten: Termination Detection for Diffusing Computations, 1980).
-// So when no worker waits for an acknowledgement, nothing at all is in flight.
+// Compression. With a codec a worker sends the difference between its model x / w and its public
+// copy c (link_copies.h). Mass m and values m c then move to the receiver, where m is the usual
+// share of the mass times share_sent() squared. Both sums are preserved, and the codec's error
+// stays with the sender.
 #pragma once
 
 #include <map>
@@ -64,7 +64,7 @@ class PushSum final : public Strategy {
   // Steps that the worker has pushed.
   uint32_t steps(WorkerId worker) const { return member(worker).steps; }
 
-  // The head of `push`, and the whole of the `done` that acknowledges it.
+  // The header of `push`, which is also the whole of the `done` that acknowledges it.
   struct Pushed {
     WorkerId from, to;
     uint32_t step = 0;
@@ -73,7 +73,7 @@ class PushSum final : public Strategy {
   };
   // Pushes of this node's workers that are not acknowledged.
   std::vector<Pushed> open() const;
-  // The message of that step is in the worker's values.
+  // Whether the worker has added the message that `from` sent in that step.
   bool has(WorkerId worker, WorkerId from, uint32_t step) const;
 
  private:
@@ -82,8 +82,8 @@ class PushSum final : public Strategy {
     uint32_t steps = 0;
     int64_t asked = -1;                 // the latest step of all messages received
     std::map<WorkerId, uint32_t> next;  // by sender: the step of the next message
-    std::vector<Pushed> open;           // not acknowledged
-    std::optional<Pushed> due;          // to be acknowledged when none is open
+    std::vector<Pushed> open;           // pushes that are not yet acknowledged
+    std::optional<Pushed> due;          // acknowledged once `open` is empty
   };
 
   Member& member(WorkerId worker) {
@@ -113,7 +113,7 @@ class PushSum final : public Strategy {
   std::vector<Member> members_;  // of the local workers
   std::vector<float> model_;     // of the worker that pushes
   StalenessHistogram lateness_;
-  double usual_delay_ = 0;  // the shares of a step, on average over the graphs
+  double usual_delay_ = 0;  // the mean number of shares received per step
 };
 
 }  // namespace hemiola

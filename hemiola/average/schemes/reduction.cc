@@ -35,7 +35,7 @@ void write_mean(std::span<const float* const> parts, float by, float* mean, floa
     if (also != parts[0] || by != 1) vec().copy(also, mean, n);
     return;
   }
-  // More than two parts are added in chunks, so that the sum is still in the cache.
+  // More than two parts are added in short tiles, so that the partial sum stays in the cache.
   constexpr size_t kChunk = 1024;
   float sum[kChunk];
   const VecKernels& kernels = vec();
@@ -73,7 +73,7 @@ Reduction::Reduction(const Place& place, uint32_t lane, size_t floats, const Cod
     add(0, 0, floats);
     for (Block& block : blocks_) block.end = 1;
   } else {
-    // No block may be empty: a node that owns nothing would not hear of a round.
+    // No block may be empty, because a node that owns nothing would not learn that a round began.
     const size_t align = floats / place.nodes >= kLine ? kLine : 1;
     const auto begin_of = [&](size_t owner) {
       return owner == place.nodes ? floats : owner * floats / place.nodes / align * align;
@@ -109,8 +109,8 @@ bool Reduction::begin(std::span<float> values, double weight, Outbox& out) {
   return over;
 }
 
-// A message with the floats, encoded if there is a codec. Its random draws depend on round and
-// piece only, not on when it is made.
+// Builds a message with the floats, encoded if there is a codec. The codec's random numbers depend
+// only on the round and the chunk, so the result does not depend on timing.
 Bytes Reduction::packed(const PieceHead& head, std::span<const float> floats) {
   const size_t room = codec_ ? codec_->bytes_for(floats.size()) : floats.size_bytes();
   MutableBytes body(sizeof head + (floats.empty() ? 0 : room));
@@ -148,7 +148,7 @@ void Reduction::send_next_part(NodeId to, Outbox& out) {
   out.send(to, Kind::part, packed(head, {&values_[pieces_[p].from], count}));
 }
 
-// Whether a body can be of the piece. Encoded bodies are checked when they are decoded.
+// Checks the size and weight of a message for this chunk. The codec checks the rest.
 bool Reduction::fits(const Piece& piece, const Bytes& body, double weight) const {
   if (!std::isfinite(weight) || weight < 0) return false;
   const size_t size = message_in(body).size();
@@ -224,7 +224,7 @@ bool Reduction::add_up(uint32_t p, Gathered& gathered, Outbox& out) {
   return end_piece();
 }
 
-// The mean of a piece, as a message. It also replaces the piece in values_.
+// Computes the mean of a chunk, stores it in values_, and returns it as a message.
 Bytes Reduction::mean(const PieceHead& head, const Gathered& gathered, double own_weight) {
   const Piece& piece = pieces_[head.piece];
   float* own = &values_[piece.from];

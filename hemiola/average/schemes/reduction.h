@@ -1,17 +1,21 @@
-// The exact mean over all nodes of one vector each, the same bits on every node.
+// All-reduce: computes the weighted mean of one vector per node, bitwise equal on every node.
 //
-// Each node owns a block of the vector. It receives every node's part of the block, adds the parts
-// in order of nodes, and sends the mean to all. So each node sends 2 (n - 1) / n of the vector, in
-// two hops, whatever n. A short vector is sent whole to every node, in one hop.
+// It is a reduce-scatter followed by an all-gather. Each node owns one block of the vector. It
+// receives every node's part of that block, adds the parts in the order of the nodes, and sends the
+// mean to all. With n nodes, each sends 2 (n - 1) / n times the vector, and the latency is two
+// hops. A short vector is instead sent whole to every node, in one hop.
 //
-// Blocks are cut into pieces, so that adding and sending overlap. When the mean of a piece arrives,
-// the next piece is sent: a window of kAheadBytes for each owner, which stays in the caches however
-// long the vector is. A node that begins a round sends something to every other node: if all
-// workers of that node rest, it learns of the round only by this (wanted()).
+// Blocks are cut into chunks so that adding and sending overlap. Only a window of kAheadBytes is in
+// flight to each owner, and the next chunk is sent when the mean of an earlier one arrives. The
+// data in use thus stay in the CPU caches however long the vector is.
 //
-// With a codec, parts and means are encoded: twice on the way from node to node, whatever n. The
-// owner, too, takes the decoded mean, so that all nodes stay equal. What a biased codec leaves out
-// is added to the next round's message (error feedback). Short vectors are not encoded.
+// A node that begins a round sends something to every other node. This is how a node whose workers
+// all rest learns that it must take part; see wanted().
+//
+// With a codec, both the parts and the means are encoded, so a value is encoded twice whatever the
+// number of nodes. The owner also uses the decoded mean, so that all nodes stay equal. The error of
+// a biased codec is added to the next round's message (error feedback). Short vectors are not
+// encoded.
 #pragma once
 
 #include <map>
@@ -35,13 +39,15 @@ class Reduction {
   static constexpr size_t kShort = 24 << 10;
   static constexpr size_t kShortEncoded = 2 << 10;
 
-  // `lane` tells a node's reductions apart. `codec` outlives this; nullptr: floats are not encoded.
+  // `lane` distinguishes the reductions that may run at the same time. `codec` must outlive this
+  // object, or be nullptr for plain floats.
   Reduction(const Place& place, uint32_t lane, size_t floats, const Codec* codec = nullptr,
             uint64_t seed = 0);
 
-  // Begins the next round with this node's part. The mean is the sum of all nodes' values over the
-  // sum of their weights; with weight 0 a node's values do not count. The caller leaves `values`
-  // alone until the round is over; then they hold the mean. Returns true if it is over at once.
+  // Begins the next round with this node's part. The mean is the sum of all nodes' values divided
+  // by the sum of their weights; values with weight 0 are ignored. The caller must not touch
+  // `values` until the round is complete, when they hold the mean. Returns true if it completes
+  // immediately.
   bool begin(std::span<float> values, double weight, Outbox& out);
   bool busy() const { return busy_; }
 
@@ -52,32 +58,32 @@ class Reduction {
   // begun. Throws std::runtime_error for an invalid message.
   bool on_message(const Envelope& message, Outbox& out);
 
-  // Between two rounds: their number, and what codecs remember; see Strategy::state.
+  // Lists the round number and the state of the codec for a checkpoint. REQUIRES: !busy().
   void state(StateFields& fields);
 
-  // Called when no round follows. Adds to `sum`, laid out like the values, what a biased codec has
-  // left out of this node's parts and, times the sum of weights, of its means. A round that has not
-  // ended counts as not sent. Returns false without a biased codec.
+  // Called when no further round follows. Adds the residuals of a biased codec to `sum`, which is
+  // laid out like the values. The residuals of means are multiplied by the sum of the weights. The
+  // messages of an incomplete round count as not sent. Returns false if there is no biased codec.
   bool take_back(std::span<float> sum);
 
   uint32_t round() const { return round_; }  // the current one, or the next
   double weight() const { return weight_; }  // sum over all nodes in the last round
-  std::optional<NodeId> waits_for() const;   // the first whose part or mean is missing
+  std::optional<NodeId> waits_for() const;   // a node whose part or mean is missing
 
  private:
   struct Piece {
     uint32_t owner = 0;
     size_t from = 0, count = 0;
-    std::optional<ErrorFeedback> left_out;  // by this node, with a biased codec
+    std::optional<ErrorFeedback> left_out;  // with a biased codec
     CodecMemory memory;                     // with an unbiased one
   };
-  // Parts of the pieces that this node adds up.
+  // The parts received so far of a chunk that this node adds up.
   struct Gathered {
     std::vector<Bytes> parts;  // by node
     uint32_t present = 0;
   };
-  using Round = std::map<uint32_t, Gathered>;  // by piece
-  // The pieces of one owner.
+  using Round = std::map<uint32_t, Gathered>;  // by chunk
+  // The chunks of one owner.
   struct Block {
     uint32_t first = 0, end = 0;
     uint32_t next = 0;  // the first whose part has not been sent
@@ -98,20 +104,20 @@ class Reduction {
   const Place place_;
   const uint32_t lane_;
   const bool is_short_;
-  const size_t ahead_;  // pieces
+  const size_t ahead_;  // the window, in chunks
   const Codec* const codec_;
   const uint64_t seed_;
   std::vector<Piece> pieces_;
   std::vector<Block> blocks_;         // by owner
-  std::vector<float> sum_;            // of a piece, before it is encoded
+  std::vector<float> sum_;            // of a chunk, before it is encoded
   std::map<uint32_t, Round> rounds_;  // begun by any node
   uint32_t round_ = 0;
   bool busy_ = false;
   std::span<float> values_;
   double own_weight_ = 0;
   double weight_ = 0;
-  std::vector<bool> ended_;  // by piece
-  size_t open_ = 0;          // pieces whose mean is missing
+  std::vector<bool> ended_;  // by chunk
+  size_t open_ = 0;          // chunks whose mean is missing
 };
 
 }  // namespace hemiola

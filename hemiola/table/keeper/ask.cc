@@ -53,7 +53,7 @@ void Keeper::ask(TableId table, std::span<const Key> keys, bool want, Clock need
       held.needed = std::max(held.needed, needed);
       continue;
     }
-    // A piece visits all nodes, so only its home knows a short way to it.
+    // A rotated partition visits all nodes, so only its home knows a short way to it.
     const NodeId home = book.rows->partition().owner(key);
     const bool by_home = book.rows->options().placement.rotates() && home != place_.self;
     const NodeId to = by_home ? home : where(book, key);

@@ -1,5 +1,13 @@
-// A node's side of all tables (table/rows/placement.h): as owner of rows, as holder of copies, and
-// as the home node, which knows where its rows went.
+// One node's part in the protocol that reads, updates and moves table rows (rows/placement.h).
+//
+// Workers need rows that other nodes own, and must neither lose updates nor wait for each of them.
+// A node therefore has three roles. As an owner it holds the authoritative value of a row and adds
+// all updates to it. As a holder it caches copies of other rows, which its workers change in place;
+// it sends the difference between a copy and its last known value, the base, to the owner. As the
+// home of a row it is the directory that knows where the row has migrated.
+//
+// A node requests a row with an `ask`, and the owner answers with a copy or with the ownership. An
+// owner refreshes the copies that others keep in periodic rounds.
 //
 // A row that arrives lacks just those of our updates that its message does not acknowledge; we add
 // them (read-my-writes, Ho et al. 2013). Under static that is all: updates, asks and marks for an
@@ -90,13 +98,13 @@ class Keeper {
   bool safe_migrations(TableId table, std::span<const GoneRecord> migrations);
   const Journal& journal() const { return journal_; }
   size_t migrations() const { return migrations_.size(); }
-  // A gift is a row given away. The last one; migrations_safe: all gifts through this one are safe.
+  // The number of the last migration from this node, and whether all up to a number are safe.
   uint64_t last_migration() const { return last_migration_; }
   bool migrations_safe(uint64_t through) const {
     return migration_numbers_.empty() || *migration_numbers_.begin() > through;
   }
   uint32_t moves_of(TableId table, Key key) const { return books_[table.value].moves[key.value]; }
-  // Drops the copies; what they have not sent goes into the salvage.
+  // Drops the copies. Their unsent changes go into the handover state.
   void handover_state(TableGeneration::Loose& into);
   // The last known owner of a row; found: one that has kept it from an earlier generation.
   NodeId where(TableId table, Key key) const { return where(books_[table.value], key); }
@@ -121,7 +129,7 @@ class Keeper {
   static constexpr uint8_t kInterestUnit = 8, kInterest = 7 * kInterestUnit;
   static constexpr uint8_t kBrief = kHot;  // no row is hot under static
 
-  // Counts down the refusals to give a shared row away (TableOptions::clings).
+  // Counts down the refusals to give a shared row away (TableOptions::migration_hysteresis).
   static constexpr uint8_t kClingUnit = 64, kMigrationHysteresis = 3 * kClingUnit;
 
   struct Held {  // an ask that waits until our updates of the row are settled
@@ -141,7 +149,7 @@ class Keeper {
     Rows* rows = nullptr;  // nullptr: workers use the table directly
     TableId table;
     Copies* backup_store = nullptr;
-    bool fixed = false;  // static: an owned row is not on the shelf, and its slot is its key
+    bool fixed = false;  // static: an owned row is not in row_slots(), but stored at its key
     bool strict = false;
     uint8_t interest = 0;   // with which an announced copy begins
     Arena<uint16_t> where;  // last known owner + 1; 0: its home

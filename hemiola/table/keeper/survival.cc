@@ -1,4 +1,4 @@
-// Keeper: what it remembers so that no update is lost or doubled when a node dies.
+// Keeper: what it remembers so that no update is lost or doubled when a node fails.
 #include <algorithm>
 
 #include "hemiola/core/check.h"
@@ -93,7 +93,7 @@ void Keeper::handover_state(TableGeneration::Loose& into) {
       if (!delta.empty()) into.unsent.emplace_back(book.table, key);
       into.deltas.insert(into.deltas.end(), delta.begin(), delta.end());
     };
-    // The salvage must not depend on the order of a hash table.
+    // The handover state must not depend on the order of a hash table.
     for (const auto& [key, early] : std::map(book.early.begin(), book.early.end()))
       unsent(key, early.delta);
     Copies& backup_store = *book.backup_store;

@@ -1,9 +1,10 @@
-// Which rows the workers of a node have announced that they will use, and when.
+// Intents: the rows that the workers of a node have announced they will use, and when.
 //
-// An intent counts from shortly before its first clock until its last: early enough for the row to
-// arrive in time, late enough that an intent far ahead costs only memory. How early
-// (Intents::ahead): the clocks that a worker passes in two round trips, with 99.99 % confidence
-// (Renz-Wieland et al., CIKM 2023).
+// Fetching a row too late makes a worker wait, and fetching it too early takes it from other nodes
+// or keeps a copy fresh for nothing. Workers may therefore announce rows as early as they like, and
+// this class decides when to act. An intent is active from shortly before its first clock until its
+// last. The lead is the number of clocks that the worker passes in two round trips, with 99.99 %
+// confidence (Renz-Wieland et al., CIKM 2023).
 #pragma once
 
 #include <cstdint>

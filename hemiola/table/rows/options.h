@@ -1,4 +1,9 @@
-// Options of one table: its shape, how stale reads may be, and how rows are placed and sent.
+// The options of one distributed table: its shape, how stale a read may be (staleness.h), where its
+// rows live (placement.h), and how they are compressed. All nodes must use the same options.
+//
+// Under rotation the engine moves whole partitions of a table instead of single rows. It does so by
+// storing each partition as one long row of a physical table, and TableOptions::rotated describes
+// how such a row maps to the rows of the model.
 #pragma once
 
 #include <optional>
@@ -27,7 +32,7 @@ enum class Sabotage : uint8_t {
   lost_when_moved,            // an update that arrives after the row has left is dropped
   two_owners,                 // the old owner still owns the row
   never_released,             // copies that nobody wants are never dropped
-  // Recovery after a death:
+  // Recovery after a failure:
   backup_skipped,   // changed rows are not sent to their backup, but reported safe
   units_forgotten,  // rows do not record which updates they contain
   stale_copy_wins,  // of two offers of a row the older value wins
@@ -57,8 +62,9 @@ struct TableOptions {
   // short: nodes that change a hot row without seeing each other's changes overshoot.
   Duration pace = milliseconds(10);
 
-  // After a death or a leave workers do not wait for the rows of a larger table to move. They move
-  // in slices of a sixteenth of this for each node. A row of a thousandth of this is long.
+  // When a node fails or leaves, workers do not wait for the rows of a table larger than this to
+  // move. The rows then move in slices of a sixteenth of this size per node. Rows of at least a
+  // thousandth of this size count as long.
   size_t large_bytes = size_t{16} << 20;
 
   Sabotage sabotage = Sabotage::none;

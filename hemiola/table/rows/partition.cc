@@ -12,8 +12,8 @@ namespace {
 constexpr uint32_t kPage = 4096;
 constexpr uint32_t kFirstBytes = 4 << 20;
 
-// Each piece has a home among the nodes with which the job began. While it is away, and for a share
-// of the pieces when others have joined, the piece goes to the node that a hash prefers.
+// Each bucket has a home among the nodes with which the job began. While that node is absent, and
+// for a share of the buckets after other nodes have joined, rendezvous hashing chooses the owner.
 uint32_t rank_for(uint32_t piece, const std::vector<uint32_t>& nodes, uint32_t first) {
   const auto newer = static_cast<size_t>(
       std::count_if(nodes.begin(), nodes.end(), [&](uint32_t n) { return n >= first; }));

@@ -1,9 +1,12 @@
-// Which node owns a row, unless its placement lets it move.
+// The home node of each row, which owns the row unless the placement lets it move.
 //
-// Rows are dealt to pieces in turn, and pieces to nodes. When nodes come or go, only their pieces
-// change hands. A row has the same place in memory on every node, and neighbours that share a page
-// are in one piece. So a node pays only for its own rows, and what stays need not be copied. The
-// first rows are often the hottest: they are dealt one by one.
+// Every node must compute the same assignment, and a membership change should move few rows. Rows
+// are therefore assigned in turn to a fixed number of buckets, and buckets to nodes. When a node
+// joins or leaves, only the buckets that it gains or loses change their owner.
+//
+// A row has the same offset in memory on every node, and rows that share a page are in the same
+// bucket. A node thus needs physical memory only for its own rows, and rows that stay are not
+// copied. The first rows of a table are often the hottest, so they are assigned one by one.
 #pragma once
 
 #include <algorithm>
@@ -14,7 +17,7 @@
 
 namespace hemiola {
 
-// Who the nodes of a membership are.
+// The identities of the nodes of a membership.
 struct Homes {
   std::vector<uint32_t> nodes;  // by rank: the node's number in the job; empty: the rank
   uint32_t first = 0;           // the job began with the nodes below this number
@@ -49,8 +52,8 @@ class Partition {
 
   uint32_t rows_;
   uint32_t nodes_;
-  uint32_t first_rows_ = 0;  // dealt one by one
-  uint32_t shift_ = 0;       // of the others, so many bits of the key do not count
+  uint32_t first_rows_ = 0;  // so many rows are assigned one by one
+  uint32_t shift_ = 0;       // later rows are assigned in runs of 2^shift_
   std::array<uint16_t, kPieces> owner_;
 };
 

@@ -1,18 +1,20 @@
-// Placement: who owns a row and who holds copies of it, and when that changes.
+// Placement: which node owns a row, which nodes hold copies of it, and when that changes.
 //
-// One mechanism, six settings. A row has one owner. A node that announces that it will use a row
-// (intend) becomes its owner, or gets a copy that stays fresh while the intent lasts:
+// A remote access costs far more than a local one, and the best remedy depends on how a model uses
+// its rows. All placements share one mechanism. A row has exactly one owner. A node announces which
+// rows it will use (intents.h), and then either becomes their owner or gets copies that are kept
+// fresh while the intent lasts:
 //
-//   static      rows stay where their key says; copies stay fresh while they are used
+//   static      the key determines the owner; copies stay fresh while they are used
 //   relocate    a row moves to the node that announced it last (Lapse)
 //   replicate   rows stay; every node holds copies of all, or of the N hottest
 //   nups        every node holds copies of the hottest rows; the others move (NuPS)
 //   intent      a row moves to the only node that wants it; several nodes get copies (AdaPM)
-//   lend        as relocate, but a row is a whole piece of the model (TableOptions::lent)
+//   rotate      as relocate, but whole partitions of a table move (TableOptions::rotated)
 //
 // Sources: Renz-Wieland et al., "Dynamic Parameter Allocation in Parameter Servers", VLDB 2020;
-// "NuPS", SIGMOD 2022; "Good Intentions: Adaptive Parameter Management via Intent Signaling",
-// CIKM 2023.
+// "NuPS", SIGMOD 2022; "Good Intentions: Adaptive Parameter Management via Intent Signaling", CIKM
+// 2023.
 #pragma once
 
 #include <cstdint>

@@ -212,7 +212,7 @@ class Rows {
     word.store(word ^ uint64_t{1} << (key.value % 64), std::memory_order_release);
     dues_.store(due ? dues_ + 1 : dues_ - 1, std::memory_order_release);
   }
-  // The generation has ended. The shelf of a table that adapts lives on.
+  // The generation has ended. The row_slots() of a table that adapts live on.
   void free_copies() { views_.resize(adapts_ ? 1 : 0); }
   bool shares_memory_with(const Rows& other) const { return memory_ == other.memory_; }
   // This node owned these neighbours, and no longer does.

@@ -1,15 +1,17 @@
-// How a sampler chooses keys from a distribution so that their rows are here in time, and what that
-// preserves of the distribution.
+// The rules for drawing random keys, such as negative samples, from a distributed table.
 //
-//   independent   each draw is independent                          conforming
-//   pool(U, G)    G draws are fetched ahead, and each is used U     bounded: marginals hold; a
-//                 times, in U random orders                         draw is used at most U times
-//   postponed     announced draws whose rows have not come yet are  long-term: all draws are used,
-//                 used last of their announcement                   in another order
-//   local         draws from the distribution restricted to rows    none; exact among the rows
-//                 that are here                                     that are here
+// Randomly drawn rows are mostly on other nodes, and fetching each one would dominate training. The
+// rules trade fidelity to the distribution for less communication:
 //
-// Source of the levels: Renz-Wieland et al., "NuPS", SIGMOD 2022.
+//   rule          how it draws                                 what it preserves
+//   independent   every draw is independent                    conforming: everything
+//   pool(U, G)    G draws are fetched ahead, and each is       bounded: the marginals; a draw
+//                 used U times, in U random orders             is used at most U times
+//   postponed     announced draws whose rows have not          long-term: all draws are used,
+//                 arrived are used last                        but in another order
+//   local         only from the rows on this node              none: exact among local rows
+//
+// The levels of conformity are those of Renz-Wieland et al., "NuPS", SIGMOD 2022.
 #pragma once
 
 #include <cstdint>

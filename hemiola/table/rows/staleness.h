@@ -1,8 +1,13 @@
-// How old a value a worker may read, and when it may start its next clock.
+// The consistency model of a table: how stale a value a worker may read, and how far it may run
+// ahead of the others.
 //
-// Source: Ho et al., "More Effective Distributed ML via a Stale Synchronous Parallel Parameter
-// Server", NIPS 2013, the four conditions; eager refresh as in Dai et al., AAAI 2015. BSP, SSP,
-// ESSP and async are one rule with other numbers, so they share all code.
+// Waiting for all workers after every step is slow, but unbounded staleness can prevent
+// convergence. In the stale synchronous parallel model (SSP) each worker counts its steps with a
+// clock, and may be at most a fixed number of clocks ahead of the slowest. BSP is the bound 0,
+// async has no bound, and ESSP also refreshes cached rows eagerly, so one rule covers all four.
+//
+// Sources: Ho et al., "More Effective Distributed ML via a Stale Synchronous Parallel Parameter
+// Server", NIPS 2013; eager refresh as in Dai et al., AAAI 2015.
 #pragma once
 
 #include <limits>

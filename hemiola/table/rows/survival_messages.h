@@ -1,4 +1,4 @@
-// Messages that keep rows alive when nodes die: backups during training, and what nodes trade when
+// Messages that keep rows alive when nodes fail: backups during training, and what nodes trade when
 // a generation begins. Each begins with a StreamHead and is taken in exactly once, in order on each
 // pair of nodes (core/streams.h).
 //

@@ -1,4 +1,9 @@
-// The tables of one node, and the clocks that its loop publishes to its workers.
+// The tables of one node, which its workers and its event loop share.
+//
+// Workers read and change rows directly, without a call to the event loop, as long as their copies
+// are fresh enough. For that decision the loop publishes its progress here in atomic variables: the
+// clock of the slowest worker, the clock through which the copies from each node are complete, and
+// the last safe point. A TableSet serves one membership, and the next one takes over its memory.
 #pragma once
 
 #include <algorithm>

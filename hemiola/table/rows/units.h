@@ -1,4 +1,4 @@
-// Which updates each row contains: this makes every update count exactly once when an owner dies.
+// Which updates each row contains: this makes every update count exactly once when an owner fails.
 //
 // A unit is the update of one row by one batch. The node that made it, its origin, keeps the batch
 // until it need not be sent again (table/survival/journal.h). As long as that may be, the row's
@@ -20,7 +20,7 @@ constexpr bool is_later(uint32_t a, uint32_t b) { return static_cast<int32_t>(a 
 
 struct Unit {
   NodeId origin;
-  uint32_t batch = 0;  // the origin's number; for a gift the row's number of moves
+  uint32_t batch = 0;  // the origin's number; for a migration the row's number of moves
 
   friend constexpr bool operator==(Unit, Unit) = default;
 };

@@ -1,4 +1,8 @@
-// Draws from one distribution for one worker, under one of the rules of table/rows/sampling.h.
+// Draws random keys from one distribution for one worker, under a rule of table/rows/sampling.h.
+//
+// The rows of the drawn keys may be on other nodes, so sampling has two phases. prepare() announces
+// how many keys the worker will need in a range of clocks, which lets the sampler choose them early
+// and have their rows fetched. draw() later returns the keys.
 //
 // Thread safety: a Sampler belongs to one worker. It has its own Random, so that the draws of two
 // workers are independent.

@@ -1,5 +1,5 @@
 // Backups of another node's rows, with their units. Nobody reads them while that node lives. The
-// shelf outlasts generations, and each backup says in which one it came.
+// store outlasts generations, and each backup says in which one it came.
 #pragma once
 
 #include <deque>

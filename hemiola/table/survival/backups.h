@@ -1,17 +1,21 @@
-// Backups: each node sends its changed rows to the next, and holds those of the one before it.
+// Asynchronous backups of rows, which let the tables survive the failure of one node.
 //
-// Rows go in rounds. When a round has arrived, its rows are safe, and the nodes that sent updates
-// of them may drop those. At most kRoundsOpen rounds are in flight. A
-// row that changes meanwhile goes once, as it is then, so a slow backup makes rounds larger, not
-// queues longer.
+// The nodes form a ring. Each sends the rows that have changed to the next node, and stores those
+// of the previous one. Workers do not wait for this. Instead, the node that made an update keeps it
+// until the update is reported safe, that is, contained in the row's backup.
 //
-// A sweep sends all rows that were queued when it began; it may take several rounds. Sweeps are
-// `pace` apart. Once it has arrived, every update logged before it began is safe.
+// Changed rows are queued and sent in rounds, of which at most kRoundsOpen are in flight. A row
+// that changes repeatedly while it waits is sent once, so a slow backup makes the rounds larger and
+// not the queue longer. A sweep sends all rows that were queued when it began, in one or more
+// rounds, and sweeps are TableOptions::pace apart. When a sweep has arrived, every update logged
+// before it began is safe.
 //
-// A lent piece is long, and changes all the time. So one that only this node has changed waits: for
-// one `pace` for each kCatchUpBytes that went the last time, or until a worker waits for it.
+// A rotated partition is large and changes all the time. If only this node has changed it, its
+// backup is deferred until the next catch-up. That comes after one `pace` for each kCatchUpBytes
+// sent in the last one, or as soon as a worker waits for it.
 //
-// Tables that adapt log units even without backups, since a row is given away with its units.
+// Under every placement but static, the updates in each row (rows/units.h) are logged even without
+// backups, because that list migrates with the row.
 #pragma once
 
 #include <deque>
@@ -59,7 +63,7 @@ class Backups {
   // The units in an owned row.
   void units(TableId table, Key key, std::vector<UnitRecord>& into) const;
 
-  // Queues the lent pieces that wait, if it is time; or those of a slice (restore.h).
+  // Queues the deferred partitions if it is time, or those of a slice (restore.h).
   void catch_up(Instant now, bool hurry);
   void catch_up(TableId table, Key begin, Key end);
   // All that has changed so far is queued after so many catch-ups.
@@ -94,14 +98,16 @@ class Backups {
   // Units remembered, in all tables.
   size_t units_logged() const;
 
-  // A later generation has no shelf until workers start. Backups that come before wait here.
+  // A later generation has no BackupStore until workers start. Backups that arrive earlier wait
+  // here.
   std::vector<Bytes> take_early() { return std::exchange(early_, {}); }
   void set_shelf(std::shared_ptr<BackupStore> backup_store) {
     backup_store_ = std::move(backup_store);
   }
   const std::shared_ptr<BackupStore>& backup_store() const { return backup_store_; }
-  // Rows whose last change may not have reached the backup. Lent pieces are left out: the old
-  // backup has all that counted as done, and the next generation renews them in slices.
+  // Rows whose last change may not have reached the backup. Rotated partitions are left out,
+  // because the old backup has all work that counted as done, and the next generation renews them
+  // in slices.
   RowList unsafe() const;
   std::vector<std::unique_ptr<UnitLog>> take_logs() { return std::move(logs_); }
 
@@ -144,7 +150,7 @@ class Backups {
   std::vector<uint32_t> low_;                   // by origin
   std::vector<Arena<uint64_t>> queued_;         // by table: a bit per key
   std::deque<Queued> queue_;
-  std::set<std::pair<TableId, Key>> waiting_;  // lent pieces
+  std::set<std::pair<TableId, Key>> waiting_;  // partitions whose backup is deferred
   uint64_t catch_ups_ = 0;
   Instant next_catch_up_;
   size_t taken_bytes_ = 0;  // of rows that have come since the last sweep began

@@ -1,13 +1,13 @@
 // How tables survive a change of the membership: a generation of machines ends, another begins.
 //
-// When a node dies, leaves or joins, each node parks its workers, takes the salvage from its table
-// machine and destroys the machine. The new machines start from the salvage
-// (table/survival/restore.h): rows go to their new owners, rows of dead nodes come
-// from their backups, and updates that were in flight are added once.
+// When a node fails, leaves or joins, each node parks its workers, takes the handover state from
+// its table state machine and destroys it. The new state machines start from the handover state
+// (table/survival/restore.h): rows go to their new owners, rows of failed nodes come from their
+// backups, and updates that were in flight are added once.
 //
-// With copies = 2 a single death loses only what the dead node's own workers changed in place since
-// its last backup round. With copies = 1 rows that only the dead node had come from a RowSource, or
-// return to their initial values.
+// With copies = 2 a single failure loses only what the failed node's own workers changed in place
+// since its last backup round. With copies = 1 rows that only the failed node had come from a
+// RowSource, or return to their initial values.
 #pragma once
 
 #include <memory>
@@ -59,7 +59,7 @@ class RowSource {
 // From what a table machine resumes.
 struct TableRestore {
   TableHandoverState handover_state;  // empty: this node is new
-  // By rank in the last membership, in which the salvage was made: the rank in the new one;
+  // By rank in the last membership, in which the handover state was made: the rank in the new one;
   // nullopt: the node is gone. Nodes without an old rank are new. A new node may leave this empty.
   std::vector<std::optional<NodeId>> now;
   RowSource* lost_rows = nullptr;  // may be nullptr; outlives the machine

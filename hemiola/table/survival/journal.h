@@ -1,4 +1,4 @@
-// The batches that a node would have to send again if another died.
+// The batches that a node would have to send again if another failed.
 #pragma once
 
 #include <deque>

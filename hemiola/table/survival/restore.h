@@ -1,24 +1,30 @@
-// Brings the rows of earlier generations to their homes in this one.
+// Recovery of the tables after a membership change.
 //
-// A node keeps in place what it still owns. Its other rows are *due* (Rows::due). It seeks a due
-// row from all nodes, and takes the newest offer: of an owner, a backup or a giver. Where rows move
-// by themselves, a living owner keeps the row and only says so. A row without an offer has never
-// changed, or is lost.
+// When a node fails, leaves or joins, many rows get a new home, and some updates were in flight.
+// Restore moves each row to its home in the new generation and applies each surviving update
+// exactly once. For that, every row has a list of the updates that it contains, its units
+// (rows/units.h).
 //
-// 1. Each node says of which generations it has something. So all agree from which one to resume.
-// 2. Each sends the updates that rows may lack, and names the rows whose backups may be behind. The
-//    home seeks these rows. The owner adds what the row's units do not list, and renews the backup.
-// 3. All go through the keys in slices. Each seeks its due rows and renews missing backups. When
-//    all have done a slice, they free what they had kept of it. So only open slices cost memory.
+// A node keeps in place the rows that it still owns. Its other rows are due (Rows::due). It seeks a
+// due row by asking all nodes, and takes the newest offer, which comes from an owner, a backup, or
+// a node that was migrating the row. Under placements that move rows, a surviving owner keeps the
+// row and only reports that. A row without an offer has never changed, or is lost.
 //
-// Workers start before step 3 where that is possible (see choose()). Whoever needs a due row then
-// has it sought out of turn. A generation may end during step 3: each node still has what is left
-// of the generations before it, and an offer says from which one it is.
+// 1. Each node reports the generations of which it has state, so that all agree from which to
+//    resume.
+// 2. Each node resends the updates that rows may lack, and names the rows whose backups may be
+//    outdated. The home seeks these rows. The owner adds the updates that the row's units do not
+//    list, and renews the backup.
+// 3. All nodes go through the keys in slices. Each seeks its due rows and renews missing backups.
+//    When all have finished a slice, they free its old state, so only open slices cost memory.
 //
-// Until workers start, all changes can be undone. So if the generation ends before it has begun,
-// the next one starts from the same. A node that leaves owns nothing, and stays through step 3.
+// Workers start before step 3 where possible (see choose()), and a due row that somebody needs is
+// then sought out of turn. The membership may change again during step 3. Each node still has the
+// remaining state of earlier generations, and an offer says from which one it comes.
 //
-// These messages have streams of their own, since those of the keeper wait for them.
+// Until workers start, all changes can be undone, so a generation that ends before then leaves the
+// state as it found it. A node that leaves owns nothing, but stays until step 3 is complete. These
+// messages have their own streams, because the Keeper's messages wait for them.
 #pragma once
 
 #include <deque>
@@ -55,7 +61,8 @@ class Restore {
   bool whole() const { return added_ && slices_done() == slices_.size(); }
 
   const RowsRecovered& recovered() const { return recovered_; }
-  // The salvage for the next generation. own: what this one leaves; nullptr on a node that leaves.
+  // The handover state for the next generation. `own` is the state of this generation, or nullptr
+  // on a node that leaves.
   TableHandoverState give_back(std::unique_ptr<TableGeneration> own);
 
  private:

@@ -1,5 +1,9 @@
-// Random rows as fast as memory can be written, for initial values, generated data and
-// dropout.
+// Vectorised random numbers for initial values, generated data and dropout.
+//
+// Every node must be able to compute any row without communication, so the generator is
+// counter-based: a value depends only on a seed and its index (fill_kernels.h).
+//
+//   fill().normal(row, length, seed_of_row, 0.0f, 0.1f);  // mean 0, standard deviation 0.1
 #pragma once
 
 #include "hemiola/kernels/fill_kernels.h"

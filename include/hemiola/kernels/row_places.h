@@ -1,4 +1,7 @@
-// Where a kernel finds its rows. No inline functions here, see vec_kernels.h.
+// The addresses of the rows on which a kernel works.
+//
+// Rows are contiguous in a local matrix, but scattered when they come from a distributed table.
+// RowPlaces describes both cases, so that one kernel serves both without copying.
 #pragma once
 
 #include <cstddef>
@@ -11,7 +14,8 @@ struct RowPlaces {
   float* base = nullptr;
   size_t stride = 0;
 
-  // Always inlined: files that are compiled per instruction set must leak no function.
+  // Always inlined, because code compiled per instruction set must not emit shared functions (see
+  // vec_kernels.h).
   [[gnu::always_inline]] float* operator[](size_t i) const {
     return at ? at[i] : base + i * stride;
   }

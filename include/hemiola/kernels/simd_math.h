@@ -1,5 +1,9 @@
-// Functions of registers full of floats, for kernels that are compiled once per instruction set.
-// Polynomials are Taylor's on a range that is small enough for the last bits of a float.
+// Elementary functions on SIMD registers of W floats, for kernels that are compiled once per
+// instruction set (vec_pack.h).
+//
+// The standard library's functions are scalar and would dominate the time of a kernel. These reduce
+// the argument to a small range, in which a Taylor polynomial is accurate to the last bits of a
+// float.
 #pragma once
 
 #include "hemiola/kernels/vec_pack.h"
@@ -70,7 +74,7 @@ HEMIOLA_INLINE Floats<W> rough_inverse_root(Floats<W> x) {
   }
 }
 
-// The same with a step of Newton's: 22 bits or better.
+// 1 / sqrt(x) with one Newton step, to 22 bits or better.
 template <size_t W>
 HEMIOLA_INLINE Floats<W> inverse_root(Floats<W> x) {
   const Floats<W> y = rough_inverse_root<W>(x);
@@ -87,7 +91,7 @@ HEMIOLA_INLINE Floats<W> root(Floats<W> x) {
 // e^x for x <= 88; 0 below -87, so that nothing is denormal.
 template <size_t W>
 HEMIOLA_INLINE Floats<W> power(Floats<W> x) {
-  constexpr float kShift = 12582912.f;  // adding it rounds to whole numbers, in the low bits
+  constexpr float kShift = 12582912.f;  // adding it rounds to an integer, held in the low bits
   const auto tiny = x < -87.0f;
   const Floats<W> zero{};
   x = tiny ? zero : x;
@@ -129,7 +133,7 @@ template <size_t W>
 struct CosSin {
   Floats<W> cos, sin;
 
-  // Accurate for a few thousand turns.
+  // Accurate for angles of up to a few thousand revolutions.
   HEMIOLA_INLINE explicit CosSin(Floats<W> x) {
     constexpr float kShift = 12582912.f;
     const Floats<W> shifted = x * 0.636619772f + kShift;

@@ -1,6 +1,9 @@
-// Matrix products for kernels that are compiled once per instruction set, in the manner of Goto,
-// van de Geijn: Anatomy of High-Performance Matrix Multiplication (2008): one factor packed into
-// panels, and tiles of the result in registers. The other factor is read where it is.
+// Matrix multiplication for kernels that are compiled once per instruction set (vec_pack.h).
+//
+// A BLAS needs contiguous matrices, but the rows of a table are scattered in memory. This follows
+// Goto, van de Geijn: Anatomy of High-Performance Matrix Multiplication (2008). The right factor is
+// first packed into panels (Packed::pack_rows or pack_columns). Packed::multiply then accumulates
+// tiles of the result in registers, and reads the left factor in place.
 #pragma once
 
 #include <utility>
@@ -22,13 +25,13 @@ HEMIOLA_INLINE void in_tiles(size_t m, const Tile& tile) {
   for (; i < m; ++i) tile.template operator()<1>(i);
 }
 
-// Values of a and b in turn, from place kFrom on.
+// Interleaves the lanes of a and b, starting at lane kFrom.
 template <size_t kFrom, size_t... I>
 HEMIOLA_INLINE Floats<kWidth> zip(Floats<kWidth> a, Floats<kWidth> b, std::index_sequence<I...>) {
   return __builtin_shufflevector(a, b, (kFrom + I / 2 + I % 2 * kWidth)...);
 }
 
-// Of a square of registers.
+// Transposes a square matrix that is held in kWidth registers.
 HEMIOLA_INLINE void transpose(Floats<kWidth> (&x)[kWidth]) {
   constexpr size_t kHalf = kWidth / 2;
 #pragma GCC unroll 4
@@ -44,15 +47,15 @@ HEMIOLA_INLINE void transpose(Floats<kWidth> (&x)[kWidth]) {
   }
 }
 
-// The columns of a product that belong to a panel. left.from<R>(i, k) reads the other factor:
-// [r] is its value (i + r, k), and next() goes on to column k + 1.
+// Computes the columns of the product that belong to one panel. left.from<R>(i, k) returns a cursor
+// over the left factor, whose [r] is element (i + r, k) and whose next() advances to column k + 1.
 template <class Left>
 struct ProductPanel {
   Left left;
-  size_t from, depth;  // which columns of it
+  size_t from, depth;  // the range of the left factor's columns
   const float* panel;
-  size_t apart;  // its rows
-  size_t n;      // columns that are wanted
+  size_t apart;  // the stride of the panel's rows
+  size_t n;      // the number of columns to write
   float scale;
   float* c;
   size_t ld;
@@ -94,8 +97,9 @@ struct ProductPanel {
   }
 };
 
-// A packed matrix lies in panels of V registers, each with its k rows side by side. The last panel
-// is as wide as it must be, in steps of kStep columns; columns that are missing there are zero.
+// A packed matrix consists of panels that are V registers wide, each with its k rows stored
+// consecutively. The last panel is only as wide as needed, rounded up to kStep columns and padded
+// with zeros.
 template <size_t V, size_t kStep>
 struct Packed {
   static constexpr size_t kPanel = V * kWidth;
@@ -105,7 +109,7 @@ struct Packed {
     return left < kPanel ? left : kPanel;
   }
 
-  // Rows 0 .. k-1, of n columns. A few rows at a time, so that memory is read in its order.
+  // Packs the k x n matrix `rows`, a few rows at a time so that memory is read sequentially.
   static void pack_rows(const RowPlaces& rows, size_t k, size_t n, float* packed) {
     constexpr size_t kRows = 4;
     const size_t whole = n / kPanel * kPanel;
@@ -129,7 +133,8 @@ struct Packed {
     }
   }
 
-  // Rows first .. first + depth - 1 of k: column j of them is row j of `rows`.
+  // Packs the transpose of the n x depth matrix `rows` as rows first .. first + depth - 1 of a
+  // packed matrix with k rows.
   static void pack_columns(const RowPlaces& rows, size_t n, size_t depth, size_t first, size_t k,
                            float* packed) {
     for (size_t j = 0; j < n; j += kPanel) {
@@ -142,8 +147,9 @@ struct Packed {
     }
   }
 
-  // c = scale * left times packed, or with `add` c += it. Unless `apart` is 0 the right factor is
-  // not packed: its rows are so many floats apart, and kStep divides n.
+  // Computes c = scale * left * packed, or adds that to c if `add` is set. `left` is m x k, and
+  // `ld` is the row stride of c. If `apart` is not 0, the right factor is an ordinary matrix with
+  // that row stride, and kStep must divide n.
   template <class Left>
   static HEMIOLA_INLINE void multiply(const Left& left, size_t m, size_t k, const float* packed,
                                       size_t n, float scale, float* c, size_t ld, bool add,
@@ -162,7 +168,7 @@ struct Packed {
   }
 
  private:
-  // A register full of columns, from rows z and on; those from row n on are zero.
+  // Packs one register's width of columns, from row z onwards. Rows from n onwards count as zero.
   static HEMIOLA_INLINE void pack_strip(const RowPlaces& rows, size_t z, size_t n, size_t depth,
                                         float* to, size_t width) {
     const float* from[kWidth];

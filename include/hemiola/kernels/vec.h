@@ -1,4 +1,11 @@
-// Float kernels for rows, for this machine's instruction set.
+// Vectorised operations on float arrays, with the instruction set chosen at run time.
+//
+// One binary must run on any processor of its architecture and still use AVX2 or AVX-512 where they
+// exist. Each set of kernels is therefore a struct of function pointers that is compiled once per
+// instruction set, and kernels_for() returns the best variant for this machine.
+//
+//   const VecKernels& kernels = vec();
+//   kernels.axpy(row, -learning_rate, gradient, length);  // row -= learning_rate * gradient
 #pragma once
 
 #include <cstdint>
@@ -10,11 +17,11 @@ namespace hemiola {
 
 enum class Simd : uint8_t { baseline, avx2, avx512 };
 
-// The widest instruction set that this machine and this build have.
+// The widest instruction set that both this machine and this build support.
 Simd simd_here();
 
-// K::baseline, K::avx2 and K::avx512 are one `*simd.cc`, compiled for each set; K::plain is their
-// oracle in tests: scalar and obviously right. REQUIRES: simd <= simd_here().
+// K::baseline, K::avx2 and K::avx512 come from one `*simd.cc` file that is compiled for each
+// instruction set. K::plain is a scalar reference for tests. REQUIRES: simd <= simd_here().
 template <class K>
 const K& kernels_for(Simd simd = simd_here()) {
   HEMIOLA_CHECK(simd <= simd_here());

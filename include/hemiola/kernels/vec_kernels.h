@@ -1,6 +1,8 @@
-// Float kernels for one instruction set, as pointers. Files that are compiled for several
-// instruction sets may include only headers without inline functions: the linker keeps one copy of
-// each, perhaps one that this machine cannot run.
+// The float kernels of one instruction set, as function pointers; vec.h selects them.
+//
+// A file that is compiled for several instruction sets must not include headers with inline
+// functions. The linker keeps only one copy of such a function, and might keep one with
+// instructions that the machine lacks. This header therefore contains only declarations.
 #pragma once
 
 #include <cstddef>
@@ -22,14 +24,14 @@ struct VecKernels {
   // delta = value - base, then base = value. Returns whether any delta differs from +0.
   bool (*take_delta)(const float* value, float* base, float* delta, size_t n) = nullptr;
 
-  // A new base; what was added to value since the last one is kept: value = fresh + (value - base),
-  // then base = fresh.
+  // Rebases a cached row and keeps its local changes: value = fresh + (value - base), then base =
+  // fresh.
   void (*refresh)(float* value, float* base, const float* fresh, size_t n) = nullptr;
 
   // to = also = (x + y) * by, rounded alike on every machine. `also` may be x or y itself.
   void (*add_and_scale)(float* to, float* also, const float* x, const float* y, float by,
                         size_t n) = nullptr;
-  // Bit by bit.
+  // Compares the bits, not the numeric values.
   bool (*equal)(const float* x, const float* y, size_t n);
   // No value is NaN or infinite.
   bool (*all_finite)(const float* x, size_t n);

@@ -1,7 +1,11 @@
-// Registers full of floats, for files that are compiled for several instruction sets.
+// Building blocks for writing a SIMD kernel once and compiling it for several instruction sets.
 //
-// Include it only there, after declaring kWidth, the floats in a register: 4, 8 or 16. Everything
-// is in an unnamed namespace, so that each file has its own copy.
+// A kernel is a template on the register width W, written with the compiler's vector extensions.
+// sweep() applies it to an array, using narrower registers for the remainder; CopyPart is the
+// simplest example.
+//
+// Include this header only in files that are compiled with HEMIOLA_SIMD defined as baseline, avx2
+// or avx512. Everything is in an unnamed namespace, so that the linker cannot mix up the variants.
 #pragma once
 
 #include <cstddef>
@@ -38,9 +42,9 @@ struct Pack<1> {
 template <size_t W>
 using Floats = typename Pack<W>::Value;
 
-// The empty asm makes the register the only source of the value. So the compiler cannot load it
-// again, after another thread has changed it, or turn a loop into memcpy, which the thread
-// sanitizer watches.
+// The empty asm statement makes the register the only source of the value. The compiler then cannot
+// reload it after another thread has changed it, nor turn a loop into a call of memcpy, which the
+// thread sanitizer would check.
 #define HEMIOLA_LOAD(W, name, from)                                                       \
   typename Pack<W>::Value name = *reinterpret_cast<const typename Pack<W>::Place*>(from); \
   asm("" : HEMIOLA_VECTOR_REGISTER(name))
@@ -127,7 +131,7 @@ struct Total {
   }
 };
 
-// Asks the caches for n floats that will be read, or with kWrite changed.
+// Prefetches n floats for reading, or with kWrite for writing.
 template <int kWrite>
 HEMIOLA_INLINE void fetch(const float* row, size_t n) {
   const char* at = reinterpret_cast<const char*>(row);
