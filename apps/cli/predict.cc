@@ -95,7 +95,7 @@ class PredictCommand {
     const auto comes_from_input = [](const QueryPart& p) { return p.text == kFromInput; };
     fields_ = static_cast<size_t>(std::count_if(parts_.begin(), parts_.end(), comes_from_input));
     if (fields_ > 0) return answer_lines(*predictor);
-    print_answers(parts_, answer(*predictor, parts_), predictor->measure());
+    print_answers(parts_, answer(*predictor, parts_), predictor->score_name());
     return 0;
   }
 
@@ -165,7 +165,7 @@ class PredictCommand {
       if (line.empty()) continue;
       try {
         const auto parts = with_fields_of(line);
-        print_answers(parts, answer(predictor, parts), predictor.measure());
+        print_answers(parts, answer(predictor, parts), predictor.score_name());
       } catch (const Error& error) {
         errors_ << "hemiola: line " << number << ": " << error.what() << "\n";
         if (options_.json) print_error(line, error.what());

@@ -48,7 +48,7 @@ Parallelism parallelism_of(const Job& job) {
           .averages = engine.averages(),
           .merges = engine.merges(),
           .outer = engine.has_outer_optimizer(),
-          .homes = engine.rotates() ? engine.nodes() : 1,
+          .rotating_nodes = engine.rotates() ? engine.nodes() : 1,
           .scales = job.train.scaling};
 }
 

@@ -53,8 +53,8 @@ KnownItems::KnownItems(std::string text, uint32_t users, uint32_t items)
     const char* const begin = at;
     at = for_items(at, [&](uint32_t item) {
       begin_[user] = static_cast<size_t>(begin - text_.data());
-      if (item >= takers_.size()) takers_.resize(item + size_t{1});
-      ++takers_[item];
+      if (item >= user_counts_.size()) user_counts_.resize(item + size_t{1});
+      ++user_counts_[item];
       ++pairs_;
     });
   }

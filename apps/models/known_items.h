@@ -27,11 +27,13 @@ class KnownItems {
   explicit KnownItems(std::string text, uint32_t users = UINT32_MAX, uint32_t items = UINT32_MAX);
 
   // False if the model was saved without such a text.
-  bool there() const { return !text_.empty(); }
+  bool available() const { return !text_.empty(); }
   bool has_user(uint32_t user) const { return user < begin_.size() && begin_[user] != kNone; }
-  bool has_item(uint32_t item) const { return takers(item) > 0; }
+  bool has_item(uint32_t item) const { return user_count(item) > 0; }
   // How many users rated or clicked it.
-  uint32_t takers(uint32_t item) const { return item < takers_.size() ? takers_[item] : 0; }
+  uint32_t user_count(uint32_t item) const {
+    return item < user_counts_.size() ? user_counts_[item] : 0;
+  }
   std::vector<uint32_t> of(uint32_t user) const;
 
   // One more than the largest number of a user.
@@ -47,8 +49,8 @@ class KnownItems {
 
   std::string text_;
   uint32_t items_;
-  std::vector<size_t> begin_;     // by user: where the items begin in the text
-  std::vector<uint32_t> takers_;  // by item
+  std::vector<size_t> begin_;          // by user: where the items begin in the text
+  std::vector<uint32_t> user_counts_;  // by item
   uint64_t pairs_ = 0;
 };
 

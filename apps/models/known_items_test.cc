@@ -26,7 +26,7 @@ TEST(KnownItems, Each_line_has_the_items_of_a_user_in_any_order_of_users) {
   EXPECT_TRUE(known.has_user(0) && !known.has_user(1) && known.has_user(2) && !known.has_user(3));
   EXPECT_TRUE(known.has_item(3) && !known.has_item(4));
   EXPECT_EQ(known.pairs(), 3U);
-  EXPECT_EQ(known.takers(3), 1U);
+  EXPECT_EQ(known.user_count(3), 1U);
 }
 
 TEST(KnownItems, The_lines_of_older_models_are_in_order_of_users) {
@@ -44,7 +44,7 @@ TEST(KnownItems, Numbers_beyond_the_model_are_ignored) {
 }
 
 TEST(KnownItems, A_model_may_be_without) {
-  EXPECT_FALSE(KnownItems("").there());
+  EXPECT_FALSE(KnownItems("").available());
   EXPECT_FALSE(KnownItems("").has_user(0));
 }
 

@@ -50,7 +50,7 @@ struct RunShape {
   uint32_t workers = 1;     // on all nodes
   Parallelism parallelism;  // how these workers share what they learn
   uint32_t epochs = 1;
-  CacheOptions packed;  // where parsed data are cached
+  CacheOptions cache;  // where parsed data are cached
   Learnt learnt;
 };
 

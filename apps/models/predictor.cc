@@ -70,7 +70,7 @@ class Neighbours : public Predictor {
  public:
   Neighbours(const ModelReader& model, const StoredTable& table) : directions_(model, table) {}
 
-  const char* measure() const override { return "cosine"; }
+  const char* score_name() const override { return "cosine"; }
   std::vector<Answer> answer(std::span<const std::string> parts, uint32_t top) override {
     const uint32_t row = directions_.labels().find(parts[0]);
     const uint32_t itself[] = {row};
@@ -106,7 +106,7 @@ class WordAnalogies : public Predictor {
  public:
   WordAnalogies(const ModelReader& model, const StoredTable& table) : directions_(model, table) {}
 
-  const char* measure() const override { return "cosine"; }
+  const char* score_name() const override { return "cosine"; }
   std::vector<Answer> answer(std::span<const std::string> parts, uint32_t top) override {
     uint32_t row[3];
     const auto names = three_names(parts[0]);

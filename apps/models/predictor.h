@@ -55,7 +55,7 @@ class Predictor {
   virtual ~Predictor() = default;
 
   // The name of its scores in the output: "cosine", "score" or "rating".
-  virtual const char* measure() const = 0;
+  virtual const char* score_name() const = 0;
 
   // Returns at most `top` answers, the best first. `parts` are the values of the query, in the
   // order of PredictOptions. Throws Error, for example for an unknown name.

@@ -56,12 +56,13 @@ std::vector<float> merges_for(std::vector<float> uses, float once) {
   return uses;
 }
 
-std::string pace_text(const Parallelism& parallelism, uint32_t set, const StepScaling& pace) {
-  if (pace.batch == set && pace.rate == 1) return "";
+std::string step_scaling_text(const Parallelism& parallelism, uint32_t set,
+                              const StepScaling& scaling) {
+  if (scaling.batch == set && scaling.rate == 1) return "";
   const std::string times =
-      pace.rate == 1 ? "" : fmt::format(" at {:.3g} times the rate", pace.rate);
+      scaling.rate == 1 ? "" : fmt::format(" at {:.3g} times the rate", scaling.rate);
   return fmt::format("each of {} workers takes steps of {} examples{}", parallelism.workers,
-                     pace.batch, times);
+                     scaling.batch, times);
 }
 
 }  // namespace hemiola

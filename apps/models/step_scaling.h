@@ -19,8 +19,8 @@ struct Parallelism {
   bool averages = false;  // each worker has a replica, and their mean is the model
   bool merges = false;    // the scheme `merge`, in which AdaGrad takes the steps of one process
   bool outer = false;     // outer(H): an outer optimiser extrapolates the change of the mean
-  uint32_t homes = 1;     // under the scheme `rotate`: the number of nodes
-  bool scales = true;     // train.scaling; if false, the settings are used as they are
+  uint32_t rotating_nodes = 1;  // under the scheme `rotate`: the number of nodes
+  bool scales = true;           // train.scaling; if false, the settings are used as they are
 };
 
 // The steps of one worker.
@@ -48,15 +48,16 @@ StepScaling step_scaling_for_rows(const Parallelism& parallelism, uint32_t batch
 // square-root rule keeps the rows freshest.
 std::vector<float> merges_for(std::vector<float> uses, float once);
 
-std::string pace_text(const Parallelism& parallelism, uint32_t set, const StepScaling& pace);
+std::string step_scaling_text(const Parallelism& parallelism, uint32_t set,
+                              const StepScaling& scaling);
 
 // Sets `batch` and `rate` in a model's options. Returns a sentence such as "each of 4 workers takes
 // steps of 16 examples", or an empty string if nothing has changed.
 template <class Options>
-std::string apply_step_scaling(Options& o, const StepScaling& pace) {
-  const std::string text = pace_text(o.parallelism, o.batch, pace);
-  o.batch = pace.batch;
-  o.rate *= pace.rate;
+std::string apply_step_scaling(Options& o, const StepScaling& scaling) {
+  const std::string text = step_scaling_text(o.parallelism, o.batch, scaling);
+  o.batch = scaling.batch;
+  o.rate *= scaling.rate;
   return text;
 }
 

@@ -8,9 +8,9 @@ namespace {
 constexpr Parallelism kReplicas{.workers = 4, .averages = true};
 
 TEST(StepScaling, Replicas_share_a_batch_out) {
-  const StepScaling pace = step_scaling_for_means(kReplicas, 64, false);
-  EXPECT_EQ(pace.batch, 16U);
-  EXPECT_EQ(pace.rate, 1);
+  const StepScaling scaling = step_scaling_for_means(kReplicas, 64, false);
+  EXPECT_EQ(scaling.batch, 16U);
+  EXPECT_EQ(scaling.rate, 1);
 }
 
 TEST(StepScaling, Where_a_share_would_be_too_small_the_rate_grows_with_the_batch) {
@@ -22,9 +22,9 @@ TEST(StepScaling, Where_a_share_would_be_too_small_the_rate_grows_with_the_batch
 }
 
 TEST(StepScaling, Tables_add_so_dense_steps_stay_as_they_were_set) {
-  const StepScaling pace = step_scaling_for_means({.workers = 4}, 64, false);
-  EXPECT_EQ(pace.batch, 64U);
-  EXPECT_EQ(pace.rate, 1);
+  const StepScaling scaling = step_scaling_for_means({.workers = 4}, 64, false);
+  EXPECT_EQ(scaling.batch, 64U);
+  EXPECT_EQ(scaling.rate, 1);
 }
 
 TEST(StepScaling, Each_worker_takes_at_least_64_steps_an_epoch) {
@@ -53,8 +53,8 @@ TEST(StepScaling, Steps_as_set_are_those_of_the_papers) {
 }
 
 TEST(StepScaling, It_is_said_only_where_it_is_not_what_was_set) {
-  EXPECT_EQ(pace_text(kReplicas, 64, {64}), "");
-  EXPECT_EQ(pace_text(kReplicas, 64, {16, 2}),
+  EXPECT_EQ(step_scaling_text(kReplicas, 64, {64}), "");
+  EXPECT_EQ(step_scaling_text(kReplicas, 64, {16, 2}),
             "each of 4 workers takes steps of 16 examples at 2 times the rate");
 }
 

@@ -80,7 +80,7 @@ UserItems::UserItems(const ModelReader& model, std::optional<Stars> stars)
 }
 
 float UserItems::popularity(uint32_t item) const {
-  return static_cast<float>(known_.takers(item)) / static_cast<float>(std::max(1U, users_));
+  return static_cast<float>(known_.user_count(item)) / static_cast<float>(std::max(1U, users_));
 }
 
 float UserItems::score_of(uint32_t who, uint32_t what) const {
@@ -209,9 +209,9 @@ std::vector<Answer> UserItems::best(const std::string& name, std::span<float> sc
     for (Answer& a : answers) a.score = stars_->clipped(static_cast<float>(a.score));
     return answers;
   };
-  if (!known_.there()) return clipped(best_rows(scores, users_, top, labels_));
-  if (!takers_) takers_.emplace(known_, static_cast<uint32_t>(scores.size()));
-  std::vector<float> order = takers_->log_chances(who, taken);
+  if (!known_.available()) return clipped(best_rows(scores, users_, top, labels_));
+  if (!item_choice_) item_choice_.emplace(known_, static_cast<uint32_t>(scores.size()));
+  std::vector<float> order = item_choice_->log_probabilities(who, taken);
   const auto liking = static_cast<float>(kLiking / stars_->unit);
   for (size_t i = 0; i < order.size(); ++i) order[i] += liking * scores[i];
   return clipped(best_rows(order, users_, top, labels_, scores));
@@ -235,7 +235,7 @@ bool UserItems::users_are_items() const {
     if (same == Dictionary::kNone) continue;
     const std::vector<uint32_t> items = known_.of(user);
     taken += std::find(items.begin(), items.end(), same) != items.end() ? 1 : 0;
-    by_chance += static_cast<double>(items.size()) * known_.takers(same) /
+    by_chance += static_cast<double>(items.size()) * known_.user_count(same) /
                  static_cast<double>(std::max<uint64_t>(1, known_.pairs()));
   }
   return by_chance > 5 && taken < by_chance / 10;
@@ -274,7 +274,7 @@ Ratings UserItems::score(const ColumnNames& columns, const ScoreRequest& request
       request.path, {.columns = columns, .clicks = true, .to_score = true}, request.run);
   const Gaps gaps = std::move(*file.skipped.gaps);
   const ScoreRequest wanted = with_gaps(request, gaps);
-  const ScoreLines lines({measure()}, wanted.json);
+  const ScoreLines lines({score_name()}, wanted.json);
   if (file.heading) wanted.write(lines.heading());
   Ratings pairs = read(std::move(file), scored);
   const auto sums =

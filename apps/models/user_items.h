@@ -13,10 +13,10 @@
 #include <vector>
 
 #include "data/ratings/ratings.h"
+#include "models/item_choice.h"
 #include "models/known_items.h"
 #include "models/predictor.h"
 #include "models/scores.h"
-#include "models/takers.h"
 
 namespace hemiola {
 
@@ -59,7 +59,7 @@ class UserItems : public Predictor {
   // Without `stars`, a score is the dot product of the two rows.
   explicit UserItems(const ModelReader& model, std::optional<Stars> stars = {});
 
-  const char* measure() const override { return stars_ ? "rating" : "score"; }
+  const char* score_name() const override { return stars_ ? "rating" : "score"; }
   // For a user, returns the best items. It leaves out those that the user has already rated or
   // clicked, and also the user, since items may be users too, such as friends. For a user and an
   // item, returns their score. An unknown name is an error here, because a person who asks a single
@@ -87,10 +87,10 @@ class UserItems : public Predictor {
  private:
   // Whether anything was learnt about it: in this training, or in one that was resumed.
   bool knows_user(uint32_t user) const {
-    return !known_.there() || known_.has_user(user) || user >= kept_users_;
+    return !known_.available() || known_.has_user(user) || user >= kept_users_;
   }
   bool knows_item(uint32_t item) const {
-    return !known_.there() || known_.has_item(item) || item >= kept_items_;
+    return !known_.available() || known_.has_item(item) || item >= kept_items_;
   }
   Ratings read(RatingsSplit file, ScoredFile& scored) const;
   uint32_t user(const std::string& name) const;
@@ -115,7 +115,7 @@ class UserItems : public Predictor {
   // The first user and item that occur only in the data of an earlier run.
   uint32_t kept_users_, kept_items_;
   std::vector<uint32_t> unknown_items_;
-  std::optional<Takers> takers_;  // made on first use, as is the next field
+  std::optional<ItemChoice> item_choice_;  // made on first use, as is the next field
   std::optional<bool> users_are_items_;
 };
 

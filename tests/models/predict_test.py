@@ -105,7 +105,7 @@ def test_ratings_and_rows_alike_are_told(trained):
         set().union(*known.values()) - known[3])
     for a in best:
         assert a["rating"] == pytest.approx(rating(3, int(a["name"][5:])), abs=1e-4)
-    # The order also says what similar people took (apps/models/takers.h).
+    # The order also says what similar people took (apps/models/item_choice.h).
 
     def cosine(a, b):
         dot = sum(x * y for x, y in zip(a[:4], b[:4]))

@@ -46,7 +46,7 @@ DenseScale DenseScale::of(std::span<const uint8_t> pixels, uint32_t channels) {
 }
 
 DenseBatches::DenseBatches(const DenseImages& images, const DenseImageShape& shape,
-                           const DenseScale& scale, const DenseChange& change)
+                           const DenseScale& scale, const DenseAugmentation& change)
     : DenseExamples(images.labels),
       images_(images),
       shape_(shape),
@@ -59,9 +59,9 @@ DenseBatches::DenseBatches(const DenseImages& images, const DenseImageShape& sha
   }
 }
 
-DenseBatches::Moved DenseBatches::moved_by(uint64_t chance) const {
+DenseBatches::Moved DenseBatches::moved_by(uint64_t seed) const {
   if (change_.shift == 0 && !change_.flip) return {};
-  Random random(chance);
+  Random random(seed);
   const auto most = static_cast<int32_t>(change_.shift);
   const auto draw = [&] {
     return static_cast<int32_t>(random.below(2 * change_.shift + 1)) - most;
@@ -73,9 +73,9 @@ DenseBatches::Moved DenseBatches::moved_by(uint64_t chance) const {
   return moved;
 }
 
-void DenseBatches::put(size_t image, std::optional<uint64_t> chance, size_t i,
+void DenseBatches::put(size_t image, std::optional<uint64_t> seed, size_t i,
                        const DensePlanes& to) const {
-  const Moved moved = chance ? moved_by(*chance) : Moved();
+  const Moved moved = seed ? moved_by(*seed) : Moved();
   const auto height = static_cast<int32_t>(shape_.height);
   const auto width = static_cast<int32_t>(shape_.width);
   const size_t channels = shape_.channels, values = shape_.width * channels;

@@ -26,7 +26,7 @@ struct DenseScale {
 };
 
 // The random augmentation of training images.
-struct DenseChange {
+struct DenseAugmentation {
   uint32_t shift = 0;  // an image moves up to this many pixels in each direction
   bool flip = false;   // mirrors half of the images
 };
@@ -35,20 +35,20 @@ class DenseBatches final : public DenseExamples {
  public:
   // The images must outlive this.
   DenseBatches(const DenseImages& images, const DenseImageShape& shape, const DenseScale& scale,
-               const DenseChange& change = {});
+               const DenseAugmentation& change = {});
 
  private:
   struct Moved {
     int32_t right = 0, down = 0;
     bool flip = false;
   };
-  Moved moved_by(uint64_t chance) const;
-  void put(size_t image, std::optional<uint64_t> chance, size_t i,
+  Moved moved_by(uint64_t seed) const;
+  void put(size_t image, std::optional<uint64_t> seed, size_t i,
            const DensePlanes& to) const override;
 
   DenseImages images_;
   DenseImageShape shape_;
-  DenseChange change_;
+  DenseAugmentation change_;
   std::vector<float> mean_, scale_;  // for one row of pixels
   const DenseKernels& kernels_;
 };

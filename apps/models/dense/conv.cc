@@ -80,12 +80,12 @@ void DenseConv::forward(const RowPlaces& weights, const DensePlanes& in, const D
 
 // The gradient of the input is also a convolution: of the sums' gradient, with the filters rotated
 // by 180 degrees. Row (t, f) of the rotated filters is column f of row 24 - t of the weights.
-void DenseConv::pack_turned(const RowPlaces& weights) {
+void DenseConv::pack_rotated(const RowPlaces& weights) {
   const size_t channels = layer_.in.channels;
-  if (turned_.size() == 0) turned_ = Arena<float>(kPatch * outputs_ * dense_rounded(channels));
+  if (rotated_.size() == 0) rotated_ = Arena<float>(kPatch * outputs_ * dense_rounded(channels));
   for (size_t t = 0; t < kPatch; ++t) {
     kernels_.pack_transposed(from_row(weights, (kPatch - 1 - t) * channels), channels, outputs_,
-                             t * outputs_, kPatch * outputs_, turned_.data());
+                             t * outputs_, kPatch * outputs_, rotated_.data());
   }
 }
 
@@ -93,7 +93,7 @@ void DenseConv::backward(const RowPlaces& weights, const DensePlanes& in, const 
                          float* d_out, float* d_in, size_t n, float scale) {
   const DenseImageShape pooled = layer_.out();
   const size_t pooled_row = pooled.width * outputs_;
-  if (d_in) pack_turned(weights);
+  if (d_in) pack_rotated(weights);
   float* bias = gradient_.data() + inputs_ * outputs_;
   std::fill(bias, bias + outputs_, 0.f);
   for (size_t i = 0; i < n; ++i) {
@@ -110,7 +110,7 @@ void DenseConv::backward(const RowPlaces& weights, const DensePlanes& in, const 
     }
     if (d_in) {
       kernels_.multiply({d_sums_.begin(0), at_sums_.data(), patch_sums_.data()}, pixels_,
-                        kPatch * outputs_, turned_.data(), layer_.in.channels, 1,
+                        kPatch * outputs_, rotated_.data(), layer_.in.channels, 1,
                         d_in + i * layer_.in.values(), layer_.in.channels, false);
     }
   }

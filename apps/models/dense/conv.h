@@ -6,7 +6,7 @@
 
 namespace hemiola {
 
-class DenseConv : public DenseWork {
+class DenseConv : public DenseLayerOp {
  public:
   DenseConv(const DenseLayer& layer, const DenseKernels& kernels);
 
@@ -17,7 +17,7 @@ class DenseConv : public DenseWork {
   float* gradient() override { return gradient_.data(); }
 
  private:
-  void pack_turned(const RowPlaces& weights);
+  void pack_rotated(const RowPlaces& weights);
 
   DenseLayer layer_;
   const DenseKernels& kernels_;
@@ -29,7 +29,7 @@ class DenseConv : public DenseWork {
   DensePlanes d_sums_;             // their gradient, surrounded by zeros
   std::vector<float*> d_sums_at_;  // where each pixel of d_sums_ is
   std::vector<uint8_t> which_;     // for the batch: which of four pixels was the largest
-  Arena<float> packed_, turned_, packed_sums_, gradient_;
+  Arena<float> packed_, rotated_, packed_sums_, gradient_;
 };
 
 }  // namespace hemiola

@@ -90,10 +90,10 @@ Parallelism parallelism_for_steps(const DenseOptions& o) {
   return parallelism;
 }
 
-DenseOptions with_defaults(DenseOptions o, std::string& pace) {
+DenseOptions with_defaults(DenseOptions o, std::string& scaling_text) {
   check(o);
   if (o.rate == 0) o.rate = o.usual_rate();
-  pace = apply_step_scaling(
+  scaling_text = apply_step_scaling(
       o, step_scaling_for_means(parallelism_for_steps(o), o.batch, o.optimizer != Optimizer::sgd));
   return o;
 }

@@ -30,8 +30,8 @@ struct DenseOptions {
   float clip = 0;     // the largest norm of a step's gradient; 0: no clipping
   float dropout = 0;  // share of the outputs of hidden layers that a step leaves out
   uint32_t batch = 64;
-  DenseChange change;    // the augmentation of training images
-  uint32_t workers = 1;  // this many blocks can be trained at the same time
+  DenseAugmentation change;  // the augmentation of training images
+  uint32_t workers = 1;      // this many blocks can be trained at the same time
   Parallelism parallelism;
   uint64_t seed = 1;
 

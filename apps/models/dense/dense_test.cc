@@ -274,13 +274,13 @@ TEST(Dense, A_rate_that_makes_training_diverge_is_named) {
 
 TEST(Dense, Nodes_that_merge_do_not_raise_a_rate_that_is_high_already) {
   const Made train = bar_images(10, 1);
-  const auto pace = [&](float momentum) {
+  const auto scaling_text = [&](float momentum) {
     DenseOptions options{.momentum = momentum, .rate = 0.1F};
     options.parallelism = {.workers = 16, .averages = true, .merges = true};
-    return DenseTask(data_of(train, train), options).pace();
+    return DenseTask(data_of(train, train), options).scaling_text();
   };
-  EXPECT_EQ(pace(0), "each of 16 workers takes steps of 16 examples at 2 times the rate");
-  EXPECT_EQ(pace(0.9F), "");
+  EXPECT_EQ(scaling_text(0), "each of 16 workers takes steps of 16 examples at 2 times the rate");
+  EXPECT_EQ(scaling_text(0.9F), "");
 }
 
 TEST(Dense, Data_and_settings_that_cannot_be_are_errors_with_names) {

@@ -26,9 +26,9 @@ class DenseExamples {
                      const DensePlanes& to) const;
 
  protected:
-  // Writes an example to position i of the batch. `chance` seeds the augmentation; without it the
-  // example is unchanged.
-  virtual void put(size_t example, std::optional<uint64_t> chance, size_t i,
+  // Writes an example to position i of the batch. `seed` determines the augmentation; without it
+  // the example is unchanged.
+  virtual void put(size_t example, std::optional<uint64_t> seed, size_t i,
                    const DensePlanes& to) const = 0;
 
  private:

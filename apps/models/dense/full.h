@@ -5,7 +5,7 @@
 
 namespace hemiola {
 
-class DenseFull : public DenseWork {
+class DenseFull : public DenseLayerOp {
  public:
   DenseFull(const DenseLayer& layer, const DenseKernels& kernels, size_t batch);
 

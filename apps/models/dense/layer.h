@@ -43,9 +43,9 @@ class DensePlanes {
   Arena<float> values_;
 };
 
-class DenseWork {
+class DenseLayerOp {
  public:
-  virtual ~DenseWork() = default;
+  virtual ~DenseLayerOp() = default;
 
   // `weights` are the layer's rows, with the bias last. `in` has around_of(layer) pixels of zeros.
   virtual void forward(const RowPlaces& weights, const DensePlanes& in, const DensePlanes& out,
@@ -68,8 +68,8 @@ class DenseWork {
   }
 };
 
-std::unique_ptr<DenseWork> make_dense_work(const DenseLayer& layer, const DenseKernels& kernels,
-                                           size_t batch);
+std::unique_ptr<DenseLayerOp> make_dense_layer_op(const DenseLayer& layer,
+                                                  const DenseKernels& kernels, size_t batch);
 
 // How many pixels of zeros a layer needs around its input.
 inline uint32_t around_of(const DenseLayer& layer) {

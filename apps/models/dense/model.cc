@@ -128,7 +128,7 @@ class DenseModel final : public Model {
   LoadedTask load_images(const DataOptions& data, const DenseOptions& options,
                          const RunShape& shape, const Runner& run) const {
     auto sets = std::make_shared<ImageSets>();
-    const uint64_t digest = read_cached(shape.packed, from(data), run, *sets,
+    const uint64_t digest = read_cached(shape.cache, from(data), run, *sets,
                                         [&](ImageSets& into, const Runner&) { read(data, into); });
     const Images& like = sets->train;
     const DenseData images{spans(like),
@@ -143,7 +143,7 @@ class DenseModel final : public Model {
                         const Runner& run) const {
     auto table = std::make_shared<DenseTable>();
     const uint64_t digest = read_cached(
-        shape.packed, packed_from(data), run, *table,
+        shape.cache, packed_from(data), run, *table,
         [&](DenseTable& into, const Runner& r) { read_dense_table(data, libsvm_, r, into); });
     const SparseExamples &train = table->train, &test = table->test;
     LoadedTask loaded{table, std::make_unique<DenseTask>(input_of(*table), options)};

@@ -38,7 +38,7 @@ void count(std::span<const float> scores, uint8_t label, double log_sum, DenseNe
 DenseNet::DenseNet(const std::vector<DenseLayer>& layers, const DenseKernels& kernels, size_t batch)
     : layers_(layers) {
   for (const DenseLayer& layer : layers) {
-    works_.push_back(make_dense_work(layer, kernels, batch));
+    ops_.push_back(make_dense_layer_op(layer, kernels, batch));
     planes_.emplace_back(layer.in, around_of(layer), batch);
   }
   planes_.emplace_back(layers.back().out(), 0, batch);
@@ -46,8 +46,8 @@ DenseNet::DenseNet(const std::vector<DenseLayer>& layers, const DenseKernels& ke
 
 void DenseNet::forward(std::span<const RowPlaces> weights, size_t n, const DenseDropout& dropout) {
   dropout_ = dropout;
-  for (size_t l = 0; l < works_.size(); ++l) {
-    works_[l]->forward(weights[l], planes_[l], planes_[l + 1], n);
+  for (size_t l = 0; l < ops_.size(); ++l) {
+    ops_[l]->forward(weights[l], planes_[l], planes_[l + 1], n);
     drop(l, planes_[l + 1].begin(0), n);
   }
 }
@@ -63,7 +63,7 @@ void DenseNet::drop(size_t l, float* x, size_t n) const {
 
 float DenseNet::gradient_length() const {
   double squares = 0;
-  for (size_t l = 0; l < works_.size(); ++l) {
+  for (size_t l = 0; l < ops_.size(); ++l) {
     const size_t n = size_t{layers_[l].rows()} * layers_[l].outputs;
     squares += static_cast<double>(vec().dot(gradient(l), gradient(l), n));
   }
@@ -98,10 +98,10 @@ DenseNet::Outcome DenseNet::backward(std::span<const RowPlaces> weights,
                                      std::span<const uint8_t> labels) {
   const Outcome out = begin_backward(labels);
   const float scale = 1 / static_cast<float>(labels.size());
-  for (size_t l = works_.size(); l-- > 0;) {
+  for (size_t l = ops_.size(); l-- > 0;) {
     drop(l, d_[l].data(), labels.size());
-    works_[l]->backward(weights[l], planes_[l], planes_[l + 1], d_[l].data(),
-                        l > 0 ? d_[l - 1].data() : nullptr, labels.size(), scale);
+    ops_[l]->backward(weights[l], planes_[l], planes_[l + 1], d_[l].data(),
+                      l > 0 ? d_[l - 1].data() : nullptr, labels.size(), scale);
   }
   return out;
 }
@@ -111,17 +111,17 @@ DenseNet::Outcome DenseNet::backward_in_place(std::span<const RowPlaces> weights
                                               std::vector<bool>& moved) {
   const Outcome out = begin_backward(labels);
   const float scale = 1 / static_cast<float>(labels.size());
-  moved.assign(works_.size(), true);
-  for (size_t l = works_.size(); l-- > 0;) {
+  moved.assign(ops_.size(), true);
+  for (size_t l = ops_.size(); l-- > 0;) {
     float* d_in = l > 0 ? d_[l - 1].data() : nullptr;
     drop(l, d_[l].data(), labels.size());
-    if (works_[l]->backward_in_place(weights[l], planes_[l], planes_[l + 1], d_[l].data(), d_in,
-                                     labels.size(), -rate * scale)) {
+    if (ops_[l]->backward_in_place(weights[l], planes_[l], planes_[l + 1], d_[l].data(), d_in,
+                                   labels.size(), -rate * scale)) {
       continue;
     }
     moved[l] = false;
-    works_[l]->backward(weights[l], planes_[l], planes_[l + 1], d_[l].data(), d_in, labels.size(),
-                        scale);
+    ops_[l]->backward(weights[l], planes_[l], planes_[l + 1], d_[l].data(), d_in, labels.size(),
+                      scale);
   }
   return out;
 }

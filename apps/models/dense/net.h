@@ -48,7 +48,7 @@ class DenseNet {
                             float rate, std::vector<bool>& moved);
 
   // In rows like those of layer l.
-  const float* gradient(size_t l) const { return works_[l]->gradient(); }
+  const float* gradient(size_t l) const { return ops_[l]->gradient(); }
   // The L2 norm of the gradient of all layers, after backward().
   float gradient_length() const;
 
@@ -59,7 +59,7 @@ class DenseNet {
 
   std::vector<DenseLayer> layers_;
   DenseDropout dropout_;  // of the last forward()
-  std::vector<std::unique_ptr<DenseWork>> works_;
+  std::vector<std::unique_ptr<DenseLayerOp>> ops_;
   std::vector<DensePlanes> planes_;  // the input, what is between layers, and the output
   std::vector<Arena<float>> d_;      // gradients of all but the first; allocated by backward()
 };

@@ -50,7 +50,7 @@ class DenseRecords final : public DenseExamples {
                const DenseColumns& columns);
 
  private:
-  void put(size_t example, std::optional<uint64_t> chance, size_t i,
+  void put(size_t example, std::optional<uint64_t> seed, size_t i,
            const DensePlanes& to) const override;
 
   const SparseExamples& examples_;

@@ -31,10 +31,10 @@ KgeBatchCursor::KgeBatchCursor(const KgeCut& cut, const TripleSpans& train, cons
   if (options.negatives == 0) {
     for (uint32_t e = 0; e < shape.entities; ++e) negatives_.push_back(Key{e});
   }
-  take_over(work);
+  adopt_prepared_samples(work);
 }
 
-void KgeBatchCursor::take_over(const Work& work) {
+void KgeBatchCursor::adopt_prepared_samples(const Work& work) {
   auto prepared = std::exchange(params_.next_block_samples, std::nullopt);
   if (!prepared) return;
   if (prepared->block == work.block && prepared->epoch == work.epoch) {
@@ -82,7 +82,7 @@ uint32_t KgeBatchCursor::draws(uint32_t triples) const {
 
 void KgeBatchCursor::announce(uint32_t number, uint32_t distance) {
   const auto triples = batch(number);
-  const auto say = [&](TableId table) {
+  const auto prefetch_rows = [&](TableId table) {
     if (params_.direct(table)) return;
     keys_.clear();
     for (const KgeTriple& t : triples) {
@@ -98,8 +98,8 @@ void KgeBatchCursor::announce(uint32_t number, uint32_t distance) {
     }
     params_.prefetch(table, keys_, distance, distance + 1);
   };
-  say(kKgeEntities);
-  say(kKgeRelations);
+  prefetch_rows(kKgeEntities);
+  prefetch_rows(kKgeRelations);
   Parameters::Samples samples;
   if (options_.negatives > 0) {
     const uint32_t n = draws(static_cast<uint32_t>(triples.size()));

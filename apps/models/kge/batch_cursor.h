@@ -47,7 +47,7 @@ class KgeBatchCursor {
   std::span<const Key> begin(uint32_t number);
 
  private:
-  void take_over(const Work& work);
+  void adopt_prepared_samples(const Work& work);
   void announce(uint32_t number, uint32_t distance);
   uint32_t draws(uint32_t triples) const;
 

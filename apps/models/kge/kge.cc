@@ -76,7 +76,7 @@ float init_scale(const KgeOptions& o) {
 // With a smaller batch, scoring the negatives costs more than it gains.
 constexpr uint32_t kLeastShare = 64;
 
-KgeOptions with_defaults(KgeOptions o, size_t triples, std::string& pace) {
+KgeOptions with_defaults(KgeOptions o, size_t triples, std::string& scaling_text) {
   if (o.rate == 0) o.rate = o.usual_rate();
   if (o.init_scale == 0) o.init_scale = init_scale(o);
   if (o.batch > 0) {
@@ -90,7 +90,7 @@ KgeOptions with_defaults(KgeOptions o, size_t triples, std::string& pace) {
     } else if (o.parallelism.averages) {
       own = step_scaling_for_means(o.parallelism, o.batch, adagrad);
     }
-    pace = apply_step_scaling(o, own);
+    scaling_text = apply_step_scaling(o, own);
   }
   return o;
 }

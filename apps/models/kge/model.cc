@@ -81,11 +81,11 @@ class KgeModel final : public Model {
         .only("train.optimizer=adagrad");
     declare_batch(s, o.batch);
     declare_lookahead(s, o.lookahead);
-    s.add("train.evaluate_on", measured_,
-          {{"test", Measured::test},
-           {"valid", Measured::valid},
-           {"both", Measured::both},
-           {"none", Measured::none}},
+    s.add("train.evaluate_on", evaluated_sets_,
+          {{"test", EvaluatedSets::test},
+           {"valid", EvaluatedSets::valid},
+           {"both", EvaluatedSets::both},
+           {"none", EvaluatedSets::none}},
           "which held-out file is evaluated")
         .only("data.kind=triples");
   }
@@ -100,18 +100,20 @@ class KgeModel final : public Model {
 
   void complete(DataOptions& data) override {
     const bool has_test = !data.test.empty() || data.hold_out > 0;
-    left_open_ = measured_ == Measured::chosen;
-    if (left_open_) {
-      measured_ = !data.test.empty()    ? Measured::test
-                  : !data.valid.empty() ? Measured::valid
-                  : has_test            ? Measured::test
-                                        : Measured::none;
+    chooses_sets_ = evaluated_sets_ == EvaluatedSets::chosen;
+    if (chooses_sets_) {
+      evaluated_sets_ = !data.test.empty()    ? EvaluatedSets::test
+                        : !data.valid.empty() ? EvaluatedSets::valid
+                        : has_test            ? EvaluatedSets::test
+                                              : EvaluatedSets::none;
     }
-    if (!wants(Measured::test)) data.hold_out = 0;
-    const bool no_valid = wants(Measured::valid) && data.valid.empty();
-    const bool no_test = wants(Measured::test) && !has_test;
+    if (!wants(EvaluatedSets::test)) data.hold_out = 0;
+    const bool no_valid = wants(EvaluatedSets::valid) && data.valid.empty();
+    const bool no_test = wants(EvaluatedSets::test) && !has_test;
     if (!no_valid && !no_test) return;
-    const std::string on = measured_ == Measured::both ? "both" : no_valid ? "valid" : "test";
+    const std::string on = evaluated_sets_ == EvaluatedSets::both ? "both"
+                           : no_valid                             ? "valid"
+                                                                  : "test";
     throw Error("train.evaluate_on = \"" + on + "\" needs `data." + (no_valid ? "valid" : "test") +
                 "`, which is missing");
   }
@@ -124,7 +126,7 @@ class KgeModel final : public Model {
     options.schedule.set_epochs(shape.epochs);
     auto triples = std::make_shared<TripleData>();
     const TripleOptions how{.columns = data.columns, .skip_bad = data.skip_bad};
-    uint64_t digest = read_cached(shape.packed, packed_from(data), run, *triples,
+    uint64_t digest = read_cached(shape.cache, packed_from(data), run, *triples,
                                   [&](TripleData& into, const Runner& r) {
                                     read_triples(data.train, data.valid, data.test, r, how, into);
                                     if (data.test.empty()) hold_out(into, data.hold_out);
@@ -136,15 +138,15 @@ class KgeModel final : public Model {
                          triples->trained_entities};
     auto chosen = defaults_.choose(size, shape.learnt.settings, options);
     std::string said = description(*triples) + choice_text(chosen);
-    if (wants(Measured::test) && !data.test.empty() && data.valid.empty()) {
+    if (wants(EvaluatedSets::test) && !data.test.empty() && data.valid.empty()) {
       said +=
           "\nif there is a validation set, name it with data.valid: ranks count its facts as wrong "
           "answers otherwise";
     }
-    options.evaluate_test = wants(Measured::test);
+    options.evaluate_test = wants(EvaluatedSets::test);
     // Early stopping must not be decided by the test data, so it uses the validation set.
-    options.evaluate_valid =
-        wants(Measured::valid) || (left_open_ && shape.epochs == 0 && triples->valid.size() > 0);
+    options.evaluate_valid = wants(EvaluatedSets::valid) ||
+                             (chooses_sets_ && shape.epochs == 0 && triples->valid.size() > 0);
     const uint64_t measured = (options.evaluate_test ? triples->test.size() : 0) +
                               (options.evaluate_valid ? triples->valid.size() : 0);
     const KgeData facts{spans(triples->train),    spans(triples->valid),     spans(triples->test),
@@ -157,7 +159,7 @@ class KgeModel final : public Model {
         measured_text(measured, "triples"),
         digest,
         memory_limit(
-            shape.packed, [set = triples.get()](DataFields& f) { set->train.fields(f); },
+            shape.cache, [set = triples.get()](DataFields& f) { set->train.fields(f); },
             triples->train.size())};
     loaded.chosen_settings = std::move(chosen);
     return loaded;
@@ -166,7 +168,7 @@ class KgeModel final : public Model {
   std::unique_ptr<Predictor> predictor(const DataOptions& data, const PredictOptions& question,
                                        const ModelReader& model) const override {
     return question.head || question.relation || question.tail
-               ? link_answers(options_, data, question, model)
+               ? link_predictor(options_, data, question, model)
                : Model::predictor(data, question, model);
   }
 
@@ -176,14 +178,16 @@ class KgeModel final : public Model {
   }
 
  private:
-  enum class Measured : uint8_t { chosen, test, valid, both, none };
+  enum class EvaluatedSets : uint8_t { chosen, test, valid, both, none };
 
-  bool wants(Measured set) const { return measured_ == set || measured_ == Measured::both; }
+  bool wants(EvaluatedSets set) const {
+    return evaluated_sets_ == set || evaluated_sets_ == EvaluatedSets::both;
+  }
 
   KgeOptions options_{.dim = 0};  // 0 stands for "auto"
   KgeDefaults defaults_;
-  Measured measured_ = Measured::chosen;
-  bool left_open_ = false;  // train.evaluate_on was not set
+  EvaluatedSets evaluated_sets_ = EvaluatedSets::chosen;
+  bool chooses_sets_ = false;  // train.evaluate_on was not set
 };
 
 }  // namespace

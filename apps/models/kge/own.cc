@@ -118,8 +118,8 @@ double KgeOwn::train_side(KgeSide side, const Places& at, unsigned seed, Latches
                             dq_.data(), d_entity_[s].data());
   }
   if (options_.dropout > 0) fill().drop(dq_.data(), shape_.values, seed, options_.dropout);
-  questions_.go_back(side, from, relation, dq_.data(), d_entity_[s].data(),
-                     d_relation_[shape_.reciprocal ? s : 0].data());
+  questions_.backward(side, from, relation, dq_.data(), d_entity_[s].data(),
+                      d_relation_[shape_.reciprocal ? s : 0].data());
   return sum;
 }
 

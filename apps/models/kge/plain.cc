@@ -128,10 +128,10 @@ struct Powers {
   double sum = 0;
   std::vector<double> of;
 
-  Powers(const float* scores, size_t n, double heat, double least) : most(least), of(n) {
-    for (size_t j = 0; j < n; ++j) most = std::max(most, heat * scores[j]);
+  Powers(const float* scores, size_t n, double temperature, double least) : most(least), of(n) {
+    for (size_t j = 0; j < n; ++j) most = std::max(most, temperature * scores[j]);
     for (size_t j = 0; j < n; ++j) {
-      of[j] = scores[j] == kKgeNoScore ? 0 : std::exp(heat * scores[j] - most);
+      of[j] = scores[j] == kKgeNoScore ? 0 : std::exp(temperature * scores[j] - most);
       sum += of[j];
     }
   }

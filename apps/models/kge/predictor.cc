@@ -52,7 +52,7 @@ class LinkAnswers : public Predictor {
     if (question.only_new) known_ = KnownFacts(facts_to_leave_out(question, data, model, graph_));
   }
 
-  const char* measure() const override { return "score"; }
+  const char* score_name() const override { return "score"; }
 
   std::vector<Answer> answer(std::span<const std::string> parts, uint32_t top) override {
     const bool for_tail = side_ == KgeSide::tail;
@@ -87,8 +87,8 @@ class LinkAnswers : public Predictor {
 
 }  // namespace
 
-std::unique_ptr<Predictor> link_answers(const KgeOptions& options, const DataOptions& data,
-                                        const PredictOptions& o, const ModelReader& model) {
+std::unique_ptr<Predictor> link_predictor(const KgeOptions& options, const DataOptions& data,
+                                          const PredictOptions& o, const ModelReader& model) {
   if (!o.relation) throw Error("--head and --tail need --relation too");
   if (!o.head && !o.tail) throw Error("--relation needs --head or --tail too");
   if (o.head && o.tail) {

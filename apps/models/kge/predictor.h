@@ -12,7 +12,7 @@ namespace hemiola {
 // Makes a predictor that finds the entities which best complete a triple. The parts of a query are
 // {head, relation} to find tails, or {relation, tail} to find heads. `options` and `data` are those
 // of the saved model.
-std::unique_ptr<Predictor> link_answers(const KgeOptions& options, const DataOptions& data,
-                                        const PredictOptions& question, const ModelReader& model);
+std::unique_ptr<Predictor> link_predictor(const KgeOptions& options, const DataOptions& data,
+                                          const PredictOptions& question, const ModelReader& model);
 
 }  // namespace hemiola

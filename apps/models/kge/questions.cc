@@ -28,8 +28,8 @@ void KgeQuestions::ask(KgeSide side, const float* from, const float* relation, f
   }
 }
 
-void KgeQuestions::go_back(KgeSide side, const float* from, const float* relation, const float* dq,
-                           float* d_from, float* d_relation) const {
+void KgeQuestions::backward(KgeSide side, const float* from, const float* relation, const float* dq,
+                            float* d_from, float* d_relation) const {
   const size_t n = shape_.values, dim = shape_.dim;
   switch (shape_.scorer) {
     case KgeScorer::complex:
@@ -45,12 +45,12 @@ void KgeQuestions::go_back(KgeSide side, const float* from, const float* relatio
       vec().add(d_from, dq, n);
       return vec().axpy(d_relation, forward(side) ? 1.0f : -1.0f, dq, n);
     case KgeScorer::rescal:
-      return rescal_back(forward(side), from, relation, dq, d_from, d_relation);
+      return rescal_backward(forward(side), from, relation, dq, d_from, d_relation);
   }
 }
 
-void KgeQuestions::rescal_back(bool forward, const float* from, const float* relation,
-                               const float* dq, float* d_from, float* d_relation) const {
+void KgeQuestions::rescal_backward(bool forward, const float* from, const float* relation,
+                                   const float* dq, float* d_from, float* d_relation) const {
   const size_t dim = shape_.dim;
   for (size_t i = 0; i < dim; ++i) {
     const float* row = relation + i * dim;

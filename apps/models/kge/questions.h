@@ -17,8 +17,8 @@ class KgeQuestions {
   // tail otherwise.
   void ask(KgeSide side, const float* from, const float* relation, float* q) const;
   // Adds to the gradients of `from` and of the spread relation.
-  void go_back(KgeSide side, const float* from, const float* relation, const float* dq,
-               float* d_from, float* d_relation) const;
+  void backward(KgeSide side, const float* from, const float* relation, const float* dq,
+                float* d_from, float* d_relation) const;
 
   bool spreads() const { return shape_.scorer == KgeScorer::rotate; }
   void spread(const float* row, float* relation) const;
@@ -28,8 +28,8 @@ class KgeQuestions {
  private:
   // With reciprocal relations, questions about heads are asked like those about tails.
   bool forward(KgeSide side) const { return side == KgeSide::tail || shape_.reciprocal; }
-  void rescal_back(bool forward, const float* from, const float* relation, const float* dq,
-                   float* d_from, float* d_relation) const;
+  void rescal_backward(bool forward, const float* from, const float* relation, const float* dq,
+                       float* d_from, float* d_relation) const;
 
   const KgeShape& shape_;
   const KgeKernels& kernels_;

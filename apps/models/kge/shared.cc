@@ -25,7 +25,7 @@ double KgeShared::train(const KgeBatch& batch, Parameters& params) {
   find_rows(batch);
   entities_.fetch(params, Access::write);
   relations_.fetch(params, Access::write);
-  make_room();
+  allocate_buffers();
   spread(relations_);
   pack_negatives();
   double sum = 0;
@@ -58,7 +58,7 @@ void KgeShared::find_rows(const KgeBatch& batch) {
   }
 }
 
-void KgeShared::make_room() {
+void KgeShared::allocate_buffers() {
   ld_ = KgeShape::ld(shape_.values);
   ld_scores_ = KgeShape::ld(negatives_ + 1);
   ld_relation_ = KgeShape::ld(std::max(shape_.spread, shape_.relation_values));
@@ -70,7 +70,7 @@ void KgeShared::make_room() {
   at_least(rows_, negatives_ * ld_);
   at_least(d_entities_, entities_.size() * ld_);
   at_least(d_relations_, relations_.size() * ld_relation_);
-  const size_t set = straight() ? negatives_ : 0;  // by the first chunk
+  const size_t set = uses_products() ? negatives_ : 0;  // by the first chunk
   std::fill_n(d_entities_.data() + set * ld_, (entities_.size() - set) * ld_, 0.0f);
   std::fill_n(d_relations_.data(), relations_.size() * ld_relation_, 0.0f);
   for (auto* by_question :
@@ -88,7 +88,7 @@ void KgeShared::pack_negatives() {
   const size_t n = shape_.values;
   const RowPlaces places{entities_.at()};
   kernels_.pack_columns(places, negatives_, n, columns_.data());
-  if (straight()) {
+  if (uses_products()) {
     kernels_.pack_rows(places, negatives_, n, rows_.data());
   } else {
     for (size_t j = 0; j < negatives_; ++j) vec().copy(rows_.data() + j * ld_, entities_[j], n);
@@ -119,9 +119,9 @@ double KgeShared::train_chunk(const KgeBatch& batch, size_t first, size_t count)
   }
   for_questions(batch, first, count, [&](const Question& q) { ask(q); });
   score(2 * count);
-  for_questions(batch, first, count, [&](const Question& q) { sum += weigh(q); });
-  straight() ? pull_straight(2 * count, first == 0) : pull_by_distances(2 * count);
-  for_questions(batch, first, count, [&](const Question& q) { go_back(q); });
+  for_questions(batch, first, count, [&](const Question& q) { sum += loss_gradients(q); });
+  uses_products() ? backward_by_products(2 * count, first == 0) : backward_by_distances(2 * count);
+  for_questions(batch, first, count, [&](const Question& q) { backward(q); });
   return sum;
 }
 
@@ -136,7 +136,7 @@ void KgeShared::ask(const Question& question) {
 void KgeShared::score(size_t questions) {
   const size_t n = shape_.values;
   float* scores = scores_.data();
-  if (!straight()) {
+  if (!uses_products()) {
     return kernels_.distances(shape_.match, q_.data(), ld_, questions, n, columns_.data(),
                               negatives_, scores, ld_scores_);
   }
@@ -151,7 +151,7 @@ void KgeShared::score(size_t questions) {
 }
 
 // Replaces the scores by the gradients of the loss.
-double KgeShared::weigh(const Question& question) {
+double KgeShared::loss_gradients(const Question& question) {
   const auto& [slots, side, row, seed] = question;
   const uint32_t answer = slots.answer(side);
   float* scores = scores_.data() + row * ld_scores_;
@@ -172,7 +172,7 @@ double KgeShared::weigh(const Question& question) {
   return sum;
 }
 
-void KgeShared::pull_by_distances(size_t questions) {
+void KgeShared::backward_by_distances(size_t questions) {
   std::fill_n(dq_.data(), questions * ld_, 0.0f);
   kernels_.distance_gradients(shape_.match, q_.data(), ld_, questions, shape_.values, rows_.data(),
                               ld_, negatives_, scores_.data(), ld_scores_, dq_.data(),
@@ -181,7 +181,7 @@ void KgeShared::pull_by_distances(size_t questions) {
 
 // Let v be the gradient of the loss by the score of negative e, for l2 divided by the distance.
 // Then the gradient of q is the sum of v e, for l2 of v (e - q). That of e is alike.
-void KgeShared::pull_straight(size_t questions, bool first) {
+void KgeShared::backward_by_products(size_t questions, bool first) {
   const size_t n = shape_.values;
   float* w = scores_.data();
   std::vector<float> sums(questions);
@@ -203,7 +203,7 @@ void KgeShared::pull_straight(size_t questions, bool first) {
   }
 }
 
-void KgeShared::go_back(const Question& question) {
+void KgeShared::backward(const Question& question) {
   const auto& [slots, side, row, seed] = question;
   const uint32_t answer = slots.answer(side), from = slots.from(side);
   const uint32_t r = slots.relation[side == KgeSide::tail ? 0 : 1];
@@ -217,8 +217,8 @@ void KgeShared::go_back(const Question& question) {
                             d_entities_.data() + from * ld_);
   }
   if (options_.dropout > 0) fill().drop(dq, shape_.values, seed, options_.dropout);
-  questions_.go_back(side, entities_[from], relation(relations_, r), dq,
-                     d_entities_.data() + from * ld_, d_relations_.data() + r * ld_relation_);
+  questions_.backward(side, entities_[from], relation(relations_, r), dq,
+                      d_entities_.data() + from * ld_, d_relations_.data() + r * ld_relation_);
 }
 
 void KgeShared::finish_negatives() {

@@ -31,18 +31,20 @@ class KgeShared : public KgeTrainer {
   template <class Use>
   void for_questions(const KgeBatch& batch, size_t first, size_t count, Use use);
   void find_rows(const KgeBatch& batch);
-  void make_room();
+  void allocate_buffers();
   void pack_negatives();
   double train_chunk(const KgeBatch& batch, size_t first, size_t count);
   void ask(const Question& question);
   void score(size_t questions);
-  double weigh(const Question& question);
-  void pull_by_distances(size_t questions);
-  void pull_straight(size_t questions, bool first);
-  void go_back(const Question& question);
+  double loss_gradients(const Question& question);
+  void backward_by_distances(size_t questions);
+  void backward_by_products(size_t questions, bool first);
+  void backward(const Question& question);
   void finish_negatives();
   void update_entities(float rate, Latches& latches);
-  bool straight() const { return shape_.match == KgeMatch::dot || shape_.match == KgeMatch::l2; }
+  bool uses_products() const {
+    return shape_.match == KgeMatch::dot || shape_.match == KgeMatch::l2;
+  }
 
   size_t negatives_ = 0;  // they have the first slots
   size_t ld_ = 0, ld_scores_ = 0, ld_relation_ = 0;

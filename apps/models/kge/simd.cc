@@ -31,13 +31,13 @@ HEMIOLA_INLINE float largest(const float* x, size_t n, float most) {
 // x = exp(heat * x - most), but 0 for no score.
 struct PowerPart {
   float* x;
-  float heat, most;
+  float temperature, most;
   Total total;
 
   template <size_t W>
   HEMIOLA_INLINE void run(size_t i) {
     const Floats<W> value = load<W>(x + i), none{};
-    const Floats<W> e = value > 0.5f * kKgeNoScore ? power<W>(heat * value - most) : none;
+    const Floats<W> e = value > 0.5f * kKgeNoScore ? power<W>(temperature * value - most) : none;
     store<W>(x + i, e);
     total.add<W>(e);
   }
@@ -94,26 +94,26 @@ float logistic(float* scores, size_t n, float* positive, const KgeLossStep&) {
 // Computes the weights of the negatives: the terms exp(heat * score) and their sum.
 struct WeightPart {
   const float* scores;
-  float heat, most;
+  float temperature, most;
   Total total;
 
   template <size_t W>
   HEMIOLA_INLINE void run(size_t i) {
     const Floats<W> value = load<W>(scores + i), none{};
-    total.add<W>(value > 0.5f * kKgeNoScore ? power<W>(heat * value - most) : none);
+    total.add<W>(value > 0.5f * kKgeNoScore ? power<W>(temperature * value - most) : none);
   }
 };
 
 struct AdversarialPart {
   float* scores;
-  float heat, most, share, margin;
+  float temperature, most, share, margin;
   Total total;
 
   template <size_t W>
   HEMIOLA_INLINE void run(size_t i) {
     const Floats<W> value = load<W>(scores + i), none{};
     const Floats<W> weight =
-        value > 0.5f * kKgeNoScore ? share * power<W>(heat * value - most) : none;
+        value > 0.5f * kKgeNoScore ? share * power<W>(temperature * value - most) : none;
     const Softplus<W> loss(value + margin);
     store<W>(scores + i, weight * loss.slope);
     total.add<W>(weight * loss.value);

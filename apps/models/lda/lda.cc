@@ -157,8 +157,8 @@ void LdaTask::run_hook(const Hook& hook, Parameters& params) const {
   } else if (hook.when == Hook::When::epoch) {
     if (hook.worker == 0) learn_priors(counts);
   } else if (hook.round == 0) {
-    if (hook.worker == 0) mend_priors(counts);
-    mend_topics(hook, counts);
+    if (hook.worker == 0) repair_priors(counts);
+    repair_topics(hook, counts);
     clear_counts(hook, counts);
   } else {
     for (const Key block : keys_for(hook, blocks_.size()))
@@ -167,7 +167,7 @@ void LdaTask::run_hook(const Hook& hook, Parameters& params) const {
 }
 
 // Initialises the priors if their row is new or was lost.
-void LdaTask::mend_priors(LdaCounts& counts) const {
+void LdaTask::repair_priors(LdaCounts& counts) const {
   const LdaPriors priors = counts.priors();
   if (priors.beta > 0 && std::ranges::min(priors.alpha) > 0) return;
   const float alpha = std::min(0.1F, 10 / static_cast<float>(layout_.topics()));
@@ -176,7 +176,7 @@ void LdaTask::mend_priors(LdaCounts& counts) const {
 }
 
 // Assigns a topic to each token that has none, because the run is new or its row was lost.
-void LdaTask::mend_topics(const Hook& hook, LdaCounts& counts) const {
+void LdaTask::repair_topics(const Hook& hook, LdaCounts& counts) const {
   const auto keys = keys_for(hook, tables()[LdaLayout::kTokens.value].rows);
   const auto rows = counts.rows(LdaLayout::kTokens, keys, Access::write);
   std::vector<float> row(LdaLayout::kTokenRow);

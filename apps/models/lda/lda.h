@@ -52,8 +52,8 @@ class LdaTask final : public Task {
   static constexpr uint32_t kParts = 16;
 
   bool learns_priors() const { return options_.alpha == 0 || options_.beta == 0; }
-  void mend_priors(LdaCounts& counts) const;
-  void mend_topics(const Hook& hook, LdaCounts& counts) const;
+  void repair_priors(LdaCounts& counts) const;
+  void repair_topics(const Hook& hook, LdaCounts& counts) const;
   void clear_counts(const Hook& hook, LdaCounts& counts) const;
   void count_block(const LdaBlock& block, LdaCounts& counts) const;
   void learn_priors(LdaCounts& counts) const;

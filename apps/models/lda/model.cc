@@ -20,8 +20,10 @@ class LdaModel final : public Model {
   DataForm form() const override { return DataForm::documents; }
   bool can_average() const override { return false; }
   bool is_exact() const override { return true; }
-  void complete(DataOptions& data) override { blind_ = data.test.empty() && data.hold_out == 0; }
-  uint32_t usual_epochs() const override { return blind_ ? 300 : 0; }
+  void complete(DataOptions& data) override {
+    has_no_test_data_ = data.test.empty() && data.hold_out == 0;
+  }
+  uint32_t usual_epochs() const override { return has_no_test_data_ ? 300 : 0; }
   // An evaluation takes as long as an epoch, and one epoch changes little.
   uint32_t usual_evaluate_every() const override { return 20; }
 
@@ -58,7 +60,7 @@ class LdaModel final : public Model {
     DataOptions files = data;
     files.valid = reading_.vocab;  // so that the cache is also invalidated when this file changes
     const uint64_t digest = read_cached(
-        shape.packed, packed_from(files), run, *set,
+        shape.cache, packed_from(files), run, *set,
         [&](DocumentSet& into, const Runner& r) { read_documents(data, reading_, r, into); });
     if (set->train.tokens.size() == set->train.size()) {
       throw Error("no document of " + data.train +
@@ -90,7 +92,7 @@ class LdaModel final : public Model {
 
   std::unique_ptr<Predictor> predictor(const DataOptions& data, const PredictOptions& question,
                                        const ModelReader& model) const override {
-    return question.topic ? topic_answers(model) : Model::predictor(data, question, model);
+    return question.topic ? topic_predictor(model) : Model::predictor(data, question, model);
   }
 
   ScoredFile score(const DataOptions&, const ModelReader& model,
@@ -101,7 +103,7 @@ class LdaModel final : public Model {
  private:
   LdaOptions options_;
   DocumentOptions reading_;
-  bool blind_ = false;  // no held-out data can tell when to stop
+  bool has_no_test_data_ = false;  // no held-out data can tell when to stop
 };
 
 }  // namespace

@@ -35,7 +35,7 @@ class TopicAnswers final : public Predictor {
   explicit TopicAnswers(const ModelReader& model)
       : saved_(model), labels_(model, model.table("words")) {}
 
-  const char* measure() const override { return "share"; }
+  const char* score_name() const override { return "share"; }
 
   std::vector<Answer> answer(std::span<const std::string> parts, uint32_t top) override {
     if (parts[0] == "all") return all_topics(top);
@@ -81,7 +81,7 @@ void add_shares(std::string& lines, std::span<const float> shares, bool json) {
 
 }  // namespace
 
-std::unique_ptr<Predictor> topic_answers(const ModelReader& model) {
+std::unique_ptr<Predictor> topic_predictor(const ModelReader& model) {
   return std::make_unique<TopicAnswers>(model);
 }
 

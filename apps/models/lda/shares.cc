@@ -30,7 +30,7 @@ TopicShares::TopicShares(LdaPriors priors, std::span<const double> totals, uint3
   }
 }
 
-void TopicShares::chances(uint32_t word, float* into) const {
+void TopicShares::probabilities(uint32_t word, float* into) const {
   kernels_for<LdaKernels>().weigh(into, counts_(word).data(), priors_.beta, per_token_.data(),
                                   per_token_.size());
 }
@@ -40,7 +40,7 @@ std::vector<float> TopicShares::of(std::span<const uint32_t> tokens) const {
   const size_t n = per_token_.size();
   const auto bag = bag_of({tokens.begin(), tokens.end()});
   std::vector<float> words(bag.size() * n), shares(n, 1 / static_cast<float>(n));
-  for (size_t i = 0; i < bag.size(); ++i) chances(bag[i].first, &words[i * n]);
+  for (size_t i = 0; i < bag.size(); ++i) probabilities(bag[i].first, &words[i * n]);
   const auto per_token =
       static_cast<float>(1 / (static_cast<double>(tokens.size()) + priors_.alpha_sum()));
   std::vector<float> pull(n);
@@ -63,7 +63,7 @@ LossSum TopicShares::complete(std::span<const uint32_t> tokens) const {
   std::vector<float> word(shares.size());
   LossSum loss;
   for (const auto& [w, count] : bag_of(halves[1])) {
-    chances(w, word.data());
+    probabilities(w, word.data());
     loss.sum -= count * std::log(double{vec().dot(word.data(), shares.data(), word.size())});
     loss.examples += count;
   }

@@ -27,7 +27,7 @@ class TopicShares {
   // Fits shares to tokens 0, 2, 4 and so on; returns -log of the likelihood of the others.
   LossSum complete(std::span<const uint32_t> tokens) const;
   // The probability of the word in each topic.
-  void chances(uint32_t word, float* into) const;
+  void probabilities(uint32_t word, float* into) const;
 
   static std::vector<Metric> quality(const LossSum& loss);
 

@@ -47,7 +47,7 @@ void check_row(const char* which, const SparseSpans& data, size_t row, uint32_t 
   }
 }
 
-LinearOptions with_defaults(LinearOptions o, size_t rows, std::string& pace) {
+LinearOptions with_defaults(LinearOptions o, size_t rows, std::string& scaling_text) {
   if (!(o.rate >= 0)) throw Error("linear: train.learning_rate must not be negative");
   if (!(o.l1 >= 0)) throw Error("linear: model.l1 must not be negative");
   if (o.rate == 0) o.rate = o.usual_rate();
@@ -57,7 +57,7 @@ LinearOptions with_defaults(LinearOptions o, size_t rows, std::string& pace) {
   if (o.block_examples == 0) {
     o.block_examples = static_cast<uint32_t>(std::clamp<size_t>(rows / 256, 1024, 1 << 20));
   }
-  pace = apply_step_scaling(
+  scaling_text = apply_step_scaling(
       o, step_scaling_for_rows(o.parallelism, o.batch, o.optimizer == Optimizer::adagrad, rows));
   return o;
 }

@@ -84,7 +84,7 @@ std::vector<double> write_classes(const SparseExamples& set, const ModelReader& 
       for (uint64_t i = set.offset[e]; i < set.offset[e + 1] && set.index[i] < features; ++i) {
         add(scores, set.value.empty() ? 1 : set.value[i], set.index[i]);
       }
-      to_chances(scores);
+      to_probabilities(scores);
       const auto best = std::ranges::max_element(scores);
       lines.add(text, {form.classes[best - scores.begin()], *best});
       SoftmaxQuality::add(sums, scores, form.class_of(set.label[e]));

@@ -15,7 +15,7 @@ constexpr size_t kMaxSoftmaxClasses = 4096;
 constexpr size_t kInPart = 2048;  // examples that are evaluated together
 constexpr size_t kRun = 8;        // the length of the runs of ExampleBlocks
 
-float log_loss(float chance) { return -std::log(std::max(chance, 1e-30F)); }
+float log_loss(float probability) { return -std::log(std::max(probability, 1e-30F)); }
 
 // row = keep * row + by * slopes.
 inline void move_row(float* row, float keep, float by, std::span<const float> slopes) {
@@ -56,7 +56,7 @@ size_t SoftmaxForm::class_of(float label) const {
   return below < classes.size() && classes[below] == label ? below : classes.size();
 }
 
-void to_chances(std::span<float> scores) {
+void to_probabilities(std::span<float> scores) {
   const float most = std::ranges::max(scores);
   float sum = 0;
   // The lower bound avoids denormal numbers, which are slow.
@@ -64,11 +64,12 @@ void to_chances(std::span<float> scores) {
   for (float& score : scores) score /= sum;
 }
 
-void SoftmaxQuality::add(std::span<double> sums, std::span<const float> chances, size_t right) {
-  if (right >= chances.size()) return;
+void SoftmaxQuality::add(std::span<double> sums, std::span<const float> probabilities,
+                         size_t right) {
+  if (right >= probabilities.size()) return;
   sums[0] += 1;
-  sums[1] += log_loss(chances[right]);
-  sums[2] += &*std::ranges::max_element(chances) == &chances[right];
+  sums[1] += log_loss(probabilities[right]);
+  sums[2] += &*std::ranges::max_element(probabilities) == &probabilities[right];
 }
 
 std::vector<Metric> SoftmaxQuality::metrics(std::span<const double> sums) {
@@ -92,7 +93,7 @@ SoftmaxTask::SoftmaxTask(ExampleRows train, ExampleRows test, const LinearOption
                            static_cast<double>(train_.weights().size()));
     if (mean_weight_ == 0) throw Error("linear: all examples have the weight zero");
   }
-  measure_features();
+  compute_feature_statistics();
   if (options_.rate == 0) options_.rate = 5 / std::sqrt(in_example_);
   if (options_.batch == 0) options_.batch = kSoftmaxBatch;
   pace_ = apply_step_scaling(
@@ -112,7 +113,7 @@ void SoftmaxTask::find_classes() {
   if (classes.size() < 2) throw Error("linear: the examples must be of two classes or more");
 }
 
-void SoftmaxTask::measure_features() {
+void SoftmaxTask::compute_feature_statistics() {
   const ExampleRows& set = train_;
   struct Sums {
     double uses = 0, values = 0, squares = 0;
@@ -166,8 +167,8 @@ BlockPlan SoftmaxTask::plan(uint32_t) const {
 
 // Calls use(example, its entries and the bias, probabilities by class).
 template <class Use>
-void SoftmaxTask::for_chances(const ExampleRows& set, std::span<const uint32_t> examples,
-                              Access access, Parameters& params, Use use) const {
+void SoftmaxTask::for_probabilities(const ExampleRows& set, std::span<const uint32_t> examples,
+                                    Access access, Parameters& params, Use use) const {
   const auto direct = params.direct(kLinearWeights);
   const bool may_lack = &set != &train_;  // test examples may lack a centred feature
   const auto each_entry = [&](uint32_t e, auto&& take) {
@@ -205,7 +206,7 @@ void SoftmaxTask::for_chances(const ExampleRows& set, std::span<const uint32_t> 
       std::ranges::fill(scores, 0.0F);
       for (const Entry& at : entries) move_row(scores.data(), 1, at.value, {at.row, scores.size()});
     }
-    to_chances(scores);
+    to_probabilities(scores);
     use(e, entries, std::span(scores));
   }
 }
@@ -240,17 +241,18 @@ LossSum SoftmaxTask::train(const Work& work, Parameters& params) const {
   const auto rate = static_cast<float>(options_.rate * std::max(1e-4, 1 - done));
   Latches& latches = params.latches(kLinearWeights);
   LossSum loss{0, static_cast<double>(examples.size())};
-  const auto step = [&](uint32_t e, std::span<const Entry> entries, std::span<float> chances) {
+  const auto step = [&](uint32_t e, std::span<const Entry> entries,
+                        std::span<float> probabilities) {
     const size_t right = form_.class_of(train_.labels()[e]);
     const float weight = train_.weights().empty() ? 1 : train_.weights()[e] / mean_weight_;
-    loss.sum += weight * log_loss(chances[right]);
-    chances[right] -= 1;
-    for (float& slope : chances) slope *= weight;
-    learn(entries, chances.last(form_.columns()), rate, latches);
+    loss.sum += weight * log_loss(probabilities[right]);
+    probabilities[right] -= 1;
+    for (float& slope : probabilities) slope *= weight;
+    learn(entries, probabilities.last(form_.columns()), rate, latches);
   };
   for (std::span<const uint32_t> left = examples; !left.empty();) {
     const size_t batch = std::min<size_t>(left.size(), options_.batch);
-    for_chances(train_, left.first(batch), Access::write, params, step);
+    for_probabilities(train_, left.first(batch), Access::write, params, step);
     params.step(batch);
     left = left.subspan(batch);
   }
@@ -264,9 +266,10 @@ uint32_t SoftmaxTask::evaluation_parts() const {
 void SoftmaxTask::evaluate(uint32_t part, Parameters& params, std::span<double> sums) const {
   std::vector<uint32_t> examples(std::min(kInPart, tested().rows() - part * kInPart));
   std::iota(examples.begin(), examples.end(), part * kInPart);
-  for_chances(tested(), examples, Access::read, params, [&](uint32_t e, auto, auto chances) {
-    SoftmaxQuality::add(sums, chances, form_.class_of(tested().labels()[e]));
-  });
+  for_probabilities(
+      tested(), examples, Access::read, params, [&](uint32_t e, auto, auto probabilities) {
+        SoftmaxQuality::add(sums, probabilities, form_.class_of(tested().labels()[e]));
+      });
 }
 
 }  // namespace hemiola

@@ -38,12 +38,12 @@ struct SoftmaxForm {
 };
 
 // Replaces the scores of the classes by their probabilities (the softmax function).
-void to_chances(std::span<float> scores);
+void to_probabilities(std::span<float> scores);
 
 // Computes the metrics log_loss and accuracy.
 struct SoftmaxQuality {
   static constexpr size_t kSums = 3;  // the first counts the examples
-  static void add(std::span<double> sums, std::span<const float> chances, size_t right);
+  static void add(std::span<double> sums, std::span<const float> probabilities, size_t right);
   static std::vector<Metric> metrics(std::span<const double> sums);
 };
 
@@ -89,11 +89,11 @@ class SoftmaxTask : public Task {
   };
 
   void find_classes();
-  void measure_features();
+  void compute_feature_statistics();
   const ExampleRows& tested() const { return test_.rows() > 0 ? test_ : train_; }
   template <class Use>
-  void for_chances(const ExampleRows& set, std::span<const uint32_t> examples, Access access,
-                   Parameters& params, Use use) const;
+  void for_probabilities(const ExampleRows& set, std::span<const uint32_t> examples, Access access,
+                         Parameters& params, Use use) const;
   void learn(std::span<const Entry> entries, std::span<const float> slopes, float rate,
              Latches& latches) const;
 

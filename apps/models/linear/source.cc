@@ -94,7 +94,7 @@ LoadedExamples ExampleSource::load(const DataOptions& data, LinearLoss loss, con
   if (from_file) {
     const Dictionary& before = shape.learnt.rows(0);
     digest = read_cached(
-        shape.packed, packed_like(data, before, use_), run, *loaded,
+        shape.cache, packed_like(data, before, use_), run, *loaded,
         [&](NamedExamples& into, const Runner& r) { read(data, loss, before, r, into); });
   } else {
     MadeExamples made = make(data.generator, shape.seed, run);
@@ -126,7 +126,7 @@ LoadedClasses ExampleSource::load_classes(const DataOptions& data, const RunShap
     return {set, ExampleRows(data.memory->examples, data.train), 0, facts};
   }
   const uint64_t digest =
-      read_cached(shape.packed, packed_from(data), run, *set,
+      read_cached(shape.cache, packed_from(data), run, *set,
                   [&](WeightedExamples& into, const Runner& r) { read_classes(data, r, into); });
   return {set, ExampleRows(set->train, set->weight), digest, facts};
 }

@@ -29,7 +29,7 @@ struct MfKernels {
   static const MfKernels plain, baseline, avx2, avx512;  // kernels/vec.h
 
   // A stochastic gradient step for each rating, in order and in place. Returns the sum of squared
-  // errors, each measured before its step. Other threads may change the same rows; then single
+  // errors, each taken before its step. Other threads may change the same rows; then single
   // floats of their changes or ours may be lost.
   double (*train)(const MfRating* ratings, size_t n, const RowPlaces& users, const RowPlaces& items,
                   const MfStep& step) = nullptr;

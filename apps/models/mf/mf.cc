@@ -16,7 +16,7 @@ namespace hemiola {
 namespace {
 
 constexpr TableId kFactors{0};
-constexpr TableId kStaying{0}, kTravelling{1};  // under the scheme `rotate`
+constexpr TableId kStaying{0}, kMoving{1};  // under the scheme `rotate`
 constexpr size_t kTestRatingsInPart = 8192;
 constexpr double kBlockRatings = 20'000;  // enough to make the cost of assigning a block negligible
 constexpr double kCacheBytes = 512 << 10;
@@ -55,22 +55,22 @@ uint32_t most_groups(const MfData& data, const MfOptions& o) {
 // should move: enough that a worker can use one while it waits for the next.
 std::pair<uint32_t, uint32_t> partitions_for(const MfData& data, const MfOptions& o) {
   const double blocks = static_cast<double>(data.train.size()) / kBlockRatings;
-  const uint32_t homes = o.parallelism.homes;
+  const uint32_t rotating_nodes = o.parallelism.rotating_nodes;
   const double row_bytes = 4.0 * (o.factors + 2);
   // A partition is sent as one message. A node holds about a dozen of them, which should take
   // little memory compared with its own rows.
   const double largest =
-      std::clamp((0.0 + data.users + data.items) * row_bytes / homes / 128, 2e6, 16e6);
+      std::clamp((0.0 + data.users + data.items) * row_bytes / rotating_nodes / 128, 2e6, 16e6);
   const auto count = [&](double rows, double least, double most) {
     const double cached = std::ceil(rows * row_bytes / (kCacheBytes / 2));
-    const double pieces = std::max({least, std::min(cached, most), rows * row_bytes / largest});
-    return o.groups > 0 ? o.groups : static_cast<uint32_t>(pieces);
+    const double needed = std::max({least, std::min(cached, most), rows * row_bytes / largest});
+    return o.groups > 0 ? o.groups : static_cast<uint32_t>(needed);
   };
-  const uint32_t travel =
+  const uint32_t moving =
       count(std::min(data.users, data.items), 3 * o.workers + 1, std::sqrt(blocks));
-  const uint32_t stay =
-      count(std::max(data.users, data.items), std::max(8U, 3 * o.workers - homes), blocks / travel);
-  return {(stay + homes - 1) / homes * homes, travel};
+  const uint32_t stay = count(std::max(data.users, data.items),
+                              std::max(8U, 3 * o.workers - rotating_nodes), blocks / moving);
+  return {(stay + rotating_nodes - 1) / rotating_nodes * rotating_nodes, moving};
 }
 
 // Takes the next `batch` ratings off `left`; 0: all of them.
@@ -96,13 +96,13 @@ uint32_t row_length(const MfOptions& o) {
   return o.factors + (o.biases ? 1 : 0) + (o.optimizer == Optimizer::adagrad ? 1 : 0);
 }
 
-MfOptions with_defaults(MfOptions o, size_t ratings, std::string& pace) {
+MfOptions with_defaults(MfOptions o, size_t ratings, std::string& scaling_text) {
   if (o.rate == 0) o.rate = o.usual_rate();
   if (!(o.l2 >= 0)) o.l2 = 0.05f;
-  if (o.batch == 0 && o.workers > 1 && o.parallelism.homes == 1) {
+  if (o.batch == 0 && o.workers > 1 && o.parallelism.rotating_nodes == 1) {
     o.batch = static_cast<uint32_t>(std::max<size_t>(256, ratings / 100 / o.workers));
   }
-  pace = apply_step_scaling(
+  scaling_text = apply_step_scaling(
       o, step_scaling_for_rows(o.parallelism, o.batch, o.optimizer == Optimizer::adagrad, ratings));
   return o;
 }
@@ -115,13 +115,13 @@ MfScale scale_of(const MfCut& cut) {
 }  // namespace
 
 bool items_stay(const MfData& data, const MfOptions& options) {
-  return options.parallelism.homes > 1 && data.items > data.users;
+  return options.parallelism.rotating_nodes > 1 && data.items > data.users;
 }
 
 std::pair<uint32_t, uint32_t> groups_for(const MfData& data, const MfOptions& options) {
   const uint32_t groups = most_groups(data, options);
-  auto [users, items] =
-      options.parallelism.homes > 1 ? partitions_for(data, options) : std::pair(groups, groups);
+  auto [users, items] = options.parallelism.rotating_nodes > 1 ? partitions_for(data, options)
+                                                               : std::pair(groups, groups);
   if (items_stay(data, options)) std::swap(users, items);
   return {std::min(users, data.users), std::min(items, data.items)};
 }
@@ -141,7 +141,7 @@ void cut_for(const MfData& data, const MfOptions& options, MfCut& cut) {
 void cut_test_for(const MfData& data, const MfOptions& options, MfCut& cut) {
   const bool other = data.test.users.data() != data.train.users.data();
   auto [users, items] = groups_for(data, options);
-  if (options.parallelism.homes == 1) items = 1;
+  if (options.parallelism.rotating_nodes == 1) items = 1;
   if (other) cut.cut(data.test, users, items, options.seed);
 }
 
@@ -269,15 +269,15 @@ std::vector<RowPartitions> MfTask::partitions() const {
   return both;
 }
 
-std::array<Key, 2> MfTask::pieces_of(uint32_t block) const {
+std::array<Key, 2> MfTask::partitions_of(uint32_t block) const {
   const Key users{cut_.user_group(block)}, items{cut_.item_group(block)};
   return items_stay_ ? std::array{items, users} : std::array{users, items};
 }
 
 // Returns the rows in the two partitions of a block. They are valid until the next step.
-std::pair<RowPlaces, RowPlaces> MfTask::borrow(uint32_t block, Access access,
-                                               Parameters& params) const {
-  const auto keys = pieces_of(block);
+std::pair<RowPlaces, RowPlaces> MfTask::partition_rows(uint32_t block, Access access,
+                                                       Parameters& params) const {
+  const auto keys = partitions_of(block);
   float* at[2];
   for (const uint32_t t : {0, 1}) params.rows(TableId{t}, {&keys[t], 1}, access, {&at[t], 1});
   const size_t length = row_length(options_);
@@ -287,16 +287,17 @@ std::pair<RowPlaces, RowPlaces> MfTask::borrow(uint32_t block, Access access,
 double MfTask::train_rotating(const Work& work, const MfStep& step, Parameters& params) const {
   // Ratings after which the latches are released for other workers.
   constexpr size_t kLatched = 1024;
-  const auto now = pieces_of(work.block), later = pieces_of(work.last_known.value_or(work.block));
+  const auto now = partitions_of(work.block),
+             later = partitions_of(work.last_known.value_or(work.block));
   for (const uint32_t t : {0, 1}) params.prefetch(TableId{t}, std::array{now[t], later[t]}, 0, 1);
   double sum = 0;
   for (auto left = cut_.block(work.block); !left.empty();) {
     const auto batch = next_batch(left, options_.batch);
-    const auto [users, items] = borrow(work.block, Access::write, params);
+    const auto [users, items] = partition_rows(work.block, Access::write, params);
     for (auto rest = batch; !rest.empty();) {
       const auto part = next_batch(rest, kLatched);
       const LatchGuard stays(params.latches(kStaying), (items_stay_ ? items : users).base);
-      const LatchGuard travels(params.latches(kTravelling), (items_stay_ ? users : items).base);
+      const LatchGuard moves(params.latches(kMoving), (items_stay_ ? users : items).base);
       sum += kernels_.train(part.data(), part.size(), users, items, step);
     }
     params.step(batch.size());
@@ -383,14 +384,14 @@ void MfTask::evaluate(uint32_t part, Parameters& params, std::span<double> sums)
   const MfCut& cut = test_cut_.blocks() > 0 ? test_cut_ : cut_;
   const uint32_t group = part / parts_of_group_, at = part % parts_of_group_;
   const uint32_t others = cut.blocks() / staying_groups();
-  if (rotates()) fetch_all(kTravelling, others, params);
+  if (rotates()) fetch_all(kMoving, others, params);
   for (uint32_t other = 0; other < others && test_.size() > 0; ++other) {
     const uint32_t u = items_stay_ ? other : group, i = items_stay_ ? group : other;
     const auto all = cut.block(u * cut.item_groups() + i);
     const size_t begin = all.size() * at / parts_of_group_;
     const auto ratings = all.subspan(begin, all.size() * (at + 1) / parts_of_group_ - begin);
     if (rotates()) {
-      const auto [users, items] = borrow(u * cut.item_groups() + i, Access::read, params);
+      const auto [users, items] = partition_rows(u * cut.item_groups() + i, Access::read, params);
       sums[0] += squared_units(
           kernels_.squared_error(ratings.data(), ratings.size(), users, items, step_for(0)));
     } else {

@@ -121,9 +121,10 @@ class MfTask : public Task {
   MfGroup item_group(uint32_t group) const { return item_group(group, cut_.item_groups()); }
   double train_direct(uint32_t block, const MfStep& step, Parameters::Direct rows,
                       Parameters& params) const;
-  bool rotates() const { return options_.parallelism.homes > 1; }
-  std::array<Key, 2> pieces_of(uint32_t block) const;  // by table
-  std::pair<RowPlaces, RowPlaces> borrow(uint32_t block, Access access, Parameters& params) const;
+  bool rotates() const { return options_.parallelism.rotating_nodes > 1; }
+  std::array<Key, 2> partitions_of(uint32_t block) const;  // by table
+  std::pair<RowPlaces, RowPlaces> partition_rows(uint32_t block, Access access,
+                                                 Parameters& params) const;
   double train_rotating(const Work& work, const MfStep& step, Parameters& params) const;
   double train_fetched(uint32_t block, const MfStep& step, Parameters& params) const;
   double squared_error(std::span<const MfRating> ratings, const MfGroup& users,

@@ -59,7 +59,7 @@ class MfModel final : public Model {
                        unit == facts.end() ? 1 : static_cast<float>(unit->second)};
     }
     SourcedRatings loaded =
-        load_ratings(source_, data, shape.seed, shape.packed, shape.learnt.rows(0), run);
+        load_ratings(source_, data, shape.seed, shape.cache, shape.learnt.rows(0), run);
     auto ratings = std::make_shared<RatingsSplit>(std::move(loaded.split));
     const Ratings& train = ratings->train;
     const bool measured = ratings->test.size() > 0;
@@ -70,19 +70,19 @@ class MfModel final : public Model {
     const std::string cut_name = fmt::format("cut-{}x{}-{}", users, items, options.seed);
     const uint64_t bytes = loaded.digest != 0 ? train.size() * sizeof(MfRating) : 0;
     MfCut cut;
-    read_cached(shape.packed, cache_source_of_set(cut_name, loaded.digest, bytes), run, cut,
+    read_cached(shape.cache, cache_source_of_set(cut_name, loaded.digest, bytes), run, cut,
                 [&](MfCut& into, const Runner&) { cut_for(spans_of, options, into); });
     add_rating_range(cut, shape.learnt, loaded.facts);
     MfCut test;
     if (measured) {
       const uint64_t test_bytes = loaded.digest != 0 ? ratings->test.size() * sizeof(MfRating) : 0;
-      const char* by = options.parallelism.homes > 1 ? "test-in-pieces-" : "test-";
-      read_cached(shape.packed, cache_source_of_set(by + cut_name, loaded.digest, test_bytes), run,
+      const char* by = options.parallelism.rotating_nodes > 1 ? "test-in-pieces-" : "test-";
+      read_cached(shape.cache, cache_source_of_set(by + cut_name, loaded.digest, test_bytes), run,
                   test, [&](MfCut& into, const Runner&) { cut_test_for(spans_of, options, into); });
     }
     auto task = std::make_unique<MfTask>(spans_of, options, std::move(cut), std::move(test));
     const auto was_read = memory_limit(
-        shape.packed, [cut = &task->cut()](DataFields& f) { cut->fields(f); }, train.size());
+        shape.cache, [cut = &task->cut()](DataFields& f) { cut->fields(f); }, train.size());
     // The task has its own reordered copy of the ratings, so these can be freed. An evaluation on
     // the training data uses only their number.
     ratings->train.user = {}, ratings->train.item = {}, ratings->train.value = {};
@@ -99,13 +99,13 @@ class MfModel final : public Model {
   std::unique_ptr<Predictor> predictor(const DataOptions& data, const PredictOptions& question,
                                        const ModelReader& model) const override {
     if (!question.user && !question.item) return Model::predictor(data, question, model);
-    return rating_answers(model);
+    return rating_predictor(model);
   }
 
   ScoredFile score(const DataOptions& data, const ModelReader& model,
                    const ScoreRequest& wanted) const override {
     ScoredFile scored;
-    rating_answers(model)->score(data.columns, wanted, scored);
+    rating_predictor(model)->score(data.columns, wanted, scored);
     return scored;
   }
 

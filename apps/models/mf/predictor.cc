@@ -2,7 +2,7 @@
 
 namespace hemiola {
 
-std::unique_ptr<UserItems> rating_answers(const ModelReader& model) {
+std::unique_ptr<UserItems> rating_predictor(const ModelReader& model) {
   const double mean = fact(model, "mean"), unit = fact_or(model, "unit", 1);
   const auto factors = static_cast<uint32_t>(fact(model, "factors"));
   const bool biases = fact(model, "biases") != 0;

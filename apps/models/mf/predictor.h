@@ -7,6 +7,6 @@
 
 namespace hemiola {
 
-std::unique_ptr<UserItems> rating_answers(const ModelReader& model);
+std::unique_ptr<UserItems> rating_predictor(const ModelReader& model);
 
 }  // namespace hemiola

@@ -18,13 +18,13 @@ double root_of_mean(const Clicks& clicks) {
 }  // namespace
 
 AlsTask::AlsTask(Clicks clicks, std::optional<Clicks> tested, const RankingOptions& options)
-    : RankingTask(std::move(clicks), std::move(tested), options), by_item_(clicks_.turned()) {
+    : RankingTask(std::move(clicks), std::move(tested), options), by_item_(clicks_.transposed()) {
   Ratings old{.users = users_, .items = items_};
   for (const auto [user, item] : options.known) {
     if (clicks_.has(user, item) || test().has(user, item)) continue;
     old.user.push_back(user), old.item.push_back(item), old.value.push_back(0);
   }
-  if (old.size() > 0) earlier_ = Clicks(old, 0), earlier_by_item_ = earlier_.turned();
+  if (old.size() > 0) earlier_ = Clicks(old, 0), earlier_by_item_ = earlier_.transposed();
   penalty_ = options.l2 * static_cast<float>(root_of_mean(clicks_) + root_of_mean(by_item_)) / 2;
 }
 
@@ -95,7 +95,7 @@ LossSum AlsTask::train(const Work& work, Parameters& params) const {
       const uint32_t r = own[i].value - first_own;
       const size_t n = clicks.of(r).size() + earlier.of(r).size();
       const auto way =
-          squares.way_down(rows[i], {&clicked[used], n}, kConjugateSteps, clicks.weights_of(r));
+          squares.solve(rows[i], {&clicked[used], n}, kConjugateSteps, clicks.weights_of(r));
       used += n, loss.sum += way.loss;
       LatchGuard guard(params.latches(kFactors), rows[i]);
       vec().axpy(rows[i], options_.rate, way.change.data(), options_.factors);

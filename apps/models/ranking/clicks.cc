@@ -20,7 +20,7 @@ void Clicks::fill(uint32_t users, uint32_t items, const EachClick& each_click) {
   first_.pop_back();
 }
 
-Clicks Clicks::turned() const {
+Clicks Clicks::transposed() const {
   Clicks other;
   other.fill(items(), users(), [&](auto&& use) {
     for (uint32_t user = 0; user < users(); ++user) {

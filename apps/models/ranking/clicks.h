@@ -32,7 +32,7 @@ class Clicks {
   static Clicks with_weights(const Ratings& ratings, float least);
 
   // The same clicks with users and items exchanged.
-  Clicks turned() const;
+  Clicks transposed() const;
 
   uint32_t items() const { return item_count_; }
   uint32_t users() const { return first_.empty() ? 0 : static_cast<uint32_t>(first_.size() - 1); }

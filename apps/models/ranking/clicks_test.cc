@@ -28,8 +28,8 @@ TEST(Clicks, The_weights_of_a_repeated_click_add_up_and_stay_with_it_when_turned
   const Clicks clicks = Clicks::with_weights({{1, 0, 1, 1}, {7, 7, 2, 7}, {5, 3, 4, 0.5}, 2, 8}, 0);
   EXPECT_EQ(clicks.weight(1, 7), 5.5);
   EXPECT_EQ(clicks.weights_of(1)[0], 4);
-  EXPECT_EQ(clicks.turned().weight(7, 1), 5.5);
-  EXPECT_EQ(clicks.turned().weight(7, 0), 3);
+  EXPECT_EQ(clicks.transposed().weight(7, 1), 5.5);
+  EXPECT_EQ(clicks.transposed().weight(7, 0), 3);
   for (const float wrong : {-1.0F, INFINITY}) {
     EXPECT_THROW(Clicks::with_weights({{0}, {0}, {wrong}, 1, 1}, 0), Error);
   }

@@ -181,7 +181,7 @@ class GrownModel {
     for (const Event& event : events) others.push_back(at(event.other));
     std::ranges::sort(others);
     others.erase(std::unique(others.begin(), others.end()), others.end());
-    std::ranges::copy(squares_->way_down(at(row), others, rows_.columns).change, at(row));
+    std::ranges::copy(squares_->solve(at(row), others, rows_.columns).change, at(row));
   }
 
   // The updates of bpr.h, applied only to this row. A new item is also used as a negative for

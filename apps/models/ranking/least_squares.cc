@@ -16,7 +16,8 @@ constexpr float kFlat = 1e-12F;  // a squared gradient norm that is not worth a 
 
 LeastSquares::LeastSquares(size_t factors, float unclicked, float penalty)
     : factors_(factors), unclicked_(unclicked), penalty_(penalty), square_(factors * factors) {
-  for (size_t c = 0; c < factors; ++c) lines_.emplace_back(&square_[c * factors])[c] = penalty;
+  for (size_t c = 0; c < factors; ++c)
+    square_rows_.emplace_back(&square_[c * factors])[c] = penalty;
 }
 
 void LeastSquares::add_others(Rows others) {
@@ -25,7 +26,7 @@ void LeastSquares::add_others(Rows others) {
     const size_t n = std::min(kAtOnce, others.size() - at);
     for (size_t c = 0; c < factors_; ++c) {
       for (size_t i = 0; i < n; ++i) column[i] = unclicked_ * others[at + i][c];
-      kernels_for<RankingKernels>().add(column, &others[at], n, factors_, lines_[c]);
+      kernels_for<RankingKernels>().add(column, &others[at], n, factors_, square_rows_[c]);
     }
   }
 }
@@ -35,7 +36,7 @@ float LeastSquares::slope_at(const float* row, Rows clicked, std::span<const flo
                              float wanted, std::vector<float>& slope) const {
   const RankingKernels& kernels = kernels_for<RankingKernels>();
   slope.assign(factors_, 0);
-  kernels.add(row, lines_.data(), factors_, factors_, slope.data());
+  kernels.add(row, square_rows_.data(), factors_, factors_, slope.data());
   float scores[kAtOnce], sum = 0;
   for (size_t at = 0; at < clicked.size(); at += kAtOnce) {
     const size_t n = std::min(kAtOnce, clicked.size() - at);
@@ -50,8 +51,8 @@ float LeastSquares::slope_at(const float* row, Rows clicked, std::span<const flo
   return sum;
 }
 
-LeastSquares::Way LeastSquares::way_down(const float* row, Rows clicked, size_t steps,
-                                         std::span<const float> weights) {
+LeastSquares::Solution LeastSquares::solve(const float* row, Rows clicked, size_t steps,
+                                           std::span<const float> weights) {
   const VecKernels& v = vec();
   const size_t n = factors_;
   const float total_weight = std::accumulate(weights.begin(), weights.end(),
@@ -61,14 +62,14 @@ LeastSquares::Way LeastSquares::way_down(const float* row, Rows clicked, size_t 
   change_.assign(n, 0), direction_.assign(n, 0);
   // The direction is kept divided by the squared slope, which saves scaling it in each step.
   for (size_t step = 0; step < steps; ++step) {
-    const float steep = v.dot(slope_.data(), slope_.data(), n);
-    if (steep < kFlat) break;
-    v.axpy(direction_.data(), -1 / steep, slope_.data(), n);
-    slope_at(direction_.data(), clicked, weights, 0, bend_);
-    const float curve = v.dot(direction_.data(), bend_.data(), n);
+    const float slope_norm2 = v.dot(slope_.data(), slope_.data(), n);
+    if (slope_norm2 < kFlat) break;
+    v.axpy(direction_.data(), -1 / slope_norm2, slope_.data(), n);
+    slope_at(direction_.data(), clicked, weights, 0, curvature_);
+    const float curve = v.dot(direction_.data(), curvature_.data(), n);
     if (curve <= 0) break;
     v.axpy(change_.data(), 1 / curve, direction_.data(), n);
-    v.axpy(slope_.data(), 1 / curve, bend_.data(), n);
+    v.axpy(slope_.data(), 1 / curve, curvature_.data(), n);
   }
   return {change_, loss};
 }

@@ -27,14 +27,14 @@ class LeastSquares {
   // Adds fixed rows.
   void add_others(Rows others);
 
-  struct Way {
+  struct Solution {
     std::span<const float> change;  // valid until the next call
     float loss;                     // before the change, without the penalty
   };
   // Returns the change of `row` after `steps` conjugate gradient steps; as many steps as there are
   // factors reach the minimum. `weights` are those of the first clicks, and the others have the
   // weight 1. REQUIRES: the rows `clicked` were passed to add_others().
-  Way way_down(const float* row, Rows clicked, size_t steps, std::span<const float> weights = {});
+  Solution solve(const float* row, Rows clicked, size_t steps, std::span<const float> weights = {});
 
  private:
   float slope_at(const float* row, Rows clicked, std::span<const float> weights, float wanted,
@@ -43,8 +43,8 @@ class LeastSquares {
   const size_t factors_;
   const float unclicked_, penalty_;
   std::vector<float> square_;  // unclicked * the outer products, and the penalty on the diagonal
-  std::vector<float*> lines_;  // of square_
-  std::vector<float> change_, slope_, direction_, bend_;
+  std::vector<float*> square_rows_;  // of square_
+  std::vector<float> change_, slope_, direction_, curvature_;
 };
 
 }  // namespace hemiola

@@ -76,7 +76,7 @@ Matrix rows_with_baselines(const UserItems& model, uint32_t users, uint32_t item
 // Evaluates the model on a file's clicks, in the same way as on a test set in training.
 std::vector<Metric> quality_of(const Ratings& clicks, const UserItems& model,
                                RankingOptions options, const Runner& run) {
-  if (!model.known().there()) return {};
+  if (!model.known().available()) return {};
   RatingsSplit ratings;
   const auto add = [](Ratings& to, uint32_t user, uint32_t item, float value) {
     to.user.push_back(user), to.item.push_back(item), to.value.push_back(value);
@@ -157,7 +157,7 @@ class RankingModel final : public Model {
     options.seed = shape.seed;
     options.parallelism = shape.parallelism;
     SourcedRatings source =
-        load_ratings(source_, data, shape.seed, shape.packed, shape.learnt.rows(0), run);
+        load_ratings(source_, data, shape.seed, shape.cache, shape.learnt.rows(0), run);
     options.knows_test = source.held_out;
     const auto loaded = std::make_shared<RatingsSplit>(std::move(source.split));
     RatingsSplit& ratings = *loaded;

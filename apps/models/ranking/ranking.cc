@@ -18,7 +18,7 @@ namespace {
 constexpr uint32_t kUsersInPart = 256;
 // The number of users to evaluate. Each is scored against all items, so with many items fewer users
 // are taken.
-uint32_t most_measured(uint32_t items) {
+uint32_t most_evaluated(uint32_t items) {
   return static_cast<uint32_t>(std::clamp(2e8 / (items + 1.0), 1000.0, 10'000.0));
 }
 constexpr uint32_t kFirstOnes = 10;
@@ -91,10 +91,10 @@ RankingTask::RankingTask(Clicks clicks, std::optional<Clicks> tested, const Rank
   blocks_ = static_cast<uint32_t>(std::min({size_t{users_}, clicks_.size(), blocks}));
   const ShuffledOrder order(users_, options.seed, 0);
   // How training clicks rank only shows that something was learnt, so few users are enough.
-  const uint32_t most = test_ ? most_measured(items_) : kUsersInPart;
-  for (uint32_t i = 0; i < users_ && measured_.size() < most; ++i) {
+  const uint32_t most = test_ ? most_evaluated(items_) : kUsersInPart;
+  for (uint32_t i = 0; i < users_ && evaluated_users_.size() < most; ++i) {
     const auto user = static_cast<uint32_t>(order[i]);
-    if (!test().of(user).empty()) measured_.push_back(user);
+    if (!test().of(user).empty()) evaluated_users_.push_back(user);
   }
 }
 
@@ -147,7 +147,7 @@ LossSum RankingTask::finite(LossSum loss, const Work& work) {
 }
 
 uint32_t RankingTask::evaluation_parts() const {
-  return static_cast<uint32_t>((measured_.size() + kUsersInPart - 1) / kUsersInPart);
+  return static_cast<uint32_t>((evaluated_users_.size() + kUsersInPart - 1) / kUsersInPart);
 }
 
 size_t RankingTask::metric_sums() const { return kSums; }
@@ -159,7 +159,7 @@ void RankingTask::evaluate(uint32_t part, Parameters& params, std::span<double> 
     keys.push_back(item_key(item));
     if (!offered_[item]) unoffered.push_back(item);
   }
-  const auto users = std::span(measured_).subspan(size_t{part} * kUsersInPart);
+  const auto users = std::span(evaluated_users_).subspan(size_t{part} * kUsersInPart);
   for (const uint32_t user : users.first(std::min<size_t>(users.size(), kUsersInPart))) {
     keys.push_back(Key{user});
   }

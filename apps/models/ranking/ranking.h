@@ -77,8 +77,8 @@ class RankingTask : public Task {
 
  private:
   std::optional<Clicks> test_;
-  std::vector<bool> offered_;       // by item: somebody clicked it in the training set
-  std::vector<uint32_t> measured_;  // the users that are evaluated
+  std::vector<bool> offered_;              // by item: somebody clicked it in the training set
+  std::vector<uint32_t> evaluated_users_;  // the users that are evaluated
 };
 
 }  // namespace hemiola

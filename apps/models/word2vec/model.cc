@@ -47,11 +47,11 @@ struct LoadedText {
 };
 
 // Normalises the words of a query as the training text was normalised (data.words = "plain").
-class PlainAnswers final : public Predictor {
+class PlainWordPredictor final : public Predictor {
  public:
-  explicit PlainAnswers(std::unique_ptr<Predictor> words) : words_(std::move(words)) {}
+  explicit PlainWordPredictor(std::unique_ptr<Predictor> words) : words_(std::move(words)) {}
 
-  const char* measure() const override { return words_->measure(); }
+  const char* score_name() const override { return words_->score_name(); }
   std::vector<Answer> answer(std::span<const std::string> parts, uint32_t top) override {
     std::vector<std::string> plain(parts.begin(), parts.end());
     for (std::string& part : plain) {
@@ -114,7 +114,7 @@ class Word2VecModel final : public Model {
                   const Runner& run) const override {
     auto text = std::make_shared<LoadedText>();
     const TextOptions how{text_.min_count, data.hold_out, text_.spelling};
-    uint64_t digest = read_cached(shape.packed, packed_from(data), run, text->corpus,
+    uint64_t digest = read_cached(shape.cache, packed_from(data), run, text->corpus,
                                   [&](Corpus& corpus, const Runner& r) {
                                     if (!data.memory)
                                       return read_text(listed_files(data.train), how, r, corpus);
@@ -142,7 +142,7 @@ class Word2VecModel final : public Model {
             {},
             digest,
             memory_limit(
-                shape.packed, [set = &text->corpus](DataFields& f) { f("tokens", set->tokens); },
+                shape.cache, [set = &text->corpus](DataFields& f) { f("tokens", set->tokens); },
                 text->corpus.tokens.size())};
   }
 
@@ -150,7 +150,7 @@ class Word2VecModel final : public Model {
                                        const ModelReader& model) const override {
     auto answers = Model::predictor(data, question, model);
     if (text_.spelling == Spelling::as_is) return answers;
-    return std::make_unique<PlainAnswers>(std::move(answers));
+    return std::make_unique<PlainWordPredictor>(std::move(answers));
   }
 
  private:

@@ -27,7 +27,7 @@ Word2VecWindows::Word2VecWindows(std::span<const uint32_t> tokens,
   }
 }
 
-double Word2VecWindows::keep_chance(uint32_t word) const {
+double Word2VecWindows::keep_probability(uint32_t word) const {
   return static_cast<double>(keep_[word]) / UINT32_MAX;
 }
 

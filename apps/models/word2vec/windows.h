@@ -18,7 +18,7 @@ class Word2VecWindows {
                   uint64_t seed);
 
   uint64_t size() const { return tokens_.size(); }
-  double keep_chance(uint32_t word) const;
+  double keep_probability(uint32_t word) const;
 
   // Separates two sentences in Block::words.
   static constexpr uint32_t kBreak = UINT32_MAX;

@@ -111,7 +111,7 @@ TEST(Word2VecWindows, Words_are_kept_as_often_as_the_published_rule_says) {
     const double chance = std::min(1.0, std::sqrt(ratio) + ratio);
     const double sigma = std::sqrt(chance * (1 - chance) / times);
     EXPECT_NEAR(kept[w] / times, chance, 4.5 * sigma + 1e-9) << w;
-    EXPECT_NEAR(windows.keep_chance(w), chance, 1e-6);
+    EXPECT_NEAR(windows.keep_probability(w), chance, 1e-6);
     (chance < 1 ? thinned : whole) = true;
   }
   EXPECT_TRUE(thinned && whole);

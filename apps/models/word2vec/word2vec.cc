@@ -58,12 +58,12 @@ const Word2VecData& checked(const Word2VecData& data, const Word2VecOptions& opt
   return data;
 }
 
-Word2VecOptions with_defaults(Word2VecOptions o, size_t tokens, std::string& pace) {
+Word2VecOptions with_defaults(Word2VecOptions o, size_t tokens, std::string& scaling_text) {
   StepScaling own = step_scaling_for_rows(o.parallelism, o.batch, false, tokens);
   // A merge adds the nodes' updates but clips large ones, so the rate grows only slowly: by a
   // factor of 1.26 on 4 nodes and 1.59 on 16.
   if (o.parallelism.merges) own.rate = std::pow(own.rate, 1.0F / 6);
-  pace = apply_step_scaling(o, own);
+  scaling_text = apply_step_scaling(o, own);
   if (o.block == 0) {
     const size_t share = tokens / 16 / std::max(o.workers, 1U);
     o.block = std::max(o.batch, static_cast<uint32_t>(std::min<size_t>(share, kLargestBlock)));
@@ -93,7 +93,7 @@ Word2VecTask::Word2VecTask(const Word2VecData& data, const Word2VecOptions& opti
   }
   for (uint32_t w = 0; w < data.counts.size(); ++w) {
     uses_.push_back(
-        static_cast<float>(static_cast<double>(data.counts[w]) * windows_.keep_chance(w)));
+        static_cast<float>(static_cast<double>(data.counts[w]) * windows_.keep_probability(w)));
   }
   weights_ = std::make_shared<const std::vector<float>>(std::move(weights));
   if (data.held_tokens.empty()) return;

@@ -14,23 +14,23 @@ namespace hemiola {
 // A user-based nearest-neighbour estimate: the items of another user count with the cube of the
 // cosine similarity between the two users' sets of items. On large data it uses an evenly spaced
 // sample of the users, so that a query takes about a millisecond.
-class Takers {
+class ItemChoice {
  public:
   // Items are numbered below `items`.
-  Takers(const KnownItems& known, uint32_t items);
+  ItemChoice(const KnownItems& known, uint32_t items);
 
   // Returns for each item the log probability that `user`, who has chosen the items `taken`,
   // chooses it. For a user without items this follows popularity alone.
-  std::vector<float> log_chances(uint32_t user, std::span<const uint32_t> taken) const;
+  std::vector<float> log_probabilities(uint32_t user, std::span<const uint32_t> taken) const;
 
  private:
-  struct Person {
+  struct SampledUser {
     uint32_t user;
-    uint32_t begin, end;  // in taken_
+    uint32_t begin, end;  // in items_
   };
-  std::vector<Person> people_;
-  std::vector<uint32_t> taken_;
-  std::vector<float> common_;  // by item: the part of the probability that is due to popularity
+  std::vector<SampledUser> users_;
+  std::vector<uint32_t> items_;
+  std::vector<float> popularity_;  // by item: the part of the probability that is due to popularity
 };
 
 }  // namespace hemiola
