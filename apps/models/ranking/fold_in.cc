@@ -8,7 +8,10 @@
 
 #include "hemiola/core/check.h"
 #include "hemiola/core/random.h"
+#include "hemiola/io/publish.h"
+#include "hemiola/io/safetensors.h"
 #include "hemiola/kernels/vec.h"
+#include "hemiola/storage/names_file.h"
 #include "models/ranking/least_squares.h"
 #include "models/user_items.h"
 
