@@ -2,6 +2,7 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <filesystem>
 #include <iterator>
 #include <span>
 #include <sstream>
@@ -73,6 +74,9 @@ void add_launching(CLI::App& app, Command& command, Raw& raw) {
   app.add_option("--ssh", command.launching.ssh,
                  "starts a command on a host; else `ssh -o BatchMode=yes`")
       ->type_name("COMMAND");
+}
+
+void add_ray(CLI::App& app, Command& command) {
   // The command that pip installs takes --on itself, and names a program that stands in for nodes.
   app.add_option("--on", "start the nodes on a Ray cluster")
       ->type_name("ray")
@@ -84,7 +88,8 @@ void add_launching(CLI::App& app, Command& command, Raw& raw) {
 
 // For commands about a running job, which is found by its name or folder.
 void add_running(CLI::App& app, Command& command, const char* which) {
-  app.add_option("job", command.job_file, "the job file (TOML)")->required()->type_name("JOB.toml");
+  app.add_option("job", command.job_file, "the job's file or name; not needed with --out")
+      ->type_name("JOB");
   app.add_option("settings", command.overrides, "settings that override the job file's")
       ->type_name("key=value");
   add_out(app, command, "the newest run of the job that is alive");
@@ -325,7 +330,7 @@ std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv
   app.set_version_flag("--version", std::string("hemiola " HEMIOLA_VERSION));
   app.require_subcommand(1);
   CLI::App* train = app.add_subcommand("train", "train the job's model on this machine or cluster");
-  CLI::App* run = add_run(app, command);
+  CLI::App* run = add_run_command(app, command, raw);
   CLI::App* tune = app.add_subcommand("tune", "find settings with which it learns better");
   CLI::App* join = app.add_subcommand("join", "add nodes to a running job");
   CLI::App* leave = app.add_subcommand("leave", "remove nodes from a running job");
@@ -347,6 +352,7 @@ std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv
   for (CLI::App* a : {train, sim}) add_events(*a, command);
   for (CLI::App* a : {train, sim}) add_stalls(*a, command, raw);
   add_launching(*train, command, raw);
+  add_ray(*train, command);
   add_time(*tune, raw);
   add_running(*join, command,
               "run this node here; for jobs with etcd that another launcher has started");
@@ -362,12 +368,13 @@ std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv
       ->type_name("NAME/7");
   calibrate->add_option("--calibration", command.calibration, "the file to write")
       ->type_name("FILE");
-  node->add_option("fd", command.control_fd)->required();
   serve_membership->add_option("path", command.views)->required();
   if (argc == 1) return Stop{2, app.help()};
   if (const auto unknown = unknown_command(argv[1])) return Stop{2, *unknown};
   try {
-    app.parse(argc, argv);
+    std::vector<std::string> words = split_off_program(*run, {argv + 1, argv + argc}, command);
+    std::ranges::reverse(words);  // CLI11 takes them from the back
+    app.parse(words);
   } catch (const CLI::ParseError& error) {
     return stop_with(app, error);
   }
@@ -385,7 +392,9 @@ std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv
                  : listed->parsed()           ? Verb::runs
                  : serve_membership->parsed() ? Verb::serve_membership
                                               : Verb::node;
-  if (run->parsed()) return with_words(std::move(command), run->remaining());
+  if (run->parsed()) command.verb = Verb::run;
+  if (node->parsed() && !command.launching.command.empty()) command.verb = Verb::remote_wrapper;
+  if (const auto stop = check_target(command)) return *stop;
   finish(command, raw);
   return command;
 }

@@ -12,7 +12,7 @@
 #include "cli/predict.h"
 #include "cli/runs.h"
 #include "hemiola/config/flags.h"
-#include "hemiola/launch/launch.h"
+#include "hemiola/launch.h"
 #include "job/job_text.h"
 
 namespace hemiola {
@@ -30,6 +30,7 @@ enum class Verb : uint8_t {
   join,
   leave,
   node,
+  remote_wrapper,
   serve_membership,
   inspect,
   runs
@@ -44,24 +45,23 @@ struct NodesOptions {
 struct Command {
   Verb verb{};
   std::string job_file;
+  std::string job_name;                // for Verb::join and Verb::leave, instead of a job file
   std::string model;                   // for Verb::options; empty: all models
   bool all_options = false;            // for Verb::options: also the uncommon settings
   std::vector<std::string> overrides;  // "key=value"
   Flags flags;                         // `out` is empty if not given
   std::string calibration = "runs/calibration.json";
   Duration tuning_time = seconds(600);
-  LaunchOptions launching;  // without `program`
+  // Has `command` for Verb::run and Verb::remote_wrapper. `program` is empty unless it was named.
+  LaunchOptions launching;
   NodesOptions nodes;
-  std::vector<std::string> words;  // what Verb::run starts
   DataSetOptions data;
   ExportOptions exporting;
   PredictOptions predicting;
   std::optional<std::string> resume;  // what --resume names; an empty text: the newest run
   InspectOptions inspecting;
   RunsOptions listing;
-  // For Verb::node and Verb::serve_membership, which only the launcher uses.
-  int control_fd = -1;
-  std::string views;
+  std::string views;  // for Verb::serve_membership: the path of the socket
 };
 
 // Nothing is left to do: the user asked for help or the version, or made a mistake.

@@ -7,6 +7,7 @@
 
 #include "hemiola/core/check.h"
 #include "hemiola/io/untrusted.h"
+#include "hemiola/storage/run_folder.h"
 
 namespace hemiola {
 namespace {
@@ -80,6 +81,14 @@ std::optional<ControlResponse> ask_supervisor(const std::string& run_folder,
     throw Error("the launcher of " + run_folder + " does not answer");
   }
   return ControlResponse{said->substr(0, line) == "yes", said->substr(line + 1)};
+}
+
+std::optional<ControlResponse> ask_running_job(const std::string& folder,
+                                               const ControlRequest& request) {
+  for (const std::string& run : runs_in(folder)) {
+    if (auto response = ask_supervisor(run, request)) return response;
+  }
+  return std::nullopt;
 }
 
 }  // namespace hemiola

@@ -2,26 +2,14 @@
 // user can reach. The file `launcher` in the run's folder holds its path.
 #pragma once
 
-#include <cstdint>
 #include <functional>
 #include <optional>
 #include <string>
-#include <vector>
 
+#include "hemiola/launch.h"
 #include "hemiola/net/membership/questions.h"
 
 namespace hemiola {
-
-struct ControlRequest {
-  enum class What : uint8_t { join, leave };
-  What what{};
-  uint32_t count = 1;           // how many nodes,
-  std::vector<uint32_t> nodes;  // or which ones; only to leave
-};
-struct ControlResponse {
-  bool ok = false;
-  std::string text;  // lines for the user
-};
 
 class ControlSocket {
  public:

@@ -33,7 +33,7 @@ class ControlSocketTest : public testing::Test {
   }
 
   const test::TempFolder folder_;
-  const std::string socket_ = folder_.path("desk"), out_ = folder_.path("run");
+  const std::string socket_ = folder_.path("control"), out_ = folder_.path("run");
 };
 
 TEST_F(ControlSocketTest, A_request_and_its_answer_come_as_they_were) {

@@ -1,14 +1,27 @@
 #include "hemiola/launch/external.h"
 
-#include "hemiola/core/check.h"
+#include <unistd.h>
+
+#include "hemiola/error.h"
 #include "hemiola/launch/secret.h"
 #include "hemiola/net/address.h"
 #include "hemiola/net/socket.h"
 
 namespace hemiola {
-void check_meeting(const Job& job, bool launched) {
-  const std::string& at = job.meeting.rendezvous;
-  if (!job.meeting.secret_file.empty()) secret_in(job.meeting.secret_file);
+
+Environment environment() {
+  Environment all;
+  for (char** entry = environ; *entry != nullptr; ++entry) {
+    const std::string text = *entry;
+    const size_t at = text.find('=');
+    if (at != std::string::npos) all[text.substr(0, at)] = text.substr(at + 1);
+  }
+  return all;
+}
+
+void check_meeting(const EngineConfig& config, bool launched) {
+  const std::string& at = config.meeting.rendezvous;
+  if (!config.meeting.secret_file.empty()) secret_in(config.meeting.secret_file);
   if (at.empty()) return;
   if (!at.starts_with("tcp:") || net::Address::parse(at).port == 0) {
     throw Error("`cluster.rendezvous` is " + at + " and must be tcp:HOST:PORT");
@@ -20,7 +33,8 @@ void check_meeting(const Job& job, bool launched) {
   }
 }
 
-NodePlace external_place(const LaunchPlace& launched, const Job& job, Progress& progress) {
+NodePlace external_place(const LaunchPlace& launched, const EngineConfig& config,
+                         Progress& progress) {
   NodePlace place;
   place.self = NodeId{launched.rank};
   place.comes_later = launched.later;
@@ -28,8 +42,8 @@ NodePlace external_place(const LaunchPlace& launched, const Job& job, Progress& 
   const net::Address rendezvous = net::Address::parse(launched.rendezvous);
   const net::SocketAddress at = net::resolve(rendezvous).front();
   const bool local = at.is_local();
-  if (!job.meeting.secret_file.empty()) {
-    place.secret = secret_in(job.meeting.secret_file);
+  if (!config.meeting.secret_file.empty()) {
+    place.secret = secret_in(config.meeting.secret_file);
   } else if (local) {
     place.secret = secret_of_user();
   } else {

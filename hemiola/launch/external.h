@@ -4,18 +4,20 @@
 
 #include <string>
 
-#include "hemiola/launch/rendezvous.h"
-#include "hemiola/train/run_node.h"
-#include "job/job.h"
+#include "hemiola/config/engine_config.h"
+#include "hemiola/launch.h"
+#include "hemiola/launch/node_place.h"
+#include "hemiola/report/progress.h"
 
 namespace hemiola {
 
 // Throws Error if `cluster.rendezvous` or `cluster.secret_file` cannot be right, also for a run
 // that could do without. `launched`: something has told this process which nodes there are.
-void check_meeting(const Job& job, bool launched);
+void check_meeting(const EngineConfig& config, bool launched);
 
 // The secret is in cluster.secret_file. Without it all nodes must be on one machine, and use the
 // secret of the user who runs them. Throws Error.
-NodePlace external_place(const LaunchPlace& launched, const Job& job, Progress& progress);
+NodePlace external_place(const LaunchPlace& launched, const EngineConfig& config,
+                         Progress& progress);
 
 }  // namespace hemiola

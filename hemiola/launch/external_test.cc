@@ -6,7 +6,6 @@
 
 #include "hemiola/core/check.h"
 #include "hemiola/net/socket.h"
-#include "job/job_text.h"
 
 namespace hemiola {
 namespace {
@@ -24,9 +23,9 @@ LaunchPlace place(uint32_t rank, const std::string& rendezvous) {
   return {"torchrun", rank, 2, rank, rendezvous};
 }
 
-NodePlace place_of(const LaunchPlace& launched, const Job& job = make_job({})) {
+NodePlace place_of(const LaunchPlace& launched) {
   Progress progress({});
-  return external_place(launched, job, progress);
+  return external_place(launched, EngineConfig{}, progress);
 }
 
 TEST(LaunchExternal, On_the_loopback_interface_nothing_needs_to_be_said) {
@@ -45,16 +44,18 @@ TEST(LaunchExternal, Several_machines_need_a_secret) {
 }
 
 TEST(LaunchExternal, What_cannot_be_right_is_refused_also_where_it_is_not_needed) {
-  const auto error = [](const std::string& setting, bool launched) {
-    return error_of([&] { check_meeting(make_job({setting}), launched); });
+  const auto error = [](const MeetingOptions& meeting, bool launched) {
+    EngineConfig config;
+    config.meeting = meeting;
+    return error_of([&] { check_meeting(config, launched); });
   };
-  EXPECT_NE(error("cluster.secret_file=/no/such/file", false).find("/no/such/file"),
+  EXPECT_NE(error({.secret_file = "/no/such/file"}, false).find("/no/such/file"),
             std::string::npos);
   for (const std::string wrong : {"nonsense", "unix:/tmp/x", "tcp:here:0", "tcp:here"}) {
-    EXPECT_NE(error("cluster.rendezvous=" + wrong, true).find(wrong), std::string::npos) << wrong;
+    EXPECT_NE(error({.rendezvous = wrong}, true).find(wrong), std::string::npos) << wrong;
   }
-  EXPECT_EQ(error("cluster.rendezvous=tcp:here:1", true), "");
-  EXPECT_NE(error("cluster.rendezvous=tcp:here:1", false).find("set RANK"), std::string::npos);
+  EXPECT_EQ(error({.rendezvous = "tcp:here:1"}, true), "");
+  EXPECT_NE(error({.rendezvous = "tcp:here:1"}, false).find("set RANK"), std::string::npos);
 }
 
 TEST(LaunchExternal, A_job_of_one_listens_nowhere) {

@@ -1,1 +1,1 @@
-hemiola_folder(launch train storage report job net sim cluster table average models data core)
+hemiola_folder(launch config storage report net cluster io core)

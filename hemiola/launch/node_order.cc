@@ -1,16 +1,36 @@
 #include "hemiola/launch/node_order.h"
 
-#include "hemiola/core/check.h"
+#include <unistd.h>
+
+#include <cerrno>
+
 #include "hemiola/core/wire.h"
-#include "hemiola/train/run_choice.h"
-#include "job/job_text.h"
+#include "hemiola/error.h"
+#include "hemiola/launch/run_identity.h"
 
 namespace hemiola {
+namespace {
+
+constexpr uint32_t kMaxOrderBytes = 1 << 24;
+constexpr const char* kMalformedOrder = "the launcher's order cannot be read";
+
+void read_exactly(int fd, void* into, size_t size) {
+  char* at = static_cast<char*>(into);
+  while (size > 0) {
+    const ssize_t n = ::read(fd, at, size);
+    if (n < 0 && errno == EINTR) continue;
+    if (n <= 0) throw Error("the launcher has sent no order");
+    at += n;
+    size -= static_cast<size_t>(n);
+  }
+}
+
+}  // namespace
 
 Bytes encode(const NodeOrder& order) {
   Writer w;
-  w.put(static_cast<uint32_t>(order.job.named.size()));
-  for (const Job::Named& n : order.job.named) w.put_text(n.key).put_text(n.text).put_text(n.where);
+  w.put(static_cast<uint32_t>(order.settings.size()));
+  for (const auto& s : order.settings) w.put_text(s.key).put_text(s.text).put_text(s.where);
   const Flags& f = order.flags;
   w.put_text(run_text(f));
   w.put(f.json).put(f.quiet).put(f.verbose).put(f.terminal).put(f.colour);
@@ -18,21 +38,23 @@ Bytes encode(const NodeOrder& order) {
   const NodePlace& p = order.place;
   w.put(p.self).put_text(p.listen).put_text(p.host).put_text(p.rendezvous).put_text(p.secret);
   w.put_text(p.views).put(p.comes_later).put(p.instance);
+  w.put_text(order.name).put(order.nodes).put(order.user_program);
+  w.put(static_cast<uint32_t>(order.environment.size()));
+  for (const auto& [name, value] : order.environment) w.put_text(name).put_text(value);
   return std::move(w).take();
 }
 
 NodeOrder decode_order(const Bytes& bytes) {
   NodeOrder order;
   Reader r(bytes);
-  const auto count = r.get<uint32_t>();
-  JobText job;
-  for (uint32_t i = 0; i < count && r.ok(); ++i) {
-    const std::string key = r.get_text();
-    const std::string text = r.get_text();
-    job.add({key, text, false, r.get_text(), ""});
+  for (auto left = r.get<uint32_t>(); left > 0 && r.ok(); --left) {
+    EngineConfig::Named& setting = order.settings.emplace_back();
+    setting.key = r.get_text();
+    setting.text = r.get_text();
+    setting.where = r.get_text();
   }
   Flags& f = order.flags;
-  const bool knows_run = read_run(r.get_text(), f);
+  const bool has_run = read_run(r.get_text(), f);
   f.json = r.get<bool>();
   f.quiet = r.get<bool>();
   f.verbose = r.get<bool>();
@@ -50,9 +72,24 @@ NodeOrder decode_order(const Bytes& bytes) {
   order.place.views = r.get_text();
   order.place.comes_later = r.get<bool>();
   order.place.instance = r.get<uint64_t>();
-  if (!knows_run || !r.finished()) throw Error("the launcher's order cannot be read");
-  order.job = make_job(job);
+  order.name = r.get_text();
+  order.nodes = r.get<uint32_t>();
+  order.user_program = r.get<bool>();
+  for (auto left = r.get<uint32_t>(); left > 0 && r.ok(); --left) {
+    const std::string name = r.get_text();
+    order.environment[name] = r.get_text();
+  }
+  if (!has_run || !r.finished()) throw Error(kMalformedOrder);
   return order;
+}
+
+NodeOrder receive_order(int fd) {
+  uint32_t size = 0;
+  read_exactly(fd, &size, sizeof size);
+  if (size > kMaxOrderBytes) throw Error(kMalformedOrder);
+  MutableBytes bytes(size);
+  read_exactly(fd, bytes.data(), size);
+  return decode_order(std::move(bytes).freeze());
 }
 
 }  // namespace hemiola

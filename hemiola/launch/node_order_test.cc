@@ -3,14 +3,17 @@
 #include <gtest/gtest.h>
 
 #include "hemiola/core/check.h"
-#include "job/job_text.h"
 
 namespace hemiola {
 namespace {
 
 NodeOrder example() {
   NodeOrder order;
-  order.job = make_job({"sync.scheme=ssp(3)", "sync.tables.factors=bsp", "cluster.nodes=3"});
+  order.settings = {{"sync.scheme", "ssp(3)", "job.toml:3"}, {"cluster.nodes", "3", "--nodes"}};
+  order.name = "ratings";
+  order.nodes = 3;
+  order.user_program = true;
+  order.environment = {{"RANK", "2"}, {"WORLD_SIZE", "3"}};
   order.flags.out = "runs/x";
   order.flags.mark = "0a1b2c3d";
   order.flags.quiet = true;
@@ -22,27 +25,34 @@ NodeOrder example() {
   return order;
 }
 
-TEST(NodeOrder, What_was_told_is_what_is_heard) {
+TEST(NodeOrder, Decoding_restores_every_field) {
   const NodeOrder order = example();
-  const NodeOrder heard = decode_order(encode(order));
-  EXPECT_EQ(heard.job.values, order.job.values);
-  EXPECT_EQ(heard.flags.out, "runs/x");
-  EXPECT_EQ(heard.flags.mark, "0a1b2c3d");
-  EXPECT_TRUE(heard.flags.quiet);
-  EXPECT_EQ(heard.flags.stall_chance, 0.25);
-  EXPECT_EQ(heard.place.instance, order.place.instance);
-  EXPECT_EQ(heard.flags.throwing_node, 3u);
-  EXPECT_EQ(heard.flags.throwing_step, 40u);
-  EXPECT_EQ(heard.flags.resume.path, "runs/x/checkpoints/ckpt-000007");
-  EXPECT_EQ(heard.flags.resume.epoch, 6U);
-  EXPECT_EQ(heard.flags.resume.planned_workers, 8U);
-  EXPECT_EQ(heard.flags.resume.number, 7U);
-  EXPECT_EQ(heard.flags.resume.last, 9U);
-  EXPECT_EQ(heard.place.self, NodeId{2});
-  EXPECT_EQ(heard.place.listen, "unix:/tmp/a");
-  EXPECT_EQ(heard.place.host, "here");
-  EXPECT_EQ(heard.place.rendezvous, "unix:/tmp/b");
-  EXPECT_EQ(heard.place.secret, "secret");
+  const NodeOrder decoded = decode_order(encode(order));
+  ASSERT_EQ(decoded.settings.size(), 2U);
+  EXPECT_EQ(decoded.settings[0].key, "sync.scheme");
+  EXPECT_EQ(decoded.settings[0].text, "ssp(3)");
+  EXPECT_EQ(decoded.settings[0].where, "job.toml:3");
+  EXPECT_EQ(decoded.name, "ratings");
+  EXPECT_EQ(decoded.nodes, 3U);
+  EXPECT_TRUE(decoded.user_program);
+  EXPECT_EQ(decoded.environment, order.environment);
+  EXPECT_EQ(decoded.flags.out, "runs/x");
+  EXPECT_EQ(decoded.flags.mark, "0a1b2c3d");
+  EXPECT_TRUE(decoded.flags.quiet);
+  EXPECT_EQ(decoded.flags.stall_chance, 0.25);
+  EXPECT_EQ(decoded.place.instance, order.place.instance);
+  EXPECT_EQ(decoded.flags.throwing_node, 3u);
+  EXPECT_EQ(decoded.flags.throwing_step, 40u);
+  EXPECT_EQ(decoded.flags.resume.path, "runs/x/checkpoints/ckpt-000007");
+  EXPECT_EQ(decoded.flags.resume.epoch, 6U);
+  EXPECT_EQ(decoded.flags.resume.planned_workers, 8U);
+  EXPECT_EQ(decoded.flags.resume.number, 7U);
+  EXPECT_EQ(decoded.flags.resume.last, 9U);
+  EXPECT_EQ(decoded.place.self, NodeId{2});
+  EXPECT_EQ(decoded.place.listen, "unix:/tmp/a");
+  EXPECT_EQ(decoded.place.host, "here");
+  EXPECT_EQ(decoded.place.rendezvous, "unix:/tmp/b");
+  EXPECT_EQ(decoded.place.secret, "secret");
 }
 
 TEST(NodeOrder, A_cut_off_order_is_refused) {

@@ -1,156 +1,138 @@
 #include "hemiola/launch/places.h"
 
-#include <fcntl.h>
-#include <sys/file.h>
+#include <fmt/core.h>
 #include <sys/random.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include <cerrno>
-#include <cstdlib>
-#include <cstring>
 #include <filesystem>
-#include <system_error>
 
-#include "hemiola/core/check.h"
 #include "hemiola/core/text/failure_text.h"
-#include "hemiola/io/file_store.h"
+#include "hemiola/error.h"
 #include "hemiola/launch/secret.h"
 #include "hemiola/net/address.h"
 #include "hemiola/net/membership/etcd_store.h"
 #include "hemiola/net/membership/membership_store.h"
 #include "hemiola/net/socket.h"
-#include "hemiola/train/run_options.h"
 
 namespace hemiola {
 namespace {
 
-// Where node 0 listens on another machine: below the ports that systems assign themselves.
-constexpr uint32_t kFirstPort = 20000;
-constexpr uint32_t kPorts = 10000;
-
 template <class T>
-void draw(T* into, size_t size) {
-  if (::getrandom(into, size, 0) == static_cast<ssize_t>(size)) return;
+T random_value() {
+  T value{};
+  if (::getrandom(&value, sizeof value, 0) == static_cast<ssize_t>(sizeof value)) return value;
   throw Error("cannot draw a random number: " + errno_text(errno));
 }
 
+// For a listener on another machine, where we cannot ask for a free port. The range is below the
+// ports that operating systems assign by themselves.
 uint32_t random_port() {
-  uint32_t number = 0;
-  draw(&number, sizeof number);
-  return kFirstPort + number % kPorts;
+  constexpr uint32_t kLowest = 20000, kCount = 10000;
+  return kLowest + random_value<uint32_t>() % kCount;
 }
 
-constexpr const char* kPrivate = "hemiola-";
-constexpr const char* kAlive = "/launcher-is-alive";
-
-// Removes folders of this user whose process is gone.
-void remove_left_behind(const std::string& in) {
-  for (const std::string& name : names_in(in)) {
-    if (!name.starts_with(kPrivate)) continue;
-    const std::string folder = in + "/" + name;
-    struct stat info {};
-    if (::lstat(folder.c_str(), &info) != 0 || info.st_uid != ::geteuid()) continue;
-    const net::Fd file(::open((folder + kAlive).c_str(), O_RDWR | O_CLOEXEC | O_NOFOLLOW));
-    std::error_code ignored;
-    if (file && ::flock(file.get(), LOCK_EX | LOCK_NB) == 0) {
-      std::filesystem::remove_all(folder, ignored);
-    }
-  }
-}
-
-// A port of the loopback interface that is free at the moment.
-std::string free_loopback_address() {
-  const net::Listener listener = net::Listener::open("tcp:127.0.0.1:0");
-  return listener.address();
-}
+// An address on the loopback interface whose port is free at the moment.
+std::string free_loopback_address() { return net::Listener::open("tcp:127.0.0.1:0").address(); }
 
 }  // namespace
 
-// Its name tells others that it is alive only when the lock is there.
-PrivateFolder::PrivateFolder(const std::string& in) {
-  remove_left_behind(in);
-  std::string draft = in + "/." + kPrivate + "XXXXXX";
-  if (!::mkdtemp(draft.data())) {
-    throw Error("cannot make a folder in " + in +
-                " for the sockets of the nodes: " + errno_text(errno));
-  }
-  alive_ = net::Fd(::open((draft + kAlive).c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
-  if (alive_) ::flock(alive_.get(), LOCK_EX | LOCK_NB);
-  path_ = in + "/" + draft.substr(in.size() + 2);
-  std::filesystem::rename(draft, path_);
-}
-
-PrivateFolder::~PrivateFolder() {
-  std::error_code ignored;
-  std::filesystem::remove_all(path_, ignored);
-}
-
-LaunchPlaces::LaunchPlaces(const Job& job, const Flags& flags, const LaunchOptions& options)
-    : program_(options.program), ssh_(options.ssh), hosts_(options.hosts), common_{job, flags, {}} {
+LaunchPlaces::LaunchPlaces(const EngineConfig& config, const Flags& flags,
+                           const LaunchOptions& options)
+    : config_(config),
+      options_(options),
+      common_{config.named, flags, {}, config.name, config.cluster.nodes} {
+  const std::vector<std::string> built_in = {options.program, "node"};
+  command_ = options.command.empty() ? built_in : options.command;
+  common_.user_program = command_ != built_in;
+  const std::vector<std::string>& hosts = options.hosts;
   NodePlace& place = common_.place;
   place.secret = random_secret();
-  if (job.in_etcd()) net::check_etcd_access(job.meeting.etcd);  // the launcher reads etcd too
-  if (hosts_.empty()) {
+  if (config.in_etcd()) net::check_etcd_access(config.meeting.etcd);  // we read etcd too
+  if (hosts.empty()) {
     place.rendezvous = by_tcp() ? free_loopback_address() : "unix:" + folder() + "/node0";
-    if (job.survives() && !job.in_etcd()) place.views = folder() + "/views";
-    return;
+    if (config.survives() && !config.in_etcd()) place.views = folder() + "/views";
+  } else {
+    for (const std::string& name : hosts) {
+      const net::Address address = net::Address::parse("tcp:" + name + ":1");
+      hosts_are_local_ = hosts_are_local_ && net::resolve(address).front().is_local();
+    }
+    place.rendezvous = config.meeting.rendezvous;
+    if (place.rendezvous.empty()) {
+      place.rendezvous = fmt::format("tcp:{}:{}", hosts[0], random_port());
+    }
   }
-  for (const std::string& host : hosts_) {
-    const net::Address address = net::Address::parse("tcp:" + host + ":1");
-    hosts_are_here_ = hosts_are_here_ && net::resolve(address).front().is_local();
-  }
-  place.rendezvous = job.meeting.rendezvous;
-  if (place.rendezvous.empty()) {
-    place.rendezvous = "tcp:" + hosts_[0] + ":" + std::to_string(random_port());
-  }
+  if (!common_.user_program) return;
+  // A program that reads these variables with find_place() listens on the port after MASTER_PORT.
+  const uint32_t port =
+      hosts.empty() ? net::Address::parse(free_loopback_address()).port - 1u : random_port();
+  common_.environment = {{"MASTER_ADDR", hosts.empty() ? "127.0.0.1" : hosts[0]},
+                         {"MASTER_PORT", std::to_string(port)},
+                         {"WORLD_SIZE", std::to_string(config.cluster.nodes)}};
 }
 
-bool LaunchPlaces::by_tcp() const { return !hosts_.empty() || common_.job.meeting.tcp; }
-
-Whereabouts LaunchPlaces::where(uint32_t node) const {
-  if (hosts_.empty()) return {program_, "", "", ""};
-  return {program_, host(node), ssh_, std::filesystem::current_path().string()};
+const std::string& LaunchPlaces::host(uint32_t node) const {
+  return options_.hosts[node % options_.hosts.size()];
 }
 
-NodeOrder LaunchPlaces::order_for(uint32_t node, bool later) {
+NodeCommand LaunchPlaces::command_for(uint32_t node) const {
+  if (options_.hosts.empty()) return {.words = command_};
+  return {command_, host(node), options_.ssh, options_.program,
+          std::filesystem::current_path().string()};
+}
+
+NodeOrder LaunchPlaces::order_for(uint32_t node, bool later, uint32_t restarts) {
   NodeOrder order = common_;
   NodePlace& place = order.place;
   place.self = NodeId{node};
   place.comes_later = later;
-  draw(&place.instance, sizeof place.instance);
-  place.instance |= 1;  // 0 stands for none
-  if (!hosts_.empty()) {
-    const bool first = node == 0 && (!later || !job_has_begun());
-    const uint16_t port = first ? net::Address::parse(place.rendezvous).port : uint16_t{0};
-    place.listen = (hosts_are_here_ ? "tcp:127.0.0.1:" : "tcp:0.0.0.0:") + std::to_string(port);
+  place.instance = random_value<uint64_t>() | 1;  // never 0, which means "not assigned"
+  // Until there is a membership, the other nodes know only the rendezvous address.
+  const bool at_rendezvous = node == 0 && (!later || !job_has_begun());
+  if (!options_.hosts.empty()) {
+    const uint16_t port = at_rendezvous ? net::Address::parse(place.rendezvous).port : uint16_t{0};
+    place.listen = fmt::format("tcp:{}:{}", hosts_are_local_ ? "127.0.0.1" : "0.0.0.0", port);
     place.host = host(node);
     order.flags.terminal = order.flags.terminal && node == 0;
-  } else if (node == 0 && (!later || !job_has_begun())) {
+  } else if (at_rendezvous) {
     place.listen = place.rendezvous;
   } else {
-    place.listen = by_tcp() ? "tcp:127.0.0.1:0" : unix_address(node);
+    place.listen = by_tcp() ? "tcp:127.0.0.1:0" : next_unix_address(node);
   }
+  if (order.user_program) add_rank_variables(order, restarts);
   return order;
 }
 
-// Until there is a view, other nodes know only the rendezvous: node 0 must listen there.
+// The variables of torchrun, so that the program can also choose a GPU or use torch.distributed.
+void LaunchPlaces::add_rank_variables(NodeOrder& order, uint32_t restarts) const {
+  const uint32_t node = order.place.self.value;
+  const auto is_local = [&](uint32_t n) { return options_.hosts.empty() || host(n) == host(node); };
+  uint32_t local_rank = 0, local_size = 0;
+  for (uint32_t n = 0; n < node; ++n) local_rank += is_local(n);
+  for (uint32_t n = 0; n < order.nodes; ++n) local_size += is_local(n);
+  order.environment["RANK"] = std::to_string(node);
+  order.environment["LOCAL_RANK"] = std::to_string(local_rank);
+  order.environment["LOCAL_WORLD_SIZE"] = std::to_string(local_size);
+  order.environment["HEMIOLA_RESTARTS"] = std::to_string(restarts);
+}
+
 bool LaunchPlaces::job_has_begun() const {
   const auto membership = stored_membership();
   return !membership || membership->generation > Generation{0};
 }
 
 std::optional<Membership> LaunchPlaces::stored_membership() const {
-  if (!views().empty()) return net::membership_stored_at(views()).value_or(Membership{});
-  const Job& job = common_.job;
-  if (!job.in_etcd()) return std::nullopt;
-  return net::membership_stored_in(etcd_place(job, common_.place));
+  if (!store_socket().empty()) {
+    return net::membership_stored_at(store_socket()).value_or(Membership{});
+  }
+  if (!config_.in_etcd()) return std::nullopt;
+  return net::membership_stored_in(etcd_place(config_, common_.place));
 }
 
-std::string LaunchPlaces::unix_address(uint32_t node) {
-  const uint32_t times = listened_[node]++;
-  const std::string name = "unix:" + folder() + "/node" + std::to_string(node);
-  return times == 0 && node != 0 ? name : name + "-" + std::to_string(times);
+// The plain name of node 0 is the rendezvous address, which is not reused.
+std::string LaunchPlaces::next_unix_address(uint32_t node) {
+  const uint32_t used = addresses_used_[node]++;
+  const std::string name = fmt::format("unix:{}/node{}", folder(), node);
+  return used == 0 && node != 0 ? name : fmt::format("{}-{}", name, used);
 }
 
 }  // namespace hemiola

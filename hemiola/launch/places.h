@@ -1,59 +1,59 @@
-// Where the nodes of a launched job run, listen and meet.
+// Where the nodes of a supervised job run, listen and find each other.
+//
+// On one machine the nodes use Unix sockets in a private folder, and a helper process stores the
+// membership. On several hosts they use TCP, and the membership is stored in etcd if the job has
+// it, and otherwise by the leader. LaunchPlaces hides this difference from the supervisor: it
+// writes the order for each new process, and it reads the membership wherever that is stored.
 #pragma once
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
+#include <vector>
 
-#include "hemiola/launch/launch.h"
+#include "hemiola/core/membership.h"
+#include "hemiola/launch.h"
 #include "hemiola/launch/node_order.h"
-#include "hemiola/launch/process.h"
-#include "hemiola/net/socket.h"
+#include "hemiola/launch/node_process.h"
 
 namespace hemiola {
 
-// A folder that only this user can read; removed by the destructor. If this process is killed, the
-// next one of the user that makes such a folder removes it.
-class PrivateFolder {
- public:
-  // `in`: a folder that processes of this machine share.
-  explicit PrivateFolder(const std::string& in = "/tmp");
-  ~PrivateFolder();
-  PrivateFolder(const PrivateFolder&) = delete;
-  PrivateFolder& operator=(const PrivateFolder&) = delete;
-  const std::string& path() const { return path_; }
-
- private:
-  std::string path_;
-  net::Fd alive_;  // locked, on a file in the folder
-};
-
 class LaunchPlaces {
  public:
-  // Throws Error if a host is not known.
-  LaunchPlaces(const Job& job, const Flags& flags, const LaunchOptions& options);
+  // `config` and `options` must outlive this object. Throws Error if a host is unknown.
+  LaunchPlaces(const EngineConfig& config, const Flags& flags, const LaunchOptions& options);
 
+  // A private folder for sockets.
   const std::string& folder() const { return folder_.path(); }
-  // Where the launcher's membership store listens; empty: the job needs none.
-  const std::string& views() const { return common_.place.views; }
-  // What that store or etcd holds; epoch 0: no membership. Nothing: it is not known.
+  // Where the supervisor's membership store listens; empty if the job does not use one.
+  const std::string& store_socket() const { return common_.place.views; }
+  bool user_program() const { return common_.user_program; }
+
+  // What that store or etcd holds, with generation 0 if the nodes have not met yet. Returns nothing
+  // if the job has no store or if etcd does not answer.
   std::optional<Membership> stored_membership() const;
+  // Also true if the membership is unknown.
   bool job_has_begun() const;
-  Whereabouts where(uint32_t node) const;
-  // Each process of a node gets another address, because the old process may still use its own.
-  NodeOrder order_for(uint32_t node, bool later);
+
+  NodeCommand command_for(uint32_t node) const;
+  // The order for a new process of this node, which has had `restarts` processes before. Each
+  // process gets a new address, because its predecessor may still be using the old one.
+  NodeOrder order_for(uint32_t node, bool later, uint32_t restarts);
 
  private:
-  std::string host(uint32_t node) const { return hosts_[node % hosts_.size()]; }
-  bool by_tcp() const;
-  std::string unix_address(uint32_t node);
+  const std::string& host(uint32_t node) const;
+  bool by_tcp() const { return !options_.hosts.empty() || config_.meeting.tcp; }
+  std::string next_unix_address(uint32_t node);
+  void add_rank_variables(NodeOrder& order, uint32_t restarts) const;
 
   const PrivateFolder folder_;
-  const std::string program_, ssh_;
-  const std::vector<std::string> hosts_;
-  bool hosts_are_here_ = true;
-  NodeOrder common_;  // the part that is the same for all nodes
-  std::map<uint32_t, uint32_t> listened_;
+  const EngineConfig& config_;
+  const LaunchOptions& options_;
+  std::vector<std::string> command_;
+  bool hosts_are_local_ = true;
+  NodeOrder common_;                             // the part that is the same for all nodes
+  std::map<uint32_t, uint32_t> addresses_used_;  // by node
 };
 
 }  // namespace hemiola

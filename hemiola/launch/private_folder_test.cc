@@ -1,5 +1,3 @@
-#include "hemiola/launch/places.h"
-
 #include <gtest/gtest.h>
 #include <signal.h>
 #include <sys/wait.h>
@@ -8,6 +6,7 @@
 #include <filesystem>
 
 #include "hemiola/io/temp_folder.h"
+#include "hemiola/launch.h"
 
 namespace hemiola {
 namespace {

@@ -1,4 +1,4 @@
-#include "hemiola/launch/table.h"
+#include "hemiola/launch/exit_table.h"
 
 #include <gtest/gtest.h>
 

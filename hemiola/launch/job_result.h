@@ -1,0 +1,39 @@
+// The end of a supervised job: its exit code, and the explanation for the user.
+//
+// When a job fails, most of its processes end with an error, but usually one of them is the cause
+// and the others only follow. The supervisor records the facts below while the job runs. Once all
+// processes have ended, conclude() finds the cause and prints each distinct reason once.
+#pragma once
+
+#include <string>
+
+#include "hemiola/launch/node_process.h"
+
+namespace hemiola {
+
+struct JobResult {
+  bool user_program = false;
+  uint32_t nodes = 1;  // at the start of the job
+  NodeProcess::Clock::time_point start_time = NodeProcess::Clock::now();
+
+  bool done = false;           // some node has reported that the job has ended gracefully
+  bool stopped_early = false;  // it did so on request, before all work was done
+  bool any_left = false;       // some node has left while the job continued
+  int interrupt_signal = 0;    // the signal that the supervisor has received; 0: none
+  const NodeProcess* first_failed = nullptr;
+  // The process that holds the only copy of the membership, if the job has no separate store.
+  const NodeProcess* membership_holder = nullptr;
+};
+
+// True if the process was killed or removed, or has lost its peers. The job itself may be sound
+// then, so that another attempt can succeed.
+bool failed_transiently(const NodeProcess& process);
+
+// Prints why the job has failed, if it has, and returns its exit code (core/exit_status.h).
+// REQUIRES: all processes have ended.
+int conclude(const JobResult& result, const NodeProcesses& processes);
+
+// Prints "hemiola: LINE" on standard error.
+void print_notice(const std::string& line);
+
+}  // namespace hemiola

@@ -1,0 +1,66 @@
+// What a node tells its supervisor.
+//
+// The supervisor must know whether a process has finished the job, has left it, was removed from it
+// or has failed. An exit code cannot say this, because a user program has exit codes of its own and
+// may keep running long after the job. So a node reports on its control connection:
+//
+//   'j'                            it joins the job, and from now on owes an outcome
+//   'f'                            it has seen the end of the job and is writing its results
+//   'r' status code size reason    its outcome: one byte each, four bytes, and `size` bytes of text
+//
+// Over ssh there is no connection in this direction. There the remote wrapper receives the outcome
+// and passes it on as an exit code from a reserved range.
+#pragma once
+
+#include <exception>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "hemiola/core/exit_status.h"
+#include "hemiola/error.h"
+
+namespace hemiola {
+
+inline constexpr char kJoinedMessage = 'j';
+
+struct NodeOutcome {
+  int status = kFailedStatus;              // as exit_status_for_launcher() in core/exit_status.h
+  ErrorCode code = ErrorCode::job_failed;  // the specific cause, if one is known
+  std::string reason;                      // of a failure; it is printed, but never interpreted
+};
+
+NodeOutcome node_outcome(const JobOver& over);
+NodeOutcome node_outcome(const std::exception& error);
+
+// The message that reports this outcome.
+std::string encode_outcome(const NodeOutcome& outcome);
+
+// All that a node has reported so far. Its messages may arrive in arbitrary fragments.
+class NodeReports {
+ public:
+  void append(std::string_view bytes);
+
+  bool joined() const { return joined_; }
+  bool finishing() const { return finishing_ || outcome_; }
+  // Only the first outcome counts.
+  const std::optional<NodeOutcome>& outcome() const { return outcome_; }
+
+ private:
+  std::string unparsed_;
+  bool joined_ = false;
+  bool finishing_ = false;
+  std::optional<NodeOutcome> outcome_;
+};
+
+// The remote wrapper's exit codes from here up to 254 stand for outcomes.
+inline constexpr int kFirstWrapperCode = 240;
+// ssh exits with this code if its connection fails or if a signal has ended the remote program. The
+// wrapper uses it for a command that was killed.
+inline constexpr int kLostOverSsh = 255;
+
+// These conversions keep the status. They drop the reason, and every code except job_over.
+int wrapper_code_of(const NodeOutcome& outcome);
+std::optional<NodeOutcome> outcome_of_wrapper_code(int code);
+
+}  // namespace hemiola

@@ -1,0 +1,40 @@
+#include "hemiola/launch/node_outcome.h"
+
+#include <gtest/gtest.h>
+
+namespace hemiola {
+namespace {
+
+TEST(NodeReports, Messages_may_arrive_byte_by_byte_and_only_the_first_outcome_counts) {
+  const std::string first = encode_outcome({kEarlyStatus, ErrorCode::cut_off, "r, j and f"});
+  NodeReports reports;
+  reports.append("j");
+  EXPECT_TRUE(reports.joined());
+  for (const char& byte : first) {
+    EXPECT_FALSE(reports.finishing());
+    reports.append({&byte, 1});
+  }
+  reports.append(encode_outcome({}));
+  ASSERT_TRUE(reports.outcome());
+  EXPECT_EQ(reports.outcome()->status, kEarlyStatus);
+  EXPECT_EQ(reports.outcome()->code, ErrorCode::cut_off);
+  EXPECT_EQ(reports.outcome()->reason, "r, j and f");
+}
+
+TEST(NodeOutcome, Every_status_survives_the_exit_code_of_the_remote_wrapper) {
+  for (const int status : {kDoneStatus, kFailedStatus, kAgainStatus, kEarlyStatus, kFencedStatus,
+                           kLeftStatus, kAloneStatus}) {
+    EXPECT_EQ(outcome_of_wrapper_code(wrapper_code_of({.status = status})).value().status, status);
+    EXPECT_FALSE(outcome_of_wrapper_code(status));
+  }
+  EXPECT_FALSE(outcome_of_wrapper_code(kLostOverSsh));
+}
+
+TEST(NodeOutcome, An_error_says_whether_another_attempt_may_succeed) {
+  EXPECT_EQ(node_outcome(Error("wrong")).status, kFailedStatus);
+  EXPECT_EQ(node_outcome(Error("no etcd", ErrorCode::unavailable)).status, kAgainStatus);
+  EXPECT_EQ(node_outcome(Error("silent", ErrorCode::removed)).status, kFencedStatus);
+}
+
+}  // namespace
+}  // namespace hemiola

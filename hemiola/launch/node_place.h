@@ -1,0 +1,33 @@
+// What a process must know to become a node of a job: its number, where it listens, how it finds
+// the other nodes, and the secret that admits it. The supervisor computes this for the processes
+// that it starts (places.h); under an external launcher each process derives it (external.h).
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "hemiola/config/engine_config.h"
+#include "hemiola/core/types.h"
+#include "hemiola/net/membership/etcd_store.h"
+
+namespace hemiola {
+
+struct NodePlace {
+  NodeId self;
+  std::string listen;        // "unix:/path" or "tcp:host:port"; empty: it is the only node
+  std::string host;          // the name under which others reach it; empty: as in `listen`
+  std::string rendezvous;    // where node 0 listens
+  std::string secret;        // known only to the nodes of this job
+  std::string views;         // socket of the supervisor's membership store; empty: there is none
+  bool comes_later = false;  // it joins a job that has already begun
+  uint64_t instance = 0;     // distinguishes successive processes of one node; 0: not assigned
+};
+
+// The instance id under which this process appears in the membership: the assigned one, or else one
+// that is generated once per process.
+uint64_t instance_of(const NodePlace& place);
+
+// Where etcd stores the membership of this node's job.
+net::EtcdPlace etcd_place(const EngineConfig& config, const NodePlace& place);
+
+}  // namespace hemiola

@@ -1,0 +1,138 @@
+// One process of a node, as the supervisor sees it: a child on this machine, or an ssh client that
+// stands for a process on another one.
+//
+// The class starts the process, sends it its order and later requests, and combines what it has
+// reported (node_outcome.h) with its exit status into one answer to "how has this node ended?":
+//  - If it has reported an outcome, that counts, whatever its exit code is. The exception is a
+//    non-zero exit after a success, which is a failure of the program.
+//  - Otherwise a user program has succeeded if it exits with 0 and has never joined the job. It was
+//    killed if SIGKILL or SIGTERM has ended it, and in all other cases it has failed.
+//  - A built-in node (`hemiola node`) counts as killed whenever a signal has ended it.
+//
+// A user program runs in a process group of its own, so that signals reach the children of a script
+// and these end with it. A built-in node stays in the supervisor's group, where Ctrl-Z reaches it.
+#pragma once
+
+#include <sys/types.h>
+
+#include <chrono>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "hemiola/launch/node_order.h"
+#include "hemiola/launch/node_outcome.h"
+#include "hemiola/net/socket.h"
+
+namespace hemiola {
+
+// What to run, and where.
+struct NodeCommand {
+  std::vector<std::string> words;
+  std::string host;     // empty: this machine, and the remaining fields are unused
+  std::string ssh;      // the ssh command with its options
+  std::string program;  // the `hemiola` executable on that host
+  std::string folder;   // the working directory on that host
+};
+
+class NodeProcess {
+ public:
+  using Clock = std::chrono::steady_clock;
+  // The bytes that net::LeaveRequests understands.
+  enum class Request : char { leave = 'l', end_job = 'e' };
+
+  // Starts the process, which is killed if this one ends. Throws Error.
+  // REQUIRES: this process has no other thread.
+  NodeProcess(const NodeOrder& order, const NodeCommand& command);
+
+  uint32_t node() const { return node_; }
+  uint64_t instance() const { return instance_; }
+  bool came_later() const { return came_later_; }  // it was started after the job's first nodes
+  pid_t pid() const { return pid_; }
+  const std::string& host() const { return host_; }
+  bool remote() const { return remote_; }
+  Clock::time_point start_time() const { return start_time_; }
+  Clock::time_point end_time() const { return end_time_; }
+  bool running() const { return running_; }
+  bool stopped() const;  // by SIGSTOP or a similar signal
+
+  // Descriptors to poll, or -1: readable when the process has ended, and when it reports something.
+  int exit_fd() const { return running_ ? pidfd_.get() : -1; }
+  int report_fd() const { return may_report_ ? control_.get() : -1; }
+  // Takes in what the process has reported. Does not block.
+  void read_reports();
+  // Returns true once, when the process has ended. Does not block.
+  bool reap();
+
+  // As of the last read_reports(). Over ssh only the outcome is known, and only after the end.
+  bool joined() const { return !user_program_ || reports_.joined(); }
+  bool finishing() const { return reports_.finishing(); }
+  const std::optional<NodeOutcome>& outcome() const { return reports_.outcome(); }
+  bool reported(ErrorCode code) const { return outcome() && outcome()->code == code; }
+
+  void request(Request request);
+  void send_signal(int signal);
+  // Asks the node to end the job. A user program that is not in the job does not read requests, so
+  // it is also sent `signal`.
+  void interrupt(int signal);
+  // True if interrupt() has sent a signal, or if the remote wrapper may have.
+  bool got_signal() const { return got_signal_; }
+  // Kills the process and waits for it.
+  void kill();
+
+  // An excused process has ended without success, but that does not affect the job's result.
+  void excuse() { excused_ = true; }
+  bool excused() const { return excused_; }
+
+  // ---- REQUIRES for all below: the process has ended.
+
+  bool killed_by_supervisor() const { return killed_by_supervisor_; }
+  bool killed() const;    // by a signal, or because ssh has lost its host
+  int exit_code() const;  // as a shell shows it: 128 plus the number for a signal
+  // The node's status in the terms of core/exit_status.h; -1 if it was killed.
+  int status() const;
+  bool ended_as(int wanted) const { return status() == wanted; }
+  bool ended_gracefully() const;  // the job is done or was stopped, or this node has left
+  // True if the exit status decides how the node has ended, and not a reported outcome.
+  bool judged_by_exit() const;
+  // True for a user program that has exited with 0 and has never joined the job.
+  bool succeeded_without_job() const;
+
+  std::string end_sentence() const;  // a message that names the node
+  std::string end_phrase() const;    // a few words for the exit table
+
+ private:
+  [[noreturn]] void exec_in_child(int control, pid_t parent, const NodeOrder& order,
+                                  const NodeCommand& command) const;
+  bool has_own_group() const { return user_program_ && !remote_; }
+  void record_end();
+
+  const uint32_t node_;
+  const uint64_t instance_;
+  const bool came_later_, user_program_, remote_;
+  const std::string host_;
+  pid_t pid_ = -1;
+  net::Fd control_;  // carries the order and requests out, and reports in
+  net::Fd pidfd_;
+  NodeReports reports_;
+  int wait_status_ = 0;
+  bool running_ = false;
+  bool may_report_ = false;  // the other end of the control connection is open
+  bool got_signal_ = false;
+  bool killed_by_supervisor_ = false;
+  bool excused_ = false;
+  Clock::time_point start_time_, end_time_;
+};
+
+// All processes that a supervisor has started, in that order, including those that have ended.
+using NodeProcesses = std::vector<std::unique_ptr<NodeProcess>>;
+
+// Sends all bytes on a control connection, unless its other end is closed.
+void send_on_control(int fd, const void* data, size_t size);
+
+// Blocks SIGINT, SIGTERM, SIGHUP and SIGUSR1 and returns a signalfd for them, so that a process
+// that has children can handle these signals in its poll loop. Throws Error.
+net::Fd intercept_stop_signals();
+
+}  // namespace hemiola

@@ -1,0 +1,37 @@
+#include "hemiola/launch/run_identity.h"
+
+#include "hemiola/core/wire.h"
+
+namespace hemiola {
+
+std::string run_text(const Flags& flags) {
+  Writer out;
+  out.put_text(flags.out).put_text(flags.mark).put_text(flags.refusal);
+  const ResumeFlags& r = flags.resume;
+  out.put_text(r.path).put(r.epoch).put(r.planned_workers).put(r.number).put(r.last);
+  const Bytes bytes = std::move(out).take();
+  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+}
+
+bool read_run(const std::string& text, Flags& flags) {
+  const Bytes bytes = Bytes::copy_of(text);
+  Reader in(bytes);
+  flags.out = in.get_text();
+  flags.mark = in.get_text();
+  flags.refusal = in.get_text();
+  ResumeFlags& r = flags.resume;
+  r.path = in.get_text();
+  r.epoch = in.get<uint32_t>();
+  r.planned_workers = in.get<uint32_t>();
+  r.number = in.get<uint32_t>();
+  r.last = in.get<uint32_t>();
+  return in.finished();
+}
+
+std::string checkpoint_folder(const EngineConfig& config, const Flags& flags) {
+  const std::string& shared = config.checkpoint.folder;
+  if (shared.empty()) return flags.out + "/checkpoints";
+  return flags.mark.empty() ? shared : shared + "/" + config.name + "-" + flags.mark;
+}
+
+}  // namespace hemiola

@@ -1,0 +1,444 @@
+#include "hemiola/launch/supervisor.h"
+
+#include <fmt/core.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/signalfd.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <chrono>
+#include <cstdio>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "hemiola/launch/control_socket.h"
+#include "hemiola/launch/job_result.h"
+#include "hemiola/launch/node_process.h"
+#include "hemiola/launch/places.h"
+#include "hemiola/launch/run_identity.h"
+#include "hemiola/launch/store_process.h"
+#include "hemiola/net/leave_requests.h"
+#include "hemiola/storage/checkpoint_folder.h"
+
+namespace hemiola {
+namespace {
+
+// After the first failure, the other nodes get this long to report their reasons.
+constexpr auto kFailureGrace = std::chrono::milliseconds(1500);
+// After one node has seen the end of the job, the others must see it within this time.
+constexpr auto kShutdownGrace = std::chrono::seconds(2);
+// A node that is still writing its results may take longer, and is checked again this often. Over
+// ssh we cannot see whether a node is writing, so it gets kRemoteWaits such periods.
+constexpr auto kWriteWait = std::chrono::seconds(10);
+constexpr int kRemoteWaits = 3;
+// A node is not restarted after kMaxShortLives processes in a row have lived less than kShortLife.
+constexpr auto kShortLife = std::chrono::seconds(2);
+constexpr int kMaxShortLives = 3;
+// How often to check for what no file descriptor announces: a stopped node or a failed store.
+constexpr int kCheckIntervalMs = 200;
+// Before the nodes have met, they cannot remove a stopped node. We kill it after so many checks.
+constexpr int kMaxStoppedChecks = 15;
+// The job fails when all nodes were lost this many times without a new checkpoint.
+constexpr int kMaxAttemptsWithoutProgress = 3;
+
+// How many processes each node has had, over all attempts.
+using StartCounts = std::map<uint32_t, uint32_t>;
+
+// Supervises one attempt at the job: from starting all nodes until no process runs any more.
+class Supervisor {
+ public:
+  Supervisor(const EngineConfig& config, const Flags& flags, const LaunchOptions& options,
+             StartCounts& starts)
+      : config_(config),
+        places_(config, flags, options),
+        starts_(starts),
+        signals_(intercept_stop_signals()),
+        result_{.user_program = places_.user_program(), .nodes = config.cluster.nodes} {
+    if (!places_.store_socket().empty()) store_.emplace(options.program, places_.store_socket());
+    if (config.survives()) control_socket_.emplace(places_.folder() + "/control", flags.out);
+  }
+  ~Supervisor() { kill_all(); }
+
+  // Returns the job's exit code, or nothing if all nodes that had the job's state were lost.
+  std::optional<int> run() {
+    for (uint32_t n = 0; n < config_.cluster.nodes; ++n) start_node(n, false);
+    if (config_.survives() && !store_ && !config_.in_etcd()) {
+      result_.membership_holder = processes_.front().get();
+    }
+    while (any_running()) handle_events();
+    if (state_lost_) return std::nullopt;
+    return conclude(result_, processes_);
+  }
+
+ private:
+  using Clock = NodeProcess::Clock;
+
+  // ---- The processes
+
+  NodeProcess& start_node(uint32_t node, bool later) {
+    const NodeOrder order = places_.order_for(node, later, starts_[node]++);
+    processes_.push_back(std::make_unique<NodeProcess>(order, places_.command_for(node)));
+    return *processes_.back();
+  }
+
+  bool any_running() const { return std::ranges::any_of(processes_, &NodeProcess::running); }
+
+  NodeProcess* running(uint32_t node) const {
+    for (const auto& p : processes_) {
+      if (p->running() && p->node() == node) return p.get();
+    }
+    return nullptr;
+  }
+
+  void kill_all() {
+    for (const auto& p : processes_) p->kill();
+  }
+
+  bool interrupted() const { return result_.interrupt_signal != 0; }
+  bool is_ending() const { return interrupted() || result_.done || deadline_; }
+  // A job begins only when all its initial nodes have met.
+  bool is_gathering() const {
+    return config_.survives() && !is_ending() && !places_.job_has_begun();
+  }
+
+  // True if no running process belongs to the last membership. Any others have joined too late to
+  // receive the job's state.
+  bool no_member_runs() {
+    const auto membership = places_.stored_membership();
+    etcd_unanswered_ = !membership && config_.in_etcd();
+    if (!membership || membership->over()) return false;
+    // Before the first membership, replacements alone would begin the job without its checkpoint.
+    return std::ranges::none_of(processes_, [&](const auto& p) {
+      return p->running() && (membership->generation > Generation{0}
+                                  ? membership->has(NodeId{p->node()}, p->instance())
+                                  : !p->came_later());
+    });
+  }
+
+  void abandon_attempt() {
+    state_lost_ = true;
+    kill_all();
+  }
+
+  // ---- The event loop
+
+  void handle_events() {
+    std::vector<pollfd> fds = {{signals_.get(), POLLIN, 0},
+                               {control_socket_ ? control_socket_->fd() : -1, POLLIN, 0}};
+    for (const auto& p : processes_) {
+      if (!p->running()) continue;
+      fds.push_back({p->exit_fd(), POLLIN, 0});
+      // A built-in node exits right after it has reported, so its exit is the only event.
+      if (result_.user_program) fds.push_back({p->report_fd(), POLLIN, 0});
+    }
+    if (::poll(fds.data(), fds.size(), timeout_ms()) == 0 && !deadline_) check_when_idle();
+    for (const auto& p : processes_) p->read_reports();
+    if (fds[0].revents & POLLIN) on_signals();
+    if (result_.user_program) notice_reported_success();
+    if (fds[1].revents & POLLIN) {
+      control_socket_->serve([this](const ControlRequest& r) { return on_request(r); });
+    }
+    // By index, because on_end() may append a replacement.
+    for (size_t i = 0; i < processes_.size(); ++i) {
+      if (processes_[i]->reap()) on_end(*processes_[i]);
+    }
+    if (store_ && store_->restart_if_ended()) {
+      print_notice("the membership store has ended and is started again");
+    }
+    if (deadline_ && Clock::now() >= *deadline_) on_deadline();
+  }
+
+  int timeout_ms() const {
+    if (!deadline_) return config_.survives() ? kCheckIntervalMs : -1;
+    const auto left = std::chrono::ceil<std::chrono::milliseconds>(*deadline_ - Clock::now());
+    return static_cast<int>(std::max<int64_t>(0, left.count()));
+  }
+
+  void check_when_idle() {
+    for (const auto& p : processes_) {
+      int& checks = stopped_checks_[p.get()];
+      checks = p->joined() && p->stopped() ? checks + 1 : 0;
+      if (checks != kMaxStoppedChecks || places_.job_has_begun()) continue;
+      print_notice(fmt::format("node {} is stopped, and the others cannot begin", p->node()));
+      p->send_signal(SIGKILL);  // not kill(): it is to be replaced like any lost node
+    }
+    if (etcd_unanswered_ && !is_ending() && no_member_runs()) abandon_attempt();
+  }
+
+  void on_signals() {
+    signalfd_siginfo info;
+    while (::read(signals_.get(), &info, sizeof info) == sizeof info) {
+      const auto is = signal_times_.heard(Clock::now());
+      if (is == net::SignalTimes::Is::second) kill_all();
+      if (is != net::SignalTimes::Is::first) continue;
+      result_.interrupt_signal = static_cast<int>(info.ssi_signo);
+      std::fputs(
+          "\nhemiola: ending in order and keeping what is done; a second signal ends it now\n",
+          stderr);
+      for (const auto& p : processes_) p->interrupt(result_.interrupt_signal);
+    }
+  }
+
+  // ---- Adding and removing nodes on request
+
+  ControlResponse on_request(const ControlRequest& request) {
+    if (is_ending()) return {false, "the job is ending\n"};
+    return request.what == ControlRequest::What::join ? add_nodes(request.count)
+                                                      : remove_nodes(request);
+  }
+
+  ControlResponse add_nodes(uint32_t count) {
+    const uint32_t most = config_.most_nodes();
+    std::vector<uint32_t> free;
+    for (uint32_t n = 0; n < most; ++n) {
+      if (!running(n)) free.push_back(n);
+    }
+    if (free.size() < count) {
+      return {false,
+              fmt::format("the job may have at most {} nodes at a time (--max-nodes), and has {}\n",
+                          most, most - free.size())};
+    }
+    ControlResponse response{true, ""};
+    for (uint32_t i = 0; i < count; ++i) {
+      asked_to_leave_.erase(free[i]);
+      const NodeProcess& p = start_node(free[i], true);
+      response.text += fmt::format("node {} (process {}) is started\n", p.node(), p.pid());
+    }
+    return response;
+  }
+
+  ControlResponse remove_nodes(const ControlRequest& request) {
+    if (is_gathering()) return {false, "the nodes have not met yet; ask again when the job runs\n"};
+    std::vector<uint32_t> staying;
+    for (uint32_t n = 0; n < config_.most_nodes(); ++n) {
+      if (running(n) && !asked_to_leave_.contains(n)) staying.push_back(n);
+    }
+    std::vector<uint32_t> leaving = request.nodes;
+    for (const uint32_t n : leaving) {
+      if (std::erase(staying, n) == 0) {
+        return {false, fmt::format("node {} does not run, or is leaving already\n", n)};
+      }
+    }
+    // If no nodes are named, those with the highest numbers leave.
+    for (uint32_t i = 0; request.nodes.empty() && i < request.count && !staying.empty(); ++i) {
+      leaving.push_back(staying.back());
+      staying.pop_back();
+    }
+    if (const uint32_t least = std::max(config_.cluster.min_nodes, 1u); staying.size() < least) {
+      return {false,
+              fmt::format("{} nodes would remain, but the job needs at least {} (--min-nodes)\n",
+                          staying.size(), least)};
+    }
+    ControlResponse response{true, ""};
+    for (const uint32_t n : leaving) {
+      asked_to_leave_.insert(n);
+      running(n)->request(NodeProcess::Request::leave);
+      response.text += fmt::format("node {} is asked to leave\n", n);
+    }
+    return response;
+  }
+
+  // ---- When a process ends
+
+  void on_end(NodeProcess& p) {
+    if (result_.user_program && handle_program_end(p)) return;
+    if (p.ended_as(kLeftStatus)) return on_left(p);
+    if (p.ended_gracefully()) return on_job_done(p.ended_as(kEarlyStatus));
+    if (result_.done && (failed_transiently(p) || p.came_later())) {
+      p.excuse();
+      return print_notice(p.end_sentence() + "; the job was over by then");
+    }
+    const bool lost = p.killed() || p.ended_as(kFencedStatus);
+    const bool others_continue = lost || (p.ended_as(kAloneStatus) && any_running());
+    if (config_.survives() && !is_ending() &&
+        (others_continue ? no_member_runs() : p.reported(ErrorCode::state_lost))) {
+      print_notice(p.end_sentence());
+      return abandon_attempt();
+    }
+    // Without the holder of the membership, a replacement would find no job to join.
+    const bool may_continue =
+        config_.survives() && !deadline_ && any_running() && &p != result_.membership_holder;
+    if (may_continue && lost) return replace(p);
+    // A node that fails to join, or is refused, does not end the job. If the job itself has failed,
+    // the other nodes will end by themselves.
+    if (may_continue && !p.reported(ErrorCode::cut_off) &&
+        (p.came_later() || p.ended_as(kAloneStatus))) {
+      p.excuse();
+      return print_notice(p.end_sentence() + "; it is not restarted");
+    }
+    if (!result_.first_failed) result_.first_failed = &p;
+    // The others have nothing to add if the cause is a kill.
+    if (!deadline_) deadline_ = Clock::now() + (p.killed() ? Clock::duration{} : kFailureGrace);
+  }
+
+  // The ways to end that only a user program has. Returns false if the general rules apply.
+  bool handle_program_end(NodeProcess& p) {
+    if (p.succeeded_without_job()) return true;
+    const bool too_late = p.reported(ErrorCode::job_over) && !p.ended_gracefully();
+    if (too_late || (p.got_signal() && p.judged_by_exit() && !p.ended_gracefully())) {
+      p.excuse();
+      return true;
+    }
+    if (p.killed()) {
+      // If the program does not use Hemiola, the nodes that are done need not run again.
+      const bool independent = !p.joined() && config_.survives() && !is_ending() &&
+                               std::ranges::any_of(processes_, [](const auto& other) {
+                                 return !other->running() && other->succeeded_without_job();
+                               });
+      if (independent) replace(p);
+      return independent;
+    }
+    if (!p.judged_by_exit() || p.ended_gracefully()) return false;
+    if (result_.done && p.came_later() && !p.outcome() && !p.remote()) return false;
+    fail_program(p);
+    return true;
+  }
+
+  // The program has failed outside Hemiola, so its other processes may wait for this one forever.
+  void fail_program(const NodeProcess& p) {
+    if (!result_.first_failed) result_.first_failed = &p;
+    if (!std::exchange(program_failed_, true)) deadline_ = Clock::now() + kFailureGrace;
+  }
+
+  void on_left(NodeProcess& p) {
+    if (is_gathering()) return replace(p);
+    result_.any_left = result_.any_left || !interrupted();
+    // The nodes that took over its rows may have failed at the same moment.
+    if (config_.survives() && !is_ending() && no_member_runs()) abandon_attempt();
+  }
+
+  // The job continues. Restarts the node, unless it was asked to leave or keeps failing early.
+  void replace(NodeProcess& p) {
+    const uint32_t node = p.node();
+    const std::string cause = p.end_sentence();
+    int& short_lives = short_lives_[node];
+    short_lives = p.end_time() - p.start_time() < kShortLife ? short_lives + 1 : 0;
+    if (interrupted() || asked_to_leave_.contains(node)) {
+      print_notice(cause);
+    } else if (short_lives < kMaxShortLives) {
+      const NodeProcess& next = start_node(node, true);
+      print_notice(fmt::format("{}; started again as process {}", cause, next.pid()));
+    } else if (result_.user_program && !places_.job_has_begun()) {
+      return fail_program(p);  // there is no job that could continue without this node
+    } else {
+      print_notice(fmt::format("{}; it has died early {} times in a row and is not restarted",
+                               cause, kMaxShortLives));
+    }
+    p.excuse();
+  }
+
+  // ---- When the job ends
+
+  // A user program may keep running for a long time after it has reported the end of the job.
+  void notice_reported_success() {
+    for (const auto& p : processes_) {
+      const int status = p->outcome() ? p->outcome()->status : kFailedStatus;
+      if (status == kDoneStatus || status == kEarlyStatus) on_job_done(status == kEarlyStatus);
+    }
+  }
+
+  // One node has seen the end of the job, so the results are on disk. Processes that are not
+  // members are no longer needed.
+  void on_job_done(bool early) {
+    result_.stopped_early = result_.stopped_early || early;
+    if (std::exchange(result_.done, true)) return;
+    if (!deadline_ && config_.survives()) deadline_ = Clock::now() + kShutdownGrace;
+    const auto membership = store_ ? places_.stored_membership() : std::nullopt;
+    for (const auto& p : processes_) {
+      p->read_reports();
+      const bool member = !membership || membership->has(NodeId{p->node()}, p->instance());
+      if (!member && (p->stopped() || !p->finishing())) p->kill();
+    }
+  }
+
+  // The job is over, but some processes still run.
+  void on_deadline() {
+    deadline_.reset();
+    for (const auto& p : processes_) {
+      p->read_reports();
+      if (p->running() && !deserves_more_time(*p)) p->kill();
+    }
+    if (!any_running()) return;
+    deadline_ = Clock::now() + kWriteWait;
+    if (result_.user_program && result_.done) return;
+    for (const auto& p : processes_) {
+      if (!p->running() || ++waits_[p.get()] < 2) continue;
+      std::fprintf(stderr, "hemiola: waiting for node %u (process %d) to write its results\n",
+                   p->node(), p->pid());
+    }
+  }
+
+  // We wait for processes that write results or run the rest of a user program, but not for those
+  // that are frozen or have never joined.
+  bool deserves_more_time(const NodeProcess& p) {
+    if (program_failed_) return false;
+    // After kAgainStatus the other nodes may be writing an emergency checkpoint.
+    const NodeProcess* failed = result_.first_failed;
+    if (failed && !result_.done && !failed->ended_as(kAgainStatus)) return false;
+    if (result_.user_program && result_.done) {
+      return p.outcome() || (!p.stopped() && (p.finishing() || p.remote() || !p.came_later()));
+    }
+    return !p.stopped() && (p.finishing() || (p.remote() && waits_[&p] < kRemoteWaits));
+  }
+
+  const EngineConfig& config_;
+  LaunchPlaces places_;
+  StartCounts& starts_;
+  const net::Fd signals_;
+  net::SignalTimes signal_times_;
+  std::optional<StoreProcess> store_;
+  std::optional<ControlSocket> control_socket_;
+  NodeProcesses processes_;
+  JobResult result_;
+  std::set<uint32_t> asked_to_leave_;
+  std::map<uint32_t, int> short_lives_;               // by node, in a row
+  std::map<const NodeProcess*, int> stopped_checks_;  // in a row
+  std::map<const NodeProcess*, int> waits_;           // periods of kWriteWait that it was given
+  std::optional<Clock::time_point> deadline_;         // set once the job is over or has failed
+  bool program_failed_ = false;
+  bool state_lost_ = false;
+  bool etcd_unanswered_ = false;  // so it is unknown whether the state is lost: ask again
+};
+
+// The newest checkpoint with a sequence number above `known`, or else `current`.
+ResumeFlags newer_checkpoint(const FindCheckpoint& newest, uint32_t known,
+                             const ResumeFlags& current) {
+  try {
+    const ResumeFlags found = newest();
+    return found.number > known ? found : current;
+  } catch (const Error&) {
+    return current;
+  }
+}
+
+}  // namespace
+
+int supervise(const EngineConfig& config, const Flags& flags, const LaunchOptions& options,
+              const FindCheckpoint& newest) {
+  Flags attempt = flags;
+  StartCounts starts;
+  const uint32_t known = next_sequence(checkpoint_folder(config, flags)) - 1;
+  for (int without_progress = 0;;) {
+    if (const auto status = Supervisor(config, attempt, options, starts).run()) return *status;
+    std::fputs("hemiola: all nodes that were at work have died\n", stderr);
+    const ResumeFlags next = newer_checkpoint(newest, known, attempt.resume);
+    without_progress = next.path == attempt.resume.path ? without_progress + 1 : 0;
+    attempt.resume = next;
+    if (without_progress == kMaxAttemptsWithoutProgress) {
+      std::fprintf(stderr,
+                   "hemiola: the job ends: all nodes have died %d times without a new checkpoint\n",
+                   kMaxAttemptsWithoutProgress);
+      return kAgainStatus;
+    }
+    const std::string how = next ? "resumes from " + next.path
+                                 : "starts from the beginning: there is no checkpoint yet";
+    std::fprintf(stderr, "hemiola: the job %s\n", how.c_str());
+  }
+}
+
+}  // namespace hemiola

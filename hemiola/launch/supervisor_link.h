@@ -1,0 +1,50 @@
+// A node's end of the control connection to the supervisor that has started its process.
+//
+// The supervisor passes the connection's file descriptor in HEMIOLA_CONTROL_FD, so the node may be
+// the command itself or a process that a shell script has started. Typical use:
+//
+//   if (SupervisorLink* link = SupervisorLink::of_this_process()) {
+//     net::LeaveRequests requests(net::LeaveRequests::From::launcher, link->fd());
+//     link->report(run_the_node(link->order(), requests));
+//   }
+//
+// A launched process takes part in one job: there is one order, and only one report counts.
+#pragma once
+
+#include <exception>
+#include <utility>
+
+#include "hemiola/core/state_machine.h"
+#include "hemiola/launch/node_order.h"
+
+namespace hemiola {
+
+class SupervisorLink {
+ public:
+  // Returns nullptr if no supervisor has started this process. Throws Error if the order cannot be
+  // read, for example because an earlier program of the same script has taken it.
+  //
+  // The call tells the supervisor that this process joins the job. From then until report(), the
+  // supervisor sends requests on fd() instead of passing signals on, and it treats an exit as a
+  // failure, even with code 0. launcher_settings() in hemiola/launch.h has no such effect.
+  static SupervisorLink* of_this_process();
+
+  SupervisorLink(int fd, NodeOrder order) : fd_(fd), order_(std::move(order)) {}
+
+  const NodeOrder& order() const { return order_; }
+  // For net::LeaveRequests. It stays open until the process ends.
+  int fd() const { return fd_; }
+
+  // Reports how the job has ended for this node. Call it when the results are on disk, because the
+  // supervisor takes a success to mean that they are. The supervisor prints the reason of a
+  // failure.
+  void report(const JobOver& over);
+  // Reports an error that has kept the node from joining the job, or from completing it.
+  void report(const std::exception& error);
+
+ private:
+  const int fd_;
+  const NodeOrder order_;
+};
+
+}  // namespace hemiola

@@ -1,0 +1,220 @@
+// The nodes are shell scripts, which send prepared messages on their control connection.
+#include "hemiola/launch/supervisor.h"
+
+#include <fmt/core.h>
+#include <gtest/gtest.h>
+#include <signal.h>
+#include <unistd.h>
+
+#include <cstdlib>
+#include <filesystem>
+#include <string>
+
+#include "hemiola/io/temp_folder.h"
+#include "hemiola/launch/node_outcome.h"
+#include "hemiola/launch/supervisor_link.h"
+
+namespace hemiola {
+namespace {
+
+// The scripts run this test program in two more roles. They are chosen before main(), which belongs
+// to the test framework.
+[[maybe_unused]] const bool kIsTestRunner = [] {
+  const char* role = std::getenv("HEMIOLA_TEST_ROLE");
+  if (role == nullptr) return true;
+  const std::string argument = std::getenv("HEMIOLA_TEST_ARGUMENT");
+  const bool is_wrapper = std::string(role) == "wrapper";
+  ::unsetenv("HEMIOLA_TEST_ROLE");
+  if (is_wrapper) ::_exit(run_remote_wrapper({"bash", "-c", argument}));
+  try {
+    if (launcher_settings().at(0).text != argument) ::_exit(9);
+    SupervisorLink::of_this_process()->report(JobOver{.ok = true});
+  } catch (const Error&) {
+    ::_exit(8);
+  }
+  ::_exit(0);
+}();
+
+constexpr const char* kHelpers = R"(
+  send() { cat "$1" >&$HEMIOLA_CONTROL_FD; }
+  await() { until [ -e "$1" ]; do sleep 0.02; done; }
+)";
+
+class Supervise : public testing::Test {
+ protected:
+  Supervise() {
+    ::sigprocmask(SIG_SETMASK, nullptr, &signal_mask_);
+    config_.cluster.nodes = 2;
+    config_.named = {{"sync.scheme", "bsp", "the command line"}};
+    flags_.out = folder_.path("run");
+    folder_.write("joined", {kJoinedMessage});
+    prepare("done", {.status = kDoneStatus});
+    prepare("left", {.status = kLeftStatus});
+    // In place of `hemiola`. Without a store's file, the supervisor sees a job that has not begun.
+    options_.program = executable("hemiola", fmt::format(R"(
+      [ "$1" = node ] || exec sleep 1000
+      [ "$2" = --exec ] || exec bash {}
+      HEMIOLA_TEST_ROLE=wrapper HEMIOLA_TEST_ARGUMENT="$6" exec {})",
+                                                         folder_.path("node"), self_));
+  }
+  ~Supervise() override { ::sigprocmask(SIG_SETMASK, &signal_mask_, nullptr); }
+
+  std::string executable(const std::string& name, const std::string& script) {
+    const std::string path = folder_.write(name, "#!/bin/sh\n" + script + "\n");
+    std::filesystem::permissions(path, std::filesystem::perms::owner_all);
+    return path;
+  }
+
+  // After this, `send NAME` in a script reports the outcome.
+  void prepare(const std::string& name, const NodeOutcome& outcome) {
+    folder_.write(name, kJoinedMessage + encode_outcome(outcome));
+  }
+
+  void use_ssh() {
+    options_.hosts = {"localhost", "127.0.0.1"};
+    options_.ssh = executable("ssh", "exec sh -c \"$2\"");
+  }
+
+  int run_program(const std::string& script) {
+    options_.command = {"bash", "-c", in_folder(script)};
+    return run();
+  }
+
+  int run_built_in(const std::string& script) {
+    folder_.write("node", in_folder(script));
+    return run();
+  }
+
+  int run() {
+    testing::internal::CaptureStderr();
+    const int status = supervise(config_, flags_, options_, [this] {
+      ++checkpoint_searches_;
+      return ResumeFlags{};
+    });
+    printed_ = testing::internal::GetCapturedStderr();
+    return status;
+  }
+
+  std::string in_folder(const std::string& script) const {
+    return fmt::format("cd {}{}{}", folder_.path(""), kHelpers, script);
+  }
+
+  const test::TempFolder folder_;
+  const std::string self_ = std::filesystem::read_symlink("/proc/self/exe");
+  sigset_t signal_mask_;
+  EngineConfig config_;
+  Flags flags_;
+  LaunchOptions options_;
+  int checkpoint_searches_ = 0;
+  std::string printed_;
+};
+
+TEST_F(Supervise, Built_in_nodes_that_report_nothing_are_judged_by_their_exit_status) {
+  EXPECT_EQ(run_built_in("exit 0"), 0);
+  EXPECT_EQ(run_built_in("exit 1"), 1);
+  EXPECT_NE(printed_.find(" ended with status 1\n"), std::string::npos) << printed_;
+}
+
+TEST_F(Supervise, A_reported_failure_decides_the_result_and_is_printed_once) {
+  prepare("failed", {kAgainStatus, ErrorCode::unavailable, "etcd is down"});
+  EXPECT_EQ(run_built_in("send failed; exit 1"), kAgainStatus);
+  EXPECT_EQ(printed_, "hemiola: etcd is down\n");
+  EXPECT_EQ(run_program("send failed; exit 0"), kAgainStatus);
+}
+
+TEST_F(Supervise, A_program_without_Hemiola_gets_its_rank_and_runs_to_its_end) {
+  EXPECT_EQ(run_program(R"(
+    if [ $RANK = 1 ]; then await 0; sleep 0.3; fi
+    echo $LOCAL_RANK $WORLD_SIZE $LOCAL_WORLD_SIZE $HEMIOLA_RESTARTS $MASTER_ADDR > $RANK)"),
+            0);
+  EXPECT_EQ(folder_.read("1"), "1 2 2 0 127.0.0.1\n");
+}
+
+TEST_F(Supervise, A_program_that_fails_ends_the_others_and_passes_on_its_exit_code) {
+  // 4 is also the status of a node that has left.
+  EXPECT_EQ(run_program("[ $RANK = 1 ] && exit 4; sleep 1000"), 4);
+  EXPECT_EQ(printed_, "hemiola: node 1 ended with exit code 4\n");
+}
+
+TEST_F(Supervise, A_program_that_cannot_be_started_is_named) {
+  options_.command = {"./none"};
+  EXPECT_EQ(run(), 127);
+  EXPECT_NE(printed_.find("cannot start ./none"), std::string::npos) << printed_;
+}
+
+TEST_F(Supervise, Exit_0_in_the_middle_of_the_job_is_a_failure) {
+  EXPECT_EQ(run_program("send joined"), 1);
+}
+
+TEST_F(Supervise, A_program_may_go_on_after_the_job_and_may_still_fail) {
+  EXPECT_EQ(run_program("send done; [ $RANK = 0 ] || { sleep 3; touch late; }"), 0);
+  EXPECT_TRUE(folder_.has("late"));
+  EXPECT_EQ(run_program("send done; exit $((RANK * 7))"), 7);
+}
+
+TEST_F(Supervise, A_node_that_has_left_or_came_too_late_may_exit_with_any_code) {
+  prepare("late", {kFailedStatus, ErrorCode::job_over, "the job is over"});
+  config_.cluster.goes_on = false;
+  EXPECT_EQ(run_program("[ $RANK = 1 ] && send left && exit 9; send done"), 0);
+  EXPECT_EQ(run_program("[ $RANK = 1 ] && send late && exit 9; send done"), 0);
+}
+
+TEST_F(Supervise, A_killed_program_is_restarted_alone) {
+  EXPECT_EQ(run_program(R"(
+    echo $HEMIOLA_RESTARTS >> starts$RANK
+    [ $RANK$HEMIOLA_RESTARTS != 10 ] || kill -KILL $$)"),
+            0);
+  EXPECT_EQ(folder_.read("starts0"), "0\n");
+  EXPECT_EQ(folder_.read("starts1"), "0\n1\n");
+}
+
+TEST_F(Supervise, A_job_that_loses_its_state_is_restarted_a_few_times) {
+  prepare("lost", {kAgainStatus, ErrorCode::state_lost, "any words"});
+  EXPECT_EQ(run_built_in("send lost"), kAgainStatus);
+  EXPECT_EQ(checkpoint_searches_, 3);
+}
+
+TEST_F(Supervise, The_children_of_a_script_end_with_it) {
+  config_.cluster.nodes = 1;
+  // The child holds the lock for as long as it lives.
+  EXPECT_EQ(run_program("flock lock sh -c 'touch held; sleep 1000' & await held"), 0);
+  EXPECT_EQ(run_program("flock lock true"), 0);
+}
+
+TEST_F(Supervise, A_signal_is_passed_on_to_a_program_outside_the_job) {
+  EXPECT_EQ(run_program("[ $RANK = 1 ] && kill -TERM $PPID; sleep 1000"), 128 + SIGTERM);
+}
+
+TEST_F(Supervise, A_signal_becomes_a_request_for_a_program_in_the_job) {
+  prepare("stopped", {.status = kEarlyStatus});
+  config_.cluster.nodes = 1;
+  EXPECT_EQ(run_program(R"(
+    size=$(dd bs=4 count=1 status=none <&$HEMIOLA_CONTROL_FD | od -An -tu4)
+    dd bs=1 count=$((size)) status=none of=order <&$HEMIOLA_CONTROL_FD
+    send joined; kill -TERM $PPID
+    dd bs=1 count=1 status=none of=request <&$HEMIOLA_CONTROL_FD
+    send stopped)"),
+            kEarlyStatus);
+  EXPECT_EQ(folder_.read("request"), "e");
+}
+
+TEST_F(Supervise, The_link_has_the_settings_and_serves_one_job) {
+  const std::string node = "HEMIOLA_TEST_ROLE=node HEMIOLA_TEST_ARGUMENT=bsp " + self_;
+  EXPECT_EQ(run_program(node), 0);
+  EXPECT_EQ(run_program(node + "; " + node), 8);
+  EXPECT_EQ(SupervisorLink::of_this_process(), nullptr);
+}
+
+TEST_F(Supervise, Over_ssh_outcomes_and_exit_codes_stay_apart) {
+  use_ssh();
+  EXPECT_EQ(run_program("echo $RANK $LOCAL_RANK 'a  b' > $RANK"), 0);
+  EXPECT_EQ(folder_.read("1"), "1 0 a  b\n");
+  EXPECT_EQ(run_program("[ $RANK = 1 ] && send left && exit 9; send done"), 0);
+  EXPECT_EQ(run_program("exit 4"), 4);
+  EXPECT_EQ(run_program("exit 241"), 1);
+  EXPECT_EQ(run_program("send joined"), 1);
+  EXPECT_EQ(run_program("send done; exit $((RANK * 7))"), 7);
+}
+
+}  // namespace
+}  // namespace hemiola

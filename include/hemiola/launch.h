@@ -1,0 +1,136 @@
+// Starting the processes of a job, and finding out how this process was started.
+//
+// A job on several nodes needs somebody to start one process per node, to tell each process where
+// the others are, to replace processes that fail, and to leave none behind. Hemiola's supervisor
+// does this for any command, on this machine or over ssh. `hemiola train` and `hemiola run` are
+// both calls of launch():
+//
+//   LaunchOptions options{.command = {"./mine", "ratings.tsv"}, .program = "/usr/bin/hemiola"};
+//   return launch(config, options);
+//
+// A job can also be started by an external launcher such as srun, mpirun, torchrun or Kubernetes.
+// Each process then reads its rank from the environment with find_place().
+//
+// A training program needs nothing from this header, because joining a job handles both cases. It
+// is for programs that offer a command line like that of `hemiola`.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "hemiola/engine_settings.h"
+
+namespace hemiola {
+
+struct Config;
+
+// ---- Supervising a job
+
+struct LaunchOptions {
+  // The program and arguments of every node. Empty means {program, "node"}, which trains a built-in
+  // model. Every other command is treated as a user program: it has its own exit codes, and it may
+  // keep running after the job has ended.
+  std::vector<std::string> command;
+  // Nodes are assigned to these machines round-robin. Empty: all nodes run on this machine.
+  std::vector<std::string> hosts;
+  // Runs a command on another host. It is split at spaces.
+  std::string ssh = "ssh -o BatchMode=yes";
+  // The `hemiola` executable, which serves the membership store and wraps the command on other
+  // hosts. It must exist under this path on every host.
+  std::string program;
+};
+
+// Runs one process per node until all have ended, restarts those that are lost, and returns the
+// job's exit code. The reasons for a failure are printed on standard error. No process, socket or
+// temporary folder is left behind. Throws Error. REQUIRES: this process has no other thread.
+int launch(const Config& config, const LaunchOptions& options);
+
+// The supervisor starts LaunchOptions::program with two hidden commands, which must call these.
+//
+// `PROGRAM keep-views PATH` serves the job's membership on a Unix socket until it is killed.
+[[noreturn]] void serve_membership_store(const std::string& path);
+// `PROGRAM node --exec -- COMMAND...` runs on another host, with the supervisor's connection as its
+// standard input. It runs the command, and returns an exit code that tells the supervisor how the
+// node has ended.
+int run_remote_wrapper(const std::vector<std::string>& command);
+
+// ---- Resizing a running job
+
+struct ControlRequest {
+  enum class What : uint8_t { join, leave };
+  What what{};
+  uint32_t count = 1;           // how many nodes join or leave
+  std::vector<uint32_t> nodes;  // which nodes leave; if it is not empty, `count` is ignored
+};
+
+struct ControlResponse {
+  bool ok = false;
+  std::string text;  // complete lines for the user
+};
+
+// Sends the request to the supervisor of the newest run that is alive in `folder`, which is either
+// the folder of a run or that of all runs of a job (runs/NAME). Returns nothing if no such run is
+// supervised on this machine. Throws Error if the supervisor does not answer.
+std::optional<ControlResponse> ask_running_job(const std::string& folder,
+                                               const ControlRequest& request);
+
+// ---- In a process that Hemiola's supervisor has started
+
+// Both functions throw Error if the supervisor's message cannot be read.
+bool has_supervisor();
+// The settings that the supervisor was given. Empty if there is no supervisor.
+const std::vector<NamedSetting>& launcher_settings();
+
+// ---- In a process that an external launcher has started
+
+using Environment = std::map<std::string, std::string>;
+
+// A copy of this process's environment variables.
+Environment environment();
+
+// The position of a process in its job, according to the external launcher.
+struct LaunchPlace {
+  std::string launcher;  // its name, for messages
+  uint32_t rank = 0;
+  uint32_t size = 1;
+  uint32_t local_rank = 0;  // among the nodes on this host
+  std::string rendezvous;   // "tcp:host:port" of rank 0; empty when size is 1
+  bool later = false;       // it is not one of the first `size` nodes, but joins a running job
+};
+
+// The user's settings. They supply what a launcher does not say, and must not contradict it.
+struct LaunchHints {
+  std::optional<uint32_t> size;  // cluster.nodes
+  std::string rendezvous;        // cluster.rendezvous, which overrides the launcher's address
+  uint16_t port = 29400;         // used if neither the launcher nor a job id determines a port
+  uint32_t most = 0;             // cluster.max_nodes: ranks below it may join later
+};
+
+// Recognises Slurm's srun, Open MPI's mpirun, PMI (MPICH, Intel MPI), torchrun, Kubeflow, SkyPilot
+// and indexed jobs of Kubernetes, including JobSet. Returns nothing if there is no such launcher.
+// Throws Error if variables are missing, malformed or contradict each other.
+std::optional<LaunchPlace> find_place(const Environment& environment, const LaunchHints& hints);
+
+// ---- Temporary files
+
+// A temporary folder that only this user can read. The destructor removes it. If the process is
+// killed first, the next PrivateFolder that the same user creates in the same place removes it.
+class PrivateFolder {
+ public:
+  // Creates the folder inside `parent`. Throws Error.
+  explicit PrivateFolder(const std::string& parent = "/tmp");
+  ~PrivateFolder();
+  PrivateFolder(const PrivateFolder&) = delete;
+  PrivateFolder& operator=(const PrivateFolder&) = delete;
+
+  const std::string& path() const { return path_; }
+
+ private:
+  std::string path_;
+  int lock_fd_ = -1;  // holds a lock on a file in the folder, which shows that the folder is in use
+};
+
+}  // namespace hemiola
