@@ -7,6 +7,7 @@
 #include <span>
 #include <sstream>
 #include <tuple>
+#include <utility>
 
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/nearest.h"
@@ -292,22 +293,80 @@ std::optional<std::string> unknown_command(std::string_view word) {
          "predict, inspect and runs\n";
 }
 
-CLI::App* add_run(CLI::App& app, Command& command) {
+CLI::App* add_run_command(CLI::App& app, Command& command, Raw& raw) {
   CLI::App* run = app.add_subcommand("run", "start a program of your own: run -n 4 ./mine ...");
-  run->add_option("-n,--nodes", command.nodes.count, "processes on this machine")
-      ->check(CLI::Range(1, 1024));
-  return run->prefix_command();
+  run->add_option("-n,--nodes", raw.nodes, "node processes (cluster.nodes)")
+      ->check(CLI::Range(1, 1024))
+      ->type_name("N");
+  run->add_option("--workers", raw.workers, "worker threads per node (cluster.workers)")
+      ->type_name("W");
+  add_out(*run, command, "runs/NAME/7, the next number");
+  add_launching(*run, command, raw);
+  run->footer(
+      "Write the options and any key=value settings first, then the program and its arguments.");
+  return run;
 }
 
-std::variant<Command, Stop> with_words(Command command, std::vector<std::string> words) {
-  if (words.empty() || words[0].starts_with("-") || words[0].ends_with(".toml")) {
+// Tells `sync.scheme=bsp` from the path of a program.
+bool looks_like_setting(std::string_view word) {
+  const std::string_view key = word.substr(0, word.find('='));
+  return key.size() < word.size() && key.find('/') == key.npos && key.find('.') != key.npos;
+}
+
+// Whether `next` is the value of `flag`. The value of --resume is optional, so the next word may
+// also be the program.
+bool takes_as_value(const CLI::App& run, const std::string& flag, const std::string& next) {
+  std::error_code ignored;
+  if (flag == "--resume") return next == "auto" || std::filesystem::is_directory(next, ignored);
+  const CLI::Option* option = run.get_option_no_throw(flag);
+  return option != nullptr && option->get_items_expected_min() > 0;
+}
+
+// `run` and `node --exec --` end with another program's command line, whose flags are not ours.
+// Moves that part into `command`, as well as the settings of `run`, and returns the other words.
+std::vector<std::string> split_off_program(const CLI::App& run, std::vector<std::string> words,
+                                           Command& command) {
+  if (words.size() > 3 && words[0] == "node" && words[1] == "--exec" && words[2] == "--") {
+    command.launching.command.assign(words.begin() + 3, words.end());
+    return {"node"};
+  }
+  if (words[0] != "run") return words;
+  std::vector<std::string> ours = {"run"};
+  auto word = words.begin() + 1;
+  for (; word != words.end() && *word != "--"; ++word) {
+    if (word->starts_with("-")) {
+      ours.push_back(*word);
+      if (word + 1 != words.end() && takes_as_value(run, *word, word[1])) ours.push_back(*++word);
+    } else if (looks_like_setting(*word)) {
+      command.overrides.push_back(*word);
+    } else {
+      break;
+    }
+  }
+  if (word != words.end() && *word == "--") ++word;
+  command.launching.command.assign(word, words.end());
+  return ours;
+}
+
+// Checks that `run` has a program, and that `join` and `leave` have a job. For these two, a word
+// that is not a file is the job's name.
+std::optional<Stop> check_target(Command& command) {
+  const std::vector<std::string>& program = command.launching.command;
+  if (command.verb == Verb::run && (program.empty() || program[0].ends_with(".toml"))) {
     return Stop{2,
                 "hemiola: `run` starts a program, as in `hemiola run -n 4 ./mine`; for a job file "
                 "write `hemiola train`\n"};
   }
-  command.verb = Verb::run;
-  command.words = std::move(words);
-  return command;
+  if (command.verb != Verb::join && command.verb != Verb::leave) return std::nullopt;
+  std::string& job = command.job_file;
+  if (job.empty() && command.flags.out.empty()) {
+    return Stop{2, "hemiola: name the job's file or its name, or the run's folder with --out\n"};
+  }
+  std::error_code ignored;
+  if (!job.ends_with(".toml") && !std::filesystem::is_regular_file(job, ignored)) {
+    command.job_name = std::exchange(job, "");
+  }
+  return std::nullopt;
 }
 
 // Turns an exception of CLI11 into the help text that was requested, or into a usage error.
@@ -349,7 +408,7 @@ std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv
   for (CLI::App* a : {train, tune, sim, calibrate}) add_run_options(*a, command, raw);
   add_out(*train, command, "runs/NAME/7, the next number");
   add_out(*sim, command, "runs/NAME/sim/7, the next number");
-  for (CLI::App* a : {train, sim}) add_events(*a, command);
+  for (CLI::App* a : {train, run, sim}) add_events(*a, command);
   for (CLI::App* a : {train, sim}) add_stalls(*a, command, raw);
   add_launching(*train, command, raw);
   add_ray(*train, command);

@@ -12,6 +12,38 @@ std::variant<Command, Stop> parse(std::vector<const char*> words) {
   return parse_command_line(static_cast<int>(words.size()), words.data());
 }
 
+using Words = std::vector<std::string>;
+
+TEST(CommandLine, Run_takes_flags_and_settings_up_to_the_program) {
+  const auto c = std::get<Command>(parse({"run", "-n", "4", "sync.scheme=bsp", "--hosts", "a,b",
+                                          "--resume", "./mine", "-n", "2", "x.y=1"}));
+  EXPECT_EQ(c.verb, Verb::run);
+  EXPECT_EQ(c.launching.command, (Words{"./mine", "-n", "2", "x.y=1"}));
+  EXPECT_EQ(c.launching.hosts, (Words{"a", "b"}));
+  EXPECT_EQ(c.overrides, (Words{"sync.scheme=bsp", "cluster.nodes=4"}));
+  EXPECT_EQ(c.resume, "");
+  EXPECT_EQ(std::get<Command>(parse({"run", "--resume", "auto", "mine"})).resume, "auto");
+  EXPECT_EQ(std::get<Command>(parse({"run", "--", "a.b=c"})).launching.command, Words{"a.b=c"});
+  EXPECT_EQ(std::get<Stop>(parse({"run", "-n", "2"})).status, 2);
+  EXPECT_EQ(std::get<Stop>(parse({"run", "job.toml"})).status, 2);
+}
+
+TEST(CommandLine, The_remote_wrapper_leaves_its_command_alone) {
+  const auto c = std::get<Command>(parse({"node", "--exec", "--", "./mine", "--help", "--"}));
+  EXPECT_EQ(c.verb, Verb::remote_wrapper);
+  EXPECT_EQ(c.launching.command, (Words{"./mine", "--help", "--"}));
+  EXPECT_EQ(std::get<Command>(parse({"node"})).verb, Verb::node);
+}
+
+TEST(CommandLine, A_running_job_is_named_by_its_file_its_name_or_its_folder) {
+  EXPECT_EQ(std::get<Command>(parse({"join", "a.toml"})).job_file, "a.toml");
+  const auto named = std::get<Command>(parse({"join", "mine"}));
+  EXPECT_EQ(named.job_name, "mine");
+  EXPECT_EQ(named.job_file, "");
+  EXPECT_EQ(std::get<Command>(parse({"leave", "--out", "runs/a/1"})).flags.out, "runs/a/1");
+  EXPECT_EQ(std::get<Stop>(parse({"leave"})).status, 2);
+}
+
 TEST(CommandLine, A_training_run_is_understood_in_any_order) {
   const auto parsed = parse({"train", "--quiet", "job.toml", "sync.scheme=ssp(3)", "--nodes", "4",
                              "train.epochs=2", "--out", "runs/x", "--workers", "2"});

@@ -34,7 +34,7 @@ void check_meeting(const EngineConfig& config, bool launched) {
 }
 
 NodePlace external_place(const LaunchPlace& launched, const EngineConfig& config,
-                         Progress& progress) {
+                         EventStream& events) {
   NodePlace place;
   place.self = NodeId{launched.rank};
   place.comes_later = launched.later;
@@ -56,9 +56,9 @@ NodePlace external_place(const LaunchPlace& launched, const EngineConfig& config
   const std::string everywhere = local ? "127.0.0.1" : own.front() == '[' ? "[::]" : "0.0.0.0";
   const bool first = launched.rank == 0 && !launched.later;
   if (first && !local && at.text() != "tcp:" + own + ":" + std::to_string(rendezvous.port)) {
-    progress.log(Level::warning, launched.rendezvous + " is not on this machine, which is " + own +
-                                     ": unless it is forwarded here, the other nodes will not "
-                                     "find node 0");
+    events.log(Level::warning, launched.rendezvous + " is not on this machine, which is " + own +
+                                   ": unless it is forwarded here, the other nodes will not "
+                                   "find node 0");
   }
   const uint16_t port = first ? rendezvous.port : uint16_t{0};
   place.listen = "tcp:" + everywhere + ":" + std::to_string(port);

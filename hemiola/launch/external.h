@@ -5,9 +5,9 @@
 #include <string>
 
 #include "hemiola/config/engine_config.h"
+#include "hemiola/events.h"
 #include "hemiola/launch.h"
 #include "hemiola/launch/node_place.h"
-#include "hemiola/report/progress.h"
 
 namespace hemiola {
 
@@ -18,6 +18,6 @@ void check_meeting(const EngineConfig& config, bool launched);
 // The secret is in cluster.secret_file. Without it all nodes must be on one machine, and use the
 // secret of the user who runs them. Throws Error.
 NodePlace external_place(const LaunchPlace& launched, const EngineConfig& config,
-                         Progress& progress);
+                         EventStream& events);
 
 }  // namespace hemiola

@@ -24,8 +24,8 @@ LaunchPlace place(uint32_t rank, const std::string& rendezvous) {
 }
 
 NodePlace place_of(const LaunchPlace& launched) {
-  Progress progress({});
-  return external_place(launched, EngineConfig{}, progress);
+  EventStream events;
+  return external_place(launched, EngineConfig{}, events);
 }
 
 TEST(LaunchExternal, On_the_loopback_interface_nothing_needs_to_be_said) {

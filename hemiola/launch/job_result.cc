@@ -15,30 +15,38 @@ namespace {
 
 bool affects_result(const NodeProcess& p) { return !p.killed_by_supervisor() && !p.excused(); }
 
-// A node that was killed explains all other failures. Otherwise the first failure comes first.
-std::vector<std::string> failure_reasons(const JobResult& result, const NodeProcesses& processes) {
-  std::vector<std::string> reasons;
-  for (const auto& p : processes) {
-    if (!affects_result(*p) || !p->killed()) continue;
-    const char* remedy = "; it kept the membership (set cluster.etcd to survive this)";
-    reasons.push_back(p->end_sentence() + (p.get() == result.membership_holder ? remedy : ""));
-  }
-  if (!reasons.empty()) return reasons;
-  reasons.push_back(result.first_failed->end_sentence());
-  for (const auto& p : processes) {
-    if (affects_result(*p) && !p->ended_gracefully()) reasons.push_back(p->end_sentence());
-  }
-  return reasons;
+RunFailed failure_of(const NodeProcess& p) {
+  ErrorCode code = p.outcome() ? p.outcome()->code : ErrorCode::job_failed;
+  if (code == ErrorCode::job_failed && failed_transiently(p)) code = ErrorCode::unavailable;
+  return {code, p.end_sentence()};
 }
 
-// Reasons that differ only in the prefix "node N: " are printed once, because all nodes may, for
+// A node that was killed explains all other failures. Otherwise the first failure comes first.
+std::vector<RunFailed> failures(const JobResult& result, const NodeProcesses& processes) {
+  std::vector<RunFailed> all;
+  for (const auto& p : processes) {
+    if (!affects_result(*p) || !p->killed()) continue;
+    all.push_back(failure_of(*p));
+    if (p.get() == result.membership_holder) {
+      all.back().text += "; it kept the membership (set cluster.etcd to survive this)";
+    }
+  }
+  if (!all.empty()) return all;
+  all.push_back(failure_of(*result.first_failed));
+  for (const auto& p : processes) {
+    if (affects_result(*p) && !p->ended_gracefully()) all.push_back(failure_of(*p));
+  }
+  return all;
+}
+
+// Reasons that differ only in the prefix "node N: " are reported once, because all nodes may, for
 // example, miss the same file.
-void print_distinct(const std::vector<std::string>& reasons) {
-  std::set<std::string> printed;
-  for (const std::string& r : reasons) {
-    const size_t colon = r.starts_with("node ") ? r.find(": ") : std::string::npos;
-    if (printed.insert(colon == std::string::npos ? r : r.substr(colon + 2)).second)
-      print_notice(r);
+void report_distinct(const std::vector<RunFailed>& all, const EventListener& on_failure) {
+  std::set<std::string> seen;
+  for (const RunFailed& failure : all) {
+    const std::string& text = failure.text;
+    const size_t colon = text.starts_with("node ") ? text.find(": ") : text.npos;
+    if (seen.insert(colon == text.npos ? text : text.substr(colon + 2)).second) on_failure(failure);
   }
 }
 
@@ -102,10 +110,11 @@ bool failed_transiently(const NodeProcess& process) {
   return process.killed() || process.ended_as(kFencedStatus) || process.ended_as(kAgainStatus);
 }
 
-int conclude(const JobResult& result, const NodeProcesses& processes) {
+int conclude(const JobResult& result, const NodeProcesses& processes,
+             const EventListener& on_failure) {
   if (result.interrupt_signal != 0)
     std::fputs("hemiola: interrupted; all nodes have ended\n", stderr);
-  if (result.first_failed) print_distinct(failure_reasons(result, processes));
+  if (result.first_failed) report_distinct(failures(result, processes), on_failure);
   print_exit_table(result, processes);
   const auto own_code =
       result.user_program ? exit_code_of_program(result, processes) : std::nullopt;

@@ -2,11 +2,12 @@
 //
 // When a job fails, most of its processes end with an error, but usually one of them is the cause
 // and the others only follow. The supervisor records the facts below while the job runs. Once all
-// processes have ended, conclude() finds the cause and prints each distinct reason once.
+// processes have ended, conclude() finds the cause and reports each distinct reason once.
 #pragma once
 
 #include <string>
 
+#include "hemiola/events.h"
 #include "hemiola/launch/node_process.h"
 
 namespace hemiola {
@@ -29,9 +30,11 @@ struct JobResult {
 // then, so that another attempt can succeed.
 bool failed_transiently(const NodeProcess& process);
 
-// Prints why the job has failed, if it has, and returns its exit code (core/exit_status.h).
+// Returns the job's exit code (core/exit_status.h). If it has failed, `on_failure` gets a RunFailed
+// event for each distinct reason.
 // REQUIRES: all processes have ended.
-int conclude(const JobResult& result, const NodeProcesses& processes);
+int conclude(const JobResult& result, const NodeProcesses& processes,
+             const EventListener& on_failure);
 
 // Prints "hemiola: LINE" on standard error.
 void print_notice(const std::string& line);

@@ -34,6 +34,7 @@ Bytes encode(const NodeOrder& order) {
   const Flags& f = order.flags;
   w.put_text(run_text(f));
   w.put(f.json).put(f.quiet).put(f.verbose).put(f.terminal).put(f.colour);
+  w.put_text(f.events_file);
   w.put(f.stall_chance).put(f.stall).put(f.throwing_node).put(f.throwing_step);
   const NodePlace& p = order.place;
   w.put(p.self).put_text(p.listen).put_text(p.host).put_text(p.rendezvous).put_text(p.secret);
@@ -60,6 +61,7 @@ NodeOrder decode_order(const Bytes& bytes) {
   f.verbose = r.get<bool>();
   f.terminal = r.get<bool>();
   f.colour = r.get<bool>();
+  f.events_file = r.get_text();
   f.stall_chance = r.get<double>();
   f.stall = r.get<Duration>();
   f.throwing_node = r.get<uint32_t>();

@@ -17,6 +17,7 @@ NodeOrder example() {
   order.flags.out = "runs/x";
   order.flags.mark = "0a1b2c3d";
   order.flags.quiet = true;
+  order.flags.events_file = "events.jsonl";
   order.flags.stall_chance = 0.25;
   order.place.instance = uint64_t{1} << 63 | 5;
   order.flags.throwing_node = 3, order.flags.throwing_step = 40;
@@ -39,6 +40,7 @@ TEST(NodeOrder, Decoding_restores_every_field) {
   EXPECT_EQ(decoded.flags.out, "runs/x");
   EXPECT_EQ(decoded.flags.mark, "0a1b2c3d");
   EXPECT_TRUE(decoded.flags.quiet);
+  EXPECT_EQ(decoded.flags.events_file, "events.jsonl");
   EXPECT_EQ(decoded.flags.stall_chance, 0.25);
   EXPECT_EQ(decoded.place.instance, order.place.instance);
   EXPECT_EQ(decoded.flags.throwing_node, 3u);

@@ -61,6 +61,7 @@ LaunchPlaces::LaunchPlaces(const EngineConfig& config, const Flags& flags,
       place.rendezvous = fmt::format("tcp:{}:{}", hosts[0], random_port());
     }
   }
+  if (!hosts_are_local_) common_.flags.events_file.clear();
   if (!common_.user_program) return;
   // A program that reads these variables with find_place() listens on the port after MASTER_PORT.
   const uint32_t port =

@@ -65,14 +65,14 @@ class Supervisor {
   ~Supervisor() { kill_all(); }
 
   // Returns the job's exit code, or nothing if all nodes that had the job's state were lost.
-  std::optional<int> run() {
+  std::optional<int> run(const EventListener& on_failure) {
     for (uint32_t n = 0; n < config_.cluster.nodes; ++n) start_node(n, false);
     if (config_.survives() && !store_ && !config_.in_etcd()) {
       result_.membership_holder = processes_.front().get();
     }
     while (any_running()) handle_events();
     if (state_lost_) return std::nullopt;
-    return conclude(result_, processes_);
+    return conclude(result_, processes_, on_failure);
   }
 
  private:
@@ -405,6 +405,17 @@ class Supervisor {
   bool etcd_unanswered_ = false;  // so it is unknown whether the state is lost: ask again
 };
 
+// Prints a RunFailed event, and appends it to the events file if there is one. This is not an
+// EventStream, whose terminal listener may start a thread.
+EventListener failure_listener(const Flags& flags) {
+  const EventListener file =
+      flags.events_file.empty() ? EventListener() : json_lines_listener(flags.events_file);
+  return [file](const RunEvent& event) {
+    if (file) file(event);
+    print_notice(std::get<RunFailed>(event).text);
+  };
+}
+
 // The newest checkpoint with a sequence number above `known`, or else `current`.
 ResumeFlags newer_checkpoint(const FindCheckpoint& newest, uint32_t known,
                              const ResumeFlags& current) {
@@ -420,19 +431,22 @@ ResumeFlags newer_checkpoint(const FindCheckpoint& newest, uint32_t known,
 
 int supervise(const EngineConfig& config, const Flags& flags, const LaunchOptions& options,
               const FindCheckpoint& newest) {
+  const EventListener on_failure = failure_listener(flags);
   Flags attempt = flags;
   StartCounts starts;
   const uint32_t known = next_sequence(checkpoint_folder(config, flags)) - 1;
   for (int without_progress = 0;;) {
-    if (const auto status = Supervisor(config, attempt, options, starts).run()) return *status;
+    if (const auto status = Supervisor(config, attempt, options, starts).run(on_failure))
+      return *status;
     std::fputs("hemiola: all nodes that were at work have died\n", stderr);
     const ResumeFlags next = newer_checkpoint(newest, known, attempt.resume);
     without_progress = next.path == attempt.resume.path ? without_progress + 1 : 0;
     attempt.resume = next;
     if (without_progress == kMaxAttemptsWithoutProgress) {
-      std::fprintf(stderr,
-                   "hemiola: the job ends: all nodes have died %d times without a new checkpoint\n",
-                   kMaxAttemptsWithoutProgress);
+      on_failure(RunFailed{
+          ErrorCode::state_lost,
+          fmt::format("the job ends: all nodes have died {} times without a new checkpoint",
+                      kMaxAttemptsWithoutProgress)});
       return kAgainStatus;
     }
     const std::string how = next ? "resumes from " + next.path

@@ -1,7 +1,11 @@
-// The launcher's order to a node, for python/hemiola/_ray.py, which has the node run elsewhere.
+// The messages between the supervisor and a node, for python/hemiola/_ray.py, which relays them to
+// a node in a Ray actor.
 #include "data/files/source.h"
 #include "hemiola/core/membership.h"
-#include "hemiola/launch/process.h"
+#include "hemiola/launch/node_order.h"
+#include "hemiola/launch/node_outcome.h"
+#include "job/job.h"
+#include "job/job_text.h"
 #include "python/bindings/parts.h"
 
 namespace hemiola {
@@ -9,7 +13,31 @@ namespace {
 
 using Texts = std::map<std::string, std::string>;
 
-std::map<std::string, std::vector<std::string>> files_of(const NodeOrder& order) {
+// An order with its settings parsed, because the broker also needs their defaults.
+struct ParsedOrder : NodeOrder {
+  Job job;
+};
+
+ParsedOrder read_order(const nb::bytes& bytes) {
+  NodeOrder order = decode_order(Bytes::copy_of(std::string_view(bytes.c_str(), bytes.size())));
+  JobText text;
+  for (const auto& s : order.settings) text.add({s.key, s.text, false, s.where, ""});
+  return {std::move(order), make_job(text)};
+}
+
+// The status in the outcome that a node has sent on its control connection, or else `otherwise`.
+int reported_status(const nb::bytes& sent, int otherwise) {
+  NodeReports reports;
+  reports.append({sent.c_str(), sent.size()});
+  return reports.outcome() ? reports.outcome()->status : otherwise;
+}
+
+nb::bytes failure_report(const std::string& reason) {
+  const std::string message = encode_outcome({.reason = reason});
+  return nb::bytes(message.data(), message.size());
+}
+
+std::map<std::string, std::vector<std::string>> files_of(const ParsedOrder& order) {
   std::map<std::string, std::vector<std::string>> files;
   for (const char* key :
        {"data.train", "data.valid", "data.test", "data.analogies", "data.similarity"}) {
@@ -19,11 +47,14 @@ std::map<std::string, std::vector<std::string>> files_of(const NodeOrder& order)
   return files;
 }
 
-nb::bytes moved(NodeOrder order, const Texts& place, const Texts& settings) {
-  for (const auto& [key, text] : settings) order.job.named.push_back({key, text, "Ray"});
+// The encoded order for a node that runs in an actor, with the addresses and paths that hold there.
+nb::bytes moved(const ParsedOrder& parsed, const Texts& place, const Texts& settings) {
+  NodeOrder order = parsed;
+  for (const auto& [key, text] : settings) order.settings.push_back({key, text, "Ray"});
   order.place.listen = place.at("listen"), order.place.host = place.at("host");
   order.place.rendezvous = place.at("rendezvous"), order.flags.out = place.at("out");
   if (!order.place.views.empty()) order.place.views = place.at("views");
+  order.flags.events_file.clear();  // it is a file of the driver's machine
   if (order.flags.resume) order.flags.resume.path = place.at("resume");
   const Bytes bytes = encode(order);
   return nb::bytes(bytes.data(), bytes.size());
@@ -32,8 +63,8 @@ nb::bytes moved(NodeOrder order, const Texts& place, const Texts& settings) {
 }  // namespace
 
 void bind_launch(nb::module_& m) {
-  using Order = const NodeOrder&;
-  nb::class_<NodeOrder>(m, "Order")
+  using Order = const ParsedOrder&;
+  nb::class_<ParsedOrder>(m, "Order")
       .def_prop_ro("node", [](Order o) { return o.place.self.value; })
       .def_prop_ro("later", [](Order o) { return o.place.comes_later; })
       .def_prop_ro("views", [](Order o) { return o.place.views; })
@@ -47,9 +78,9 @@ void bind_launch(nb::module_& m) {
   m.attr("left_status") = kLeftStatus;
   const Bytes none = encode_membership(Membership{});
   m.attr("no_view") = nb::bytes(none.data(), none.size());
-  m.def("read_order", [](const nb::bytes& text) {
-    return decode_order(Bytes::copy_of(std::string_view(text.c_str(), text.size())));
-  });
+  m.def("read_order", read_order);
+  m.def("reported_status", reported_status);
+  m.def("failure_report", failure_report);
 }
 
 }  // namespace hemiola

@@ -64,7 +64,7 @@ class Node:
         except (RayActorError, Unwanted):
             status = -signal.SIGKILL
         except Exception as error:  # the launcher prints it as the node's reason
-            self.write("control", f"Ray: {error}".encode())
+            self.write("control", _core.failure_report(f"Ray: {error}"))
             status = 1
         self.runs = False
         # Who has left a machine that will go counts as lost, so that it starts again elsewhere.
@@ -123,10 +123,15 @@ class Node:
                 said = True
 
     def relay(self):
+        reports = b""
         while True:
             for channel, data in ray.get(self.actor.news.remote()):
                 if channel == "ended":
-                    return data
+                    return data if data < 0 else _core.reported_status(reports, data)
+                if channel == "control":
+                    reports += data
+                    self.write(channel, data)
+                    continue
                 # What a node says of its folder, as it holds for the one here.
                 data = re.sub(rb".*; copy them together\n", b"", data)
                 self.write(channel, data.replace(b" run/", os.fsencode(f" {self.order.out}/")))
@@ -162,7 +167,7 @@ class Broker:
         script = Path(__file__).with_name("_ray_stand_in.py")
         stand_in = [sys.executable, "-IS", str(script), address]
         program.write_text(f'#!/bin/sh\n[ "$1" = node ] || exec {shlex.quote(PROGRAM)} "$@"\n'
-                           f'exec {shlex.join(stand_in)} "$2"\n')
+                           f'exec {shlex.join(stand_in)} "$HEMIOLA_CONTROL_FD"\n')
         program.chmod(0o700)
         self.words = ["--node-program", str(program)]
         self.listener = socket.create_server(address, family=socket.AF_UNIX)

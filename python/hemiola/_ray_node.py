@@ -82,11 +82,12 @@ class HemiolaNode:
         self.control, theirs = socket.socketpair()
         beside(self._serve_views, socket.create_server("views", family=socket.AF_UNIX), keepers)
         self.port.close()
+        self.hear(len(order).to_bytes(4, "little"))  # the node expects the size to be there
         with theirs:
-            process = subprocess.Popen([PROGRAM, "node", str(theirs.fileno())],
-                                       pass_fds=[theirs.fileno()], stdout=subprocess.PIPE,
-                                       stderr=subprocess.PIPE)
-        self.hear(len(order).to_bytes(4, "little") + order)
+            process = subprocess.Popen(
+                [PROGRAM, "node"], env={**os.environ, "HEMIOLA_CONTROL_FD": str(theirs.fileno())},
+                pass_fds=[theirs.fileno()], stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+        self.hear(order)
         beside(self._watch, process)
 
     def _pump(self, channel, file):
