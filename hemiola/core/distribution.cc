@@ -1,5 +1,7 @@
 #include "hemiola/core/distribution.h"
 
+#include <fmt/core.h>
+
 #include <cmath>
 #include <utility>
 
@@ -12,8 +14,8 @@ Distribution::Distribution(const SamplerSpec& spec)
   if (count_ == 0) throw Error("sampler `" + spec.name + "` has no keys to draw from");
   if (!weights_) return;
   if (weights_->size() != count_) {
-    throw Error("sampler `" + spec.name + "` has " + std::to_string(weights_->size()) +
-                " weights for " + std::to_string(count_) + " keys");
+    throw Error(fmt::format("sampler `{}` has {} weights for {} keys", spec.name, weights_->size(),
+                            count_));
   }
   for (const float w : *weights_) {
     if (!(w >= 0) || !std::isfinite(w)) {
@@ -38,7 +40,7 @@ Distribution::Distribution(const SamplerSpec& spec)
     large.pop_back();
     small.push_back(rich);
   }
-  // Except for rounding, these are full. A key without weight is never among them.
+  // The remaining slots are full, except for rounding errors. None belongs to a key of weight 0.
   for (const uint32_t i : large) slots_[i].other = i;
   for (const uint32_t i : small) slots_[i].other = i;
 }

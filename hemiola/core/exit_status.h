@@ -3,11 +3,11 @@
 // Schedulers, scripts and the Python package all act on the exit code, so 0 must mean exactly one
 // thing: the job has done all its work, and its model is finite and completely saved. The protocols
 // establish that before they report a JobOver with `ok` and without `early`:
-//  - workers check the model and publish it before they call Finish (train/worker_files.h);
+//  - workers check the model and publish it before they call Finish;
 //  - the coordinator fails the job if rows had to be reset, unless the user allowed that;
-//  - a node that slept through the end reads the outcome from the membership store (View).
-// Every way of running a job passes its JobOver to the functions below. docs/reference/endings.md is the
-// description for users.
+//  - a node that slept through the end reads the outcome from the membership store.
+// Every way of running a job passes its JobOver to the functions below. docs/reference/endings.md
+// is the description for users.
 #pragma once
 
 #include "hemiola/core/state_machine.h"

@@ -46,17 +46,17 @@ void LocalParameters::rows(TableId table, std::span<const Key> keys, Access,
 
 Parameters::Samples LocalParameters::prepare_sample(uint32_t sampler, uint32_t n, uint32_t,
                                                     uint32_t) {
-  announced_.push_back({sampler, n});
-  return {first_ + static_cast<uint32_t>(announced_.size() - 1)};
+  requests_.push_back({sampler, n});
+  return {first_ticket_ + static_cast<uint32_t>(requests_.size() - 1)};
 }
 
 void LocalParameters::sample(Samples samples, std::span<Key> keys) {
-  Announced& announced = announced_[samples.ticket - first_];
+  SampleRequest& announced = requests_[samples.ticket - first_ticket_];
   HEMIOLA_CHECK(keys.size() <= announced.left);
   announced.left -= static_cast<uint32_t>(keys.size());
   const Distribution& distribution = samplers_[announced.sampler];
   for (Key& key : keys) key = distribution.draw(random_);
-  for (; !announced_.empty() && announced_.front().left == 0; ++first_) announced_.pop_front();
+  for (; !requests_.empty() && requests_.front().left == 0; ++first_ticket_) requests_.pop_front();
 }
 
 void LocalParameters::step(size_t examples) {

@@ -1,4 +1,17 @@
-// The membership: who is in the job. All machines of a node share it.
+// The membership: which nodes belong to the job at present.
+//
+// Nodes fail, leave and join while a job runs, and all protocols must agree on who takes part. So a
+// membership is never edited. It is replaced as a whole by one with a larger generation number, and
+// all state machines of a node switch to the new one together.
+//
+// Members are ordered by seniority, and a member's index in this order is its rank. The member of
+// rank 0 is the leader, which assigns work and decides who joins and leaves.
+//
+// A node that leaves gracefully stays in `leaving` until the members have started the new
+// generation, so that it can hand over its state. It owns no rows, and its workers have stopped.
+// Members and leaving nodes together are the participants. A participant's position is its rank if
+// it is a member, and the leaving nodes follow. For example, if node 1 of the nodes 0 to 3 leaves,
+// then nodes 0, 2 and 3 have the ranks 0, 1 and 2, and node 1 has position 3.
 #pragma once
 
 #include <optional>
@@ -18,19 +31,16 @@ struct Member {
   uint64_t instance = 0;  // tells two processes with the same NodeId apart
 };
 
-// A view is replaced only as a whole, by one with a larger epoch. Members are in order of
-// seniority. The first one leads: it deals out work and decides who joins and leaves.
-//
-// Nodes in `leaving` were members before. They own no rows and their workers have stopped; they
-// stay until the members have started under this view, to hand over their state. Every party has a
-// seat: first the members by rank, then the leaving nodes.
 struct Membership {
   Generation generation;
   std::vector<Member> members;
   std::vector<Member> leaving;
-  bool begun = false;     // workers have already run under an earlier view
-  std::string run;        // what the first leader told about the run, for example its folder
-  bool finished = false;  // only if over(): the job was done, and not stopped early
+  // Workers have already run in an earlier generation.
+  bool begun = false;
+  // The first leader's description of the run, which includes its folder.
+  std::string run;
+  // Only if over(): the job has done all its work and was not stopped early.
+  bool finished = false;
 
   size_t nodes() const { return members.size(); }
   uint32_t workers() const {
@@ -38,42 +48,42 @@ struct Membership {
     for (const Member& m : members) sum += m.workers;
     return sum;
   }
-  // The node's place among the members.
+  // Nothing if the node is not a member.
   std::optional<uint32_t> rank_of(NodeId node) const {
-    const auto seat = seat_of(node);
-    return seat && *seat < members.size() ? seat : std::nullopt;
+    const auto position = seat_of(node);
+    return position && *position < members.size() ? position : std::nullopt;
   }
 
   size_t parties() const { return members.size() + leaving.size(); }
-  const Member& party(size_t seat) const {
-    return seat < members.size() ? members[seat] : leaving[seat - members.size()];
+  const Member& party(size_t position) const {
+    return position < members.size() ? members[position] : leaving[position - members.size()];
   }
   std::optional<uint32_t> seat_of(NodeId node) const {
-    for (size_t seat = 0; seat < parties(); ++seat) {
-      if (party(seat).node == node) return static_cast<uint32_t>(seat);
+    for (size_t position = 0; position < parties(); ++position) {
+      if (party(position).node == node) return static_cast<uint32_t>(position);
     }
     return std::nullopt;
   }
   bool has(NodeId node) const { return seat_of(node).has_value(); }
-  // True for this very process only, not for another one with the same NodeId.
+  // Whether this very process takes part, rather than another one with the same NodeId.
   bool has(NodeId node, uint64_t instance) const {
-    const auto seat = seat_of(node);
-    return seat && party(*seat).instance == instance;
+    const auto position = seat_of(node);
+    return position && party(*position).instance == instance;
   }
   bool leaves(NodeId node) const { return has(node) && !rank_of(node); }
-  // True if some process is in both views.
+  // Whether any process takes part in both memberships.
   bool meets(const Membership& other) const {
-    for (size_t seat = 0; seat < parties(); ++seat) {
-      if (other.has(party(seat).node, party(seat).instance)) return true;
+    for (size_t position = 0; position < parties(); ++position) {
+      if (other.has(party(position).node, party(position).instance)) return true;
     }
     return false;
   }
-  // The membership store holds such a view when the job has shut down gracefully.
+  // The membership store holds an empty membership after the job has shut down gracefully.
   bool over() const { return generation > Generation{0} && parties() == 0; }
 };
 
-// The form in messages and in the membership store. A view does not decode if it has a node twice,
-// or if its workers are not numbered in the order of members.
+// The encoding in messages and in the membership store. Decoding fails if a node occurs twice, or
+// if the workers are not numbered in the order of the members.
 Bytes encode_membership(const Membership& membership);
 std::optional<Membership> decode_membership(const Bytes& body);
 

@@ -1,4 +1,8 @@
-// The envelope of a message, and all kinds. Each folder's messages.h defines the bodies.
+// The envelope of a message between nodes, and the list of all message kinds.
+//
+// All protocols of a node share one link to each peer. The upper byte of a Kind selects the state
+// machine that receives the message, and the generation in the envelope lets a node discard
+// messages from before a membership change. Each protocol defines the bodies in its own messages.h.
 #pragma once
 
 #include <cstdint>
@@ -8,15 +12,15 @@
 
 namespace hemiola {
 
-// Changes whenever a message or the frame changes its meaning: nodes of two versions refuse each
-// other by name.
+// Increase this whenever the layout or the meaning of a message or frame changes. Nodes with
+// different versions refuse each other and name both versions.
 inline constexpr uint16_t kWireVersion = 18;
 
-// Which machine of a node a message, timer or call is for: the upper byte of a Kind.
+// The state machine that a message, a timer or a call is for. It is the upper byte of a Kind.
 enum class StateMachineId : uint8_t { link = 0, cluster = 1, table = 2, average = 3, files = 4 };
 
 enum class Kind : uint16_t {
-  // link: handled by the driver, never seen by a machine
+  // link: handled by the driver, never seen by a state machine
   hello = 0x0001,
   refuse = 0x0002,
 
@@ -101,7 +105,7 @@ constexpr StateMachineId machine_of(Kind kind) {
   return static_cast<StateMachineId>(static_cast<uint16_t>(kind) >> 8);
 }
 
-// The place of a message in the stream between two nodes (core/streams.h).
+// The position of a message in the stream between two nodes (core/streams.h).
 struct StreamHead {
   uint32_t number = 0;  // in a bare acknowledgement: the last message sent before it
   uint32_t acked = 0;

@@ -8,7 +8,7 @@
 namespace hemiola {
 namespace {
 
-// The state that workers share lives as long as a view, and knows nodes by seat.
+// These state machines live for one generation, and know nodes by their position in the membership.
 bool is_shared_state(StateMachineId id) {
   return id == StateMachineId::table || id == StateMachineId::average;
 }
@@ -30,8 +30,8 @@ void NodeCore::on(Event event, Instant now, Outbox& out) {
   deliver(event, now, out);
   for (;;) {
     if (next_notice < out.notices.size()) {
-      const Notice told = out.notices[next_notice++];
-      notice(told, now, out);
+      const Notice copy = out.notices[next_notice++];
+      notice(copy, now, out);
     } else if (next_send < out.sends.size()) {
       if (out.sends[next_send].to != self_) {
         ++next_send;
@@ -53,109 +53,111 @@ void NodeCore::notice(const Notice& notice, Instant now, Outbox& out) {
   if (changed) {
     membership_ = changed->membership;
     renumbers_ = false;
-    for (uint32_t seat = 0; seat < membership_.parties(); ++seat) {
-      renumbers_ |= membership_.party(seat).node != NodeId{seat};
+    for (uint32_t position = 0; position < membership_.parties(); ++position) {
+      renumbers_ |= membership_.party(position).node != NodeId{position};
     }
     parting_ = false;
-    held_.clear();
+    held_events_.clear();
     if (prepared_ && !state_failed_ && renew_ && membership_.has(self_)) renew_(membership_);
   }
-  Event told{notice};
-  everyone(told, now, out);
+  Event copy{notice};
+  dispatch_to_all(copy, now, out);
   if (!changed) return;
-  for (Envelope& envelope : std::exchange(early_, {})) {
+  for (Envelope& envelope : std::exchange(early_messages_, {})) {
     Event again{MessageArrived{std::move(envelope)}};
     deliver(again, now, out);
   }
 }
 
 void NodeCore::deliver(Event& event, Instant now, Outbox& out) {
-  if (auto* came = std::get_if<MessageArrived>(&event)) {
-    arrived(*came, now, out);
+  if (auto* incoming = std::get_if<MessageArrived>(&event)) {
+    arrived(*incoming, now, out);
   } else if (auto* fired = std::get_if<TimerFired>(&event)) {
-    give(fired->target, event, now, out);
+    dispatch(fired->target, event, now, out);
   } else if (auto* posted = std::get_if<CallPosted>(&event)) {
-    give(posted->call->target, event, now, out);
+    dispatch(posted->call->target, event, now, out);
   } else if (std::holds_alternative<Notice>(event)) {
-    everyone(event, now, out);
+    dispatch_to_all(event, now, out);
   } else if (std::holds_alternative<PeerUp>(event) || std::holds_alternative<PeerLost>(event)) {
-    everyone(event, now, out);
+    dispatch_to_all(event, now, out);
   } else {
     const auto* data = std::get_if<Prepared>(&event);
     if (data && data->error.empty()) prepared(now, out);
-    give(StateMachineId::cluster, event, now, out);
+    dispatch(StateMachineId::cluster, event, now, out);
   }
 }
 
 void NodeCore::prepared(Instant now, Outbox& out) {
   if (std::exchange(prepared_, true)) return;
   if (renew_ && membership_.has(self_)) renew_(membership_);
-  for (auto& [target, event] : std::exchange(held_, {})) {
-    if (machine(target)) give(target, event, now, out);
+  for (auto& [target, event] : std::exchange(held_events_, {})) {
+    if (machine(target)) dispatch(target, event, now, out);
   }
 }
 
 bool NodeCore::awaited(StateMachineId id) const { return !prepared_ && is_shared_state(id); }
 
-void NodeCore::arrived(MessageArrived& came, Instant now, Outbox& out) {
-  Envelope& envelope = came.envelope;
+void NodeCore::arrived(MessageArrived& incoming, Instant now, Outbox& out) {
+  Envelope& envelope = incoming.envelope;
   const StateMachineId target = machine_of(envelope.kind);
-  // Others check the epoch themselves, or do without: a node joins before it has a view.
+  // The other state machines check the generation themselves where it matters. A joining node, for
+  // example, does not know it yet.
   if (is_shared_state(target) && envelope.generation != generation()) {
-    if (envelope.generation > generation() && early_.size() < kMostEarly) {
-      early_.push_back(std::move(envelope));
+    if (envelope.generation > generation() && early_messages_.size() < kMaxEarlyMessages) {
+      early_messages_.push_back(std::move(envelope));
     } else {
-      out.say(Level::debug, "dropped a message of another epoch");
+      out.say(Level::debug, "dropped a message of another generation");
     }
     return;
   }
-  Event event{std::move(came)};
-  give(target, event, now, out);
+  Event event{std::move(incoming)};
+  dispatch(target, event, now, out);
 }
 
-void NodeCore::give(StateMachineId target, Event& event, Instant now, Outbox& out) {
+void NodeCore::dispatch(StateMachineId target, Event& event, Instant now, Outbox& out) {
   if (awaited(target)) {
-    held_.emplace_back(target, std::move(event));
+    held_events_.emplace_back(target, std::move(event));
     return;
   }
   const auto slot = static_cast<size_t>(target);
   if (slot >= machines_.size() || !machines_[slot]) {
-    out.say(Level::warning, "dropped a message for a machine that this node does not run");
+    out.say(Level::warning, "dropped a message for a state machine that this node does not run");
     return;
   }
   if (!is_shared_state(target)) return machines_[slot]->on(event, now, out);
   if (parting_ || state_failed_) return;
   const size_t sends_before = out.sends.size();
   try {
-    give_to_shared_state(*machines_[slot], event, now, out);
+    dispatch_to_shared_state(*machines_[slot], event, now, out);
   } catch (const NonFiniteValue& error) {
     state_failed_ = true;
     out.sends.resize(sends_before);
     Event failed{StateFailed{error.what(), error.code()}};
-    give(StateMachineId::cluster, failed, now, out);
+    dispatch(StateMachineId::cluster, failed, now, out);
   }
 }
 
-// Translates between NodeIds and seats.
-void NodeCore::give_to_shared_state(StateMachine& machine, Event& event, Instant now, Outbox& out) {
-  const bool of_peer = std::holds_alternative<MessageArrived>(event) ||
-                       std::holds_alternative<PeerUp>(event) ||
-                       std::holds_alternative<PeerLost>(event);
-  if (membership_.members.empty() || !(of_peer || renumbers_)) {
+// Translates between NodeIds and positions in the membership.
+void NodeCore::dispatch_to_shared_state(StateMachine& machine, Event& event, Instant now,
+                                        Outbox& out) {
+  const bool names_peer = std::holds_alternative<MessageArrived>(event) ||
+                          std::holds_alternative<PeerUp>(event) ||
+                          std::holds_alternative<PeerLost>(event);
+  if (membership_.members.empty() || !(names_peer || renumbers_)) {
     return machine.on(event, now, out);
   }
-  const auto to_seat = [this](NodeId& node) {
-    const auto seat = membership_.seat_of(node);
-    if (seat) node = NodeId{*seat};
-    return seat.has_value();
+  const auto to_position = [this](NodeId& node) {
+    const auto position = membership_.seat_of(node);
+    if (position) node = NodeId{*position};
+    return position.has_value();
   };
   bool known = true;
-  if (auto* came = std::get_if<MessageArrived>(&event)) {
-    known = to_seat(came->envelope.from) && to_seat(came->envelope.to);
+  if (auto* incoming = std::get_if<MessageArrived>(&event)) {
+    known = to_position(incoming->envelope.from) && to_position(incoming->envelope.to);
   } else if (auto* up = std::get_if<PeerUp>(&event)) {
-    known = to_seat(up->peer);
+    known = to_position(up->peer);
   } else if (auto* lost = std::get_if<PeerLost>(&event)) {
-    known = to_seat(lost->peer);
+    known = to_position(lost->peer);
   }
   if (!known) return;
   const size_t before = out.sends.size();
@@ -166,12 +168,12 @@ void NodeCore::give_to_shared_state(StateMachine& machine, Event& event, Instant
   }
 }
 
-void NodeCore::everyone(Event& event, Instant now, Outbox& out) {
+void NodeCore::dispatch_to_all(Event& event, Instant now, Outbox& out) {
   for (size_t i = 0; i < machines_.size(); ++i) {
     const auto id = static_cast<StateMachineId>(i);
     if (!machines_[i] && !awaited(id)) continue;
     Event own = event;
-    give(id, own, now, out);
+    dispatch(id, own, now, out);
   }
 }
 

@@ -1,14 +1,19 @@
-// The machines of one node. NodeCore brings each event to the right machine; both drivers use it.
+// Routes events to the state machines of one node. Both drivers (net/ and sim/) use it.
 //
-// The machines of shared state (table, average) number the nodes by seat in the view: members are 0
-// to n - 1, nodes that leave follow. Links and the cluster machine use NodeIds, which a node keeps
-// while others come and go. NodeCore translates between the two.
+// Its second purpose is to hide membership changes from the state machines of shared state, which
+// are those of the tables and of the replicas:
 //
-// Each change of the membership starts a new generation of the machines of shared state: from
-// Parting on the old ones get no events, then `renew` replaces them.
+// - They live for one generation. From Parting on they get no more events, and on MembershipChanged
+//   the `renew` callback replaces them.
+// - They know nodes by their position in the membership (core/membership.h), so that members are
+//   always 0 to n - 1. Links and the cluster's state machine use NodeIds, which stay the same while
+//   other nodes come and go. NodeCore translates between the two.
+// - They get only messages of their own generation. Older ones are dropped, and newer ones are kept
+//   until their generation begins.
 //
-// A node may join while it still reads its data. The first machines of shared state are then made
-// when Prepared comes, and hear what has happened under the membership of that moment.
+// A node may join while it is still loading its data. Its first state machines of shared state are
+// then created when Prepared arrives, and receive the events of the current generation that they
+// have missed.
 #pragma once
 
 #include <array>
@@ -21,7 +26,7 @@
 
 namespace hemiola {
 
-// Thread safety: one thread. Owns the machines.
+// Owns the state machines. Thread safety: use it from one thread at a time.
 class NodeCore {
  public:
   explicit NodeCore(NodeId self) : self_(self) {}
@@ -29,45 +34,49 @@ class NodeCore {
   NodeId self() const { return self_; }
   void add(StateMachineId id, std::unique_ptr<StateMachine> machine);
   StateMachine* machine(StateMachineId id) { return machines_[static_cast<size_t>(id)].get(); }
-  // Destroys the old machine; nullptr: no machine takes its place.
+  // Destroys the old state machine. The new one may be null.
   void replace(StateMachineId id, std::unique_ptr<StateMachine> machine);
 
-  // Called at each MembershipChanged that includes this node, before any machine hears of it.
+  // `renew` is called on each MembershipChanged that includes this node, before any state machine
+  // gets the notice.
   void on_renew(std::function<void(const Membership&)> renew) { renew_ = std::move(renew); }
 
-  // Prepared will come. Until the thread that prepares this node has sent it, only that thread may
-  // call on_renew(). Call this before any event.
+  // Announces that Prepared will come; call this before the first event. Until the thread that
+  // loads the data has sent Prepared, only that thread may call on_renew().
   void await_prepared() { prepared_ = false; }
 
-  // Handles the event and all that follows from it within the node: messages to itself, and
-  // notices. `out` then holds only what concerns the outside, and the notices, because a driver
-  // acts on JobStarted and JobOver. A message of an old epoch is dropped, with a line in the log; a
-  // message of a later epoch waits for that epoch.
+  // Handles the event and everything that follows from it within the node, namely notices and
+  // messages to itself. Afterwards `out` holds the effects for the outside. It still has the
+  // notices, because a driver acts on some of them.
   void on(Event event, Instant now, Outbox& out);
 
   Generation generation() const { return membership_.generation; }
 
  private:
-  static constexpr size_t kMostEarly = 100'000;
+  static constexpr size_t kMaxEarlyMessages = 100'000;
 
   void notice(const Notice& notice, Instant now, Outbox& out);
   void deliver(Event& event, Instant now, Outbox& out);
   void arrived(MessageArrived& arrived, Instant now, Outbox& out);
-  void everyone(Event& event, Instant now, Outbox& out);
-  void give(StateMachineId target, Event& event, Instant now, Outbox& out);
-  void give_to_shared_state(StateMachine& machine, Event& event, Instant now, Outbox& out);
+  void dispatch_to_all(Event& event, Instant now, Outbox& out);
+  void dispatch(StateMachineId target, Event& event, Instant now, Outbox& out);
+  void dispatch_to_shared_state(StateMachine& machine, Event& event, Instant now, Outbox& out);
   void prepared(Instant now, Outbox& out);
   bool awaited(StateMachineId id) const;
 
   NodeId self_;
-  Membership membership_;   // epoch 0 until the first MembershipChanged
-  bool renumbers_ = false;  // some party's seat is not its NodeId
+  // Its generation is 0 until the first MembershipChanged.
+  Membership membership_;
+  // Some participant's position differs from its NodeId.
+  bool renumbers_ = false;
   bool parting_ = false;
   bool prepared_ = true;
-  bool state_failed_ = false;  // the machines of shared state get no more events, and no successors
-  std::vector<std::pair<StateMachineId, Event>> held_;  // for machines that are not made yet
+  // After a non-finite value, shared state gets no more events and is not renewed.
+  bool state_failed_ = false;
+  // Events for state machines that have not been created yet.
+  std::vector<std::pair<StateMachineId, Event>> held_events_;
   std::function<void(const Membership&)> renew_;
-  std::vector<Envelope> early_;  // messages of later epochs
+  std::vector<Envelope> early_messages_;  // messages of later generations
   std::array<std::unique_ptr<StateMachine>, 5> machines_;
 };
 

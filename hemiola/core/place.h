@@ -1,4 +1,5 @@
-// A node's place in the job.
+// A node's position among the nodes and workers of one generation. Nodes are numbered by their
+// position in the membership here (core/membership.h), and all have the same number of workers.
 #pragma once
 
 #include <cstdint>
@@ -7,13 +8,13 @@
 
 namespace hemiola {
 
-// All nodes have the same numbers, except `self`.
+// All fields except `self` are the same on all nodes.
 struct Place {
   NodeId self;
   uint32_t nodes = 1;
   uint32_t workers_per_node = 1;
-  // Nodes that leave and still hand over their state (core/membership.h). They are numbered after
-  // the others, and own nothing.
+  // The number of leaving nodes, which own nothing but still hand over their state. They are
+  // numbered after the members.
   uint32_t leaving = 0;
 
   uint32_t parties() const { return nodes + leaving; }

@@ -1,5 +1,9 @@
-// The state that a strategy keeps from one pass to the next. The strategy has one function that
-// names its fields; it is used for saving and for loading.
+// Saves and restores the state that a synchronisation scheme keeps between passes, such as
+// momentum.
+//
+// Separate functions for saving and loading tend to drift apart. A scheme therefore has one
+// function that passes each of its fields to a StateFields. One implementation copies the fields
+// into a checkpoint, and another overwrites them from one.
 #pragma once
 
 #include <cstdint>
@@ -9,8 +13,8 @@
 
 namespace hemiola {
 
-// Names are unique within a node. Saving must read the fields before the strategy runs on; loading
-// changes them.
+// Names must be unique within a node. An implementation that saves must read the fields before the
+// scheme continues.
 class StateFields {
  public:
   virtual ~StateFields() = default;

@@ -1,8 +1,16 @@
-// A machine is one protocol as a pure state: an event and the time go in, effects come out. It has
-// no clock, thread, socket or file.
+// The interface between the protocols and the outside world.
 //
-// A driver (net/ for real, sim/ in virtual time) hands a machine one event at a time, and then
-// carries out the effects in the outbox, in order. Time stands still while an event is handled.
+// Distributed protocols fail in rare orders of events, which tests on real sockets hardly ever
+// produce. Every protocol is therefore a deterministic state machine without a clock, a thread, a
+// socket or a file. It receives an Event and the current time, and appends what should happen to an
+// Outbox. A driver carries out these effects: net/ does so with real sockets and threads, and sim/
+// in virtual time with injected faults. Both run the same protocol code.
+//
+// For example, a worker that needs a row of another node posts a Call. The table's state machine
+// gets CallPosted and appends a message to `sends`. When the answer comes as MessageArrived, it
+// appends the call to `completions`, and the driver wakes the worker.
+//
+// The driver delivers one event at a time, and time does not advance while an event is handled.
 #pragma once
 
 #include <atomic>
@@ -22,25 +30,26 @@ namespace hemiola {
 
 class ProgressLog;
 
-// In the place of a worker: another thread, or the node as a whole.
+// Used instead of a worker's id for any other thread, or for the node as a whole.
 inline constexpr WorkerId kNoWorker{UINT32_MAX};
 
-// What a worker asks of a machine. Folders derive their calls from it (table/rows/calls.h,
-// cluster/calls.h). The worker owns the call, but only the machine may touch it, buffers included,
-// from post until it is done.
+// A request of a worker to a state machine. Each protocol derives its calls from this type (see
+// cluster/calls.h). The worker owns the call, but from post() until it is done only the state
+// machine may access it and its buffers.
 struct Call {
   explicit Call(StateMachineId t) : target(t) {}
 
   StateMachineId target;
   WorkerId worker;
-  // Empty when the call succeeded; else one sentence for the user, thrown by wait().
+  // Empty if the call has succeeded. Otherwise wait() throws an Error with this text and code.
   std::string error;
-  ErrorCode error_code = ErrorCode::invalid_input;  // of that exception
+  ErrorCode error_code = ErrorCode::invalid_input;
 
-  // Set by the driver when the machine has completed the call; reset before the next post.
+  // Set by the driver when the state machine has completed the call, and reset by the next post().
   std::atomic<uint32_t> done{0};
   bool is_done() const { return done.load(std::memory_order_acquire) != 0; }
-  Call* next = nullptr;  // for the driver: the next call that waits for the loop
+  // Links the calls in the driver's queue.
+  Call* next = nullptr;
 };
 
 struct MessageArrived {
@@ -53,12 +62,13 @@ struct TimerFired {
 struct CallPosted {
   Call* call = nullptr;
 };
-// The link to a peer works. `again`: it broke before, so messages may be missing.
+// The link to a peer is established. `again` means that it was broken before, so messages may have
+// been lost.
 struct PeerUp {
   NodeId peer;
   bool again = false;
 };
-// The link to a peer broke, or could not be made; `why` is for people.
+// The link to a peer has broken or could not be established. `why` is a text for people.
 struct PeerLost {
   NodeId peer;
   std::string why;
@@ -69,10 +79,11 @@ struct PeerLost {
   ErrorCode code = ErrorCode::unavailable;  // if final: other_job or invalid_input
 };
 
-// All workers of this node have ended, as Parting asked.
+// All workers of this node have stopped, as Parting has requested.
 struct Parted {};
-// This node has read its data, or cannot: then `error` says why. Nodes with other data have another
-// digest; 0: there is none to compare.
+// This node has loaded its data, or has failed to, in which case `error` says why. Nodes compare
+// their digests to make sure that they have the same data; 0 means that there is nothing to
+// compare.
 struct Prepared {
   std::string error;
   uint64_t digest = 0;
@@ -80,14 +91,14 @@ struct Prepared {
   ErrorCode code = ErrorCode::invalid_input;   // of the error
   std::shared_ptr<const ProgressLog> resumed;  // the log from which the job resumes; null: none
 };
-// The user or the system asks this node to leave in order, or the whole job to end in order.
+// The user or the system asks this node, or the whole job, to shut down gracefully.
 struct LeaveAsked {
   bool whole_job = false;
-  // The machine stays available, so the node may stay for as long as the job needs it. Otherwise a
+  // The computer stays available, so the node may stay for as long as the job needs it. Otherwise a
   // job that cannot continue without the node writes a checkpoint and stops.
   bool may_wait = false;
 };
-// What the membership store holds now; epoch 0: no membership yet.
+// The current content of the membership store. Generation 0 means that it has no membership yet.
 struct MembershipStored {
   Membership membership;
 };
@@ -96,31 +107,35 @@ struct StoreLost {
   std::string why;
 };
 
-// A machine of shared state has found a value that it must not share (core/finite.h).
+// The state machine of the tables or replicas has found a value that it must not share
+// (core/finite.h).
 struct StateFailed {
   std::string why;
   ErrorCode code = ErrorCode::diverged;
 };
 
-// What one machine of a node tells the others of the same node. Each generation has this order:
-// MembershipChanged, Connected, StateReady of each machine of shared state, JobStarted. When the
-// membership changes, Parting follows, and then the same again under the new view.
+// The following types are notices, which one state machine sends to all others on its node and to
+// the driver. Each generation goes through this sequence:
 //
-// Parting: the driver ends this node's workers (their calls are forgotten, their waits throw
-// JobEnded) and then sends Parted. From then on the machines of shared state get no events; new
-// ones replace them under the next view (core/node_core.h).
+//   MembershipChanged, Connected, StateReady (for the tables and for the replicas), JobStarted
+//
+// When the membership changes, Parting follows, and the sequence repeats for the new generation.
+//
+// On Parting, the driver stops this node's workers: it discards their calls, and their waits throw
+// JobEnded. It then sends Parted. The state machines of the tables and replicas get no more events,
+// because the next generation replaces them (core/node_core.h).
 struct Parting {};
 struct MembershipChanged {
   Membership membership;
 };
-// The links to all members work.
+// The links to all members are established.
 struct Connected {};
-// How many rows of lost nodes this node has restored as their new owner, by where they came from.
+// How many rows of failed nodes this node has restored as their new owner, by their source.
 struct RowsRecovered {
   uint64_t from_backups = 0;
-  uint64_t from_checkpoint = 0;  // or from an older copy; either way without their latest updates
+  uint64_t from_checkpoint = 0;  // or an older copy; their latest updates are missing
   uint64_t initial = 0;          // no copy was left: they have their initial values again
-  uint64_t maybe_stale = 0;      // from backups, but they may have moved on to a node that is lost
+  uint64_t maybe_stale = 0;      // from backups, but may have migrated to a failed node since
 
   // Rows that lack, or may lack, updates of work that counted as done.
   uint64_t lost() const { return from_checkpoint + initial + maybe_stale; }
@@ -133,22 +148,29 @@ struct RowsRecovered {
     return *this;
   }
 };
-// A machine of shared state is ready to work under this view.
+// The state machine of the tables or replicas is ready to work in this generation.
 struct StateReady {
   StateMachineId from{};
-  RowsRecovered rows{};        // restored by this node
-  bool needs_leavers = false;  // rows still move; it is told again when they have
+  RowsRecovered rows{};  // restored by this node
+  // Rows are still migrating from leaving nodes. The notice is sent again when they have arrived.
+  bool needs_leavers = false;
 };
 // All nodes are ready: workers may start.
 struct JobStarted {};
-// The job is over; `ok`: as planned. Waits of workers throw JobEnded.
+// The job has ended for this node, and the waits of its workers throw JobEnded. `ok` means that
+// there was no failure. core/exit_status.h turns this into an exit status.
 struct JobOver {
   bool ok = false;
   std::string reason;
-  bool fenced = false;  // only this node ends: the others removed it and go on
-  bool early = false;   // unfinished, and can go on: as asked (ok), or because machines failed
-  bool left = false;    // only this node ends, in order: the others have its state
-  bool alone = false;   // only this node ends: its worker failed, and the others go on
+  // Only this node ends, because the others have removed it and continue.
+  bool fenced = false;
+  // The job is unfinished but can be resumed. It was asked to stop (if `ok`), or computers or links
+  // have failed.
+  bool early = false;
+  // Only this node ends. It has shut down gracefully and has handed over its state.
+  bool left = false;
+  // Only this node ends, because one of its workers has failed. The others continue.
+  bool alone = false;
   // If not ok: the specific cause, if one is known. Read it with code_of() in core/exit_status.h.
   ErrorCode code = ErrorCode::job_failed;
 };
@@ -157,14 +179,14 @@ using Notice = std::variant<MembershipChanged, JobStarted, JobOver, Parting, Con
 using Event = std::variant<MessageArrived, TimerFired, CallPosted, PeerUp, PeerLost, Notice, Parted,
                            MembershipStored, StoreLost, LeaveAsked, Prepared, StateFailed>;
 
-// Effects; each list keeps its order. Drivers carry out `sends` first: when a call is completed,
-// its messages are on their way.
+// The effects of handling an event. Each list is carried out in order. Drivers begin with `sends`,
+// so when a call completes, its messages are already on their way.
 struct Outbox {
   struct Send {
     NodeId to;
     Kind kind{};
     Bytes body;
-    StreamHead stream{};  // drivers bring it to the Envelope
+    StreamHead stream{};  // delivered as Envelope::stream
   };
   struct Wake {
     StateMachineId target{};
@@ -175,8 +197,8 @@ struct Outbox {
     NodeId peer;
     std::string address;
   };
-  // Asks the membership store to replace the view of epoch `after` by `view`. MembershipStored
-  // answers with the view that the store then holds.
+  // Asks the membership store to replace generation `after` by `membership` (compare-and-swap). The
+  // answer is MembershipStored with whatever the store then holds.
   struct Proposal {
     Generation after;
     Membership membership;
@@ -191,7 +213,7 @@ struct Outbox {
   std::vector<Call*> completions;
   std::vector<Notice> notices;
   std::vector<Dial> dials;      // connect to a peer: PeerUp or PeerLost follows
-  std::vector<NodeId> hangups;  // close the link to a peer; nothing follows
+  std::vector<NodeId> hangups;  // close the link to a peer; no event follows
   std::vector<Proposal> proposals;
   std::vector<Line> lines;
 

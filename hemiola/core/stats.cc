@@ -57,7 +57,8 @@ constexpr size_t kCounts = 7, kWaits = 2, kBuckets = StalenessHistogram::kBucket
 
 }  // namespace
 
-// Per table: counts, buckets and their sum, waits, a place per node, a maximum per worker.
+// Each table has its counts, the buckets and their sum, the waiting times, one element per node,
+// and one maximum per worker.
 size_t StatsSum::length() const {
   return tables_ * (kCounts + kBuckets + 1 + kWaits + nodes_ + workers_);
 }

@@ -1,8 +1,8 @@
-// What a worker measures of its tables: where rows were, how old they were, and which nodes it
-// waited for.
+// A worker's statistics about its accesses to tables: where the rows were, how stale they were, and
+// which nodes it waited for. They explain a slow run in the summary.
 //
-// Thread safety: each worker has its own counters, which are added up when it has finished. They
-// are cheap (an increment) and always on.
+// Each worker has its own counters, which are added up when it has finished. Counting therefore
+// costs only an increment without synchronisation, and is always on.
 #pragma once
 
 #include <algorithm>
@@ -15,8 +15,8 @@
 
 namespace hemiola {
 
-// How many ticks old the rows were when a worker read them. Bucket i counts reads of age i; the
-// last bucket also counts all older ones. The mean and the maximum are exact all the same.
+// How many clocks old the rows were when a worker read them. Bucket i counts the reads of age i,
+// and the last bucket also counts all older ones. The mean and the maximum are exact nevertheless.
 class StalenessHistogram {
  public:
   static constexpr size_t kBuckets = 17;
@@ -66,7 +66,7 @@ struct TableStats {
   TableStats& operator+=(const TableStats& other);
 };
 
-// By TableId, of one worker or summed over several.
+// The statistics of all tables, indexed by TableId, for one worker or summed over several.
 struct WorkerStats {
   std::vector<TableStats> tables;
 
@@ -74,9 +74,9 @@ struct WorkerStats {
   WorkerStats& operator+=(const WorkerStats& other);
 };
 
-// Sends the workers' stats through a cluster Reduce, which adds up doubles: each worker packs its
-// own, and the sum over all workers unpacks to the stats of the job. A maximum cannot be summed, so
-// each worker has a place of its own for it. Counts are exact up to 2^53.
+// Sums the workers' statistics with the cluster's Reduce call, which adds vectors of doubles. Each
+// worker packs its own, and the sum of these vectors unpacks to the statistics of the job. A
+// maximum cannot be summed, so each worker has its own element for it. Counts are exact up to 2^53.
 class StatsSum {
  public:
   StatsSum(size_t tables, size_t nodes, size_t workers)

@@ -3,8 +3,8 @@
 namespace hemiola {
 
 StreamHead Streams::next_head(Peer& peer) {
-  peer.told = peer.received;
-  peer.untold_bytes = 0;
+  peer.last_ack_sent = peer.received;
+  peer.bytes_since_ack = 0;
   return {++peer.sent, peer.received};
 }
 
@@ -59,25 +59,25 @@ bool Streams::accept(const Envelope& envelope, StreamHead head) {
   Peer& peer = peers_[envelope.from.value];
   if (is_after(head.acked, peer.sent)) return false;
   if (envelope.kind == acked_) {
-    // Messages sent before it may be lost and come again, with rows that lack our updates: until
-    // then these updates must count as unacknowledged.
+    // Messages from before this acknowledgement may have been lost and will be resent, with rows
+    // that lack our updates. Until they have arrived, those updates must count as unacknowledged.
     if (head.number == peer.received) drop_acked(peer, head.acked);
     return false;
   }
   if (head.number != peer.received + 1) return false;
   peer.received = head.number;
-  peer.untold_bytes += envelope.body.size();
+  peer.bytes_since_ack += envelope.body.size();
   drop_acked(peer, head.acked);
   return true;
 }
 
 void Streams::acknowledge(NodeId to, bool now, Outbox& out) {
   Peer& peer = peers_[to.value];
-  const uint32_t untold = peer.received - peer.told;
-  if (untold == 0) return;
-  if (!now && untold < kUntold && peer.untold_bytes < kUntoldBytes) return;
-  peer.told = peer.received;
-  peer.untold_bytes = 0;
+  const uint32_t since_ack = peer.received - peer.last_ack_sent;
+  if (since_ack == 0) return;
+  if (!now && since_ack < kMessagesPerAck && peer.bytes_since_ack < kBytesPerAck) return;
+  peer.last_ack_sent = peer.received;
+  peer.bytes_since_ack = 0;
   Writer writer(sizeof(StreamHead));
   writer.put(StreamHead{peer.sent, peer.received});
   out.send(to, acked_, std::move(writer).take());
@@ -87,7 +87,8 @@ void Streams::link_again(NodeId node, Outbox& out) {
   for (const Sent& sent : peers_[node.value].unacked) {
     out.sends.push_back({node, sent.kind, sent.body, sent.beside});
   }
-  peers_[node.value].told = peers_[node.value].received - 1;  // the last one may be lost
+  peers_[node.value].last_ack_sent =
+      peers_[node.value].received - 1;  // that ack may have been lost
   acknowledge(node, true, out);
 }
 

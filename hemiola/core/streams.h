@@ -1,14 +1,20 @@
-// Ordered streams of messages between this node and each other one. Every message is accepted
-// exactly once and in order, even when the link breaks: it is kept until the peer acknowledges it,
-// and sent again over a new link.
+// Reliable, ordered delivery of messages between this node and each peer, across broken
+// connections.
 //
-// Messages of a pair of nodes are numbered from 1, and from 0 again after 32 bits. Each message
-// also acknowledges the other direction ("I had your messages up to `acked` when I wrote this").
-// Receivers rely on it: it tells which of their updates the rows in the message include.
+// TCP loses the messages in flight when a connection breaks, but an update must be applied exactly
+// once. The sender therefore numbers its messages, keeps each until the peer has acknowledged it,
+// and resends the rest over a new connection. The receiver accepts only the next number.
 //
-// A machine uses one of two ways. With send() and accept() the StreamHead begins each body. With
-// send_all() and admit() it travels beside the body, so one body can go to many nodes, and the code
-// between these two calls sees links that never lose or repeat.
+// The messages between two nodes are numbered from 1 and wrap around after 32 bits. Each message
+// also acknowledges the other direction: "when I wrote this, I had your messages up to `acked`".
+// The tables rely on that, because it tells a receiver which of its own updates the rows in a
+// message include.
+//
+// A state machine uses one of two interfaces:
+// - With send() and accept(), the StreamHead is at the start of each body.
+// - With admit() before an event and send_all() after it, the StreamHead travels in the envelope.
+//   One body can then go to many nodes, and the code between these calls sees links that never lose
+//   or repeat a message.
 #pragma once
 
 #include <deque>
@@ -25,7 +31,8 @@ class Streams {
     uint32_t number = 0;
     Kind kind{};
     Bytes body;
-    StreamHead beside{};  // by send_all()
+    // Used only by send_all().
+    StreamHead beside{};
   };
 
   // Starts as if `before` messages had been sent and received on each pair.
@@ -35,38 +42,41 @@ class Streams {
   // `writer` must begin with an empty StreamHead. Returns the message's number.
   uint32_t send(NodeId to, Kind kind, Writer&& writer, Outbox& out);
 
-  // True: this is the next message; act on it. False: a repeat, a message after a gap, or an
-  // acknowledgement.
+  // Returns true if this is the next message of its stream, which the caller must then handle.
+  // Returns false for a duplicate, a message after a gap, or a bare acknowledgement.
   bool accept(const Envelope& envelope);
 
-  // Called before a machine handles an event. False: it must not, for the reasons of accept(). When
-  // a link works again, this calls link_again().
+  // Call this before the state machine handles an event. If it returns false, for the same reasons
+  // as accept(), the event must be ignored. When a link is restored, it calls link_again().
   bool admit(const Event& event, Outbox& out);
-  // Called afterwards: numbers and keeps out.sends from `first` on, but not those to `self`.
+  // Call this after the event. It numbers and keeps the messages in out.sends from index `first`
+  // on, except those to `self`.
   void send_all(NodeId self, size_t first, Outbox& out);
 
-  // Sends an acknowledgement if `now`, or if much is unacknowledged.
+  // Sends a bare acknowledgement if anything is unacknowledged, and either `now` is set or many
+  // messages or bytes have accumulated.
   void acknowledge(NodeId to, bool now, Outbox& out);
 
-  // Our messages that the peer did not have when it sent its last one; oldest first.
+  // Our messages that the peer has not acknowledged yet, oldest first.
   std::deque<Sent>& unacked(NodeId to) { return peers_[to.value].unacked; }
   size_t unacked_bytes(NodeId to) const { return peers_[to.value].unacked_bytes; }
   bool has(NodeId peer, uint32_t number) const {
     return !is_after(number, peers_[peer.value].acked);
   }
 
+  // Resends everything that is unacknowledged, after the link to the peer was restored.
   void link_again(NodeId peer, Outbox& out);
 
  private:
-  static constexpr uint32_t kUntold = 16;
-  static constexpr size_t kUntoldBytes = size_t{256} << 10;
+  static constexpr uint32_t kMessagesPerAck = 16;
+  static constexpr size_t kBytesPerAck = size_t{256} << 10;
 
   struct Peer {
-    uint32_t sent = 0;      // our last message
-    uint32_t acked = 0;     // the last of ours that the peer has acknowledged
-    uint32_t received = 0;  // the last of the peer's that we have
-    uint32_t told = 0;      // the last of the peer's that we have acknowledged
-    size_t untold_bytes = 0;
+    uint32_t sent = 0;           // our last message
+    uint32_t acked = 0;          // the last of ours that the peer has acknowledged
+    uint32_t received = 0;       // the last of the peer's that we have
+    uint32_t last_ack_sent = 0;  // the last of the peer's that we have acknowledged
+    size_t bytes_since_ack = 0;
     std::deque<Sent> unacked;
     size_t unacked_bytes = 0;
   };

@@ -1,7 +1,14 @@
-// Encoding of message bodies: packed little-endian values, every read checked for length.
+// Encodes and decodes message bodies as packed little-endian values.
 //
-// A Reader never throws and never reads past its end. After the first read that does not fit, all
-// reads give zeros and ok() is false: a decoder reads everything and then checks once.
+// A body comes from the network and may be truncated or malformed, but a check after every field
+// would bury the decoders. A Reader therefore never throws and never reads past its end. After the
+// first read that does not fit, all reads return zeros and ok() is false, so a decoder reads
+// everything and checks once:
+//
+//   Reader in(body);
+//   const auto key = in.get<Key>();
+//   const auto values = in.get_all<float>();
+//   if (!in.finished()) return std::nullopt;
 #pragma once
 
 #include <bit>
@@ -125,7 +132,7 @@ class Reader {
     return count > left() / sizeof(T) ? skip(left() + 1) : skip(count * sizeof(T));
   }
 
-  // For a decoder that read what cannot be.
+  // For a decoder that has read an invalid value.
   void fail() {
     ok_ = false;
     at_ = bytes_.size();

@@ -1,4 +1,8 @@
-// What a worker's blocking code needs from its driver: a thread in net/, a fiber in sim/.
+// The interface through which a worker talks to its node's state machines.
+//
+// Training code is easiest to write with blocking calls, but state machines never block. A worker
+// therefore posts a Call and waits for it through a WorkerPort. In net/ the worker is a thread and
+// in sim/ it is a fiber, so the same training code runs in real and in virtual time.
 #pragma once
 
 #include "hemiola/core/state_machine.h"
@@ -6,27 +10,28 @@
 
 namespace hemiola {
 
-// Thread safety: used by its own worker only.
+// Thread safety: only its own worker may use it.
 class WorkerPort {
  public:
   virtual ~WorkerPort() = default;
 
   virtual WorkerId worker() const = 0;
 
-  // Hands the call to the node's loop and returns. Calls of one worker are handled in order.
+  // Hands the call to the node's event loop and returns. The calls of a worker are handled in
+  // order.
   virtual void post(Call& call) = 0;
 
-  // Blocks until the call is done. Throws Error if the call failed, and JobEnded if the job is
-  // over first; the machines never touch the call after that.
+  // Blocks until the call is done. Throws Error if the call has failed. Throws JobEnded if the job
+  // ends or its membership changes first, after which no state machine accesses the call.
   virtual void wait(Call& call) = 0;
 
   // The driver's time; virtual in the simulator.
   virtual Instant now() = 0;
 
-  // Reports that computing took `cost`: the simulator lets virtual time pass, net/ does nothing.
+  // Reports the duration of a computation. The simulator advances virtual time; net/ does nothing.
   virtual void spend(Duration cost) = 0;
 
-  // Time passes in both drivers (a stall, a pause between tries).
+  // Lets time pass under both drivers, for example between two attempts.
   virtual void sleep(Duration time) = 0;
 
   void call(Call& call) {

@@ -1,5 +1,7 @@
 #include "hemiola/report/stalls.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 #include <vector>
@@ -13,19 +15,20 @@ std::optional<std::string> Stalls::look(const Waited& waited, Instant now) {
   const auto follows = [](const auto& then, const auto& is) {
     return then.first == is.first && then.second <= is.second;
   };
-  if (!looks_.empty() && !std::ranges::equal(looks_.back().waited, waited, follows)) looks_.clear();
+  if (!samples_.empty() && !std::ranges::equal(samples_.back().waited, waited, follows))
+    samples_.clear();
   if (waited.size() < 2) return std::nullopt;
-  looks_.push_back({now, waited});
-  while (looks_.size() > 1 && now - looks_[1].at >= kLong) looks_.pop_front();
-  const auto grave = judge(kShort, 0.6);
-  return grave ? grave : judge(kLong, 0.25);
+  samples_.push_back({now, waited});
+  while (samples_.size() > 1 && now - samples_[1].at >= kLong) samples_.pop_front();
+  const auto severe = find_straggler(kShort, 0.6);
+  return severe ? severe : find_straggler(kLong, 0.25);
 }
 
-std::optional<std::string> Stalls::judge(Duration span, double bearable) {
-  const Look& last = looks_.back();
-  const auto first = std::find_if(looks_.rbegin(), looks_.rend(),
-                                  [&](const Look& l) { return last.at - l.at >= span; });
-  if (first == looks_.rend()) return std::nullopt;
+std::optional<std::string> Stalls::find_straggler(Duration span, double tolerated) {
+  const Sample& last = samples_.back();
+  const auto first = std::find_if(samples_.rbegin(), samples_.rend(),
+                                  [&](const Sample& l) { return last.at - l.at >= span; });
+  if (first == samples_.rend()) return std::nullopt;
   span = last.at - first->at;
   const auto share = [&](NodeId n) {
     return std::min(1.0, (last.waited.at(n) - first->waited.at(n)).seconds() / span.seconds());
@@ -37,17 +40,17 @@ std::optional<std::string> Stalls::judge(Duration span, double bearable) {
   std::vector<NodeId> waiting;
   double sum = 0;
   for (const auto& [node, time] : last.waited) {
-    if (share(node) - share(slow) < bearable / 2) continue;
+    if (share(node) - share(slow) < tolerated / 2) continue;
     waiting.push_back(node);
     sum += share(node) - share(slow);
   }
   const double mean = waiting.empty() ? 0 : sum / static_cast<double>(waiting.size());
-  if (2 * waiting.size() < last.waited.size() || mean < bearable) return std::nullopt;
-  if (named_.contains(slow) && last.at - named_[slow] < seconds(60)) return std::nullopt;
-  named_[slow] = last.at;
-  return name_of(slow) + " stalls: " + names_of(waiting) + " waited " +
-         std::to_string(std::lround(100 * mean)) + " % of the last " +
-         std::to_string(std::lround(span.seconds())) + " s for it";
+  if (2 * waiting.size() < last.waited.size() || mean < tolerated) return std::nullopt;
+  if (last_reported_.contains(slow) && last.at - last_reported_[slow] < seconds(60))
+    return std::nullopt;
+  last_reported_[slow] = last.at;
+  return fmt::format("{} stalls: {} waited {} % of the last {} s for it", name_of(slow),
+                     names_of(waiting), std::lround(100 * mean), std::lround(span.seconds()));
 }
 
 }  // namespace hemiola

@@ -1,5 +1,8 @@
-// Finds the node that holds the others up, under any scheme: they wait, and it does not. What all
-// nodes wait alike is the price of the scheme, and is nobody's fault.
+// Detects a straggler: a node that holds up the others.
+//
+// It works under any synchronisation scheme, because it looks only at waiting times. The straggler
+// is the node that waits least while most others wait much more. Waiting that is equal on all nodes
+// is the cost of the scheme, and is not attributed to any node.
 #pragma once
 
 #include <deque>
@@ -13,21 +16,25 @@ namespace hemiola {
 
 class Stalls {
  public:
-  // How long a worker of each node has waited so far.
+  // For each node, the total time that one of its workers has waited so far.
   using Waited = std::map<NodeId, Duration>;
 
-  // Call it a few times a second. Returns a line for people; for one node at most once a minute.
+  // Call this a few times a second. It returns a message if there is a straggler, but names the
+  // same node at most once a minute.
   std::optional<std::string> look(const Waited& waited, Instant now);
 
  private:
-  struct Look {
+  struct Sample {
     Instant at;
     Waited waited;
   };
-  std::optional<std::string> judge(Duration span, double bearable);
+  // Looks at the last `span`, in which the others may wait the fraction `tolerated` more than the
+  // straggler.
+  std::optional<std::string> find_straggler(Duration span, double tolerated);
 
-  std::deque<Look> looks_;  // of the same nodes, the oldest first
-  std::map<NodeId, Instant> named_;
+  // Oldest first. All samples have the same set of nodes.
+  std::deque<Sample> samples_;
+  std::map<NodeId, Instant> last_reported_;
 };
 
 }  // namespace hemiola

@@ -1,4 +1,9 @@
-// The results of a run: collected while it goes on, and written to DIR/summary.json.
+// The results of a run, and the two files in its folder that record them.
+//
+// metrics.jsonl gets a line after each epoch, so that a run can be followed and a failed run leaves
+// its history. summary.json is written once at the end and appears atomically. The leader writes
+// both. Since the leader can change, and a former one may only have been paused, both are written
+// in a way that keeps a former leader from overwriting its successor's file.
 #pragma once
 
 #include <cstdint>
@@ -29,24 +34,29 @@ struct TimeSpent {
   }
 };
 
-// Counters of one worker; or their sum over several workers or views.
+// The counters of one worker, or their sum over several workers or generations.
 struct WorkerTotals {
   TimeSpent time;  // without waits, which are in `tables`
   WorkerStats tables;
-  DelayHistogram delays;                   // of steps under averages
-  std::map<std::string, uint64_t> rounds;  // averages, on this node: count by reason why they ended
+  DelayHistogram delays;                   // of steps, under model averaging
+  std::map<std::string, uint64_t> rounds;  // averaging rounds on this node, by why they ended
 
-  // Adds counters of an earlier view, without the waits by node: nodes had other numbers then.
+  // Adds the counters of an earlier generation. The waiting times per node are left out, because
+  // the nodes had other ranks then.
   void add_earlier(const WorkerTotals& earlier);
 };
 
-// What a run that ended early has done beyond its last measured epoch.
+// For a run that has ended early: the work that it did after its last complete epoch.
 struct Beyond {
-  double share = 0;             // of the next epoch that is trained
-  double seconds = 0;           // that this took
-  bool again = false;           // the checkpoint is without it, so that runs are equal bit by bit
-  bool saved = false;           // the saved model is with it
-  std::vector<Metric> metrics;  // of that model; empty: they would have taken too long
+  // The fraction of the next epoch that was trained.
+  double share = 0;
+  double seconds = 0;  // that this work took
+  // The checkpoint excludes this work, so that a resumed run repeats it and stays bit-identical.
+  bool again = false;
+  // The saved model includes this work.
+  bool saved = false;
+  // Of the saved model; empty if evaluating it would have taken too long.
+  std::vector<Metric> metrics;
 };
 
 // Sums over all nodes and workers of the job.
@@ -59,14 +69,15 @@ struct RunTotals {
   uint64_t messages = 0;
   uint64_t membership_changes = 0;
   History::Counts history;
-  bool ended_early = false;  // in order, on request; epochs has the complete ones
+  // The run was asked to stop and has shut down gracefully.
+  bool ended_early = false;
   Beyond beyond;
   WorkerStats tables;
-  DelayHistogram delays;                   // of steps under averages
-  std::map<std::string, uint64_t> rounds;  // averages, on the first node: count by reason
+  DelayHistogram delays;                   // of steps, under model averaging
+  std::map<std::string, uint64_t> rounds;  // averaging rounds on the first node, by why they ended
 };
 
-// As node 0 counted them.
+// As the leader has counted them.
 struct CheckpointTotals {
   uint64_t written = 0;
   uint64_t failed = 0;         // a disk failed, or a node did not answer
@@ -74,7 +85,8 @@ struct CheckpointTotals {
   uint64_t bytes = 0;          // of those written
   double blocked = 0;          // seconds that training was stopped for them
   double longest_blocked = 0;  // for one of them
-  bool has_last = false;       // that of the end of the run is whole
+  // The checkpoint of the end of the run is complete.
+  bool has_last = false;
 };
 
 // The checkpoint that the run was resumed from.
@@ -94,12 +106,16 @@ struct Summary {
   uint64_t membership_changes = 0;
   std::vector<std::string> table_names;  // in order of TableId
   std::vector<EpochRecord> epochs;
-  uint32_t kept = 0;         // the epoch with the best model, where that was kept; else 0
-  std::string evaluated_on;  // what their metrics are of: "9.9 k held-out ratings"
-  std::optional<CheckpointTotals> checkpoints;  // empty: none were wanted
-  std::optional<ResumedFrom> resumed;           // then totals count from there
+  // The epoch with the best model, if that model was kept instead of the last; otherwise 0.
+  uint32_t kept = 0;
+  // The data that the metrics refer to, such as "9.9 k held-out ratings".
+  std::string evaluated_on;
+  // Empty if checkpoints were turned off.
+  std::optional<CheckpointTotals> checkpoints;
+  // If set, the totals count from that checkpoint.
+  std::optional<ResumedFrom> resumed;
 
-  // The epoch whose model is the result; its metrics may be empty. nullptr: there is none.
+  // The epoch whose model is the result, or null if there is none. Its metrics may be empty.
   const EpochRecord* result() const;
   // The loss of that epoch, or 0 if there is none.
   double final_loss() const;
@@ -114,11 +130,12 @@ struct Summary {
 // The event for the end of a run. `folder` is empty if users should not be pointed to it.
 RunFinished run_finished(Summary summary, std::string folder);
 
-std::string to_json(const Summary& summary);         // many lines
-std::string to_json_line(const EpochRecord& epoch);  // one line, ended
+std::string to_json(const Summary& summary);         // indented
+std::string to_json_line(const EpochRecord& epoch);  // one line with its line break
 
-// Writes a draft, and returns what makes it summary.json. Both throw Error if the disk fails.
-// Deletes earlier drafts, so a leader that was taken for dead cannot publish its own.
+// Writes the summary to a temporary file, and returns a function that renames it to summary.json.
+// Both throw Error if the disk fails. Earlier temporary files are deleted, so a former leader
+// cannot publish its own.
 [[nodiscard]] std::function<void()> draft_summary(const std::string& folder,
                                                   const Summary& summary);
 

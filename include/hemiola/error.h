@@ -1,5 +1,16 @@
-// The exception that Hemiola throws. Its text is one sentence for people, which says what is wrong,
-// where, and what would be right. Its code is for programs, which must never depend on the wording.
+// The exception that Hemiola throws.
+//
+// A person needs to know what is wrong, where, and what would be right. A program needs to know
+// whether to try again, and must not break when a message is reworded. An Error therefore has a
+// sentence for people and a code for programs. When a worker fails a job, its code reaches all
+// nodes.
+//
+//   try {
+//     train();
+//   } catch (const Error& error) {
+//     std::cerr << error.what() << "\n";
+//     return exit_code(error.code());
+//   }
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,9 @@
-"""What the estimators share. A fitted one is a run in a folder of its own, which goes with it."""
+"""The base class of the estimators.
+
+A fitted estimator is a run folder, as `hemiola train` writes it, in a temporary place that is
+deleted with the estimator. So saving is copying that folder, and the command line can use whatever
+Python has trained.
+"""
 
 import contextlib
 import dataclasses
@@ -28,7 +33,7 @@ from ._temp import own_folder, scratch
 
 ABOUT = "estimator.json"
 FACTS = "facts.tsv"
-KEPT = (ABOUT, FACTS, "summary.json", "metrics.jsonl")  # beside the model
+KEPT = (ABOUT, FACTS, "summary.json", "metrics.jsonl")  # the files kept beside the model
 FORM_SETTINGS = ("model.dim", "model.scorer")  # a warm start keeps them
 
 
@@ -46,14 +51,15 @@ def not_fitted(message):
 
 def own_run():
     run = _runs.Run(tempfile.mkdtemp(prefix="model_", dir=own_folder()))
-    # Unlike weakref's, it runs when a forked child ends too, and only in the process that made it.
-    # The main process leaves its last ones to own_folder(), so that `atexit` may still save them.
+    # Unlike weakref.finalize, this also runs when a forked child exits, and only in the process
+    # that created it. At exit, the main process leaves its folders for own_folder() to delete, so
+    # that an `atexit` handler can still save a model.
     Finalize(run, shutil.rmtree, (run.path, True), exitpriority=0 if parent_process() else None)
     return run
 
 
 def files_of(run, model=True):
-    """By name in a saved estimator, the name in the run's folder. No other file is ever copied."""
+    """Maps each file of a saved estimator to its name in the run. Only these are ever copied."""
     files = {name: name for name in KEPT if os.path.lexists(run.path / name)}
     return files | {f"model/{Path(name).name}": name for name in model_files(run.path) if model}
 
@@ -134,7 +140,7 @@ class Estimator:
 
     @property
     def run_(self) -> _runs.Run:
-        """The run that has trained it: history, plot(), to_parquet().
+        """The Run that has trained this estimator, with its history, plot() and to_parquet().
 
         After a refit, its history and result are still those measured on the held-out data.
         """
@@ -143,16 +149,24 @@ class Estimator:
         return self._run
 
     def _needs_file(self):
-        """Other nodes do, and settings about files. So does a locale in which C prints 0,5."""
+        """Whether the data must be written to a file and trained on in a separate process.
+
+        That is so for several nodes, for settings about files, and in a locale with a decimal
+        comma, which would change how the C library reads and writes numbers in this process.
+        """
         keys = set(self.settings or {}) - {"data.hold_out", "data.min_count", "cluster.workers"}
         return (self.nodes != 1 or locale.localeconv()["decimal_point"] != "."
                 or any(key.startswith(("data.", "cluster.", "model.kind")) for key in keys))
 
-    def _train(self, source, usual, about, run=None):
-        """`usual`: settings unless the user names others. `about`: what only Python must know."""
+    def _train(self, source, defaults, about, run=None):
+        """Trains, and makes the result this estimator's model.
+
+        `defaults` are the settings that apply unless the user gives others. `about` is what only
+        Python needs to know about the model, and is stored in estimator.json.
+        """
         run = run or own_run()
         start = self.run_._reader.folder() if self._starts_warm() else ""
-        settings = self._settings(usual)
+        settings = self._settings(defaults)
         if start:
             self._require_same_form(settings)
         may_refit = self.refit and settings.get("data.hold_out") != 0
@@ -184,34 +198,34 @@ class Estimator:
                     f"warm_start continues a model with {key}={earlier}, but this fit has "
                     f"{key}={now}; keep the earlier value, or set warm_start=False"))
 
-    def _settings(self, usual):
-        """All settings of a fit: the user's, and the `usual` ones where the user has named none."""
+    def _settings(self, defaults):
+        """All settings of a fit: the user's, and the `defaults` where the user has given none."""
         given = {key: getattr(self, name) for name, key in self._KEYS.items()}
         if isinstance(self.random_state, np.random.RandomState):
             given["job.seed"] = self.random_state.randint(2**31)
         given = {k: v for k, v in (given | (self.settings or {})).items() if v is not None}
-        usual = usual | {"job.name": type(self).__name__}
+        defaults = defaults | {"job.name": type(self).__name__}
         if self._starts_warm():
             earlier = self.run_.settings
-            usual |= {key: earlier[key] for key in FORM_SETTINGS if key in earlier}
+            defaults |= {key: earlier[key] for key in FORM_SETTINGS if key in earlier}
             # The model may have learnt the rows that would be held out, so they cannot tell when
             # to stop.
-            usual.setdefault("train.epochs", self.run_.result.get("epoch", 0))
+            defaults.setdefault("train.epochs", self.run_.result.get("epoch", 0))
         is_seeded = "job.seed" in given
-        needs_one_worker = is_seeded and not self._repeats_with_threads(usual | given)
+        needs_one_worker = is_seeded and not self._repeats_with_threads(defaults | given)
         if self.nodes == 1:
-            usual["checkpoint.every"] = "none"
+            defaults["checkpoint.every"] = "none"
             cores = min(len(os.sched_getaffinity(0)), 8)
-            usual.setdefault("cluster.workers", 1 if needs_one_worker else cores)
-        named = usual | given
+            defaults.setdefault("cluster.workers", 1 if needs_one_worker else cores)
+        named = defaults | given
         if named.get("train.epochs") and not named.keys() & {"data.hold_out", "data.test"}:
-            usual |= {"data.hold_out": 0, "train.evaluate_every": 0}
+            defaults |= {"data.hold_out": 0, "train.evaluate_every": 0}
         has_race = self.nodes != 1 or (needs_one_worker and named["cluster.workers"] != 1)
         if is_seeded and has_race and not named.get("sync.strict"):
             warnings.warn("random_state does not reproduce this fit, because the result depends on "
                           "the timing of its workers; leave `workers` and `nodes` out to repeat it "
                           "exactly", stacklevel=4)
-        return usual | given
+        return defaults | given
 
     def _repeats_with_threads(self, settings):
         """Whether any number of threads learns exactly the same model."""
@@ -274,7 +288,7 @@ class Estimator:
 
     @functools.cached_property
     def _names(self):
-        """The names of rows, for each kind of ids."""
+        """The names of the rows, as one list for each table."""
         return [self.run_._reader.labels(table) for table in self.run_.tables]
 
     @functools.cached_property
@@ -304,7 +318,7 @@ class Estimator:
 
     @contextlib.contextmanager
     def _like_training(self, data, ids):
-        """A file of these data, with the columns of the one that it was trained on."""
+        """Yields a file of these data, with the same columns as the training file."""
         if is_text_file(data):
             yield os.path.expanduser(data)
             return

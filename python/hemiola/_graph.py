@@ -1,4 +1,4 @@
-"""The model `kge`."""
+"""KnowledgeGraph: embeddings of entities and relations, trained by the model `kge`."""
 
 import contextlib
 import dataclasses
@@ -21,8 +21,8 @@ from ._tables import is_table, is_text_file, write_table
 class KnowledgeGraph(Estimator):
     """Learns to complete rows of head, relation and tail.
 
-    `model`: complex, distmult, transe, rotate or rescal. Without `epochs` it holds some rows out,
-    and ends when it predicts them no better.
+    `model` is "complex", "distmult", "transe", "rotate" or "rescal". Without `epochs` it holds some
+    triples out, and stops when their prediction no longer improves.
     """
 
     model: str | None = None
@@ -35,7 +35,7 @@ class KnowledgeGraph(Estimator):
                                "negatives": "model.negatives"}
 
     def fit(self, triples: Any, *, columns: Sequence[str | int] | None = None) -> Self:
-        """`triples`: a table or a file."""
+        """Learns from `triples`, which is a table or a file."""
         usual = {"data.kind": "triples"}
         if is_text_file(triples):
             usual |= self._columns_of_file(columns)
@@ -50,7 +50,7 @@ class KnowledgeGraph(Estimator):
 
     def predict_tails(self, head: Any, relation: Any, n: int = 10,
                       new: bool = False) -> list[tuple[Any, float]]:
-        """The best (tail, score). `new` leaves out the facts that fit() was given."""
+        """The `n` best (tail, score) pairs. `new` leaves out the facts that fit() was given."""
         names = [self._ids[0].spell(head), self._ids[1].spell(relation)]
         return self._entities(self._ask("head", names, n, new))
 
@@ -60,7 +60,7 @@ class KnowledgeGraph(Estimator):
         return self._entities(self._ask("tail", names, n, new))
 
     def most_similar(self, entity: Any, n: int = 10) -> list[tuple[Any, float]]:
-        """The nearest (entity, cosine)."""
+        """The `n` nearest entities, as (entity, cosine similarity) pairs."""
         return self._entities(self._ask("near", [self._ids[0].spell(entity)], n))
 
     def predict(self, triples: Any) -> np.ndarray:
@@ -68,7 +68,7 @@ class KnowledgeGraph(Estimator):
         return self._scored(triples, [*self._ids, self._ids[0]])[0]
 
     def evaluate(self, triples: Any, *, known: Any = None) -> dict[str, float]:
-        """Filtered mrr, hits1, hits3, hits10; and how many rows were left out for `unknown` ids.
+        """The filtered mrr, hits1, hits3 and hits10; `unknown` counts rows with unknown ids.
 
         The ranks leave out the facts of `triples`, all facts that fit() was given, and those of
         `known`: a table, a file, or a list of these. The standard protocol is
@@ -115,5 +115,5 @@ class KnowledgeGraph(Estimator):
 
     @cached_property
     def vectors_(self) -> np.ndarray:
-        """A row for each of entities_."""
+        """The embeddings, with one row for each of entities_."""
         return self.run_._reader.values("entities")

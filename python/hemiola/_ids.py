@@ -1,4 +1,4 @@
-"""Ids of any kind, as the names that rows of a model have."""
+"""Converts between Python ids of any type and the names of a model's rows, which are text."""
 
 import datetime
 import decimal
@@ -10,11 +10,12 @@ import numpy as np
 
 from ._core import Error
 
-# What would not survive as a column of a line, or as a word of a text.
+# Characters that must be escaped in a column of a data file, and in a word of a text.
 ODD_IN_COLUMN = re.compile(r'[\x00-\x1f\\]|^[ "#%]| \Z')
 ODD_IN_WORD = re.compile(r"[\x00-\x20\\]")
 
-# Other ids than text and whole numbers are called `\KIND:TEXT`. By kind: type, to text, from text.
+# An id that is neither text nor an integer gets the name `\KIND:TEXT`. For each kind, this has the
+# type and the conversions to and from text.
 KINDS: dict = {
     "str": (str, str, str),
     "int": (int, str, int),
@@ -30,7 +31,7 @@ KINDS: dict = {
 
 
 def plain(value):
-    """Python's own type for it. 7.0 is 7: an array with ratings has its ids so."""
+    """Converts to a built-in type. 7.0 becomes 7, because an array of ratings has float ids."""
     if isinstance(value, np.datetime64):
         if not np.isnat(value) and value != value.astype("datetime64[us]"):
             raise Error(f"the id {value} is finer than a microsecond; make it a number or a text")
@@ -61,7 +62,10 @@ def is_number(name):
 
 
 class Ids:
-    """Of users, of words or the like. 7 and "7" are one id; `numbers` says which comes back."""
+    """The ids of one kind, such as users or words.
+
+    7 and "7" are the same id, and `numbers` says in which form it is returned.
+    """
 
     def __init__(self, numbers=None, of_file=False, words=False):
         self.numbers, self.of_file, self.words = numbers, of_file, words

@@ -13,7 +13,7 @@ from ._ids import plain, tagged, untagged
 from ._tables import is_text_file, opened
 from ._temp import scratch
 
-VALUES = 1 << 16  # that are converted at once
+VALUES = 1 << 16  # how many values are converted at once
 
 
 class NotNumbers(Error, TypeError):
@@ -26,7 +26,7 @@ def names_of(X):
 
 
 def as_matrix(X):
-    """The errors have the phrases that scikit-learn's checks of an estimator look for."""
+    """Validates X. The errors contain the phrases that scikit-learn's estimator checks expect."""
     if hasattr(X, "tocsr"):
         X = X.tocsr()
         if X.nnz and X.indices[:X.nnz].view(f"u{X.indices.itemsize}").max() >= X.shape[-1]:
@@ -70,7 +70,7 @@ def pieces(array):
 
 
 def arrays_of(X):
-    """Those of apps/data/tabular/example_arrays.h, in the memory of X where its types allow it."""
+    """The arrays of apps/data/tabular/example_arrays.h. They share memory with X if possible."""
     arrays = {}
     if hasattr(X, "indptr"):
         if X.shape[1] >= 2**31:
@@ -138,7 +138,7 @@ def classes_in(y):
 
 @dataclasses.dataclass(kw_only=True, eq=False, repr=False)
 class LogisticRegression(Estimator):
-    """Learns two classes or many. It minimises what scikit-learn does with the same `C`."""
+    """Binary or multinomial logistic regression, with scikit-learn's objective for the same `C`."""
 
     C: float = 1.0
     class_weight: str | dict | None = None
@@ -147,7 +147,7 @@ class LogisticRegression(Estimator):
     _KEYS = Estimator._KEYS | {"C": "model.c"}
 
     def fit(self, X: Any, y: Any = None, sample_weight: Any = None) -> Self:
-        """`X`: numbers, dense or sparse; or a file in LIBSVM's format, which has the labels too."""
+        """Learns from a dense or sparse matrix `X`, or from a LIBSVM file, which has the labels."""
         usual: dict = {"data.kind": "libsvm", "model.kind": "linear", "model.loss": "softmax",
                        "train.epochs": 10}
         if (loss := (self.settings or {}).get("model.loss", "softmax")) != "softmax":
@@ -181,7 +181,7 @@ class LogisticRegression(Estimator):
             # program's own default, from apps/models/linear/softmax.cc.
             entries = X.nnz / rows if hasattr(X, "nnz") else features
             usual["train.learning_rate"] = 5 / np.sqrt(1 + entries) * np.sqrt(share)
-        if features < 1000 or rows < 10_000:  # threads would only fight for the same weights
+        if features < 1000 or rows < 10_000:  # threads would only contend for the same weights
             usual["cluster.workers"] = 1
         about = {"classes": [[tagged(plain(c)) for c in classes], classes.dtype.str],
                  "features": features, "columns": names}
@@ -201,7 +201,7 @@ class LogisticRegression(Estimator):
         return self
 
     def _still_to_gain(self, X, is_last, weights=None):
-        """In log loss, by one step of Newton's method for the last class, judged on a sample."""
+        """Estimates on a sample how much a Newton step for the last class would lower the loss."""
         some, weights = weighted_sample(len(is_last), weights)
         penalty = 1 / float(self.run_.settings["model.c"])
         slope, bend = penalty * self.coef_[-1], (penalty + 1e-9) * np.eye(X.shape[1])
@@ -240,7 +240,7 @@ class LogisticRegression(Estimator):
             raise Error(f"X has the columns {names}, but fit() had {learnt}")
 
     def decision_function(self, X: Any) -> np.ndarray:
-        """A score for each class; of two classes that of the second."""
+        """A score for each class, or with two classes only the score of the second."""
         self._require_learnt_columns(names_of(X))
         X = as_matrix(X)
         if X.shape[1] != self.n_features_in_:
@@ -256,7 +256,7 @@ class LogisticRegression(Estimator):
         return scores - np.logaddexp.reduce(scores, axis=1, keepdims=True)
 
     def predict_proba(self, X: Any) -> np.ndarray:
-        """A column for each of classes_."""
+        """The probabilities, with one column for each of classes_."""
         return np.exp(self.predict_log_proba(X))
 
     def predict(self, X: Any) -> np.ndarray:
@@ -275,7 +275,7 @@ class LogisticRegression(Estimator):
         for feature, centre in map(str.split, centres):
             rows[-1] -= np.float32(centre) * rows[int(feature)]
         self.classes_ = np.array(labels.split(), float)
-        if "classes" in self._about:  # a rare one may be only in what was held out
+        if "classes" in self._about:  # a rare class may occur only in the held-out data
             names, kind = self._about["classes"]
             self.classes_ = np.array([untagged(names[int(c)]) for c in self.classes_], kind)
         vars(self).pop("feature_names_in_", None)

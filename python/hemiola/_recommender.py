@@ -1,4 +1,4 @@
-"""The models `mf` and `ranking`."""
+"""Recommender: matrix factorisation, by the model `mf` for ratings and `ranking` for clicks."""
 
 import array
 import contextlib
@@ -32,7 +32,7 @@ class ThirdColumn:
 
     def watch(self, parts):
         for part in parts:
-            yield part  # first, so that the reader refuses what is no number
+            yield part  # first, so that the reader refuses values that are not numbers
             values = np.asarray(part[2], float)
             self.sample += values[:self.SAMPLE_SIZE - len(self.sample)].tolist()
             if self.other_value is None and len(values) and (values != self.sample[0]).any():
@@ -58,7 +58,7 @@ def refuse_zero_weights(parts):
     """Passes the parts of weighted clicks on, and fails at their end if no click counts."""
     any_counts = False
     for part in parts:
-        yield part  # first, so that the reader refuses what is no number
+        yield part  # first, so that the reader refuses values that are not numbers
         any_counts = any_counts or np.asarray(part[2], float).any()
     if not any_counts:
         raise Error("all `weights` are zero, so there is nothing to learn; give some clicks a "
@@ -104,7 +104,7 @@ class Recommender(Estimator):
 
     def fit(self, events: Any, *, columns: Sequence[str | int] | None = None,
             weights: Any = None) -> Self:
-        """`events`: a table, a file, or a sparse matrix of users by items.
+        """Learns from `events`: a table, a file, or a sparse matrix of users by items.
 
         `weights` makes the events clicks that count so many times. It is the name or number of a
         column, or has a number for each row.
@@ -182,7 +182,7 @@ class Recommender(Estimator):
 
     def recommend(self, users: Any, n: int = 10, *, candidates: Any = None,
                   exclude: Any = None) -> list:
-        """The best (item, score) that a user has not seen. For a list of users, a list of those.
+        """The `n` best (item, score) pairs that a user has not seen, or a list of them per user.
 
         An unknown user gets the popular items. Only `candidates` are recommended, and no item of
         `exclude`. Each is a list of items for all users, or a dict with a list for some of them.
@@ -225,7 +225,7 @@ class Recommender(Estimator):
         return set(self._names[1])
 
     def similar_items(self, items: Any, n: int = 10) -> list:
-        """The (item, cosine) nearest to an item. For a list of items, a list of those."""
+        """The `n` nearest items as (item, cosine similarity) pairs, or a list of them per item."""
         if is_many(items):
             return [self.similar_items(item, n) for item in as_list(items)]
         return self._items(self._ask("near", [b"item " + self._ids[1].spell(items)], n))
@@ -241,11 +241,11 @@ class Recommender(Estimator):
         return np.asarray(scores)
 
     def evaluate(self, events: Any) -> dict[str, float]:
-        """rmse, or auc, hit10 and ndcg10; and how many of the measured rows have `unknown` ids."""
+        """rmse for ratings, else auc, hit10 and ndcg10; `unknown` counts rows with unknown ids."""
         return self._quality(events, self._ids)
 
     def score(self, events: Any) -> float:
-        """More is better: ndcg10 for clicks, minus the RMSE for ratings."""
+        """Higher is better: ndcg10 for clicks, minus the RMSE for ratings."""
         quality = self.evaluate(events)
         return -quality["rmse"] if "rmse" in quality else quality["ndcg10"]
 

@@ -1,4 +1,4 @@
-"""Runs, whoever has made them: the command line or an estimator."""
+"""Access to run folders, whether the command line or an estimator has written them."""
 
 import functools
 import json
@@ -21,7 +21,7 @@ def keyed_vectors(names, values):
 
 
 class Run:
-    """The folder of a run: how it went, and what it has learnt."""
+    """The folder of a run, with its history, its summary and its model."""
 
     def __init__(self, path: str | os.PathLike):
         self.path = Path(path).absolute()
@@ -60,7 +60,7 @@ class Run:
 
     @property
     def summary(self) -> dict[str, Any]:
-        """What summary.json says; empty until the run has ended."""
+        """The content of summary.json, which is empty until the run has ended."""
         return json_object(self._text("summary.json") or "{}", self.path / "summary.json")
 
     @property
@@ -119,7 +119,7 @@ class Run:
 
     @functools.cached_property
     def model(self) -> Any:
-        """The estimator that answers questions to this run's model."""
+        """This run's model as a fitted estimator."""
         from . import KnowledgeGraph, LogisticRegression, Recommender, Word2Vec
         kind = self._kind
         for cls in (Recommender, Word2Vec, KnowledgeGraph, LogisticRegression):

@@ -1,4 +1,4 @@
-"""Tables of whatever library, some rows at a time: none is copied as a whole."""
+"""Reads the tables of any library in batches of rows, so that none is copied as a whole."""
 
 import itertools
 import os
@@ -18,7 +18,7 @@ def is_path(data):
 
 
 def is_text_file(data):
-    """The program reads these by itself."""
+    """Whether it is the path of a file that `hemiola train` can read without Python."""
     return is_path(data) and not is_parquet(os.fspath(data))
 
 
@@ -94,7 +94,7 @@ def of_rows(rows):
 
 
 def opened(data):
-    """The names of the columns, and parts(places), which yields a part of each of these."""
+    """Returns the column names, and a function that yields batches of the columns given to it."""
     if is_path(data):
         data = read_batches(data)
     if hasattr(data, "tocoo"):
@@ -114,16 +114,16 @@ def opened(data):
 
 
 def layout(roles, called):
-    """By column of a file: the index of its role, or None. `called`: as data.columns has it."""
+    """For each column of a file, the index of its role or None. `called` holds data.columns.*."""
     fixed = {int(called[role]) - 1: r for r, role in enumerate(roles)
              if called.get(role, "").isdigit()}
     free = (r for r in range(len(roles)) if r not in fixed.values())
-    # With fewer than three columns, commas in ids could pass for separators.
+    # With fewer than three columns, commas in ids could be mistaken for separators.
     return [fixed[c] if c in fixed else next(free, None) for c in range(max([2, *fixed]) + 1)]
 
 
 def by_name(names, roles):
-    """The columns whose names say that they have these roles; None: they do not say so."""
+    """The columns that have these roles according to their names, or None if that is unclear."""
     words = [str(name).encode("ascii", "replace").decode() for name in names]
     places = _core.places_by_name(words, roles[0] == "head")[:len(roles)]
     if roles[-1] == "rating" and places[-1] is None:  # any other column may be
@@ -133,7 +133,7 @@ def by_name(names, roles):
 
 
 def chosen(data, roles, ids, columns=None, usual=None, extra=None):
-    """Names and parts of the columns with these roles; those beyond `ids` may be missing.
+    """Returns the names and batches of the columns with these roles. Only the ids are required.
 
     They are `columns`, else those of `usual` if the table has them, else those with names such
     as user_id, else all in their order. The column `extra` has none of the roles, and comes last.

@@ -1,4 +1,4 @@
-"""A folder for temporary files that goes with this process and its forks, however they end."""
+"""A temporary folder that is deleted when this process and its forks have ended in any way."""
 
 import contextlib
 import os
@@ -6,7 +6,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-_folders: dict = {}  # by the folder that they are in
+_folders: dict = {}  # by the system's temporary folder, which may change
 
 
 def own_folder():
@@ -14,7 +14,8 @@ def own_folder():
     if not os.path.isdir(_folders.get(place, "")):
         folder = tempfile.mkdtemp(prefix="hemiola_")
         ended, _never_closed = os.pipe()
-        # The second try finds what a dying program has still written.
+        # A shell waits until all processes have closed the pipe. Its second `rm` removes whatever
+        # a terminating job has written in the meantime.
         sweep = 'trap "" TERM HUP; exec 3<&0; (read _ <&3; rm -rf "$0"; sleep 1; rm -rf "$0") &'
         subprocess.run(["/bin/sh", "-c", sweep, folder], stdin=ended, stdout=subprocess.DEVNULL,
                        stderr=subprocess.DEVNULL, cwd="/", start_new_session=True, check=False)

@@ -1,4 +1,4 @@
-"""The model `word2vec`."""
+"""Word2Vec: word embeddings, trained by the model `word2vec`."""
 
 import dataclasses
 from functools import cached_property
@@ -41,7 +41,7 @@ def ranks(values):
 
 @dataclasses.dataclass(kw_only=True, eq=False, repr=False)
 class Word2Vec(Estimator):
-    """Learns vectors of words by skip-gram with negative sampling. Names are those of gensim."""
+    """Learns word vectors by skip-gram with negative sampling, with the parameters of gensim."""
 
     vector_size: int | None = None
     window: int | None = None
@@ -55,7 +55,7 @@ class Word2Vec(Estimator):
         "negative": "model.negatives", "sample": "model.subsample"}
 
     def fit(self, sentences: Any) -> Self:
-        """`sentences`: a file, or lists of words, or texts with blanks. They are read once."""
+        """Learns from a file, or from an iterable of word lists or strings, which is read once."""
         usual = {"data.kind": "text", "model.kind": "word2vec", "data.words": "as_is",
                  "data.hold_out": 0}
         if is_text_file(sentences):
@@ -74,7 +74,7 @@ class Word2Vec(Estimator):
 
     def most_similar(self, positive: Any, negative: Any = None,
                      topn: int = 10) -> list[tuple[Any, float]]:
-        """The (word, cosine) nearest to a word or vector, or to some words minus others."""
+        """The nearest (word, cosine) pairs to a word, a vector, or some words minus others."""
         given = getattr(positive, "dtype", "") in ("f4", "f8") and positive.ndim == 1
         plus, minus = ([self._row(word) for word in (words if is_many(words) else [words])]
                        for words in ([] if given else positive,
@@ -88,7 +88,7 @@ class Word2Vec(Estimator):
         return float(self._units[self._row(one)] @ self._units[self._row(other)])
 
     def score(self, pairs: Any) -> float:
-        """Spearman's correlation with rows of word, word and how alike people find them.
+        """Spearman's correlation with human judgements, given as rows of word, word, similarity.
 
         Rows with unknown words are left out.
         """
@@ -127,10 +127,10 @@ class Word2Vec(Estimator):
 
     @cached_property
     def words_(self) -> list:
-        """The most frequent first."""
+        """The vocabulary, with the most frequent word first."""
         return [self._ids[0].value(name) for name in self._names[0]]
 
     @cached_property
     def vectors_(self) -> np.ndarray:
-        """A row for each of words_."""
+        """The embeddings, with one row for each of words_."""
         return self.run_._reader.values(self.run_.tables[0])

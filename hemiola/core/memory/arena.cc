@@ -9,7 +9,7 @@
 namespace hemiola {
 namespace {
 
-// Below this a mapping of its own costs more than it saves.
+// Below this size, a separate mapping costs more than it saves.
 constexpr size_t kMapFrom = size_t{1} << 20;
 constexpr size_t kHugePage = size_t{2} << 20;
 

@@ -11,9 +11,9 @@ namespace {
 
 constexpr size_t kKeptFrom = 32 << 10, kKeptBytes = 16 << 20;
 
-// Large blocks that no message uses. A fresh one costs a page fault for each 4 KB, which takes
-// several times as long as filling it; and malloc would keep hundreds of MB after a burst.
-// Nobody waits for the lock, which a forked child may never get.
+// A cache of large blocks that no message uses. A new block costs a page fault for each 4 KB, which
+// takes several times as long as filling it, and malloc would keep hundreds of MB after a burst.
+// The lock is only ever tried, because a forked child might wait for it forever.
 class IdleBlocks {
  public:
   ArenaBytes take(size_t size) {
@@ -47,7 +47,7 @@ class IdleBlocks {
   }
 
   std::atomic_flag busy_;
-  std::deque<ArenaBytes> blocks_;  // the last is the warmest
+  std::deque<ArenaBytes> blocks_;  // the most recently used is last
   size_t bytes_ = 0;
 };
 

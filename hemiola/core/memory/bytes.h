@@ -45,7 +45,7 @@ class Bytes {
 
 class MutableBytes {
  public:
-  // With any content.
+  // The content is uninitialised.
   explicit MutableBytes(size_t size);
 
   std::byte* data() { return block_.get(); }

@@ -4,7 +4,7 @@
 
 namespace hemiola {
 
-// A latch is held for nanoseconds, unless its holder was descheduled: then yield to it.
+// A latch is held for nanoseconds, unless its holder was descheduled. In that case we yield to it.
 void Latches::lock(size_t stripe) {
   auto& held = (*stripes_)[stripe].held;
   for (int tries = 0; held.exchange(1, std::memory_order_acquire) != 0; ++tries) {

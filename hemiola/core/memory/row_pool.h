@@ -1,4 +1,5 @@
-// Slots for rows of one length, which come and go. A slot that is taken again has any values.
+// An allocator of slots for rows of one length, for rows that come and go, such as cached copies. A
+// slot that is reused has unspecified values.
 #pragma once
 
 #include <cstdint>
@@ -8,7 +9,7 @@
 
 namespace hemiola {
 
-// Such a row is worth pages of its own, and a message of its own.
+// Whether a row is large enough to get its own memory pages and its own message.
 inline bool is_long(size_t floats) { return floats * sizeof(float) >= 16 << 10; }
 
 class RowPool {
@@ -17,7 +18,7 @@ class RowPool {
 
   size_t stride() const { return stride_; }
   float* row(uint32_t slot) const { return rows_.data() + slot * stride_; }
-  // The slots that were ever used.
+  // The number of slots that have ever been used.
   uint32_t made() const { return made_; }
 
   uint32_t take() {
@@ -27,7 +28,8 @@ class RowPool {
     return slot;
   }
 
-  // Long rows cost no memory then, but for the few that are taken next.
+  // The memory of long rows returns to the kernel, except for the few slots that will be reused
+  // next.
   void give_back(uint32_t slot) {
     free_.push_back(slot);
     const size_t warm = kWarmBytes / sizeof(float) / stride_ + 1;

@@ -30,7 +30,7 @@ void append_utf8(std::string& out, uint32_t code) {
   }
 }
 
-// Bytes of the UTF-8 character at the begin of `text`; 0: there is none.
+// The length of the UTF-8 character at the start of `text`, or 0 if it is invalid.
 size_t utf8_length(std::string_view text) {
   const auto byte = [&](size_t i) { return static_cast<unsigned char>(text[i]); };
   const unsigned char c = byte(0);
@@ -131,7 +131,7 @@ class Parser {
     return array;
   }
 
-  // -? (0 | 1-9 digits) (. digits)? (e digits)?, which is less than from_chars takes.
+  // -? (0 | 1-9 digits) (. digits)? (e digits)?, which is stricter than from_chars.
   Json parse_number() {
     const char* begin = text_.data() + at_;
     const char* end = text_.data() + text_.size();

@@ -1,4 +1,17 @@
-// How the training data are cut into blocks.
+// How the training data are divided into blocks, the units of work that the scheduler assigns.
+//
+// Workers differ in speed and may fail, so none of them has a fixed share of the data. The program
+// instead describes its data as a list of blocks. In each pass over the data, the scheduler assigns
+// every block to a worker that is free, and assigns it again if that worker fails. The engine never
+// sees the data: it knows a block only by its index in the plan and by its number of examples.
+//
+//   BlockPlan plan;
+//   for (const Shard& shard : shards) plan.blocks.push_back({.examples = shard.size});
+//
+// A model such as matrix factorisation can also arrange its blocks in a grid, as DSGD does. For
+// example, block (i, j) has the ratings of user group i for item group j. Blocks in different rows
+// and columns of the grid update different parameters, so they can run in parallel without
+// conflicts.
 #pragma once
 
 #include <cstdint>
@@ -6,10 +19,13 @@
 
 namespace hemiola {
 
-// Blocks with the same row group or column group touch the same rows: the dealer avoids giving them
-// out at the same time. Either all blocks of a plan have both groups, and no two the same, or none
-// has any. Where rows travel, those of a row group should be the more. Groups that are pieces of
-// tables (Task::pieces) have the pieces' numbers.
+// Blocks with the same row group or the same column group update the same parameters, so the
+// scheduler avoids assigning them at the same time. Either every block of a plan has both groups
+// and no two blocks have the same pair, or no block has a group.
+//
+// If parameters move between nodes, make the larger dimension the row groups, because it is the
+// column groups that move. If the groups are partitions of tables (RowPartitions), a group's number
+// is that of its partition.
 struct BlockSpec {
   static constexpr uint32_t kNoGroup = UINT32_MAX;
 
@@ -21,16 +37,18 @@ struct BlockSpec {
 struct BlockPlan {
   std::vector<BlockSpec> blocks;
 
-  // True: each pass deals the blocks in this order, for learning rates that fall from block to
-  // block. False: each pass draws an order.
+  // If true, every pass assigns the blocks in the order of the list, which suits a learning rate
+  // that decays from block to block. Otherwise each pass shuffles them.
   bool in_order = false;
 
-  // True: unless `in_order`, a block goes to the same node in each pass, if that node keeps up.
+  // If true, a block goes to the same node in every pass, as long as that node keeps up with the
+  // others. It has no effect with `in_order`.
   bool stays = false;
 
-  // By row group, if they are pieces: the rank of the node that has it. Empty: they go in turn.
+  // For row groups that are partitions: the rank of the node that holds each one. If it is empty,
+  // the partitions are assigned to the nodes round-robin.
   std::vector<uint32_t> homes;
-  // It is not worth to move such a piece for fewer examples.
+  // Such a partition moves to another node only for at least this many examples.
   uint32_t least_to_move = 0;
 
   uint64_t examples() const {

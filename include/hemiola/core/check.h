@@ -1,5 +1,9 @@
-// The three forms of failure: a broken invariant stops the process, a caller's mistake is an
-// exception with the remedy, and the end of a job is an exception that unwinds a worker.
+// The three ways in which Hemiola's code fails.
+//
+// - A broken invariant is a bug in Hemiola. HEMIOLA_CHECK aborts the process, because its state can
+//   no longer be trusted, and the other nodes treat that like any failure of a node.
+// - A wrong setting, file or call throws Error (error.h), whose text says how to correct it.
+// - When a worker has to stop in the middle of a blocking call, that call throws JobEnded.
 #pragma once
 
 #include <cstdio>
@@ -11,7 +15,8 @@
 
 namespace hemiola {
 
-// Thrown out of a worker's blocking call when the job is over; the text is the job's reason.
+// Unwinds a worker from a blocking call, because the job is over or its membership changes. The
+// text gives the reason. Training code must let this exception pass.
 class JobEnded : public std::runtime_error {
  public:
   using std::runtime_error::runtime_error;
@@ -24,6 +29,6 @@ class JobEnded : public std::runtime_error {
 
 }  // namespace hemiola
 
-// Holds in release builds too.
+// Like assert, but also checked in release builds.
 #define HEMIOLA_CHECK(condition) \
   ((condition) ? (void)0 : ::hemiola::check_failed(#condition, __FILE__, __LINE__))

@@ -1,4 +1,11 @@
-// A distribution over the keys of a table, for draws such as negative samples.
+// Draws the keys of a table at random, each with a given weight.
+//
+// Training with negative samples draws millions of keys per second from a skewed distribution, so a
+// binary search in cumulative weights is too slow. The alias method (Walker 1977, Vose 1991) needs
+// one random number and one table lookup for a draw.
+//
+//   const Distribution words({.name = "negatives", .count = vocabulary, .weights = frequencies});
+//   const Key key = words.draw(random);
 #pragma once
 
 #include <memory>
@@ -10,18 +17,20 @@
 
 namespace hemiola {
 
-// Draws the keys first .. first + count - 1 in proportion to their weights.
+// Describes a distribution over the keys first .. first + count - 1 of a table, in which the
+// probability of a key is proportional to its weight.
 struct SamplerSpec {
   std::string name;
   TableId table;
   Key first;
   uint32_t count = 0;
-  std::shared_ptr<const std::vector<float>> weights;  // by key - first; nullptr: uniform
+  // Indexed by key - first. Null gives the uniform distribution.
+  std::shared_ptr<const std::vector<float>> weights;
 };
 
-// Draws in constant time (Walker 1977, Vose 1991). 8 bytes per key with weights, none without.
+// It needs 8 bytes per key, or none if it is uniform.
 //
-// Thread safety: immutable; each caller brings its own Random.
+// Thread safety: it is immutable, so threads may share it if each has its own Random.
 class Distribution {
  public:
   // Throws Error when there is nothing to draw, or a weight is negative or not finite.
@@ -31,7 +40,7 @@ class Distribution {
     const uint64_t bits = random();
     const auto place = static_cast<uint32_t>((bits >> 32) * count_ >> 32);
     if (slots_.empty()) return Key{first_ + place};
-    // A mask, because the processor could not predict a branch here.
+    // This selects with a mask, because the processor could not predict a branch here.
     const Slot slot = slots_[place];
     const uint32_t is_other = -uint32_t{static_cast<uint32_t>(bits) >= slot.keep};
     return Key{first_ + (place ^ ((place ^ slot.other) & is_other))};
@@ -44,7 +53,8 @@ class Distribution {
 
  private:
   struct Slot {
-    uint32_t keep = UINT32_MAX;  // the place itself is drawn keep times in 2^32, else `other`
+    // The slot yields its own key with probability keep / 2^32, and otherwise its alias `other`.
+    uint32_t keep = UINT32_MAX;
     uint32_t other = 0;
   };
 

@@ -1,4 +1,13 @@
-// Parameters in the memory of one process: the replicas of train/, and those of tests and benches.
+// An implementation of Parameters that keeps all rows in the memory of this process.
+//
+// Training code is written against Parameters (core/parameters.h). Sometimes it has to run without
+// distributed tables: on a replica of the model that is averaged later, in a test, or in a
+// benchmark. These classes provide the same interface on plain arrays, so no call ever waits for
+// another node.
+//
+//   LocalTables tables(specs, /*latched=*/false);
+//   LocalParameters params(tables);  // one for each thread
+//   train_block(params);
 #pragma once
 
 #include <deque>
@@ -12,12 +21,14 @@
 
 namespace hemiola {
 
-// The rows of all tables, with their initial values. Any number of LocalParameters can share them.
+// The rows of all tables. Any number of LocalParameters can share them.
 class LocalTables {
  public:
-  // latched: threads take latches to change rows, so that no change is lost.
+  // Allocates the rows and gives them their initial values. Pass `latched` if several threads will
+  // change them and no update may be lost.
   LocalTables(std::span<const TableSpec> specs, bool latched);
-  // Uses memory that must outlive this: `rows` by table. Without latches.
+  // Uses the caller's memory, one array for each table, which must outlive this object. These
+  // tables have no latches.
   LocalTables(std::span<const TableSpec> specs, std::span<const Parameters::Direct> rows);
 
   size_t size() const { return tables_.size(); }
@@ -36,13 +47,13 @@ class LocalTables {
   std::vector<Table> tables_;
 };
 
-// One worker's access to LocalTables. by_pointer: direct() returns nothing, so that a model works
-// as if rows were on other machines.
+// One worker's access to LocalTables. With `by_pointer`, direct() returns nothing, so that the
+// training code takes the path that it would take if rows were on other nodes.
 class LocalParameters : public Parameters {
  public:
   explicit LocalParameters(LocalTables& tables, bool by_pointer = false)
       : tables_(tables), by_pointer_(by_pointer) {}
-  // For a task that samples keys: each is drawn independently from Task::samplers().
+  // For training code that samples keys. Each key is drawn independently of the others.
   LocalParameters(LocalTables& tables, std::span<const SamplerSpec> samplers, uint64_t seed,
                   bool by_pointer = false)
       : tables_(tables),
@@ -50,7 +61,7 @@ class LocalParameters : public Parameters {
         samplers_(samplers.begin(), samplers.end()),
         random_(seed) {}
 
-  // Samples from now on depend only on `seed`.
+  // From now on the samples depend only on `seed`.
   void draw_anew(uint64_t seed) { random_ = Random(seed); }
 
   std::optional<Direct> direct(TableId table) override;
@@ -64,13 +75,14 @@ class LocalParameters : public Parameters {
   Latches& latches(TableId table) override { return tables_.latches(table); }
   void step(size_t examples) override;
 
+  // Totals of the calls so far, for tests and benchmarks.
   size_t steps() const { return steps_; }
   size_t examples() const { return examples_; }
   size_t fetched() const { return fetched_; }
   size_t prefetched() const { return prefetched_; }
 
  private:
-  struct Announced {
+  struct SampleRequest {
     uint32_t sampler = 0;
     uint32_t left = 0;
   };
@@ -78,8 +90,8 @@ class LocalParameters : public Parameters {
   LocalTables& tables_;
   bool by_pointer_;
   std::vector<Distribution> samplers_;
-  std::deque<Announced> announced_;  // announced_[i] has ticket first_ + i
-  uint32_t first_ = 0;
+  std::deque<SampleRequest> requests_;  // requests_[i] has ticket first_ticket_ + i
+  uint32_t first_ticket_ = 0;
   Random random_{1};
   size_t steps_ = 0;
   size_t examples_ = 0;

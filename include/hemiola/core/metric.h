@@ -1,4 +1,5 @@
-// A measure of quality, by name.
+// A named measure of a model's quality, as it appears in events, in metrics.jsonl and in the
+// summary.
 #pragma once
 
 #include <string>

@@ -1,5 +1,12 @@
-// Random numbers with a seed: a hash for pure functions of (seed, place), and a small generator for
-// streams. Both give the same bits on every machine.
+// Seeded random numbers that are the same on every machine.
+//
+// Nodes must agree on initial values and on the order of the data without sending them, and a seed
+// must replay a simulated run exactly. The standard library does not specify its distributions or
+// its shuffle, so it cannot guarantee either. This header provides a hash for values that are a
+// pure function of their position, and a small generator for sequences. Neither is cryptographic.
+//
+//   Random random(mix(seed, epoch, block));  // the same sequence on whichever node gets the block
+//   shuffle(examples, random);
 #pragma once
 
 #include <cmath>
@@ -8,7 +15,7 @@
 
 namespace hemiola {
 
-// Mixes 64 bits so that near inputs give unrelated outputs (the finaliser of SplitMix64).
+// Mixes 64 bits so that similar inputs give unrelated outputs. This is the finaliser of SplitMix64.
 constexpr uint64_t mix(uint64_t x) {
   x += 0x9e3779b97f4a7c15ULL;
   x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9ULL;
@@ -19,7 +26,7 @@ constexpr uint64_t mix(uint64_t x) {
 constexpr uint64_t mix(uint64_t a, uint64_t b) { return mix(mix(a) ^ b); }
 constexpr uint64_t mix(uint64_t a, uint64_t b, uint64_t c) { return mix(mix(a, b) ^ c); }
 
-// SplitMix64 as a stream; meets UniformRandomBitGenerator.
+// The SplitMix64 generator. It satisfies UniformRandomBitGenerator.
 class Random {
  public:
   using result_type = uint64_t;
@@ -31,7 +38,7 @@ class Random {
 
   constexpr uint64_t operator()() { return mix(state_ += 0x9e3779b97f4a7c15ULL); }
 
-  // In [0, n), without the bias of a plain remainder for all n below 2^32. REQUIRES: n > 0.
+  // A number in [0, n). REQUIRES: n > 0.
   constexpr uint64_t below(uint64_t n) {
     if (n >> 32) return (*this)() % n;
     return ((*this)() >> 32) * n >> 32;
@@ -50,7 +57,7 @@ class Random {
   uint64_t state_;
 };
 
-// Fisher-Yates: one seed gives the same order everywhere (std::shuffle's order is not specified).
+// The Fisher-Yates shuffle. Unlike with std::shuffle, a seed gives the same order everywhere.
 template <class Range>
 void shuffle(Range& range, Random& random) {
   for (size_t i = range.size(); i > 1; --i) std::swap(range[i - 1], range[random.below(i)]);

@@ -1,4 +1,12 @@
-// What a table is: name, shape, and the values that its rows start with.
+// The description of a table: its name, its shape and its initial values.
+//
+// A table is a matrix of floats whose rows are distributed over the nodes and addressed by a Key. A
+// row holds the values of the model, optionally followed by the optimiser's state for them, so that
+// both move together. All nodes declare the same tables.
+//
+//   // 16 values for each item, followed by 16 of AdaGrad's sums.
+//   TableSpec items{.name = "items", .rows = 10'000, .row_length = 32, .value_columns = 16,
+//                   .init = {.kind = Initialiser::Kind::normal, .b = 0.1f, .seed = 1}};
 #pragma once
 
 #include <cstdint>
@@ -9,8 +17,9 @@
 
 namespace hemiola {
 
-// Initial values are a pure function of (seed, table, key, column), so no node sends them. The
-// first `value_columns` columns get the distribution, the others (optimiser state) get `state`.
+// Initial values are a pure function of the table's spec, the key and the column, so every node can
+// compute any row and none has to be sent. `kind` determines the first `value_columns` columns, and
+// the remaining columns (the optimiser's state) are set to `state`.
 struct Initialiser {
   enum class Kind : uint8_t { constant, uniform, normal, given };
 
@@ -19,7 +28,8 @@ struct Initialiser {
   float b = 0;      // uniform: high; normal: standard deviation
   float state = 0;  // for the columns after the first value_columns
   uint64_t seed = 0;
-  const float* given = nullptr;  // value_columns for each row, the same on all nodes; not owned
+  // For Kind::given: `value_columns` floats for each row, the same on all nodes. Not owned.
+  const float* given = nullptr;
 };
 
 enum class Access : uint8_t { read, write };
@@ -27,28 +37,32 @@ enum class Access : uint8_t { read, write };
 struct TableSpec {
   std::string name;
   uint32_t rows = 0;
-  uint32_t row_length = 0;     // floats in a row, optimiser state included
-  uint32_t value_columns = 0;  // how many of them belong to the model; 0: all
+  uint32_t row_length = 0;  // floats in a row, optimiser state included
+  // How many of these floats are the model's values; 0 means all.
+  uint32_t value_columns = 0;
   Initialiser init;
 
   uint32_t values() const { return value_columns == 0 ? row_length : value_columns; }
 };
 
-// The rows of a table from `first` on, dealt to `count` pieces in turn.
+// Divides the rows first .. first + rows - 1 of a table round-robin into `count` partitions: row
+// first + i belongs to partition i % count. Under the scheme `rotate`, a partition moves between
+// nodes as a whole.
 struct RowPartitions {
   std::string name;  // "users"
   uint32_t first = 0, rows = 0, count = 1;
 
-  uint32_t rows_in(uint32_t piece) const { return (rows - piece + count - 1) / count; }
+  uint32_t rows_in(uint32_t partition) const { return (rows - partition + count - 1) / count; }
 };
 
-// Floats from one row to the next: padded to cache lines where that is cheap.
+// The distance between consecutive rows in floats. Rows are padded to cache lines where that wastes
+// little memory.
 uint32_t row_stride(uint32_t row_length);
 
-// Writes the initial value of a row: row_length floats.
+// Writes the initial value of a row, which has `row_length` floats.
 void initialise_row(const TableSpec& spec, Key key, std::span<float> row);
 
-// True if all initial values are zero: zeroed memory need not be written.
+// Whether all initial values are zero, in which case zeroed memory needs no initialisation.
 bool starts_as_zeros(const TableSpec& spec);
 
 }  // namespace hemiola

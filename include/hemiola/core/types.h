@@ -1,4 +1,13 @@
-// Numbers that must not be mixed up each have a type of their own.
+// Distinct types for identifiers and times.
+//
+// Nodes, workers, tables and rows are all numbered with small integers, and passing one for another
+// would compile silently. Each therefore has a type of its own, which costs nothing at run time.
+//
+//   Key key{7};              // construction is explicit
+//   rows[key.value] = ...;   // and so is getting the number back
+//
+// Times do not use std::chrono's clocks, because the same code runs in the simulator's virtual
+// time.
 #pragma once
 
 #include <compare>
@@ -8,7 +17,7 @@
 
 namespace hemiola {
 
-// Two kinds of Id neither convert to each other nor compare.
+// Ids with different tags cannot be converted to each other or compared.
 template <class Tag, class Rep>
 struct Id {
   using Value = Rep;
@@ -22,19 +31,20 @@ struct Id {
   friend constexpr auto operator<=>(Id, Id) = default;
 };
 
-using NodeId = Id<struct NodeTag, uint32_t>;            // number of a node process, 0 .. nodes-1
+using NodeId = Id<struct NodeTag, uint32_t>;            // a node process; stable while it runs
 using WorkerId = Id<struct WorkerTag, uint32_t>;        // index of a worker in the whole job
 using TableId = Id<struct TableTag, uint32_t>;          // index in the job's list of tables
 using Key = Id<struct KeyTag, uint32_t>;                // row of a table, dense from 0
-using Generation = Id<struct GenerationTag, uint32_t>;  // number of the membership view
+using Generation = Id<struct GenerationTag, uint32_t>;  // the version of the membership
 
-// A worker's count of ticks. kClockNever: the worker is at a barrier and holds nobody back.
+// A worker's logical clock, which advances with its steps. Staleness bounds are measured in it.
+// kClockNever means that the worker waits at a barrier, so that no other worker has to wait for it.
 using Clock = Id<struct ClockTag, int32_t>;
 inline constexpr Clock kClockNever{std::numeric_limits<int32_t>::max()};
 
 constexpr Clock operator+(Clock c, int32_t n) { return Clock{c.value + n}; }
 
-// Spans and points of time in nanoseconds; an Instant counts from the driver's start.
+// Durations and points in time, in nanoseconds. An Instant counts from the start of the driver.
 struct Duration {
   int64_t ns = 0;
 

@@ -1,4 +1,9 @@
-// A large array of zeros whose pages cost memory only once they are touched.
+// A large zero-initialised array that uses physical memory only for the pages that are touched.
+//
+// A node reserves room for all rows of a table, although it may only ever hold a few of them. A
+// std::vector would write, and so allocate, every page. A large Arena is instead mapped from the
+// kernel, which provides zeroed pages on demand. Its address never changes, so pointers to rows
+// stay valid.
 #pragma once
 
 #include <cstddef>
@@ -8,8 +13,8 @@
 
 namespace hemiola {
 
-// Owns `bytes` zeroed bytes, aligned to 64; never moves them. sparse: many pages will not be
-// touched.
+// Owns `bytes` zeroed bytes that are aligned to 64. Pass `sparse` if many pages will stay
+// untouched.
 class ArenaBytes {
  public:
   ArenaBytes() = default;
@@ -26,7 +31,8 @@ class ArenaBytes {
   void* data() const { return data_; }
   size_t size() const { return bytes_; }
 
-  // These bytes are no longer needed: whole pages of them become zeros and cost nothing.
+  // Declares that these bytes are no longer needed. Whole pages among them return to the kernel and
+  // read as zeros afterwards.
   void release(size_t from, size_t bytes) const;
 
  private:
@@ -34,7 +40,7 @@ class ArenaBytes {
   size_t bytes_ = 0;
 };
 
-// The same as `count` values of T, for which all-zero bytes are a valid value.
+// An array of `count` values. All-zero bytes must be a valid T.
 template <class T>
 class Arena {
  public:

@@ -1,9 +1,15 @@
-// Striped latches for rows that several threads change.
+// Short-lived spin locks (latches) for rows that several threads update.
 //
-// A row's address selects one of 256 stripes: rows hold no latch, and the stripes stay in cache. A
-// Latches that is not needed (one writer, or a lock-free table) costs one predictable branch.
-// Rule: a thread holds at most one LatchGuard of a table, takes them in the order of the tables,
-// and never blocks or calls out while it does. A guard over two rows takes both latches in order.
+// A lock in every row would cost memory and cache misses. A table instead has 256 latches, and the
+// address of a row selects one of them (lock striping). If latches are not needed, because there is
+// one writer or the table is lock-free, a guard costs one predictable branch.
+//
+//   LatchGuard guard(params.latches(table), row);
+//   row[0] += change;
+//
+// To avoid deadlocks, a thread holds at most one LatchGuard per table, takes guards in the order of
+// the tables, and neither blocks nor calls the engine while it holds one. To update two rows of a
+// table together, use the constructor that takes both.
 #pragma once
 
 #include <array>
@@ -30,7 +36,7 @@ class Latches {
     std::atomic<uint32_t> held{0};
   };
 
-  // Rows are at least 4 bytes and mostly 64-byte multiples: fold the address before masking.
+  // Rows often lie a multiple of 64 bytes apart, so higher bits of the address are folded in.
   static size_t stripe_of(const float* row) {
     const auto a = reinterpret_cast<uintptr_t>(row) >> 2;
     return (a ^ (a >> 4) ^ (a >> 14)) & (kStripes - 1);

@@ -1,4 +1,4 @@
-// Numbers as people like to read them.
+// Formats numbers and untrusted text for messages. The results do not depend on the locale.
 #pragma once
 
 #include <cstdint>
@@ -12,6 +12,6 @@ std::string human_bytes(uint64_t bytes);    // "12.3 MB"
 std::string human_seconds(double seconds);  // "3.2 s", "4 min 10 s"
 
 // Quotes untrusted text for an error message: shortened, with unprintable bytes written as \x07.
-std::string shown(std::string_view piece);
+std::string shown(std::string_view text);
 
 }  // namespace hemiola

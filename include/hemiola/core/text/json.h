@@ -1,5 +1,11 @@
-// JSON: read strictly, written compactly. Whole numbers from 0 to 2^64 - 1 are exact. Keys of an
-// object keep their order.
+// A JSON value with a strict parser and a compact writer, for manifests, summaries and events.
+//
+// These files hold 64-bit digests and seeds, so unsigned integers up to 2^64 - 1 are kept exactly.
+// The keys of an object keep their order, so the same value always gives the same text. The parser
+// is safe for untrusted input.
+//
+//   const Json json = parse_json(text, "summary.json");
+//   if (const Json* nodes = json.find("nodes")) use(nodes->number());
 #pragma once
 
 #include <cstdint>
@@ -30,17 +36,17 @@ class Json {
 
   bool is_null() const { return std::holds_alternative<std::monostate>(value_); }
   std::optional<double> number() const;
-  // nullptr: it is something else.
+  // These return null if the value has another type.
   const bool* boolean() const { return std::get_if<bool>(&value_); }
   const std::string* text() const { return std::get_if<std::string>(&value_); }
   const Array* array() const { return std::get_if<Array>(&value_); }
   const Object* object() const { return std::get_if<Object>(&value_); }
-  // nullptr: no object, or no such key in it.
+  // Returns null if this is not an object or does not have the key.
   const Json* find(std::string_view key) const;
-  // A whole number that is written as one; false: it is none.
+  // Returns false unless the value is an unsigned integer that was written as one.
   bool whole(uint64_t& out) const;
 
-  // 3 is equal to 3.0.
+  // Numbers are compared by value, so 3 equals 3.0.
   bool operator==(const Json& other) const {
     return number() ? number() == other.number() : value_ == other.value_;
   }
@@ -49,14 +55,14 @@ class Json {
   std::variant<std::monostate, bool, double, uint64_t, std::string, Array, Object> value_;
 };
 
-// The whole text is one value, with white space around it at most. Throws Error
-// "PLACE: what is wrong at byte N", also for a key that occurs twice in an object and for values
-// nested deeper than 64.
+// Parses a text that consists of one value and optional white space. Throws an Error such as
+// "PLACE: what is wrong, at byte N". Duplicate keys and nesting deeper than 64 levels are errors
+// too.
 Json parse_json(std::string_view text, const std::string& place);
 
-// On one line; with `indent`, each entry of the outer `indent` levels on a line of its own. Bytes
-// that are no UTF-8 are written as U+FFFD, numbers that are not finite as null. `typed`: a double
-// keeps its point (3.0), and a line has no spaces.
+// Writes the value on one line, except that each entry of the outer `indent` levels gets a line of
+// its own. Invalid UTF-8 becomes U+FFFD, and numbers that are not finite become null. With `typed`,
+// a double always has a decimal point (3.0), and there are no spaces within a line.
 std::string to_text(const Json& value, unsigned indent = 0, bool typed = false);
 
 }  // namespace hemiola

@@ -1,4 +1,4 @@
-// The known name that a mistyped one most likely meant.
+// Finds the known name that a mistyped one most likely meant, for "did you mean" in error messages.
 #pragma once
 
 #include <optional>
@@ -8,11 +8,12 @@
 
 namespace hemiola {
 
-// Insertions, deletions, changes and swaps of neighbours that lead from one word to the other.
+// The number of insertions, deletions, substitutions and swaps of adjacent characters that turn one
+// word into the other.
 size_t edit_distance(std::string_view a, std::string_view b);
 
-// The nearest of `known`, or none when nothing is near enough to be meant. A known name with a
-// dot is also compared by what stands after its last dot, so `epochs` finds `train.epochs`.
+// The closest name in `known`, or nothing if none is close enough. A known name is also compared by
+// the part after its last dot, so that `epochs` finds `train.epochs`.
 std::optional<std::string> nearest_name(std::string_view typed,
                                         std::span<const std::string_view> known);
 

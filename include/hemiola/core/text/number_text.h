@@ -1,4 +1,5 @@
-// Numbers that are a text of their own, as in settings and names.
+// Converts between a number and a string that holds only that number, such as the value of a
+// setting. The conversions are exact and do not depend on the locale.
 #pragma once
 
 #include <charconv>
@@ -8,14 +9,14 @@
 
 namespace hemiola {
 
-// The shortest text that is read back as the same number.
+// The shortest text that parses back to the same number.
 template <class T>
 std::string number_text(T value) {
   char text[40];
   return {text, std::to_chars(text, text + sizeof text, value).ptr};
 }
 
-// False, and `value` may have changed, unless all of the text is one number that fits.
+// Returns whether the whole text is one number that fits into T. If not, `value` may have changed.
 template <class T>
 bool parse_all(std::string_view text, T& value) {
   const char* end = text.data() + text.size();
