@@ -95,7 +95,10 @@ def is_many(ids):
 
 @dataclasses.dataclass(kw_only=True, eq=False, repr=False)
 class Estimator:
-    """None leaves a value to the program. `settings` takes all that `hemiola options --all` lists.
+    """The parameters and methods that all estimators have.
+
+    A parameter that is None gets the default of `hemiola train`. `settings` takes any other setting
+    that `hemiola options --all` lists.
 
     With `refit`, a fit that has held a part of the data out ends by training on all of them. With
     `warm_start`, a fit starts from what the estimator has already learnt.

@@ -153,9 +153,16 @@ def run_in_thread(memory, words, run, events, start):
 
 def run_as_process(path, words, run, events, start, nodes, stderr):
     """Returns the exit status, and whether Ctrl-C has stopped the job."""
+    on_ray = nodes > 1 and "ray" in sys.modules and sys.modules["ray"].is_initialized()
+
     def has_ended():
         if process.poll() is None:
-            time.sleep(POLL_SECONDS / 4)
+            time.sleep(POLL_SECONDS if on_ray else POLL_SECONDS / 4)
+        if on_ray and events.bar.enabled:
+            # Nodes on Ray cannot append to the events file, but their metrics.jsonl is copied here.
+            for record in run._epochs()[-1:]:
+                events.bar.event = record | {"epochs": 0}
+                events.bar.draw()
         return process.poll() is not None
 
     with contextlib.ExitStack() as stack:
@@ -165,7 +172,7 @@ def run_as_process(path, words, run, events, start, nodes, stderr):
         command = [PROGRAM, "train", path, f"data.cache={cache}", *words,
                    "--out", str(run.path), "--quiet", "--events", events.file.name]
         command += [f"--resume={start}"] if start else []
-        if nodes > 1 and "ray" in sys.modules and sys.modules["ray"].is_initialized():
+        if on_ray:
             from ._ray import Broker
             command += stack.enter_context(Broker()).words
         process = subprocess.Popen(tied(command), stdin=subprocess.DEVNULL,

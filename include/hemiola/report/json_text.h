@@ -8,8 +8,8 @@ namespace hemiola {
 
 std::string to_json(const std::map<std::string, double>& numbers);
 
-// The numbers of an object, with nested ones as "time/compute". Throws Error, which names
-// `path`, if the text is no JSON object.
+// All numbers in a JSON object, where nested ones have names like "time/compute". Throws an Error
+// that names `path` if the text is not a JSON object.
 std::map<std::string, double> numbers_in_json(const std::string& text, const std::string& path);
 
 }  // namespace hemiola
