@@ -80,7 +80,8 @@ ScoredFile link_scores(const KgeOptions& options, const DataOptions& data, const
     const auto file = read_triples(path, "", "", wanted.run, {.columns = data.columns});
     add_known(known, graph.in_rows(file));
   }
-  const KgeData facts{triple_spans(known), {}, triple_spans(asked), graph.shape.entities, graph.shape.relations};
+  const KgeData facts{
+      triple_spans(known), {}, triple_spans(asked), graph.shape.entities, graph.shape.relations};
   const KgeFilter filter(facts, std::span(&facts.test, 1));
   const TableSpec specs[] = {spec_of("entities", graph.entities),
                              spec_of("relations", graph.relations)};
