@@ -349,9 +349,10 @@ class Supervisor {
     if (std::exchange(result_.done, true)) return;
     if (!deadline_ && config_.survives()) deadline_ = Clock::now() + kShutdownGrace;
     const auto membership = store_ ? places_.stored_membership() : std::nullopt;
+    if (!membership || membership->generation == Generation{0}) return;
     for (const auto& p : processes_) {
       p->read_reports();
-      const bool member = !membership || membership->has(NodeId{p->node()}, p->instance());
+      const bool member = membership->has(NodeId{p->node()}, p->instance());
       if (!member && (p->stopped() || !p->finishing())) p->kill();
     }
   }
