@@ -1,5 +1,7 @@
 #include "cli/command_line.h"
 
+#include <fmt/core.h>
+
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <filesystem>
@@ -50,35 +52,38 @@ void add_events(CLI::App& app, Command& command) {
       ->type_name("FILE");
 }
 
-void add_out(CLI::App& app, Command& command, const char* usual) {
-  app.add_option("--out", command.flags.out, std::string("folder of the run; else ") + usual)
+void add_out(CLI::App& app, Command& command, const char* default_folder) {
+  app.add_option("--out", command.flags.out,
+                 fmt::format("folder of the run (default: {})", default_folder))
       ->type_name("DIR");
 }
 
 void add_launching(CLI::App& app, Command& command, Raw& raw) {
-  app.add_option("--resume", raw.resume,
-                 "continue this run from its newest checkpoint; else the job's newest run; auto: "
-                 "the same, but begin if there is no checkpoint; RUN/model: start from that model")
+  app.add_option(
+         "--resume", raw.resume,
+         "continue a run from its newest checkpoint (default: the job's newest run); "
+         "`auto` starts a new run if there is no checkpoint; RUN/model starts from that model")
       ->expected(0, 1)
       ->type_name("[RUN]");
   app.add_option("--rendezvous", raw.rendezvous,
-                 "address of node 0, if no launcher gives it (cluster.rendezvous)")
+                 "address of node 0, if no launcher provides it (cluster.rendezvous)")
       ->type_name("tcp:HOST:PORT");
   app.add_option("--min-nodes", raw.min_nodes,
-                 "the job ends if fewer nodes are left; else 1 (cluster.min_nodes)")
+                 "end the job if fewer nodes remain (cluster.min_nodes; default: 1)")
       ->type_name("N");
   app.add_option("--max-nodes", raw.max_nodes,
-                 "most nodes at a time, if more join; else --nodes (cluster.max_nodes)")
+                 "limit for nodes that join later (cluster.max_nodes; default: --nodes)")
       ->type_name("N");
-  app.add_option("--hosts", raw.hosts, "start the nodes on these machines, over ssh, in turn")
+  app.add_option("--hosts", raw.hosts, "start the nodes on these machines over ssh, round-robin")
       ->type_name("A,B,C");
   app.add_option("--ssh", command.launching.ssh,
-                 "starts a command on a host; else `ssh -o BatchMode=yes`")
+                 "command that runs a program on a host (default: ssh -o BatchMode=yes)")
       ->type_name("COMMAND");
 }
 
 void add_ray(CLI::App& app, Command& command) {
-  // The command that pip installs takes --on itself, and names a program that stands in for nodes.
+  // The `hemiola` that pip installs handles --on itself. It passes --node-program, a proxy that
+  // starts each node in a Ray actor. So --on reaches this parser only by mistake.
   app.add_option("--on", "start the nodes on a Ray cluster")
       ->type_name("ray")
       ->check([](const std::string&) {
@@ -93,8 +98,8 @@ void add_running(CLI::App& app, Command& command, const char* which) {
       ->type_name("JOB");
   app.add_option("settings", command.overrides, "settings that override the job file's")
       ->type_name("key=value");
-  add_out(app, command, "the newest run of the job that is alive");
-  app.add_option("--nodes", command.nodes.count, "how many; else 1")
+  add_out(app, command, "the job's newest run that is still running");
+  app.add_option("--nodes", command.nodes.count, "number of nodes (default: 1)")
       ->check(CLI::Range(1U, 4096U))
       ->type_name("N");
   app.add_option("--node", command.nodes.nodes, which)->type_name("K")->allow_extra_args(false);
@@ -233,8 +238,8 @@ std::vector<std::string> parse_hosts(const std::string& list,
     hosts.push_back(host);
   }
   if (nodes && hosts.size() > *nodes) {
-    throw Error("--hosts names " + std::to_string(hosts.size()) + " machines and --nodes says " +
-                std::to_string(*nodes) + ": leave one of them out");
+    throw Error(fmt::format("--hosts names {} machines and --nodes says {}: leave one of them out",
+                            hosts.size(), *nodes));
   }
   return hosts;
 }
@@ -294,7 +299,7 @@ std::optional<std::string> unknown_command(std::string_view word) {
 }
 
 CLI::App* add_run_command(CLI::App& app, Command& command, Raw& raw) {
-  CLI::App* run = app.add_subcommand("run", "start a program of your own: run -n 4 ./mine ...");
+  CLI::App* run = app.add_subcommand("run", "launch your own program: run -n 4 ./mine ...");
   run->add_option("-n,--nodes", raw.nodes, "node processes (cluster.nodes)")
       ->check(CLI::Range(1, 1024))
       ->type_name("N");
@@ -388,18 +393,18 @@ std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv
                "hemiola");
   app.set_version_flag("--version", std::string("hemiola " HEMIOLA_VERSION));
   app.require_subcommand(1);
-  CLI::App* train = app.add_subcommand("train", "train the job's model on this machine or cluster");
+  CLI::App* train = app.add_subcommand("train", "train a model on this machine or on a cluster");
   CLI::App* run = add_run_command(app, command, raw);
-  CLI::App* tune = app.add_subcommand("tune", "find settings with which it learns better");
+  CLI::App* tune = app.add_subcommand("tune", "search for better hyperparameters");
   CLI::App* join = app.add_subcommand("join", "add nodes to a running job");
   CLI::App* leave = app.add_subcommand("leave", "remove nodes from a running job");
-  CLI::App* sim = app.add_subcommand("sim", "train it in the simulator, in virtual time");
+  CLI::App* sim = app.add_subcommand("sim", "train on a simulated cluster, in virtual time");
   CLI::App* calibrate =
       app.add_subcommand("calibrate", "measure this machine's speed for the simulator");
   CLI::App* options = app.add_subcommand("options", "list the settings of a job");
-  CLI::App* data = app.add_subcommand("data", "make a data set from files of this machine");
+  CLI::App* data = app.add_subcommand("data", "write an example data set");
   CLI::App* exported = app.add_subcommand("export", "convert a run's model to another format");
-  CLI::App* predicted = app.add_subcommand("predict", "ask a run's model");
+  CLI::App* predicted = app.add_subcommand("predict", "make predictions with a run's model");
   CLI::App* inspected =
       app.add_subcommand("inspect", "verify and describe a run's checkpoints and model");
   CLI::App* listed = app.add_subcommand("runs", "list all runs, or delete some");
@@ -414,8 +419,8 @@ std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv
   add_ray(*train, command);
   add_time(*tune, raw);
   add_running(*join, command,
-              "run this node here; for jobs with etcd that another launcher has started");
-  add_running(*leave, command, "this node; else those that joined last");
+              "start this node on this machine, for a job with etcd and an external launcher");
+  add_running(*leave, command, "remove this node (default: those that joined last)");
   add_world(*sim, command, raw);
   options->add_option("model", command.model, "only settings for this model")->type_name("MODEL");
   options->add_flag("--all", command.all_options, "every setting, not only the common ones");

@@ -1,4 +1,5 @@
-// The parsed command line: which command, for which job, with which changes.
+// Parses the arguments of the program `hemiola` into a Command: which subcommand to run, for which
+// job, and with which options. Parsing has no side effects; program.cc carries the command out.
 #pragma once
 
 #include <optional>
@@ -58,15 +59,16 @@ struct Command {
   DataSetOptions data;
   ExportOptions exporting;
   PredictOptions predicting;
-  std::optional<std::string> resume;  // what --resume names; an empty text: the newest run
+  std::optional<std::string> resume;  // the argument of --resume; empty: the newest run
   InspectOptions inspecting;
   RunsOptions listing;
   std::string views;  // for Verb::serve_membership: the path of the socket
 };
 
-// Nothing is left to do: the user asked for help or the version, or made a mistake.
+// The program should print `text` and exit, because the user asked for help or the version, or made
+// a usage error.
 struct Stop {
-  int status = 0;  // 2: usage
+  int status = 0;  // the exit status; 2 for a usage error
   std::string text;
 };
 

@@ -41,7 +41,7 @@ std::map<std::string, std::vector<std::string>> files_of(const ParsedOrder& orde
   std::map<std::string, std::vector<std::string>> files;
   for (const char* key :
        {"data.train", "data.valid", "data.test", "data.analogies", "data.similarity"}) {
-    if (const std::string list = order.job.text(key); !list.empty())
+    if (const std::string list = order.job.engine.text(key); !list.empty())
       files[key] = listed_files(list);
   }
   return files;
@@ -71,8 +71,8 @@ void bind_launch(nb::module_& m) {
       .def_prop_ro("attempt", [](Order o) { return o.place.rendezvous; })
       .def_prop_ro("out", [](Order o) { return o.flags.out; })
       .def_prop_ro("resume", [](Order o) { return o.flags.resume.path; })
-      .def("setting", [](Order o, const std::string& key) { return o.job.text(key); })
-      .def("names", [](Order o, const std::string& key) { return o.job.has_named(key); })
+      .def("setting", [](Order o, const std::string& key) { return o.job.engine.text(key); })
+      .def("names", [](Order o, const std::string& key) { return o.job.engine.has_named(key); })
       .def("files", files_of)
       .def("moved", moved);
   m.attr("left_status") = kLeftStatus;
