@@ -1,7 +1,8 @@
 #include "hemiola/average/state_machine.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
-#include <cstdio>
 #include <stdexcept>
 #include <utility>
 
@@ -25,20 +26,20 @@ void unpack(const ReplicaLayout& layout, std::span<const float> values, float* r
 
 }  // namespace
 
-AverageStateMachine::AverageStateMachine(ReplicaSet& replicas, bool again)
+AverageStateMachine::AverageStateMachine(ReplicaSet& replicas, bool membership_changed)
     : replicas_(replicas),
       replica_group_(replicas),
       streams_(replicas.place().parties(), 0, Kind::average_acked),
       strategy_(make_strategy(replica_group_)),
       mean_(replicas.place(), kMeanLane, replicas.layout().values()) {
-  if (again) at_start_.emplace(replicas_);
+  if (membership_changed) at_start_.emplace(replicas_);
 }
 
 void AverageStateMachine::settle_replicas() {
   if (at_start_ && !ready_) return;  // unchanged since the last membership change
   strategy_->settle();
   for (const WorkerId w : replica_group_.local()) {
-    replica_group_.give_out(w, strategy_->mass(w));
+    replica_group_.update_rows(w, strategy_->mass(w));
     pack(replicas_.layout(), replicas_.of(w).rows(), replica_group_.values(w));
   }
 }
@@ -81,30 +82,31 @@ void AverageStateMachine::handle(Event& event, Instant now, Outbox& out) {
   } else if (auto* arrived = std::get_if<MessageArrived>(&event)) {
     on_message(arrived->envelope, now, out);
   } else if (auto* fired = std::get_if<TimerFired>(&event)) {
-    fired->tag == kSayTag ? say_waits(now, out) : strategy_->on_timer(fired->tag, now, out);
+    fired->tag == kWarningTag ? warn_of_long_waits(now, out)
+                              : strategy_->on_timer(fired->tag, now, out);
   } else if (std::holds_alternative<Notice>(event)) {
     const auto& notice = std::get<Notice>(event);
-    if (std::holds_alternative<JobStarted>(notice) && !saying_) {
-      saying_ = true;
-      out.wake_at(StateMachineId::average, now + kLongWait, kSayTag);
+    if (std::holds_alternative<JobStarted>(notice) && !warning_timer_set_) {
+      warning_timer_set_ = true;
+      out.wake_at(StateMachineId::average, now + kLongWait, kWarningTag);
     }
     if (std::holds_alternative<Connected>(notice)) get_ready(out);
     return;
   }
-  if (merges_ && strategy_->has_merged()) end_merge(out);
-  tell_rest(out);
+  if (merging_all_ && strategy_->has_merged()) end_merge(out);
+  announce_resting(out);
 }
 
 void AverageStateMachine::on_call(AverageCall& call, Instant now, Outbox& out) {
   const WorkerId worker = call.worker;
   ReplicaGroup::State& state = replica_group_.state(worker);
-  state.since = state.said = now;
+  state.since = state.warned_at = now;
   switch (call.op) {
     case AverageOp::step:
       state.step = static_cast<StepCall*>(&call);
       state.step->delay = state.changes;
-      if (floats_under(replica_group_.options().rule)) {
-        replicas_.of(worker).take_in(
+      if (mixes_during_steps(replica_group_.options().rule)) {
+        replicas_.of(worker).collect_changes(
             strategy_->times(worker) *
             replica_group_.options().delay.times(state.changes, strategy_->usual_delay()));
         require_finite(replica_group_.values(worker));
@@ -113,9 +115,9 @@ void AverageStateMachine::on_call(AverageCall& call, Instant now, Outbox& out) {
       return;
     case AverageOp::rest:
       state.rest = static_cast<RestCall*>(&call);
-      state.told = false;
+      state.rest_announced = false;
       if (!replicas_.shared()) {
-        replicas_.of(worker).take_in();
+        replicas_.of(worker).collect_changes();
         require_finite(replica_group_.values(worker));
       }
       strategy_->rested(worker, now, out);
@@ -143,7 +145,7 @@ void AverageStateMachine::resume(StateFields* fields) {
   std::copy(own.begin(), own.end(), first.begin());
   for (const WorkerId w : replica_group_.local()) {
     pack(layout, replicas_.of(w).rows(), replica_group_.values(w));
-    replicas_.of(w).give_out();
+    replicas_.of(w).update_rows();
   }
   if (fields) strategy_->state(*fields);
 }
@@ -151,22 +153,22 @@ void AverageStateMachine::resume(StateFields* fields) {
 void AverageStateMachine::on_message(const Envelope& message, Instant now, Outbox& out) {
   try {
     if (message.kind == Kind::rested) return on_rested(message);
-    const bool piece = message.kind == Kind::part || message.kind == Kind::total;
+    const bool chunk = message.kind == Kind::part || message.kind == Kind::total;
     Reader reader(message.body);
-    const uint32_t lane = piece ? reader.get<PieceHead>().lane : 0;
-    if (piece && lane == MeanAtStart::kLane) {
+    const uint32_t lane = chunk ? reader.get<ChunkHead>().lane : 0;
+    if (chunk && lane == MeanAtStart::kLane) {
       if (at_start_ && at_start_->on_message(message, out)) end_of_mean_at_start(out);
       return;
     }
     if (message.from.value >= replica_group_.place().nodes) return;
-    if (piece && lane == kMeanLane) {
+    if (chunk && lane == kMeanLane) {
       if (mean_.on_message(message, out)) end_mean(out);
       return;
     }
     strategy_->on_message(message, now, out);
   } catch (const std::runtime_error& e) {
     out.say(Level::warning,
-            "dropped a message of node " + std::to_string(message.from.value) + ": " + e.what());
+            fmt::format("dropped a message of node {}: {}", message.from.value, e.what()));
   }
 }
 
@@ -185,10 +187,10 @@ void AverageStateMachine::on_rested(const Envelope& message) {
 // received this announcement for every worker therefore knows that nothing is in flight. Under
 // `merge` every round involves all nodes, so it is enough to inform node 0, which informs the
 // others.
-void AverageStateMachine::tell_rest(Outbox& out) {
+void AverageStateMachine::announce_resting(Outbox& out) {
   const NodeId self = replica_group_.place().self;
-  const bool star = replica_group_.options().rule.merges();
-  const auto tell = [&](WorkerId worker, uint32_t nodes) {
+  const bool via_node_0 = replica_group_.options().rule.merges();
+  const auto announce = [&](WorkerId worker, uint32_t nodes) {
     const Bytes body = std::move(Writer().put(RestedHead{pass_, worker})).take();
     for (uint32_t n = 0; n < nodes; ++n) {
       if (NodeId{n} != self) out.send(NodeId{n}, Kind::rested, body);
@@ -196,15 +198,15 @@ void AverageStateMachine::tell_rest(Outbox& out) {
   };
   for (const WorkerId w : replica_group_.local()) {
     ReplicaGroup::State& state = replica_group_.state(w);
-    if (!state.rest || state.told || !strategy_->settled(w)) continue;
-    state.told = true;
+    if (!state.rest || state.rest_announced || !strategy_->settled(w)) continue;
+    state.rest_announced = true;
     rested_[pass_].insert(w);
-    tell(w, star ? 1 : replica_group_.place().nodes);
+    announce(w, via_node_0 ? 1 : replica_group_.place().nodes);
   }
   const auto at = rested_.find(pass_);
   if (at == rested_.end() || !strategy_->all_settled()) return;
   if (at->second.size() < replica_group_.size() && !at->second.contains(kNoWorker)) return;
-  if (star && self == NodeId{0}) tell(kNoWorker, replica_group_.place().nodes);
+  if (via_node_0 && self == NodeId{0}) announce(kNoWorker, replica_group_.place().nodes);
   end_pass(out);
 }
 
@@ -213,7 +215,7 @@ void AverageStateMachine::end_pass(Outbox& out) {
   strategy_->all_rest();
   for (const WorkerId w : replica_group_.local()) {
     ReplicaGroup::State& state = replica_group_.state(w);
-    if (!replicas_.shared()) replica_group_.give_out(w, strategy_->mass(w));
+    if (!replicas_.shared()) replica_group_.update_rows(w, strategy_->mass(w));
     out.complete(*std::exchange(state.rest, nullptr));
   }
 }
@@ -222,8 +224,8 @@ void AverageStateMachine::try_mean(Outbox& out) {
   for (const WorkerId w : replica_group_.local()) {
     if (!replica_group_.state(w).mean) return;
   }
-  merges_ = strategy_->merge_all(out);
-  if (merges_) return;
+  merging_all_ = strategy_->merge_all(out);
+  if (merging_all_) return;
   double weight = 0;
   sum_.assign(replica_group_.values(), 0);
   for (const WorkerId w : replica_group_.local()) {
@@ -234,7 +236,7 @@ void AverageStateMachine::try_mean(Outbox& out) {
 }
 
 void AverageStateMachine::end_merge(Outbox& out) {
-  merges_ = false;
+  merging_all_ = false;
   for (const WorkerId w : replica_group_.local()) {
     MeanCall& call = *std::exchange(replica_group_.state(w).mean, nullptr);
     call.distance2 = call.norm2 = 0;
@@ -264,17 +266,16 @@ void AverageStateMachine::end_mean(Outbox& out) {
   }
 }
 
-void AverageStateMachine::say_waits(Instant now, Outbox& out) {
+void AverageStateMachine::warn_of_long_waits(Instant now, Outbox& out) {
   for (const WorkerId w : replica_group_.local()) {
     ReplicaGroup::State& state = replica_group_.state(w);
-    if (!state.step || now - state.said < kLongWait) continue;
-    state.said = now;
-    char seconds[32];
-    std::snprintf(seconds, sizeof seconds, "%.0f", (now - state.since).seconds());
-    const std::string waited = "worker " + std::to_string(w.value) + " has waited " + seconds;
-    out.say(Level::warning, waited + " s for " + strategy_->waits_for(w) + " to average with");
+    if (!state.step || now - state.warned_at < kLongWait) continue;
+    state.warned_at = now;
+    out.say(Level::warning,
+            fmt::format("worker {} has waited {:.0f} s for {} to average with", w.value,
+                        (now - state.since).seconds(), strategy_->waits_for(w)));
   }
-  out.wake_at(StateMachineId::average, now + kLongWait, kSayTag);
+  out.wake_at(StateMachineId::average, now + kLongWait, kWarningTag);
 }
 
 }  // namespace hemiola

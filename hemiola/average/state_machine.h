@@ -37,7 +37,7 @@ class AverageStateMachine : public StateMachine {
  public:
   // `replicas` is shared with the workers of this node and must outlive this object. Throws Error
   // if its options are inconsistent.
-  explicit AverageStateMachine(ReplicaSet& replicas, bool again = false);
+  explicit AverageStateMachine(ReplicaSet& replicas, bool membership_changed = false);
 
   // Turns each replica into a self-contained model, by folding in state that only the strategy
   // knows, such as push-sum weights and codec residuals. Called before the membership changes,
@@ -56,21 +56,21 @@ class AverageStateMachine : public StateMachine {
 
  private:
   static constexpr Duration kLongWait = seconds(10);
-  static constexpr uint64_t kSayTag = 0;
+  static constexpr uint64_t kWarningTag = 0;
   static constexpr uint32_t kMeanLane = 1;
 
   void handle(Event& event, Instant now, Outbox& out);
   void on_call(AverageCall& call, Instant now, Outbox& out);
   void on_message(const Envelope& message, Instant now, Outbox& out);
   void on_rested(const Envelope& message);
-  void tell_rest(Outbox& out);
+  void announce_resting(Outbox& out);
   void end_pass(Outbox& out);
   void get_ready(Outbox& out);
   void end_of_mean_at_start(Outbox& out);
   void try_mean(Outbox& out);
   void end_mean(Outbox& out);
   void end_merge(Outbox& out);
-  void say_waits(Instant now, Outbox& out);
+  void warn_of_long_waits(Instant now, Outbox& out);
 
   ReplicaSet& replicas_;
   ReplicaGroup replica_group_;
@@ -81,8 +81,8 @@ class AverageStateMachine : public StateMachine {
   std::vector<float> sum_;               // the buffer of mean_
   uint32_t pass_ = 0;
   std::map<uint32_t, std::set<WorkerId>> rested_;  // the workers known to rest, by pass
-  bool saying_ = false;
-  bool merges_ = false;  // Strategy::merge_all() has begun a round
+  bool warning_timer_set_ = false;
+  bool merging_all_ = false;  // Strategy::merge_all() has begun a round
   bool ready_ = false;
 };
 

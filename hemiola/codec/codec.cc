@@ -1,5 +1,7 @@
 #include "hemiola/codec/codec.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <iterator>
 #include <optional>
@@ -39,8 +41,9 @@ void read_quantise(std::string_view inner, std::string_view whole, CodecRule& ru
   if (comma == inner.npos) return;
   const auto bucket = number<uint32_t>(inner.substr(comma + 1));
   if (!bucket || *bucket == 0 || *bucket % kCodecBlock != 0 || *bucket > kMaxBucket) {
-    refuse(whole, "the bucket must be a multiple of " + std::to_string(kCodecBlock) + " up to " +
-                      std::to_string(kMaxBucket) + ", as in `quantise(4, 512)`");
+    refuse(whole,
+           fmt::format("the bucket must be a multiple of {} up to {}, as in `quantise(4, 512)`",
+                       kCodecBlock, kMaxBucket));
   }
   rule.bucket = *bucket;
 }
@@ -83,8 +86,8 @@ CodecRule::CodecRule(std::string_view text) {
   if (kind == Kind::lowrank) {
     rank = number<uint32_t>(inner).value_or(0);
     if (rank == 0 || rank > kMaxRank) {
-      refuse(text, "the rank must be a whole number from 1 to " + std::to_string(kMaxRank) +
-                       ", as in `lowrank(4)`");
+      refuse(text, fmt::format("the rank must be a whole number from 1 to {}, as in `lowrank(4)`",
+                               kMaxRank));
     }
   }
 }
@@ -98,12 +101,12 @@ std::string CodecRule::name() const {
     case Kind::sign:
       return "sign";
     case Kind::lowrank:
-      return "lowrank(" + std::to_string(rank) + ")";
+      return fmt::format("lowrank({})", rank);
     case Kind::topk:
       return "topk(" + number_text(share) + ")";
     default:
-      return "quantise(" + std::to_string(bits) +
-             (bucket == usual_bucket(bits) ? "" : ", " + std::to_string(bucket)) + ")";
+      return bucket == usual_bucket(bits) ? fmt::format("quantise({})", bits)
+                                          : fmt::format("quantise({}, {})", bits, bucket);
   }
 }
 

@@ -16,7 +16,7 @@ size_t ErrorFeedback::encode(std::span<const float> x, Random& random, std::span
   return used;
 }
 
-void ErrorFeedback::take_back(std::span<float> x, float times, bool unsent) {
+void ErrorFeedback::drain_residual(std::span<float> x, float times, bool unsent) {
   if (residual_.empty()) return;
   HEMIOLA_CHECK(residual_.size() == x.size());
   const std::vector<float>& left = unsent ? before_ : residual_;

@@ -27,7 +27,7 @@ class ErrorFeedback {
 
   // Adds `times` the residual to x and clears it. If the last message was `unsent`, the residual
   // from before that message is added instead.
-  void take_back(std::span<float> x, float times, bool unsent);
+  void drain_residual(std::span<float> x, float times, bool unsent);
 
   // Empty before the first message.
   std::span<const float> residual() const { return residual_; }

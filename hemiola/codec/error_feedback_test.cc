@@ -61,7 +61,7 @@ TEST(ErrorFeedback, Whole_numbers_through_topk_are_conserved_exactly) {
       got[i] += sent[i];
     }
   }
-  sender.feedback.take_back(got, 1, false);
+  sender.feedback.drain_residual(got, 1, false);
   EXPECT_EQ(got, given);
   EXPECT_TRUE(sender.feedback.residual().empty());
 }
@@ -70,10 +70,10 @@ TEST(ErrorFeedback, The_residual_is_taken_back_once) {
   Sender sender("sign");
   const auto x = normal_vector(100, 1);
   auto got = sender.send(x);
-  sender.feedback.take_back(got, 1, false);
+  sender.feedback.drain_residual(got, 1, false);
   for (size_t i = 0; i < 100; ++i) EXPECT_NEAR(got[i], x[i], 1e-6);
   const auto before = got;
-  sender.feedback.take_back(got, 1, false);
+  sender.feedback.drain_residual(got, 1, false);
   EXPECT_EQ(got, before);
 }
 
@@ -87,7 +87,7 @@ TEST(ErrorFeedback, Of_a_message_that_never_arrived_all_is_taken_back) {
     if (step == 4) break;
     for (size_t i = 0; i < 50; ++i) given[i] += x[i], got[i] += sent[i];
   }
-  sender.feedback.take_back(got, 1, true);
+  sender.feedback.drain_residual(got, 1, true);
   EXPECT_EQ(got, given);
 }
 

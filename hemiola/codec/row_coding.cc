@@ -1,5 +1,7 @@
 #include "hemiola/codec/row_coding.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <bit>
 #include <cmath>
@@ -80,7 +82,7 @@ RowCoding parse_row_coding(std::string_view text) {
   if (text == "none") return {};
   if (text == "bf16") return {Kind::bf16, 0};
   for (const uint32_t bits : {2u, 4u, 8u}) {
-    if (text == "quantise(" + std::to_string(bits) + ")") return {Kind::quantise, bits};
+    if (text == fmt::format("quantise({})", bits)) return {Kind::quantise, bits};
   }
   throw Error(
       "rows of tables are sent one by one, as none, bf16, quantise(2), quantise(4) or "

@@ -198,7 +198,7 @@ class Broker:
             forget(self.name)
             self.listener.close()
             self.folder.cleanup()
-        if not failure and self.collector and self.collector.lacks_model:
+        if not failure and self.collector and self.collector.knows_nothing:
             raise Error("a machine went away with its part of the last model; train again, or "
                         "--resume")
 

@@ -60,7 +60,7 @@ class Collector:
             self.patterns.insert(1, "checkpoints/*/manifest.json")
         self.lock = threading.Lock()
         self.known = {}  # by actor: the stamps of what was fetched
-        self.lacks_model = False
+        self.knows_nothing = False
 
     def checkpoints(self):
         return sorted((self.out / "checkpoints").glob("ckpt-*"))
@@ -83,7 +83,7 @@ class Collector:
                 return
             whole = self.fetch(name.parent, files_in(text), draft, actors)
             if name.parent.name == "model":
-                self.lacks_model = not whole
+                self.knows_nothing = not whole
             if not whole:
                 return
             place = self.out / name.parent

@@ -46,12 +46,12 @@ void expect_rows(const RoundsWatch& watch, uint32_t round) {
     EXPECT_NEAR(sum, 1, 1e-12);
     EXPECT_GT(record.row.own, 0);
     for (size_t i = 0; i < record.used.size(); ++i) {
-      const uint32_t peer = watch.graph().near[w][i];
+      const uint32_t peer = watch.graph().neighbours[w][i];
       if (!record.used[i]) {
         EXPECT_EQ(record.row.of[i], 0);
         continue;
       }
-      const auto& back = watch.graph().near[peer];
+      const auto& back = watch.graph().neighbours[peer];
       const size_t at = std::find(back.begin(), back.end(), w) - back.begin();
       EXPECT_EQ(record.row.of[i], records.at(peer).row.of[at]);
     }
@@ -92,7 +92,7 @@ TEST(AverageBackup, All_come_to_the_mean_of_the_starts) {
   }
 }
 
-// At the end of each epoch replicas are nearer to their mean than one epoch before.
+// At the end of each cycle replicas are nearer to their mean than one cycle before.
 TEST(AverageBackup, Every_epoch_brings_the_replicas_nearer) {
   for (uint64_t seed = 1; seed <= 200; ++seed) {
     Trial trial = backup_trial(seed);
@@ -100,14 +100,14 @@ TEST(AverageBackup, Every_epoch_brings_the_replicas_nearer) {
     const auto starts = scattered_starts(trial);
     ASSERT_TRUE(run(trial).outcome.finished) << seed;
     Vectors x = in_double(starts);
-    const auto epochs = watch.epochs();
-    size_t epoch = 1;
+    const auto cycles = watch.cycles();
+    size_t cycle = 1;
     double before = spread_of(x);
     for (const auto& [round, records] : watch.rounds()) {
-      if (epoch < epochs.size() && round == epochs[epoch]) {
-        EXPECT_LT(spread_of(x), before * (1 - 1e-9) + 1e-20) << seed << " epoch " << epoch;
+      if (cycle < cycles.size() && round == cycles[cycle]) {
+        EXPECT_LT(spread_of(x), before * (1 - 1e-9) + 1e-20) << seed << " epoch " << cycle;
         before = spread_of(x);
-        ++epoch;
+        ++cycle;
       }
       x = watch.mixed(x, round);
     }
@@ -129,7 +129,7 @@ Trial quick_trial(const std::string& rule, uint64_t seed, uint32_t n, const char
 }
 
 // Decides with full knowledge. A round closes as soon as both ends of some tree edge, which the
-// epoch has not used yet, have finished their steps. All workers that have finished by then take
+// cycle has not used yet, have finished their steps. All workers that have finished by then take
 // part.
 class Oracle {
  public:

@@ -46,8 +46,8 @@ TEST(AverageConsensus, Every_round_is_one_multiplication_by_a_doubly_stochastic_
         for (const double of : record.row.of) sum += of;
         EXPECT_NEAR(sum, 1, 1e-12);
         for (size_t i = 0; i < record.used.size(); ++i) {
-          const uint32_t peer = watch.graph().near[w][i];
-          const auto& back = watch.graph().near[peer];
+          const uint32_t peer = watch.graph().neighbours[w][i];
+          const auto& back = watch.graph().neighbours[peer];
           const size_t at = std::find(back.begin(), back.end(), w) - back.begin();
           EXPECT_EQ(record.row.of[i], records.at(peer).row.of[at]);
         }

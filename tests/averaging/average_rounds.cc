@@ -31,10 +31,10 @@ void RoundsWatch::look(const std::vector<const Strategy*>& strategies) {
   if (on_event) on_event(all);
 }
 
-std::vector<uint32_t> RoundsWatch::epochs() const {
+std::vector<uint32_t> RoundsWatch::cycles() const {
   std::set<uint32_t> first{0};
   for (const auto& [round, records] : rounds_) {
-    for (const auto& [worker, record] : records) first.insert(record.epoch);
+    for (const auto& [worker, record] : records) first.insert(record.cycle);
   }
   return {first.begin(), first.end()};
 }
@@ -43,7 +43,7 @@ std::vector<Edge> RoundsWatch::used(uint32_t round) const {
   std::set<Edge> edges, other;
   for (const auto& [w, record] : rounds_.at(round)) {
     for (size_t i = 0; i < record.used.size(); ++i) {
-      const uint32_t peer = graph_.near[w][i];
+      const uint32_t peer = graph_.neighbours[w][i];
       if (!record.used[i]) continue;
       (w < peer ? edges : other).insert({std::min(w, peer), std::max(w, peer)});
     }
@@ -58,7 +58,7 @@ Vectors RoundsWatch::mixed(const Vectors& values, uint32_t round) const {
     for (size_t i = 0; i < values[w].size(); ++i) {
       next[w][i] = record.row.own * values[w][i];
       for (size_t n = 0; n < record.used.size(); ++n) {
-        next[w][i] += record.row.of[n] * values[graph_.near[w][n]][i];
+        next[w][i] += record.row.of[n] * values[graph_.neighbours[w][n]][i];
       }
     }
   }

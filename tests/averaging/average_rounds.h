@@ -27,8 +27,8 @@ class RoundsWatch {
   const Graph& graph() const { return graph_; }
   const Graph& tree() const { return tree_; }
 
-  // The first round of each finished epoch, then that of the next one.
-  std::vector<uint32_t> epochs() const;
+  // The first round of each finished cycle, then that of the next one.
+  std::vector<uint32_t> cycles() const;
   // The edges that were used, by both ends' records. Fails the test if the two disagree.
   std::vector<Edge> used(uint32_t round) const;
   // One round of mixing, by the records.

@@ -16,7 +16,8 @@ void sort_once(std::vector<uint32_t>& list) {
 }
 
 double weight(const Graph& graph, uint32_t a, uint32_t b) {
-  return 1.0 / (1.0 + static_cast<double>(std::max(graph.near[a].size(), graph.near[b].size())));
+  return 1.0 / (1.0 + static_cast<double>(
+                          std::max(graph.neighbours[a].size(), graph.neighbours[b].size())));
 }
 
 void without_mean(std::vector<double>& x) {
@@ -39,13 +40,13 @@ Graph graph_of_edges(uint32_t n, std::vector<Edge> edges, bool directed) {
   for (const Edge& e : edges) {
     HEMIOLA_CHECK(e.a < n && e.b < n);
     if (e.a == e.b) continue;
-    graph.near[e.a].push_back(e.b);
-    graph.near[e.b].push_back(e.a);
+    graph.neighbours[e.a].push_back(e.b);
+    graph.neighbours[e.b].push_back(e.a);
     if (directed) graph.out[e.a].push_back(e.b);
   }
-  for (auto& list : graph.near) sort_once(list);
+  for (auto& list : graph.neighbours) sort_once(list);
   for (auto& list : graph.out) sort_once(list);
-  if (!directed) graph.out = graph.near;
+  if (!directed) graph.out = graph.neighbours;
   return graph;
 }
 
@@ -68,12 +69,12 @@ std::vector<std::vector<uint32_t>> in_lists(const Graph& graph) {
 }
 
 std::vector<uint32_t> hops_from(const Graph& graph, uint32_t from) {
-  std::vector<uint32_t> hops(graph.size(), kNoWay);
+  std::vector<uint32_t> hops(graph.size(), kUnreachable);
   std::vector<uint32_t> queue{from};
   hops.at(from) = 0;
   for (size_t i = 0; i < queue.size(); ++i) {
-    for (const uint32_t next : graph.near[queue[i]]) {
-      if (hops[next] != kNoWay) continue;
+    for (const uint32_t next : graph.neighbours[queue[i]]) {
+      if (hops[next] != kUnreachable) continue;
       hops[next] = hops[queue[i]] + 1;
       queue.push_back(next);
     }
@@ -84,7 +85,7 @@ std::vector<uint32_t> hops_from(const Graph& graph, uint32_t from) {
 bool connected(const Graph& graph) {
   if (graph.size() == 0) return true;
   const auto hops = hops_from(graph, 0);
-  return std::find(hops.begin(), hops.end(), kNoWay) == hops.end();
+  return std::find(hops.begin(), hops.end(), kUnreachable) == hops.end();
 }
 
 Graph spanning_tree(const Graph& graph) {
@@ -97,7 +98,7 @@ Graph spanning_tree(const Graph& graph) {
   }
   for (size_t i = 0; i < queue.size(); ++i) {
     const uint32_t at = queue[i];
-    for (const uint32_t next : graph.near[at]) {
+    for (const uint32_t next : graph.neighbours[at]) {
       if (seen[next]) continue;
       seen[next] = 1;
       edges.push_back({at, next});
@@ -109,17 +110,17 @@ Graph spanning_tree(const Graph& graph) {
 }
 
 MixRow metropolis_row(const Graph& graph, uint32_t worker) {
-  const std::vector<uint8_t> all(graph.near.at(worker).size(), 1);
+  const std::vector<uint8_t> all(graph.neighbours.at(worker).size(), 1);
   return metropolis_row(graph, worker, all);
 }
 
 MixRow metropolis_row(const Graph& graph, uint32_t worker, std::span<const uint8_t> used) {
-  const auto& near = graph.near.at(worker);
-  HEMIOLA_CHECK(used.size() == near.size());
+  const auto& neighbours = graph.neighbours.at(worker);
+  HEMIOLA_CHECK(used.size() == neighbours.size());
   MixRow row;
-  row.of.reserve(near.size());
-  for (size_t j = 0; j < near.size(); ++j) {
-    row.of.push_back(used[j] ? weight(graph, worker, near[j]) : 0);
+  row.of.reserve(neighbours.size());
+  for (size_t j = 0; j < neighbours.size(); ++j) {
+    row.of.push_back(used[j] ? weight(graph, worker, neighbours[j]) : 0);
     row.own -= row.of.back();
   }
   return row;
@@ -140,8 +141,8 @@ double contraction_of(const Graph& graph) {
   for (int step = 0; step < 2000; ++step) {
     for (uint32_t i = 0; i < n; ++i) {
       mixed[i] = rows[i].own * x[i];
-      const auto& near = graph.near[i];
-      for (size_t j = 0; j < near.size(); ++j) mixed[i] += rows[i].of[j] * x[near[j]];
+      const auto& neighbours = graph.neighbours[i];
+      for (size_t j = 0; j < neighbours.size(); ++j) mixed[i] += rows[i].of[j] * x[neighbours[j]];
     }
     without_mean(mixed);
     const double after = length(mixed);

@@ -23,10 +23,10 @@ struct Edge {
 // `neighbours` is symmetric: it is the union of `out` and its reverse.
 struct Graph {
   bool directed = false;
-  std::vector<std::vector<uint32_t>> near;  // in either direction
-  std::vector<std::vector<uint32_t>> out;   // receivers; all neighbours if undirected
+  std::vector<std::vector<uint32_t>> neighbours;  // in either direction
+  std::vector<std::vector<uint32_t>> out;         // receivers; all neighbours if undirected
 
-  uint32_t size() const { return static_cast<uint32_t>(near.size()); }
+  uint32_t size() const { return static_cast<uint32_t>(neighbours.size()); }
 
   friend bool operator==(const Graph&, const Graph&) = default;
 };
@@ -40,7 +40,7 @@ std::vector<Edge> edges_of(const Graph& graph);
 // The workers from which each worker receives, sorted.
 std::vector<std::vector<uint32_t>> in_lists(const Graph& graph);
 
-inline constexpr uint32_t kNoWay = std::numeric_limits<uint32_t>::max();
+inline constexpr uint32_t kUnreachable = std::numeric_limits<uint32_t>::max();
 
 // The length of the shortest path from `from` to each worker, ignoring directions, or kNoWay.
 std::vector<uint32_t> hops_from(const Graph& graph, uint32_t from);

@@ -23,7 +23,7 @@ Matrix matrix_of(const Graph& graph, const std::vector<std::vector<uint8_t>>& us
   for (uint32_t i = 0; i < n; ++i) {
     const MixRow row = metropolis_row(graph, i, used[i]);
     w[i][i] = row.own;
-    for (size_t j = 0; j < row.of.size(); ++j) w[i][graph.near[i][j]] = row.of[j];
+    for (size_t j = 0; j < row.of.size(); ++j) w[i][graph.neighbours[i][j]] = row.of[j];
   }
   return w;
 }
@@ -49,7 +49,7 @@ TEST(Graph, Metropolis_weights_are_symmetric_and_doubly_stochastic) {
       SCOPED_TRACE(std::string(text) + " of " + std::to_string(n));
       const Graph graph = base(text, n);
       std::vector<std::vector<uint8_t>> used;
-      for (uint32_t i = 0; i < n; ++i) used.emplace_back(graph.near[i].size(), 1);
+      for (uint32_t i = 0; i < n; ++i) used.emplace_back(graph.neighbours[i].size(), 1);
       expect_doubly_stochastic(matrix_of(graph, used));
     }
   }
@@ -59,7 +59,7 @@ TEST(Graph, Metropolis_weights_are_symmetric_and_doubly_stochastic) {
 std::vector<std::vector<uint8_t>> some_used(const Graph& graph, bool agreed, uint64_t seed) {
   std::vector<std::vector<uint8_t>> used(graph.size());
   for (uint32_t i = 0; i < graph.size(); ++i) {
-    for (const uint32_t j : graph.near[i]) {
+    for (const uint32_t j : graph.neighbours[i]) {
       const uint64_t draw = agreed ? mix(seed, std::min(i, j), std::max(i, j)) : mix(seed, i, j);
       used[i].push_back(draw % 2);
     }
@@ -109,7 +109,7 @@ TEST(Graph, Hops_and_the_diameter_are_those_known_of_each_shape) {
 TEST(Graph, A_graph_in_two_parts_is_not_connected) {
   const Graph parts = graph_of_edges(4, {{0, 1}, {2, 3}});
   EXPECT_FALSE(connected(parts));
-  EXPECT_EQ(hops_from(parts, 3), (std::vector<uint32_t>{kNoWay, kNoWay, 1, 0}));
+  EXPECT_EQ(hops_from(parts, 3), (std::vector<uint32_t>{kUnreachable, kUnreachable, 1, 0}));
   EXPECT_TRUE(connected(graph_of_edges(4, {{0, 1}, {2, 3}, {1, 3}})));
 }
 
@@ -119,7 +119,7 @@ TEST(Graph, Loops_and_double_edges_are_left_out) {
   const Graph arrows = graph_of_edges(3, {{0, 1}, {1, 0}, {2, 1}}, true);
   EXPECT_EQ(edges_of(arrows), (std::vector<Edge>{{0, 1}, {1, 0}, {2, 1}}));
   EXPECT_EQ(in_lists(arrows), (std::vector<std::vector<uint32_t>>{{1}, {0, 2}, {}}));
-  EXPECT_EQ(arrows.near, (std::vector<std::vector<uint32_t>>{{1}, {0, 2}, {1}}));
+  EXPECT_EQ(arrows.neighbours, (std::vector<std::vector<uint32_t>>{{1}, {0, 2}, {1}}));
 }
 
 TEST(Graph, A_spanning_tree_keeps_all_at_their_distance_from_worker_0) {
@@ -132,8 +132,8 @@ TEST(Graph, A_spanning_tree_keeps_all_at_their_distance_from_worker_0) {
       EXPECT_EQ(hops_from(tree, 0), hops_from(graph, 0)) << text << " of " << n;
       EXPECT_EQ(tree, spanning_tree(graph));
       for (uint32_t i = 0; i < n; ++i) {
-        EXPECT_TRUE(std::includes(graph.near[i].begin(), graph.near[i].end(), tree.near[i].begin(),
-                                  tree.near[i].end()));
+        EXPECT_TRUE(std::includes(graph.neighbours[i].begin(), graph.neighbours[i].end(),
+                                  tree.neighbours[i].begin(), tree.neighbours[i].end()));
       }
     }
   }
@@ -169,7 +169,7 @@ TEST(Graph, Mixing_shrinks_the_distance_by_no_less_than_the_contraction) {
       for (uint32_t i = 0; i < 18; ++i) {
         const MixRow row = metropolis_row(graph, i);
         next[i] = row.own * x[i];
-        for (size_t j = 0; j < row.of.size(); ++j) next[i] += row.of[j] * x[graph.near[i][j]];
+        for (size_t j = 0; j < row.of.size(); ++j) next[i] += row.of[j] * x[graph.neighbours[i][j]];
       }
       x = next;
     }

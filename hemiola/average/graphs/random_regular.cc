@@ -28,7 +28,7 @@ std::vector<Edge> circle(uint32_t n, uint32_t degree) {
 
 class Exchanger {
  public:
-  Exchanger(uint32_t n, std::vector<Edge> edges) : edges_(std::move(edges)), near_(n) {
+  Exchanger(uint32_t n, std::vector<Edge> edges) : edges_(std::move(edges)), neighbours_(n) {
     for (const Edge& e : edges_) link(e);
   }
 
@@ -49,19 +49,20 @@ class Exchanger {
 
  private:
   bool linked(const Edge& e) const {
-    return std::find(near_[e.a].begin(), near_[e.a].end(), e.b) != near_[e.a].end();
+    return std::find(neighbours_[e.a].begin(), neighbours_[e.a].end(), e.b) !=
+           neighbours_[e.a].end();
   }
   void link(const Edge& e) {
-    near_[e.a].push_back(e.b);
-    near_[e.b].push_back(e.a);
+    neighbours_[e.a].push_back(e.b);
+    neighbours_[e.b].push_back(e.a);
   }
   void unlink(const Edge& e) {
-    std::erase(near_[e.a], e.b);
-    std::erase(near_[e.b], e.a);
+    std::erase(neighbours_[e.a], e.b);
+    std::erase(neighbours_[e.b], e.a);
   }
 
   std::vector<Edge> edges_;
-  std::vector<std::vector<uint32_t>> near_;
+  std::vector<std::vector<uint32_t>> neighbours_;
 };
 
 }  // namespace

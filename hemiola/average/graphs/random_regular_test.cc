@@ -12,10 +12,10 @@ TEST(RandomRegular, Any_degree_and_number_of_workers_gives_a_connected_graph) {
       const uint32_t full = std::min(degree, n - 1);
       size_t sum = 0;
       EXPECT_TRUE(connected(graph)) << n << " workers, degree " << degree;
-      for (const auto& near : graph.near) {
-        EXPECT_LE(near.size(), full);
-        EXPECT_GE(near.size() + 1, full);
-        sum += near.size();
+      for (const auto& neighbours : graph.neighbours) {
+        EXPECT_LE(neighbours.size(), full);
+        EXPECT_GE(neighbours.size() + 1, full);
+        sum += neighbours.size();
       }
       EXPECT_EQ(sum, n * full / 2 * 2) << n << " workers, degree " << degree;
     }

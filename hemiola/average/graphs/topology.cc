@@ -1,5 +1,7 @@
 #include "hemiola/average/graphs/topology.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <bit>
 
@@ -11,29 +13,34 @@
 namespace hemiola {
 namespace {
 
-using Kind = Topology::Kind;
+using TopologyKind = Topology::Kind;
 
 constexpr struct {
-  Kind kind;
+  TopologyKind kind;
   std::string_view name;
-} kNames[] = {
-    {Kind::ring, "ring"},         {Kind::torus, "torus"},   {Kind::exponential, "exponential"},
-    {Kind::one_peer, "one-peer"}, {Kind::random, "random"}, {Kind::complete, "complete"},
-    {Kind::star, "star"},         {Kind::tree, "tree"},     {Kind::expander, "expander"},
-    {Kind::file, "file"},
+} kTopologyNames[] = {
+    {TopologyKind::ring, "ring"},
+    {TopologyKind::torus, "torus"},
+    {TopologyKind::exponential, "exponential"},
+    {TopologyKind::one_peer, "one-peer"},
+    {TopologyKind::random, "random"},
+    {TopologyKind::complete, "complete"},
+    {TopologyKind::star, "star"},
+    {TopologyKind::tree, "tree"},
+    {TopologyKind::expander, "expander"},
+    {TopologyKind::file, "file"},
 };
 
 constexpr uint32_t kMaxDegree = 1000;
 
-std::string quoted(std::string_view text) { return "`" + std::string(text) + "`"; }
-
-uint32_t degree_of(Kind kind, std::string_view digits, std::string_view whole) {
-  const uint32_t least = kind == Kind::random ? 2 : 3;
+uint32_t degree_of(TopologyKind kind, std::string_view digits, std::string_view whole) {
+  const uint32_t least = kind == TopologyKind::random ? 2 : 3;
   uint32_t degree = 0;
   if (!parse_all(digits, degree) || degree < least || degree > kMaxDegree) {
-    throw Error("the number of neighbours in " + quoted(whole) + " must be a whole number from " +
-                std::to_string(least) + " to " + std::to_string(kMaxDegree) +
-                ", as in `random(4)` or `expander(4)`");
+    throw Error(
+        fmt::format("the number of neighbours in `{}` must be a whole number from {} to {}, as in "
+                    "`random(4)` or `expander(4)`",
+                    whole, least, kMaxDegree));
   }
   return degree;
 }
@@ -79,17 +86,20 @@ Graph file_graph(const Topology& topology, uint32_t n) {
   for (const Edge& e : topology.edges) {
     const uint32_t end = std::max(e.a, e.b);
     if (end >= n) {
-      throw Error("the graph of " + topology.path + " names worker " + std::to_string(end) +
-                  ", but this job has workers 0 to " + std::to_string(n - 1) +
-                  ": take its edges out or start more workers");
+      throw Error(
+          fmt::format("the graph of {} names worker {}, but this job has workers 0 to {}: take its "
+                      "edges out or start more workers",
+                      topology.path, end, n - 1));
     }
   }
   Graph graph = graph_of_edges(n, topology.edges);
   const auto hops = hops_from(graph, 0);
-  const auto lost = std::find(hops.begin(), hops.end(), kNoWay);
+  const auto lost = std::find(hops.begin(), hops.end(), kUnreachable);
   if (lost != hops.end()) {
-    throw Error("in the graph of " + topology.path + " there is no way from worker 0 to worker " +
-                std::to_string(lost - hops.begin()) + ": add an edge between their parts");
+    throw Error(
+        fmt::format("in the graph of {} there is no way from worker 0 to worker {}: add an edge "
+                    "between their parts",
+                    topology.path, lost - hops.begin()));
   }
   return graph;
 }
@@ -117,8 +127,9 @@ std::vector<Edge> heap_edges(uint32_t n, uint32_t children) {
 uint32_t number_in(std::string_view word, std::string_view name, size_t line) {
   uint32_t number = 0;
   if (!parse_all(word, number)) {
-    throw Error(std::string(name) + ":" + std::to_string(line) + ": " + quoted(word) +
-                " is not the number of a worker; a line has two, as in `0 1`");
+    throw Error(
+        fmt::format("{}:{}: `{}` is not the number of a worker; a line has two, as in `0 1`", name,
+                    line, word));
   }
   return number;
 }
@@ -137,10 +148,10 @@ std::vector<std::string_view> words_of(std::string_view line) {
 }  // namespace
 
 std::string Topology::text() const {
-  for (const auto& [known, name] : kNames) {
+  for (const auto& [known, name] : kTopologyNames) {
     if (known != kind) continue;
-    if (kind == Kind::file) return "file(" + path + ")";
-    if (degree > 0) return std::string(name) + "(" + std::to_string(degree) + ")";
+    if (kind == TopologyKind::file) return "file(" + path + ")";
+    if (degree > 0) return fmt::format("{}({})", name, degree);
     return std::string(name);
   }
   HEMIOLA_CHECK(false);
@@ -152,16 +163,17 @@ Topology parse_topology(std::string_view text) {
   const std::string_view name = text.substr(0, open);
   const std::string_view inner =
       closed ? text.substr(open + 1, text.size() - open - 2) : std::string_view();
-  for (const auto& [kind, known] : kNames) {
+  for (const auto& [kind, known] : kTopologyNames) {
     if (name != known) continue;
-    if (kind == Kind::random || kind == Kind::expander) {
+    if (kind == TopologyKind::random || kind == TopologyKind::expander) {
       return {.kind = kind, .degree = degree_of(kind, inner, text)};
     }
-    if (kind == Kind::file && !inner.empty()) return {.kind = kind, .path = std::string(inner)};
-    if (kind != Kind::file && open == std::string_view::npos) return {.kind = kind};
+    if (kind == TopologyKind::file && !inner.empty())
+      return {.kind = kind, .path = std::string(inner)};
+    if (kind != TopologyKind::file && open == std::string_view::npos) return {.kind = kind};
   }
-  throw Error("unknown topology " + quoted(text) +
-              ": use ring, torus, exponential, one-peer, random(N), complete, star, tree, "
+  throw Error("unknown topology `" + std::string(text) +
+              "`: use ring, torus, exponential, one-peer, random(N), complete, star, tree, "
               "expander(N) or file(PATH)");
 }
 
@@ -173,15 +185,15 @@ std::vector<Edge> parse_edges(std::string_view text, std::string_view name) {
     text.remove_prefix(std::min(end + 1, text.size()));
     const auto words = words_of(all.substr(0, all.find('#')));
     if (words.empty()) continue;
-    const std::string where = std::string(name) + ":" + std::to_string(line) + ": ";
     if (words.size() != 2) {
-      throw Error(where + "an edge is two numbers of workers, as in `0 1`, and here are " +
-                  std::to_string(words.size()) + " words");
+      throw Error(fmt::format(
+          "{}:{}: an edge is two numbers of workers, as in `0 1`, and here are {} words", name,
+          line, words.size()));
     }
     edges.push_back({number_in(words[0], name, line), number_in(words[1], name, line)});
     if (edges.back().a == edges.back().b) {
-      throw Error(where + "worker " + std::to_string(edges.back().a) +
-                  " needs no edge to itself; take the line out");
+      throw Error(fmt::format("{}:{}: worker {} needs no edge to itself; take the line out", name,
+                              line, edges.back().a));
     }
   }
   return edges;
@@ -190,32 +202,32 @@ std::vector<Edge> parse_edges(std::string_view text, std::string_view name) {
 Graph graph_of(const Topology& topology, uint32_t n, uint64_t round, uint64_t seed) {
   HEMIOLA_CHECK(n > 0);
   switch (topology.kind) {
-    case Kind::ring:
+    case TopologyKind::ring:
       return graph_of_edges(n, hops_to(n, 1));
-    case Kind::torus:
+    case TopologyKind::torus:
       return graph_of_edges(n, torus_edges(n));
-    case Kind::exponential:
+    case TopologyKind::exponential:
       return graph_of_edges(n, exponential_edges(n), true);
-    case Kind::one_peer:
+    case TopologyKind::one_peer:
       return graph_of_edges(n, hops_to(n, 1u << (round % period_of(topology, n))), true);
-    case Kind::random:
+    case TopologyKind::random:
       return random_regular(n, topology.degree, seed);
-    case Kind::complete:
+    case TopologyKind::complete:
       return graph_of_edges(n, complete_edges(n));
-    case Kind::star:
+    case TopologyKind::star:
       return graph_of_edges(n, heap_edges(n, std::max(n - 1, 1u)));
-    case Kind::tree:
+    case TopologyKind::tree:
       return graph_of_edges(n, heap_edges(n, 2));
-    case Kind::expander:
+    case TopologyKind::expander:
       return expander_graph(n, topology.degree, seed);
-    case Kind::file:
+    case TopologyKind::file:
       return file_graph(topology, n);
   }
   HEMIOLA_CHECK(false);
 }
 
 uint32_t period_of(const Topology& topology, uint32_t n) {
-  if (topology.kind != Kind::one_peer || n < 3) return 1;
+  if (topology.kind != TopologyKind::one_peer || n < 3) return 1;
   return static_cast<uint32_t>(std::bit_width(n - 1));
 }
 

@@ -52,15 +52,16 @@ TEST(Topology, Every_graph_is_connected_symmetric_and_the_same_each_time) {
       EXPECT_TRUE(connected(graph));
       EXPECT_EQ(graph, base_graph(topology, n, 3));
       for (uint32_t i = 0; i < n; ++i) {
-        const auto& near = graph.near[i];
-        EXPECT_TRUE(std::adjacent_find(near.begin(), near.end(), std::greater_equal<>()) ==
-                    near.end());
-        for (const uint32_t j : near) {
+        const auto& neighbours = graph.neighbours[i];
+        EXPECT_TRUE(std::adjacent_find(neighbours.begin(), neighbours.end(),
+                                       std::greater_equal<>()) == neighbours.end());
+        for (const uint32_t j : neighbours) {
           EXPECT_NE(i, j);
-          EXPECT_TRUE(std::binary_search(graph.near[j].begin(), graph.near[j].end(), i));
+          EXPECT_TRUE(
+              std::binary_search(graph.neighbours[j].begin(), graph.neighbours[j].end(), i));
         }
         if (!graph.directed) {
-          EXPECT_EQ(graph.out[i], near);
+          EXPECT_EQ(graph.out[i], neighbours);
         }
       }
     }
@@ -70,8 +71,8 @@ TEST(Topology, Every_graph_is_connected_symmetric_and_the_same_each_time) {
 TEST(Topology, Degrees_are_those_of_the_shape) {
   const auto degrees = [](const char* text, uint32_t n) {
     std::vector<size_t> all;
-    for (const auto& near : graph_of(parse_topology(text), n, 0, 1).near)
-      all.push_back(near.size());
+    for (const auto& neighbours : graph_of(parse_topology(text), n, 0, 1).neighbours)
+      all.push_back(neighbours.size());
     return all;
   };
   EXPECT_EQ(degrees("ring", 6), std::vector<size_t>(6, 2));
@@ -89,10 +90,10 @@ TEST(Topology, Degrees_are_those_of_the_shape) {
 TEST(Topology, With_an_odd_sum_of_degrees_one_worker_has_a_neighbour_fewer) {
   const Graph graph = graph_of(parse_topology("random(3)"), 11, 0, 8);
   size_t fewer = 0;
-  for (const auto& near : graph.near) {
-    fewer += near.size() == 2;
-    EXPECT_GE(near.size(), 2u);
-    EXPECT_LE(near.size(), 3u);
+  for (const auto& neighbours : graph.neighbours) {
+    fewer += neighbours.size() == 2;
+    EXPECT_GE(neighbours.size(), 2u);
+    EXPECT_LE(neighbours.size(), 3u);
   }
   EXPECT_EQ(fewer, 1u);
 }

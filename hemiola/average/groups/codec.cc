@@ -23,8 +23,8 @@ std::vector<float>& GroupCodec::copy(std::map<WorkerId, std::vector<float>>& cop
 }
 
 void GroupCodec::forget() {
-  told_.clear();
-  heard_.clear();
+  sent_copies_.clear();
+  received_copies_.clear();
 }
 
 GroupCodec::Message GroupCodec::pack(std::span<float> x, Random& random) {
@@ -40,8 +40,9 @@ void GroupCodec::unpack(std::span<const std::byte> message, std::span<float> x) 
   if (!refusal.empty()) throw std::runtime_error("an invalid block: " + std::string(refusal));
 }
 
-GroupCodec::Message GroupCodec::tell(WorkerId to, const Block& of, std::span<const float> values) {
-  float* const known = copy(told_, to).data() + of.from;
+GroupCodec::Message GroupCodec::encode_block(WorkerId to, const Block& of,
+                                             std::span<const float> values) {
+  float* const known = copy(sent_copies_, to).data() + of.from;
   std::vector<float>& change = basis_->change;
   change.assign(values.begin(), values.end());
   vec().subtract(change.data(), known, of.count);
@@ -50,11 +51,11 @@ GroupCodec::Message GroupCodec::tell(WorkerId to, const Block& of, std::span<con
   return message;
 }
 
-Bytes GroupCodec::hear(WorkerId from, const Block& of, std::span<const std::byte> message) {
+Bytes GroupCodec::decode_block(WorkerId from, const Block& of, std::span<const std::byte> message) {
   std::vector<float>& change = basis_->change;
   change.resize(of.count);
   unpack(message, change);
-  float* const known = copy(heard_, from).data() + of.from;
+  float* const known = copy(received_copies_, from).data() + of.from;
   vec().add(known, change.data(), of.count);
   return Bytes::copy_of(std::as_bytes(std::span<const float>(known, of.count)));
 }

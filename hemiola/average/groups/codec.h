@@ -30,10 +30,10 @@ class GroupCodec {
   using Message = std::vector<std::byte>;
 
   // Encodes the block's values for a worker of another node.
-  Message tell(WorkerId to, const Block& of, std::span<const float> values);
+  Message encode_block(WorkerId to, const Block& of, std::span<const float> values);
   // Decodes a message and returns the sender's block as floats. Throws std::runtime_error if the
   // message is invalid.
-  Bytes hear(WorkerId from, const Block& of, std::span<const std::byte> message);
+  Bytes decode_block(WorkerId from, const Block& of, std::span<const std::byte> message);
   // Resets the copies, when the group has changed.
   void forget();
 
@@ -52,7 +52,7 @@ class GroupCodec {
 
   LinkBasis* basis_;
   Random random_;
-  std::map<WorkerId, std::vector<float>> told_, heard_;  // whole models, by worker
+  std::map<WorkerId, std::vector<float>> sent_copies_, received_copies_;  // whole models, by worker
 };
 
 }  // namespace hemiola

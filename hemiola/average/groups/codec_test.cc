@@ -42,7 +42,8 @@ TEST(GroupCodec, What_was_told_comes_nearer_each_time_block_by_block) {
       double off = 0;
       for (const Block& of : blocks) {
         const auto part = std::span(values).subspan(of.from, of.count);
-        const Bytes heard = hearer.hear(WorkerId{1}, of, teller.tell(WorkerId{2}, of, part));
+        const Bytes heard =
+            hearer.decode_block(WorkerId{1}, of, teller.encode_block(WorkerId{2}, of, part));
         const std::span floats(reinterpret_cast<const float*>(heard.data()), of.count);
         off = std::max(off, furthest(floats, part));
       }
@@ -60,7 +61,8 @@ TEST(GroupCodec, Both_begin_anew_when_the_group_is_another) {
   const Block all{0, kValues};
   double off = 0;
   for (int turn = 0; turn < 2; ++turn) {
-    const Bytes heard = hearer.hear(WorkerId{1}, all, teller.tell(WorkerId{2}, all, values));
+    const Bytes heard =
+        hearer.decode_block(WorkerId{1}, all, teller.encode_block(WorkerId{2}, all, values));
     off = furthest({reinterpret_cast<const float*>(heard.data()), kValues}, values);
     teller.forget();
     hearer.forget();

@@ -1,5 +1,7 @@
 #include "hemiola/average/groups/controller.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -7,19 +9,19 @@
 
 namespace hemiola {
 
-GroupController::GroupController(GroupPost& post, WorkerId self, GroupSettings settings,
+GroupController::GroupController(GroupSender& sender, WorkerId self, GroupSettings settings,
                                  const GroupPlan& plan, uint32_t group)
-    : post_(post),
+    : sender_(sender),
       self_(self),
       settings_(settings),
       plan_(plan),
       group_(group),
       meetings_(static_cast<uint32_t>(plan.groups[group].size())) {
-  for (const uint32_t w : plan_.groups[group]) places_.emplace_back().worker = WorkerId{w};
+  for (const uint32_t w : plan_.groups[group]) members_.emplace_back().worker = WorkerId{w};
 }
 
-GroupController::Place* GroupController::find(WorkerId worker) {
-  for (Place& p : places_) {
+GroupController::MemberState* GroupController::find(WorkerId worker) {
+  for (MemberState& p : members_) {
     if (p.worker == worker) return &p;
   }
   return nullptr;
@@ -32,62 +34,63 @@ GroupHead GroupController::head_of(GroupWork work, uint32_t by, uint32_t id) con
 void GroupController::send(Kind kind, GroupHead head, WorkerId to,
                            std::span<const std::byte> tail) {
   head.to = to;
-  post_.send(kind, head, tail);
+  sender_.send(kind, head, tail);
 }
 
 void GroupController::on_message(const GroupMessage& message, Instant now) {
   const GroupHead& head = message.head;
-  Place* place = find(head.from);
-  if (!place) {
+  MemberState* member = find(head.from);
+  if (!member) {
     on_other(message, now);
   } else if (message.kind == Kind::member_ready) {
-    on_ready(*place, message, now);
+    on_ready(*member, message, now);
   } else if (message.kind == Kind::done) {
-    on_done(*place, head, now);
+    on_done(*member, head, now);
   } else if (message.kind == Kind::ended) {
-    on_ended(*place, head);
+    on_ended(*member, head);
   } else {
     refuse("not a message of a member to its controller");
   }
   let_rest();
 }
 
-void GroupController::on_ready(Place& place, const GroupMessage& message, Instant now) {
+void GroupController::on_ready(MemberState& member, const GroupMessage& message, Instant now) {
   Reader reader(message.tail);
   const auto tail = reader.get<ReadyTail>();
-  if (!reader.finished() || tail.seat <= place.said) refuse("a repeated message of a worker");
-  place.said = tail.seat;
-  place.pass = tail.pass;
-  place.rests = tail.rests > 0;
-  place.ready = !place.rests;
-  place.ready_since = now;
-  if (place.ready && place.released) {
-    place.computed = place.computed + (now - *place.released);
-    ++place.steps;
+  if (!reader.finished() || tail.sequence <= member.sequence)
+    refuse("a repeated message of a worker");
+  member.sequence = tail.sequence;
+  member.pass = tail.pass;
+  member.rests = tail.rests > 0;
+  member.ready = !member.rests;
+  member.ready_since = now;
+  if (member.ready && member.released) {
+    member.computed = member.computed + (now - *member.released);
+    ++member.steps;
   }
-  place.released.reset();
+  member.released.reset();
   pass_ = std::max(pass_, tail.pass);
   try_close(now);
-  if (place.ready && settings_.patience.ns > 0) alarm_ = now + settings_.patience;
+  if (member.ready && settings_.patience.ns > 0) alarm_ = now + settings_.patience;
 }
 
-std::vector<uint32_t> GroupController::who_is_in() const {
+std::vector<uint32_t> GroupController::available_members() const {
   std::vector<uint32_t> in;
   for (uint32_t i = 0; i < size(); ++i) {
-    if (places_[i].ready || at_rest(places_[i])) in.push_back(i);
+    if (members_[i].ready || at_rest(members_[i])) in.push_back(i);
   }
   return in;
 }
 
 GroupState GroupController::state(Instant now) const {
   GroupState s{.members = size(), .enough = settings_.enough};
-  for (const Place& p : places_) {
+  for (const MemberState& p : members_) {
     s.ready += p.ready;
     s.resting += at_rest(p);
     const bool late = settings_.patience.ns > 0 && now - p.ready_since >= settings_.patience;
     s.time_is_up = s.time_is_up || (p.ready && late);
   }
-  s.apart = meetings_.apart(who_is_in());
+  s.apart = meetings_.apart(available_members());
   s.asked = trade_ && trade_->stage == TradeStage::wanted;
   return s;
 }
@@ -104,37 +107,37 @@ void GroupController::try_close(Instant now) {
 void GroupController::begin_round() {
   ++round_;
   fuse_ = Fuse{.taken = {}, .left = 0, .trades = trades_, .in_trade = running()};
-  meetings_.met(who_is_in());
-  std::vector<Seat> seats;
-  for (Place& p : places_) {
+  meetings_.met(available_members());
+  std::vector<Participant> participants;
+  for (MemberState& p : members_) {
     const bool in = p.ready || at_rest(p);
     if (!in && !settings_.model_to_all) continue;
-    seats.push_back({p.worker, in ? p.said : GroupMember::kTakesAll});
+    participants.push_back({p.worker, in ? p.sequence : GroupMember::kTakesAll});
     p.was_ready = p.ready;
     p.has_deltas = false;
     p.round = round_;
     ++fuse_->left;
     if (in) fuse_->taken.push_back(p.worker);
   }
-  const Bytes tail = std::move(Writer().put_all(std::span<const Seat>(seats))).take();
-  for (const Seat& s : seats) {
+  const Bytes tail = std::move(Writer().put_all(std::span<const Participant>(participants))).take();
+  for (const Participant& s : participants) {
     send(Kind::fuse, head_of(GroupWork::fuse, group_, round_), s.worker, tail.span());
   }
 }
 
-void GroupController::on_done(Place& place, const GroupHead& head, Instant now) {
+void GroupController::on_done(MemberState& member, const GroupHead& head, Instant now) {
   if (head.work == GroupWork::fuse) {
-    if (!fuse_ || head.id != round_ || place.round != round_ || place.has_deltas) {
+    if (!fuse_ || head.id != round_ || member.round != round_ || member.has_deltas) {
       refuse("deltas of a round that is over");
     }
-    place.has_deltas = true;
+    member.has_deltas = true;
     if (--fuse_->left == 0) end_round(now);
     return;
   }
   const bool fits = trade_ && trade_->stage == TradeStage::running && head.group == trade_->by &&
-                    head.id == trade_->id && !place.has_trade;
+                    head.id == trade_->id && !member.has_trade;
   if (!fits) refuse("deltas of a trade that is over");
-  place.has_trade = true;
+  member.has_trade = true;
   --trade_->left;
   try_close_trade();
 }
@@ -147,7 +150,7 @@ void GroupController::end_round(Instant now) {
   const bool open = trade_ && trade_->stage != TradeStage::wanted;
   const uint32_t keep = !open && !fuse.in_trade && fuse.trades == trades_;
   if (keep) mean_ = Mean{round_, fuse.taken};
-  for (Place& p : places_) {
+  for (MemberState& p : members_) {
     if (p.round != round_) continue;
     send(Kind::close, head_of(GroupWork::fuse, group_, round_), p.worker,
          std::as_bytes(std::span(&keep, 1)));
@@ -170,44 +173,44 @@ void GroupController::freeze() {
   trade_.reset();
 }
 
-void GroupController::on_ended(Place& place, const GroupHead& head) {
+void GroupController::on_ended(MemberState& member, const GroupHead& head) {
   if (head.work == GroupWork::fuse) {
     // A member at rest may be in the next round before this arrives.
-    if (head.id > place.round || head.id <= place.taken)
+    if (head.id > member.round || head.id <= member.taken)
       refuse("the end of a round that did not happen");
-    place.taken = head.id;
+    member.taken = head.id;
     return;
   }
   const bool fits = trade_ && trade_->stage == TradeStage::closed && head.group == trade_->by &&
-                    head.id == trade_->id && !place.took_trade;
+                    head.id == trade_->id && !member.took_trade;
   if (!fits) refuse("the end of a trade that did not happen");
-  place.took_trade = true;
+  member.took_trade = true;
   --trade_->left;
   try_end_trade();
 }
 
 bool GroupController::idle() const {
   if (fuse_ || trade_) return false;
-  return std::all_of(places_.begin(), places_.end(),
-                     [](const Place& p) { return p.taken == p.round; });
+  return std::all_of(members_.begin(), members_.end(),
+                     [](const MemberState& p) { return p.taken == p.round; });
 }
 
 // Members may rest only when nothing that this group began is in flight. When all workers rest,
 // nothing is therefore in flight anywhere.
 void GroupController::let_rest() {
   if (!idle()) return;
-  for (Place& p : places_) {
-    if (!at_rest(p) || p.may_rest == p.said) continue;
-    p.may_rest = p.said;
-    send(Kind::may_rest, head_of(GroupWork::fuse, group_, p.said), p.worker);
+  for (MemberState& p : members_) {
+    if (!at_rest(p) || p.may_rest == p.sequence) continue;
+    p.may_rest = p.sequence;
+    send(Kind::may_rest, head_of(GroupWork::fuse, group_, p.sequence), p.worker);
   }
 }
 
 std::string GroupController::waits_for() const {
   std::string text;
-  for (const Place& p : places_) {
+  for (const MemberState& p : members_) {
     if (p.ready || at_rest(p)) continue;
-    text += (text.empty() ? "worker " : ", ") + std::to_string(p.worker.value);
+    text += fmt::format("{}{}", text.empty() ? "worker " : ", ", p.worker.value);
   }
   return text.empty() ? "its group's exchange" : text;
 }

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "hemiola/average/groups/meetings.h"
+#include "hemiola/average/groups/messages.h"
 #include "hemiola/average/groups/plan.h"
-#include "hemiola/average/groups/post.h"
 
 namespace hemiola {
 
@@ -27,9 +27,9 @@ struct GroupSettings {
 class GroupController {
  public:
   // What the controller knows of one member.
-  struct Place {
+  struct MemberState {
     WorkerId worker;
-    uint32_t said = 0;        // the number of its last member_ready
+    uint32_t sequence = 0;    // the number of its last member_ready
     bool ready = false;       // waits for a round
     bool rests = false;       // in pass `pass`
     uint32_t pass = 0;        // of its last message
@@ -45,14 +45,14 @@ class GroupController {
     uint32_t steps = 0;
   };
 
-  GroupController(GroupPost& post, WorkerId self, GroupSettings settings, const GroupPlan& plan,
+  GroupController(GroupSender& sender, WorkerId self, GroupSettings settings, const GroupPlan& plan,
                   uint32_t group);
 
   // Throws std::runtime_error for an invalid message. REQUIRES: it belongs to this plan.
   void on_message(const GroupMessage& message, Instant now);
   // Declines a proposed trade. Also used for proposals of an older plan, so that the other group
   // does not wait for ever.
-  static void turn_down(GroupPost& post, const GroupHead& proposal);
+  static void decline(GroupSender& sender, const GroupHead& proposal);
   void on_timer(Instant now) { try_close(now); }
 
   // Starts no further rounds or trades. Once nothing is in flight, idle() stays true.
@@ -60,7 +60,7 @@ class GroupController {
   bool idle() const;
 
   uint32_t round() const { return round_; }
-  const std::vector<Place>& places() const { return places_; }
+  const std::vector<MemberState>& members() const { return members_; }
   // The reasons for the decisions since the last call.
   std::vector<std::string> take_reasons() { return std::exchange(reasons_, {}); }
   // When on_timer should be called next, if at all.
@@ -91,19 +91,19 @@ class GroupController {
     std::vector<WorkerId> owners;
   };
 
-  uint32_t size() const { return static_cast<uint32_t>(places_.size()); }
+  uint32_t size() const { return static_cast<uint32_t>(members_.size()); }
   WorkerId controller_of(uint32_t group) const { return plan_.controller(group); }
-  Place* find(WorkerId worker);
-  bool at_rest(const Place& place) const { return place.rests && place.pass == pass_; }
+  MemberState* find(WorkerId worker);
+  bool at_rest(const MemberState& member) const { return member.rests && member.pass == pass_; }
   bool running() const { return trade_ && trade_->stage >= TradeStage::running; }
   GroupHead head_of(GroupWork work, uint32_t by, uint32_t id) const;
   void send(Kind kind, GroupHead head, WorkerId to, std::span<const std::byte> tail = {});
 
-  void on_ready(Place& place, const GroupMessage& message, Instant now);
-  void on_done(Place& place, const GroupHead& head, Instant now);
-  void on_ended(Place& place, const GroupHead& head);
+  void on_ready(MemberState& member, const GroupMessage& message, Instant now);
+  void on_done(MemberState& member, const GroupHead& head, Instant now);
+  void on_ended(MemberState& member, const GroupHead& head);
   void on_other(const GroupMessage& message, Instant now);
-  std::vector<uint32_t> who_is_in() const;
+  std::vector<uint32_t> available_members() const;
   GroupState state(Instant now) const;
   void try_close(Instant now);
   void begin_round();
@@ -118,12 +118,12 @@ class GroupController {
   void try_end_trade();
   void let_rest();
 
-  GroupPost& post_;
+  GroupSender& sender_;
   const WorkerId self_;
   const GroupSettings settings_;
   const GroupPlan plan_;
   const uint32_t group_;
-  std::vector<Place> places_;
+  std::vector<MemberState> members_;
   GroupMeetings meetings_;
   uint32_t pass_ = 0;  // the latest; members that rested in an earlier one work again
   uint32_t round_ = 0;

@@ -1,18 +1,21 @@
 #include "hemiola/average/groups/groups.h"
 
+#include <fmt/core.h>
+
 #include <stdexcept>
 
 namespace hemiola {
 
 GroupRounds::GroupRounds(ReplicaGroup& replica_group)
-    : Strategy(replica_group), basis_(link_basis(replica_group)), post_(replica_group.place()) {
+    : Strategy(replica_group), basis_(link_basis(replica_group)), sender_(replica_group.place()) {
   const AverageOptions& options = replica_group.options();
   const auto plan =
       std::make_shared<const GroupPlan>(first_plan(replica_group.size(), options.rule.members));
-  seats_.reserve(replica_group.local().size());
+  workers_.reserve(replica_group.local().size());
   for (const WorkerId w : replica_group.local()) {
-    seats_.push_back({GroupMember(replica_group_, post_, w, plan, basis_.get()), {}, {}, 0, {}});
-    control(seats_.back());
+    workers_.push_back(
+        {GroupMember(replica_group_, sender_, w, plan, basis_.get()), {}, {}, 0, {}});
+    control(workers_.back());
   }
   if (replica_group.here(WorkerId{0})) speeds_.emplace(*plan, options.rule.enough, options.seed);
 }
@@ -26,38 +29,38 @@ GroupSettings GroupRounds::settings() const {
           .model_to_all = options.sabotage == AverageSabotage::model_to_all};
 }
 
-void GroupRounds::control(LocalSeat& s) {
+void GroupRounds::control(LocalWorker& s) {
   s.controller.reset();
   s.reported = 0;
   if (s.member.controller() != s.member.self()) return;
-  s.controller.emplace(post_, s.member.self(), settings(), s.member.plan(), s.member.group());
+  s.controller.emplace(sender_, s.member.self(), settings(), s.member.plan(), s.member.group());
 }
 
 void GroupRounds::stepped(WorkerId worker, Instant, Outbox& out) {
-  post_.open(out);
-  seat(worker).member.say_ready(false, pass_);
+  sender_.open(out);
+  local_worker(worker).member.report_ready(false, pass_);
 }
 
 void GroupRounds::rested(WorkerId worker, Instant, Outbox& out) {
-  post_.open(out);
-  seat(worker).member.say_ready(true, pass_);
+  sender_.open(out);
+  local_worker(worker).member.report_ready(true, pass_);
 }
 
 void GroupRounds::on_message(const Envelope& message, Instant now, Outbox& out) {
-  post_.open(out);
-  const auto taken = post_.take(message);
-  handle(seat(taken.head.to), taken, now, out);
+  sender_.open(out);
+  const auto taken = sender_.take(message);
+  handle(local_worker(taken.head.to), taken, now, out);
 }
 
 void GroupRounds::on_timer(uint64_t tag, Instant now, Outbox& out) {
-  post_.open(out);
-  LocalSeat& s = seat(WorkerId{static_cast<uint32_t>(tag - 1)});
+  sender_.open(out);
+  LocalWorker& s = local_worker(WorkerId{static_cast<uint32_t>(tag - 1)});
   if (!s.controller) return;
   s.controller->on_timer(now);
   after_control(s, now, out);
 }
 
-void GroupRounds::handle(LocalSeat& s, const GroupMessage& message, Instant now, Outbox& out) {
+void GroupRounds::handle(LocalWorker& s, const GroupMessage& message, Instant now, Outbox& out) {
   const uint32_t plan = s.member.plan().number;
   if (message.kind == Kind::speeds) {
     on_speeds(message);
@@ -67,11 +70,11 @@ void GroupRounds::handle(LocalSeat& s, const GroupMessage& message, Instant now,
     s.later.push_back(message);
   } else {
     ++stale_;
-    if (message.kind == Kind::propose) GroupController::turn_down(post_, message.head);
+    if (message.kind == Kind::propose) GroupController::decline(sender_, message.head);
   }
 }
 
-void GroupRounds::handle_in_plan(LocalSeat& s, const GroupMessage& message, Instant now,
+void GroupRounds::handle_in_plan(LocalWorker& s, const GroupMessage& message, Instant now,
                                  Outbox& out) {
   const bool of_my_controller = message.head.from == s.member.controller();
   switch (message.kind) {
@@ -105,9 +108,9 @@ void GroupRounds::handle_in_plan(LocalSeat& s, const GroupMessage& message, Inst
   after_control(s, now, out);
 }
 
-void GroupRounds::after_control(LocalSeat& s, Instant now, Outbox& out) {
+void GroupRounds::after_control(LocalWorker& s, Instant now, Outbox& out) {
   GroupController& c = *s.controller;
-  for (const std::string& reason : c.take_reasons()) decided(reason);
+  for (const std::string& reason : c.take_reasons()) count_reason(reason);
   if (const auto when = c.take_alarm()) {
     out.wake_at(StateMachineId::average, *when, s.member.self().value + 1);
   }
@@ -117,22 +120,22 @@ void GroupRounds::after_control(LocalSeat& s, Instant now, Outbox& out) {
   }
   if (!s.next || !c.idle()) return;
   const GroupPlan next = *std::exchange(s.next, std::nullopt);
-  for (const auto& p : c.places()) {
+  for (const auto& p : c.members()) {
     send_plan(Kind::regrouped, s.member.self(), p.worker, s.member.plan().number, next);
   }
 }
 
 // Reports the members' mean step times. A step in progress counts if it has already taken longer.
-void GroupRounds::report(LocalSeat& s, Instant now) {
+void GroupRounds::report(LocalWorker& s, Instant now) {
   s.reported = s.controller->round();
   std::vector<StepTime> times;
-  for (const auto& p : s.controller->places()) {
+  for (const auto& p : s.controller->members()) {
     double step = p.steps > 0 ? p.computed.seconds() / p.steps : 0;
     if (p.released) step = std::max(step, (now - *p.released).seconds());
     times.push_back({p.worker, static_cast<float>(step)});
   }
   const GroupHead head{.from = s.member.self(), .to = WorkerId{0}, .plan = s.member.plan().number};
-  post_.send(Kind::speeds, head, std::as_bytes(std::span<const StepTime>(times)));
+  sender_.send(Kind::speeds, head, std::as_bytes(std::span<const StepTime>(times)));
 }
 
 void GroupRounds::on_speeds(const GroupMessage& message) {
@@ -143,7 +146,7 @@ void GroupRounds::on_speeds(const GroupMessage& message) {
   std::memcpy(times.data(), message.tail.data(), message.tail.size());
   const GroupPlan before = speeds_->plan();
   if (!speeds_->report(message.head.plan, times)) return;
-  decided(speeds_->reason());
+  count_reason(speeds_->reason());
   for (uint32_t g = 0; g < before.groups.size(); ++g) {
     send_plan(Kind::regroup, WorkerId{0}, before.controller(g), before.number, speeds_->plan());
   }
@@ -155,7 +158,7 @@ void GroupRounds::send_plan(Kind kind, WorkerId from, WorkerId to, uint32_t plan
   tail.put(next.number).put(static_cast<uint32_t>(next.groups.size()));
   for (const auto& group : next.groups) tail.put_all(std::span<const uint32_t>(group));
   const GroupHead head{.from = from, .to = to, .plan = plan};
-  post_.send(kind, head, std::move(tail).take().span());
+  sender_.send(kind, head, std::move(tail).take().span());
 }
 
 GroupPlan GroupRounds::read_plan(const GroupMessage& message) const {
@@ -171,18 +174,18 @@ GroupPlan GroupRounds::read_plan(const GroupMessage& message) const {
   return plan;
 }
 
-void GroupRounds::enter(LocalSeat& s, GroupPlan plan, Instant now, Outbox& out) {
+void GroupRounds::enter(LocalWorker& s, GroupPlan plan, Instant now, Outbox& out) {
   s.member.enter(std::make_shared<const GroupPlan>(std::move(plan)));
   control(s);
   for (const GroupMessage& m : std::exchange(s.later, {})) handle(s, m, now, out);
 }
 
 std::string GroupRounds::waits_for(WorkerId worker) const {
-  const WorkerId controller = seat(worker).member.controller();
-  if (replica_group_.here(controller) && seat(controller).controller) {
-    return seat(controller).controller->waits_for();
+  const WorkerId controller = local_worker(worker).member.controller();
+  if (replica_group_.here(controller) && local_worker(controller).controller) {
+    return local_worker(controller).controller->waits_for();
   }
-  return "the group of worker " + std::to_string(controller.value);
+  return fmt::format("the group of worker {}", controller.value);
 }
 
 }  // namespace hemiola

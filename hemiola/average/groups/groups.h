@@ -46,17 +46,17 @@ class GroupRounds final : public Strategy {
   void all_rest() override { ++pass_; }
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
   void on_timer(uint64_t tag, Instant now, Outbox& out) override;
-  bool settled(WorkerId worker) const override { return seat(worker).member.settled(); }
+  bool settled(WorkerId worker) const override { return local_worker(worker).member.settled(); }
   std::string waits_for(WorkerId worker) const override;
 
   WorkerId first() const { return replica_group_.local()[0]; }
   // The following functions require a worker of this node.
-  const GroupPlan& plan(WorkerId worker) const { return seat(worker).member.plan(); }
+  const GroupPlan& plan(WorkerId worker) const { return local_worker(worker).member.plan(); }
   std::span<const float> values(WorkerId worker) const { return replica_group_.values(worker); }
   uint64_t stale() const { return stale_; }  // messages of older plans
 
  private:
-  struct LocalSeat {
+  struct LocalWorker {
     GroupMember member;
     std::optional<GroupController> controller;
     std::optional<GroupPlan> next;    // adopted once nothing is in flight in its group
@@ -64,25 +64,27 @@ class GroupRounds final : public Strategy {
     std::vector<GroupMessage> later;  // messages of plans that the worker has not adopted yet
   };
 
-  LocalSeat& seat(WorkerId w) { return seats_[w.value - replica_group_.local()[0].value]; }
-  const LocalSeat& seat(WorkerId w) const {
-    return seats_[w.value - replica_group_.local()[0].value];
+  LocalWorker& local_worker(WorkerId w) {
+    return workers_[w.value - replica_group_.local()[0].value];
+  }
+  const LocalWorker& local_worker(WorkerId w) const {
+    return workers_[w.value - replica_group_.local()[0].value];
   }
 
   GroupSettings settings() const;
-  void control(LocalSeat& s);
-  void handle(LocalSeat& s, const GroupMessage& message, Instant now, Outbox& out);
-  void handle_in_plan(LocalSeat& s, const GroupMessage& message, Instant now, Outbox& out);
-  void after_control(LocalSeat& s, Instant now, Outbox& out);
-  void report(LocalSeat& s, Instant now);
+  void control(LocalWorker& s);
+  void handle(LocalWorker& s, const GroupMessage& message, Instant now, Outbox& out);
+  void handle_in_plan(LocalWorker& s, const GroupMessage& message, Instant now, Outbox& out);
+  void after_control(LocalWorker& s, Instant now, Outbox& out);
+  void report(LocalWorker& s, Instant now);
   void on_speeds(const GroupMessage& message);
   void send_plan(Kind kind, WorkerId from, WorkerId to, uint32_t plan, const GroupPlan& next);
   GroupPlan read_plan(const GroupMessage& message) const;
-  void enter(LocalSeat& s, GroupPlan plan, Instant now, Outbox& out);
+  void enter(LocalWorker& s, GroupPlan plan, Instant now, Outbox& out);
 
   const std::unique_ptr<LinkBasis> basis_;  // with a codec
-  GroupPost post_;
-  std::vector<LocalSeat> seats_;  // of the local workers
+  GroupSender sender_;
+  std::vector<LocalWorker> workers_;  // of the local workers
   std::optional<GroupSpeeds> speeds_;
   uint32_t pass_ = 0;
   uint64_t stale_ = 0;

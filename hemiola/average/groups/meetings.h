@@ -29,7 +29,7 @@ class GroupMeetings {
   static constexpr uint32_t kLongest = 4;
 
   // By member: the lowest member that it has met, directly or not.
-  std::vector<uint32_t> circle_;
+  std::vector<uint32_t> component_;
   uint32_t rounds_ = 0;  // since the history was cleared
 };
 

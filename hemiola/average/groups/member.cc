@@ -23,9 +23,9 @@ bool rising(const std::vector<WorkerId>& workers) {
 
 }  // namespace
 
-GroupMember::GroupMember(ReplicaGroup& replica_group, GroupPost& post, WorkerId self,
+GroupMember::GroupMember(ReplicaGroup& replica_group, GroupSender& sender, WorkerId self,
                          std::shared_ptr<const GroupPlan> plan, LinkBasis* basis)
-    : replica_group_(replica_group), post_(post), self_(self) {
+    : replica_group_(replica_group), sender_(sender), self_(self) {
   if (basis) codec_.emplace(*basis, self);
   plan_ = std::move(plan);
   group_ = plan_->group_of(self_);
@@ -38,14 +38,14 @@ GroupHead GroupMember::head_to(WorkerId to, const GroupHead& of) const {
   return head;
 }
 
-void GroupMember::say_ready(bool rests, uint32_t pass) {
-  said_ = {said_.seat + 1, pass, rests};
-  say();
+void GroupMember::report_ready(bool rests, uint32_t pass) {
+  last_report_ = {last_report_.sequence + 1, pass, rests};
+  send_report();
 }
 
-void GroupMember::say() {
+void GroupMember::send_report() {
   GroupHead head{.from = self_, .to = controller(), .plan = plan_->number, .group = group_};
-  post_.send(Kind::member_ready, head, std::as_bytes(std::span(&said_, 1)));
+  sender_.send(Kind::member_ready, head, std::as_bytes(std::span(&last_report_, 1)));
 }
 
 void GroupMember::enter(std::shared_ptr<const GroupPlan> plan) {
@@ -54,7 +54,7 @@ void GroupMember::enter(std::shared_ptr<const GroupPlan> plan) {
   group_ = plan_->group_of(self_);
   mean_ = {};
   if (codec_) codec_->forget();
-  if (replica_group_.waits(self_) || replica_group_.rests(self_)) say();
+  if (replica_group_.waits(self_) || replica_group_.rests(self_)) send_report();
 }
 
 void GroupMember::on_message(const GroupMessage& message, Outbox& out) {
@@ -64,9 +64,9 @@ void GroupMember::on_message(const GroupMessage& message, Outbox& out) {
     return;
   }
   const WorkKey key{head.work, head.group, head.id};
-  const bool told = message.kind == Kind::fuse || message.kind == Kind::trade;
+  const bool announces = message.kind == Kind::fuse || message.kind == Kind::trade;
   const bool closes = message.kind == Kind::close;
-  if (closes || told) {
+  if (closes || announces) {
     if (head.from != controller()) refuse("a worker that is not the controller of its group");
   }
   if (closes) {
@@ -80,7 +80,7 @@ void GroupMember::on_message(const GroupMessage& message, Outbox& out) {
     return;
   }
   Work& work = works_[key];
-  if (told) {
+  if (announces) {
     if (work.announced) refuse("a round that was announced before");
     message.kind == Kind::fuse ? begin_fuse(work, message) : begin_trade(work, message);
   } else if (!work.announced) {
@@ -102,12 +102,12 @@ void GroupMember::announce(Work& work) {
 
 void GroupMember::begin_fuse(Work& work, const GroupMessage& message) {
   Reader reader(message.tail);
-  const auto seats = reader.get_all<Seat>();
-  for (const Seat& s : seats) {
-    (s.seat == kTakesAll ? work.overwritten : work.owners).push_back(s.worker);
+  const auto participants = reader.get_all<Participant>();
+  for (const Participant& s : participants) {
+    (s.sequence == kTakesAll ? work.overwritten : work.owners).push_back(s.worker);
     if (s.worker != self_) continue;
-    work.seat = s.seat;
-    if (s.seat != kTakesAll) work.index = static_cast<uint32_t>(work.owners.size()) - 1;
+    work.sequence = s.sequence;
+    if (s.sequence != kTakesAll) work.index = static_cast<uint32_t>(work.owners.size()) - 1;
   }
   if (!reader.finished() || work.owners.empty() || !rising(work.owners))
     refuse("a round without members");
@@ -132,8 +132,8 @@ void GroupMember::begin_fuse(Work& work, const GroupMessage& message) {
 
 void GroupMember::send_block(WorkerId to, const Block& of, const GroupHead& head) {
   const auto values = replica_group_.values(self_).subspan(of.from, of.count);
-  if (!packed(to)) return post_.send(Kind::block, head_to(to, head), std::as_bytes(values));
-  post_.send(Kind::block, head_to(to, head), codec_->tell(to, of, values));
+  if (!encoded(to)) return sender_.send(Kind::block, head_to(to, head), std::as_bytes(values));
+  sender_.send(Kind::block, head_to(to, head), codec_->encode_block(to, of, values));
 }
 
 void GroupMember::begin_trade(Work& work, const GroupMessage& message) {
@@ -160,7 +160,7 @@ void GroupMember::begin_trade(Work& work, const GroupMessage& message) {
       if (shared.count == 0) continue;
       ++work.parts_left;
       const auto part = floats_of(work.mean).subspan(shared.from - own.from, shared.count);
-      post_.send(Kind::block_mean, head_to(work.others[j], message.head), std::as_bytes(part));
+      sender_.send(Kind::block_mean, head_to(work.others[j], message.head), std::as_bytes(part));
     }
   }
   take_early(work);
@@ -181,24 +181,25 @@ void GroupMember::on_part(Work& work, const GroupMessage& message) {
   const uint32_t i = index_in(senders, message.head.from);
   Block wanted = block(work.index, work.owners);
   if (trade) wanted = overlap(wanted, block(i, work.others));
-  const bool is_packed = !trade && packed(message.head.from);
+  const bool is_encoded = !trade && encoded(message.head.from);
   const bool fits = wanted.count > 0 && work.parts[i].empty() &&
-                    (is_packed || message.tail.size() == wanted.count * sizeof(float));
+                    (is_encoded || message.tail.size() == wanted.count * sizeof(float));
   if (!fits) refuse("a block of a wrong size, or a repeated one");
-  work.parts[i] =
-      is_packed ? codec_->hear(message.head.from, wanted, message.tail.span()) : message.tail;
-  if (--work.parts_left == 0) trade ? weigh(work, message.head) : average(work, message.head);
+  work.parts[i] = is_encoded ? codec_->decode_block(message.head.from, wanted, message.tail.span())
+                             : message.tail;
+  if (--work.parts_left == 0)
+    trade ? send_trade_deltas(work, message.head) : average(work, message.head);
 }
 
 void GroupMember::on_delta(Work& work, const GroupMessage& message) {
   const uint32_t i = index_in(work.owners, message.head.from);
   const Block of = block(i, work.owners);
   const bool trade = message.head.work == GroupWork::trade;
-  const bool is_packed = trade ? codec_.has_value() : packed(message.head.from);
+  const bool is_encoded = trade ? codec_.has_value() : encoded(message.head.from);
   const bool fits = of.count > 0 && work.deltas[i].empty() &&
-                    (is_packed || message.tail.size() == of.count * sizeof(float));
+                    (is_encoded || message.tail.size() == of.count * sizeof(float));
   if (!fits) refuse("a delta of a wrong size, or a repeated one");
-  if (!is_packed) {
+  if (!is_encoded) {
     work.deltas[i] = message.tail;
   } else if (trade) {
     work.deltas[i] = trade_delta(work, i, message);
@@ -207,7 +208,7 @@ void GroupMember::on_delta(Work& work, const GroupMessage& message) {
     codec_->unpack(message.tail.span(), {floats_in(delta.data()), of.count});
     work.deltas[i] = std::move(delta).freeze();
   }
-  if (--work.deltas_left == 0) post_.send(Kind::done, head_to(controller(), message.head));
+  if (--work.deltas_left == 0) sender_.send(Kind::done, head_to(controller(), message.head));
 }
 
 // Averages the block, in order of owners, and sends each the delta from its part to the mean.
@@ -227,9 +228,9 @@ void GroupMember::average(Work& work, const GroupHead& head) {
     for (size_t i = 0; i < length; ++i) to[i] = static_cast<float>(sum[i] / double(n));
   }
   work.mean = std::move(mean).freeze();
-  codec_ ? send_packed_deltas(work, head) : send_deltas(work, head);
+  codec_ ? send_encoded_deltas(work, head) : send_deltas(work, head);
   for (const WorkerId w : work.overwritten) {
-    post_.send(Kind::block_delta, head_to(w, head), work.mean.span());
+    sender_.send(Kind::block_delta, head_to(w, head), work.mean.span());
   }
   work.parts.clear();
 }
@@ -241,12 +242,12 @@ void GroupMember::send_deltas(const Work& work, const GroupHead& head) {
     const auto fill = [&](std::byte* at) {
       for (size_t i = 0; i < mean.size(); ++i) floats_in(at)[i] = mean[i] - sent[i];
     };
-    post_.send(Kind::block_delta, head_to(work.owners[to], head), mean.size_bytes(), fill);
+    sender_.send(Kind::block_delta, head_to(work.owners[to], head), mean.size_bytes(), fill);
   }
 }
 
 // This worker's own delta makes the sum of all deltas zero.
-void GroupMember::send_packed_deltas(const Work& work, const GroupHead& head) {
+void GroupMember::send_encoded_deltas(const Work& work, const GroupHead& head) {
   const auto mean = floats_of(work.mean);
   std::vector<float> delta(mean.size()), own(mean.size());
   for (size_t to = 0; to < work.owners.size(); ++to) {
@@ -254,19 +255,19 @@ void GroupMember::send_packed_deltas(const Work& work, const GroupHead& head) {
     std::copy(mean.begin(), mean.end(), delta.begin());
     vec().subtract(delta.data(), floats_of(work.parts[to]).data(), delta.size());
     const GroupHead to_it = head_to(work.owners[to], head);
-    if (packed(work.owners[to])) {
-      post_.send(Kind::block_delta, to_it, codec_->pack(delta));
+    if (encoded(work.owners[to])) {
+      sender_.send(Kind::block_delta, to_it, codec_->pack(delta));
     } else {
-      post_.send(Kind::block_delta, to_it, std::as_bytes(std::span<const float>(delta)));
+      sender_.send(Kind::block_delta, to_it, std::as_bytes(std::span<const float>(delta)));
     }
     vec().subtract(own.data(), delta.data(), own.size());
   }
-  post_.send(Kind::block_delta, head_to(self_, head), std::as_bytes(std::span<const float>(own)));
+  sender_.send(Kind::block_delta, head_to(self_, head), std::as_bytes(std::span<const float>(own)));
 }
 
 // Computes the delta that moves this group to the mean of both groups, and sends it to all members.
-void GroupMember::weigh(Work& work, const GroupHead& head) {
-  if (codec_) return weigh_packed(work, head);
+void GroupMember::send_trade_deltas(Work& work, const GroupHead& head) {
+  if (codec_) return send_encoded_trade_deltas(work, head);
   const Block own = block(work.index, work.owners);
   MutableBytes change(work.mean.size());
   float* to = floats_in(change.data());
@@ -281,33 +282,33 @@ void GroupMember::weigh(Work& work, const GroupHead& head) {
   const Bytes delta = std::move(change).freeze();
   work.parts.clear();
   for (const uint32_t w : plan_->groups[group_]) {
-    post_.send(Kind::block_delta, head_to(WorkerId{w}, head), delta.span());
+    sender_.send(Kind::block_delta, head_to(WorkerId{w}, head), delta.span());
   }
 }
 
 // Encodes, for each range that two owners share, the mean of the lower-numbered group minus that of
 // the other.
-void GroupMember::weigh_packed(Work& work, const GroupHead& head) {
+void GroupMember::send_encoded_trade_deltas(Work& work, const GroupHead& head) {
   const Block own = block(work.index, work.owners);
   const bool low = group_ < plan_->group_of(work.others[0]);
   const float* mine = floats_of(work.mean).data();
-  std::vector<float> way;
+  std::vector<float> difference;
   Writer tail;
   for (uint32_t j = 0; j < work.others.size(); ++j) {
     const Block shared = overlap(own, block(j, work.others));
     if (shared.count == 0) continue;
     const float* here = mine + (shared.from - own.from);
     const float* there = floats_of(work.parts[j]).data();
-    way.assign(low ? here : there, (low ? here : there) + shared.count);
-    vec().subtract(way.data(), low ? there : here, shared.count);
+    difference.assign(low ? here : there, (low ? here : there) + shared.count);
+    vec().subtract(difference.data(), low ? there : here, shared.count);
     Random draws = codec_->draws_of(mix(head.group, head.id), shared.from);
-    const auto stretch = codec_->pack(way, draws);
+    const auto stretch = codec_->pack(difference, draws);
     tail.put_all(std::span<const std::byte>(stretch));
   }
   work.parts.clear();
   const Bytes delta = std::move(tail).take();
   for (const uint32_t w : plan_->groups[group_]) {
-    post_.send(Kind::block_delta, head_to(WorkerId{w}, head), delta.span());
+    sender_.send(Kind::block_delta, head_to(WorkerId{w}, head), delta.span());
   }
 }
 
@@ -339,13 +340,14 @@ void GroupMember::end(Work work, const GroupMessage& message, Outbox& out) {
     (overwritten ? vec().copy : vec().add)(&values[of.from], delta, of.count);
   }
   replica_group_.others_changed(self_);
-  post_.send(Kind::ended, head_to(controller(), message.head));
+  sender_.send(Kind::ended, head_to(controller(), message.head));
   if (message.head.work == GroupWork::trade || overwritten) return;
   Reader reader(message.tail);
   if (reader.get<uint32_t>() > 0) {
     mean_ = {message.head.id, work.index, work.owners.size(), std::move(work.mean)};
   }
-  if (work.seat == said_.seat && replica_group_.waits(self_)) replica_group_.go_on(self_, out);
+  if (work.sequence == last_report_.sequence && replica_group_.waits(self_))
+    replica_group_.release(self_, out);
 }
 
 }  // namespace hemiola

@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "hemiola/average/groups/codec.h"
+#include "hemiola/average/groups/messages.h"
 #include "hemiola/average/groups/plan.h"
-#include "hemiola/average/groups/post.h"
 #include "hemiola/average/replicas/strategy.h"
 
 namespace hemiola {
@@ -24,11 +24,11 @@ class GroupMember {
   static constexpr uint32_t kTakesAll = UINT32_MAX;
 
   // `basis` must outlive this object, or be nullptr if values are not encoded.
-  GroupMember(ReplicaGroup& replica_group, GroupPost& post, WorkerId self,
+  GroupMember(ReplicaGroup& replica_group, GroupSender& sender, WorkerId self,
               std::shared_ptr<const GroupPlan> plan, LinkBasis* basis);
 
   // Reports to the controller that the worker has finished a step, or all its work in this pass.
-  void say_ready(bool rests, uint32_t pass);
+  void report_ready(bool rests, uint32_t pass);
   // Joins its group in the next plan and repeats its last report to the new controller.
   // REQUIRES: nothing is in flight.
   void enter(std::shared_ptr<const GroupPlan> plan);
@@ -36,7 +36,7 @@ class GroupMember {
   void on_message(const GroupMessage& message, Outbox& out);
 
   // Nothing that the worker or its group began is in flight. REQUIRES: it rests.
-  bool settled() const { return may_rest_ == said_.seat; }
+  bool settled() const { return may_rest_ == last_report_.sequence; }
   const GroupPlan& plan() const { return *plan_; }
   uint32_t group() const { return group_; }
   WorkerId controller() const { return plan_->controller(group_); }
@@ -59,7 +59,7 @@ class GroupMember {
     size_t deltas_left = 0;
     Bytes mean;  // of this worker's block
     // Only in a round:
-    uint32_t seat = 0;                  // of this worker's report when the round began
+    uint32_t sequence = 0;              // of this worker's report when the round began
     std::vector<WorkerId> overwritten;  // for sabotage only
     // Only in a trade:
     std::vector<WorkerId> others;  // the owners of the blocks in the other group
@@ -78,7 +78,7 @@ class GroupMember {
     return block_of(replica_group_.values(), index, owners.size());
   }
   GroupHead head_to(WorkerId to, const GroupHead& of) const;
-  void say();
+  void send_report();
   void announce(Work& work);
   void begin_fuse(Work& work, const GroupMessage& message);
   void begin_trade(Work& work, const GroupMessage& message);
@@ -86,23 +86,23 @@ class GroupMember {
   void on_part(Work& work, const GroupMessage& message);
   void on_delta(Work& work, const GroupMessage& message);
   // Whether messages from and to worker `peer` are encoded.
-  bool packed(WorkerId peer) const { return codec_ && !replica_group_.here(peer); }
+  bool encoded(WorkerId peer) const { return codec_ && !replica_group_.here(peer); }
   void send_block(WorkerId to, const Block& of, const GroupHead& head);
   Bytes trade_delta(const Work& work, uint32_t owner, const GroupMessage& message) const;
   void average(Work& work, const GroupHead& head);
   void send_deltas(const Work& work, const GroupHead& head);
-  void send_packed_deltas(const Work& work, const GroupHead& head);
-  void weigh(Work& work, const GroupHead& head);
-  void weigh_packed(Work& work, const GroupHead& head);
+  void send_encoded_deltas(const Work& work, const GroupHead& head);
+  void send_trade_deltas(Work& work, const GroupHead& head);
+  void send_encoded_trade_deltas(Work& work, const GroupHead& head);
   void end(Work work, const GroupMessage& message, Outbox& out);
 
   ReplicaGroup& replica_group_;
-  GroupPost& post_;
+  GroupSender& sender_;
   const WorkerId self_;
   std::optional<GroupCodec> codec_;
   std::shared_ptr<const GroupPlan> plan_;
   uint32_t group_ = 0;
-  ReadyTail said_;
+  ReadyTail last_report_;
   uint32_t may_rest_ = 0;
   std::map<WorkKey, Work> works_;
   Mean mean_;

@@ -1,7 +1,8 @@
 #include "hemiola/average/groups/plan.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
-#include <cstdio>
 #include <numeric>
 #include <tuple>
 
@@ -13,10 +14,6 @@ namespace {
 
 constexpr uint64_t kLots = 0x9707;
 constexpr uint64_t kTrades = 0x7ade;
-
-std::string of(uint32_t some, uint32_t all) {
-  return std::to_string(some) + " of " + std::to_string(all);
-}
 
 }  // namespace
 
@@ -93,9 +90,8 @@ Regrouping decide_regrouping(const GroupPlan& plan, uint32_t enough,
   GroupPlan other = plan_by_speed(plan, step_seconds, seed);
   const double gain =
       steps_per_second(other, enough, step_seconds) / steps_per_second(plan, enough, step_seconds);
-  char text[96];
-  std::snprintf(text, sizeof text, "groups of equally fast workers would make %.2f times the steps",
-                gain);
+  const std::string text =
+      fmt::format("groups of equally fast workers would make {:.2f} times the steps", gain);
   if (gain < kWorthRegrouping) return {{}, text};
   return {std::move(other), text};
 }
@@ -109,16 +105,17 @@ CloseDecision decide_close(const GroupState& s) {
   if (s.ready == s.members) return {true, "all were ready"};
   if (s.ready + s.resting == s.members) return {true, "all that had work left were ready"};
   if (s.ready + s.resting >= enough && !s.apart) {
-    return {true, of(s.ready + s.resting, s.members) + " were ready" +
-                      (s.resting > 0 ? " or at rest" : "")};
+    return {true, fmt::format("{} of {} were ready{}", s.ready + s.resting, s.members,
+                              s.resting > 0 ? " or at rest" : "")};
   }
   if (s.time_is_up && s.ready >= 2) {
-    return {true, of(s.ready, s.members) + " were ready when the time was up"};
+    return {true, fmt::format("{} of {} were ready when the time was up", s.ready, s.members)};
   }
   if (s.ready + s.resting >= enough) {
-    return {false, of(s.ready, s.members) + " are ready, but the others never meet them"};
+    return {false,
+            fmt::format("{} of {} are ready, but the others never meet them", s.ready, s.members)};
   }
-  return {false, of(s.ready, s.members) + " are ready, " + std::to_string(enough) + " are wanted"};
+  return {false, fmt::format("{} of {} are ready, {} are wanted", s.ready, s.members, enough)};
 }
 
 uint32_t trade_partner(uint32_t group, uint32_t groups, uint64_t round, uint64_t seed) {

@@ -68,10 +68,10 @@ void GroupController::on_other(const GroupMessage& message, Instant now) {
   }
 }
 
-void GroupController::turn_down(GroupPost& post, const GroupHead& proposal) {
+void GroupController::decline(GroupSender& sender, const GroupHead& proposal) {
   GroupHead head = proposal;
   std::swap(head.from, head.to);
-  post.send(Kind::busy, head);
+  sender.send(Kind::busy, head);
 }
 
 // If two groups propose to each other at the same time, the proposal of the lower-numbered group
@@ -85,16 +85,16 @@ void GroupController::on_proposal(const GroupMessage& message, Instant now) {
     if (group_ < other) return;
     trade_.reset();
   } else if (trade_ || frozen_) {
-    return turn_down(post_, message.head);
+    return decline(sender_, message.head);
   }
   if (mean_) {
     trade_ = std::move(asked);
     send_owners(Kind::accept, *trade_);
     return run_trade();
   }
-  const bool all_rest =
-      std::all_of(places_.begin(), places_.end(), [&](const Place& p) { return at_rest(p); });
-  if (!all_rest) return turn_down(post_, message.head);
+  const bool all_rest = std::all_of(members_.begin(), members_.end(),
+                                    [&](const MemberState& p) { return at_rest(p); });
+  if (!all_rest) return decline(sender_, message.head);
   asked.stage = TradeStage::wanted;
   trade_ = std::move(asked);
   try_close(now);
@@ -113,7 +113,7 @@ void GroupController::run_trade() {
   tail.put_all(std::span<const WorkerId>(trade_->other_owners));
   const Bytes body = std::move(tail).take();
   mean_.reset();
-  for (Place& p : places_) {
+  for (MemberState& p : members_) {
     p.has_trade = p.took_trade = false;
     send(Kind::trade, head_of(GroupWork::trade, trade_->by, trade_->id), p.worker, body.span());
   }
@@ -132,7 +132,7 @@ void GroupController::try_close_trade() {
   if (mine) send(Kind::close, head, controller_of(trade_->other));
   trade_->stage = TradeStage::closed;
   trade_->left = size();
-  for (const Place& p : places_) send(Kind::close, head, p.worker);
+  for (const MemberState& p : members_) send(Kind::close, head, p.worker);
 }
 
 void GroupController::try_end_trade() {

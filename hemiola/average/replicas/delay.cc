@@ -1,5 +1,7 @@
 #include "hemiola/average/replicas/delay.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <bit>
 #include <cmath>
@@ -41,7 +43,7 @@ float DelayRule::times(uint32_t delay, double usual) const {
 }
 
 std::string DelayRule::name() const {
-  if (kind == Kind::drop) return "drop(" + std::to_string(oldest) + ")";
+  if (kind == Kind::drop) return fmt::format("drop({})", oldest);
   return kind == Kind::adaptive ? "adaptive" : "fixed";
 }
 

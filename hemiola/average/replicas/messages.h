@@ -66,10 +66,10 @@ struct RestedHead {
 // Kind::part: a node's contribution to one chunk of a mean, sent to the owner of the chunk. It has
 // no floats if its weight is 0.
 // Kind::total: the mean of the chunk, sent by its owner to all nodes.
-struct PieceHead {
+struct ChunkHead {
   uint32_t lane = 0;  // distinguishes concurrent reductions
   uint32_t round = 0;
-  uint32_t piece = 0;
+  uint32_t chunk = 0;
   uint32_t zero = 0;
   double weight = 0;  // part: the node's weight; total: the sum of all weights
 };

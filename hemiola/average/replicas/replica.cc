@@ -56,7 +56,7 @@ Replica::Replica(const ReplicaLayout& layout, bool floating)
   });
 }
 
-void Replica::take_in(float times) {
+void Replica::collect_changes(float times) {
   if (own_values_.size() == 0) return;
   const VecKernels& kernels = vec();
   const bool floating = base_.size() > 0;
@@ -71,7 +71,7 @@ void Replica::take_in(float times) {
   });
 }
 
-void Replica::give_out(float scale, float own) {
+void Replica::update_rows(float scale, float own) {
   if (own_values_.size() == 0) return;
   const VecKernels& kernels = vec();
   const bool floating = base_.size() > 0;
@@ -89,19 +89,19 @@ void Replica::give_out(float scale, float own) {
 
 uint64_t fingerprint_of(std::span<const float> values) { return hash_bytes(std::as_bytes(values)); }
 
-bool floats_under(const AverageRule& rule) {
+bool mixes_during_steps(const AverageRule& rule) {
   using Rule = AverageRule::Kind;
   return rule.kind != Rule::allreduce && rule.kind != Rule::local && rule.kind != Rule::outer;
 }
 
-bool carries_over(const AverageRule& rule) { return rule.kind == AverageRule::Kind::outer; }
+bool has_momentum(const AverageRule& rule) { return rule.kind == AverageRule::Kind::outer; }
 
 ReplicaSet::ReplicaSet(std::vector<TableSpec> tables, Place place, AverageOptions options)
     : place_(place), options_(std::move(options)), layout_(tables, shared()) {
   if (layout_.values() == 0) throw Error("a model without numbers cannot be averaged");
   if (shared()) check_merge_plan(options_.merge, layout_.tables());
   for (uint32_t w = 0; w < (shared() ? 1 : place_.workers_per_node); ++w) {
-    replicas_.push_back(std::make_unique<Replica>(layout_, floats_under(options_.rule)));
+    replicas_.push_back(std::make_unique<Replica>(layout_, mixes_during_steps(options_.rule)));
   }
   if (options_.codec != CodecRule::Kind::none) set_common_start(replicas_[0]->values());
   mean_ = Arena<float>(layout_.floats());

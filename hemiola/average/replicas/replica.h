@@ -2,12 +2,12 @@
 //
 // A worker wants its rows padded and next to their optimiser state, whereas an exchange wants one
 // flat vector without either. A replica therefore has two representations. The worker trains in
-// rows(), and strategies read and change only values(). take_in() and give_out() convert between
-// them. Where the two layouts are equal and nobody changes the values during a step, they are the
-// same memory and nothing is copied.
+// rows(), and strategies read and change only values(). collect_changes() and update_rows() convert
+// between them. Where the two layouts are equal and nobody changes the values during a step, they
+// are the same memory and nothing is copied.
 //
-// Thread safety: rows() belongs to the worker and everything else to the event loop. take_in() and
-// give_out() are called while the worker is blocked in a call.
+// Thread safety: rows() belongs to the worker and everything else to the event loop.
+// collect_changes() and update_rows() are called while the worker is blocked in a call.
 #pragma once
 
 #include <cstdint>
@@ -80,18 +80,18 @@ class Replica {
   float* rows() const { return rows_.data(); }
   std::span<float> values() { return values_; }
 
-  // Transfers the worker's changes since the last give_out() to values(), multiplied by `times`.
+  // Transfers the worker's changes since the last update_rows() to values(), multiplied by `times`.
   // REQUIRES: floating, or times == 1.
-  void take_in(float times = 1);
-  // Sets the worker's model to scale * values() + own * (the model of the last give_out()).
+  void collect_changes(float times = 1);
+  // Sets the worker's model to scale * values() + own * (the model of the last update_rows()).
   // REQUIRES: floating, or the default arguments.
-  void give_out(float scale = 1, float own = 0);
+  void update_rows(float scale = 1, float own = 0);
 
  private:
   const ReplicaLayout& layout_;
   Arena<float> rows_;
   Arena<float> own_values_;  // empty: values are the rows themselves
-  Arena<float> base_;        // floating: what the worker got at the last give_out()
+  Arena<float> base_;        // floating: what the worker got at the last update_rows()
   std::span<float> values_;
 };
 
@@ -118,9 +118,11 @@ class ReplicaSet {
     common_start_.assign(values.begin(), values.end());
   }
 
-  // Empty, or one float for each value; see ReplicaGroup::carried().
-  std::span<const float> carried() const { return carried_; }
-  void set_carried(std::span<const float> values) { carried_.assign(values.begin(), values.end()); }
+  // Empty, or one float for each value; see ReplicaGroup::momentum().
+  std::span<const float> momentum() const { return momentum_; }
+  void set_momentum(std::span<const float> values) {
+    momentum_.assign(values.begin(), values.end());
+  }
 
   bool here(WorkerId worker) const { return place_.node_of(worker) == place_.self; }
   // Whether the workers of a node share one replica, as they do under `merge`.
@@ -139,7 +141,7 @@ class ReplicaSet {
   ReplicaLayout layout_;
   std::vector<std::unique_ptr<Replica>> replicas_;
   std::vector<float> common_start_;  // kept only where a codec needs it
-  std::vector<float> carried_;
+  std::vector<float> momentum_;
   bool knows_nothing_ = false;
   Arena<float> mean_;
 };
@@ -148,8 +150,8 @@ class ReplicaSet {
 uint64_t fingerprint_of(std::span<const float> values);
 
 // Whether under this scheme exchanges change a worker's values while it computes.
-bool floats_under(const AverageRule& rule);
+bool mixes_during_steps(const AverageRule& rule);
 // Whether the scheme has momentum that must survive a membership change.
-bool carries_over(const AverageRule& rule);
+bool has_momentum(const AverageRule& rule);
 
 }  // namespace hemiola

@@ -57,13 +57,13 @@ TEST(Replica, What_the_worker_changed_is_added_to_what_others_changed_meanwhile)
   row[0] += 2;
   row[4] = 99;  // optimiser state: not averaged
   replica.values()[3] += 10;
-  replica.take_in();
+  replica.collect_changes();
   EXPECT_EQ(replica.values()[3], 13.5f);
   EXPECT_EQ(row[0], 3.5f);
-  replica.give_out();
+  replica.update_rows();
   EXPECT_EQ(row[0], 13.5f);
   EXPECT_EQ(row[4], 99.0f);
-  replica.take_in();
+  replica.collect_changes();
   EXPECT_EQ(replica.values()[3], 13.5f) << "nothing is added twice";
 }
 
@@ -72,14 +72,14 @@ TEST(Replica, A_step_may_count_for_more_and_a_model_be_a_share_of_the_values) {
   const ReplicaLayout layout(tables);
   Replica replica(layout, true);
   replica.rows()[0] += 1;
-  replica.take_in(3);
+  replica.collect_changes(3);
   EXPECT_EQ(replica.values()[0], 3.0f);
-  replica.give_out(0.5f);
+  replica.update_rows(0.5f);
   EXPECT_EQ(replica.rows()[0], 1.5f);
   replica.rows()[0] += 1;
-  replica.take_in();
+  replica.collect_changes();
   EXPECT_EQ(replica.values()[0], 4.0f);
-  replica.give_out(1, 0.5f);
+  replica.update_rows(1, 0.5f);
   EXPECT_EQ(replica.rows()[0], 4.75f) << "the worker had continued from 1.5";
 }
 
@@ -90,7 +90,7 @@ TEST(Replica, Values_are_the_rows_themselves_where_that_can_be) {
   EXPECT_EQ(same.values().data(), same.rows());
   EXPECT_NE(packed.values().data(), packed.rows());
   packed.rows()[0] = 7;
-  packed.take_in();
+  packed.collect_changes();
   EXPECT_EQ(packed.values()[0], 7.0f);
 }
 

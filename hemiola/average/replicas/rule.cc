@@ -1,5 +1,7 @@
 #include "hemiola/average/replicas/rule.h"
 
+#include <fmt/core.h>
+
 #include <array>
 #include <vector>
 
@@ -107,7 +109,7 @@ std::string AverageRule::name() const {
   for (const Named& n : kNames) {
     if (n.kind == kind) text = n.word;
   }
-  const auto with = [&](uint32_t n) { return text + "(" + std::to_string(n) + ")"; };
+  const auto with = [&](uint32_t n) { return fmt::format("{}({})", text, n); };
   switch (kind) {
     case Scheme::local:
       return merges() ? "merge" : with(every);
@@ -118,7 +120,7 @@ std::string AverageRule::name() const {
     case Scheme::pushsum:
       return with(late);
     case Scheme::groups:
-      return text + "(" + std::to_string(members) + ", " + std::to_string(enough) + ")";
+      return fmt::format("{}({}, {})", text, members, enough);
     default:
       return text;
   }

@@ -1,4 +1,7 @@
-// The schemes of averaging: who averages with whom, when, and who waits for whom.
+// The averaging schemes as `sync.scheme` names them, with their parameters.
+//
+// A scheme determines who averages with whom, when, and who waits for whom. Each is implemented by
+// a Strategy in average/schemes or average/groups.
 #pragma once
 
 #include <cstdint>
@@ -10,10 +13,10 @@ namespace hemiola {
 struct AverageRule {
   enum class Kind : uint8_t {
     allreduce,  // the exact mean of all, after every step
-    local,      // the same after every `every` steps; 0: several times an epoch
+    local,      // the same after every `every` steps; with every = 0, the scheme `merge`
     outer,      // the same, then an outer optimiser steps along the mean change (DiLoCo)
     groups,     // groups of `members` take their mean when `enough` of them are ready; groups
-                // trade with each other when they like (Yan and Shao 2015)
+                // average with each other asynchronously (Yan and Shao 2015)
     gossip,     // pairs, whenever a step ends (AD-PSGD, Lian et al. 2018)
     pushsum,    // shares sent along a directed graph, with their mass (SGP, Assran et al. 2019)
     consensus,  // the weighted mean of all neighbours (D-PSGD, Lian et al. 2017)
@@ -33,7 +36,7 @@ struct AverageRule {
   friend bool operator==(const AverageRule&, const AverageRule&) = default;
 };
 
-// Whether the first word is one of these schemes. If not, it is a scheme for tables.
+// Whether the text names an averaging scheme, ignoring its arguments. Other schemes are for tables.
 bool names_average(std::string_view scheme);
 
 // Throws Error that lists the schemes and says what is wrong.

@@ -22,24 +22,24 @@ ReplicaGroup::ReplicaGroup(ReplicaSet& replicas) : replicas_(replicas) {
   states_.resize(local_.size());
 }
 
-void ReplicaGroup::go_on(WorkerId worker, Outbox& out, double mass) {
+void ReplicaGroup::release(WorkerId worker, Outbox& out, double mass) {
   State& s = state(worker);
   HEMIOLA_CHECK(s.step);
   StepCall& call = *std::exchange(s.step, nullptr);
-  give_out(worker, mass);
+  update_rows(worker, mass);
   s.changes = 0;
   out.complete(call);
 }
 
-void ReplicaGroup::go_on_alone(WorkerId worker, Outbox& out) {
+void ReplicaGroup::release_unchanged(WorkerId worker, Outbox& out) {
   out.complete(*std::exchange(state(worker).step, nullptr));
 }
 
-void ReplicaGroup::give_out(WorkerId worker, double mass) {
+void ReplicaGroup::update_rows(WorkerId worker, double mass) {
   const bool bare = options().sabotage == AverageSabotage::bare_quotient;
   const double whole = bare ? mass : std::max(mass, 1.0);
-  replicas_.of(worker).give_out(static_cast<float>(1 / whole),
-                                static_cast<float>((whole - mass) / whole));
+  replicas_.of(worker).update_rows(static_cast<float>(1 / whole),
+                                   static_cast<float>((whole - mass) / whole));
 }
 
 void require_codec_fits(const AverageRule& rule, const CodecRule& codec) {

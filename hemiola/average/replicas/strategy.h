@@ -46,9 +46,9 @@ class ReplicaGroup {
   std::span<const float> common_start() const { return replicas_.common_start(); }
 
   // The momentum that the strategy saved before the last membership change, averaged over all
-  // nodes. Empty if there is none; see carries_over().
-  std::span<const float> carried() const { return replicas_.carried(); }
-  void carry(std::span<const float> values) { replicas_.set_carried(values); }
+  // nodes. Empty if there is none; see has_momentum().
+  std::span<const float> momentum() const { return replicas_.momentum(); }
+  void save_momentum(std::span<const float> values) { replicas_.set_momentum(values); }
 
   // The following functions require a worker of this node.
   std::span<float> values(WorkerId worker) { return replicas_.of(worker).values(); }
@@ -66,12 +66,12 @@ class ReplicaGroup {
   // step that it is computing.
   void others_changed(WorkerId worker) { ++state(worker).changes; }
 
-  // Lets the worker start its next step from the model values() / mass; see give_out().
+  // Lets the worker start its next step from the model values() / mass; see update_rows().
   // REQUIRES: waits(worker).
-  void go_on(WorkerId worker, Outbox& out, double mass = 1);
+  void release(WorkerId worker, Outbox& out, double mass = 1);
   // Lets the worker continue from its rows as they are, without copying.
-  // REQUIRES: floats_under() is false for the scheme.
-  void go_on_alone(WorkerId worker, Outbox& out);
+  // REQUIRES: mixes_during_steps() is false for the scheme.
+  void release_unchanged(WorkerId worker, Outbox& out);
 
  private:
   friend class AverageStateMachine;
@@ -80,17 +80,17 @@ class ReplicaGroup {
     StepCall* step = nullptr;
     RestCall* rest = nullptr;
     MeanCall* mean = nullptr;
-    bool told = false;     // other nodes know that it rests
-    uint32_t changes = 0;  // exchanges since the worker was released
-    Instant since;         // when the current call was posted
-    Instant said;
+    bool rest_announced = false;  // other nodes know that it rests
+    uint32_t changes = 0;         // exchanges since the worker was released
+    Instant since;                // when the current call was posted
+    Instant warned_at;
   };
   State& state(WorkerId worker) { return states_[worker.value - local_[0].value]; }
   const State& state(WorkerId worker) const { return states_[worker.value - local_[0].value]; }
 
   // Sets the worker's model to values() / mass. If the mass is below 1, the missing share is taken
   // from the worker's previous model instead, because the division would amplify its steps.
-  void give_out(WorkerId worker, double mass);
+  void update_rows(WorkerId worker, double mass);
 
   ReplicaSet& replicas_;
   std::vector<WorkerId> local_;
@@ -102,9 +102,9 @@ class Strategy {
   explicit Strategy(ReplicaGroup& replica_group) : replica_group_(replica_group) {}
   virtual ~Strategy() = default;
 
-  // The worker has finished a step and is blocked. If floats_under() is true for the scheme, its
-  // changes have been added to its values. Otherwise they are only in its rows until the strategy
-  // calls Replica::take_in().
+  // The worker has finished a step and is blocked. If mixes_during_steps() is true for the scheme,
+  // its changes have been added to its values. Otherwise they are only in its rows until the
+  // strategy calls Replica::collect_changes().
   virtual void stepped(WorkerId worker, Instant now, Outbox& out) = 0;
   // The worker has no steps left in this pass.
   virtual void rested(WorkerId worker, Instant now, Outbox& out) = 0;
@@ -125,7 +125,7 @@ class Strategy {
   // The worker's model is its values divided by this (push-sum's mass).
   virtual double mass(WorkerId) const { return 1; }
   // The factor by which the step that has just ended is multiplied.
-  // REQUIRES: floats_under() is true for the scheme.
+  // REQUIRES: mixes_during_steps() is true for the scheme.
   virtual float times(WorkerId) const { return 1; }
   // How often others change a worker's values during a step if all workers are equally fast.
   virtual double usual_delay() const { return 1; }
@@ -144,7 +144,7 @@ class Strategy {
   const std::map<std::string, uint64_t>& reasons() const { return reasons_; }
 
  protected:
-  void decided(const std::string& reason) { ++reasons_[reason]; }
+  void count_reason(const std::string& reason) { ++reasons_[reason]; }
 
   ReplicaGroup& replica_group_;
 

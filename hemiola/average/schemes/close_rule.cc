@@ -8,13 +8,13 @@ namespace hemiola {
 
 TreeRule::TreeRule(const Graph& graph, const Graph& tree, uint32_t worker) : root_(worker == 0) {
   const auto hops = hops_from(tree, 0);
-  const auto& near = graph.near[worker];
-  for (const uint32_t other : tree.near[worker]) {
-    const auto at = std::lower_bound(near.begin(), near.end(), other);
-    HEMIOLA_CHECK(at != near.end() && *at == other);
+  const auto& neighbours = graph.neighbours[worker];
+  for (const uint32_t other : tree.neighbours[worker]) {
+    const auto at = std::lower_bound(neighbours.begin(), neighbours.end(), other);
+    HEMIOLA_CHECK(at != neighbours.end() && *at == other);
     TreeEdge edge;
     edge.other = other;
-    edge.at = static_cast<size_t>(at - near.begin());
+    edge.at = static_cast<size_t>(at - neighbours.begin());
     edge.up = hops[other] < hops[worker];
     edges_.push_back(edge);
   }
@@ -31,22 +31,22 @@ void TreeRule::ended(uint32_t round, std::span<const uint8_t> used) {
   for (TreeEdge& e : edges_) {
     if (used[e.at]) e.used_before = round + 1;
   }
-  look_around();
+  check_subtree();
 }
 
 bool TreeRule::on_note(uint32_t from, Kind kind, uint32_t round, uint32_t extra) {
   const auto edge = std::find_if(edges_.begin(), edges_.end(),
                                  [&](const TreeEdge& e) { return e.other == from; });
   if (edge == edges_.end()) return false;
-  if (kind == Kind::whole && !edge->up && round == epoch_ && extra > round) {
+  if (kind == Kind::whole && !edge->up && round == cycle_ && extra > round) {
     edge->whole = true;
     edge->whole_before = extra;
-    look_around();
+    check_subtree();
     return true;
   }
-  if (kind == Kind::cycle && edge->up && round > epoch_) {
-    begin_epoch(round);
-    look_around();
+  if (kind == Kind::cycle && edge->up && round > cycle_) {
+    begin_cycle(round);
+    check_subtree();
     return true;
   }
   return false;
@@ -54,26 +54,26 @@ bool TreeRule::on_note(uint32_t from, Kind kind, uint32_t round, uint32_t extra)
 
 // Once all edges of this subtree have been used in the cycle, the root begins the next cycle and
 // any other worker reports to its parent.
-void TreeRule::look_around() {
-  if (told_ || edges_.empty()) return;
+void TreeRule::check_subtree() {
+  if (reported_ || edges_.empty()) return;
   uint32_t before = 0;
   for (const TreeEdge& e : edges_) {
     if (!established(e) || (!e.up && !e.whole)) return;
     before = std::max({before, e.used_before, e.whole_before});
   }
   if (root_) {
-    begin_epoch(before);
+    begin_cycle(before);
     return;
   }
-  told_ = true;
+  reported_ = true;
   for (const TreeEdge& e : edges_) {
-    if (e.up) notes_.push_back({e.other, Kind::whole, epoch_, before});
+    if (e.up) notes_.push_back({e.other, Kind::whole, cycle_, before});
   }
 }
 
-void TreeRule::begin_epoch(uint32_t round) {
-  epoch_ = round;
-  told_ = false;
+void TreeRule::begin_cycle(uint32_t round) {
+  cycle_ = round;
+  reported_ = false;
   for (TreeEdge& e : edges_) {
     e.whole = false;
     e.whole_before = 0;

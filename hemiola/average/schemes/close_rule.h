@@ -52,7 +52,7 @@ class TreeRule {
   bool on_note(uint32_t from, Kind kind, uint32_t round, uint32_t extra);
 
   // The first round of the current cycle, as far as this worker knows.
-  uint32_t epoch() const { return epoch_; }
+  uint32_t cycle() const { return cycle_; }
 
   std::vector<Note> take_notes() { return std::exchange(notes_, {}); }
 
@@ -66,15 +66,15 @@ class TreeRule {
     bool whole = false;         // all edges below this child were used in this cycle
   };
 
-  bool established(const TreeEdge& e) const { return e.used_before > epoch_; }
-  void look_around();
-  void begin_epoch(uint32_t round);
+  bool established(const TreeEdge& e) const { return e.used_before > cycle_; }
+  void check_subtree();
+  void begin_cycle(uint32_t round);
 
   std::vector<TreeEdge> edges_;
   std::vector<Note> notes_;
   bool root_ = false;
-  uint32_t epoch_ = 0;
-  bool told_ = false;  // `whole` has been sent in this cycle
+  uint32_t cycle_ = 0;
+  bool reported_ = false;  // `whole` has been sent in this cycle
 };
 
 }  // namespace hemiola

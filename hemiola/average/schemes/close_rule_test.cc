@@ -33,7 +33,8 @@ struct Rules {
   }
   std::vector<uint8_t> flags(uint32_t worker, const std::vector<bool>& ready) const {
     std::vector<uint8_t> list;
-    for (const uint32_t other : graph.near[worker]) list.push_back(ready[worker] && ready[other]);
+    for (const uint32_t other : graph.neighbours[worker])
+      list.push_back(ready[worker] && ready[other]);
     return list;
   }
   bool closes(const std::vector<bool>& ready) const {
@@ -71,11 +72,11 @@ TEST(TreeRule, The_epoch_ends_with_the_last_edge_and_no_round_before_all_know) {
   Rules rules(path(3));
   rules.end(0, {true, true, false});
   rules.deliver();
-  EXPECT_EQ(rules.rules[0].epoch(), 0u);
+  EXPECT_EQ(rules.rules[0].cycle(), 0u);
   rules.end(1, {false, true, true});
   EXPECT_FALSE(rules.closes({true, true, true}));
   rules.deliver();
-  for (const TreeRule& rule : rules.rules) EXPECT_EQ(rule.epoch(), 2u);
+  for (const TreeRule& rule : rules.rules) EXPECT_EQ(rule.cycle(), 2u);
   EXPECT_TRUE(rules.closes({false, true, true}));
 }
 
@@ -118,10 +119,10 @@ TEST(TreeRule, Notes_that_cannot_be_change_nothing) {
   TreeRule& rule = rules.rules[1];
   EXPECT_FALSE(rule.on_note(3, Kind::whole, 0, 1));  // no edge
   EXPECT_FALSE(rule.on_note(0, Kind::whole, 0, 1));  // from the parent
-  EXPECT_FALSE(rule.on_note(2, Kind::whole, 5, 6));  // of an epoch that has not begun
+  EXPECT_FALSE(rule.on_note(2, Kind::whole, 5, 6));  // of an cycle that has not begun
   EXPECT_FALSE(rule.on_note(2, Kind::cycle, 5, 0));  // from a child
   EXPECT_FALSE(rule.on_note(0, Kind::cycle, 0, 0));  // which has begun
-  EXPECT_EQ(rule.epoch(), 0u);
+  EXPECT_EQ(rule.cycle(), 0u);
   EXPECT_TRUE(rule.take_notes().empty());
 }
 

@@ -5,7 +5,7 @@
 namespace hemiola {
 
 EndedRounds::EndedRounds(const Graph& tree, uint32_t worker) {
-  for (const uint32_t other : tree.near[worker]) sides_.push_back({.other = other});
+  for (const uint32_t other : tree.neighbours[worker]) sides_.push_back({.other = other});
 }
 
 void EndedRounds::reached(uint32_t round) {

@@ -14,8 +14,8 @@ void FastestOnly::send(WorkerId from, WorkerId to, bool is_answer, Outbox& out) 
 }
 
 void FastestOnly::stepped(WorkerId worker, Instant, Outbox& out) {
-  for (const uint32_t to : graph_.near[worker.value]) send(worker, WorkerId{to}, false, out);
-  if (graph_.near[worker.value].empty()) replica_group_.go_on(worker, out);
+  for (const uint32_t to : graph_.neighbours[worker.value]) send(worker, WorkerId{to}, false, out);
+  if (graph_.neighbours[worker.value].empty()) replica_group_.release(worker, out);
 }
 
 void FastestOnly::rested(WorkerId, Instant, Outbox&) {}
@@ -31,8 +31,8 @@ void FastestOnly::on_message(const Envelope& message, Instant, Outbox& out) {
   const auto theirs = floats_of(tail);
   const auto own = replica_group_.values(head.to);
   for (size_t i = 0; i < own.size(); ++i) own[i] = (own[i] + theirs[i]) / 2;
-  decided("the first neighbour was there");
-  replica_group_.go_on(head.to, out);
+  count_reason("the first neighbour was there");
+  replica_group_.release(head.to, out);
 }
 
 }  // namespace hemiola

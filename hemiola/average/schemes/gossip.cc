@@ -22,14 +22,15 @@ Gossip::Gossip(ReplicaGroup& replica_group) : Strategy(replica_group), links_(re
     Member& m = members_.emplace_back();
     m.due = options.rule.every;
     m.draws = Random(mix(options.seed, w.value, kPartnerDraws));
-    for (const uint32_t near : graph.near[w.value]) m.partners.push_back(WorkerId{near});
+    for (const uint32_t neighbours : graph.neighbours[w.value])
+      m.partners.push_back(WorkerId{neighbours});
   }
 }
 
 void Gossip::stepped(WorkerId worker, Instant, Outbox& out) {
   Member& m = member(worker);
   staleness_.add(static_cast<int32_t>(std::exchange(m.mixes, 0)));
-  replica_group_.go_on(worker, out);
+  replica_group_.release(worker, out);
   if (m.due > 0) --m.due;
   if (m.due > 0 || m.asked || m.partners.empty()) return;
   m.due = replica_group_.options().rule.every;
@@ -68,30 +69,31 @@ void Gossip::on_message(const Envelope& envelope, Instant, Outbox& out) {
     refuse("neither a question of gossip nor its answer");
   }
   if (LinkCopies* copies = links_.hold(head.to, head.from, tail)) copies->take();
-  answers ? on_answer(message, out) : on_question(message, out);
+  answers ? on_answer(message, out) : on_proposal(message, out);
 }
 
-void Gossip::on_question(const PeerMessage& question, Outbox& out) {
-  const WorkerId worker = question.head.to, asker = question.head.from;
+void Gossip::on_proposal(const PeerMessage& proposal, Outbox& out) {
+  const WorkerId worker = proposal.head.to, proposer = proposal.head.from;
   Member& m = member(worker);
   if (!m.asked) {
-    const Bytes mine = send_values(Kind::accept, worker, asker, out);
-    if (sabotage() != AverageSabotage::pull_only) add_half(question, mine);
+    const Bytes mine = send_values(Kind::accept, worker, proposer, out);
+    if (sabotage() != AverageSabotage::pull_only) add_half(proposal, mine);
   } else if (sabotage() == AverageSabotage::hold_and_wait) {
-    m.held.push_back(question);
+    m.held.push_back(proposal);
   } else {
-    out.send(replica_group_.node_of(asker), Kind::busy, with_floats(PeerHead{worker, asker}, {}));
+    out.send(replica_group_.node_of(proposer), Kind::busy,
+             with_floats(PeerHead{worker, proposer}, {}));
   }
 }
 
 void Gossip::on_answer(const PeerMessage& answer, Outbox& out) {
   Member& m = member(answer.head.to);
   add_half(answer, m.sent);
-  decided(answer.kind == Kind::accept ? "the partner was free" : "two asked each other");
+  count_reason(answer.kind == Kind::accept ? "the partner was free" : "two asked each other");
   m.busy_in_a_row = 0;
   m.asked.reset();
   if (sabotage() != AverageSabotage::answers_twice) m.sent = {};
-  for (const PeerMessage& question : std::exchange(m.held, {})) on_question(question, out);
+  for (const PeerMessage& proposal : std::exchange(m.held, {})) on_proposal(proposal, out);
 }
 
 // Backs off exponentially, because fewer proposals lead to more exchanges when most workers are
@@ -101,7 +103,7 @@ void Gossip::on_busy(Member& m) {
   m.sent = {};
   m.due =
       1 + static_cast<uint32_t>(m.draws.below(1u << std::min(m.busy_in_a_row++, kMostDoublings)));
-  decided("the partner was busy: another is asked");
+  count_reason("the partner was busy: another is asked");
 }
 
 void Gossip::add_half(const PeerMessage& theirs, const Bytes& mine) {

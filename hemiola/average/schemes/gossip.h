@@ -70,7 +70,7 @@ class Gossip final : public Strategy {
 
   WorkerId draw_partner(Member& m);
   Bytes send_values(Kind kind, WorkerId from, WorkerId to, Outbox& out);
-  void on_question(const PeerMessage& question, Outbox& out);
+  void on_proposal(const PeerMessage& proposal, Outbox& out);
   void on_answer(const PeerMessage& answer, Outbox& out);
   void on_busy(Member& m);
   void add_half(const PeerMessage& theirs, const Bytes& mine);

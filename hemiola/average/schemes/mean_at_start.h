@@ -38,14 +38,14 @@ class MeanAtStart {
  private:
   size_t values() const { return replicas_.layout().values(); }
   bool keeps_mean() const;
-  bool carries() const { return carries_over(replicas_.options().rule); }
+  bool averages_momentum() const { return has_momentum(replicas_.options().rule); }
   template <class F>
   void each_replica(F&& f);
 
   ReplicaSet& replicas_;
   const bool all_alike_;
   // The sum of the replicas, and later their mean. If keeps_mean(), it is followed by the sum of
-  // the remaining replicas and their count; if carries(), by the sum of the momentum.
+  // the remaining replicas and their count; if averages_momentum(), by the sum of the momentum.
   std::vector<float> sum_;
   Reduction reduction_;
 };

@@ -1,5 +1,7 @@
 #include "hemiola/average/schemes/mean_rounds.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <stdexcept>
 #include <utility>
@@ -26,7 +28,7 @@ MeanRounds::MeanRounds(ReplicaGroup& replica_group)
                  replica_group.options().seed),
       steps_(replica_group.local().size()) {
   const bool outer = replica_group.options().rule.kind == AverageRule::Kind::outer;
-  if (outer) momentum_.assign(replica_group.carried().begin(), replica_group.carried().end());
+  if (outer) momentum_.assign(replica_group.momentum().begin(), replica_group.momentum().end());
   if (outer) momentum_.resize(replica_group.values());
   if (outer || codec_) {
     const auto start = replica_group.values(replica_group.local()[0]);
@@ -37,10 +39,10 @@ MeanRounds::MeanRounds(ReplicaGroup& replica_group)
 
 void MeanRounds::stepped(WorkerId worker, Instant, Outbox& out) {
   if (++steps(worker) < replica_group_.options().rule.every) {
-    replica_group_.go_on_alone(worker, out);
+    replica_group_.release_unchanged(worker, out);
     return;
   }
-  replica_group_.replica(worker).take_in();
+  replica_group_.replica(worker).collect_changes();
   require_finite(replica_group_.values(worker));
   due_.push_back(worker);
   try_round(out);
@@ -50,9 +52,9 @@ void MeanRounds::rested(WorkerId, Instant, Outbox& out) { try_round(out); }
 
 void MeanRounds::on_message(const Envelope& message, Instant, Outbox& out) {
   Reader reader(message.body);
-  const uint32_t lane = reader.get<PieceHead>().lane;
-  if (!reader.ok()) throw std::runtime_error("an invalid piece of a mean");
-  if (lane != kLane) throw std::runtime_error("a piece of an unknown mean");
+  const uint32_t lane = reader.get<ChunkHead>().lane;
+  if (!reader.ok()) throw std::runtime_error("an invalid chunk of a mean");
+  if (lane != kLane) throw std::runtime_error("a chunk of an unknown mean");
   if (reduction_.on_message(message, out)) end_round(out);
   try_round(out);
 }
@@ -99,10 +101,10 @@ void MeanRounds::end_round(Outbox& out) {
     const auto values = replica_group_.values(w);
     if (values.data() != part_.data()) vec().copy(values.data(), part_.data(), part_.size());
   }
-  decided(reduction_.weight() == replica_group_.size() ? "all were ready"
-                                                       : "all that had work left were ready");
+  count_reason(reduction_.weight() == replica_group_.size() ? "all were ready"
+                                                            : "all that had work left were ready");
   const std::vector<WorkerId> due = std::exchange(due_, {});
-  for (const WorkerId w : due) replica_group_.go_on(w, out);
+  for (const WorkerId w : due) replica_group_.release(w, out);
 }
 
 // Turns the mean change into the next model.
@@ -121,10 +123,10 @@ void MeanRounds::step_outside(std::span<float> change) {
 }
 
 void MeanRounds::settle() {
-  for (const WorkerId w : replica_group_.local()) replica_group_.replica(w).take_in();
-  if (!momentum_.empty()) replica_group_.carry(momentum_);
+  for (const WorkerId w : replica_group_.local()) replica_group_.replica(w).collect_changes();
+  if (!momentum_.empty()) replica_group_.save_momentum(momentum_);
   std::vector<float> owed(replica_group_.values());
-  if (!reduction_.take_back(owed)) return;
+  if (!reduction_.drain_residual(owed)) return;
   const float share = 1.0f / static_cast<float>(replica_group_.local().size());
   for (const WorkerId w : replica_group_.local()) {
     const auto values = replica_group_.values(w);
@@ -136,7 +138,7 @@ void MeanRounds::state(StateFields& fields) {
   reduction_.state(fields);
   for (const WorkerId w : replica_group_.local()) {
     uint64_t done = steps(w);
-    fields.number("steps." + std::to_string(w.value), done);
+    fields.number(fmt::format("steps.{}", w.value), done);
     steps(w) = static_cast<uint32_t>(done);
   }
   if (!reference_.empty()) fields.floats("reference", std::span(reference_));
@@ -144,10 +146,10 @@ void MeanRounds::state(StateFields& fields) {
 }
 
 std::string MeanRounds::waits_for(WorkerId) const {
-  if (const auto node = reduction_.waits_for()) return "node " + std::to_string(node->value);
+  if (const auto node = reduction_.waits_for()) return fmt::format("node {}", node->value);
   for (const WorkerId w : replica_group_.local()) {
     if (!replica_group_.waits(w) && !replica_group_.rests(w))
-      return "worker " + std::to_string(w.value);
+      return fmt::format("worker {}", w.value);
   }
   return "nobody";
 }

@@ -1,5 +1,7 @@
 #include "hemiola/average/schemes/merging.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <bit>
 #include <cmath>
@@ -13,7 +15,7 @@
 namespace hemiola {
 namespace {
 
-constexpr size_t kPiece = 32 << 10, kSlice = 2 << 10;  // floats
+constexpr size_t kChunk = 32 << 10, kSlice = 2 << 10;  // floats
 constexpr uint32_t kAhead = 2;                         // chunks in flight to each node
 constexpr size_t kHalf = 2;                            // bytes of a bf16
 constexpr double kLeastWeight = 1e-6;  // if no node has done anything, all count alike
@@ -24,7 +26,7 @@ const unsigned char* bytes_at(const Bytes& body, size_t at) {
   return reinterpret_cast<const unsigned char*>(body.data() + at);
 }
 
-double examples_of(const Bytes& part) { return Reader(part).get<PieceHead>().weight; }
+double examples_of(const Bytes& part) { return Reader(part).get<ChunkHead>().weight; }
 
 }  // namespace
 
@@ -35,27 +37,27 @@ Merging::Merging(ReplicaGroup& replica_group)
   }
   lists_.push_back(list_of(0));
   last_ = lists_.back();
-  if (replica_group.values() * replica_group.place().nodes <= kPiece) last_.pieces = 1;
+  if (replica_group.values() * replica_group.place().nodes <= kChunk) last_.chunks = 1;
   plan_round();
 }
 
 // The rows that should be merged at least so often in an epoch.
 Merging::List Merging::list_of(float times) const {
-  const auto& wishes = replica_group_.options().merge.times;
+  const auto& merge_times = replica_group_.options().merge.times;
   const auto tables = replica_group_.layout().tables();
   List list{.times = times};
   size_t floats = 0;
   for (size_t t = 0; t < tables.size(); ++t) {
     auto& keys = list.keys.emplace_back();
-    if (!wishes.empty() && !wishes[t].empty() && times > 0) keys.emplace();
+    if (!merge_times.empty() && !merge_times[t].empty() && times > 0) keys.emplace();
     for (uint32_t k = 0; keys && k < tables[t].rows; ++k) {
-      if (wishes[t][k] >= times) keys->push_back(k);
+      if (merge_times[t][k] >= times) keys->push_back(k);
     }
     floats += (keys ? keys->size() : tables[t].rows) * tables[t].row_length;
   }
   // Every node gets a chunk, even an empty one, because that is how it learns that a round began.
   const uint32_t nodes = replica_group_.place().nodes;
-  list.pieces = static_cast<uint32_t>(floats / kPiece / nodes + 1) * nodes;
+  list.chunks = static_cast<uint32_t>(floats / kChunk / nodes + 1) * nodes;
   return list;
 }
 
@@ -93,7 +95,7 @@ const Merging::List& Merging::list(uint32_t round) const {
   return round == kLast ? last_ : lists_[std::min<size_t>(round % kLists, lists_.size() - 1)];
 }
 
-std::vector<Merging::Slice> Merging::slices(const PieceHead& head) const {
+std::vector<Merging::Slice> Merging::slices(const ChunkHead& head) const {
   const List& all = list(head.round);
   std::vector<Slice> slices;
   size_t at = sizeof head;
@@ -101,8 +103,8 @@ std::vector<Merging::Slice> Merging::slices(const PieceHead& head) const {
     const auto& keys = all.keys[t];
     const size_t rows = keys ? keys->size() : replica_group_.layout().tables()[t].rows;
     const size_t width = replica_group_.layout().width(TableId{t}), most = kSlice / width + 1;
-    const size_t end = rows * (head.piece + 1) / all.pieces;
-    for (size_t first = rows * head.piece / all.pieces; first < end; first += most) {
+    const size_t end = rows * (head.chunk + 1) / all.chunks;
+    for (size_t first = rows * head.chunk / all.chunks; first < end; first += most) {
       slices.push_back({TableId{t}, keys ? keys->data() + first : nullptr, first,
                         std::min(most, end - first), width, at});
       at += slices.back().floats() * kHalf;
@@ -111,7 +113,7 @@ std::vector<Merging::Slice> Merging::slices(const PieceHead& head) const {
   return slices;
 }
 
-size_t Merging::bytes_of(const PieceHead& head) const {
+size_t Merging::bytes_of(const ChunkHead& head) const {
   const auto all = slices(head);
   return all.empty() ? sizeof head : all.back().at + all.back().floats() * kHalf;
 }
@@ -126,14 +128,14 @@ BasedRows Merging::rows_of(const Slice& slice) const {
 
 void Merging::stepped(WorkerId worker, Instant, Outbox& out) {
   done_ += replica_group_.examples(worker);
-  if (done_ < share_ && due_.empty() && !wanted()) return go_on(worker, out);
+  if (done_ < share_ && due_.empty() && !wanted()) return release(worker, out);
   due_.push_back(worker);
   try_round(out);
 }
 
-void Merging::go_on(WorkerId worker, Outbox& out) {
+void Merging::release(WorkerId worker, Outbox& out) {
   replica_group_.may_skip(worker, (share_ - done_) / replica_group_.local().size() / 2);
-  replica_group_.go_on_alone(worker, out);
+  replica_group_.release_unchanged(worker, out);
 }
 
 // Nobody may change the rows while they are merged.
@@ -142,7 +144,7 @@ void Merging::try_round(Outbox& out) {
   size_t resting = 0;
   for (const WorkerId w : replica_group_.local()) resting += replica_group_.rests(w);
   if (due_.size() + resting < replica_group_.local().size()) return;
-  decided("a node had done its share");
+  count_reason("a node had done its share");
   begin_round(out);
 }
 
@@ -154,12 +156,12 @@ bool Merging::merge_all(Outbox& out) {
 
 void Merging::begin_round(Outbox& out) {
   const Place& place = replica_group_.place();
-  const uint32_t pieces = open_ = list(round_).pieces;
+  const uint32_t chunks = open_ = list(round_).chunks;
   // A single node gets each answer immediately and sends no further chunk in response, so it must
   // send all chunks here.
-  const uint32_t ahead = place.nodes == 1 ? pieces : std::min(pieces, kAhead * place.nodes);
-  for_intercept_.resize(pieces);
-  if (pieces == 1) return send_part(0, out);
+  const uint32_t ahead = place.nodes == 1 ? chunks : std::min(chunks, kAhead * place.nodes);
+  for_intercept_.resize(chunks);
+  if (chunks == 1) return send_part(0, out);
   // Each node begins with the one after it, so that not all send to node 0 first.
   for (uint32_t i = 0; i < ahead; ++i) {
     send_part(i / place.nodes * place.nodes + (place.self.value + 1 + i) % place.nodes, out);
@@ -167,7 +169,7 @@ void Merging::begin_round(Outbox& out) {
 }
 
 template <class F>
-Bytes Merging::message_of(const PieceHead& head, F&& write_slice) {
+Bytes Merging::message_of(const ChunkHead& head, F&& write_slice) {
   MutableBytes body(bytes_of(head));
   for (const Slice& slice : slices(head)) {
     write_slice(slice, reinterpret_cast<unsigned char*>(body.data() + slice.at));
@@ -176,26 +178,26 @@ Bytes Merging::message_of(const PieceHead& head, F&& write_slice) {
   return std::move(body).freeze();
 }
 
-void Merging::send_part(uint32_t piece, Outbox& out) {
-  const PieceHead head{
-      .round = round_, .piece = piece, .weight = static_cast<double>(done_) + kLeastWeight};
+void Merging::send_part(uint32_t chunk, Outbox& out) {
+  const ChunkHead head{
+      .round = round_, .chunk = chunk, .weight = static_cast<double>(done_) + kLeastWeight};
   Bytes body = message_of(head, [&](const Slice& slice, unsigned char* to) {
     halves().changes_to_bf16(rows_of(slice), to);
   });
   require_finite_bf16(body.span().subspan(sizeof head));
-  const NodeId to{piece % replica_group_.place().nodes};
+  const NodeId to{chunk % replica_group_.place().nodes};
   if (to == replica_group_.place().self) return take_part(to, head, std::move(body), out);
   out.send(to, Kind::part, std::move(body));
 }
 
 void Merging::on_message(const Envelope& message, Instant, Outbox& out) {
   Reader reader(message.body);
-  const auto head = reader.get<PieceHead>();
-  const NodeId merger{head.piece % replica_group_.place().nodes};
+  const auto head = reader.get<ChunkHead>();
+  const NodeId merger{head.chunk % replica_group_.place().nodes};
   const bool part = message.kind == Kind::part && merger == replica_group_.place().self;
   const bool total =
       message.kind == Kind::total && merger == message.from && open_ > 0 && head.round == round_;
-  if (!reader.ok() || !(part || total) || head.piece >= list(head.round).pieces ||
+  if (!reader.ok() || !(part || total) || head.chunk >= list(head.round).chunks ||
       message.body.size() != bytes_of(head)) {
     refuse("changes that belong to no round");
   }
@@ -216,8 +218,8 @@ std::span<const float> Merging::curvature_of(const Slice& slice) {
   return curvature_;
 }
 
-// Adds to `for_intercept` how much less than the nodes' mean the merged change adds to the mean
-// score.
+// Returns the combined change of a slice. Adds to `for_intercept` the change in the mean prediction
+// on an average node, minus the change that the combined rows cause.
 const float* Merging::merge(const Slice& slice, const std::map<NodeId, Bytes>& parts,
                             double& for_intercept) {
   const BasedRows rows = rows_of(slice);
@@ -256,31 +258,31 @@ const float* Merging::merge(const Slice& slice, const std::map<NodeId, Bytes>& p
   return merged;
 }
 
-void Merging::take_part(NodeId from, const PieceHead& head, Bytes body, Outbox& out) {
+void Merging::take_part(NodeId from, const ChunkHead& head, Bytes body, Outbox& out) {
   const Place& place = replica_group_.place();
-  auto& parts = parts_[{head.round, head.piece}];
+  auto& parts = parts_[{head.round, head.chunk}];
   parts[from] = std::move(body);
   if (parts.size() < place.nodes) return;
   // Its weight carries the intercept's correction.
-  PieceHead answer{.round = head.round, .piece = head.piece};
+  ChunkHead answer{.round = head.round, .chunk = head.chunk};
   const Bytes total = message_of(answer, [&](const Slice& slice, unsigned char* to) {
     halves().to_bf16(merge(slice, parts, answer.weight), slice.floats(), to);
   });
-  parts_.erase({head.round, head.piece});
+  parts_.erase({head.round, head.chunk});
   for (uint32_t i = 1; i < place.nodes; ++i) {
     out.send(NodeId{(place.self.value + i) % place.nodes}, Kind::total, total);
   }
   take_total(answer, total, out);
 }
 
-void Merging::take_total(const PieceHead& head, const Bytes& body, Outbox& out) {
+void Merging::take_total(const ChunkHead& head, const Bytes& body, Outbox& out) {
   for (const Slice& slice : slices(head)) {
     halves().changes_from_bf16(bytes_at(body, slice.at), rows_of(slice));
   }
-  for_intercept_[head.piece] = head.weight;
+  for_intercept_[head.chunk] = head.weight;
   if (--open_ > 0) {
-    const uint32_t nodes = replica_group_.place().nodes, next = head.piece + kAhead * nodes;
-    if (nodes > 1 && next < list(round_).pieces) send_part(next, out);
+    const uint32_t nodes = replica_group_.place().nodes, next = head.chunk + kAhead * nodes;
+    if (nodes > 1 && next < list(round_).chunks) send_part(next, out);
     return;
   }
   if (const size_t rows = replica_group_.options().merge.mean_example.size(); rows > 0) {
@@ -292,16 +294,16 @@ void Merging::take_total(const PieceHead& head, const Bytes& body, Outbox& out) 
   if (round_ == kLast) ++passes_, in_pass_ = 0;
   done_ = 0;
   plan_round();
-  for (const WorkerId w : std::exchange(due_, {})) go_on(w, out);
+  for (const WorkerId w : std::exchange(due_, {})) release(w, out);
 }
 
 std::string Merging::waits_for(WorkerId) const {
   for (const WorkerId w : replica_group_.local()) {
     if (!replica_group_.waits(w) && !replica_group_.rests(w))
-      return "worker " + std::to_string(w.value);
+      return fmt::format("worker {}", w.value);
   }
   for (uint32_t n = 0; n < replica_group_.place().nodes && !parts_.empty(); ++n) {
-    if (!parts_.begin()->second.contains(NodeId{n})) return "node " + std::to_string(n);
+    if (!parts_.begin()->second.contains(NodeId{n})) return fmt::format("node {}", n);
   }
   return "other nodes";
 }

@@ -49,7 +49,7 @@ class Merging final : public Strategy {
   bool all_settled() const override { return open_ == 0 && !wanted(); }
   std::string waits_for(WorkerId worker) const override;
   // The next membership begins with the mean of the nodes' models.
-  void settle() override { replica_group_.replica(replica_group_.local()[0]).take_in(); }
+  void settle() override { replica_group_.replica(replica_group_.local()[0]).collect_changes(); }
 
  private:
   // The id of a round is its number within the pass times kLists, plus the index of its list.
@@ -59,7 +59,7 @@ class Merging final : public Strategy {
   // The rows of a round.
   struct List {
     std::vector<std::optional<std::vector<uint32_t>>> keys;  // by table; nullopt: all
-    uint32_t pieces = 0;
+    uint32_t chunks = 0;
     float times = 0;  // the least MergePlan::times of its rows
     // The fraction of a pass between the last merge of its rows and the next round.
     float since = 0;
@@ -77,23 +77,23 @@ class Merging final : public Strategy {
 
   List list_of(float times) const;
   const List& list(uint32_t round) const;
-  std::vector<Slice> slices(const PieceHead& head) const;
-  size_t bytes_of(const PieceHead& head) const;
+  std::vector<Slice> slices(const ChunkHead& head) const;
+  size_t bytes_of(const ChunkHead& head) const;
   BasedRows rows_of(const Slice& slice) const;  // in the replica and in the mean
 
   bool wanted() const { return parts_.contains({round_, replica_group_.place().self.value}); }
   void plan_round();
-  void go_on(WorkerId worker, Outbox& out);
+  void release(WorkerId worker, Outbox& out);
   void try_round(Outbox& out);
   void begin_round(Outbox& out);
   template <class F>
-  Bytes message_of(const PieceHead& head, F&& write_slice);
-  void send_part(uint32_t piece, Outbox& out);
+  Bytes message_of(const ChunkHead& head, F&& write_slice);
+  void send_part(uint32_t chunk, Outbox& out);
   std::span<const float> curvature_of(const Slice& slice);
   const float* merge(const Slice& slice, const std::map<NodeId, Bytes>& parts,
                      double& for_intercept);
-  void take_part(NodeId from, const PieceHead& head, Bytes body, Outbox& out);
-  void take_total(const PieceHead& head, const Bytes& body, Outbox& out);
+  void take_part(NodeId from, const ChunkHead& head, Bytes body, Outbox& out);
+  void take_total(const ChunkHead& head, const Bytes& body, Outbox& out);
 
   MergeRule rule_;
   // For every round, every second, every fourth, ...; the last has all rows.

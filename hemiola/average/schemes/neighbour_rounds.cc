@@ -1,5 +1,7 @@
 #include "hemiola/average/schemes/neighbour_rounds.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -36,7 +38,8 @@ NeighbourRounds::NeighbourRounds(ReplicaGroup& replica_group)
   for (const WorkerId w : replica_group.local()) {
     Member& m = members_.emplace_back();
     m.id = w;
-    for (const uint32_t other : graph_.near[w.value]) m.near.push_back({WorkerId{other}});
+    for (const uint32_t other : graph_.neighbours[w.value])
+      m.neighbours.push_back({WorkerId{other}});
     m.ends = std::make_unique<EndedRounds>(tree_, w.value);
     if (backup_) m.rule = std::make_unique<TreeRule>(graph_, tree_, w.value);
   }
@@ -81,32 +84,32 @@ void NeighbourRounds::on_message(const Envelope& message, Instant, Outbox& out) 
       fits = m.rule && m.rule->on_note(head.from.value, message.kind, head.round, head.extra);
       break;
     default: {
-      const auto from = std::find_if(m.near.begin(), m.near.end(),
+      const auto from = std::find_if(m.neighbours.begin(), m.neighbours.end(),
                                      [&](const Neighbour& n) { return n.id == head.from; });
-      fits = from != m.near.end() && can_be(m, *from, message.kind, head.round);
-      if (fits) hear(m, *from, message.kind, head.round, taken.tail, out);
+      fits = from != m.neighbours.end() && is_valid(m, *from, message.kind, head.round);
+      if (fits) record_message(m, *from, message.kind, head.round, taken.tail, out);
     }
   }
   if (!fits) refuse("a message of a wrong round or edge");
   advance(m, out);
 }
 
-bool NeighbourRounds::can_be(const Member& m, const Neighbour& from, Kind kind,
-                             uint32_t round) const {
+bool NeighbourRounds::is_valid(const Member& m, const Neighbour& from, Kind kind,
+                               uint32_t round) const {
   if (round > m.round + furthest()) return false;
-  const auto at = from.words.find(round);
-  const Word said = at == from.words.end() ? Word{} : at->second;
-  if (kind == Kind::mix && (round < m.round || !said.mix.empty())) return false;
+  const auto at = from.rounds.find(round);
+  const PeerRound known = at == from.rounds.end() ? PeerRound{} : at->second;
+  if (kind == Kind::mix && (round < m.round || !known.mix.empty())) return false;
   if (!backup_) return kind == Kind::mix;
   switch (kind) {
     case Kind::close:
       return true;
     case Kind::done:
-      return !said.skips;
+      return !known.skips;
     case Kind::skip:
-      return !said.done;
+      return !known.done;
     case Kind::mix:
-      return round == m.round && m.ready && said.done;
+      return round == m.round && m.ready && known.done;
     default:
       return false;
   }
@@ -114,18 +117,18 @@ bool NeighbourRounds::can_be(const Member& m, const Neighbour& from, Kind kind,
 
 // A message about a round that we have skipped can be ignored: our own `skip` is on its way and
 // tells the sender all it needs.
-void NeighbourRounds::hear(Member& m, Neighbour& from, Kind kind, uint32_t round, const Bytes& tail,
-                           Outbox& out) {
+void NeighbourRounds::record_message(Member& m, Neighbour& from, Kind kind, uint32_t round,
+                                     const Bytes& tail, Outbox& out) {
   if (kind == Kind::mix) links_.hold(m.id, from.id, tail);
   if (backup_ && kind != Kind::done) raise_closed(m, round + 1, from.id, out);
   if (kind == Kind::close || round < m.round) return;
-  Word& word = from.words[round];
+  PeerRound& received = from.rounds[round];
   if (kind == Kind::skip) {
-    word.skips = true;
+    received.skips = true;
   } else {
-    word.done = true;
+    received.done = true;
   }
-  if (kind == Kind::mix) word.mix = tail;
+  if (kind == Kind::mix) received.mix = tail;
 }
 
 void NeighbourRounds::advance(Member& m, Outbox& out) {
@@ -149,32 +152,32 @@ bool NeighbourRounds::becomes_ready(const Member& m) const {
   if (replica_group_.waits(m.id)) return true;
   if (!replica_group_.rests(m.id)) return false;
   if (m.closed > m.round) return true;
-  return std::any_of(m.near.begin(), m.near.end(), [&](const Neighbour& n) {
-    const auto word = n.words.find(m.round);
-    return word != n.words.end() && word->second.done;
+  return std::any_of(m.neighbours.begin(), m.neighbours.end(), [&](const Neighbour& n) {
+    const auto received = n.rounds.find(m.round);
+    return received != n.rounds.end() && received->second.done;
   });
 }
 
 void NeighbourRounds::get_ready(Member& m, Outbox& out) {
   m.ready = true;
   if (!backup_) return;
-  for (const Neighbour& n : m.near) tell(m, n.id, Kind::done, m.round, out);
+  for (const Neighbour& n : m.neighbours) send_control(m, n.id, Kind::done, m.round, out);
 }
 
 void NeighbourRounds::ask_rule(Member& m, Outbox& out) {
-  if (!backup_ || m.near.empty()) {
+  if (!backup_ || m.neighbours.empty()) {
     m.closed = m.round + 1;
     return;
   }
   std::vector<uint8_t> ready;
-  for (Neighbour& n : m.near) {
-    const auto word = n.words.find(m.round);
-    ready.push_back(word != n.words.end() && word->second.done);
+  for (Neighbour& n : m.neighbours) {
+    const auto received = n.rounds.find(m.round);
+    ready.push_back(received != n.rounds.end() && received->second.done);
   }
   const std::string_view reason = m.rule->closes(ready);
   if (reason.empty()) return;
-  decided(std::string(reason));
-  m.decided = m.round + 1;
+  count_reason(std::string(reason));
+  m.closed_by_self = m.round + 1;
   raise_closed(m, m.round + 1, m.id, out);
 }
 
@@ -184,13 +187,13 @@ void NeighbourRounds::raise_closed(Member& m, uint32_t closed, WorkerId heard_fr
   if (closed <= m.closed) return;
   m.closed = closed;
   if (m.round + 1 == closed && !m.ready && !replica_group_.rests(m.id)) return;
-  for (const Neighbour& n : m.near) {
-    if (n.id != heard_from) tell(m, n.id, Kind::close, closed - 1, out);
+  for (const Neighbour& n : m.neighbours) {
+    if (n.id != heard_from) send_control(m, n.id, Kind::close, closed - 1, out);
   }
 }
 
 void NeighbourRounds::skip_round(Member& m, Outbox& out) {
-  for (const Neighbour& n : m.near) tell(m, n.id, Kind::skip, m.round, out);
+  for (const Neighbour& n : m.neighbours) send_control(m, n.id, Kind::skip, m.round, out);
   ++m.missed;
   ++m.part.missed;
   m.part.longest_gap = std::max(m.part.longest_gap, m.missed);
@@ -201,30 +204,30 @@ void NeighbourRounds::skip_round(Member& m, Outbox& out) {
 // has sent its replica or skipped the round.
 bool NeighbourRounds::exchange(Member& m, Outbox& out) {
   bool all = true;
-  for (Neighbour& n : m.near) {
-    const Word& word = n.words[m.round];
-    if (!n.sent && (word.done || !backup_)) {
+  for (Neighbour& n : m.neighbours) {
+    const PeerRound& received = n.rounds[m.round];
+    if (!n.sent && (received.done || !backup_)) {
       n.sent = true;
       out.send(replica_group_.node_of(n.id), Kind::mix, links_.message({m.id, n.id, m.round}));
     }
-    all = all && (word.skips || !word.mix.empty());
+    all = all && (received.skips || !received.mix.empty());
   }
   return all;
 }
 
 void NeighbourRounds::mix_and_end(Member& m, Outbox& out) {
-  MixRecord record{m.round, m.rule ? m.rule->epoch() : m.round, {}, {}};
-  for (Neighbour& n : m.near) record.used.push_back(n.words[m.round].done);
+  MixRecord record{m.round, m.rule ? m.rule->cycle() : m.round, {}, {}};
+  for (Neighbour& n : m.neighbours) record.used.push_back(n.rounds[m.round].done);
   record.row = metropolis_row(graph_, m.id.value, record.used);
   mix(m, record);
-  if (!backup_ && !m.near.empty()) decided("all neighbours were ready");
+  if (!backup_ && !m.neighbours.empty()) count_reason("all neighbours were ready");
   if (m.rule) m.rule->ended(m.round, record.used);
   m.recent.push_back(std::move(record));
   if (m.recent.size() > kRecent) m.recent.pop_front();
   ++m.part.taken;
   m.missed = 0;
   next_round(m);
-  if (replica_group_.waits(m.id)) replica_group_.go_on(m.id, out);
+  if (replica_group_.waits(m.id)) replica_group_.release(m.id, out);
 }
 
 // Adds weighted differences, so that one end of an edge gains exactly what the other loses.
@@ -235,15 +238,15 @@ void NeighbourRounds::mix(Member& m, const MixRecord& record) {
     float weight;
   };
   std::vector<Used> used;
-  for (size_t i = 0; i < m.near.size(); ++i) {
+  for (size_t i = 0; i < m.neighbours.size(); ++i) {
     if (!record.used[i]) continue;
-    Neighbour& n = m.near[i];
+    Neighbour& n = m.neighbours[i];
     const auto weight = static_cast<float>(record.row.of[i]);
     if (LinkCopies* link = links_.of(m.id, n.id)) {
       link->take();
       used.push_back({link->theirs().data(), link->mine().data(), weight * link->agreement()});
     } else {
-      used.push_back({floats_of(n.words[m.round].mix).data(), values.data(), weight});
+      used.push_back({floats_of(n.rounds[m.round].mix).data(), values.data(), weight});
     }
   }
   for (size_t from = 0; from < values.size(); from += kMixBlock) {
@@ -258,26 +261,26 @@ void NeighbourRounds::mix(Member& m, const MixRecord& record) {
 }
 
 void NeighbourRounds::next_round(Member& m) {
-  for (Neighbour& n : m.near) {
-    n.words.erase(m.round);
+  for (Neighbour& n : m.neighbours) {
+    n.rounds.erase(m.round);
     n.sent = false;
   }
   ++m.round;
-  if (backup_ && !m.near.empty() && m.decided != m.round)
-    decided("another worker closed the round");
+  if (backup_ && !m.neighbours.empty() && m.closed_by_self != m.round)
+    count_reason("another worker closed the round");
   m.ready = false;
   m.ends->reached(m.round);
 }
 
-void NeighbourRounds::tell(const Member& m, WorkerId to, Kind kind, uint32_t round, Outbox& out,
-                           uint32_t extra) {
+void NeighbourRounds::send_control(const Member& m, WorkerId to, Kind kind, uint32_t round,
+                                   Outbox& out, uint32_t extra) {
   const PeerHead head{m.id, to, round, extra};
   out.send(replica_group_.node_of(to), kind, std::move(Writer(sizeof head).put(head)).take());
 }
 
 void NeighbourRounds::send_notes(Member& m, Outbox& out) {
   const auto send = [&](const std::vector<Note>& notes) {
-    for (const Note& n : notes) tell(m, WorkerId{n.to}, n.kind, n.round, out, n.extra);
+    for (const Note& n : notes) send_control(m, WorkerId{n.to}, n.kind, n.round, out, n.extra);
   };
   send(m.ends->take_notes());
   if (m.rule) send(m.rule->take_notes());
@@ -285,12 +288,12 @@ void NeighbourRounds::send_notes(Member& m, Outbox& out) {
 
 std::string NeighbourRounds::waits_for(WorkerId worker) const {
   const Member& m = member(worker);
-  for (const Neighbour& n : m.near) {
-    const auto at = n.words.find(m.round);
+  for (const Neighbour& n : m.neighbours) {
+    const auto at = n.rounds.find(m.round);
     const bool here =
-        at != n.words.end() &&
+        at != n.rounds.end() &&
         (at->second.skips || (m.closed > m.round ? !at->second.mix.empty() : at->second.done));
-    if (!here) return "worker " + std::to_string(n.id.value);
+    if (!here) return fmt::format("worker {}", n.id.value);
   }
   return m.closed > m.round ? "nobody" : "workers further away";
 }

@@ -39,7 +39,7 @@ Graph mixing_graph(const ReplicaGroup& replica_group);
 // A round in which a worker took part, as this worker saw it.
 struct MixRecord {
   uint32_t round = 0;
-  uint32_t epoch = 0;         // the first round of its cycle, as far as the worker knew
+  uint32_t cycle = 0;         // the first round of its cycle, as far as the worker knew
   std::vector<uint8_t> used;  // by neighbour; 0 if the neighbour missed the round
   MixRow row;
 };
@@ -78,28 +78,28 @@ class NeighbourRounds final : public Strategy {
   uint32_t furthest() const { return 4 * replica_group_.size() + 64; }
 
   // The messages received from a neighbour for one round.
-  struct Word {
+  struct PeerRound {
     bool done = false, skips = false;
     Bytes mix;
   };
   struct Neighbour {
     WorkerId id;
-    std::map<uint32_t, Word> words;  // for the current and later rounds
-    bool sent = false;               // this worker has sent its replica in this round
+    std::map<uint32_t, PeerRound> rounds;  // for the current and later rounds
+    bool sent = false;                     // this worker has sent its replica in this round
   };
   // A worker of this node. All rounds before `closed` are closed. Invariant: closed <= round,
   // except until advance() runs and while the worker finishes a round in which it takes part.
   struct Member {
     WorkerId id;
-    std::vector<Neighbour> near;
+    std::vector<Neighbour> neighbours;
     std::unique_ptr<TreeRule> rule;  // nullptr under consensus
     std::unique_ptr<EndedRounds> ends;
     uint32_t round = 0;
     uint32_t closed = 0;
-    uint32_t decided = 0;  // the round after the last that this worker closed
-    uint32_t wanted = 0;   // when resting: all workers must finish the rounds before this
-    bool ready = false;    // takes part in this round
-    uint32_t missed = 0;   // rounds since it last took part
+    uint32_t closed_by_self = 0;  // the round after the last that this worker closed
+    uint32_t wanted = 0;          // when resting: all workers must finish the rounds before this
+    bool ready = false;           // takes part in this round
+    uint32_t missed = 0;          // rounds since it last took part
     Participation part;
     std::deque<MixRecord> recent;
   };
@@ -109,8 +109,9 @@ class NeighbourRounds final : public Strategy {
     return members_[w.value - replica_group_.local()[0].value];
   }
 
-  bool can_be(const Member& m, const Neighbour& from, Kind kind, uint32_t round) const;
-  void hear(Member& m, Neighbour& from, Kind kind, uint32_t round, const Bytes& tail, Outbox& out);
+  bool is_valid(const Member& m, const Neighbour& from, Kind kind, uint32_t round) const;
+  void record_message(Member& m, Neighbour& from, Kind kind, uint32_t round, const Bytes& tail,
+                      Outbox& out);
   void advance(Member& m, Outbox& out);
   bool becomes_ready(const Member& m) const;
   void get_ready(Member& m, Outbox& out);
@@ -121,8 +122,8 @@ class NeighbourRounds final : public Strategy {
   void mix_and_end(Member& m, Outbox& out);
   void mix(Member& m, const MixRecord& record);
   void next_round(Member& m);
-  void tell(const Member& m, WorkerId to, Kind kind, uint32_t round, Outbox& out,
-            uint32_t extra = 0);
+  void send_control(const Member& m, WorkerId to, Kind kind, uint32_t round, Outbox& out,
+                    uint32_t extra = 0);
   void send_notes(Member& m, Outbox& out);
 
   const bool backup_;

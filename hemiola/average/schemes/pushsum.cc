@@ -1,5 +1,7 @@
 #include "hemiola/average/schemes/pushsum.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 #include <string>
@@ -72,8 +74,8 @@ void PushSum::stepped(WorkerId worker, Instant, Outbox& out) {
   }
   push(worker, out);
   if (late(worker)) return;
-  decided("no message was missing");
-  go_on(worker, out);
+  count_reason("no message was missing");
+  release(worker, out);
 }
 
 // Nothing is in flight when all workers rest, so the steps may count from 0 after a restart. The
@@ -88,8 +90,8 @@ void PushSum::state(StateFields& fields) {
 
 void PushSum::rested(WorkerId worker, Instant, Outbox& out) { push_as_asked(worker, out); }
 
-void PushSum::go_on(WorkerId worker, Outbox& out) {
-  replica_group_.go_on(worker, out, member(worker).mass);
+void PushSum::release(WorkerId worker, Outbox& out) {
+  replica_group_.release(worker, out, member(worker).mass);
 }
 
 void PushSum::push(WorkerId worker, Outbox& out) {
@@ -101,14 +103,14 @@ void PushSum::push(WorkerId worker, Outbox& out) {
   }
   const auto parts = static_cast<float>(plain.size() + encoded.size() + 1);
   const double mass = m.mass / parts;
-  give_plain(worker, plain, 1 / parts, mass, out);
-  if (!encoded.empty()) give_packed(worker, encoded, mass, out);
+  send_plain_shares(worker, plain, 1 / parts, mass, out);
+  if (!encoded.empty()) send_encoded_shares(worker, encoded, mass, out);
 }
 
 // The worker subtracts what it has sent rather than computing its own share, so that the sum is
 // preserved up to the last bit.
-void PushSum::give_plain(WorkerId worker, std::span<const WorkerId> to, float part, double mass,
-                         Outbox& out) {
+void PushSum::send_plain_shares(WorkerId worker, std::span<const WorkerId> to, float part,
+                                double mass, Outbox& out) {
   const std::span<float> values = replica_group_.values(worker);
   for (const WorkerId peer : to) {
     const Pushed head{worker, peer, member(worker).steps - 1, 0, mass};
@@ -124,7 +126,8 @@ void PushSum::give_plain(WorkerId worker, std::span<const WorkerId> to, float pa
   member(worker).mass -= count * mass;
 }
 
-void PushSum::give_packed(WorkerId worker, std::span<const WorkerId> to, double mass, Outbox& out) {
+void PushSum::send_encoded_shares(WorkerId worker, std::span<const WorkerId> to, double mass,
+                                  Outbox& out) {
   Member& m = member(worker);
   const std::span<float> values = replica_group_.values(worker);
   const auto scale = static_cast<float>(1 / m.mass);
@@ -168,13 +171,13 @@ void PushSum::on_push(const Pushed& head, const Bytes& tail, Outbox& out) {
   const bool fits = std::isfinite(head.mass) && head.mass >= 0 && next != m.next.end() &&
                     next->second == head.step;
   if (!fits) refuse("an invalid share");
-  take_in(head, tail);
+  add_share(head, tail);
   lateness_.add(static_cast<int32_t>(int64_t{m.steps} - 1 - head.step));
   next->second = next_step(head.from, worker, head.step + 1);
   m.asked = std::max<int64_t>(m.asked, head.step);
   if (replica_group_.waits(worker) && !late(worker)) {
-    decided("a missing message arrived");
-    go_on(worker, out);
+    count_reason("a missing message arrived");
+    release(worker, out);
   }
   const bool idle = m.open.empty();
   if (replica_group_.rests(worker)) push_as_asked(worker, out);
@@ -185,7 +188,7 @@ void PushSum::on_push(const Pushed& head, const Bytes& tail, Outbox& out) {
   }
 }
 
-void PushSum::take_in(const Pushed& head, const Bytes& tail) {
+void PushSum::add_share(const Pushed& head, const Bytes& tail) {
   LinkCopies* copies = links_.hold(head.to, head.from, tail);
   if (copies) copies->take();
   const bool lost = replica_group_.options().sabotage == AverageSabotage::lost_shares &&
@@ -210,7 +213,7 @@ void PushSum::ack(const Pushed& head, Outbox& out) {
 
 std::string PushSum::waits_for(WorkerId worker) const {
   const auto sender = late(worker);
-  return sender ? "worker " + std::to_string(sender->value) : "nobody";
+  return sender ? fmt::format("worker {}", sender->value) : "nobody";
 }
 
 std::vector<PushSum::Pushed> PushSum::open() const {

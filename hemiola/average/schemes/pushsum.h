@@ -97,16 +97,16 @@ class PushSum final : public Strategy {
   uint32_t next_step(WorkerId from, WorkerId to, uint32_t least) const;
   std::optional<WorkerId> late(WorkerId worker) const;
   void push(WorkerId worker, Outbox& out);
-  void give_plain(WorkerId worker, std::span<const WorkerId> to, float part, double mass,
-                  Outbox& out);
-  void give_packed(WorkerId worker, std::span<const WorkerId> to, double mass, Outbox& out);
+  void send_plain_shares(WorkerId worker, std::span<const WorkerId> to, float part, double mass,
+                         Outbox& out);
+  void send_encoded_shares(WorkerId worker, std::span<const WorkerId> to, double mass, Outbox& out);
   void send(const Pushed& head, Bytes body, Outbox& out);
-  void take_in(const Pushed& head, const Bytes& tail);
+  void add_share(const Pushed& head, const Bytes& tail);
   void push_as_asked(WorkerId worker, Outbox& out);
   void on_push(const Pushed& head, const Bytes& tail, Outbox& out);
   void on_ack(const Pushed& head, Outbox& out);
   void ack(const Pushed& head, Outbox& out);
-  void go_on(WorkerId worker, Outbox& out);
+  void release(WorkerId worker, Outbox& out);
 
   ReplicaGroupLinks links_;
   std::vector<Graph> graphs_;    // for steps 0, 1, ..., then again from the first

@@ -1,5 +1,7 @@
 #include "hemiola/average/schemes/reduction.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 #include <cstring>
@@ -15,15 +17,15 @@ namespace {
 constexpr size_t kLine = 16;  // floats in a cache line
 
 const float* floats_behind_head(const Bytes& body) {
-  return reinterpret_cast<const float*>(body.data() + sizeof(PieceHead));
+  return reinterpret_cast<const float*>(body.data() + sizeof(ChunkHead));
 }
 
 std::span<const std::byte> message_in(const Bytes& body) {
-  return body.span().subspan(sizeof(PieceHead));
+  return body.span().subspan(sizeof(ChunkHead));
 }
 
 double weight_of(const Bytes& body) {
-  PieceHead head;
+  ChunkHead head;
   std::memcpy(&head, body.data(), sizeof head);
   return head.weight;
 }
@@ -36,11 +38,11 @@ void write_mean(std::span<const float* const> parts, float by, float* mean, floa
     return;
   }
   // More than two parts are added in short tiles, so that the partial sum stays in the cache.
-  constexpr size_t kChunk = 1024;
-  float sum[kChunk];
+  constexpr size_t kTile = 1024;
+  float sum[kTile];
   const VecKernels& kernels = vec();
-  for (size_t at = 0; at < n; at += kChunk) {
-    const size_t count = std::min(kChunk, n - at);
+  for (size_t at = 0; at < n; at += kTile) {
+    const size_t count = std::min(kTile, n - at);
     const float* so_far = parts[0] + at;
     if (parts.size() > 2) {
       kernels.copy(sum, so_far, count);
@@ -61,13 +63,13 @@ Reduction::Reduction(const Place& place, uint32_t lane, size_t floats, const Cod
           floats < place.nodes ||
           (codec ? floats <= kShortEncoded : floats * (std::max(place.nodes, 2u) - 1) <= kShort)),
       ahead_(std::max<size_t>(
-          1, kAheadBytes / (codec ? codec->bytes_for(kPiece) : kPiece * sizeof(float)))),
+          1, kAheadBytes / (codec ? codec->bytes_for(kChunk) : kChunk * sizeof(float)))),
       codec_(is_short_ ? nullptr : codec),
       seed_(mix(seed, lane, place.self.value)),
       blocks_(place.nodes) {
   const auto add = [&](uint32_t owner, size_t from, size_t count) {
-    Piece& piece = pieces_.emplace_back(Piece{owner, from, count, {}, {}});
-    if (codec_ && codec_->biased()) piece.left_out.emplace(*codec_);
+    Chunk& chunk = chunks_.emplace_back(Chunk{owner, from, count, {}, {}});
+    if (codec_ && codec_->biased()) chunk.feedback.emplace(*codec_);
   };
   if (is_short_) {
     add(0, 0, floats);
@@ -79,15 +81,15 @@ Reduction::Reduction(const Place& place, uint32_t lane, size_t floats, const Cod
       return owner == place.nodes ? floats : owner * floats / place.nodes / align * align;
     };
     for (uint32_t owner = 0; owner < place.nodes; ++owner) {
-      blocks_[owner].first = static_cast<uint32_t>(pieces_.size());
+      blocks_[owner].first = static_cast<uint32_t>(chunks_.size());
       const size_t end = begin_of(owner + 1);
-      for (size_t at = begin_of(owner); at < end; at += kPiece) {
-        add(owner, at, std::min(kPiece, end - at));
+      for (size_t at = begin_of(owner); at < end; at += kChunk) {
+        add(owner, at, std::min(kChunk, end - at));
       }
-      blocks_[owner].end = static_cast<uint32_t>(pieces_.size());
+      blocks_[owner].end = static_cast<uint32_t>(chunks_.size());
     }
   }
-  ended_.resize(pieces_.size());
+  ended_.resize(chunks_.size());
 }
 
 bool Reduction::begin(std::span<float> values, double weight, Outbox& out) {
@@ -95,13 +97,13 @@ bool Reduction::begin(std::span<float> values, double weight, Outbox& out) {
   busy_ = true;
   values_ = values;
   own_weight_ = weight;
-  open_ = pieces_.size();
+  open_ = chunks_.size();
   std::fill(ended_.begin(), ended_.end(), false);
   send_parts(out);
   Round& round = rounds_[round_];
   bool over = false;
-  for (uint32_t p = 0; p < pieces_.size(); ++p) {
-    if (!adds_up(pieces_[p])) continue;
+  for (uint32_t p = 0; p < chunks_.size(); ++p) {
+    if (!adds_up(chunks_[p])) continue;
     Gathered& gathered = round[p];
     gathered.parts.resize(place_.nodes);
     if (++gathered.present == place_.nodes) over = add_up(p, gathered, out);
@@ -111,7 +113,7 @@ bool Reduction::begin(std::span<float> values, double weight, Outbox& out) {
 
 // Builds a message with the floats, encoded if there is a codec. The codec's random numbers depend
 // only on the round and the chunk, so the result does not depend on timing.
-Bytes Reduction::packed(const PieceHead& head, std::span<const float> floats) {
+Bytes Reduction::make_message(const ChunkHead& head, std::span<const float> floats) {
   const size_t room = codec_ ? codec_->bytes_for(floats.size()) : floats.size_bytes();
   MutableBytes body(sizeof head + (floats.empty() ? 0 : room));
   std::memcpy(body.data(), &head, sizeof head);
@@ -119,10 +121,10 @@ Bytes Reduction::packed(const PieceHead& head, std::span<const float> floats) {
   const std::span<std::byte> behind = body.span().subspan(sizeof head);
   size_t used = room;
   if (codec_) {
-    Piece& piece = pieces_[head.piece];
-    Random random(mix(seed_, head.round, head.piece));
-    used = piece.left_out ? piece.left_out->encode(floats, random, behind)
-                          : codec_->encode(floats, piece.memory, random, behind);
+    Chunk& chunk = chunks_[head.chunk];
+    Random random(mix(seed_, head.round, head.chunk));
+    used = chunk.feedback ? chunk.feedback->encode(floats, random, behind)
+                          : codec_->encode(floats, chunk.memory, random, behind);
   } else {
     std::memcpy(behind.data(), floats.data(), room);
   }
@@ -143,54 +145,54 @@ void Reduction::send_next_part(NodeId to, Outbox& out) {
   Block& block = blocks_[to.value];
   if (block.next == block.end) return;
   const uint32_t p = block.next++;
-  const size_t count = own_weight_ == 0 ? 0 : pieces_[p].count;
-  const PieceHead head{lane_, round_, p, 0, own_weight_};
-  out.send(to, Kind::part, packed(head, {&values_[pieces_[p].from], count}));
+  const size_t count = own_weight_ == 0 ? 0 : chunks_[p].count;
+  const ChunkHead head{lane_, round_, p, 0, own_weight_};
+  out.send(to, Kind::part, make_message(head, {&values_[chunks_[p].from], count}));
 }
 
 // Checks the size and weight of a message for this chunk. The codec checks the rest.
-bool Reduction::fits(const Piece& piece, const Bytes& body, double weight) const {
+bool Reduction::fits(const Chunk& chunk, const Bytes& body, double weight) const {
   if (!std::isfinite(weight) || weight < 0) return false;
   const size_t size = message_in(body).size();
   if (weight == 0) return size == 0;
-  return codec_ ? size <= codec_->bytes_for(piece.count) : size == piece.count * sizeof(float);
+  return codec_ ? size <= codec_->bytes_for(chunk.count) : size == chunk.count * sizeof(float);
 }
 
 bool Reduction::on_message(const Envelope& message, Outbox& out) {
   Reader reader(message.body);
-  const auto head = reader.get<PieceHead>();
-  if (!reader.ok() || head.piece >= pieces_.size() || message.from.value >= place_.nodes) {
-    throw std::runtime_error("an invalid piece of a mean");
+  const auto head = reader.get<ChunkHead>();
+  if (!reader.ok() || head.chunk >= chunks_.size() || message.from.value >= place_.nodes) {
+    throw std::runtime_error("an invalid chunk of a mean");
   }
-  const Piece& piece = pieces_[head.piece];
-  if (!fits(piece, message.body, head.weight)) {
-    throw std::runtime_error("a piece of a mean with a wrong size or weight");
+  const Chunk& chunk = chunks_[head.chunk];
+  if (!fits(chunk, message.body, head.weight)) {
+    throw std::runtime_error("a chunk of a mean with a wrong size or weight");
   }
   if (message.kind == Kind::total) return take_total(message, head, out);
   const bool open =
-      head.round == round_ ? !(busy_ && ended_[head.piece]) : head.round == round_ + 1;
-  if (!adds_up(piece) || !open) {
+      head.round == round_ ? !(busy_ && ended_[head.chunk]) : head.round == round_ + 1;
+  if (!adds_up(chunk) || !open) {
     throw std::runtime_error("a part of a mean that nobody waits for");
   }
-  Gathered& gathered = rounds_[head.round][head.piece];
+  Gathered& gathered = rounds_[head.round][head.chunk];
   gathered.parts.resize(place_.nodes);
   Bytes& part = gathered.parts[message.from.value];
   if (!part.empty()) refuse("a second part of one node");
   part = message.body;
-  return ++gathered.present == place_.nodes && add_up(head.piece, gathered, out);
+  return ++gathered.present == place_.nodes && add_up(head.chunk, gathered, out);
 }
 
-bool Reduction::take_total(const Envelope& message, const PieceHead& head, Outbox& out) {
-  const Piece& piece = pieces_[head.piece];
-  const bool is_owner = !is_short_ && piece.owner == message.from.value;
-  if (!is_owner || head.weight == 0 || head.round != round_ || !busy_ || ended_[head.piece]) {
+bool Reduction::take_total(const Envelope& message, const ChunkHead& head, Outbox& out) {
+  const Chunk& chunk = chunks_[head.chunk];
+  const bool is_owner = !is_short_ && chunk.owner == message.from.value;
+  if (!is_owner || head.weight == 0 || head.round != round_ || !busy_ || ended_[head.chunk]) {
     throw std::runtime_error("a mean that nobody waits for");
   }
-  take(message.body, true, values_.subspan(piece.from, piece.count));
-  ended_[head.piece] = true;
+  take(message.body, true, values_.subspan(chunk.from, chunk.count));
+  ended_[head.chunk] = true;
   weight_ = head.weight;
   send_next_part(message.from, out);
-  return end_piece();
+  return end_chunk();
 }
 
 // Copies the values of a body into `sum`, or adds them.
@@ -206,7 +208,7 @@ void Reduction::take(const Bytes& body, bool first, std::span<float> sum) const 
 }
 
 bool Reduction::add_up(uint32_t p, Gathered& gathered, Outbox& out) {
-  PieceHead head{lane_, round_, p, 0, 0};
+  ChunkHead head{lane_, round_, p, 0, 0};
   for (uint32_t node = 0; node < place_.nodes; ++node) {
     const bool own = node == place_.self.value;
     head.weight += own ? own_weight_ : weight_of(gathered.parts[node]);
@@ -221,30 +223,30 @@ bool Reduction::add_up(uint32_t p, Gathered& gathered, Outbox& out) {
     out.send(NodeId{(place_.self.value + step) % place_.nodes}, Kind::total, total);
   }
   ended_[p] = true;
-  return end_piece();
+  return end_chunk();
 }
 
 // Computes the mean of a chunk, stores it in values_, and returns it as a message.
-Bytes Reduction::mean(const PieceHead& head, const Gathered& gathered, double own_weight) {
-  const Piece& piece = pieces_[head.piece];
-  float* own = &values_[piece.from];
+Bytes Reduction::mean(const ChunkHead& head, const Gathered& gathered, double own_weight) {
+  const Chunk& chunk = chunks_[head.chunk];
+  float* own = &values_[chunk.from];
   std::vector<const float*> parts;
   for (uint32_t node = 0; node < place_.nodes; ++node) {
     const bool is_own = node == place_.self.value;
     if ((is_own ? own_weight : weight_of(gathered.parts[node])) == 0) continue;
     parts.push_back(is_own ? own : floats_behind_head(gathered.parts[node]));
   }
-  MutableBytes body(sizeof head + piece.count * sizeof(float));
+  MutableBytes body(sizeof head + chunk.count * sizeof(float));
   std::memcpy(body.data(), &head, sizeof head);
   auto* mean = reinterpret_cast<float*>(body.data() + sizeof head);
-  write_mean(parts, static_cast<float>(1 / head.weight), mean, own, piece.count);
+  write_mean(parts, static_cast<float>(1 / head.weight), mean, own, chunk.count);
   return std::move(body).freeze();
 }
 
-Bytes Reduction::encoded_mean(const PieceHead& head, const Gathered& gathered, double own_weight) {
-  const Piece& piece = pieces_[head.piece];
-  const std::span<float> own = values_.subspan(piece.from, piece.count);
-  sum_.resize(piece.count);
+Bytes Reduction::encoded_mean(const ChunkHead& head, const Gathered& gathered, double own_weight) {
+  const Chunk& chunk = chunks_[head.chunk];
+  const std::span<float> own = values_.subspan(chunk.from, chunk.count);
+  sum_.resize(chunk.count);
   bool first = true;
   for (uint32_t node = 0; node < place_.nodes; ++node) {
     const bool is_own = node == place_.self.value;
@@ -258,12 +260,12 @@ Bytes Reduction::encoded_mean(const PieceHead& head, const Gathered& gathered, d
   }
   const auto by = static_cast<float>(1 / head.weight);
   for (float& value : sum_) value *= by;
-  Bytes total = packed(head, sum_);
+  Bytes total = make_message(head, sum_);
   take(total, true, own);
   return total;
 }
 
-bool Reduction::end_piece() {
+bool Reduction::end_chunk() {
   if (--open_ > 0) return false;
   rounds_.erase(round_);
   ++round_;
@@ -276,25 +278,25 @@ void Reduction::state(StateFields& fields) {
   uint64_t round = round_;
   fields.number("round", round);
   round_ = static_cast<uint32_t>(round);
-  for (size_t p = 0; p < pieces_.size() && codec_; ++p) {
-    const std::string name = "piece." + std::to_string(p);
-    if (pieces_[p].left_out) {
-      pieces_[p].left_out->state(name, fields);
+  for (size_t p = 0; p < chunks_.size() && codec_; ++p) {
+    const std::string name = fmt::format("piece.{}", p);
+    if (chunks_[p].feedback) {
+      chunks_[p].feedback->state(name, fields);
     } else {
-      fields.floats(name + ".memory", pieces_[p].memory.warm);
+      fields.floats(name + ".memory", chunks_[p].memory.warm);
     }
   }
 }
 
-bool Reduction::take_back(std::span<float> sum) {
+bool Reduction::drain_residual(std::span<float> sum) {
   if (!codec_ || !codec_->biased()) return false;
-  for (uint32_t p = 0; p < pieces_.size(); ++p) {
-    Piece& piece = pieces_[p];
-    const bool own = piece.owner == place_.self.value;
-    const bool under_way = busy_ && (own ? ended_[p] : p < blocks_[piece.owner].next);
+  for (uint32_t p = 0; p < chunks_.size(); ++p) {
+    Chunk& chunk = chunks_[p];
+    const bool own = chunk.owner == place_.self.value;
+    const bool under_way = busy_ && (own ? ended_[p] : p < blocks_[chunk.owner].next);
     const bool encoded = under_way && (own || own_weight_ > 0);
-    piece.left_out->take_back(sum.subspan(piece.from, piece.count),
-                              own ? static_cast<float>(weight_) : 1.0f, encoded);
+    chunk.feedback->drain_residual(sum.subspan(chunk.from, chunk.count),
+                                   own ? static_cast<float>(weight_) : 1.0f, encoded);
   }
   return true;
 }
@@ -307,8 +309,8 @@ std::optional<NodeId> Reduction::waits_for() const {
       if (node != place_.self.value && gathered.parts[node].empty()) return NodeId{node};
     }
   }
-  for (size_t p = 0; p < pieces_.size(); ++p) {
-    if (!ended_[p]) return NodeId{pieces_[p].owner};
+  for (size_t p = 0; p < chunks_.size(); ++p) {
+    if (!ended_[p]) return NodeId{chunks_[p].owner};
   }
   return std::nullopt;
 }

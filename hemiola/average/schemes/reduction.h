@@ -32,7 +32,7 @@ namespace hemiola {
 
 class Reduction {
  public:
-  static constexpr size_t kPiece = 32 << 10;        // floats
+  static constexpr size_t kChunk = 32 << 10;        // floats
   static constexpr size_t kAheadBytes = 256 << 10;  // and at least one piece
   // A vector is short if a node sends at most kShort floats of it to all others together; with a
   // codec, if it has at most kShortEncoded floats.
@@ -64,17 +64,17 @@ class Reduction {
   // Called when no further round follows. Adds the residuals of a biased codec to `sum`, which is
   // laid out like the values. The residuals of means are multiplied by the sum of the weights. The
   // messages of an incomplete round count as not sent. Returns false if there is no biased codec.
-  bool take_back(std::span<float> sum);
+  bool drain_residual(std::span<float> sum);
 
   uint32_t round() const { return round_; }  // the current one, or the next
   double weight() const { return weight_; }  // sum over all nodes in the last round
   std::optional<NodeId> waits_for() const;   // a node whose part or mean is missing
 
  private:
-  struct Piece {
+  struct Chunk {
     uint32_t owner = 0;
     size_t from = 0, count = 0;
-    std::optional<ErrorFeedback> left_out;  // with a biased codec
+    std::optional<ErrorFeedback> feedback;  // with a biased codec
     CodecMemory memory;                     // with an unbiased one
   };
   // The parts received so far of a chunk that this node adds up.
@@ -89,17 +89,17 @@ class Reduction {
     uint32_t next = 0;  // the first whose part has not been sent
   };
 
-  bool adds_up(const Piece& piece) const { return is_short_ || piece.owner == place_.self.value; }
-  Bytes packed(const PieceHead& head, std::span<const float> floats);
-  bool fits(const Piece& piece, const Bytes& body, double weight) const;
+  bool adds_up(const Chunk& chunk) const { return is_short_ || chunk.owner == place_.self.value; }
+  Bytes make_message(const ChunkHead& head, std::span<const float> floats);
+  bool fits(const Chunk& chunk, const Bytes& body, double weight) const;
   void send_parts(Outbox& out);
   void send_next_part(NodeId to, Outbox& out);
-  bool take_total(const Envelope& message, const PieceHead& head, Outbox& out);
+  bool take_total(const Envelope& message, const ChunkHead& head, Outbox& out);
   void take(const Bytes& body, bool first, std::span<float> sum) const;
-  Bytes mean(const PieceHead& head, const Gathered& gathered, double own_weight);
-  Bytes encoded_mean(const PieceHead& head, const Gathered& gathered, double own_weight);
-  bool add_up(uint32_t piece, Gathered& gathered, Outbox& out);
-  bool end_piece();
+  Bytes mean(const ChunkHead& head, const Gathered& gathered, double own_weight);
+  Bytes encoded_mean(const ChunkHead& head, const Gathered& gathered, double own_weight);
+  bool add_up(uint32_t chunk, Gathered& gathered, Outbox& out);
+  bool end_chunk();
 
   const Place place_;
   const uint32_t lane_;
@@ -107,7 +107,7 @@ class Reduction {
   const size_t ahead_;  // the window, in chunks
   const Codec* const codec_;
   const uint64_t seed_;
-  std::vector<Piece> pieces_;
+  std::vector<Chunk> chunks_;
   std::vector<Block> blocks_;         // by owner
   std::vector<float> sum_;            // of a chunk, before it is encoded
   std::map<uint32_t, Round> rounds_;  // begun by any node

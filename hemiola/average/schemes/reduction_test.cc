@@ -26,9 +26,9 @@ struct World {
   void begin(uint32_t node, double weight) {
     Outbox out;
     over += reductions[node]->begin(values[node], weight, out);
-    carry(node, out);
+    save_momentum(node, out);
   }
-  void carry(uint32_t node, Outbox& out) {
+  void save_momentum(uint32_t node, Outbox& out) {
     streams[node].send_all(NodeId{node}, 0, out);
     transmit(node, out);
   }
@@ -69,7 +69,7 @@ struct World {
       Outbox out;
       if (!streams[message.to.value].admit(MessageArrived{message}, out)) continue;
       over += reductions[message.to.value]->on_message(message, out);
-      carry(message.to.value, out);
+      save_momentum(message.to.value, out);
     }
   }
 
@@ -152,11 +152,11 @@ TEST(Reduction, What_is_encoded_does_not_depend_on_the_order_of_messages) {
 }
 
 TEST(Reduction, Of_a_long_vector_only_a_part_is_under_way_at_a_time) {
-  constexpr size_t kFloats = 64 * Reduction::kPiece;
+  constexpr size_t kFloats = 64 * Reduction::kChunk;
   World world(2, kFloats);
   world.begin(0, 1);
   world.begin(1, 1);
-  EXPECT_EQ(world.queue.size(), 2 * Reduction::kAheadBytes / (Reduction::kPiece * sizeof(float)));
+  EXPECT_EQ(world.queue.size(), 2 * Reduction::kAheadBytes / (Reduction::kChunk * sizeof(float)));
   Random random(3);
   world.deliver_all(random);
   EXPECT_EQ(world.over, 2u);
@@ -166,7 +166,7 @@ TEST(Reduction, Of_a_long_vector_only_a_part_is_under_way_at_a_time) {
 TEST(Reduction, Messages_that_cannot_be_are_refused_and_change_nothing) {
   World world(2, 60'000);
   world.begin(0, 1);
-  const auto refused = [&](Kind kind, const PieceHead& head, size_t floats) {
+  const auto refused = [&](Kind kind, const ChunkHead& head, size_t floats) {
     Outbox out;
     const Bytes body = with_floats(head, std::vector<float>(floats, 1));
     EXPECT_THROW(
@@ -260,7 +260,7 @@ TEST(Reduction, What_a_codec_left_out_is_taken_back_to_the_last_bit_of_work) {
     fill();
     for (uint32_t n = 0; n < nodes && seed % 2 == 0; ++n) world.begin(n, 1);
     std::vector<float> left(floats);
-    for (auto& reduction : world.reductions) EXPECT_TRUE(reduction->take_back(left));
+    for (auto& reduction : world.reductions) EXPECT_TRUE(reduction->drain_residual(left));
     double missing = 0;
     for (size_t i = 0; i < floats; ++i) {
       ASSERT_NEAR(got[i] + left[i] / nodes, given[i], 1e-3) << seed << " " << i;

@@ -34,7 +34,7 @@ class Partition {
 
   NodeId owner(Key key) const {
     const uint32_t run = key.value < first_rows_ ? key.value : key.value >> shift_;
-    return NodeId{owner_[run % kPieces]};
+    return NodeId{owner_[run % kBuckets]};
   }
 
   // Calls f(key) for the rows of a node, in order. Nodes that leave own nothing.
@@ -48,13 +48,13 @@ class Partition {
   }
 
  private:
-  static constexpr uint32_t kPieces = 1024;
+  static constexpr uint32_t kBuckets = 1024;
 
   uint32_t rows_;
   uint32_t nodes_;
   uint32_t first_rows_ = 0;  // so many rows are assigned one by one
   uint32_t shift_ = 0;       // later rows are assigned in runs of 2^shift_
-  std::array<uint16_t, kPieces> owner_;
+  std::array<uint16_t, kBuckets> owner_;
 };
 
 }  // namespace hemiola

@@ -101,7 +101,7 @@ class Backups {
   // A later generation has no BackupStore until workers start. Backups that arrive earlier wait
   // here.
   std::vector<Bytes> take_early() { return std::exchange(early_, {}); }
-  void set_shelf(std::shared_ptr<BackupStore> backup_store) {
+  void set_backup_store(std::shared_ptr<BackupStore> backup_store) {
     backup_store_ = std::move(backup_store);
   }
   const std::shared_ptr<BackupStore>& backup_store() const { return backup_store_; }

@@ -173,7 +173,7 @@ void Restore::begin_work() {
   begun_ = true;
   from_.handover_state.valid = number_;
   from_.handover_state.backups->begin(number_, backups_->take_early());
-  backups_->set_shelf(from_.handover_state.backups);
+  backups_->set_backup_store(from_.handover_state.backups);
   undo_ = {};
   if (old_) std::exchange(old_, nullptr)->loose = {};
 }

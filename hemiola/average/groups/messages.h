@@ -50,14 +50,14 @@ struct GroupHead {
 };
 
 struct ReadyTail {
-  uint32_t seat = 0;  // counts a worker's member_ready messages
+  uint32_t sequence = 0;  // counts a worker's member_ready messages
   uint32_t pass = 0;
   uint32_t rests = 0;
 };
 
-struct Seat {
+struct Participant {
   WorkerId worker;
-  uint32_t seat = 0;  // of its last member_ready
+  uint32_t sequence = 0;  // of its last member_ready
 };
 
 struct TradeTail {
@@ -67,9 +67,9 @@ struct TradeTail {
 
 using GroupMessage = WorkerMessage<GroupHead>;
 
-class GroupPost {
+class GroupSender {
  public:
-  explicit GroupPost(const Place& place) : place_(place) {}
+  explicit GroupSender(const Place& place) : place_(place) {}
 
   // Everything that is sent until the next call goes to `out`.
   void open(Outbox& out) { out_ = &out; }
