@@ -252,7 +252,7 @@ std::string text_of(double value, bool typed) {
   return std::string(text, done.ptr) + (typed && fixed && whole ? ".0" : "");
 }
 
-struct Writer {
+struct JsonWriter {
   std::string out;
   unsigned indent;
   bool typed;
@@ -330,7 +330,7 @@ Json parse_json(std::string_view text, const std::string& place) {
 }
 
 std::string to_text(const Json& value, unsigned indent, bool typed) {
-  Writer writer{{}, indent, typed};
+  JsonWriter writer{{}, indent, typed};
   writer.write(value, 0);
   return std::move(writer.out);
 }
