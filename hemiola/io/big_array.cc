@@ -17,19 +17,19 @@
 namespace hemiola {
 namespace {
 
-constexpr size_t kFirstRoom = 256;
-constexpr size_t kFirstFileRoom = size_t{1} << 20;
-// From this room on an array has its own pages. malloc would copy it as it grows, and keep the old
-// places.
+constexpr size_t kMinCapacity = 256;
+constexpr size_t kMinFileCapacity = size_t{1} << 20;
+// From this capacity on, an array is allocated with mmap. With malloc, growing would copy it and
+// the freed blocks would stay resident.
 constexpr size_t kOwnPages = size_t{256} << 10;
 
 }  // namespace
 
 BigBytes::~BigBytes() {
-  if (!mapped_ && room_ < kOwnPages) {
+  if (!mapped_ && capacity_ < kOwnPages) {
     std::free(data_);
   } else if (data_) {
-    ::munmap(data_, room_);
+    ::munmap(data_, capacity_);
   }
   if (file_ >= 0) ::close(file_);
 }
@@ -37,7 +37,7 @@ BigBytes::~BigBytes() {
 void BigBytes::swap(BigBytes& o) noexcept {
   std::swap(data_, o.data_);
   std::swap(size_, o.size_);
-  std::swap(room_, o.room_);
+  std::swap(capacity_, o.capacity_);
   std::swap(mapped_, o.mapped_);
   std::swap(file_, o.file_);
   std::swap(path_, o.path_);
@@ -73,7 +73,7 @@ BigBytes BigBytes::mapped(const std::string& path, uint64_t size) {
   if (size == 0) return file;
   if (data == MAP_FAILED) file.fail("map", no_map);
   file.data_ = static_cast<std::byte*>(data);
-  file.size_ = file.room_ = size;
+  file.size_ = file.capacity_ = size;
   return file;
 }
 
@@ -96,40 +96,40 @@ void BigBytes::resize(size_t size) {
 }
 
 void BigBytes::grow(size_t wanted) {
-  const size_t room = std::max({wanted, room_ + room_ / 2, kFirstRoom});
-  if (mapped_ && file_ < 0) {  // a file that others have written: what grows lies in memory
+  const size_t capacity = std::max({wanted, capacity_ + capacity_ / 2, kMinCapacity});
+  if (mapped_ && file_ < 0) {  // a read-only mapping is copied into memory to grow
     BigBytes own;
-    own.reserve(room);
+    own.reserve(capacity);
     own.append(data_, size_);
     *this = std::move(own);
   } else if (mapped_) {
-    grow_file(std::max(room, kFirstFileRoom));
-  } else if (room >= kOwnPages) {
-    const bool had = room_ >= kOwnPages;
+    grow_file(std::max(capacity, kMinFileCapacity));
+  } else if (capacity >= kOwnPages) {
+    const bool had = capacity_ >= kOwnPages;
     void* data =
-        had ? ::mremap(data_, room_, room, MREMAP_MAYMOVE)
-            : ::mmap(nullptr, room, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+        had ? ::mremap(data_, capacity_, capacity, MREMAP_MAYMOVE)
+            : ::mmap(nullptr, capacity, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     if (data == MAP_FAILED) throw std::bad_alloc();
     if (!had && data_) std::memcpy(data, data_, size_), std::free(data_);
     data_ = static_cast<std::byte*>(data);
-    room_ = room;
+    capacity_ = capacity;
   } else {
-    void* data = std::realloc(data_, room);
+    void* data = std::realloc(data_, capacity);
     if (!data) throw std::bad_alloc();
     data_ = static_cast<std::byte*>(data);
-    room_ = room;
+    capacity_ = capacity;
   }
 }
 
-// The disk promises the room, because a page without room would end the process when it is written.
-void BigBytes::grow_file(size_t room) {
-  const int full = ::posix_fallocate(file_, 0, static_cast<off_t>(room));
+// Disk space is allocated up front, because writing to a mapped page on a full disk raises SIGBUS.
+void BigBytes::grow_file(size_t capacity) {
+  const int full = ::posix_fallocate(file_, 0, static_cast<off_t>(capacity));
   if (full != 0) fail("write", full);
-  void* data = data_ ? ::mremap(data_, room_, room, MREMAP_MAYMOVE)
-                     : ::mmap(nullptr, room, PROT_READ | PROT_WRITE, MAP_SHARED, file_, 0);
+  void* data = data_ ? ::mremap(data_, capacity_, capacity, MREMAP_MAYMOVE)
+                     : ::mmap(nullptr, capacity, PROT_READ | PROT_WRITE, MAP_SHARED, file_, 0);
   if (data == MAP_FAILED) fail("map", errno);
   data_ = static_cast<std::byte*>(data);
-  room_ = room;
+  capacity_ = capacity;
 }
 
 void BigBytes::save(const std::string& path) {
@@ -143,19 +143,19 @@ void BigBytes::save(const std::string& path) {
 }
 
 void BigBytes::rest() const {
-  if (is_mapped() && data_) ::madvise(data_, room_, MADV_DONTNEED);
+  if (is_mapped() && data_) ::madvise(data_, capacity_, MADV_DONTNEED);
 }
 
 void BigBytes::only_fetched() const {
-  if (is_mapped() && data_) ::madvise(data_, room_, MADV_RANDOM);
+  if (is_mapped() && data_) ::madvise(data_, capacity_, MADV_RANDOM);
 }
 
 void BigBytes::fetch(size_t begin, size_t end) const {
   if (!is_mapped() || begin == end) return;
-  // Of a longer piece some disks would get only the begin.
-  constexpr size_t kPiece = 128 << 10;
-  for (begin -= begin % PageSums::kPage; begin < end; begin += kPiece) {
-    ::madvise(data_ + begin, std::min(kPiece, end - begin), MADV_WILLNEED);
+  // Some disks would read ahead only the beginning of a longer range.
+  constexpr size_t kReadAheadBytes = 128 << 10;
+  for (begin -= begin % PageSums::kPage; begin < end; begin += kReadAheadBytes) {
+    ::madvise(data_ + begin, std::min(kReadAheadBytes, end - begin), MADV_WILLNEED);
   }
 }
 

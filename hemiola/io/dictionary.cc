@@ -25,14 +25,14 @@ uint64_t load(const char* at) {
   return value;
 }
 
-// All of at most eight characters, some of them twice.
+// Packs up to eight characters into a word. The loads may overlap.
 uint64_t up_to_8(const char* at, size_t size) {
   if (size >= 4) return load<uint32_t>(at) << 32 | load<uint32_t>(at + size - 4);
   if (size >= 2) return load<uint16_t>(at) << 16 | load<uint16_t>(at + size - 2);
   return size == 0 ? 0 : load<uint8_t>(at);
 }
 
-// As ==, without a call for short names.
+// Like ==, but avoids a call to memcmp for short names.
 bool same(std::string_view a, std::string_view b) {
   if (a.size() != b.size()) return false;
   const char *x = a.data(), *y = b.data();
@@ -58,7 +58,8 @@ uint64_t hash_of(std::string_view name) {
   return fold(hash ^ up_to_8(at, left) ^ kOdd, 0xa0761d6478bd642fULL);
 }
 
-// The slot with the name, or the free one where it belongs. REQUIRES: a slot is free.
+// Returns the slot that holds the name, or the free slot where it belongs. REQUIRES: a slot is
+// free.
 size_t Dictionary::place_of(std::string_view name, uint64_t hash) const {
   const size_t mask = slots_.size() - 1;
   for (size_t at = hash & mask;; at = (at + 1) & mask) {

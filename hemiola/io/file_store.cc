@@ -70,8 +70,8 @@ class Disk final : public FileStore {
     return ::mkdir(path.c_str(), 0777) == 0 ? 0 : errno;
   }
 
-  // Some folders cannot be opened for this, and some file systems do not sync them: then nothing
-  // more can be done for the names.
+  // Some folders cannot be opened for reading, and some file systems cannot sync folders. Nothing
+  // more can be done in those cases, so they count as success.
   int sync_folder(const std::string& path) const override {
     const int fd = ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0) return errno == EACCES ? 0 : errno;

@@ -13,7 +13,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr int kLinks = 40;  // as the system has it
+constexpr int kLinks = 40;  // the limit of Linux on nested symbolic links
 
 }  // namespace
 
@@ -38,20 +38,20 @@ Publisher::Publisher(std::string path, const FileStore& store)
   if (!store.is_far() && fs::exists(there) && !fs::is_regular_file(there)) {
     throw Error("cannot write " + path_ + ": it is no regular file");
   }
-  // Another process may use this name, or one that died.
+  // The temporary name may be taken by a process on another machine, or left over from a crash.
   for (int attempt = 0; !file_; ++attempt) {
-    part_ = path_ + ".part" + std::to_string(::getpid()) + "-" + std::to_string(attempt);
-    const int error = store_.create(part_, file_);
+    temporary_path_ = path_ + ".part" + std::to_string(::getpid()) + "-" + std::to_string(attempt);
+    const int error = store_.create(temporary_path_, file_);
     if (error != 0 && (error != EEXIST || attempt == 1000)) fail("create", error);
   }
-  there_ = true;
+  has_temporary_file_ = true;
 }
 
 Publisher::~Publisher() {
   file_.reset();
   // If it cannot be removed, its name shows that it is unfinished.
-  if (there_) [[maybe_unused]]
-    const int ignored = store_.remove(part_);
+  if (has_temporary_file_) [[maybe_unused]]
+    const int ignored = store_.remove(temporary_path_);
 }
 
 void Publisher::write(const void* data, size_t size) {
@@ -66,10 +66,10 @@ void Publisher::sync() {
 }
 
 void Publisher::commit() {
-  HEMIOLA_CHECK(there_);
+  HEMIOLA_CHECK(has_temporary_file_);
   sync();
-  if (const int error = store_.rename(part_, path_); error != 0) fail("publish", error);
-  there_ = false;
+  if (const int error = store_.rename(temporary_path_, path_); error != 0) fail("publish", error);
+  has_temporary_file_ = false;
   // The new name survives a crash only if the folder is synced too.
   if (const int error = store_.sync_folder(folder_of(path_)); error != 0) fail("publish", error);
 }

@@ -67,7 +67,7 @@ struct Entry {
   uint64_t begin = 0, end = 0;
 };
 
-// Returns what is wrong with the entry; empty: nothing.
+// Returns a description of what is wrong with the entry, or an empty string if it is valid.
 std::string read_shape(const Json* json, const NamedType& type, Entry& entry) {
   const Json::Array* shape = json ? json->array() : nullptr;
   if (!shape) return "has no `shape`";
@@ -106,7 +106,7 @@ std::string read_entry(const Json& json, uint64_t data_bytes, Entry& entry) {
   return read_shape(json.find("shape"), *type, entry);
 }
 
-// The tensors must cover the data without gaps. Returns what is wrong; empty: nothing.
+// The tensors must cover the data exactly. Returns a description of the first violation, if any.
 std::string gap_or_overlap(const std::vector<Entry>& entries, uint64_t data_bytes) {
   std::vector<const Entry*> order;
   for (const Entry& e : entries) order.push_back(&e);

@@ -7,7 +7,7 @@ namespace hemiola {
 Background::~Background() {
   {
     const std::lock_guard lock(mutex_);
-    ends_ = true;
+    stopping_ = true;
   }
   changed_.notify_all();
   if (thread_.joinable()) thread_.join();
@@ -15,10 +15,10 @@ Background::~Background() {
 
 Background::Buffer Background::buffer() {
   std::unique_lock lock(mutex_);
-  changed_.wait(lock, [&] { return !free_.empty() || made_ < buffers_; });
+  changed_.wait(lock, [&] { return !free_.empty() || allocated_ < buffers_; });
   Buffer buffer;
   if (free_.empty()) {
-    ++made_;
+    ++allocated_;
     buffer.reserve(buffer_bytes_);
   } else {
     buffer = std::move(free_.back());
@@ -30,7 +30,7 @@ Background::Buffer Background::buffer() {
 void Background::post(Work work, Buffer buffer) {
   {
     const std::lock_guard lock(mutex_);
-    // The thread comes first: if it cannot start, no work may remain that wait() would wait for.
+    // Start the thread first: if that throws, no task may be queued, or wait() would block forever.
     if (!thread_.joinable()) thread_ = std::thread([this] { run(); });
     posted_.push_back({std::move(work), std::move(buffer)});
   }
@@ -47,11 +47,11 @@ void Background::wait() const {
   changed_.wait(lock, [&] { return posted_.empty() && !busy_; });
 }
 
-// When there is nothing to do the buffers are freed, because they are needed rarely.
+// The buffers are freed whenever the queue is empty, because checkpoints are rare.
 void Background::run() {
   std::unique_lock lock(mutex_);
   for (;;) {
-    changed_.wait(lock, [&] { return ends_ || !posted_.empty(); });
+    changed_.wait(lock, [&] { return stopping_ || !posted_.empty(); });
     if (posted_.empty()) return;
     Posted next = std::move(posted_.front());
     posted_.pop_front();
@@ -65,7 +65,7 @@ void Background::run() {
       free_.push_back(std::move(next.buffer));
     }
     if (posted_.empty()) {
-      made_ -= free_.size();
+      allocated_ -= free_.size();
       free_.clear();
     }
     changed_.notify_all();

@@ -1,4 +1,6 @@
-// A thread that does posted work in order while training goes on, with bounded memory.
+// A background thread that runs posted tasks in order, so that training does not wait for the disk.
+// Data are handed over in buffers from a bounded pool, which limits memory use: a producer that
+// outruns the disk blocks until a buffer is free.
 #pragma once
 
 #include <condition_variable>
@@ -11,7 +13,7 @@
 
 namespace hemiola {
 
-// The thread starts with the first work. Thread safety: any thread may call, except this one.
+// The thread starts with the first task. Thread-safe, but tasks must not call these methods.
 class Background {
  public:
   using Buffer = std::vector<std::byte>;
@@ -24,7 +26,7 @@ class Background {
   Background(const Background&) = delete;
   Background& operator=(const Background&) = delete;
 
-  // An empty buffer with room for buffer_bytes; waits until one is free. post() gives it back.
+  // Waits for a free buffer with a capacity of buffer_bytes(). post() returns it to the pool.
   Buffer buffer();
   size_t buffer_bytes() const { return buffer_bytes_; }
 
@@ -49,9 +51,9 @@ class Background {
   mutable std::condition_variable changed_;
   std::deque<Posted> posted_;
   std::vector<Buffer> free_;
-  size_t made_ = 0;
+  size_t allocated_ = 0;
   bool busy_ = false;
-  bool ends_ = false;
+  bool stopping_ = false;
   std::thread thread_;
 };
 

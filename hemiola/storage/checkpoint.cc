@@ -14,10 +14,10 @@
 namespace hemiola {
 namespace {
 
-// How often to look for another node's part: at first, and later.
-constexpr std::chrono::milliseconds kFirstLook(1), kLook(32);
-constexpr std::chrono::duration<double> kSayWait(10);
-constexpr int kTries = 1000;  // until moving rows have come to rest
+// The first and the longest interval between checks for another node's part.
+constexpr std::chrono::milliseconds kFirstPoll(1), kLongestPoll(32);
+constexpr std::chrono::duration<double> kWarnAfter(10);
+constexpr int kTries = 1000;  // attempts to find every migrating row on exactly one node
 
 void write_text(const std::string& path, const std::string& text, const FileStore& store) {
   Publisher file(path, store);
@@ -29,9 +29,9 @@ std::string name_of(const Manifest& m) {
   return "the checkpoint of epoch " + std::to_string(m.epoch());
 }
 
-bool are_alike(const ReplicaSet& replicas, WorkerId worker, const Checkpoints::Sum& sum) {
+bool replicas_are_equal(const ReplicaSet& replicas, WorkerId worker, const Checkpoints::Sum& sum) {
   if (replicas.shared()) return true;
-  const double own = values_print(replicas.of(worker).rows(), replicas.layout());
+  const double own = hash_of_values(replicas.of(worker).rows(), replicas.layout());
   const double first = sum({worker.value == 0 ? own : 0})[0];
   return sum({own == first ? 0.0 : 1.0})[0] == 0;
 }
@@ -48,27 +48,28 @@ Checkpoints::Checkpoints(CheckpointOptions options, Manifest about, JobData data
       last_elapsed_(elapsed),
       background_(options_.buffers, options_.buffer_bytes) {}
 
-Checkpoints::~Checkpoints() { hurry_ = true; }
+Checkpoints::~Checkpoints() { short_timeout_ = true; }
 
 void Checkpoints::at(const Point& point, WorkerPort& port, const Sum& sum) {
   if (!due(point, port, sum)) return;
   const Instant start = port.now();
-  const bool speaks = port.worker() == point.tables.place().first_worker();
+  const bool acts_for_node = port.worker() == point.tables.place().first_worker();
   if (point.last) settle(point.tables.place(), port, sum);
-  if (speaks) has_last_ = false;
-  const Next next = agree(point, speaks, sum);
-  const Seen folder = next.sequence == 0 ? Seen::not_by_all
-                      : !next.has_folder ? Seen::by_all
-                                         : seen(point, next.sequence, speaks, sum);
-  const bool copied = folder != Seen::not_by_all && copy(point, next.sequence, port, sum);
-  if (point.last && copied && folder == Seen::by_transfer) {
-    if (speaks) background_.wait();
-    sum({});  // parts can be sent until the job ends
+  if (acts_for_node) has_last_ = false;
+  const Next next = agree(point, acts_for_node, sum);
+  const Visibility folder = next.sequence == 0 ? Visibility::not_by_all
+                            : !next.has_folder
+                                ? Visibility::by_all
+                                : check_visibility(point, next.sequence, acts_for_node, sum);
+  const bool copied = folder != Visibility::not_by_all && copy(point, next.sequence, port, sum);
+  if (point.last && copied && folder == Visibility::by_transfer) {
+    if (acts_for_node) background_.wait();
+    sum({});  // uploads must finish before the job ends
   }
-  if (!speaks) return;
+  if (!acts_for_node) return;
   last_elapsed_ = point.elapsed;
   if (!copied) ++totals_.left_out;
-  if (point.last) return;  // no worker waits to train
+  if (point.last) return;  // training is over, so this does not count as blocked time
   const double blocked = (port.now() - start).seconds();
   totals_.blocked += blocked;
   totals_.longest_blocked = std::max(totals_.longest_blocked, blocked);
@@ -84,18 +85,19 @@ std::optional<Checkpoints::Contents> Checkpoints::hold(const Point& point, Worke
   return contents;
 }
 
-// Node 0 waits last. While it waits for the disk it would not notice that another node has died.
+// Node 0 waits for its disk last, because meanwhile it would not notice that another node has
+// failed.
 bool Checkpoints::settle(const Place& place, WorkerPort& port, const Sum& sum) {
-  const bool speaks = port.worker() == place.first_worker();
-  const bool leads = port.worker().value == 0;
-  if (speaks && !leads) background_.wait();
-  const bool failed = sum({speaks && part_failed_ ? 1.0 : 0.0})[0] > 0;
-  if (leads && (failed || hurry_)) hurry_ = hopeless_ = true;
-  if (leads) background_.wait();
-  return sum({speaks && was_full_ ? 1.0 : 0.0})[0] > 0;
+  const bool acts_for_node = port.worker() == place.first_worker();
+  const bool is_leader = port.worker().value == 0;
+  if (acts_for_node && !is_leader) background_.wait();
+  const bool failed = sum({acts_for_node && part_failed_ ? 1.0 : 0.0})[0] > 0;
+  if (is_leader && (failed || short_timeout_)) short_timeout_ = parts_lost_ = true;
+  if (is_leader) background_.wait();
+  return sum({acts_for_node && was_full_ ? 1.0 : 0.0})[0] > 0;
 }
 
-// Worker 0's clock decides, so the others must hear of it.
+// Worker 0's clock decides, and a sum broadcasts the decision.
 bool Checkpoints::due(const Point& point, WorkerPort& port, const Sum& sum) const {
   if (options_.every.never()) return false;
   if (point.last) return true;
@@ -105,23 +107,24 @@ bool Checkpoints::due(const Point& point, WorkerPort& port, const Sum& sum) cons
 }
 
 // Agrees with all nodes on the checkpoint to write now.
-Checkpoints::Next Checkpoints::agree(const Point& point, bool speaks, const Sum& sum) {
+Checkpoints::Next Checkpoints::agree(const Point& point, bool acts_for_node, const Sum& sum) {
   std::vector<double> own(4);
-  const bool leads = speaks && point.tables.place().self.value == 0;
-  if (leads) {
-    // Not the number of one that was given up: a frozen node may wake and write its part.
+  const bool is_leader = acts_for_node && point.tables.place().self.value == 0;
+  if (is_leader) {
+    // Never reuse the number of an abandoned checkpoint, because a paused node may still write to
+    // it.
     const uint32_t sequence =
         std::max(next_sequence(options_.folder), begun_.empty() ? 0 : begun_.back() + 1);
     own[0] = sequence;
     own[3] = make_folder(path_of(sequence)) ? 1 : 0;
   }
-  if (speaks) own[1] = background_.idle() ? 0 : 1;
-  if (speaks) own[2] = part_failed_.exchange(false) ? 1 : 0;
+  if (acts_for_node) own[1] = background_.idle() ? 0 : 1;
+  if (acts_for_node) own[2] = part_failed_.exchange(false) ? 1 : 0;
   const auto sums = sum(std::move(own));
-  if (leads && sums[2] > 0) hurry_ = hopeless_ = true;
+  if (is_leader && sums[2] > 0) short_timeout_ = parts_lost_ = true;
   const Next next{static_cast<uint32_t>(sums[0]), sums[3] > 0};
   if (sums[1] == 0) return next;
-  if (leads) {
+  if (is_leader) {
     if (next.has_folder) remove_checkpoint(path_of(next.sequence), store_);
     log_(totals_.left_out == 0 ? Level::warning : Level::info,
          "no checkpoint of epoch " + std::to_string(point.epoch) +
@@ -134,7 +137,7 @@ std::string Checkpoints::path_of(uint32_t sequence) const {
   return options_.folder + "/" + checkpoint_name(sequence);
 }
 
-// False: the disk fails; the nodes that write will report it.
+// Returns false if the disk fails. The nodes report that when they try to write.
 bool Checkpoints::make_folder(const std::string& path) const {
   try {
     make_folders(options_.folder, store_);
@@ -144,54 +147,56 @@ bool Checkpoints::make_folder(const std::string& path) const {
   }
 }
 
-// Checks that all nodes see node 0's new folder, or can send files to it. Nodes that write into
-// folders of their own would wait for each other's parts in vain.
-Checkpoints::Seen Checkpoints::seen(const Point& point, uint32_t sequence, bool speaks,
-                                    const Sum& sum) {
+// Checks that every node sees node 0's new folder or can upload files to it. Otherwise node 0 would
+// wait in vain for parts that were written elsewhere.
+Checkpoints::Visibility Checkpoints::check_visibility(const Point& point, uint32_t sequence,
+                                                      bool acts_for_node, const Sum& sum) {
   const Place& place = point.tables.place();
-  std::vector<double> blind(2 * place.nodes);  // then, by node too: it sends its files
-  if (speaks) blind[place.self.value] = is_there(path_of(sequence)) ? 0 : 1;
-  if (speaks) blind[place.nodes + place.self.value] = store_.is_far() ? 1 : 0;
-  blind = sum(std::move(blind));
-  bool carried = false;
+  // By node: cannot see the folder; then: uploads its files.
+  std::vector<double> cannot_see(2 * place.nodes);
+  if (acts_for_node) cannot_see[place.self.value] = is_there(path_of(sequence)) ? 0 : 1;
+  if (acts_for_node) cannot_see[place.nodes + place.self.value] = store_.is_far() ? 1 : 0;
+  cannot_see = sum(std::move(cannot_see));
+  bool uploads = false;
   for (uint32_t n = 1; n < place.nodes; ++n) {
-    if (blind[place.nodes + n] > 0) blind[n] = 0, carried = true;
+    if (cannot_see[place.nodes + n] > 0) cannot_see[n] = 0, uploads = true;
   }
-  blind.resize(place.nodes);
-  const auto first = std::find_if(blind.begin(), blind.end(), [](double b) { return b > 0; });
-  if (first == blind.end()) return carried ? Seen::by_transfer : Seen::by_all;
-  if (!speaks || place.self.value != 0) return Seen::not_by_all;
+  cannot_see.resize(place.nodes);
+  const auto first =
+      std::find_if(cannot_see.begin(), cannot_see.end(), [](double b) { return b > 0; });
+  if (first == cannot_see.end()) return uploads ? Visibility::by_transfer : Visibility::by_all;
+  if (!acts_for_node || place.self.value != 0) return Visibility::not_by_all;
   remove_checkpoint(path_of(sequence), store_);
-  if (!std::exchange(said_blind_, true)) {
+  if (!std::exchange(warned_of_unshared_folder_, true)) {
     log_(Level::warning, "no checkpoints are written: the node of rank " +
-                             std::to_string(first - blind.begin()) + " does not see " +
+                             std::to_string(first - cannot_see.begin()) + " does not see " +
                              options_.folder +
                              ", which the first node has made; set `checkpoint.dir` to a folder "
                              "that all nodes see, or `checkpoint.every` to none");
   }
-  return Seen::not_by_all;
+  return Visibility::not_by_all;
 }
 
 // Returns when all nodes have copied their parts: until then no worker may change a row.
 bool Checkpoints::copy(const Point& point, uint32_t sequence, WorkerPort& port, const Sum& sum) {
-  const bool speaks = port.worker() == point.tables.place().first_worker();
+  const bool acts_for_node = port.worker() == point.tables.place().first_worker();
   if (point.gather) point.gather();
   const auto own = point.held ? *point.held : content(point, port, sum);
   if (!own) return false;
-  if (speaks) begin_writing(point, sequence, *own);
+  if (acts_for_node) begin_writing(point, sequence, *own);
   sum({});
   return true;
 }
 
-// What this node has to write; empty for workers that do not speak for their node. None: rows are
-// moving between nodes and do not come to rest.
+// Returns what this node has to write, which is empty for all workers but the node's first. Returns
+// nothing if rows keep migrating, so that no consistent snapshot can be found.
 std::optional<Checkpoints::Contents> Checkpoints::content(const Point& point, WorkerPort& port,
                                                           const Sum& sum) {
-  const bool speaks = port.worker() == point.tables.place().first_worker();
-  const bool alike = point.replicas && are_alike(*point.replicas, port.worker(), sum);
+  const bool acts_for_node = port.worker() == point.tables.place().first_worker();
+  const bool alike = point.replicas && replicas_are_equal(*point.replicas, port.worker(), sum);
   for (int tries = 0; tries < kTries; ++tries) {
     Contents contents;
-    if (speaks && point.replicas) {
+    if (acts_for_node && point.replicas) {
       contents.emplace_back(
           *point.replicas,
           [&](StateFields& fields) {
@@ -201,7 +206,7 @@ std::optional<Checkpoints::Contents> Checkpoints::content(const Point& point, Wo
           },
           alike);
     }
-    for (uint32_t t = 0; speaks && !point.replicas && t < point.tables.in_model(); ++t) {
+    for (uint32_t t = 0; acts_for_node && !point.replicas && t < point.tables.in_model(); ++t) {
       contents.emplace_back(point.tables, TableId{t});
     }
     if (!point.moves()) return contents;
@@ -222,7 +227,7 @@ std::optional<Checkpoints::Contents> Checkpoints::content(const Point& point, Wo
 
 void Checkpoints::begin_writing(const Point& point, uint32_t sequence, const Contents& contents) {
   const Place& place = point.tables.place();
-  hurry_ = hopeless_ = was_full_ = false;
+  short_timeout_ = parts_lost_ = was_full_ = false;
   begun_.push_back(sequence);
   if (begun_.size() > options_.keep + 1) begun_.erase(begun_.begin());
   auto writing = std::make_shared<Writing>();
@@ -308,27 +313,27 @@ void Checkpoints::publish(Writing& writing) {
 
 Manifest Checkpoints::wait_for_part(const Writing& writing, uint32_t node) const {
   const std::string path = writing.path + "/" + part_file(node);
-  std::chrono::duration<double> waited(0), hurried(0);
-  for (std::chrono::milliseconds look = kFirstLook; !is_there(path);
-       look = std::min(2 * look, kLook)) {
-    if ((hopeless_ && !is_there(path)) || waited.count() >= options_.patience_seconds ||
-        hurried.count() >= options_.short_patience_seconds) {
+  std::chrono::duration<double> waited(0), waited_short(0);
+  for (std::chrono::milliseconds poll = kFirstPoll; !is_there(path);
+       poll = std::min(2 * poll, kLongestPoll)) {
+    if ((parts_lost_ && !is_there(path)) || waited.count() >= options_.patience_seconds ||
+        waited_short.count() >= options_.short_patience_seconds) {
       throw Error("node " + std::to_string(node) + " has not written its part into " +
-                  writing.path + (hurry_ ? "" : "; all nodes must see this folder"));
+                  writing.path + (short_timeout_ ? "" : "; all nodes must see this folder"));
     }
-    std::this_thread::sleep_for(look);
-    if (waited < kSayWait && waited + look >= kSayWait) {
+    std::this_thread::sleep_for(poll);
+    if (waited < kWarnAfter && waited + poll >= kWarnAfter) {
       log_(Level::warning, "waiting 10 s for node " + std::to_string(node) +
                                " to write its part of " + name_of(writing.manifest));
     }
-    waited += look;
-    if (hurry_) hurried += look;
+    waited += poll;
+    if (short_timeout_) waited_short += poll;
   }
   return parse_manifest(text_in(path), path, true);
 }
 
 void Checkpoints::finish(bool ok) {
-  if (!ok) hurry_ = true;
+  if (!ok) short_timeout_ = true;
   background_.wait();
 }
 
@@ -348,7 +353,7 @@ bool Checkpoints::Point::moves() const {
   return false;
 }
 
-// `found`, for each table: how many rows the nodes have, and the sum of their key_sums().
+// `found` has two numbers per table: the rows on all nodes, and the sum of their key_sum().
 bool Checkpoints::Point::all_there(std::span<const double> found) const {
   for (uint32_t t = 0; t < tables.in_model(); ++t) {
     const uint32_t rows = tables.model_spec(TableId{t}).rows;

@@ -1,13 +1,17 @@
-// Writes the checkpoints of a run while training goes on.
+// Writes consistent checkpoints of a distributed run, while pausing training only for the time that
+// it takes to copy the state into memory.
 //
-// When no worker trains, mostly between epochs, the nodes agree on the next checkpoint. Each node
-// copies its rows into buffers and trains on; a thread writes the buffers to a file, syncs it, and
-// puts a small file beside it. When node 0 has found the small files of all nodes, it writes the
-// manifest and removes old checkpoints. So the last whole checkpoint always stays.
+// A checkpoint is taken at a point where no worker trains, usually between epochs:
 //
-// All nodes must see the folder, or send their files there (FileStore::is_far). Else no checkpoints
-// are written, and the log says so. If a disk fails, the checkpoint is lost, the log has a warning,
-// and training goes on.
+//   1. The nodes agree on the checkpoint's number, and node 0 creates its folder.
+//   2. Each node copies its rows into buffers, and training continues.
+//   3. In the background, each node writes and syncs its shards and then a partial manifest.
+//   4. When node 0 has found all partial manifests, it writes the full manifest, which completes
+//      the checkpoint. Only then does it remove older checkpoints.
+//
+// Every node must either see the folder or upload its files to it (FileStore::is_far). Otherwise no
+// checkpoints are written and a warning is logged. A disk failure loses that one checkpoint and
+// logs a warning, but training continues.
 #pragma once
 
 #include <atomic>
@@ -33,27 +37,29 @@
 
 namespace hemiola {
 
-// One node's, for the whole run. Its workers share it.
+// Each node has one instance for the whole run, which its workers share. The node's first worker
+// acts for the node; the others only take part in the sums that synchronise the steps.
 class Checkpoints {
  public:
   using Log = std::function<void(Level, const std::string&)>;
 
-  // `about`: the part of the manifest that all checkpoints of the run share. `data`: its names must
-  // outlive this. `elapsed`: seconds that the run had trained before it was resumed.
+  // `about` holds the fields of the manifest that are the same in all checkpoints of the run. The
+  // row names in `data` must outlive this object. `elapsed` is the training time in seconds before
+  // the run was resumed.
   Checkpoints(CheckpointOptions options, Manifest about, JobData data, double elapsed, Log log,
               const FileStore& store = disk());
   // Waits for the checkpoint that is being written.
   ~Checkpoints();
 
-  // By file; empty for workers that do not speak for their node.
+  // The content of each file of this node. Empty for all workers but the node's first.
   using Contents = std::vector<ShardContent>;
 
-  // Where the run stands.
+  // The state of the run at the moment of a checkpoint.
   struct Point {
     ProgressLog log;     // including the finished blocks of the current pass
     uint32_t epoch = 0;  // how many epochs are finished
     double elapsed = 0;  // seconds since the run began
-    bool last = false;   // of the run
+    bool last = false;   // whether this is the run's final checkpoint
     const TableSet& tables;
     ReplicaSet* replicas = nullptr;
     uint64_t examples = 0;         // in a pass
@@ -61,28 +67,32 @@ class Checkpoints {
     std::function<std::vector<EpochRecord>()> epochs;
     uint64_t cut = 0;                // as in Manifest
     RowsRecovered recovered{};       // so far; a resumed run still reports the rows that were lost
-    const Contents* held = nullptr;  // is written in place of the present state
+    const Contents* held = nullptr;  // if set, it is written instead of the current state
 
     bool moves() const;  // rows may move between nodes at any time
     bool all_there(std::span<const double> found) const;
   };
-  // Every worker of the job calls this at the same points. REQUIRES: no worker trains; all that was
-  // learnt is in the tables, or in replicas at rest.
+  // Takes a checkpoint if one is due. This is a collective: every worker of the job must call it at
+  // the same points. REQUIRES: no worker trains, all updates have been applied to the tables, and
+  // no averaging of replicas is in progress.
   using Sum = std::function<std::vector<double>(std::vector<double>)>;  // over all workers
   void at(const Point& point, WorkerPort& port, const Sum& sum);
-  // As at(), but copies the state into memory, for Point::held.
+  // A collective like at(), which copies the state into memory for later use as Point::held.
   std::optional<Contents> hold(const Point& point, WorkerPort& port, const Sum& sum);
-  // As at(): waits for the checkpoint that is being written. True for all if a disk was too full.
+  // A collective that waits for the checkpoint being written. Returns true on all workers if it has
+  // failed because a disk was full.
   bool settle(const Place& place, WorkerPort& port, const Sum& sum);
-  // On node 0: workers that have trained for so many `seconds` without a break should take one.
+  // On node 0: whether workers that have trained for `seconds` without interruption should pause
+  // for a checkpoint.
   bool is_overdue(double elapsed, double seconds) const {
     const double every = options_.every.seconds;
     return every > 0 && elapsed - last_elapsed_ >= every && seconds >= every / 4;
   }
 
-  // The view changes: node 0 now waits only briefly for other nodes.
-  void hurry() { hurry_ = true; }
-  // The run is over, `ok` or not: waits for the checkpoint that is being written.
+  // Call this when the membership changes. Node 0 then waits only briefly for the other nodes'
+  // parts.
+  void hurry() { short_timeout_ = true; }
+  // Call this when the run has ended, successfully or not. Waits for the checkpoint being written.
   void finish(bool ok);
 
   // Numbers of the checkpoints that this node began to write and that may still exist, in order.
@@ -91,7 +101,7 @@ class Checkpoints {
   const std::string& folder() const { return options_.folder; }
   const Manifest& about() const { return about_; }
 
-  // What this node counted. Call it after finish().
+  // This node's statistics. Call it after finish().
   CheckpointTotals totals() const;
 
  private:
@@ -99,21 +109,26 @@ class Checkpoints {
   struct Writing {
     Manifest manifest;  // with the shards of this node, once they are written
     std::string path;
-    std::vector<std::shared_ptr<ShardFile>> files;  // by table; averages: the replicas
+    std::vector<std::shared_ptr<ShardFile>> files;  // one per table, or one for all replicas
     uint32_t node = 0;
     bool last = false;
   };
 
   bool due(const Point& point, WorkerPort& port, const Sum& sum) const;
   struct Next {
-    uint32_t sequence = 0;    // 0: none, because the last one is still being written
+    uint32_t sequence = 0;    // 0 to skip, because the previous one is still being written
     bool has_folder = false;  // node 0 has created it
   };
-  Next agree(const Point& point, bool speaks, const Sum& sum);
+  Next agree(const Point& point, bool acts_for_node, const Sum& sum);
   std::string path_of(uint32_t sequence) const;
   bool make_folder(const std::string& path) const;
-  enum class Seen : uint8_t { not_by_all, by_all, by_transfer };  // some nodes send their parts
-  Seen seen(const Point& point, uint32_t sequence, bool speaks, const Sum& sum);
+  enum class Visibility : uint8_t {
+    not_by_all,
+    by_all,
+    by_transfer
+  };  // by_transfer: some nodes upload
+  Visibility check_visibility(const Point& point, uint32_t sequence, bool acts_for_node,
+                              const Sum& sum);
   bool copy(const Point& point, uint32_t sequence, WorkerPort& port, const Sum& sum);
   std::optional<Contents> content(const Point& point, WorkerPort& port, const Sum& sum);
   void begin_writing(const Point& point, uint32_t sequence, const Contents& contents);
@@ -129,13 +144,13 @@ class Checkpoints {
   // Only the first worker of the node writes these.
   std::vector<uint32_t> begun_;       // in order
   std::atomic<double> last_elapsed_;  // the run's time at the last checkpoint
-  CheckpointTotals totals_;           // without these, which the background counts:
+  CheckpointTotals totals_;           // except for the following, which the background counts
   std::atomic<uint64_t> written_{0}, failed_{0}, bytes_{0};
-  std::atomic<bool> part_failed_{false};  // this node's part, since the nodes last agreed
-  std::atomic<bool> hurry_{false};
-  std::atomic<bool> hopeless_{false};                    // parts that are missing now will not come
-  std::atomic<bool> was_full_{false}, has_last_{false};  // of the latest that was begun
-  bool said_blind_ = false;  // the log already says that not all nodes see the folder
+  std::atomic<bool> part_failed_{false};  // this node's part has failed since the last agreement
+  std::atomic<bool> short_timeout_{false};
+  std::atomic<bool> parts_lost_{false};                  // missing parts will never arrive
+  std::atomic<bool> was_full_{false}, has_last_{false};  // about the latest checkpoint
+  bool warned_of_unshared_folder_ = false;  // the warning about an unshared folder has been logged
   Background background_;
 };
 

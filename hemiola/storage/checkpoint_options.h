@@ -1,4 +1,4 @@
-// [checkpoint]: how often the state of a run is written, and where.
+// The settings of the [checkpoint] section: how often and where the state of a run is saved.
 #pragma once
 
 #include <cstdint>
@@ -18,8 +18,8 @@ struct CheckpointEvery {
   friend bool operator==(const CheckpointEvery&, const CheckpointEvery&) = default;
 };
 
-// "none", "1 epoch", "3 epochs", "30 s", "10 min", "2 h"; a bare number is one of epochs. Throws
-// Error that lists these.
+// Parses "none", "1 epoch", "3 epochs", "30 s", "10 min" or "2 h". A bare number counts epochs.
+// Throws Error, listing these forms, for anything else.
 CheckpointEvery parse_every(std::string_view text);
 
 struct CheckpointOptions {
@@ -29,9 +29,9 @@ struct CheckpointOptions {
   // Checkpoints resumed + 1 .. last_before were damaged when this run resumed, and are deleted.
   uint32_t resumed = 0, last_before = 0;
   uint32_t buffer_bytes = 1 << 20;
-  uint32_t buffers = 64;  // for what is written while training goes on
-  // How long node 0 waits for the other nodes' parts after its own; the second when it knows that
-  // some node may not write its part.
+  uint32_t buffers = 64;  // hold the data that wait to be written
+  // How long node 0 waits for the other nodes' parts after it has written its own. The short
+  // timeout applies once it knows that a node may have failed.
   double patience_seconds = 60, short_patience_seconds = 2;
 };
 

@@ -11,10 +11,10 @@
 namespace hemiola {
 namespace {
 
-// Gives a strategy the state that it had saved.
-class Kept final : public StateFields {
+// Restores the fields that an averaging strategy has saved.
+class SavedStrategyState final : public StateFields {
  public:
-  explicit Kept(const SafetensorsFile& file, std::string path)
+  explicit SavedStrategyState(const SafetensorsFile& file, std::string path)
       : file_(file), path_(std::move(path)) {}
 
   void number(std::string_view name, uint64_t& value) override { read(name, value); }
@@ -223,7 +223,8 @@ void CheckpointReader::replica_row(WorkerId worker, TableId table, Key key,
 
 std::unique_ptr<StateFields> CheckpointReader::kept(uint32_t node) const {
   HEMIOLA_CHECK(same_rows());
-  return std::make_unique<Kept>(*files_[node], good_.path + "/" + replicas_name(node));
+  return std::make_unique<SavedStrategyState>(*files_[node],
+                                              good_.path + "/" + replicas_name(node));
 }
 
 std::vector<float> CheckpointReader::momentum() const {
@@ -247,7 +248,7 @@ std::vector<float> CheckpointReader::momentum() const {
   return all;
 }
 
-// The tensor may start at any address.
+// Uses memcpy because the tensor may be unaligned.
 void CheckpointReader::RowsIn::copy(size_t row, std::span<float> out) const {
   HEMIOLA_CHECK(out.size() <= length && (row + 1) * length * sizeof(float) <= bytes.size());
   std::memcpy(out.data(), bytes.data() + row * length * sizeof(float), out.size_bytes());

@@ -1,7 +1,8 @@
-// An open checkpoint: gives any row of the model, and the state of each worker.
+// Provides random access to a checkpoint: any row of the model, and the state of each worker. A job
+// can therefore resume with a different number of nodes.
 //
-// Rows are found by their names, so the job's data may have been reordered, refreshed or extended
-// since. Rows that were not there yet have their initial values.
+// Rows are matched by name (row_match.h), so the training data may have been reordered, refreshed
+// or extended since the checkpoint was taken. New rows get their initial values.
 #pragma once
 
 #include <cstdint>
@@ -24,34 +25,34 @@ namespace hemiola {
 // depend on the data may have more rows or fewer.
 void require_fits(const Manifest& manifest, const JobData& now);
 
-// Files are mapped, so only what is read takes memory; and if the data have changed, 4 bytes for
-// each row.
+// The files are memory-mapped, so only the rows that are read take memory. If the data have
+// changed, the mapping of rows takes another 4 bytes per row.
 class CheckpointReader {
  public:
   // REQUIRES: the checkpoint is verified. Throws Error if its files contradict the manifest.
   explicit CheckpointReader(GoodCheckpoint checkpoint);
-  // Keys are those of the job as it is now. Throws Error too if the job does not fit, or if the
-  // checkpoint has none of its rows.
+  // With this constructor, keys refer to the job's current rows. It also throws Error if the tables
+  // have other shapes, or if the checkpoint has none of the job's rows.
   CheckpointReader(GoodCheckpoint checkpoint, const JobData& now);
 
   const std::string& path() const { return good_.path; }
   const Manifest& manifest() const { return good_.manifest; }
 
-  // Whether all rows are the ones that they were.
+  // Whether every row has the same key as in the checkpoint.
   bool same_rows() const;
-  // The data have less than half of what a table has learnt.
+  // Whether the current data contain fewer than half of the saved rows of some table.
   bool finds_few() const;
-  // What has changed in the data, for people: "212 new entities, 3 are gone". Empty: nothing.
+  // Describes changes in the data, such as "212 new entities, 3 are gone". Empty if there are none.
   std::string changes() const;
 
-  // A row of the model, followed by the optimiser's state: for tables as it was, for replicas the
-  // mean over all. row.size() must be the table's row length.
+  // Copies a row's values followed by its optimiser state. If the checkpoint holds replicas, the
+  // result is their mean. REQUIRES: row.size() is the table's row length.
   void row(TableId table, Key key, std::span<float> row) const;
 
-  // Only for averages.
+  // Copies a row of one worker's replica. REQUIRES: manifest().averages.
   void replica_row(WorkerId worker, TableId table, Key key, std::span<float> row) const;
 
-  // The state that the scheme kept on a node. Its functions throw Error for missing fields.
+  // The state that the averaging scheme had on a node. Its methods throw Error for missing fields.
   // REQUIRES: same_rows().
   std::unique_ptr<StateFields> kept(uint32_t node) const;
   // The momentum of the scheme, packed like the replicas' values, with zeros for new rows; empty if
@@ -68,7 +69,8 @@ class CheckpointReader {
   // Where to find the rows of a table.
   struct Table {
     std::optional<StoredRows> rows;
-    // Averages, by worker: the ends of rows. What is missing is as the first worker has it.
+    // By worker, if the checkpoint holds replicas. An entry may have only the last columns of each
+    // row, in which case the others equal those of the first worker.
     std::vector<RowsIn> replicas;
     RowsIn mean;
     RowMatch match;
@@ -76,15 +78,16 @@ class CheckpointReader {
 
   const StoredTable& spec(size_t table) const { return good_.manifest.tables[table]; }
   void match_rows(size_t table);
-  // False, and initial values, if the row is new. Else `key` becomes its number in the checkpoint.
+  // Translates `key` to the row's key in the checkpoint. If the row is new, it fills `row` with
+  // initial values and returns false.
   bool find(TableId table, Key& key, std::span<float> row) const;
   RowsIn rows_in(const SafetensorsFile& file, const std::string& name, uint64_t rows,
                  uint64_t length) const;
   void open_replicas(size_t table);
 
   const GoodCheckpoint good_;
-  JobData now_;                                          // empty: as it was
-  std::vector<std::unique_ptr<SafetensorsFile>> files_;  // averages: by node
+  JobData now_;  // empty if keys are those of the checkpoint
+  std::vector<std::unique_ptr<SafetensorsFile>> files_;  // by node, for replicas
   std::vector<Table> tables_;
 };
 

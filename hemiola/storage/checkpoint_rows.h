@@ -1,4 +1,5 @@
-// Restores rows that no node has any more, from the run's last checkpoint.
+// When a row's owner and all its backups have failed, the last checkpoint is the only source left.
+// CheckpointRows restores such rows while the job keeps running.
 #pragma once
 
 #include <cstdint>
@@ -13,14 +14,14 @@
 
 namespace hemiola {
 
-// One node's. The nodes of a view use the newest checkpoint that any of them knows to be of this
-// run, because the folder may also hold checkpoints of other runs.
+// Each node has one instance. The folder may also contain checkpoints of other runs, so the members
+// use the newest checkpoint that at least one of them knows to belong to this run.
 class CheckpointRows final : public RowSource {
  public:
   using Log = std::function<void(Level, const std::string&)>;
 
-  // begun: see Checkpoints::begun(). resumed: the one that the run resumed from, or empty. `now`:
-  // its names must outlive this.
+  // `begun` comes from Checkpoints::begun(). `resumed` is the path of the checkpoint that the run
+  // has resumed from, or empty. The row names in `now` must outlive this object.
   CheckpointRows(std::string folder, std::vector<uint32_t> begun, std::string resumed, JobData now,
                  Log log);
 
@@ -31,8 +32,8 @@ class CheckpointRows final : public RowSource {
   void close() override { reader_.reset(); }
 
  private:
-  // All nodes wait meanwhile: up to this size the files are read whole and their checksums
-  // compared; of larger checkpoints only the sizes are checked.
+  // All nodes wait while a checkpoint is opened, so checksums are verified only up to this size.
+  // For larger checkpoints only the file sizes are checked.
   static constexpr uint64_t kVerifiedBytes = uint64_t{256} << 20;
 
   bool try_open(const std::string& path, const Manifest* newer);

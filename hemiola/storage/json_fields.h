@@ -1,9 +1,10 @@
-// Structs as JSON objects, and back from untrusted text. A struct names its fields once:
+// Converts structs to JSON objects, and reads them back from untrusted text. A struct lists its
+// fields once, for both directions:
 //
 //   template <class F>
 //   void fields(F& f, Shape& s) { f("rows", s.rows), f("columns", s.columns); }
 //
-// Fields are texts, numbers, bools, structs, and vectors and maps of these.
+// Fields may be strings, numbers, bools, structs, and vectors and maps of these.
 #pragma once
 
 #include <cstdint>
@@ -48,7 +49,7 @@ class JsonWriter {
   void operator()(const char* key, const T& value) {
     object_.emplace_back(key, json_of(value));
   }
-  // A field that is left out unless it `is_there`.
+  // Writes an optional field only if `is_there` is true.
   template <class T>
   void maybe(const char* key, const T& value, bool is_there) {
     if (is_there) (*this)(key, value);
@@ -58,13 +59,12 @@ class JsonWriter {
   Json::Object object_;
 };
 
-// Reads one object. Errors are UserErrors that name the field which is missing or has the wrong
-// type.
+// Reads one object. Throws Error, naming the field, if a field is missing or has the wrong type.
 class JsonReader {
  public:
   static constexpr bool kReads = true;
 
-  // Errors begin with `about`: "DIR/manifest.json is no manifest".
+  // Error messages begin with `about`, for example "DIR/manifest.json is no manifest".
   JsonReader(std::string about, const Json& json) : about_(std::move(about)), json_(json) {}
 
   [[noreturn]] void fail(const std::string& what) const;
@@ -87,7 +87,7 @@ class JsonReader {
   void take(const Json& json, const std::string& name, bool& value) const;
   void take(const Json& json, const std::string& name, uint64_t& value) const;
   void take(const Json& json, const std::string& name, uint32_t& value) const;
-  // NaN for null: that is how numbers that are not finite are written.
+  // Reads null as NaN, because non-finite numbers are written as null.
   void take(const Json& json, const std::string& name, double& value) const;
   template <class T>
   void take(const Json& json, const std::string& name, std::vector<T>& values) const {

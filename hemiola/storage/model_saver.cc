@@ -17,10 +17,10 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// step() returns first the number of nodes that failed. In the first step the rows, bytes and
-// checksum of each shard follow.
+// The first number that step() returns counts the failed nodes. In the first step it is followed by
+// the rows, bytes and checksum of each shard.
 constexpr size_t kNumbersOfShard = 3;
-constexpr size_t kPieceBytes = 1 << 20;
+constexpr size_t kKnownBufferBytes = 1 << 20;
 
 }  // namespace
 
@@ -51,7 +51,7 @@ uint32_t ModelSaver::epoch_there() const {
   }
 }
 
-// Without their drafts they have nothing to put in place.
+// Deleting the temporary files of removed nodes leaves them nothing to rename.
 void ModelSaver::fence() {
   fenced_ = text_in(folder_ + "/" + std::string(kManifestFile));
   for (const std::string& name : names_in(folder_)) {
@@ -70,9 +70,9 @@ std::string ModelSaver::shard_of(size_t table, uint32_t node) const {
   return shard_name(epoch_ > 0 ? name + "-" + std::to_string(epoch_) : name, node);
 }
 
-size_t ModelSaver::length() const { return place_of(tables_.in_model(), 0); }
+size_t ModelSaver::length() const { return result_index(tables_.in_model(), 0); }
 
-size_t ModelSaver::place_of(size_t table, uint32_t node) const {
+size_t ModelSaver::result_index(size_t table, uint32_t node) const {
   return 1 + (table * tables_.place().nodes + node) * kNumbersOfShard;
 }
 
@@ -81,7 +81,7 @@ std::vector<double> ModelSaver::step(uint32_t number, std::span<const double> su
   if (number > 0 && sums[0] > 0) {
     shards_.clear();
     drafts_.clear();
-    out[0] = 1;  // also in the steps that follow
+    out[0] = 1;  // pass the failure on to the following steps
     return out;
   }
   try {
@@ -90,10 +90,10 @@ std::vector<double> ModelSaver::step(uint32_t number, std::span<const double> su
       drafts_.clear();
       failure_.clear();
       write_shards(out);
-      if (leads() && bytes_ == 0) write_texts();
+      if (is_leader() && bytes_ == 0) write_texts();
     } else if (number == 1) {
       take_shards(sums);
-      if (leads()) {
+      if (is_leader()) {
         draft_manifest();
         remove_old_model();
       }
@@ -113,7 +113,7 @@ std::vector<double> ModelSaver::step(uint32_t number, std::span<const double> su
 
 void ModelSaver::finish(std::span<const double> sums) {
   if (!failure_.empty()) throw Error("the model was not saved: " + failure_);
-  if (sums[0] > 0 || !leads()) return;
+  if (sums[0] > 0 || !is_leader()) return;
   for (uint32_t n = 1; n < tables_.place().nodes; ++n) {
     if (is_there(folder_ + "/" + shard_of(0, n))) continue;
     drafts_.clear();
@@ -141,7 +141,7 @@ void ModelSaver::write_shards(std::span<double> out) {
     SafetensorsWriter& file = *shards_.back();
     content.feed([&](std::span<const std::byte> bytes) { file.write(bytes); });
     file.finish();
-    const auto numbers = out.subspan(place_of(t, rank), kNumbersOfShard);
+    const auto numbers = out.subspan(result_index(t, rank), kNumbersOfShard);
     numbers[0] = content.rows();
     numbers[1] = static_cast<double>(file.bytes());
     numbers[2] = file.crc32();
@@ -153,7 +153,7 @@ void ModelSaver::take_shards(std::span<const double> sums) {
     StoredTable& table = manifest_.tables[t];
     uint64_t rows = 0;
     for (uint32_t n = 0; n < tables_.place().nodes; ++n) {
-      const auto numbers = sums.subspan(place_of(t, n), kNumbersOfShard);
+      const auto numbers = sums.subspan(result_index(t, n), kNumbersOfShard);
       rows += static_cast<uint64_t>(numbers[0]);
       table.shards.push_back(
           {{shard_of(t, n), static_cast<uint64_t>(numbers[1]), static_cast<uint32_t>(numbers[2])},
@@ -166,8 +166,9 @@ void ModelSaver::take_shards(std::span<const double> sums) {
   }
 }
 
-// Removes only files that the old manifest names: the folder may hold the user's own files. The new
-// model may need some of them. If it has other files, the old one stays until the new one is whole.
+// Removes only files that the old manifest lists, because the folder may contain the user's own
+// files, and keeps those that the new model reuses. If no file names collide, the removal is
+// deferred until the new model is complete.
 void ModelSaver::remove_old_model() {
   const std::string path = folder_ + "/" + std::string(kManifestFile);
   old_.clear();
@@ -180,14 +181,15 @@ void ModelSaver::remove_old_model() {
     // Not our manifest, or a damaged one: remove it, but no files that it names.
   }
   const auto needed = manifest_.files();
-  bool is_apart = !old.tables.empty();
+  bool names_are_disjoint = !old.tables.empty();
   for (const StoredFile& file : old.files()) {
     if (std::find(needed.begin(), needed.end(), file) != needed.end()) continue;
     const auto same_name = [&](const StoredFile& n) { return n.name == file.name; };
-    is_apart = is_apart && std::none_of(needed.begin(), needed.end(), same_name);
+    names_are_disjoint =
+        names_are_disjoint && std::none_of(needed.begin(), needed.end(), same_name);
     old_.push_back(folder_ + "/" + file.name);
   }
-  if (is_apart) return;
+  if (names_are_disjoint) return;
   std::error_code error;
   fs::remove(path, error);
   if (error) throw Error("cannot replace " + path + ": " + error.message());
@@ -221,7 +223,7 @@ void ModelSaver::write_known() {
   };
   known_([&](std::string_view piece) {
     text += piece;
-    if (text.size() >= kPieceBytes) write();
+    if (text.size() >= kKnownBufferBytes) write();
   });
   write();
   if (stored.bytes == 0) return;

@@ -1,5 +1,6 @@
-// A finished model on disk: every node writes the rows that it owns, and readers put them together
-// again. manifest.h lists the files.
+// Saves a model that is distributed over several nodes, without gathering it on one of them. Every
+// node writes the rows that it owns as shards, and node 0 adds the manifest (manifest.h).
+// ModelReader puts the shards together again.
 #pragma once
 
 #include <cstdint>
@@ -18,41 +19,46 @@
 
 namespace hemiola {
 
-// One node's part in saving a model. The nodes go through kSteps steps together: after each step
-// the results of step() are added up over all nodes, so no node goes on before all are done. An old
-// model stays until the new one is on all disks.
+// One node's part in saving a model. The nodes go through kSteps steps in lockstep. After each step
+// the caller sums the results of step() over all nodes, which also acts as a barrier:
 //
-// Going through the steps again replaces the model.
+//   0. Each node writes its shards under temporary names.
+//   1. Node 0 drafts the manifest, and removes the old model if their file names collide.
+//   2. Each node renames its shards. finish() then publishes the manifest.
 //
-// REQUIRES: no worker trains from the first step to the end.
+// An old model thus stays until the new one is on all disks. Repeating the steps replaces the
+// model.
+//
+// REQUIRES: no worker trains from the first step until finish().
 class ModelSaver {
  public:
   static constexpr uint32_t kSteps = 3;
 
-  // `about`: without its tables. `known`: writes the text for ModelReader::known(), piece by piece;
-  // used on node 0 only.
+  // `about` is the manifest without its tables. `known` produces the text for ModelReader::known()
+  // incrementally, and is called on node 0 only.
   using KnownText = std::function<void(const std::function<void(std::string_view)>& write)>;
   ModelSaver(std::string folder, Manifest about, JobData data, const TableSet& tables,
              KnownText known = {}, const FileStore& store = disk());
 
-  // For models that are replaced while the run goes on: they have files of their own, so that one
-  // of them is always whole. Call it before the first step, on all nodes.
+  // Adds the epoch to the file names, for models that are replaced during the run, so that a
+  // complete model exists at all times. Call it on all nodes before the first step.
   void set_epoch(uint32_t epoch);
-  // On node 0: set_epoch() of the model in the folder; 0: there is none that has it.
+  // On node 0: returns the set_epoch() value of the model in the folder, or 0 if there is none.
   uint32_t epoch_there() const;
 
-  // On node 0, before any node takes the first step. Nodes that were taken for dead while they
-  // saved may wake: from now on they cannot touch the model.
+  // Call this on node 0 before any node takes the first step. A node that was removed from the job
+  // in the middle of saving may still be running; after this call it can no longer change the
+  // model.
   void fence();
 
   // How many numbers step() returns.
   size_t length() const;
 
-  // `sums`: the summed results of the last step. A node's result tells the others if it failed.
+  // `sums` holds the summed results of the previous step, through which nodes learn of a failure.
   std::vector<double> step(uint32_t number, std::span<const double> sums);
 
-  // Call this after the last step: node 0 writes the names and the manifest. Throws Error with
-  // what failed on this node; its part is then removed.
+  // Call this after the last step. Node 0 then publishes the names and the manifest. Throws Error
+  // if saving has failed on this node, whose files are then removed.
   void finish(std::span<const double> sums);
 
   const std::string& folder() const { return folder_; }
@@ -60,8 +66,8 @@ class ModelSaver {
   uint64_t bytes() const { return bytes_; }
 
  private:
-  bool leads() const { return tables_.place().self.value == 0; }
-  size_t place_of(size_t table, uint32_t node) const;
+  bool is_leader() const { return tables_.place().self.value == 0; }
+  size_t result_index(size_t table, uint32_t node) const;
   void write_shards(std::span<double> out);
   void take_shards(std::span<const double> sums);
   std::string shard_of(size_t table, uint32_t node) const;
@@ -79,9 +85,9 @@ class ModelSaver {
   uint32_t epoch_ = 0;
   std::vector<std::string> old_;  // files that no model needs once the new one is published
   std::vector<std::unique_ptr<SafetensorsWriter>> shards_;  // by table, until committed
-  Drafts drafts_;  // of the first node: the other files, the manifest last
+  Drafts drafts_;  // on node 0: the remaining files, with the manifest last
   std::string failure_;
-  std::optional<std::string> fenced_;  // the manifest in the folder at that time
+  std::optional<std::string> fenced_;  // the folder's manifest when fence() was called
   uint64_t bytes_ = 0;
 };
 

@@ -18,7 +18,7 @@ uint32_t number_at(std::span<const std::byte> numbers, size_t at) {
   return number;
 }
 
-// By key; nullptr: nobody holds the row.
+// Returns the freshest copy of each row by key, or nullptr if no survivor holds it.
 std::vector<const std::byte*> freshest_rows(const std::deque<SafetensorsFile>& files, size_t table,
                                             const TableSpec& spec) {
   std::vector<const std::byte*> best(spec.rows);

@@ -1,6 +1,7 @@
-// An emergency checkpoint, of nodes that cannot agree on anything: some are lost, and the
-// membership store is away. Each survivor writes what it holds to a file, and the first one puts
-// the files together. The result is an ordinary checkpoint of tables.
+// Emergency checkpoints. If nodes have failed while the membership store is unreachable, the
+// survivors cannot agree on a new membership and must stop. To keep their progress, each survivor
+// writes the rows that it holds to a file, and the first survivor merges the files into an ordinary
+// checkpoint of tables.
 #pragma once
 
 #include <cstdint>
@@ -12,25 +13,26 @@
 
 namespace hemiola {
 
-// What one survivor holds.
+// The rows that one survivor holds.
 struct Remains {
   struct Table {
     std::vector<uint32_t> keys;
-    std::vector<uint32_t> freshness;  // of two rows with one key the fresher counts
+    std::vector<uint32_t> freshness;  // if survivors have the same key, the highest value wins
     std::vector<float> rows;
 
     void add(Key key, uint32_t fresh, std::span<const float> row);
   };
   std::vector<Table> tables;
-  uint32_t speaks_for = 1;  // nodes: all rows that they have changed are here
+  uint32_t speaks_for = 1;  // the number of nodes whose updates are all contained here
 };
 
 // Throws Error.
 void write_remains(const std::string& path, const Remains& remains);
 
-// Makes the next checkpoint in `folder` of these files, and returns its path. `manifest`: without
-// files and number. Rows that nobody holds have their initial values. Throws Error if the files
-// do not speak for all manifest.nodes, or if the folder has a checkpoint of a later pass.
+// Merges these files into the next checkpoint in `folder` and returns its path. The files and the
+// sequence number of `manifest` are filled in here. Rows that no survivor holds get their initial
+// values. Throws Error if the files do not cover all manifest.nodes, or if the folder already has a
+// checkpoint of a later pass.
 std::string rescue(const std::string& folder, const std::vector<std::string>& files,
                    Manifest manifest, const JobData& data);
 

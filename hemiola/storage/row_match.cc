@@ -6,8 +6,8 @@
 namespace hemiola {
 namespace {
 
-// Ids that are whole numbers have no names, until the data have another id: then "user 17" is the
-// name of the user who was row 17.
+// A table may be saved without names if its ids are row numbers. If the current data have names,
+// "user 17" then refers to the saved row 17.
 uint32_t number_in(std::string_view name, const std::string& kind) {
   if (name.starts_with(kind + " ")) name.remove_prefix(kind.size() + 1);
   uint32_t number = 0;
@@ -39,7 +39,7 @@ RowMatch::RowMatch(std::span<const RowKind> saved, const Dictionary& names, cons
   uint32_t previous = 0, saved_previous = 0;  // of the kind before
   for (size_t k = 0; k < saved.size(); ++k) {
     const RowKind& kind = now.kinds[k];
-    // Its place within the kind.
+    // Returns the saved position, within this kind, of the kind's current row i.
     const auto place = [&](uint32_t i) -> uint32_t {
       if (kind.name.empty()) {
         const uint32_t row = rows_[previous + i];

@@ -1,4 +1,5 @@
-// Finds the rows of a saved table among those that the job has now.
+// When the training data change, the same user or word may get another row number. RowMatch maps
+// the job's current rows to the rows of a saved table by their names (row_names.h).
 #pragma once
 
 #include <cstdint>
@@ -15,19 +16,20 @@ class RowMatch {
  public:
   static constexpr uint32_t kNew = UINT32_MAX;
 
-  // Every row is where it was.
+  // The identity mapping.
   RowMatch() = default;
-  // `names`: of the saved rows; empty if they have only numbers, which then count within a kind.
+  // `names` are the names of the saved rows. If it is empty, rows are matched by their position
+  // within their kind.
   RowMatch(std::span<const RowKind> saved, const Dictionary& names, const JobTable& now);
 
   // The row's number in the saved table, or kNew.
   uint32_t saved(uint32_t row) const { return rows_.empty() ? row : rows_[row]; }
   bool same() const { return rows_.empty(); }
   bool finds_none() const { return !same() && found_ == 0; }
-  // Of the saved rows; 0 if all are where they were.
+  // How many of the saved rows were matched; 0 for the identity mapping.
   uint32_t found() const { return found_; }
 
-  // "212 new entities, 3 are gone"; empty if all rows are there, in whatever order.
+  // For example "212 new entities, 3 are gone". Empty if only the order of the rows has changed.
   const std::string& text() const { return text_; }
 
  private:

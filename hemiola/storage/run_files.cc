@@ -21,7 +21,7 @@ bool is_number(std::string_view text) {
   return !text.empty() && text.find_first_not_of("0123456789") == text.npos;
 }
 
-// TABLE.N.safetensors, or a file that was being written: NAME.partPROCESS-N.
+// Whether this is a shard (TABLE.N.safetensors) or a temporary file (NAME.partPROCESS-N).
 bool is_left_over(std::string_view name) {
   const size_t part = name.rfind(".part"), dash = name.rfind('-');
   if (part != name.npos && dash != name.npos && dash > part + 5) {
@@ -42,7 +42,7 @@ Manifest manifest_in(const std::string& folder) {
   }
 }
 
-// As `hemiola export` names files.
+// The names that `hemiola export` gives to its files.
 std::set<std::string> names_of_exports(const Manifest& model) {
   std::set<std::string> names;
   for (const StoredTable& table : model.tables) {

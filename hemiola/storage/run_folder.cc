@@ -27,20 +27,20 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr const char* kRuns = "runs";
-// What a run makes before its first result.
-constexpr const char* kFirst[] = {"/metrics.jsonl", "/checkpoints"};
-// Processes that were killed take a moment to let go of their locks.
+// The files that a run creates before it has any result.
+constexpr const char* kInitialFiles[] = {"/metrics.jsonl", "/checkpoints"};
+// Killed processes take a moment to release their locks.
 constexpr std::chrono::milliseconds kLockPoll(50);
 constexpr int kLockAttempts = 100;
 
-// 0: the name is no number.
+// Returns the number of a run folder, or 0 if its name is not a number.
 uint32_t number_of(const std::string& path) {
   const std::string name = fs::path(path).filename();
   uint32_t number = 0;
   return parse_all(name, number) && name[0] != '0' ? number : 0;
 }
 
-// In `runs`, the largest first.
+// Returns the run numbers in `runs`, largest first.
 std::vector<uint32_t> numbers_in(const std::string& runs) {
   std::vector<uint32_t> numbers;
   for (const std::string& name : names_in(runs)) {
@@ -70,7 +70,7 @@ std::string new_mark() {
   return text;
 }
 
-// Others may begin and remove runs at the same time, so the last one to look is right.
+// Other processes may begin and remove runs concurrently, so repeat until the link is up to date.
 void link_latest(const std::string& runs) {
   const std::string link = runs + "/latest", draft = link + "." + new_mark();
   for (;;) {
@@ -89,8 +89,9 @@ void link_latest(const std::string& runs) {
 
 std::string lock_in(const std::string& folder) { return folder + "/lock"; }
 
-// Locks of an open file: unlike flock they turn from exclusive to shared in one step, and can be
-// looked for. A file system that knows none grants all.
+// Uses open file description locks. Unlike flock, they can be downgraded from exclusive to shared
+// atomically, and can be tested without being taken. On a file system without locks, every request
+// succeeds.
 bool lock(int file, int command, short type) {
   struct flock range {};
   range.l_type = type;
@@ -102,16 +103,16 @@ bool lock(int file, int command, short type) {
   if (command == F_OFD_GETLK) return result != 0 || range.l_type == F_UNLCK;
   return result == 0 || (errno != EAGAIN && errno != EACCES);
 }
-bool lock_alone(int file) { return lock(file, F_OFD_SETLK, F_WRLCK); }
+bool lock_exclusively(int file) { return lock(file, F_OFD_SETLK, F_WRLCK); }
 
-// It may have been killed before it had written anything.
+// A run may have been killed before it wrote any result.
 bool is_run(const std::string& folder) { return was_run_in(folder) || has_run(folder); }
 
-std::string alive(const std::string& folder) {
+std::string still_running_text(const std::string& folder) {
   return "the run in " + folder + " is alive: wait until it has ended, or stop it";
 }
 
-std::string occupied(const std::string& folder) {
+std::string occupied_text(const std::string& folder) {
   return "there is a run in " + folder +
          " already: continue it with `train --resume`, or name another folder with --out";
 }
@@ -124,39 +125,39 @@ RunFolder::RunFolder(RunFolder&& other) noexcept
     : path_(std::move(other.path_)),
       mark_(std::move(other.mark_)),
       lock_(std::exchange(other.lock_, -1)),
-      made_(other.made_),
-      theirs_(std::move(other.theirs_)) {}
+      created_(other.created_),
+      preexisting_(std::move(other.preexisting_)) {}
 
 RunFolder::~RunFolder() {
   if (lock_ < 0) return;
   const bool is_numbered = number_of(path_) > 0;
-  if (!has_run(path_) && lock_alone(lock_)) {
+  if (!has_run(path_) && lock_exclusively(lock_)) {
     std::error_code ignored;
-    for (const char* name : kFirst) {
-      if (!theirs_.contains(name)) fs::remove(path_ + name, ignored);
+    for (const char* name : kInitialFiles) {
+      if (!preexisting_.contains(name)) fs::remove(path_ + name, ignored);
     }
     remove_job_of_run(path_);
     fs::remove(lock_in(path_), ignored);
-    if (made_ || is_numbered) fs::remove(path_, ignored);
+    if (created_ || is_numbered) fs::remove(path_, ignored);
     if (is_numbered) link_latest(folder_of(path_));
   }
   ::close(lock_);
 }
 
-// Makes the folder if need be, and locks it. False: others hold the lock; with `wait` this process
-// shares it with them.
+// Creates the folder if necessary and locks it exclusively. Returns false if other processes hold
+// the lock, in which case this process shares it with them if `wait` is set.
 bool RunFolder::open(bool wait) {
   check_run_folder(path_);
   for (;;) {
     std::error_code error;
-    made_ = fs::create_directories(path_, error) || made_;
+    created_ = fs::create_directories(path_, error) || created_;
     if (error)
       throw DiskError("cannot make the folder " + path_ + ": " + error.message(), error.value());
     const std::string file = lock_in(path_);
     lock_ = ::open(file.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0666);
-    if (lock_ < 0 && errno == ENOENT) continue;  // somebody removes the folder
+    if (lock_ < 0 && errno == ENOENT) continue;  // another process is removing the folder
     if (lock_ < 0) throw Error("cannot write " + file + ": " + error_text(errno));
-    const bool alone = lock_alone(lock_);
+    const bool alone = lock_exclusively(lock_);
     if (!alone && wait) lock(lock_, F_OFD_SETLKW, F_RDLCK);
     struct stat mine {};
     struct stat there {};
@@ -170,8 +171,8 @@ bool RunFolder::open(bool wait) {
       ::close(std::exchange(lock_, -1));  // so that the file stays
       throw;
     }
-    for (const char* name : kFirst) {
-      if (alone && is_there(path_ + name)) theirs_.insert(name);
+    for (const char* name : kInitialFiles) {
+      if (alone && is_there(path_ + name)) preexisting_.insert(name);
     }
     if (still_there && (alone || wait)) return alone;
     ::close(std::exchange(lock_, -1));
@@ -179,8 +180,8 @@ bool RunFolder::open(bool wait) {
   }
 }
 
-// REQUIRES: this process has the lock alone. It shares it from now on.
-void RunFolder::settle(const std::string& mark) {
+// Writes the mark and downgrades the lock to shared. REQUIRES: the lock is held exclusively.
+void RunFolder::write_mark_and_share(const std::string& mark) {
   const std::string text = mark + "\n";
   if (mark != mark_ && (::ftruncate(lock_, 0) != 0 ||
                         ::pwrite(lock_, text.data(), text.size(), 0) < 0 || ::fsync(lock_) != 0)) {
@@ -191,7 +192,7 @@ void RunFolder::settle(const std::string& mark) {
 }
 
 RunFolder RunFolder::next(const std::string& runs) {
-  std::error_code error;  // join() names it
+  std::error_code error;  // join() reports a failure
   fs::create_directories(runs, error);
   uint32_t number = newest_in(runs) + 1;
   // Only one process can make a folder, also where there are no locks.
@@ -200,20 +201,20 @@ RunFolder RunFolder::next(const std::string& runs) {
 }
 
 RunFolder RunFolder::begin(const std::string& folder) {
-  if (has_run(folder) && !is_alive(folder)) throw Error(occupied(folder));
+  if (has_run(folder) && !is_alive(folder)) throw Error(occupied_text(folder));
   RunFolder run(folder);
-  if (!run.open(false)) throw Error(alive(folder));
-  run.settle(new_mark());
+  if (!run.open(false)) throw Error(still_running_text(folder));
+  run.write_mark_and_share(new_mark());
   return run;
 }
 
 RunFolder RunFolder::resume(const std::string& folder) {
   RunFolder run(folder);
   for (int attempts = 0; !run.open(false); ++attempts) {
-    if (attempts == kLockAttempts) throw Error(alive(folder));
+    if (attempts == kLockAttempts) throw Error(still_running_text(folder));
     std::this_thread::sleep_for(kLockPoll);
   }
-  run.settle(run.mark_.empty() ? new_mark() : run.mark_);
+  run.write_mark_and_share(run.mark_.empty() ? new_mark() : run.mark_);
   return run;
 }
 
@@ -223,12 +224,12 @@ RunFolder RunFolder::join(const std::string& folder, const std::string& mark) {
     const bool alone = run.open(true);
     const uint32_t number = number_of(path);
     const bool is_free = alone && !has_run(path);
-    if (alone && (is_free || run.mark_ == mark)) run.settle(mark);
+    if (alone && (is_free || run.mark_ == mark)) run.write_mark_and_share(mark);
     if (run.mark_ == mark) {
       if (number > 0) link_latest(folder_of(path));
       return run;
     }
-    if (number == 0) throw Error(occupied(path));
+    if (number == 0) throw Error(occupied_text(path));
     path = numbered(folder_of(path), number + 1);
   }
 }
@@ -236,9 +237,9 @@ RunFolder RunFolder::join(const std::string& folder, const std::string& mark) {
 void RunFolder::remove(const std::string& folder) {
   if (!was_run_in(folder)) throw Error("there is no run in " + folder);
   RunFolder run(folder);
-  if (!run.open(false)) throw Error(alive(folder));
-  run.made_ = true;
-  run.theirs_.clear();
+  if (!run.open(false)) throw Error(still_running_text(folder));
+  run.created_ = true;
+  run.preexisting_.clear();
   const std::string checkpoints = folder + "/checkpoints";
   for (const CheckpointPlace& c : checkpoints_in(checkpoints)) remove_checkpoint(c.path, disk());
   std::error_code error;
@@ -307,16 +308,16 @@ std::vector<std::string> runs_in(const std::string& folder) {
   return runs;
 }
 
-std::string run_meant(const std::string& said,
+std::string run_meant(const std::string& name,
                       const std::function<bool(const std::string&)>& fits) {
   std::string newest;
-  for (const std::string& place : {std::string(kRuns) + "/" + said, said}) {
+  for (const std::string& place : {std::string(kRuns) + "/" + name, name}) {
     for (const std::string& run : runs_in(place)) {
       if (fits(run)) return run;
       if (newest.empty()) newest = run;
     }
   }
-  return newest.empty() ? said : newest;
+  return newest.empty() ? name : newest;
 }
 
 bool has_model(const std::string& folder) {

@@ -13,10 +13,10 @@
 namespace hemiola {
 namespace {
 
-double share_of(Key key) { return static_cast<double>(mix(key.value) >> 40); }
+double checksum_term(Key key) { return static_cast<double>(mix(key.value) >> 40); }
 
 // Collects the state of a strategy, by name.
-class Named final : public StateFields {
+class StrategyState final : public StateFields {
  public:
   std::vector<std::pair<std::string, std::span<const float>>> vectors;
   TextPairs numbers;
@@ -40,16 +40,16 @@ class Named final : public StateFields {
 
 }  // namespace
 
-double values_print(float* replica, const ReplicaLayout& layout) {
-  uint64_t print = 0;
+double hash_of_values(float* replica, const ReplicaLayout& layout) {
+  uint64_t hash = 0;
   layout.for_each_run(replica, [&](const float* values, size_t, size_t n) {
-    print = mix(print, fingerprint_of({values, n}));
+    hash = mix(hash, fingerprint_of({values, n}));
   });
-  return static_cast<double>(print >> 11);
+  return static_cast<double>(hash >> 11);
 }
 
-// Remembers where rows that may move are now: they stay readable there until workers tick, even if
-// another node becomes their owner.
+// Records the current addresses of rows that may migrate. A row stays readable at that address
+// until the workers advance their clocks, even if another node becomes its owner.
 ShardContent::ShardContent(const TableSet& tables, TableId table) {
   const Rows& rows = *tables.holding(table).front();
   const TableSpec& spec = rows.options().model();
@@ -59,7 +59,7 @@ ShardContent::ShardContent(const TableSet& tables, TableId table) {
   const auto note = [&](Key key, std::span<const float> row) {
     keys->push_back(key);
     if (!by_key) places->push_back(row.data());
-    key_sum_ += share_of(key);
+    key_sum_ += checksum_term(key);
   };
   for (const auto& held : tables.holding(table)) {
     held->for_each_owned(
@@ -94,11 +94,11 @@ ShardContent::ShardContent(const ReplicaSet& replicas,
     add_replica((whole ? "worker." : "state.") + std::to_string(worker.value) + ".",
                 replicas.of(worker).rows(), layout, whole ? Columns::all : Columns::state);
   }
-  if (place.self.value == 0 && values_print(replicas.mean(), layout) !=
-                                   values_print(replicas.of(WorkerId{0}).rows(), layout)) {
+  if (place.self.value == 0 && hash_of_values(replicas.mean(), layout) !=
+                                   hash_of_values(replicas.of(WorkerId{0}).rows(), layout)) {
     add_replica("mean.", replicas.mean(), layout, Columns::values);
   }
-  Named named;
+  StrategyState named;
   keep(named);
   metadata_ = std::move(named.numbers);
   for (const auto& [name, values] : named.vectors) {
@@ -129,7 +129,7 @@ void ShardContent::add(std::string name, DType type, std::vector<uint64_t> shape
 
 double ShardContent::key_sum_of_all(uint32_t rows) {
   double sum = 0;
-  for (uint32_t k = 0; k < rows; ++k) sum += share_of(Key{k});
+  for (uint32_t k = 0; k < rows; ++k) sum += checksum_term(Key{k});
   return sum;
 }
 
@@ -152,14 +152,14 @@ void ShardFile::send(const std::shared_ptr<ShardFile>& file, const ShardContent&
     file->open(tensors, metadata);
   });
   Background::Buffer buffer = background.buffer();
-  const auto hand_on = [&] {
+  const auto post_buffer = [&] {
     background.post([file](const Background::Buffer& full) { file->write(full); },
                     std::move(buffer));
   };
   content.feed([&](std::span<const std::byte> bytes) {
     while (!bytes.empty()) {
       if (buffer.size() == background.buffer_bytes()) {
-        hand_on();
+        post_buffer();
         buffer = background.buffer();
       }
       const size_t n = std::min(bytes.size(), background.buffer_bytes() - buffer.size());
@@ -167,7 +167,7 @@ void ShardFile::send(const std::shared_ptr<ShardFile>& file, const ShardContent&
       bytes = bytes.subspan(n);
     }
   });
-  hand_on();
+  post_buffer();
 }
 
 void ShardFile::open(const std::vector<TensorInfo>& tensors, const TextPairs& metadata) {

@@ -1,4 +1,6 @@
-// What one node writes of a model or of a checkpoint, file by file.
+// The files that one node contributes to a model or a checkpoint. ShardContent describes the
+// tensors of a file and streams their bytes directly from the tables or replicas. ShardFile writes
+// such a stream in the background.
 #pragma once
 
 #include <cstdint>
@@ -17,11 +19,11 @@
 
 namespace hemiola {
 
-// Gets pieces of data in order.
+// Receives consecutive chunks of data.
 using Sink = std::function<void(std::span<const std::byte>)>;
 
-// A hash of a replica without the optimiser's state, exact in a double.
-double values_print(float* replica, const ReplicaLayout& layout);
+// A hash of a replica's values, without the optimiser's state, that a double represents exactly.
+double hash_of_values(float* replica, const ReplicaLayout& layout);
 
 // The tensors of a file. REQUIRES: no worker trains from the constructor until feed() has returned.
 class ShardContent {
@@ -33,19 +35,21 @@ class ShardContent {
   //   state    f32 [rows, state columns], if there are any
   ShardContent(const TableSet& tables, TableId table);
 
-  // The replicas of this node's workers, and the scheme's state: `keep` passes its fields on.
+  // The replicas of this node's workers, and the averaging scheme's state, whose fields `keep`
+  // visits:
   //
   //   worker.W.TABLE    f32 [rows, row length]  the optimiser's state is at the end of a row
   //   mean.TABLE        f32 [rows, columns]     on node 0: the mean of all replicas
   //   average.NAME      f32 [length]            residuals, momentum
   //
-  // Numbers of the scheme are in the file's metadata, as "average.NAME".
+  // Scalar fields of the scheme are stored in the file's metadata as "average.NAME".
   //
-  // `alike`: all replicas have the same values. Then workers but the first have only
+  // If `alike` is set, all replicas have the same values, and workers other than the first store
+  // only
   //
   //   state.W.TABLE     f32 [rows, state columns], if there are any
   //
-  // The mean is left out where it has the values of the first worker.
+  // The mean is omitted if it equals the first worker's values.
   ShardContent(const ReplicaSet& replicas, const std::function<void(StateFields&)>& keep,
                bool alike);
 
@@ -55,9 +59,9 @@ class ShardContent {
   const std::vector<TensorInfo>& tensors() const { return tensors_; }
   const TextPairs& metadata() const { return metadata_; }
 
-  // Of a table's: how many, and for rows that may move a checksum of their keys, exact in a double.
-  // If the sum over all nodes is key_sum_of_all(), almost certainly each row is on exactly one
-  // node.
+  // For a table: the number of rows, and a checksum of their keys that a double represents exactly.
+  // If the checksums of all nodes add up to key_sum_of_all(), then almost certainly every row is on
+  // exactly one node, even though rows may migrate.
   uint32_t rows() const { return rows_; }
   double key_sum() const { return key_sum_; }
   static double key_sum_of_all(uint32_t rows);
@@ -84,7 +88,8 @@ class ShardFile {
  public:
   ShardFile(std::string path, const FileStore& store) : path_(std::move(path)), store_(store) {}
 
-  // Returns when all is copied. Takes a shared_ptr, because the background keeps using the file.
+  // Returns once the content has been copied into buffers. The background thread shares the
+  // ownership of `file`.
   static void send(const std::shared_ptr<ShardFile>& file, const ShardContent& content,
                    Background& background);
 

@@ -10,7 +10,7 @@ namespace {
 
 constexpr uint64_t kNowhere = UINT64_MAX;
 
-// Copies the i-th piece of the data, which is as long as `out` and may have any address.
+// Copies the start of the i-th record of `length` elements into `out`. The data may be unaligned.
 template <class T>
 void take(std::span<const std::byte> data, size_t i, size_t length, std::span<T> out) {
   std::memcpy(out.data(), data.data() + i * length * sizeof(T), out.size_bytes());
@@ -26,7 +26,7 @@ uint32_t key_at(std::span<const std::byte> keys, size_t i) {
 
 StoredRows::StoredRows(const std::string& folder, const StoredTable& table) : table_(table) {
   for (const Shard& s : table_.shards) shards_.push_back(open(folder + "/" + s.file.name, s));
-  if (!in_turn()) index(folder);
+  if (!is_round_robin()) index(folder);
 }
 
 StoredRows::OpenShard StoredRows::open(const std::string& path, const Shard& shard) const {
@@ -46,7 +46,7 @@ StoredRows::OpenShard StoredRows::open(const std::string& path, const Shard& sha
   return open;
 }
 
-bool StoredRows::in_turn() const {
+bool StoredRows::is_round_robin() const {
   for (size_t s = 0; s < shards_.size(); ++s) {
     const size_t rows = table_.shards[s].rows;
     if (rows != (table_.rows + shards_.size() - 1 - s) / shards_.size()) return false;

@@ -1,4 +1,4 @@
-// The rows of a saved table: any row by its key, from the shards.
+// Looks up the rows of a saved table by key, whichever shard they are in.
 #pragma once
 
 #include <cstdint>
@@ -12,14 +12,15 @@
 
 namespace hemiola {
 
-// Files are mapped, so only what is read takes memory; and if rows had moved between nodes, 8 bytes
-// for each row.
+// The files are memory-mapped, so only the rows that are read take memory. Unless the rows are
+// distributed round-robin over the shards, an index takes another 8 bytes per row.
 class StoredRows {
  public:
   // REQUIRES: the files are verified. Throws Error if they contradict the manifest.
   StoredRows(const std::string& folder, const StoredTable& table);
 
-  // Copies the beginning of the row: its values, then the optimiser's state.
+  // Fills `row` with a prefix of the stored row, which has the values and then the optimiser's
+  // state.
   void copy(uint32_t key, std::span<float> row) const;
 
  private:
@@ -29,7 +30,7 @@ class StoredRows {
   };
 
   OpenShard open(const std::string& path, const Shard& shard) const;
-  bool in_turn() const;
+  bool is_round_robin() const;
   void index(const std::string& folder);
 
   StoredTable table_;

@@ -1,5 +1,6 @@
-// What threads ask of the file machine: a node for a file, or the machine for the next request of
-// another node.
+// The messages of the file transfer protocol, and the calls through which threads use the node's
+// FileStateMachine (state_machine.h). A client thread posts AskFile. A server thread alternates
+// between NextFileRequest and AnswerFile.
 #pragma once
 
 #include <optional>
@@ -10,15 +11,15 @@
 
 namespace hemiola {
 
-// Whoever asks waits for the answer before it asks again, and repeats a request if the link breaks.
-// So each can be done twice.
+// A client waits for the answer before it sends its next request, and resends a request after a
+// connection breaks. Every request must therefore be idempotent.
 struct FileRequest {
   enum class What : uint8_t {
     read,    // up to `size` bytes from `offset` on
-    create,  // a new file, from its beginning
-    write,   // `bytes` at `offset`, where the file ends
-    commit,  // the file is whole
-    gone     // not a request: the node is gone, and with it what it has not committed
+    create,  // start a new file
+    write,   // append `bytes`; `offset` is the size so far
+    commit,  // the file is complete
+    gone     // local only: discard the uncommitted files of a departed node
   };
   What what{};
   std::string name;
@@ -34,7 +35,7 @@ struct FileAnswer {
   // As `file_size`: the file does not exist yet, and the request should be repeated later.
   static constexpr uint64_t kNotReady = UINT64_MAX;
 
-  std::string error;       // empty: done
+  std::string error;       // empty on success
   uint64_t file_size = 0;  // of the file that is read
   Bytes bytes;
 
@@ -48,21 +49,22 @@ struct FileCall : Call {
   Op op;
 };
 
-// Whichever node has a link to this one; at first that is the leader.
+// Addresses any connected node. For a node that is joining a running job, that is the leader.
 inline constexpr NodeId kAnyNode{UINT32_MAX};
 
-// Fails if the other node leaves the job first; for kAnyNode another one is asked then.
+// Sends a request and waits for the answer. The call fails if the other node leaves the job first,
+// except that a request to kAnyNode is then sent to another node.
 struct AskFile : FileCall {
   AskFile() : FileCall(Op::ask) {}
   NodeId to;
-  // False: it also fails when the link breaks, and when the membership changes and no answer comes.
-  // A worker must not wait longer, because its end is awaited.
+  // If false, the call also fails when the connection breaks, or when no answer comes within a few
+  // seconds during a membership change. The caller can then try another node.
   bool patient = true;
   FileRequest request;
   FileAnswer answer;  // result
 };
 
-// Waits for a request of any node. Each must be answered, but for `gone`.
+// Waits for a request from any node. Every request except `gone` must be answered with AnswerFile.
 struct NextFileRequest : FileCall {
   NextFileRequest() : FileCall(Op::next) {}
   NodeId from;  // results

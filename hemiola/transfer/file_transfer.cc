@@ -15,7 +15,7 @@ namespace {
 
 using What = FileRequest::What;
 
-// Up to `size` bytes from `offset` on, and the file's size.
+// Reads up to `size` bytes from `offset` on, and also returns the file's size.
 FileAnswer read_part(const std::string& path, uint64_t offset, uint32_t size) {
   const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
   if (fd < 0) throw Error("cannot read " + path + ": " + error_text(errno));
@@ -31,7 +31,7 @@ FileAnswer read_part(const std::string& path, uint64_t offset, uint32_t size) {
     if (n > 0) {
       got += static_cast<size_t>(n);
     } else if (n == 0 || errno != EINTR) {
-      error = n == 0 ? EIO : errno;  // it has become shorter
+      error = n == 0 ? EIO : errno;  // EIO: the file has shrunk
     }
   }
   ::close(fd);
@@ -113,7 +113,7 @@ void FileServer::serve() {
       if (next.request.what != What::gone) ask_(reply);
     }
   } catch (const JobEnded&) {
-    growing_.clear();
+    uploads_.clear();
   }
 }
 
@@ -128,9 +128,9 @@ FileAnswer FileServer::answer(NodeId from, const FileRequest& request) {
       }
       case What::create:
         if (!sent_) throw Error("this node takes no files");
-        whole_.erase(key);
-        growing_.erase(key);
-        growing_[key].file = std::make_unique<Publisher>(sent_(request.name), store_);
+        committed_.erase(key);
+        uploads_.erase(key);
+        uploads_[key].file = std::make_unique<Publisher>(sent_(request.name), store_);
         break;
       case What::write:
         write(key, request);
@@ -139,35 +139,35 @@ FileAnswer FileServer::answer(NodeId from, const FileRequest& request) {
         commit(key);
         break;
       case What::gone:
-        std::erase_if(growing_, [&](const auto& at) { return at.first.first == from; });
-        std::erase_if(whole_, [&](const Key& at) { return at.first == from; });
+        std::erase_if(uploads_, [&](const auto& at) { return at.first.first == from; });
+        std::erase_if(committed_, [&](const Key& at) { return at.first == from; });
         break;
     }
   } catch (const Error& error) {
-    growing_.erase(key);
+    uploads_.erase(key);
     return {error.what(), 0, {}};
   }
   return {};
 }
 
 void FileServer::write(const Key& key, const FileRequest& request) {
-  const auto at = growing_.find(key);
+  const auto at = uploads_.find(key);
   const uint64_t end = request.offset + request.bytes.size();
-  if (at == growing_.end() || request.offset > at->second.size) {
+  if (at == uploads_.end() || request.offset > at->second.size) {
     throw Error(request.name + " was not sent from its beginning");
   }
-  if (end <= at->second.size) return;  // done before
+  if (end <= at->second.size) return;  // a repeated request
   at->second.file->write(request.bytes.data(), request.bytes.size());
   at->second.size = end;
 }
 
 void FileServer::commit(const Key& key) {
-  if (whole_.contains(key)) return;
-  const auto at = growing_.find(key);
-  if (at == growing_.end()) throw Error(key.second + " was not sent from its beginning");
+  if (committed_.contains(key)) return;
+  const auto at = uploads_.find(key);
+  if (at == uploads_.end()) throw Error(key.second + " was not sent from its beginning");
   at->second.file->commit();
-  growing_.erase(at);
-  whole_.insert(key);
+  uploads_.erase(at);
+  committed_.insert(key);
 }
 
 }  // namespace hemiola

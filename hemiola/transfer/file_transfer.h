@@ -1,8 +1,11 @@
-// Files travel between nodes, in chunks, over the links that the nodes have anyway. One node serves
-// files; the others fetch them from it and send files to it.
+// Copies files between nodes that have no shared file system, in chunks, over the job's existing
+// connections. A node runs a FileServer, and other nodes use a FileTransfer to download files from
+// it or upload files to it. A file appears complete or not at all, whichever node fails meanwhile.
 //
-// All functions block, so they belong into threads that are no workers (Node::call). A file appears
-// whole or not at all, whoever dies meanwhile.
+//   FileServer(ask, files_in("/data")).serve();              // in a thread of node 0
+//   FileTransfer(ask, NodeId{0}).fetch("a.bin", "/tmp/a");  // in a thread of another node
+//
+// All methods block, so call them from background threads (Node::call), never from the event loop.
 #pragma once
 
 #include <functional>
@@ -17,22 +20,23 @@
 
 namespace hemiola {
 
-// Posts the call to the node's loop and waits until it is done, as WorkerPort::call and Node::call.
+// Posts a call to the node's event loop and waits for its completion, like Node::call.
 using Ask = std::function<void(Call&)>;
 
 inline constexpr uint32_t kFileChunk = 1 << 20;
 
-// Thread safety: one thread; several carriers may work at the same time.
+// Thread safety: each object is for one thread, but several objects may be used concurrently.
 class FileTransfer {
  public:
   // `server`: the node that serves, or kAnyNode.
   FileTransfer(Ask ask, NodeId server, const FileStore& store = disk())
       : ask_(std::move(ask)), server_(server), store_(store) {}
 
-  // Both throw Error if a disk fails or the other node leaves the job, and JobEnded.
+  // Both throw Error if a disk fails or the other node leaves the job, and JobEnded if the job
+  // ends.
   void fetch(const std::string& name, const std::string& to_path) const;
   void send(const std::string& path, const std::string& name) const;
-  // The content of a small file.
+  // Returns the content of a file of at most kFileChunk bytes.
   std::string read(const std::string& name) const;
   // Reads up to kFileChunk bytes from `offset` on. See AskFile for `patient`.
   FileAnswer read_chunk(const std::string& name, uint64_t offset, bool patient) const;
@@ -48,12 +52,13 @@ class FileTransfer {
 // Maps a name to a local path, and throws Error if other nodes may not access that file. For reads,
 // an empty path means that the file is not ready yet (FileAnswer::kNotReady).
 using FilePlaces = std::function<std::string(const std::string& name)>;
-// All names below the folder.
+// Resolves relative names inside the folder and rejects all others.
 FilePlaces files_in(std::string folder);
 
 class FileServer {
  public:
-  // `sent`: where files go that others send; empty: none are taken.
+  // `fetched` locates the files that other nodes download, and `sent` the files that they upload.
+  // If `sent` is empty, uploads are refused.
   FileServer(Ask ask, FilePlaces fetched, FilePlaces sent = {}, const FileStore& store = disk())
       : ask_(std::move(ask)), fetched_(std::move(fetched)), sent_(std::move(sent)), store_(store) {}
 
@@ -64,7 +69,7 @@ class FileServer {
 
  private:
   using Key = std::pair<NodeId, std::string>;
-  struct Growing {
+  struct Upload {
     std::unique_ptr<Publisher> file;
     uint64_t size = 0;
   };
@@ -76,8 +81,8 @@ class FileServer {
   const FilePlaces fetched_;
   const FilePlaces sent_;
   const FileStore& store_;
-  std::map<Key, Growing> growing_;
-  std::set<Key> whole_;  // committed
+  std::map<Key, Upload> uploads_;
+  std::set<Key> committed_;
 };
 
 }  // namespace hemiola

@@ -13,22 +13,22 @@ namespace hemiola {
 
 SendingStore::~SendingStore() {
   std::error_code ignored;
-  if (!folders_.empty()) std::filesystem::remove(sign_of(self_), ignored);
-  // The inner ones first; one that is not empty stays.
+  if (!folders_.empty()) std::filesystem::remove(marker_of(self_), ignored);
+  // Remove inner folders first. A folder that is not empty is kept.
   for (auto at = emptied_.rbegin(); at != emptied_.rend(); ++at) ::rmdir(at->c_str());
 }
 
-std::string SendingStore::sign_of(const Member& member) const {
+std::string SendingStore::marker_of(const Member& member) const {
   return folders_.at("run/") + "/.node-" + std::to_string(member.node.value);
 }
 
-// Where the sign cannot be written, others send their files, which does no harm.
+// If the marker cannot be written, other nodes upload their files, which is harmless.
 void SendingStore::enter(const std::string& run, const std::string& checkpoints) {
   const std::lock_guard lock(mutex_);
   std::error_code ignored;
-  if (!folders_.empty()) std::filesystem::remove(sign_of(self_), ignored);
+  if (!folders_.empty()) std::filesystem::remove(marker_of(self_), ignored);
   folders_ = {{"checkpoints/", checkpoints}, {"run/", run}};
-  std::ofstream(sign_of(self_)) << self_.instance;
+  std::ofstream(marker_of(self_)) << self_.instance;
 }
 
 void SendingStore::follow(const Member& leader) {
@@ -39,9 +39,9 @@ void SendingStore::follow(const Member& leader) {
 bool SendingStore::is_far() const {
   std::unique_lock lock(mutex_);
   if (leader_.node == self_.node || folders_.empty()) return false;
-  const std::string sign = sign_of(leader_), wanted = std::to_string(leader_.instance);
+  const std::string marker = marker_of(leader_), wanted = std::to_string(leader_.instance);
   lock.unlock();  // follow() must not wait for a disk
-  return text_in(sign) != wanted;
+  return text_in(marker) != wanted;
 }
 
 std::string SendingStore::place(const std::string& name) const {
@@ -66,7 +66,7 @@ int SendingStore::create(const std::string& path, std::unique_ptr<File>& file) c
 int SendingStore::rename(const std::string& from, const std::string& to) const {
   if (!is_far()) return disk().rename(from, to);
   std::unique_lock lock(mutex_);
-  const FileTransfer carrier(ask_, leader_.node);
+  const FileTransfer transfer(ask_, leader_.node);
   std::string name;
   for (const auto& [begin, folder] : folders_) {
     if (!name.empty() || !to.starts_with(folder + "/")) continue;
@@ -75,7 +75,7 @@ int SendingStore::rename(const std::string& from, const std::string& to) const {
   }
   lock.unlock();
   try {
-    carrier.send(from, name);
+    transfer.send(from, name);
     return disk().remove(from);
   } catch (const std::runtime_error&) {
     return disk().rename(from, to);

@@ -1,9 +1,12 @@
-// Writes the files of a run. Where the leader has another folder than this node, each file goes
-// there as soon as it is whole. If the leader has left, the file stays here.
+// A run's model and checkpoints must end up in the leader's folder, even if other nodes cannot see
+// that folder. SendingStore is a FileStore that hides the difference: a file is written locally,
+// and the rename that would publish it uploads it to the leader instead. If the upload fails, for
+// example because the leader has left, the file is published locally.
 //
-// Each node leaves a sign in its folder, by which others know that they have the same.
+// To detect a shared folder, each node writes a marker file with its instance number into its run
+// folder. A node that finds the leader's marker in its own folder does not upload anything.
 //
-// For any thread.
+// Thread-safe.
 #pragma once
 
 #include <mutex>
@@ -20,13 +23,13 @@ class SendingStore final : public FileStore {
  public:
   SendingStore(Ask ask, NodeId self, uint64_t instance)
       : ask_(std::move(ask)), self_{.node = self, .instance = instance} {}
-  // Removes the sign, and folders whose files were all sent.
+  // Removes the marker file, and the folders that uploads have left empty.
   ~SendingStore() override;
 
-  // The run's folder and that of its checkpoints, as this node calls them.
+  // Sets the local paths of the run's folder and of its checkpoint folder.
   void enter(const std::string& run, const std::string& checkpoints);
   void follow(const Member& leader);
-  // As FilePlaces, for what others send while this node leads.
+  // The FilePlaces for files that other nodes upload while this node is the leader.
   std::string place(const std::string& name) const;
 
   int create(const std::string& path, std::unique_ptr<File>& file) const override;
@@ -39,13 +42,13 @@ class SendingStore final : public FileStore {
   bool is_far() const override;
 
  private:
-  std::string sign_of(const Member& member) const;
+  std::string marker_of(const Member& member) const;
 
   const Ask ask_;
   const Member self_;
   mutable std::mutex mutex_;
   Member leader_ = self_;
-  std::map<std::string, std::string> folders_;  // by how names below them begin on the way
+  std::map<std::string, std::string> folders_;  // local path by the prefix of transferred names
   mutable std::set<std::string> emptied_;
 };
 

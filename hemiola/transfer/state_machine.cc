@@ -6,10 +6,11 @@
 namespace hemiola {
 namespace {
 
-constexpr Duration kAnswerTime = milliseconds(5000);  // while others wait for this node's workers
+constexpr Duration kAnswerTime = milliseconds(5000);  // applies during a membership change
 
-// Workers wait for the files of a model that they send.
-bool holds_workers(const AskFile& ask) {
+// Whether the request must time out during a membership change. Workers wait for the model files
+// that they send, and the change cannot complete until the workers have stopped.
+bool delays_membership_change(const AskFile& ask) {
   return !ask.patient || ask.request.what != FileRequest::What::read;
 }
 
@@ -20,8 +21,8 @@ std::string gone_text(NodeId node) {
 }  // namespace
 
 template <class Which>
-void FileStateMachine::give_up(const Which& which, Outbox& out) {
-  std::erase_if(asked_, [&](const auto& at) {
+void FileStateMachine::fail_requests(const Which& which, Outbox& out) {
+  std::erase_if(pending_, [&](const auto& at) {
     if (!which(at)) return false;
     out.complete(*at.second, "node " + std::to_string(at.second->to.value) + " does not answer",
                  ErrorCode::unavailable);
@@ -29,8 +30,9 @@ void FileStateMachine::give_up(const Which& which, Outbox& out) {
   });
 }
 
-bool FileStateMachine::is_in_vain(const AskFile& ask) const {
-  return changes_ && ask.request.what != FileRequest::What::read && !links_.contains(ask.to);
+bool FileStateMachine::cannot_be_delivered(const AskFile& ask) const {
+  return membership_changing_ && ask.request.what != FileRequest::What::read &&
+         !links_.contains(ask.to);
 }
 
 void FileStateMachine::on(Event& event, Instant now, Outbox& out) {
@@ -40,60 +42,62 @@ void FileStateMachine::on(Event& event, Instant now, Outbox& out) {
     on_message(arrived->envelope, out);
   } else if (auto* up = std::get_if<PeerUp>(&event)) {
     links_.insert(up->peer);
-    for (const auto& [id, ask] : asked_) {
+    for (const auto& [id, ask] : pending_) {
       if (ask->to == up->peer || ask->to == kAnyNode) send(id, *ask, out);
     }
   } else if (auto* lost = std::get_if<PeerLost>(&event)) {
     links_.erase(lost->peer);
-    give_up([&](const auto& at) { return !at.second->patient && at.second->to == lost->peer; },
-            out);
-    for (const auto& [id, ask] : asked_) {
+    fail_requests(
+        [&](const auto& at) { return !at.second->patient && at.second->to == lost->peer; }, out);
+    for (const auto& [id, ask] : pending_) {
       if (ask->to == kAnyNode) send(id, *ask, out);
     }
-    // It asks again, if it lives.
+    // Drop the peer's queued requests. If it is alive, it resends them when it reconnects.
     std::erase_if(requests_, [&](const auto& request) {
       const bool its = request.first.first == lost->peer;
-      if (its) open_.erase(request.first);
+      if (its) unanswered_.erase(request.first);
       return its;
     });
   } else if (auto* notice = std::get_if<Notice>(&event)) {
     if (const auto* changed = std::get_if<MembershipChanged>(notice))
       on_membership(changed->membership, out);
     if (std::holds_alternative<Parting>(*notice)) {
-      changes_ = true;
-      give_up([&](const auto& at) { return is_in_vain(*at.second); }, out);
-      for (const auto& [id, ask] : asked_) {
-        if (holds_workers(*ask)) out.wake_at(StateMachineId::files, now + kAnswerTime, id);
+      membership_changing_ = true;
+      fail_requests([&](const auto& at) { return cannot_be_delivered(*at.second); }, out);
+      for (const auto& [id, ask] : pending_) {
+        if (delays_membership_change(*ask))
+          out.wake_at(StateMachineId::files, now + kAnswerTime, id);
       }
     }
   } else if (auto* fired = std::get_if<TimerFired>(&event)) {
-    if (changes_) give_up([&](const auto& at) { return at.first == fired->tag; }, out);
+    if (membership_changing_)
+      fail_requests([&](const auto& at) { return at.first == fired->tag; }, out);
   }
-  hand_out(out);
+  dispatch_requests(out);
 }
 
 void FileStateMachine::on_call(FileCall& call, Instant now, Outbox& out) {
   if (call.op == FileCall::Op::ask) {
     auto& ask = static_cast<AskFile&>(call);
-    if (is_in_vain(ask) ||
+    if (cannot_be_delivered(ask) ||
         (ask.to != kAnyNode && !membership_.members.empty() && !membership_.has(ask.to))) {
       return out.complete(ask, gone_text(ask.to), ErrorCode::unavailable);
     }
-    asked_[++last_] = &ask;
-    if (changes_ && holds_workers(ask))
-      out.wake_at(StateMachineId::files, now + kAnswerTime, last_);
-    send(last_, ask, out);
+    pending_[++last_id_] = &ask;
+    if (membership_changing_ && delays_membership_change(ask))
+      out.wake_at(StateMachineId::files, now + kAnswerTime, last_id_);
+    send(last_id_, ask, out);
   } else if (call.op == FileCall::Op::next) {
     servers_.push_back(static_cast<NextFileRequest*>(&call));
   } else {
     auto& answer = static_cast<AnswerFile&>(call);
-    open_.erase({answer.to, answer.id});
+    unanswered_.erase({answer.to, answer.id});
     out.send(answer.to, Kind::give_file, answer.answer.encode(answer.id));
     out.complete(call);
   }
 }
 
-// Whoever is asked twice answers twice at most, and the second answer is dropped.
+// A resent request may be answered twice, in which case on_message() drops the second answer.
 void FileStateMachine::send(uint64_t id, const AskFile& ask, Outbox& out) const {
   if (ask.to == kAnyNode && links_.empty()) return;
   const NodeId to = ask.to == kAnyNode ? *links_.begin() : ask.to;
@@ -107,21 +111,21 @@ void FileStateMachine::on_message(const Envelope& message, Outbox& out) {
     if (!request) return out.say(Level::warning, "dropped an unreadable request for a file");
     clients_.insert(message.from);
     const Id who{message.from, id};
-    if (open_.insert(who).second) requests_.emplace_back(who, std::move(*request));
+    if (unanswered_.insert(who).second) requests_.emplace_back(who, std::move(*request));
   } else if (message.kind == Kind::give_file) {
     auto answer = FileAnswer::decode(message.body, id);
-    const auto at = answer ? asked_.find(id) : asked_.end();
-    if (at == asked_.end()) return;  // answered twice
+    const auto at = answer ? pending_.find(id) : pending_.end();
+    if (at == pending_.end()) return;  // answered twice
     at->second->answer = std::move(*answer);
     out.complete(*at->second);
-    asked_.erase(at);
+    pending_.erase(at);
   }
 }
 
 void FileStateMachine::on_membership(const Membership& membership, Outbox& out) {
   membership_ = membership;
-  changes_ = false;
-  std::erase_if(asked_, [&](const auto& at) {
+  membership_changing_ = false;
+  std::erase_if(pending_, [&](const auto& at) {
     const NodeId to = at.second->to;
     if (to == kAnyNode || membership.has(to)) return false;
     out.complete(*at.second, gone_text(to), ErrorCode::unavailable);
@@ -129,13 +133,13 @@ void FileStateMachine::on_membership(const Membership& membership, Outbox& out) 
   });
   std::erase_if(clients_, [&](NodeId client) {
     if (membership.has(client) || links_.contains(client)) return false;
-    std::erase_if(open_, [&](const Id& id) { return id.first == client; });
+    std::erase_if(unanswered_, [&](const Id& id) { return id.first == client; });
     requests_.push_back({{client, 0}, {FileRequest::What::gone, {}, 0, 0, {}}});
     return true;
   });
 }
 
-void FileStateMachine::hand_out(Outbox& out) {
+void FileStateMachine::dispatch_requests(Outbox& out) {
   while (!servers_.empty() && !requests_.empty()) {
     NextFileRequest& next = *servers_.front();
     next.from = requests_.front().first.first;

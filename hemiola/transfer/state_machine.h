@@ -1,9 +1,10 @@
-// The file machine of a node: brings requests for files to the node that has them, and the answers
-// back. It touches no file: threads that are no workers do (transfer/file_transfer.h), so that no
-// loop waits for a disk.
+// Nodes without a shared file system exchange data, checkpoints and models over the job's own
+// connections. This state machine routes file requests to the serving node and the answers back. It
+// never touches a file, because the event loop must not wait for a disk; background threads do the
+// I/O (file_transfer.h).
 //
-// Each thread has one request under way, so memory is bounded by their number. When a link breaks,
-// requests without an answer are sent again over the next one.
+// Each thread has at most one request in flight, so memory is bounded by the number of threads.
+// When a connection breaks, unanswered requests are resent over the next connection.
 #pragma once
 
 #include <deque>
@@ -18,33 +19,33 @@ namespace hemiola {
 
 class FileStateMachine : public StateMachine {
  public:
-  // Processes that are the same node in turn need different instances.
-  explicit FileStateMachine(uint64_t instance) : last_(instance) {}
+  // Request ids start at `instance`, which must differ between successive processes of one node.
+  explicit FileStateMachine(uint64_t instance) : last_id_(instance) {}
 
   void on(Event& event, Instant now, Outbox& out) override;
 
  private:
-  using Id = std::pair<NodeId, uint64_t>;  // who asked, and its number
+  using Id = std::pair<NodeId, uint64_t>;  // the requesting node and its request id
 
   void on_call(FileCall& call, Instant now, Outbox& out);
   void on_message(const Envelope& message, Outbox& out);
   void send(uint64_t id, const AskFile& ask, Outbox& out) const;
   void on_membership(const Membership& membership, Outbox& out);
-  // These requests fail.
+  // Fails the pending requests for which `which` returns true.
   template <class Which>
-  void give_up(const Which& which, Outbox& out);
-  bool is_in_vain(const AskFile& ask) const;
-  void hand_out(Outbox& out);
+  void fail_requests(const Which& which, Outbox& out);
+  bool cannot_be_delivered(const AskFile& ask) const;
+  void dispatch_requests(Outbox& out);
 
-  uint64_t last_;                                    // request of this node
-  std::map<uint64_t, AskFile*> asked_;               // by threads of this node, without an answer
-  std::deque<std::pair<Id, FileRequest>> requests_;  // of other nodes, for the next that serves
-  std::set<Id> open_;                                // requests without an answer
+  uint64_t last_id_;                                 // the id of this node's latest request
+  std::map<uint64_t, AskFile*> pending_;             // this node's unanswered requests
+  std::deque<std::pair<Id, FileRequest>> requests_;  // received, waiting for a server thread
+  std::set<Id> unanswered_;                          // received and not yet answered
   std::deque<NextFileRequest*> servers_;             // threads that wait for a request
   std::set<NodeId> clients_;                         // nodes that have asked for something
   std::set<NodeId> links_;
-  Membership membership_;  // no members: not known yet
-  bool changes_ = false;   // the membership does
+  Membership membership_;             // empty until the first one is known
+  bool membership_changing_ = false;  // a membership change is in progress
 };
 
 }  // namespace hemiola

@@ -1,5 +1,11 @@
-// An array that grows, for data that may be larger than the memory. It lies in memory, or in a file
-// that is mapped: then the system keeps only pages in memory that are in use.
+// A growable array for data that may be larger than memory. It is stored either on the heap or in a
+// memory-mapped file, in which case the operating system keeps only the pages in use in memory.
+// Code that reads the array works the same in both cases.
+//
+//   BigArray<float> values;
+//   values.bytes().keep_in(path);  // from now on it grows on disk
+//   values.push_back(1.5F);
+//   values.bytes().save(path);     // later runs use BigBytes::mapped(path, size)
 #pragma once
 
 #include <algorithm>
@@ -19,69 +25,69 @@
 
 namespace hemiola {
 
-// The bytes of an array. Functions throw DiskError.
+// The untyped storage of a BigArray. Methods throw DiskError if the file cannot be accessed.
 class BigBytes {
  public:
   BigBytes() = default;
   ~BigBytes();
   BigBytes(BigBytes&& o) noexcept { swap(o); }
   BigBytes& operator=(BigBytes&& o) noexcept { return swap(o), *this; }
-  // The copy lies in memory.
+  // A copy is always stored in memory.
   BigBytes(const BigBytes& o) { append(o.data_, o.size_); }
   BigBytes& operator=(const BigBytes& o) { return *this = BigBytes(o); }
 
-  // Moves the bytes into a new file; from here on the array lives there.
+  // Moves the bytes into a new file, in which the array continues to grow.
   void keep_in(const std::string& path);
-  // The file of an array, which must not change while it is mapped. The bytes can only be read,
-  // until the array grows: then they are copied into memory.
+  // Maps a saved array read-only. The file must not change while it is mapped. If the array grows,
+  // it is first copied into memory.
   static BigBytes mapped(const std::string& path, uint64_t size);
   bool is_mapped() const { return mapped_ && file_ < 0; }
-  // Of a mapped file: what fits() and check() compare its pages with.
+  // Sets the page checksums against which fits() and check() verify a mapped file.
   void expect(std::vector<uint32_t> sums);
 
   std::byte* data() const { return data_; }
   size_t size() const { return size_; }
   void append(const void* bytes, size_t size);
-  // The place of new bytes, which are not set. REQUIRES: they were reserved.
+  // Appends uninitialised bytes and returns their address. REQUIRES: they were reserved.
   std::byte* add(size_t size) { return data_ + std::exchange(size_, size_ + size); }
   void resize(size_t size);  // new bytes are zero
   void reserve(size_t size) {
-    if (size > room_) grow(size);
+    if (size > capacity_) grow(size);
   }
-  // Puts the bytes on the disk, in this file, and maps it.
+  // Writes the bytes to this file, syncs it and maps it read-only.
   void save(const std::string& path);
-  // Gives the memory of a mapped file back until the bytes are read again. Others may read
-  // meanwhile.
+  // Releases the resident pages of a mapped file. Other threads may keep reading, which loads the
+  // pages again.
   void rest() const;
-  // The system reads what lies around a byte that is used, often megabytes. Call this before bytes
-  // here and there are read, and fetch() for each piece.
+  // Turns off the operating system's read-ahead, which often loads megabytes around an accessed
+  // byte. Call this before random access, and then call fetch() for each range.
   void only_fetched() const;
-  // Has these bytes read from the disk, and does not wait for them.
+  // Starts loading these bytes from disk without waiting for them.
   void fetch(size_t begin, size_t end) const;
-  // False: the disk has damaged some of these bytes.
+  // Returns false if a page in this range does not match its checksum.
   bool fits(size_t begin, size_t end) const {
     return !sums_ || begin == end || sums_->fit({data_, size_}, begin, end);
   }
-  // Call this before these bytes are read, where nobody has called fits(). Removes a damaged file,
-  // so that it is made anew, and throws DiskError.
+  // Call this before reading a range that fits() has not verified. If the range is damaged, it
+  // deletes the file, so that the next run rebuilds it, and throws DiskError.
   void check(size_t begin, size_t end) const;
   std::string damaged_text() const { return path_ + " is damaged: its checksum is wrong"; }
 
  private:
   void swap(BigBytes& o) noexcept;
   void grow(size_t wanted);
-  void grow_file(size_t room);
+  void grow_file(size_t capacity);
   [[noreturn]] void fail(const char* what, int error) const;
 
   std::byte* data_ = nullptr;
-  size_t size_ = 0, room_ = 0;
+  size_t size_ = 0, capacity_ = 0;
   bool mapped_ = false;
-  int file_ = -1;     // of an array that is being written
+  int file_ = -1;     // open only while the array is being written
   std::string path_;  // for errors
   std::shared_ptr<PageSums> sums_;
 };
 
-// Like a std::vector<T>, as far as readers of data need one.
+// The subset of std::vector<T> that data readers need.
 template <class T>
 class BigArray {
   static_assert(std::is_trivially_copyable_v<T>);
@@ -114,7 +120,7 @@ class BigArray {
     return std::equal(begin(), end(), o.begin(), o.end());
   }
 
-  // As for BigBytes, of elements.
+  // Like the methods of BigBytes, but with element indices.
   void fetch(size_t begin, size_t end) const { bytes_.fetch(begin * sizeof(T), end * sizeof(T)); }
   void check(size_t begin, size_t end) const { bytes_.check(begin * sizeof(T), end * sizeof(T)); }
 

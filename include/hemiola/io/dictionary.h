@@ -1,8 +1,10 @@
-// Numbers names: the first name gets 0, the next new one 1, and so on.
+// Maps names to consecutive ids: the first name gets 0, the next new one 1, and so on.
 //
-// All names are in one text, found through an open hash table: about 20 bytes per name besides its
-// characters, and no heap object for each.
-// Thread safety: like a vector's.
+// Data sets can have many millions of names, so all names are concatenated in one array and found
+// through an open-addressing hash table. This costs about 20 bytes per name besides its characters,
+// needs no allocation per name, and lets a dictionary be mapped from a file.
+//
+// Thread safety: like std::vector.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +16,8 @@
 
 namespace hemiola {
 
-// Always the same for a text: packed copies and what is held out depend on it.
+// This hash must never change, because data caches and the choice of held-out examples depend on
+// it.
 uint64_t hash_of(std::string_view text);
 
 class Dictionary {
@@ -25,13 +28,13 @@ class Dictionary {
   // Throws Error if there are 2^32 - 1 names already.
   uint32_t add(std::string_view name);
 
-  // Adds all names of `other`, in order; numbers[id] is then the number here of its name `id`.
-  // Faster than one by one for large dictionaries, because it prefetches.
+  // Adds all names of `other` in order, and sets numbers[id] to the id here of its name `id`. For
+  // large dictionaries this is faster than add(), because it prefetches.
   void add_all(const Dictionary& other, std::vector<uint32_t>& numbers);
 
-  // kNone if there is no such name.
+  // Returns kNone if there is no such name.
   uint32_t find(std::string_view name) const;
-  // numbers[i] is then that of names[i]. Prefetches too.
+  // Sets numbers[i] to find(names[i]), with prefetching.
   void find_all(std::span<const std::string_view> names, std::vector<uint32_t>& numbers) const;
 
   // REQUIRES: id < size().
@@ -44,7 +47,7 @@ class Dictionary {
 
   void clear();  // keeps the memory
 
-  template <class Fields>  // DataFields (data/cache/data_cache.h)
+  template <class Fields>  // a visitor that saves or maps the arrays
   void fields(Fields& f) {
     f("text", text_), f("begin", begin_), f("slots", slots_);
   }
@@ -61,8 +64,8 @@ class Dictionary {
   void grow();
 
   BigArray<char> text_;
-  BigArray<uint64_t> begin_ = {0};  // by id; the last is the end of the text
-  BigArray<Slot> slots_;            // none, or a power of two with at most 5/8 in use
+  BigArray<uint64_t> begin_ = {0};  // offsets into text_, by id, followed by its size
+  BigArray<Slot> slots_;            // the size is 0 or a power of two; at most 5/8 are in use
 };
 
 }  // namespace hemiola

@@ -1,8 +1,9 @@
-// The disk, for files that must survive a crash. Tests replace it to let any call fail, or be the
-// last (faulty_disk_for_test.h).
+// Code that must survive crashes is hard to test on a real disk. All such code therefore writes
+// through the FileStore interface, which tests replace in order to make any call fail or to
+// simulate a crash after it.
 //
-// After a crash only this is certain, as in POSIX: the bytes of synced files, and the names in
-// synced folders.
+// As in POSIX, only the contents of synced files and the names in synced folders are guaranteed to
+// survive a crash.
 #pragma once
 
 #include <cerrno>
@@ -16,8 +17,7 @@
 
 namespace hemiola {
 
-// A disk that fails or is full. The text names the file. The code is disk_full if `error_number`
-// (an errno) says that the disk or a quota is full.
+// Thrown when a disk fails or is full. The text names the file.
 class DiskError : public Error {
  public:
   explicit DiskError(const std::string& text, int error_number = 0)
@@ -25,7 +25,7 @@ class DiskError : public Error {
                                                                      : ErrorCode::invalid_input) {}
 };
 
-// Functions return 0 or an errno.
+// Methods return 0 on success and an errno value on failure.
 class FileStore {
  public:
   class File {
@@ -33,7 +33,7 @@ class FileStore {
     virtual ~File() = default;  // closes
     // Writes all bytes or returns an error.
     [[nodiscard]] virtual int write(std::span<const std::byte> bytes) = 0;
-    // Puts the bytes on the disk, and closes the file.
+    // Flushes the bytes to disk and closes the file.
     [[nodiscard]] virtual int sync() = 0;
   };
 
@@ -48,18 +48,18 @@ class FileStore {
   // The parent folder must exist; EEXIST if the folder exists.
   [[nodiscard]] virtual int make_folder(const std::string& path) const = 0;
   [[nodiscard]] virtual int sync_folder(const std::string& path) const = 0;
-  // Files go to another machine, whose folders cannot be seen here.
+  // Whether finished files are sent to another machine, whose folders this one cannot see.
   virtual bool is_far() const { return false; }
 };
 
 // The real disk.
 const FileStore& disk();
 
-// The names in a folder, sorted; none if it is missing. (Reading needs no FileStore.)
+// Returns the sorted names in a folder, or none if the folder is missing.
 std::vector<std::string> names_in(const std::string& folder);
 // The content of a file; empty if it cannot be read.
 std::string text_in(const std::string& path);
-// False also if the path cannot be accessed.
+// Whether the path exists and can be accessed.
 bool is_there(const std::string& path);
 
 std::string error_text(int error);

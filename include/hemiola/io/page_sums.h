@@ -1,5 +1,5 @@
-// Checksums of the pages of an array, so that what a disk has damaged is noticed when a page is
-// first read: nobody has to read a large file before.
+// Verifying a large cached file before training would mean reading all of it. PageSums instead
+// keeps one checksum per page, so that each page can be verified when it is first used.
 #pragma once
 
 #include <atomic>
@@ -14,14 +14,14 @@ class PageSums {
  public:
   static constexpr size_t kPage = 4096;
 
-  // `sums`: of_page() of each page; the last page may be shorter.
+  // `sums` holds of_page() for each page. The last page may be shorter than kPage.
   explicit PageSums(std::vector<uint32_t> sums) : sums_(std::move(sums)), fits_(sums_.size()) {}
 
   static size_t pages(size_t bytes) { return (bytes + kPage - 1) / kPage; }
   static uint32_t of_page(std::span<const std::byte> bytes, size_t page);
 
-  // Whether the pages that hold bytes begin .. end - 1 are as they were. Compares each page once.
-  // Thread-safe.
+  // Whether the pages that contain the bytes [begin, end) match their checksums. An intact page is
+  // verified only once. Thread-safe.
   bool fit(std::span<const std::byte> bytes, size_t begin, size_t end);
 
  private:

@@ -1,5 +1,11 @@
-// Makes a file appear whole or not at all: writes it under another name, syncs and renames it.
-// A symbolic link in its place is replaced, not followed, because the folder may be a stranger's.
+// A crash while a file is being written must not leave half a file behind. Publisher writes to a
+// temporary name, syncs the file and renames it, so the file appears complete or not at all.
+//
+//   Publisher file(path);
+//   file.write(text.data(), text.size());
+//   file.commit();
+//
+// A symbolic link at the path is replaced and not followed, because the folder may be untrusted.
 #pragma once
 
 #include <cstddef>
@@ -12,16 +18,16 @@ namespace hemiola {
 
 class Publisher {
  public:
-  // All functions throw Error if the disk fails. Then, and without commit(), the new file is
-  // removed and an old one stays.
+  // All methods throw Error if the disk fails. After an error, or without commit(), the new file is
+  // removed and any existing file is left unchanged.
   explicit Publisher(std::string path, const FileStore& store = disk());
   ~Publisher();
   Publisher(const Publisher&) = delete;
   Publisher& operator=(const Publisher&) = delete;
 
   void write(const void* data, size_t size);
-  // Call this after the last write: puts the file on the disk, but not yet in its place. The
-  // commit() after it needs no more room.
+  // Optionally call this after the last write. It flushes the file to disk under its temporary
+  // name, so that a later commit() needs no more disk space.
   void sync();
   void commit();
 
@@ -30,12 +36,13 @@ class Publisher {
 
   const FileStore& store_;
   std::string path_;
-  std::string part_;  // the file's name until commit
+  std::string temporary_path_;
   std::unique_ptr<FileStore::File> file_;
-  bool there_ = false;  // part_ exists
+  bool has_temporary_file_ = false;
 };
 
-// The file that `path` leads to. For output whose path the user has typed, so that a link stays.
+// Follows symbolic links in `path`. Use it for an output path that the user has typed, so that
+// publishing replaces the link's target and not the link.
 std::string behind_links(std::string path);
 
 // The folder that contains `path`.

@@ -1,4 +1,5 @@
-// The safetensors format, which NumPy, PyTorch and others read.
+// Models and checkpoints are stored as safetensors, because NumPy, PyTorch and others can read that
+// format and loading it runs no code. This header has a streaming writer and a validating reader.
 //
 //   8 bytes   length of the header, little-endian
 //   header    JSON: {"name": {"dtype": "F32", "shape": [2, 3], "data_offsets": [0, 24]}, ...,
@@ -20,37 +21,37 @@
 
 namespace hemiola {
 
-enum class DType : uint8_t { f32, u32 };  // four bytes both
+enum class DType : uint8_t { f32, u32 };  // both have four bytes
 
 struct TensorInfo {
   std::string name;
   DType dtype = DType::f32;
   std::vector<uint64_t> shape;
 
-  uint64_t bytes() const;  // REQUIRES: it fits, as for all tensors of a SafetensorsFile
+  uint64_t bytes() const;  // REQUIRES: no overflow, which SafetensorsFile has checked
 };
 
 using TextPairs = std::map<std::string, std::string>;
 
-// Writes tensors piece by piece, so that they need not be in memory at once. commit() makes the
-// file appear whole; without it there is none. All functions throw Error if the disk fails.
+// Writes tensors incrementally, so that they need not be in memory at once. The file appears
+// atomically on commit(), and not at all without it. All methods throw Error if the disk fails.
 class SafetensorsWriter {
  public:
   // REQUIRES: all names differ, and none is "__metadata__".
   SafetensorsWriter(std::string path, const std::vector<TensorInfo>& tensors,
                     const TextPairs& metadata = {}, const FileStore& store = disk());
 
-  // The next piece of the data.
+  // Appends data. The tensors follow each other in the order in which they were declared.
   void write(std::span<const float> values) { write(std::as_bytes(values)); }
   void write(std::span<const uint32_t> values) { write(std::as_bytes(values)); }
   void write(std::span<const std::byte> data);
 
-  // Puts the file on the disk, but not yet in its place. REQUIRES: all tensors were written whole.
+  // Flushes the file to disk under its temporary name. REQUIRES: all data have been written.
   void finish();
-  // Puts the file in its place; calls finish() if needed.
+  // Renames the file to its final path, after calling finish() if necessary.
   void commit();
 
-  // Once finished: size and checksum of the file.
+  // The size and the checksum of the file. REQUIRES: finish() or commit() has been called.
   uint64_t bytes() const { return bytes_; }
   uint32_t crc32() const { return crc_; }
 
@@ -65,9 +66,9 @@ class SafetensorsWriter {
   bool finished_ = false;
 };
 
-// A mapped file, whose header was checked against the file's size. Throws Error, one sentence
-// that begins with the path, if the file is invalid. The file may have tensors of unknown types,
-// which cannot be read.
+// A memory-mapped file whose header has been validated against the file's size. Throws Error,
+// beginning with the path, if the file is invalid. Tensors of types other than DType are tolerated
+// but cannot be read.
 class SafetensorsFile {
  public:
   explicit SafetensorsFile(std::string path);
@@ -75,7 +76,7 @@ class SafetensorsFile {
   SafetensorsFile(const SafetensorsFile&) = delete;
   SafetensorsFile& operator=(const SafetensorsFile&) = delete;
 
-  // Those of known types, in the order of the header.
+  // The tensors of supported types, in the order of the header.
   const std::vector<TensorInfo>& tensors() const { return tensors_; }
   const TextPairs& metadata() const { return metadata_; }
   uint64_t bytes() const { return size_; }
@@ -85,7 +86,7 @@ class SafetensorsFile {
   const TensorInfo* find(std::string_view name) const;
   // Throws Error if it is missing, or has another type or number of dimensions.
   const TensorInfo& tensor(std::string_view name, DType dtype, size_t dimensions) const;
-  // The bytes in the file, at any alignment. REQUIRES: `tensor` is from this file.
+  // Returns the tensor's bytes, which may be unaligned. REQUIRES: `tensor` is from this file.
   std::span<const std::byte> data(const TensorInfo& tensor) const;
 
  private:
@@ -102,7 +103,7 @@ class SafetensorsFile {
   TextPairs metadata_;
 };
 
-// The checksum of zlib, gzip and zip. `before`: that of the bytes before these.
+// The CRC-32 of zlib, gzip and zip. To continue a checksum, pass its value so far as `before`.
 uint32_t crc32(std::span<const std::byte> bytes, uint32_t before = 0);
 
 }  // namespace hemiola

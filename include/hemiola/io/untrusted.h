@@ -16,7 +16,7 @@ bool is_regular_file(const std::string& path);
 
 // Throws Error if `path` is a symbolic link, a pipe, a socket or a device. It may be missing.
 void refuse_special_file(const std::string& path);
-// The same for `path` and everything below it.
+// Like refuse_special_file(), for `path` and everything below it.
 void refuse_special_files_below(const std::string& path);
 
 // Like open(2), but it fails with EINVAL for anything other than a regular file, and never blocks.

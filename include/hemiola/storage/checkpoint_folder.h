@@ -1,4 +1,9 @@
-// The folder of a run's checkpoints: lists, verifies and removes them.
+// Lists, verifies and removes the checkpoints of a run. Each checkpoint is a numbered sub-folder
+// (ckpt-000007) with a manifest (manifest.h). A crash or a bad disk can leave any of them
+// incomplete or damaged, so readers verify them and fall back to an older one:
+//
+//   const auto good = newest_good(checkpoints_of_run("runs/movies/3"), print_warning);
+//   if (good) resume_from(good->path, good->manifest);
 #pragma once
 
 #include <cstdint>
@@ -18,32 +23,33 @@ struct CheckpointPlace {
 };
 
 std::string checkpoint_name(uint32_t sequence);  // "ckpt-000007"
-std::string part_file(uint32_t node);            // "node-1.json", until there is a manifest
+std::string part_file(uint32_t node);            // "node-1.json", a node's partial manifest
 
-// The path of `checkpoints` in a run's folder. With checkpoint.dir that is a symbolic link to a
-// folder whose name ends with the run's random mark. Throws Error for a link to any other
-// place.
+// Returns the path of `checkpoints` in a run's folder. If checkpoint.dir is set, this is a symbolic
+// link to a folder whose name ends with the run's random mark (run_folder.h). Throws Error for a
+// link to any other place.
 std::string checkpoints_of_run(const std::string& run);
 
-// Oldest first, damaged ones too, but no symbolic links.
+// Lists the checkpoints, oldest first. Damaged ones are included, and symbolic links are not.
 std::vector<CheckpointPlace> checkpoints_in(const std::string& folder);
-// The number of the next checkpoint: after all that exist, damaged ones too.
+// Returns a number that is higher than that of every existing checkpoint, damaged or not.
 uint32_t next_sequence(const std::string& folder);
 
 // Throws Error, one sentence that names the file, if the manifest is missing or invalid.
 Manifest read_manifest(const std::string& folder);
 // Throws Error, which names the file, if it is missing or has changed since it was written.
 void verify_file(const std::string& path, const StoredFile& file);
-// The same for all files of the manifest; reads all of them.
+// Verifies every file that the manifest lists, which reads all of them.
 void verify(const std::string& folder, const Manifest& manifest);
-// The same, and returns the text.
+// Verifies a file and returns its content.
 std::string read_file(const std::string& folder, const StoredFile& file);
 
 struct GoodCheckpoint {
   std::string path;
   Manifest manifest;
 };
-// The newest undamaged checkpoint. `refused` gets the reason for each newer one.
+// Returns the newest checkpoint that passes verification, and calls `refused` with the reason for
+// each newer one.
 std::optional<GoodCheckpoint> newest_good(
     const std::string& folder, const std::function<void(const std::string& why)>& refused);
 
@@ -61,13 +67,15 @@ struct NumberRange {
   uint32_t from = 0, upto = 0;  // [from, upto)
   bool has(uint32_t number) const { return from <= number && number < upto; }
 };
-// Removes the checkpoints before `newest`, except the last `keep - 1` that have a manifest and are
-// not `useless`. Deletes the manifest first; what cannot be removed stays. REQUIRES: nobody writes.
+// Removes the checkpoints before `newest`, except for the latest `keep - 1` that have a manifest
+// and are not in `useless`. The manifest is deleted first, so an interrupted removal leaves a
+// folder that is recognisably incomplete. Errors are ignored. REQUIRES: no checkpoint is being
+// written.
 void remove_old(const std::string& folder, uint32_t newest, uint32_t keep, const FileStore& store,
                 NumberRange useless = {});
 void remove_checkpoint(const std::string& checkpoint, const FileStore& store);
-// Removes the oldest checkpoint, but never the newest whole one. Returns its path; empty: there is
-// none to spare. REQUIRES: nobody writes.
+// Frees disk space by removing the oldest checkpoint, but never the newest intact one. Returns the
+// removed path, or an empty string if there is none. REQUIRES: no checkpoint is being written.
 std::string spare_checkpoint(const std::string& folder);
 
 }  // namespace hemiola

@@ -1,12 +1,14 @@
-// What is saved in a folder: a model, or a checkpoint, which has the state of the run too.
+// A saved model or checkpoint is a folder of files that several nodes write independently, and any
+// of them may fail meanwhile. The manifest ties them together: it lists every file with its size
+// and checksum, and it is written last, so a folder without one is incomplete. A checkpoint's
+// manifest also records how far the run had progressed.
 //
-//   manifest.json            written last: without it there is nothing
-//   TABLE.N.safetensors      a shard: keys (row numbers), values (rows x columns), state (rows x
-//                            state columns, if any). Each row is in one shard
-//   names.TABLE.txt          a line for each row, if rows have names
-//   known.txt                what answers leave out, if the model has such a list
-//   workers.N.safetensors    checkpoints under averages have these instead of shards: see
-//                            replicas_of() in shard_content.h
+//   manifest.json            this structure, as JSON
+//   TABLE.N.safetensors      a shard: keys (row numbers), values (rows x columns) and optimiser
+//                            state (rows x state columns, if any); each row is in one shard
+//   names.TABLE.txt          one line per row, if the rows have names
+//   known.txt                training examples that predictions should exclude, if any
+//   workers.N.safetensors    replaces the shards in checkpoints of schemes that average replicas
 //
 // docs/guides/using-a-model.md describes the format for readers without this program.
 #pragma once
@@ -26,7 +28,7 @@ namespace hemiola {
 inline constexpr std::string_view kManifestFile = "manifest.json";
 inline constexpr std::string_view kKnownFile = "known.txt";
 
-// Its size and checksum are compared before it is used.
+// A file of the folder. Its size and checksum are verified before it is used.
 struct StoredFile {
   std::string name;  // in the same folder
   uint64_t bytes = 0;
@@ -35,7 +37,7 @@ struct StoredFile {
   bool operator==(const StoredFile&) const = default;
 };
 
-// Some rows of a table, whichever node wrote them.
+// A file with some of the rows of a table.
 struct Shard {
   StoredFile file;
   uint32_t rows = 0;
@@ -49,7 +51,7 @@ struct StoredTable {
   uint32_t columns = 0;        // floats of a row that belong to the model
   uint32_t state_columns = 0;  // floats of a row that belong to the optimiser
   std::vector<RowKind> kinds;  // as in JobTable
-  StoredFile names;            // empty name: rows have only numbers
+  StoredFile names;            // has an empty name if the rows are only numbered
   std::vector<Shard> shards;
 
   uint32_t row_length() const { return columns + state_columns; }
@@ -86,30 +88,30 @@ struct Manifest {
   std::string job;
   std::string model;                            // model.kind
   std::map<std::string, std::string> settings;  // of the job, as `key=value` would set them
-  std::map<std::string, double> facts;  // numbers that are needed to use the model: Task::facts
+  std::map<std::string, double> facts;  // numbers needed to use the model, such as the mean rating
   std::vector<StoredTable> tables;      // in order of TableId
-  StoredFile known;                     // empty name: there is none
+  StoredFile known;                     // has an empty name if there is no such file
 
-  // The rest is about the run: only checkpoints have it.
-  uint32_t sequence = 0;  // counts the checkpoints in their folder, from 1; 0: this is a model
+  // The remaining fields describe the run, and are set only in checkpoints.
+  uint32_t sequence = 0;  // the checkpoint's number, from 1; 0 for a model
   std::string scheme;
   uint64_t seed = 0;
   uint32_t clock = 0;  // of the slowest worker
   uint32_t nodes = 1;
   uint32_t workers = 1;              // on each node
-  uint32_t planned_workers = 1;      // how many workers the training data were cut for
+  uint32_t planned_workers = 1;      // the number of workers that the blocks were planned for
   uint64_t examples = 0;             // in a pass over the training data
-  uint64_t data = 0;                 // their digest
-  bool averages = false;             // has replicas instead of shards
+  uint64_t data = 0;                 // digest of the training data
+  bool averages = false;             // whether the files hold replicas instead of shards
   std::vector<StoredFile> replicas;  // by node
   StoredProgress progress_log;       // which work is done
-  uint64_t cut = 0;  // hash of the plan of blocks, if the log has some of an unfinished epoch
-  std::vector<EpochRecord> epochs;  // finished ones, for people
+  uint64_t cut = 0;                  // hash of the block plan; set only if an epoch is partly done
+  std::vector<EpochRecord> epochs;   // statistics of the finished epochs
 
   std::vector<StoredFile> files() const;  // all but manifest.json
   uint64_t bytes() const;                 // of these files
-  // Whether the checkpoint was trained on other data than those with this digest and this number of
-  // examples. Version 2 used another hash function, so for it only the number can be compared.
+  // Whether the checkpoint was trained on different data from those with this digest and number of
+  // examples. Version 2 used another hash function, so there only the number can be compared.
   bool has_other_data(uint64_t digest, uint64_t example_count) const {
     return version >= 3 ? data != digest : examples != example_count;
   }
@@ -118,14 +120,15 @@ struct Manifest {
   uint32_t epoch() const { return static_cast<uint32_t>(epochs.size()); }
 };
 
-// The job's tables, without shards and names.
+// Describes the job's tables, leaving `shards` and `names` empty.
 std::vector<StoredTable> stored_tables(const JobData& data);
 
-// With a checksum of the text at its end.
+// The text ends with a checksum of itself.
 std::string to_json(const Manifest& manifest);
 
-// Throws Error, one sentence that begins with `path`, if the text is no manifest, was changed,
-// has another version, or contradicts itself. `part`: a node's part, which has only some shards.
+// Throws Error, whose text begins with `path`, if the text is not a manifest, is damaged, has an
+// unsupported version or is inconsistent. Set `part` for the partial manifest of a single node,
+// which lists only that node's shards.
 Manifest parse_manifest(std::string_view text, const std::string& path, bool part = false);
 
 std::string shard_name(const std::string& table, uint32_t rank);

@@ -19,7 +19,7 @@
 
 namespace hemiola {
 
-// A matrix of its own.
+// A dense row-major matrix that owns its memory.
 struct Matrix {
   uint32_t rows = 0, columns = 0;
   Arena<float> data;
@@ -29,26 +29,25 @@ struct Matrix {
   std::span<float> row(uint32_t r) const { return {data.data() + size_t{r} * columns, columns}; }
 };
 
-// A saved model. All functions throw Error, one sentence that names the file, if a file is
-// missing, damaged or does not fit the others.
+// All methods throw Error, naming the file, if a file is missing, damaged or inconsistent.
 class ModelReader {
  public:
-  // `folder`: that of the run, or of the model in it.
+  // `folder` is the folder of a run, or the model's folder inside it.
   explicit ModelReader(const std::string& folder);
 
   const std::string& folder() const { return folder_; }  // the model's folder
   const Manifest& manifest() const { return manifest_; }
-  // The run's folder, which may hold other files about it.
+  // The run's folder, which may contain other files such as the summary.
   const std::string& run_folder() const { return run_folder_; }
 
-  // Throws Error, which lists the tables that exist.
+  // Throws Error, listing the existing tables, if there is no table with this name.
   const StoredTable& table(std::string_view name) const;
 
-  // Rows in order of keys.
+  // Returns the rows in key order, without the optimiser's state.
   Matrix values(const StoredTable& table) const;
-  // Empty if the table's rows have no names; else the number of a name is that of its row.
+  // Maps row names to row numbers. The result is empty if the rows have no names.
   Dictionary names(const StoredTable& table) const;
-  // What Task::known() gave in training.
+  // The content of known.txt (see manifest.h), or an empty string if the model has none.
   std::string known() const;
 
  private:

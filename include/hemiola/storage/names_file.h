@@ -1,4 +1,5 @@
-// names.TABLE.txt: a line for each row of a table.
+// Reads and writes names.TABLE.txt, which has one line with the name of each row of a table. It
+// lets a reader of a model or checkpoint find rows by name (see row_names.h).
 #pragma once
 
 #include <memory>
@@ -12,19 +13,22 @@
 
 namespace hemiola {
 
-// Files that are on the disk and need no more room, but are not in their places yet.
+// Files that are written and synced but not yet renamed to their final paths. Committing them needs
+// no further disk space.
 using Drafts = std::vector<std::unique_ptr<Publisher>>;
 
-// Rows without a name get their number, "#17". An empty result: the table has no names. Throws
-// Error if the disk fails. With `drafts` the file is added to them.
+// Writes the file, with "#17" for an unnamed row 17. If the table has no names, nothing is written
+// and the result is empty. If `drafts` is given, the file is appended to it instead of being
+// committed. Throws Error if the disk fails.
 StoredFile write_names(const std::string& folder, const JobTable& table,
                        const FileStore& store = disk(), Drafts* drafts = nullptr);
 
-// What write_names() would return. Equal names have the same size and checksum.
+// Returns what write_names() would return, without writing. Comparing this with a manifest shows
+// whether the names have changed.
 StoredFile names_file_of(const JobTable& table);
 
-// The number of a name is that of its row. Throws Error if the file was changed, or if a name
-// occurs twice.
+// Returns a dictionary that maps each name to its row. Throws Error if the file is damaged or a
+// name occurs twice.
 Dictionary read_names(const std::string& folder, const StoredTable& table);
 
 }  // namespace hemiola

@@ -1,4 +1,6 @@
-// What the rows of a job's tables stand for, whatever the order in which its data are read.
+// Row numbers depend on the order and the content of the training data, so the same user or word
+// may have another row in the next run. To resume on changed data, and to let people query a model,
+// tables therefore carry the names of their rows. The types here describe those names.
 #pragma once
 
 #include <cstdint>
@@ -11,31 +13,32 @@
 
 namespace hemiola {
 
-// The name of a row; the function is empty when the table's rows have only numbers. Among named
-// rows one without a name (the inverse of a relation) has the empty one. A name holds until the
-// next call.
+// Returns the name of a row, which stays valid until the next call. The function is empty if the
+// table's rows are only numbered. A row may have an empty name, as the inverse of a relation does.
 using RowNames = std::function<std::string_view(uint32_t row)>;
 
-// Rows of one kind stand together: first the users, then the items.
+// A contiguous range of rows that stand for the same kind of thing. For example, a table may hold
+// all users and then all items.
 struct RowKind {
-  // "user". Empty: these are more rows for the things of the kind before, in the same order.
+  // For example "user". An empty name means that the range has a second row for each thing in the
+  // previous range, in the same order.
   std::string name;
   uint32_t rows = 0;
 
   bool operator==(const RowKind&) const = default;
 };
 
-// A table of a job, and which rows it has.
+// A table together with the meaning of its rows.
 struct JobTable {
   TableSpec spec;
-  std::vector<RowKind> kinds;  // empty: rows do not depend on the data
+  std::vector<RowKind> kinds;  // empty if the rows do not depend on the data
   RowNames names;
 };
 
-// A job's data, as a checkpoint remembers them.
+// What a checkpoint records about the job's data, in order to detect changes on resume.
 struct JobData {
   std::vector<JobTable> tables;
-  uint64_t examples = 0;  // digest of the examples; 0: unknown
+  uint64_t examples = 0;  // digest of the examples, or 0 if it is unknown
 };
 
 }  // namespace hemiola

@@ -1,4 +1,6 @@
-// Which files in a run's folder are the run's: the folder may hold the user's own.
+// A run's folder may also contain the user's own files, or may have come from someone else. These
+// functions identify the files that Hemiola has written, so that it never overwrites or deletes
+// anything else.
 #pragma once
 
 #include <string>
@@ -11,18 +13,19 @@ namespace hemiola {
 // user's own files in the folder may be of any kind.
 void check_run_folder(const std::string& folder);
 
-// The mark in the file `lock`: empty without one. Throws Error for somebody else's file.
+// Extracts the run's mark (run_folder.h) from the content of the file `lock`. Returns an empty
+// string if the file is empty, and throws Error if it was not written by a run.
 std::string mark_in(const std::string& lock_text, const std::string& path);
 
-// The job of a run that a file of data has begun, as `job.toml` in its folder. False: there is one
-// that a run has not written; it stays.
+// Saves the job as `job.toml` in the run's folder, for a run that was started from a data file.
+// Returns false, and changes nothing, if the folder has a `job.toml` that no run has written.
 bool write_job_of_run(const std::string& folder, const std::string& text);
 void remove_job_of_run(const std::string& folder);
 
-// A run has written into the folder, also if it was killed soon.
+// Whether a run has written into the folder, even one that was killed immediately.
 bool was_run_in(const std::string& folder);
 
-// What the program has written there, but `lock` and the checkpoints.
+// Lists the files that the run has written, except for `lock` and the checkpoints.
 std::vector<std::string> files_of_run(const std::string& folder);
 
 }  // namespace hemiola

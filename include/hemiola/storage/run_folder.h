@@ -1,12 +1,14 @@
-// Where runs are on disk. Each `train` writes into a folder of its own.
+// Every run writes its results into a folder of its own. Several processes may start runs at the
+// same time, and the processes of one run may or may not share a file system, so RunFolder makes
+// sure that two runs never write into the same folder.
 //
 //   runs/NAME/7/        the seventh run of the job NAME: model/, checkpoints/, metrics.jsonl, ...
 //   runs/NAME/latest    a link to the newest
 //   runs/NAME/sim/3/    a simulation
 //
-// Every process of a run holds a lock on the file `lock` in the folder for as long as it lives. The
-// file holds the run's mark, eight random digits: machines without a common folder may each have
-// another run of one number.
+// Every process of a run holds a shared lock on the file `lock` in the folder for as long as it
+// lives. The file contains the run's mark, a random id of eight hexadecimal digits. The mark tells
+// runs apart where machines without a common file system have different runs under the same number.
 #pragma once
 
 #include <cstdint>
@@ -17,23 +19,24 @@
 
 namespace hemiola {
 
-// A process's part in a run. All functions that make one throw Error.
+// One process's hold on a run's folder. All static methods throw Error on failure.
 class RunFolder {
  public:
-  // Begins a run under the next number in `runs`. Two processes at once get two numbers.
+  // Begins a run under the next free number in `runs`. Concurrent callers get different numbers.
   static RunFolder next(const std::string& runs);
-  // Begins a run in `folder`, which must not have one.
+  // Begins a run in `folder`, which must not contain a run yet.
   static RunFolder begin(const std::string& folder);
-  // Continues the run in `folder`. Nobody else may write it.
+  // Continues the run in `folder`, which no other process may be using.
   static RunFolder resume(const std::string& folder);
-  // Takes part in a run that another process has begun. If this machine has another run there, the
-  // next free number is taken; a folder without a number is refused.
+  // Joins the run with this mark, which another process has begun. If this machine has a different
+  // run in `folder`, the next free number is used instead; if the folder is not numbered, this is
+  // an error.
   static RunFolder join(const std::string& folder, const std::string& mark);
-  // Deletes a run that is not alive, with its checkpoints, wherever these are. Files that are not
-  // the run's stay.
+  // Deletes a run that is not running, including checkpoints in other folders. Files that the run
+  // has not written are kept.
   static void remove(const std::string& folder);
 
-  // The last process of a run that came to nothing removes its folder.
+  // If the run has produced no results, its last process removes the folder.
   ~RunFolder();
   RunFolder(RunFolder&& other) noexcept;
   RunFolder& operator=(RunFolder&&) = delete;
@@ -45,32 +48,33 @@ class RunFolder {
   explicit RunFolder(std::string path);
 
   bool open(bool wait);
-  void settle(const std::string& mark);
+  void write_mark_and_share(const std::string& mark);
 
   std::string path_, mark_;
   int lock_ = -1;
-  bool made_ = false;             // there was no such folder
-  std::set<std::string> theirs_;  // was there before, and stays if this run comes to nothing
+  bool created_ = false;               // this process has created the folder
+  std::set<std::string> preexisting_;  // files that existed before the run and must be kept
 };
 
 bool has_run(const std::string& folder);
-// Some process on a machine that sees the folder works on the run.
+// Whether a process on any machine that sees the folder is working on the run.
 bool is_alive(const std::string& folder);
 
-// Of a file, or of all files below a folder.
+// The size in bytes of a file, or of all files below a folder.
 uint64_t size_of(const std::string& path);
 // The size of all that remove() deletes. Throws Error where check_run_folder() does.
 uint64_t size_of_run(const std::string& folder);
 
-// The runs in `folder`, the newest first: those with numbers, then the one that is the folder
-// itself (--out and earlier versions made such).
+// Lists the numbered runs in `folder`, newest first, followed by `folder` itself if it contains a
+// run (as with --out).
 std::vector<std::string> runs_in(const std::string& folder);
 
-// The folder that a person means by NAME, NAME/7 or a path: of several runs the newest that `fits`,
-// or if none does the newest. A name goes before a path.
-std::string run_meant(const std::string& said, const std::function<bool(const std::string&)>& fits);
+// Resolves NAME, NAME/7 or a path, as typed by a user, to the folder of a run. If there are several
+// runs, it returns the newest for which `fits` is true, or else the newest of all. A job name takes
+// precedence over a path.
+std::string run_meant(const std::string& name, const std::function<bool(const std::string&)>& fits);
 bool has_model(const std::string& folder);
-// Has a model that was trained for an epoch at least.
+// Whether the folder has a model that was trained for at least one epoch.
 bool has_trained_model(const std::string& folder);
 bool has_checkpoint(const std::string& folder);
 
