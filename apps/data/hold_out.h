@@ -1,4 +1,4 @@
-// Which examples are held out to evaluate on, where there is no file for it.
+// Chooses the examples that are held out for evaluation when the job has no test file.
 #pragma once
 
 #include <cstdint>
@@ -11,14 +11,16 @@
 
 namespace hemiola {
 
-// Of the example with this content, as a hash, at this place in the file. An example that was held
-// out once is so again, wherever it stands in later data.
+// Whether to hold out the example whose content has this hash and which is at this position in the
+// file. The choice depends on the content, so an example that was held out once is also held out in
+// later versions of the data, wherever it appears.
 inline bool is_held_out(uint64_t place, uint64_t content, double share) {
-  constexpr uint64_t kStay = 10;  // so that there is something to train on, however small the file
+  // The first examples are always trained on, however small the file.
+  constexpr uint64_t kStay = 10;
   return place >= kStay && static_cast<double>(mix(content) >> 11) < share * 0x1p53;
 }
 
-// By number, of names.
+// Returns the hash of each name, indexed by id.
 inline std::vector<uint64_t> hashes_of(const Dictionary& names) {
   std::vector<uint64_t> hashes(names.size());
   for (uint32_t i = 0; i < names.size(); ++i) {
@@ -29,7 +31,7 @@ inline std::vector<uint64_t> hashes_of(const Dictionary& names) {
 
 inline constexpr const char* kOnTraining = "the training data";
 
-// "9.9 k held-out ratings": what a measure of quality is of.
+// Describes the data on which a model is evaluated, such as "9.9 k held-out ratings".
 inline std::string measured_text(uint64_t held_out, const std::string& what) {
   return held_out > 0 ? human_count(static_cast<double>(held_out)) + " held-out " + what
                       : kOnTraining;

@@ -1,5 +1,4 @@
-// Training data that a program has in memory, for a job of one node in that program's process.
-// It fills the member that its model learns from. Loading takes that member, so it serves once.
+// Training data that a program passes in memory to a single-node job in its own process.
 #pragma once
 
 #include "data/ratings/ids.h"

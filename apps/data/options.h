@@ -1,4 +1,5 @@
-// [data]: which data a job learns from. What only one form of them needs stands with its reader.
+// The settings of the [data] section, which say what a job trains on. Settings that apply to only
+// one format are declared next to its reader.
 #pragma once
 
 #include <cstdint>
@@ -10,7 +11,7 @@
 
 namespace hemiola {
 
-// What a model learns from.
+// The type of input that a model trains on.
 enum class DataForm : uint8_t { ratings, examples, triples, text, images, numbers, documents };
 
 struct MemoryData;
@@ -22,22 +23,23 @@ struct DataOptions {
   Kind kind = Kind::synthetic;
   Generator generator = Generator::ratings;  // of synthetic data
   std::string train, valid, test;            // files
-  std::string source;                        // where they come from, for people
-  ColumnNames columns;                       // of files with columns
-  std::shared_ptr<MemoryData> memory;        // if set, it stands for the file `train`
+  std::string source;                  // where to download the files; shown if they are missing
+  ColumnNames columns;                 // of files with columns
+  std::shared_ptr<MemoryData> memory;  // if set, it is used instead of the file `train`
   bool skip_bad = false;
-  double hold_out = 0.1;  // share of the training data that is tested on when there is no test file
-  std::string packed = "runs/.packed";  // folder of packed copies; empty: none are made
-  uint32_t memory_mb = 0;               // for packed copies; 0: as much as there is
+  double hold_out = 0.1;  // the fraction held out for testing if there is no test file
+  std::string packed = "runs/.packed";  // the folder of data caches; empty disables caching
+  uint32_t memory_mb = 0;               // limit on the resident part of caches; 0 for no limit
 };
 
 void declare(Settings& s, DataOptions& o);
 
 const char* name_of(DataForm form);
 bool has_form(const DataOptions& o, DataForm form);
-// Whether such data can be made instead of read.
+// Whether there is a generator for this type of data.
 bool can_be_made(DataForm form);
-// Without a word about it, data are read when a file is named, and else made when that is possible.
+// Sets the defaults for data.kind and data.generator: data are read if a file is named, and
+// otherwise generated if possible.
 void choose_source(DataOptions& o, DataForm form, bool kind_is_named, bool generator_is_named);
 
 }  // namespace hemiola

@@ -1,5 +1,5 @@
-// Numbers the rows of a data set by how often they are used: then frequent rows are neighbours, and
-// a range of numbers is a range of frequencies.
+// Renumbers the rows of a data set by frequency. Frequent rows then lie next to each other in
+// memory, and a range of row numbers corresponds to a range of frequencies.
 #pragma once
 
 #include <cstdint>
@@ -10,9 +10,9 @@
 
 namespace hemiola {
 
-// The columns have numbers of `names`. Gives the names new numbers, the most used in `train` first,
-// and drops those that no column has. Equally frequent ones keep their order. Returns how many
-// occur in `train`; the others come behind them.
+// The columns contain ids of `names`. Assigns new ids in order of decreasing frequency in `train`,
+// keeping the order of ties, and drops names that occur in no column. Returns how many names occur
+// in `train`; the others get the ids after them.
 uint32_t order_by_use(Dictionary& names, std::initializer_list<BigArray<uint32_t>*> train,
                       std::initializer_list<BigArray<uint32_t>*> others);
 

@@ -15,12 +15,13 @@ namespace hemiola {
 namespace {
 
 constexpr unsigned kLookUs = 50'000;
-constexpr int kSayAfter = 20;  // looks
-// So many looks without any work end the waiting: 10 s, or 2 s if the process was told to stop.
+constexpr int kSayAfter = 20;  // polls
+// Waiting ends after this many polls in which the holder has used no CPU time: 10 s, or 2 s if it
+// has been stopped by a signal.
 constexpr int kIdle = 200, kStoppedCounts = 5;
 
 struct Work {
-  std::string done;  // how much it has computed so far; empty if this machine has no such process
+  std::string done;  // its CPU time so far; empty if it is not on this machine
   bool stopped = false;
 };
 
@@ -49,7 +50,7 @@ CacheLock::~CacheLock() {
   if (file_ >= 0) ::close(file_);
 }
 
-// False: there are no locks, or whoever has it does nothing.
+// Returns false if the file system has no locks, or if the holder makes no progress.
 bool CacheLock::wait(const std::string& does, const Say& say) const {
   std::string before;
   for (int looks = 0, idle = 0; ::flock(file_, LOCK_EX | LOCK_NB) != 0; ++looks) {

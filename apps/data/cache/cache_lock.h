@@ -1,5 +1,6 @@
-// One process at a time makes a packed copy; the others wait for it, unless it is stopped. Where a
-// file system has no locks, each makes its own, and the last one stays.
+// A file lock that lets one process build a data cache while the others on the machine wait for it.
+// They stop waiting if the holder makes no progress. On a file system without locks, every process
+// builds its own cache and the last one to finish is kept.
 #pragma once
 
 #include <functional>
@@ -11,7 +12,8 @@ class CacheLock {
  public:
   using Say = std::function<void(const std::string&)>;
 
-  // `does`: what the process that has the lock does, for people. `say` may be unset.
+  // Waits for the lock. `does` describes the holder's activity for the progress messages, which go
+  // to `say` if it is set.
   CacheLock(const std::string& path, const std::string& does, const Say& say);
   ~CacheLock();
   CacheLock(const CacheLock&) = delete;

@@ -37,7 +37,7 @@ constexpr uint64_t kComparedLater = uint64_t{256} << 20;
 
 std::string hex(uint64_t value) { return fmt::format("{:016x}", value); }
 
-// Adds up a set from the checksums of its pages.
+// Computes the digest of a data set from its scalar fields and the checksums of its pages.
 class Digest : public DataFields {
  public:
   uint64_t value = kFormat;
@@ -60,7 +60,7 @@ void for_parts(const Runner& run, size_t bytes, const std::function<void(size_t,
       [&](size_t i) { use(i * kPart, std::min((i + 1) * kPart, bytes)); });
 }
 
-// Works the checksums out.
+// Computes the page checksums of all arrays.
 class Summing final : public Digest {
  public:
   explicit Summing(const Runner& run) : run_(run) {}
@@ -84,7 +84,8 @@ class Summing final : public Digest {
   const Runner& run_;
 };
 
-// Gives mapped arrays their checksums, and compares those that are not large.
+// Attaches the stored checksums to the mapped arrays, and verifies all but the large in_parts()
+// ones.
 class Comparing final : public Digest {
  public:
   Comparing(const Runner& run, std::vector<uint32_t> sums, bool verify_all)
@@ -210,7 +211,7 @@ std::vector<uint32_t> sums_in(const std::string& folder) {
   return sums;
 }
 
-// Returns the digest; nothing if there is no copy, or the disk has damaged it.
+// Maps the cache and returns its digest. Returns nothing if it is missing or damaged.
 std::optional<uint64_t> map_copy(const std::string& folder, const Runner& run,
                                  const CacheOptions& options, const VisitFields& visit) {
   if (!is_there(folder + "/" + kCacheManifest)) return {};
@@ -222,7 +223,7 @@ std::optional<uint64_t> map_copy(const std::string& folder, const Runner& run,
   }
 }
 
-// Counts the text that is parsed: each task but one of a run has a chunk.
+// Wraps a Runner so that it reports progress. In parse_lines(), every task but one parses a chunk.
 Runner telling(const Runner& run, const CacheOptions& options, const CacheSource& from) {
   if (!options.say) return run;
   const std::string what = "packing " + from.title + " for this and later runs";
@@ -238,7 +239,7 @@ Runner telling(const Runner& run, const CacheOptions& options, const CacheSource
   };
 }
 
-// The last name in the first line, for people who look into the folder.
+// The file name in the first line of `source`, so that people can recognise a cache's folder.
 std::string readable(const std::string& source) {
   fs::path path = source.substr(0, source.find('\n'));
   if (!path.has_filename()) path = path.parent_path();
@@ -283,7 +284,7 @@ CacheSource packed_from(const DataOptions& data) {
       for (std::string& file : listed_files(*list)) files.push_back(std::move(file));
     }
   } catch (const MissingFile&) {
-    return {};  // whoever reads them says so
+    return {};  // the reader reports the missing file
   }
   return cache_source_of_files(files, source);
 }

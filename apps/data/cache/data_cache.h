@@ -1,6 +1,13 @@
-// A packed copy of a data set: its arrays as files, made when the data are read for the first time.
-// Later runs map them instead of parsing the text again, and the system keeps only those pages in
-// memory that training uses.
+// Parsing a large text file can take longer than training on it, and the result may not fit into
+// memory. The first run therefore saves the parsed arrays of a data set as files, called its cache.
+// Later runs map these files, and the operating system keeps only the pages in use in memory.
+//
+//   RatingsSplit split;
+//   const uint64_t digest = read_cached(options, cache_source_of_files({path}), run, split,
+//                                       [&](RatingsSplit& into, const Runner& r) { parse(...); });
+//
+// A cache is rebuilt if the source files or the settings change, or if it is damaged. It is built
+// in a temporary folder and published by a rename, so no run sees an incomplete cache.
 #pragma once
 
 #include <cstdint>
@@ -16,9 +23,10 @@
 
 namespace hemiola {
 
-// Visits the fields of a data set. A set has a member `void fields(DataFields& f)` that names them:
-// `f("user", user), f("names", names)`. With f.in_parts("user", user) whoever reads the array calls
-// its check() for each part before: a large one is then not read to compare it when it is mapped.
+// A visitor for the fields of a data set. A set lists them in a method `void fields(DataFields&
+// f)`, as in `f("user", user), f("names", names)`. An array that is listed with f.in_parts("user",
+// user) is not verified when it is mapped, if it is large. Its readers must instead call check() on
+// each range before they read it.
 class DataFields {
  public:
   virtual ~DataFields() = default;
@@ -51,10 +59,10 @@ class DataFields {
 
  protected:
   virtual void array(const std::string& name, BigBytes& bytes) = 0;
-  virtual void number(const std::string& name, double& value) = 0;  // whole ones: below 2^53
+  virtual void number(const std::string& name, double& value) = 0;  // integers must be below 2^53
   virtual void text(const std::string& name, std::string& value) = 0;
 
-  bool in_parts_ = false;  // the array that is visited
+  bool in_parts_ = false;  // whether the current array was listed with in_parts()
 
  private:
   std::string path_;
@@ -77,30 +85,30 @@ class CachePeers {
 };
 
 struct CacheOptions {
-  std::string folder;    // of all copies; empty: none is made
-  std::string settings;  // how the files are read: each way has a copy of its own
-  uint64_t from_bytes = uint64_t{64} << 20;  // smaller data are read each time
-  uint64_t memory = 0;  // most bytes of the copies that stay in memory; 0: as the system likes
-  std::function<void(const std::string&)> say;  // called with progress now and then; may be unset
+  std::string folder;    // holds all caches; empty disables caching
+  std::string settings;  // how the files are parsed; each value has its own cache
+  uint64_t from_bytes = uint64_t{64} << 20;  // smaller data are parsed in every run
+  uint64_t memory = 0;  // limit on the resident bytes of caches; 0 for no limit
+  std::function<void(const std::string&)> say;  // receives progress messages; may be empty
   CachePeers* peers = nullptr;                  // null if the data are not shared with other nodes
 };
 
-// What a data set is made of.
+// Identifies the input from which a data set is built.
 struct CacheSource {
-  std::string name;     // of its copies
-  std::string version;  // another one means that the copy is out of date; empty: unknown
+  std::string name;     // the name of its cache
+  std::string version;  // changes when the cache is out of date; empty if unknown
   uint64_t bytes = 0;
-  std::string title;        // for people; empty: not worth a word
+  std::string title;        // shown in progress messages; empty for no messages
   bool worked_out = false;  // from another data set
 };
-// `source`: how these files were asked for, such as a folder that may gain one; another list of
-// them makes another version. Empty: by their paths.
+// `source` is what the user has specified, such as a folder or a pattern. If it later matches other
+// files, the same cache gets a new version. If it is empty, the paths are used.
 CacheSource cache_source_of_files(const std::vector<std::string>& files, std::string source = "");
 CacheSource packed_from(const DataOptions& data);  // the files of a job
-// For what is worked out from another data set. It gets no digest of its own.
+// For a data set that is derived from the one with this digest. It gets no digest of its own.
 CacheSource cache_source_of_set(const std::string& name, uint64_t digest, uint64_t bytes);
 
-// The same for equal data, however they were read.
+// A hash of the parsed data. It is the same for equal data, whether or not they are cached.
 uint64_t digest_of(const VisitFields& fields, const Runner& run);
 
 // A cache is a folder with one file for each array, and these two.
@@ -119,15 +127,15 @@ uint64_t map_cache(const std::string& folder, const Runner& run, const VisitFiel
 void publish_cache(const std::string& unfinished, const std::string& folder,
                    const std::string& prefix, bool holds_lock);
 
-// What read_cached() does, for a set whose fields `visit` shows. `read` fills the set; `clear`
-// makes it empty again. Returns the digest; 0 for what is worked out.
+// The type-erased form of read_cached() below. `visit` lists the set's fields, `read` fills the
+// set, and `clear` empties it again.
 uint64_t read_cached(const CacheOptions& options, const CacheSource& from, const Runner& run,
                      const VisitFields& visit, const std::function<void(const Runner&)>& read,
                      const std::function<void()>& clear);
 
-// Maps the copy that was made of the same, or calls read(set, run) to fill the empty set, and keeps
-// a copy. Without room on the disk the data stay in memory. Returns the digest of the data; 0 for
-// what is worked out.
+// Fills the empty `set` by mapping its cache, or else by calling read(set, run) and saving a cache.
+// If the disk is full, the data stay in memory. Returns the digest of the data, or 0 for a derived
+// set.
 template <class Set, class Read>
 uint64_t read_cached(const CacheOptions& options, const CacheSource& from, const Runner& run,
                      Set& set, const Read& read) {
@@ -136,8 +144,9 @@ uint64_t read_cached(const CacheOptions& options, const CacheSource& from, const
       [&](const Runner& counted) { read(set, counted); }, [&] { set = Set(); });
 }
 
-// For what was mapped of a set with so many examples: to be called with how many of them were read,
-// by any thread. Keeps the mapped files from taking more than `memory`. Empty: that is not limited.
+// Enforces `options.memory` for a mapped set with this many examples. Any thread calls the returned
+// function with the number of examples that it has just read, and the function releases the
+// resident pages whenever the limit may have been reached. It is empty if there is no limit.
 std::function<void(uint64_t read)> memory_limit(const CacheOptions& options, VisitFields fields,
                                                 uint64_t examples);
 

@@ -11,7 +11,7 @@ namespace {
 
 constexpr size_t kManyLines = 50;
 
-// A number, and something that only amounts have.
+// Whether the text is a number with a currency sign, a percent sign or similar decoration.
 bool is_amount(std::string_view text) {
   std::string plain;
   for (const char c : text) {

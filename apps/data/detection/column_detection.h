@@ -1,4 +1,5 @@
-// What the first lines of a file have in one of its columns, as far as it tells what the column is.
+// Collects statistics about one column in the first lines of a file, from which format detection
+// infers what the column holds.
 #pragma once
 
 #include <string>
@@ -10,17 +11,17 @@ namespace hemiola {
 
 using Records = std::vector<std::vector<std::string>>;
 
-// Seconds or milliseconds since 1970, of a time from 1980 to 2100.
+// Whether the value is a Unix time between 1980 and 2100, in seconds or milliseconds.
 bool is_unix_time(double value);
 
 class DetectedColumn {
  public:
-  // The records live longer.
+  // `records` must outlive this object.
   DetectedColumn(const Records& records, size_t place);
 
-  // Nearly all lines have such a value; a few may be broken.
+  // The following hold if at least 90 % of the lines have such a value, so a few may be malformed.
   bool are_numbers() const { return most(numbers_); }
-  // Short, and no numbers with a fraction.
+  // Short values that are not fractional numbers.
   bool are_ids() const { return most(ids_); }
   // `12.3%`, `$18.57`, `1,234`
   bool are_amounts() const { return most(amounts_); }
@@ -32,13 +33,13 @@ class DetectedColumn {
   // Sentences.
   bool is_prose() const { return most(texts_); }
 
-  // Each value stands in many lines, and there are at least two.
+  // There are at least two values, and each occurs in many lines.
   bool are_classes() const;
-  // Nearly each line has another one.
+  // Nearly every line has a different value.
   bool are_names() const;
-  // Numbers beyond any scale that people rate on: these count something.
+  // Some numbers are too large for a rating scale, so they are probably counts.
   bool pass_scale() const { return 100 * beyond_scale_ > lines_; }
-  // What all of many lines have; empty: they differ.
+  // The value that all lines share, if there are many lines. Otherwise it is empty.
   std::string_view always() const;
   bool has(std::string_view value) const { return counts_.contains(value); }
   bool shares_value_with(const DetectedColumn& other) const;

@@ -33,7 +33,7 @@ Records records_of(std::string_view head, const RecordForm& form) {
   return records;
 }
 
-// Nearly all: a few lines may be broken.
+// Whether nearly all records pass the test. A few lines may be malformed.
 template <class Test>
 bool most(const Records& records, Test&& test) {
   const auto good = std::count_if(records.begin(), records.end(), test);
@@ -73,7 +73,7 @@ bool is_words(std::string_view text) {
   return 10 * static_cast<size_t>(letters) >= 8 * text.size();
 }
 
-// Most words have nothing but letters, once the signs around them are gone: `(see`, `**all**`.
+// Whether most words consist of letters once surrounding punctuation is removed: `(see`, `**all**`.
 bool is_prose(std::string_view text) {
   size_t words = 0, plain = 0, letters = 0, signs = 0;
   const auto is_letter = [](char c) {
@@ -95,7 +95,7 @@ bool is_prose(std::string_view text) {
   return words > 0 && 10 * plain >= 7 * words && 2 * letters >= signs;
 }
 
-// One that is long and there many times, so that its vector will be good.
+// Picks a long and frequent word as an example, because its vector will be well trained.
 std::string common_word(const Records& records) {
   std::map<std::string, size_t> counts;
   for (const std::vector<std::string>& r : records) {
@@ -112,7 +112,7 @@ std::string common_word(const Records& records) {
 constexpr std::string_view kCounts =
     "*count *counts *plays *clicks *views *visits *listens *purchases *orders quantity qty";
 
-// For readers, which would take others.
+// Records the detected columns as settings, in case the reader's defaults would choose others.
 void name_columns(DetectedFormat& look) {
   const Columns& columns = look.columns;
   for (size_t r = 0; r < columns.places.size(); ++r) {
@@ -143,11 +143,12 @@ class FirstLines {
     if (count > kMostWithoutNames || !ids || has_label_) return found(Holds::table, ratings_);
     if (begins_with_time()) return behind_time();
     if (ends_in_class() || has_amounts()) return found(Holds::table, ratings_);
-    // Names that say nothing of users, over some numbers: `age,town,price`.
+    // A header that does not mention users, above numeric columns, indicates a table:
+    // `age,town,price`.
     const bool rates = is_called_rating();
     const bool unusual =
         ratings_.heading > 0 && !rates && has_numbers() && !columns_[2].are_unix_times();
-    // A heading that says so counts more than ratings that are missing.
+    // A header that names a rating column outweighs missing values in that column.
     if (!(rates && ratings_.heading > 0) && !columns_[2].are_numbers()) {
       if (columns_[2].are_dates() && !unusual) return with_places({0, 1, Columns::kNone});
       return found(count == 3 && !unusual ? Holds::triples : Holds::table, triples_);
@@ -198,7 +199,7 @@ class FirstLines {
                        [](const DetectedColumn& c) { return c.are_amounts(); });
   }
 
-  // Users and items: with ratings, if there are numbers that can be some.
+  // The file has users and items. It holds ratings if a numeric column is plausible as such.
   DetectedFormat rated() const {
     const size_t place = ratings_.places[2];
     if (place == Columns::kNone) return found(Holds::clicks, ratings_);
@@ -249,8 +250,8 @@ class FirstLines {
     return look;
   }
 
-  // Behind three columns one of two words: `41,Bath,2.5,yes`. Behind two one of some words that are
-  // nothing else in this file: `f,1970,yes`.
+  // Whether the last column is a class: one of two words after three columns (`41,Bath,2.5,yes`),
+  // or, after two columns, one of a few words that occur nowhere else (`f,1970,yes`).
   bool ends_in_class() const {
     if (ratings_.count == 3) {
       const bool table =
@@ -265,8 +266,8 @@ class FirstLines {
     return last.size() == 2 && !is_number(*last.begin());
   }
 
-  // Numbers in the third column are what facts end in, and no ratings: one has a zero in front, or
-  // there are far more different ones than in the second.
+  // Whether the numbers in the third column are the tails of triples and not ratings: one has a
+  // leading zero, or there are far more distinct values than in the second column.
   bool tails_stand_third() const {
     constexpr size_t kMany = 100, kTimes = 16;
     if (columns_[2].are_unix_times() && !columns_[0].are_unix_times()) return false;
@@ -286,10 +287,10 @@ class FirstLines {
   std::vector<DetectedColumn> columns_;  // the first ones
   const Columns& ratings_;
   const Columns& triples_;
-  const bool has_label_;  // a column is called so
+  const bool has_label_;  // a column is named like a label
 };
 
-// All ratings of the first part of the files, which is large.
+// Whether all ratings in a large prefix of the files are equal.
 bool is_always_the_same(const std::vector<std::string>& files, const Columns& columns) {
   constexpr size_t kMostBytes = 256 << 20;
   const size_t place = columns.places[2];
@@ -322,7 +323,7 @@ bool names_no_ratings(const std::string& name) {
 }
 
 DetectedFormat detect_text_format(std::string_view head) {
-  // What is behind the last line end is cut off.
+  // Drop the incomplete last line.
   const size_t last = head.rfind('\n');
   const std::string_view whole = last == head.npos ? head : head.substr(0, last + 1);
   DetectedFormat look;
@@ -387,7 +388,7 @@ DetectedFormat detect_ratings_format(const std::string& path, const DetectedForm
   }
   look.ambiguous = false;
   std::vector<size_t>& places = look.columns.places;
-  // Who names users and items has not said that there are no ratings.
+  // Naming only the user and item columns does not mean that the file has no ratings.
   const size_t rating = seen.holds == Holds::ratings ? seen.columns.places[2] : Columns::kNone;
   const bool free = rating != Columns::kNone && rating != places[0] && rating != places[1];
   if (!clicks && places[2] == Columns::kNone && free) {

@@ -1,4 +1,5 @@
-// What a file holds, told from its first lines and not from its name.
+// Infers what a data file contains from its first lines, so that a user can train on a file without
+// writing a job. The file's name is not used.
 #pragma once
 
 #include <cstdint>
@@ -13,27 +14,27 @@ struct DetectedFormat {
   enum class Holds : uint8_t { ratings, clicks, triples, libsvm, text, table, unknown };
 
   Holds holds = Holds::unknown;
-  // It could as well be triples, or ratings, than what it was taken for.
+  // The file could equally well hold triples or ratings.
   bool ambiguous = false;
   Columns columns;    // of ratings, clicks, triples and tables
-  ColumnNames named;  // data.columns that a reader needs to find them
-  // Of clicks: why the numbers beside them are no ratings, such as "is always 1".
+  ColumnNames named;  // the data.columns settings that select these columns
+  // For clicks: why the numeric column was not taken for ratings, such as "is always 1".
   std::string no_ratings;
-  std::vector<std::string> first;  // by role, what the first line has; of a text a common word
-  bool two_classes = false;        // of libsvm: there are two labels
+  std::vector<std::string> first;  // the first line's value for each role; for text, a common word
+  bool two_classes = false;        // for LIBSVM: there are exactly two labels
 };
 
 // Throws Error when the file cannot be read, or is no text.
 DetectedFormat look_at(const std::string& path);
 
-// The same for the first bytes of a file.
+// Detects the format from the first bytes of a file.
 DetectedFormat detect_text_format(std::string_view head);
 
-// A column of this name holds times or counts.
+// Whether a column with this name holds times or counts and not ratings.
 bool names_no_ratings(const std::string& name);
 
-// A file of which somebody says that it holds ratings or clicks, and perhaps in which columns.
-// `seen`: what its first lines tell.
+// For a file that the user has declared to hold ratings or clicks, possibly in the columns `asked`.
+// `seen` is the result of automatic detection.
 DetectedFormat detect_ratings_format(const std::string& path, const DetectedFormat& seen,
                                      const ColumnNames& asked, bool clicks);
 

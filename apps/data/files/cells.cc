@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::string_view kBlanks = " \t";
 
-// Takes the first of these that stands at the begin, and blanks behind it.
+// Removes the first of these prefixes that matches, and any blanks after it.
 void drop_front(std::string_view& text, std::span<const std::string_view> any) {
   for (const std::string_view sign : any) {
     if (!text.starts_with(sign)) continue;
@@ -32,7 +32,8 @@ void drop_back(std::string_view& text, std::span<const std::string_view> any) {
   text = text.substr(0, text.find_last_not_of(kBlanks) + 1);
 }
 
-// Removes the commas of `1,234,567.8`, and of `1.234,5` the point. False: they stand elsewhere.
+// Removes the thousands separators of `1,234,567.8` or `1.234,5`. Returns false if they are
+// misplaced.
 bool without_thousands(std::string_view text, std::string& plain) {
   const size_t last = text.find_last_of(",.");
   const bool mixed = last != text.npos && text.find(text[last] == ',' ? '.' : ',') != text.npos;
@@ -54,7 +55,7 @@ bool without_thousands(std::string_view text, std::string& plain) {
   return true;
 }
 
-// Up to four digits. 0: none.
+// Reads up to four digits and returns how many there were.
 size_t read_digits(std::string_view text, int& value) {
   size_t n = 0;
   for (value = 0; n < text.size() && n < 4 && number::is_digit(text[n]); ++n) {
@@ -63,7 +64,7 @@ size_t read_digits(std::string_view text, int& value) {
   return n;
 }
 
-// Three numbers with the same sign between them.
+// Three numbers with the same separator between them.
 struct DateParts {
   int number[3] = {};
   size_t digits[3] = {};

@@ -1,4 +1,4 @@
-// What people write into the cells of a table: amounts, dates, nothing.
+// Parses the values that people write into table cells: amounts, dates and missing values.
 #pragma once
 
 #include <cstdint>
@@ -7,10 +7,10 @@
 
 namespace hemiola {
 
-// Empty, `NA`, `?` and the like.
+// Whether the cell is empty or contains `NA`, `?` or a similar placeholder.
 bool is_missing(std::string_view text);
 
-// A number, also as `1,234.50`, `$18.57`, `12.3 %`.
+// Parses a number, including forms such as `1,234.50`, `$18.57` and `12.3 %`.
 bool read_amount(std::string_view text, float& value);
 
 enum class DateOrder : uint8_t { year_first, month_first, day_first };
@@ -23,8 +23,8 @@ struct Date {
   bool has_time = false;
 };
 
-// Three numbers, of which one can be a year, and perhaps a time behind them: also `28/01/24`, whose
-// year nobody can be sure of.
+// Whether the text is three numbers of which one could be a year, optionally followed by a time.
+// This includes ambiguous dates such as `28/01/24`.
 bool is_date(std::string_view text);
 
 // `2023-05-31`, `2023/05/31 14:05`, `5/31/2023`, `31.05.2023`.

@@ -13,16 +13,16 @@
 namespace hemiola {
 namespace {
 
-// So many records say how all are separated.
+// The separator is detected from this many records.
 constexpr size_t kFirstRecords = 100;
 
 RecordForm form_with(char separator, std::string_view head) {
-  // Between tabs a quote is mostly a character like others.
+  // In tab-separated files, a quote is usually an ordinary character.
   const bool usual = separator == ',' || separator == ';' || separator == '|';
   return {separator, usual || (separator == '\t' && head.starts_with('"'))};
 }
 
-// How many records this separator cuts into enough columns. The first one counts a bit more.
+// Scores a separator by the records that it splits into enough columns. The first has extra weight.
 double fitting(std::string_view head, const RecordForm& form, size_t wanted, size_t& records) {
   double fit = 0;
   RecordReader reader(head, form);
@@ -33,7 +33,7 @@ double fitting(std::string_view head, const RecordForm& form, size_t wanted, siz
   return fit;
 }
 
-// `3,5;7,25`: all commas of the first lines are the points of numbers.
+// Whether all commas in the first lines are decimal commas, as in `3,5;7,25`.
 bool has_decimal_commas(std::string_view head) {
   const auto has_comma = [](std::string_view text) { return text.find(',') != text.npos; };
   RecordReader reader(head, form_with(';', head));
@@ -46,8 +46,8 @@ bool has_decimal_commas(std::string_view head) {
   return some;
 }
 
-// Whether the first record has words that do not belong into their columns, so names them: none
-// comes back below, while nearly all others of some column do, or are numbers.
+// Whether the first record looks like a header: none of its values recurs below it, although in
+// some column nearly all other values recur or are numbers.
 bool stands_apart(std::string_view head, const RecordForm& form) {
   constexpr size_t kLeast = 20, kMost = 1000;
   std::vector<std::string> first;
@@ -80,7 +80,7 @@ bool stands_apart(std::string_view head, const RecordForm& form) {
   return unlike;
 }
 
-// The first two records, for those who wonder whether the first one names the columns.
+// The first two records, from which it is decided whether there is a header.
 struct Begin {
   std::vector<std::string> first, second;
   uint64_t line = 0;  // of the first
@@ -122,7 +122,7 @@ class Finder {
     columns.by_name = true;
     for (size_t r = 0; r < roles_.size(); ++r) {
       if (places[r] == Columns::kNone && roles_[r].needed) columns.by_name = false;
-      // Who names some columns does without the others, unless they are needed.
+      // If the user names some columns, optional columns that are not named are ignored.
       const bool wanted = roles_[r].needed || asked_.empty();
       if (places[r] == Columns::kNone && wanted) {
         places[r] = next_free(places, roles_[r], heading);
@@ -144,12 +144,12 @@ class Finder {
       return !role.needed || place_by_usual_name(first, role.usual) != Columns::kNone;
     });
     if (usual || begin_.apart) return true;
-    // Names are no dates, and do not stand in the next line again.
+    // Column names are not dates, and are not repeated in the next line.
     if (std::any_of(first.begin(), first.end(), is_date)) return false;
     for (size_t c = 0; c < std::min(first.size(), second.size()); ++c) {
       if (!first[c].empty() && first[c] == second[c]) return false;
     }
-    // Words over numbers.
+    // Text above a number indicates a header.
     const bool has_number =
         std::any_of(roles_.begin(), roles_.end(), [](const ColumnRole& r) { return r.number; });
     return has_number && first.size() > 1 && first.size() == second.size() &&
@@ -161,8 +161,8 @@ class Finder {
     return std::find(places.begin(), places.end(), place) != places.end();
   }
 
-  // The first column that is free and can be what is wanted. What is needed has a place even if the
-  // first line ends before it.
+  // Returns the first unassigned column that suits the role. A required role gets a column even if
+  // the first line is too short.
   size_t next_free(const std::vector<size_t>& places, const ColumnRole& role, bool heading) const {
     for (size_t c = 0; c < begin_.first.size(); ++c) {
       if (holds(places, c)) continue;
@@ -184,7 +184,7 @@ class Finder {
 
 }  // namespace
 
-// Blanks stand within names too, so they are tried last.
+// Blanks also occur inside names, so they are tried last as a separator.
 RecordForm find_form(std::string_view head, size_t most_wanted, size_t least_wanted) {
   const bool no_comma = has_decimal_commas(head);
   RecordForm best;

@@ -1,5 +1,6 @@
-// Which columns of a file hold what a reader needs: those that data.columns names, else those of
-// usual names, else the first ones in order.
+// Decides which columns of a delimited file hold the fields that a reader needs. The setting
+// data.columns takes precedence, then conventional names in the header line, and finally the order
+// of the columns.
 #pragma once
 
 #include <cstdint>
@@ -13,11 +14,11 @@
 
 namespace hemiola {
 
-// What a column can hold: "user", "rating".
+// A field that a reader needs, such as "user" or "rating".
 struct ColumnRole {
   std::string_view name;
-  // Words for it, the best first, in lower case and without "id": `user` stands for User-ID too,
-  // `*score` for whatever ends so.
+  // Conventional column names for it, best first, in lower case and without "id". So `user` also
+  // matches User-ID, and `*score` matches any name that ends in "score".
   std::string_view usual;
   bool number = false;
   bool needed = true;
@@ -36,53 +37,53 @@ struct Columns {
   static constexpr size_t kNone = SIZE_MAX;
 
   RecordForm form;
-  uint64_t heading = 0;        // the line, from 1, that names the columns; 0: none does
+  uint64_t heading = 0;        // the header's line number, from 1; 0 if there is none
   size_t count = 0;            // columns of the first record
-  std::vector<size_t> places;  // by role, from 0; kNone: the file has no such column
-  // By role, as the file names them, else the role's; empty: it need not be there.
+  std::vector<size_t> places;  // the column index of each role, or kNone if it is absent
+  // For each role, its name in the header or else the role's name. Empty for an optional column.
   std::vector<std::string> names;
-  bool by_name = false;  // all that are needed have names that say so
+  bool by_name = false;  // all required columns were identified by their names
 
-  // What data.columns can say for the column of this role, which the file has.
+  // The value of data.columns that selects the column of this role. REQUIRES: the file has it.
   std::string called(size_t role) const;
-  // "user_id,isbn,stars": a right line, for messages.
+  // Shows the form of a valid line in error messages, such as "user_id,isbn,stars".
   std::string expected() const;
 };
 
-// `head`: the begin of the file. `path` is for errors. `like`: the columns of a file that goes with
-// this one, which hold if only that one names them. Throws Error for a column that data.columns
-// names and the file does not have.
+// `head` is the beginning of the file, and `path` is used in errors. `like` gives the columns of a
+// related file, such as the training file; they apply if only that file has a header. Throws Error
+// if data.columns names a column that the file does not have.
 Columns find_columns(std::string_view head, std::span<const ColumnRole> roles,
                      const ColumnNames& asked, const std::string& path,
                      const Columns* like = nullptr);
 
-// The text behind a byte order mark and the names of the columns, both of which may be missing.
-// `lines`: that it does not have.
+// Returns the text after the byte order mark and the header, if there are any. `lines` is set to
+// the number of lines that were skipped.
 std::string_view behind_heading(std::string_view file_begin, const Columns& columns,
                                 uint64_t& lines);
 
-// The separator that cuts most of the first lines into as many columns as are wanted, or fewer.
+// Finds the separator that best splits the first lines into the wanted number of columns.
 RecordForm find_form(std::string_view head, size_t most_wanted, size_t least_wanted);
 
-// "User-ID" as "user".
+// Normalises a column name, so that "User-ID" becomes "user".
 std::string plain_word(std::string_view name);
 
-// Such as `timestamp` or `order_date`.
+// Whether the name denotes a time, as `timestamp` and `order_date` do.
 bool says_when(std::string_view name);
 
-// `words`: as in ColumnRole::usual. kNone: no name is usual.
+// Returns the index of the column that matches `words` (see ColumnRole::usual), or kNone.
 size_t place_by_usual_name(const std::vector<std::string>& heading, std::string_view words);
 
-// Where the column stands that data.columns.ROLE names, by its name in the heading or its number.
-// Throws Error.
+// Returns the index of the column that data.columns.ROLE selects by name or by number. Throws Error
+// if there is no such column.
 size_t place_asked(const std::string& role, const std::string& column,
                    const std::vector<std::string>& heading, size_t count, const std::string& path);
 
-// The whole text is a finite number.
+// Whether the whole text is a finite number.
 bool is_number(std::string_view text);
 
-// Goes to the next record that is no comment: `# text`, `% text`, but not `#1,text`. False at the
-// end.
+// Advances to the next record that is not a comment, and returns false at the end. `# text` and `%
+// text` are comments, but `#1,text` is not.
 bool next_record(RecordReader& reader);
 
 }  // namespace hemiola

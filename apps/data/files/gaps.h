@@ -1,5 +1,5 @@
-// Lines of a file that hold no record: empty ones and comments. Whoever writes a line for each
-// record can keep them apart as the file does.
+// Records where a file has empty lines and comments. A program that writes one output line per
+// record can use this to keep its output aligned with the input.
 #pragma once
 
 #include <cstdint>
@@ -12,14 +12,14 @@
 namespace hemiola {
 
 struct Gaps {
-  std::vector<uint64_t> at;  // for each such line how many records stand before it
+  std::vector<uint64_t> at;  // for each such line, the number of records before it
   uint64_t records = 0;
-  bool comments = true;  // there may be such: in triples any line is a record
+  bool comments = true;  // false for triples, where no line is a comment
 
-  void add(const Gaps& next);  // of the text behind
+  void add(const Gaps& next);  // appends the gaps of the following text
 };
 
-// `form`: unset for sparse examples, where any # begins a comment.
+// Leave `form` unset for LIBSVM files, in which any # begins a comment.
 Gaps gaps_in(std::string_view text, const std::optional<RecordForm>& form, bool comments = true);
 
 }  // namespace hemiola

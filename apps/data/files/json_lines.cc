@@ -91,11 +91,11 @@ class JsonLines final : public Source {
   }
 
   const std::unique_ptr<Source> rest_;
-  std::string text_;  // read, from at_ on not yet changed
+  std::string text_;  // input; from at_ on it is not yet converted
   size_t at_ = 0;
   std::vector<std::string> keys_;
   std::string made_;
-  size_t sent_ = 0;  // of what was made
+  size_t sent_ = 0;  // bytes of output that were already returned
 };
 
 }  // namespace

@@ -1,4 +1,4 @@
-// A file with a JSON object on each line, as if it were a CSV file whose heading has the keys.
+// Presents a JSON Lines file as CSV, with the keys as its header, so that all readers accept it.
 #pragma once
 
 #include <memory>
@@ -8,9 +8,10 @@
 
 namespace hemiola {
 
-// `head`: the begin of the file, which was read from `rest`. Columns are the keys that it has. A
-// line stays a line, so one below the heading. Those that are no object stand in one column.
-// nullptr, and nothing is taken, if the first line is no object.
+// `head` is the beginning of the file, already read from `rest`, and the keys in it become the
+// columns. Each input line gives one output line, so line numbers are shifted by the header. A line
+// that is not an object becomes a single column. If the first line is not an object, this returns
+// nullptr and leaves both arguments unchanged.
 std::unique_ptr<Source> json_lines(std::string& head, std::unique_ptr<Source>& rest);
 
 }  // namespace hemiola

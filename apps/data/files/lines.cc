@@ -10,7 +10,7 @@
 namespace hemiola {
 namespace {
 
-// Two formats that people expect to work are told by their first bytes.
+// Recognises two unsupported formats by their first bytes, in order to give a helpful error.
 void refuse_other_formats(const std::string& path, std::string_view head) {
   // The byte behind the magic number begins Parquet's first header. Text may begin with PAR1 too.
   if (head.starts_with("PAR1\x15")) {
@@ -118,7 +118,8 @@ void Chunks::put_back(std::string_view tail) {
   }
 }
 
-// The length of what is whole; the first `searched` bytes have no end of a line or word.
+// Returns the length of the complete lines or words. The first `searched` bytes are known to
+// contain no boundary.
 size_t Chunks::whole(std::string_view text, size_t searched) const {
   if (records_ && records_->quotes) return whole_records(text, *records_);
   const std::string_view fresh = text.substr(searched);

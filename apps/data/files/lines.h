@@ -20,21 +20,21 @@
 
 namespace hemiola {
 
-// Runs task(0) .. task(count - 1), in any order or at once, and returns when all are done. Tasks of
-// this folder do not throw, and do not call the Runner again.
+// Runs task(0) .. task(count - 1), in any order or concurrently, and returns when all are done. The
+// tasks of data readers do not throw and do not call the Runner recursively.
 using Runner = std::function<void(size_t count, const std::function<void(size_t)>& task)>;
 
-// One task after the other, in the calling thread.
+// A Runner that runs the tasks sequentially in the calling thread.
 void in_order(size_t count, const std::function<void(size_t)>& task);
 
-// A mistake in a chunk. `line` counts from 1 in the chunk.
+// A parse error. `line` counts from 1 within the chunk.
 struct LineError {
   uint64_t line = 0;
   std::string text;  // "expected `user item rating`, found `abc`"
 };
 
-// The line that contains `at`, for an error message: without its end, shortened, and unprintable
-// characters written as \x07.
+// Formats the line that contains `at` for an error message. It is shortened, and unprintable
+// characters are escaped as in \x07.
 std::string shown_line(std::string_view text, const char* at);
 
 // "file.txt:17: expected ..."
@@ -42,27 +42,27 @@ std::string line_error_text(const std::string& path, uint64_t lines_before, cons
 [[noreturn]] void throw_line_error(const std::string& path, uint64_t lines_before,
                                    const LineError& error);
 
-// What one can do about a line that cannot be read.
+// The hint that is appended to the error for a malformed line.
 inline constexpr std::string_view kSkipBad = "; data.skip_bad=true skips such lines";
 
-// What parse_lines() wants to know of a part of a file.
+// The base class for the result of parsing one chunk, which is called a part.
 struct PartLines {
-  uint64_t before = 0;  // lines of the file before the part: append() may use it
+  uint64_t before = 0;  // the number of lines before this part; valid in append()
   uint64_t lines = 0;
-  std::optional<LineError> error;  // what the part ends with
+  std::optional<LineError> error;  // the error at which parsing stopped
   uint64_t skipped = 0;            // lines that could not be read
   std::optional<LineError> first_skipped;
-  Gaps gaps;  // if they are wanted
+  Gaps gaps;  // filled only if SkippedLines::gaps is set
 
-  // For a line that cannot be read. False: the part ends with it.
+  // Records a malformed line. Returns false if parsing must stop because `skips_bad` is not set.
   bool skip(LineError wrong, bool skips_bad);
 };
 
-// Lines that could not be read, of all files.
+// Counts the malformed lines that were skipped in all files of a data set.
 struct SkippedLines {
   uint64_t count = 0;
   std::string first;         // "FILE:17: expected ..."
-  std::optional<Gaps> gaps;  // set by whoever wants them
+  std::optional<Gaps> gaps;  // set it before parsing in order to collect gaps
 
   void add(const std::string& path, const PartLines& part);
   // For the description of the data: "; skipped 3 lines, first FILE:17: expected ...".
@@ -74,7 +74,7 @@ struct SkippedLines {
   }
 };
 
-// A buffer that does not clear its memory.
+// A buffer that does not initialise its memory.
 class TextBuffer {
  public:
   std::string_view text() const { return {data_.get(), size_}; }
@@ -99,19 +99,20 @@ class Chunks {
 
   explicit Chunks(std::string path, size_t chunk_bytes = kChunkBytes, Cut cut = Cut::lines);
 
-  // The first bytes of the file, as many as it has. The view holds until the next call. REQUIRES:
-  // before the first next().
+  // Returns up to `bytes` bytes from the beginning of the file. The view is valid until the next
+  // call. REQUIRES: next() has not been called.
   std::string_view head(size_t bytes = 64 << 10);
-  // Cuts only where a record of this form ends. REQUIRES: Cut::lines, before the first next().
+  // Splits only at the ends of records of this form. REQUIRES: Cut::lines, and next() has not been
+  // called.
   void cut_at_records(const RecordForm& form) { records_ = form; }
   const std::optional<RecordForm>& records() const { return records_; }
 
-  // The next chunk, in reused storage; false at the end. Throws as Source::read does, and when
-  // a line (or word) passes kLongestLine, since that file is no text.
+  // Reads the next chunk into `chunk`, and returns false at the end. Throws like Source::read, and
+  // also if a line (or word) is longer than kLongestLine, because such a file is not text.
   bool next(TextBuffer& chunk);
 
   const std::string& path() const { return path_; }
-  // Lines that the file itself does not have: the heading that JSON lines get.
+  // The number of lines that are not in the file itself, namely the header added to JSON Lines.
   uint64_t added_lines() const { return added_lines_; }
 
  private:
@@ -124,14 +125,14 @@ class Chunks {
   Cut cut_;
   std::optional<RecordForm> records_;  // without quotes a record is a line
   std::unique_ptr<Source> source_;
-  // What was read and belongs to later chunks, from place at_ on.
+  // Bytes that were read ahead for later chunks, from offset at_ on.
   std::string rest_;
   size_t at_ = 0;
   uint64_t added_lines_ = 0;
 };
 
-// Chunks that are read while the last ones are parsed. Keeps a failure to read, so that mistakes in
-// earlier lines are reported first.
+// A batch of chunks, which is read while the previous batch is parsed. A read error is stored
+// instead of thrown, so that errors in earlier lines are reported first.
 struct Wave {
   std::vector<TextBuffer> chunks;
   size_t filled = 0;
@@ -147,7 +148,7 @@ template <class Part, class Parse, class Append>
 uint64_t parse_lines(Chunks& file, const Runner& run, Parse&& parse, Append&& append,
                      SkippedLines* skipped = nullptr) {
   const auto* const plain = run.target<decltype(&in_order)>();
-  const size_t width = plain && *plain == in_order ? 1 : 8;  // chunks in memory, two times
+  const size_t width = plain && *plain == in_order ? 1 : 8;  // chunks per batch
   Wave now{std::vector<TextBuffer>(width)}, next{std::vector<TextBuffer>(width)};
   std::vector<Part> parts(width);
   uint64_t lines = 0;

@@ -1,7 +1,8 @@
 // Numbers in text, read without locale, allocation or exceptions.
 //
-// Each function returns the place after the number. It returns nullptr, and leaves `out` undefined,
-// if there is no number at `at` or it does not fit. `end` is the end of the readable text.
+// Each parse function returns a pointer to the character after the number. It returns nullptr, and
+// leaves `out` undefined, if there is no number at `at` or it is out of range. `end` is the end of
+// the readable text.
 #pragma once
 
 #include <bit>
@@ -115,10 +116,10 @@ inline const char* parse_float(const char* at, const char* end, float& out) {
 
 // The whole text is a number that parse_float() reads.
 inline bool is_float(std::string_view text, float& out) {
-  constexpr size_t kExact = 15;  // so many digits, and this power of ten, are exact as doubles
+  constexpr size_t kExact = 15;  // numbers with this many digits are exact as doubles
   const char *at = text.data(), *end = at + text.size();
   if (text.empty()) return false;
-  // Most columns are short, and there is no text behind them that could be read along.
+  // A fast path for short fields, where parse_float() cannot read eight bytes at a time.
   const char* p = at + (*at == '-');
   if (p != end && is_digit(*p) && end - p <= static_cast<ptrdiff_t>(kExact)) {
     uint64_t digits = 0;

@@ -10,7 +10,7 @@ namespace hemiola {
 namespace {
 
 constexpr std::string_view kBlanks = " \t";
-// A quote that is not closed within so many characters is one that stands there by mistake.
+// A quote that is not closed within this many characters is treated as an ordinary character.
 constexpr size_t kLongestQuoted = 1 << 20;
 
 size_t find(std::string_view text, char c, size_t from) {
@@ -32,7 +32,7 @@ std::string_view trimmed(std::string_view column) {
   return column.substr(first, column.find_last_not_of(kBlanks) + 1 - first);
 }
 
-// Calls use(place) for each place of the character, in order. For texts in which it is frequent.
+// Calls use(position) for each occurrence of the character, in order. Fast if it is frequent.
 template <class Use>
 void for_each(std::string_view text, char c, Use use) {
   constexpr uint64_t kLow = 0x7F7F7F7F7F7F7F7F;
@@ -65,8 +65,7 @@ bool opens(std::string_view text, size_t quote, char separator) {
   return quote == 0 || text[quote - 1] == separator || text[quote - 1] == '\n';
 }
 
-// The end of the record that begins at `from`, whose line may go on in quotes: its line end, or the
-// end of the text.
+// Returns the end of the record that begins at `from`, which may span several lines inside quotes.
 size_t record_end(std::string_view text, size_t from, char separator) {
   size_t end = line_end(text, from);
   for (size_t at = find(text, '"', from); at < end; at = find(text, '"', at + 1)) {
@@ -146,8 +145,8 @@ void RecordReader::split(std::string_view line, char separator) {
   columns_.push_back(with_point(trimmed(line.substr(begin))));
 }
 
-// As split(), where a column may stand in quotes; behind the closing one there must be nothing, or
-// the quotes are characters of the column.
+// Like split(), but columns may be quoted. If anything follows the closing quote, the quotes are
+// treated as ordinary characters.
 void RecordReader::split_quoted(std::string_view line) {
   for (size_t at = 0;;) {
     const size_t open = std::min(line.find_first_not_of(' ', at), line.size());

@@ -1,9 +1,9 @@
-// Text lines of columns: CSV, TSV and their relatives.
+// Splits delimited text, such as CSV and TSV, into records and columns.
 //
-// In a file with quotes a column may stand in them (RFC 4180): then it may hold separators and line
-// ends, and "" stands for a quote. A quote anywhere else is a character like others.
+// If the form allows quotes, a column may be quoted as in RFC 4180. It may then contain separators
+// and line breaks, and "" stands for one quote. A quote anywhere else is an ordinary character.
 //
-// Between `;` the point of a number may be a comma: `3,5` is read as `3.5`.
+// In files separated by `;`, numbers may have a decimal comma, so `3,5` is read as `3.5`.
 #pragma once
 
 #include <algorithm>
@@ -17,29 +17,29 @@
 namespace hemiola {
 
 struct RecordForm {
-  char separator = ' ';  // a tab, one of , ; | or: ' ' a run of blanks, ':' two colons
+  char separator = ' ';  // one of tab , ; | or ' ' for a run of blanks, or ':' for "::"
   bool quotes = false;
 
   bool operator==(const RecordForm&) const = default;
 };
 
-// Goes through the records of a text that begins with one. Empty lines are skipped. In a file
-// separated by tabs a line without any is separated by blanks.
+// Iterates over the records of a text that starts at a record boundary, skipping empty lines. In a
+// tab-separated file, a line without tabs is split at blanks.
 class RecordReader {
  public:
-  // `text` is borrowed. `lines`: that stand before it.
+  // `text` must outlive the reader. `lines` is the number of lines before it.
   RecordReader(std::string_view text, const RecordForm& form, uint64_t lines = 0)
       : text_(text), form_(form), lines_(lines) {}
 
-  // False at the end. Views of the record before are void then.
+  // Advances to the next record and invalidates the views of the previous one. False at the end.
   bool next();
 
-  // Without the blanks at both ends, and without quotes.
+  // The columns of the current record, trimmed and unquoted.
   std::span<const std::string_view> columns() const { return columns_; }
-  std::string_view text() const { return record_; }           // as it stands in the file
+  std::string_view text() const { return record_; }           // verbatim
   uint64_t line() const { return line_; }                     // where the record begins, from 1
   uint64_t lines() const { return lines_; }                   // read so far
-  size_t end() const { return std::min(at_, text_.size()); }  // place in the text behind it
+  size_t end() const { return std::min(at_, text_.size()); }  // the offset after the record
 
  private:
   void split(std::string_view line, char separator);
@@ -52,16 +52,16 @@ class RecordReader {
   size_t at_ = 0;
   uint64_t lines_, line_ = 0;
   std::vector<std::string_view> columns_;
-  std::deque<std::string> changed_;  // of this record: columns that stand otherwise in the file
+  std::deque<std::string> changed_;  // storage for columns that had to be rewritten
 };
 
-// The text behind a byte order mark, if it begins with one.
+// Returns the text without its byte order mark, if it has one.
 inline std::string_view behind_mark(std::string_view text) {
   return text.substr(text.starts_with("\xEF\xBB\xBF") ? 3 : 0);
 }
 
-// The length of all whole records at the begin of a text whose end is cut anywhere; 0: the first is
-// not whole.
+// Returns the total length of the complete records in a text that may be cut off anywhere, or 0 if
+// even the first record is incomplete.
 size_t whole_records(std::string_view text, const RecordForm& form);
 
 }  // namespace hemiola

@@ -78,8 +78,8 @@ class PlainFile : public Source {
   size_t peeked_at_ = 0;
 };
 
-// What the three decoders share: they read packed input piece by piece, accept several streams in a
-// row, and distinguish damaged files from files that end too early.
+// The common part of the three decoders. It reads compressed input incrementally, accepts
+// concatenated streams, and distinguishes damaged files from truncated ones.
 class CacheFile : public Source {
  public:
   explicit CacheFile(std::unique_ptr<PlainFile> file)
@@ -233,7 +233,7 @@ void refuse_unknown_packing(const std::string& path, std::string_view head) {
   }
 }
 
-// A file that stands beside data to say what they are.
+// Whether the file is documentation that accompanies the data, such as a README.
 bool speaks(const std::string& path) {
   std::string name = std::filesystem::path(path).filename().string();
   for (char& c : name) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));

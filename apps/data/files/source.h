@@ -1,5 +1,5 @@
-// Reads a file as a stream of bytes and unpacks it. The file's first bytes tell how it is packed,
-// never its name.
+// Reads a file as a stream of bytes, decompressing it if necessary. The compression is detected
+// from the file's first bytes and not from its name.
 #pragma once
 
 #include <cstddef>
@@ -27,19 +27,18 @@ class Source {
  public:
   virtual ~Source() = default;
 
-  // Fills `into` with up to `room` bytes and returns how many; 0: the end of the file. Throws
-  // Error, which names the file, if it is unreadable, damaged, or cut off. REQUIRES: room > 0.
+  // Reads up to `room` bytes and returns how many, or 0 at the end of the file. Throws Error,
+  // naming the file, if it is unreadable, damaged or truncated. REQUIRES: room > 0.
   virtual size_t read(char* into, size_t room) = 0;
 };
 
-// Throws MissingFile, or Error if the file is a directory, not readable, or packed in an
-// unknown way. Several packed streams in a row count as one file.
+// Throws MissingFile if there is no such file, and Error if it is a directory, is unreadable or has
+// an unsupported compression. Concatenated compressed streams are read as one file.
 std::unique_ptr<Source> open_source(const std::string& path);
 
-// The files that a list of paths, separated by commas, stands for. A folder stands for its files;
-// `*`, `?` and `[...]` stand for what they do in a shell. Such files come in order of their names,
-// without those that are empty. Of several files those are left out that speak of the others, such
-// as README. Throws MissingFile when there is none.
+// Expands a comma-separated list of paths. A folder stands for its files, and `*`, `?` and `[...]`
+// work as in a shell. Matches are sorted by name, and empty files are omitted. If there are several
+// files, documentation such as README is omitted too. Throws MissingFile if no file is left.
 std::vector<std::string> listed_files(const std::string& list,
                                       std::vector<std::string>* left_out = nullptr);
 

@@ -1,4 +1,4 @@
-// Runs independent pieces of work on several threads, to read or make data before training.
+// Runs independent tasks on several threads, in order to read or generate data before training.
 #pragma once
 
 #include <cstdint>

@@ -24,7 +24,7 @@ void require_fashion_mnist(const std::string& images);
 // Throws like require_fashion_mnist() and read_images().
 FashionMnist read_fashion_mnist();
 
-// Writes unpacked IDX files with their published names. Creates the folder if missing.
+// Writes uncompressed IDX files under their published names, and creates the folder if necessary.
 void write_fashion_mnist(const std::string& folder, const FashionMnist& data);
 
 }  // namespace hemiola

@@ -1,5 +1,5 @@
-// Generated data sets: pure functions of their settings. A planted model generates them, so it is
-// known how good a learner can become.
+// Synthetic data sets, which are pure functions of their settings. Each is drawn from a known
+// ("planted") model, so the best achievable quality is known.
 //
 // Rows are independent; the last ones are the test set. The Runner affects only the speed.
 // Logarithms and exponentials come from the C library, and another one may give other last bits.
@@ -99,7 +99,7 @@ void declare(Settings& s, SyntheticLogistic& o);
 void declare(Settings& s, SyntheticClicks& o);
 void declare(Settings& s, SyntheticRegression& o);
 
-// "; the planted model's rmse is 0.75": what no learner can be better than.
+// Describes the best achievable result, as in "; the planted model's rmse is 0.75".
 std::string floor_text(const char* measure, double floor);
 
 // The sizes of the fields of make_clicks; they add up to `features`.

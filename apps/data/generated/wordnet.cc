@@ -84,7 +84,7 @@ std::vector<bool> best_connected(const std::vector<uint32_t>& connections, uint3
 
 enum class Set : uint8_t { train, valid, test };
 
-// A fact may leave train only if its synsets and its relation have other facts there.
+// A fact may be held out only if its synsets and its relation have other facts in the training set.
 std::vector<Set> split(const std::vector<Fact>& facts, size_t synsets, uint32_t valid,
                        uint32_t test, uint64_t seed) {
   std::vector<uint32_t> left(synsets), of_relation(kRelations.size());

@@ -10,7 +10,7 @@
 
 namespace hemiola {
 
-// The file appears whole or not at all. All functions throw Error if it cannot be written.
+// The file appears atomically on commit(). All methods throw Error if it cannot be written.
 class TextFile {
  public:
   explicit TextFile(const std::string& path);

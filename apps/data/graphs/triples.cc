@@ -18,7 +18,7 @@ constexpr ColumnRole kTripleRoles[] = {
 // How all lines of a file are read.
 struct TriplesForm {
   Columns columns;
-  bool exact = false;  // a line of more columns is a mistake
+  bool exact = false;  // extra columns are an error
   bool skip_bad = false;
 };
 
@@ -34,14 +34,14 @@ struct TriplesPart : PartLines {
     static_cast<PartLines&>(*this) = {};
   }
 
-  // False: the record is no triple.
+  // Returns false if the record is not a triple.
   bool add(std::span<const std::string_view> record, const TriplesForm& form) {
     std::string_view names[3];
     for (int i = 0; i < 3; ++i) {
       const size_t place = form.columns.places[i];
       if (place >= record.size()) return false;
       names[i] = record[place];
-      // Names are kept in lines.
+      // Names are saved one per line, so they must not contain a line break.
       if (names[i].empty() || names[i].find('\n') != names[i].npos) return false;
     }
     if (form.exact && record.size() != 3) return false;
@@ -131,7 +131,8 @@ void read_triples(const std::string& train, const std::string& valid, const std:
 }
 
 void hold_out(TripleData& data, double share) {
-  // Each is compared with all entities. As a graph grows, fewer of the same are held out.
+  // Evaluation ranks each test triple against all entities, so their number is limited. As a graph
+  // grows, the held-out fraction shrinks, and old triples in it were also held out before.
   constexpr double kMost = 5000;
   Triples& all = data.train;
   share = std::min(share, kMost / static_cast<double>(std::max<size_t>(1, all.size())));

@@ -1,7 +1,9 @@
-// Triples: a text line for each fact, with its head, relation and tail.
+// Reads a knowledge graph from text files in which each line is a triple of head, relation and
+// tail.
 //
-// Files are TSV, CSV and the like (files/records.h); columns.h says which columns are read. Names
-// stay as they are. Empty lines are skipped. The same triple may occur more than once.
+// The files may be TSV, CSV or similar (files/records.h), and files/columns.h decides which columns
+// are read. Names are kept as written, and empty lines are skipped. The same triple may occur more
+// than once.
 #pragma once
 
 #include <cstdint>
@@ -35,10 +37,10 @@ struct Triples {
 struct TripleData {
   Triples train, valid, test;
   Dictionary entities, relations;
-  // Smaller entities occur in train; the others only in valid or test.
+  // Entities with a smaller id occur in `train`, and the others only in `valid` or `test`.
   uint32_t trained_entities = 0;
   uint32_t trained_relations = 0;
-  bool heading = false;  // the last file names its columns
+  bool heading = false;  // whether the last file that was read has a header
   SkippedLines skipped;
 
   template <class Fields>
@@ -71,8 +73,8 @@ inline TripleData read_triples(const std::string& train, const std::string& vali
   return data;
 }
 
-// Moves about this share of the training set to the test set, which is empty. Always the same ones.
-// Triples stay whose entities or relation occur in no other.
+// Deterministically moves about this fraction of the training set to the empty test set. A triple
+// stays in the training set if one of its entities or its relation occurs in no other.
 void hold_out(TripleData& data, double share);
 
 }  // namespace hemiola

@@ -9,9 +9,9 @@
 
 namespace hemiola {
 
-// Grey images with their labels; the files may be packed. The number of classes is the largest
-// label plus one. Without a name of `labels` all are 0, and so is that number. Throws Error
-// that names the file and the problem.
+// Reads greyscale images and their labels from files that may be compressed. The number of classes
+// is the largest label plus one. If `labels` is empty, all labels and the number of classes are 0.
+// Throws Error, naming the file and the problem.
 Images read_idx(const std::string& images, const std::string& labels);
 
 // Writes a set as two files. Throws Error if the disk fails.

@@ -22,7 +22,7 @@ bool looks_like_idx(const std::string& path) {
          (head[0] == 0 && head[1] == 0 && head[2] >= 0x08 && head[2] <= 0x0E && head[3] <= 4);
 }
 
-// Empty: the name does not tell.
+// Derives the path of the labels from that of the images. Empty if the name is not conventional.
 std::string labels_beside(const std::string& images) {
   const std::string wanted = "images-idx3";
   const size_t at = images.rfind(wanted);

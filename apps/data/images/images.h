@@ -16,7 +16,7 @@ struct Images {
   uint32_t width = 0;
   uint32_t channels = 0;
   uint32_t classes = 0;  // labels are 0 .. classes - 1
-  // Image after image, row after row; the channels of a pixel together.
+  // Stored by image, then row, then column, then channel.
   BigArray<uint8_t> pixels;
   BigArray<uint8_t> labels;
 
@@ -35,11 +35,11 @@ struct Images {
 // the file with the usual name is used (labels-idx1 for images-idx3). Throws Error that names
 // the file and the problem.
 Images read_images(const std::string& images, const std::string& labels);
-// The files that it reads. Some may be missing.
+// Lists the files that read_images() would read, whether or not they exist.
 std::vector<std::string> files_of_images(const std::string& images, const std::string& labels);
 
-// The same for images whose classes are wanted. They may have no file of labels: then all labels
-// are 0, and so is `classes`.
+// Like read_images(), for images to be classified. If there is no file of labels, all labels and
+// `classes` are 0.
 Images read_images_to_score(const std::string& images);
 
 // Throws Error if the images of the sets differ in shape, or a test label is not in `train`.

@@ -1,4 +1,4 @@
-// The ids of users, or of items, as a file has them, and the rows that they stand for.
+// Maps the user ids or item ids of a file to row numbers.
 #pragma once
 
 #include <cstdint>
@@ -10,15 +10,15 @@
 
 namespace hemiola {
 
-// While a file is read, whole numbers stand for themselves, which is fast. As soon as there is
-// another id, and in the end, all are names.
+// While a file is being read, integer ids are stored as they are, which avoids hashing. They are
+// converted to names when the first other id appears, or at the latest in settle().
 class IdColumn {
  public:
-  // Borrowed: the rows of two sets that share their ids, and the names.
+  // The id columns of the training and test sets and their shared names must outlive this object.
   IdColumn(BigArray<uint32_t>& train, BigArray<uint32_t>& test, Dictionary& names)
       : sets_{&train, &test}, names_(names) {}
 
-  // The row of an id that is added to one of the sets next.
+  // Returns the provisional row of an id, which the caller then appends to one of the sets.
   uint32_t row_of(std::string_view id);
   uint32_t row_of(int64_t id) {
     const bool itself = id >= 0 && id < Dictionary::kNone && !named();
@@ -28,8 +28,8 @@ class IdColumn {
   // Adds the ids of a part of the file to those of the parts before.
   void append(const IdColumn& part);
 
-  // Call this when all parts are appended: rows get their final numbers, by use (order.h). Returns
-  // how many there are.
+  // Call this after all parts have been appended. Renumbers the rows by frequency (order.h) and
+  // returns how many there are.
   uint32_t settle();
 
  private:
@@ -42,8 +42,8 @@ class IdColumn {
   std::vector<uint32_t> row_of_;  // by number, for those that are not too large
 };
 
-// The number that an id is: digits without a leading zero, below 2^32 - 1. Dictionary::kNone: it is
-// none.
+// Returns the value of an id that consists of digits without a leading zero and is below 2^32 - 1,
+// or Dictionary::kNone for any other id.
 uint32_t plain_id(std::string_view id);
 
 }  // namespace hemiola

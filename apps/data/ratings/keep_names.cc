@@ -13,7 +13,7 @@ uint32_t keep_names(const Dictionary& before, std::string_view kind, Dictionary&
     if (!name.starts_with(kind)) continue;
     name.remove_prefix(kind.size());
     if (names.find(name) != Dictionary::kNone) continue;
-    // Names in a packed copy can only be read.
+    // A dictionary that is mapped from a cache is read-only, so copy it first.
     if (kept++ == 0) names = Dictionary(names);
     names.add(name);
     for (const char c : name) digest = mix(digest, static_cast<uint8_t>(c));

@@ -1,4 +1,5 @@
-// Names that a model has learnt and that its data do not have any more.
+// When training continues on new data, the model should keep the rows of users, items or words that
+// no longer occur. These functions add such names to the new data's dictionary.
 #pragma once
 
 #include <cstdint>
@@ -9,12 +10,13 @@
 
 namespace hemiola {
 
-// Adds those of `before` that begin with `kind` ("user ") and that `names` lacks without it. Mixes
-// them into `digest`, because they are now part of the data. Returns how many they are.
+// For each name in `before` that starts with the prefix `kind` (such as "user "), adds the rest of
+// the name to `names` if it is missing. The added names are mixed into `digest`, because they are
+// now part of the data. Returns how many were added.
 uint32_t keep_names(const Dictionary& before, std::string_view kind, Dictionary& names,
                     uint64_t& digest);
 
-// For the description of the data: "; 149 users of before are in no rating". Empty: there is none.
+// For the description of the data: "; 149 users of before are in no rating". Empty if `kept` is 0.
 std::string kept_text(uint32_t kept, const std::string& what, const std::string& example);
 
 }  // namespace hemiola

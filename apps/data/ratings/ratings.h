@@ -1,8 +1,8 @@
-// Ratings: a text line for each, with a user, an item and what the user thinks of it.
+// Reads ratings from text files in which each line has a user, an item and a rating.
 //
-// Files are CSV, TSV and the like (files/records.h); columns.h says which columns are read. Ids are
-// of any kind. Lines that are empty are skipped, so are comments, which begin with # or %. The same
-// user and item may occur more than once.
+// The files may be CSV, TSV or similar (files/records.h), and files/columns.h decides which columns
+// are read. Ids are arbitrary strings. Empty lines and comments, which begin with # or %, are
+// skipped. The same pair of user and item may occur more than once.
 #pragma once
 
 #include <cstdint>
@@ -36,9 +36,9 @@ struct Ratings {
 // Both sets have the same `users` and `items`, enough for both.
 struct RatingsSplit {
   Ratings train, test;
-  // Ids by number. Empty: the ratings are made, and have none.
+  // The id of each row. Both are empty for generated ratings.
   Dictionary user_names, item_names;
-  bool heading = false;  // the last file names its columns
+  bool heading = false;  // whether the last file that was read has a header
   SkippedLines skipped;
 
   template <class Fields>
@@ -52,23 +52,24 @@ struct RatingsOptions {
   ColumnNames columns;  // of "user", "item" and "rating"
   // Lines that cannot be read are counted instead of being an error.
   bool skip_bad = false;
-  // The column, counted from 1, that holds a small integer which says in which fold a line is;
-  // lines of `test_fold` become the test set. 0: no folds, the test set stays empty.
+  // The column, counted from 1, with the number of each line's cross-validation fold. The lines of
+  // `test_fold` become the test set. If it is 0, there are no folds and the test set stays empty.
   uint32_t fold_column = 0;
   int32_t test_fold = 0;
-  // A line may end behind the item: its value is infinite, above each model.min_rating.
+  // For implicit feedback: a line may end after the item. Its value is then infinite, so that it
+  // exceeds any model.min_rating.
   bool clicks = false;
-  // For a file that shall be scored: it may lack the ratings, even if `columns` names their column.
-  // Their value is then infinite.
+  // For a file to be scored: the ratings may be missing even if `columns` names their column. Their
+  // value is then infinite.
   bool to_score = false;
 };
 
 // What data.columns may name.
 std::span<const ColumnRole> rating_roles();
 
-// Fills an empty set from a file to train on, and another one to test on; `test` may be empty.
-// Throws Error with file and line. A file without any rating is an error, so is a test fold
-// that is empty or leaves nothing to train on, or one together with a test file.
+// Fills an empty split from a training file and an optional test file. Throws Error, naming the
+// file and line, for malformed input. It is also an error if a file has no ratings, if the test
+// fold is empty or contains all lines, or if both a test fold and a test file are given.
 void read_ratings(const std::string& train, const std::string& test, const RatingsOptions& options,
                   const Runner& run, RatingsSplit& into);
 inline RatingsSplit read_ratings(const std::string& path, const RatingsOptions& options = {},
@@ -78,7 +79,7 @@ inline RatingsSplit read_ratings(const std::string& path, const RatingsOptions& 
   return split;
 }
 
-// Moves about this share of the training set to the test set, which is empty. Always the same ones.
+// Deterministically moves about this fraction of the training set to the empty test set.
 void hold_out(RatingsSplit& ratings, double share);
 
 }  // namespace hemiola

@@ -12,8 +12,8 @@ namespace {
 
 constexpr float kClick = std::numeric_limits<float>::infinity();
 
-// Lines of plain numbers, user, item and rating first: most files are so, and this is several times
-// as fast as RecordReader. What it reads, that reads to the same values.
+// A fast path for the common case of purely numeric lines that start with user, item and rating. It
+// is several times as fast as RecordReader and gives the same values.
 class PlainLines {
  public:
   PlainLines(std::string_view text, const RatingsForm& form, RatingsPart& part)
@@ -29,7 +29,7 @@ class PlainLines {
            !(form.columns.form.quotes && std::memchr(text.data(), '"', text.size()));
   }
 
-  // Gives the rest of the text, from the first line on that is not plain.
+  // Returns the rest of the text, from the first line that the fast path cannot parse.
   std::string_view read() {
     const char* at = text_.data();
     while (at != end_) {
@@ -85,7 +85,7 @@ class PlainLines {
     return end_ - at > 1 && at[1] == ':' ? at + 2 : nullptr;
   }
 
-  // `at` stands behind column 3.
+  // `at` points just after the third column.
   const char* read_fold(const char* at, int32_t& fold) {
     for (uint32_t c = 3; c < form_.options.fold_column; ++c) {
       if (!(at = behind_separator(at))) return nullptr;
@@ -118,7 +118,7 @@ class PlainLines {
   RatingsPart& part_;
 };
 
-// Any lines.
+// The general parser, for lines of any form.
 class RatingRecords {
  public:
   RatingRecords(std::string_view text, const RatingsForm& form, RatingsPart& part)
@@ -138,7 +138,7 @@ class RatingRecords {
   }
 
  private:
-  // Gives what is wrong.
+  // Returns an error message, or an empty string on success.
   std::string add(std::span<const std::string_view> columns) {
     const std::vector<size_t>& places = form_.columns.places;
     std::string_view texts[3];
@@ -147,7 +147,7 @@ class RatingRecords {
       if (form_.options.to_score && r == 2 && columns[places[r]].empty()) break;
       if (places[r] >= columns.size()) return expected();
       texts[r] = columns[places[r]];
-      // Names are kept in lines.
+      // Names are saved one per line, so they must not contain a line break.
       if (texts[r].empty() || texts[r].find('\n') != texts[r].npos) return expected();
     }
     float value = kClick;

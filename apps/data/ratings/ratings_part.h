@@ -1,4 +1,4 @@
-// One part of a file of ratings: whole lines, parsed by whichever thread.
+// Parses one chunk of a ratings file. Chunks consist of whole lines and are parsed in parallel.
 #pragma once
 
 #include <cstdint>
@@ -20,7 +20,7 @@ struct RatingsForm {
 
 struct RatingsPart : PartLines {
   RatingsSplit split;          // without `users`, `items` and `skipped`
-  std::vector<int32_t> folds;  // that occur, each once, the first kManyFolds of them
+  std::vector<int32_t> folds;  // the first kManyFolds distinct folds that occur
 };
 
 inline constexpr size_t kManyFolds = 32;
@@ -29,7 +29,7 @@ void add_fold(std::vector<int32_t>& folds, int32_t fold);
 IdColumn users_of(RatingsSplit& split);
 IdColumn items_of(RatingsSplit& split);
 
-// `file_begin`: the text may start with a byte order mark and the names of the columns. Pure.
+// If `file_begin` is set, the text may start with a byte order mark and a header. Thread-safe.
 void parse_ratings(std::string_view text, bool file_begin, const RatingsForm& form,
                    RatingsPart& part);
 

@@ -23,8 +23,8 @@ RatingsSplit settled(MemoryData& memory) {
   return std::move(all);
 }
 
-// Refuses numbers that nobody means as ratings, although training on them would succeed:
-// timestamps, and a value so far from the others that its squared error is all that counts.
+// Rejects values that cannot be meant as ratings, although training on them would run: timestamps,
+// and an outlier so large that its squared error would dominate the loss.
 void require_plausible(const Ratings& ratings) {
   constexpr size_t kSampleSize = 10'000;
   constexpr float kMostTimesTypical = 1000;

@@ -1,4 +1,4 @@
-// Ratings to learn from, as [data] of a job says: read from files, or made.
+// Loads the ratings that a job's [data] section describes, either from files or from a generator.
 #pragma once
 
 #include <functional>
@@ -18,7 +18,7 @@ struct RatingsSource {
   SyntheticRatings made{.users = 6'000, .items = 4'000};
 };
 
-// Only what data.kind needs, as the other groups of settings about data do.
+// Declares only the settings that apply to data.kind.
 void declare(Settings& s, RatingsSource& o, const DataOptions& data);
 
 // Throws Error for settings that do not fit together.
@@ -28,21 +28,22 @@ struct SourcedRatings {
   RatingsSplit split;
   std::string description;   // "900 k ratings to train on, 100 k to test; 6000 users, 4000 items"
   std::string evaluated_on;  // "100 k held-out ratings"
-  bool held_out = false;     // these are of the same data, so that users know their items
+  bool held_out = false;     // the test set was split off the training data
   uint64_t digest = 0;
-  // How many of the last users and items are only kept: "kept_users", "kept_items".
+  // "kept_users" and "kept_items" count the final rows that only an earlier model had
+  // (keep_names.h).
   std::map<std::string, double> facts;
 };
 
-// `before`: as row_names() names rows; users and items that only it has get the last numbers.
-// Throws Error that names the file and the line.
+// `before` holds the row names of an earlier model, in the format of row_names(). Users and items
+// that occur only there get the last numbers. Throws Error, naming the file and the line.
 SourcedRatings load_ratings(const RatingsSource& from, const DataOptions& data, uint64_t seed,
                             const CacheOptions& packed, const Dictionary& before,
                             const Runner& run);
 
-// Of a table with a row for each user and behind them one for each item: "user ann", "item 17".
-// Empty when the ratings are made, and have no names. Borrows the names; a view holds until the
-// next call.
+// Names the rows of a table that holds all users and then all items, as in "user ann" and "item
+// 17". The function is empty for generated ratings. `ratings` must outlive it, and each result is
+// valid until the next call.
 std::function<std::string_view(uint32_t row)> row_names(const RatingsSplit& ratings);
 
 }  // namespace hemiola

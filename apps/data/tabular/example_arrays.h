@@ -1,5 +1,5 @@
-// Examples as arrays, in a program's memory or in a safetensors file: nothing is printed or parsed,
-// and each example may have a weight.
+// Examples given as arrays, either in a program's memory or in a safetensors file. This avoids
+// formatting and parsing text, and allows a weight per example.
 //
 //   length  U32, by example: its entries       index  U32, by entry: from 0, rising in an example
 //   label   F32, by example                    value  F32, by entry; without it all are 1
@@ -17,7 +17,7 @@
 namespace hemiola {
 
 struct WeightedExamples : SparseSplit {
-  BigArray<float> weight;  // by training example; empty: all are 1
+  BigArray<float> weight;  // one per training example; empty if all are 1
 
   template <class Fields>  // DataFields (data/cache/data_cache.h)
   void fields(Fields& f) {
@@ -33,11 +33,11 @@ struct ExampleArrays {
   std::span<const uint64_t> wide_index;  // instead of `index`; each is below 2^32
 };
 
-// Reads examples where they lie.
+// A view that iterates over examples without copying them.
 class ExampleRows {
  public:
   explicit ExampleRows(const SparseExamples& set, std::span<const float> weight = {});
-  // Throws Error with `name` and the example.
+  // Validates the arrays. Throws Error, naming `name` and the invalid example.
   ExampleRows(const ExampleArrays& arrays, const std::string& name);
   ExampleRows(ExampleRows&&) = default;
 
@@ -48,7 +48,8 @@ class ExampleRows {
   std::span<const float> weights() const { return arrays_.weight; }
   size_t most_entries(size_t row) const { return offset_[row + 1] - offset_[row]; }
 
-  // Calls take(feature, value). In a dense matrix only columns with few zeros keep these.
+  // Calls take(feature, value) for each entry of a row. In a dense matrix, zeros are skipped except
+  // in columns that have few of them.
   template <class Take>
   [[gnu::always_inline]] void for_entries(size_t row, Take&& take) const {
     const uint32_t* const index = arrays_.index.empty() ? nullptr : arrays_.index.data();
@@ -62,7 +63,7 @@ class ExampleRows {
     }
   }
 
-  // Copies them: about the share `tested` to the test set, where weights do not count.
+  // Copies the examples. About the fraction `tested` goes to the test set, which ignores weights.
   void add_to(WeightedExamples& into, double tested) const;
 
  private:

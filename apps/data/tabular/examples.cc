@@ -9,7 +9,7 @@
 namespace hemiola {
 namespace {
 
-// A set of numbers, and the place of each in ascending order.
+// A bit set that also gives the rank of each member in ascending order.
 class NumberRanks {
  public:
   NumberRanks(const BigArray<uint32_t>& numbers, uint32_t end) : words_(end / 64 + 1) {

@@ -1,4 +1,4 @@
-// What linear models learn from, however it was read.
+// The labelled sparse examples that linear models train on, independent of the file format.
 #pragma once
 
 #include <string>
@@ -10,24 +10,24 @@
 
 namespace hemiola {
 
-// How a file writes its labels, and for a table its columns. A model keeps this as text, so that it
-// can read other files alike.
+// Describes a file's labels and, for a table, its columns. It is saved with the model as text, so
+// that other files can later be read in the same way.
 struct ExamplesForm {
   std::vector<std::string> columns;  // of a table, in order: TableColumn::form()
   std::string label;                 // the name of its column
-  std::string negative, positive;    // the classes; empty: labels are numbers
+  std::string negative, positive;    // the two classes; empty if labels are numeric
 
   std::string text() const;
   explicit ExamplesForm(const std::string& text = "");
-  // -1 or +1; NaN: it is neither class.
+  // Returns -1 or +1, or NaN if the label is neither class.
   float class_of(std::string_view label) const;
 };
 
 struct NamedExamples : SparseSplit {  // both with the same `features`
-  Dictionary names;                   // by feature; empty: they have only numbers
-  // Labels that are numbers: what was taken off them, and how far they are from 0 since then.
+  Dictionary names;                   // by feature; empty if features are only numbered
+  // For numeric labels: the mean that was subtracted from them, and their spread around it.
   double mean = 0, spread = 1;
-  std::string about;  // more for people: "; the label is click, 1 against 0"
+  std::string about;  // for the description: "; the label is click, 1 against 0"
   std::string form;   // ExamplesForm::text()
 
   template <class Fields>  // DataFields (data/cache/data_cache.h)
@@ -38,15 +38,16 @@ struct NamedExamples : SparseSplit {  // both with the same `features`
   }
 };
 
-// Sets `mean` and `spread`: steps from 0 to labels such as 2001 would take long.
+// Subtracts the mean from the labels and sets `mean` and `spread`. Without this, a model that
+// starts at 0 would need many steps to reach labels such as 2001.
 void centre_labels(NamedExamples& examples);
 
-// Takes all other features out of both sets, and numbers the rest anew.
+// Removes the features that are not `kept` from both sets, and renumbers the rest.
 void keep_features(const std::vector<bool>& kept, NamedExamples& examples);
 
-// Of numbers as large as 200,000,000 only those that the training set has need a row. If there are
-// far fewer of them, renumbers them in order, takes the others out of the test set, and keeps their
-// numbers in the file as names. Else changes nothing.
+// Feature indices may be as large as 200,000,000, but only those that occur in the training set
+// need a row. If they are far fewer than the largest index, this renumbers them in order, removes
+// the others from the test set, and keeps the original indices as names. Otherwise it does nothing.
 void name_sparse_features(NamedExamples& examples, uint32_t first_index);
 
 }  // namespace hemiola

@@ -210,7 +210,7 @@ class LibsvmParser {
   std::string_view text_;
   const char* end_;
   const char* line_ = nullptr;
-  std::string wrong_;  // with this line
+  std::string wrong_;  // what is wrong with the current line
   const LibsvmOptions& options_;
   LibsvmPart& part_;
   size_t used_ = 0;
@@ -221,7 +221,7 @@ class LibsvmParser {
 // Joins the parts, in file order.
 class LibsvmJoiner {
  public:
-  // `held_out` gets that share of the rows; nullptr: all go into `all`.
+  // `held_out` receives the held-out rows. If it is null, all rows go into `all`.
   LibsvmJoiner(const LibsvmOptions& options, SparseExamples& all, SparseExamples* held_out)
       : options_(options), all_(all), held_out_(held_out) {}
 

@@ -20,23 +20,24 @@ struct SparseExamples {
   BigArray<uint64_t> offset{0};  // row r has entries offset[r] .. offset[r + 1] - 1
   BigArray<uint32_t> index;      // from 0, ascending within a row
   BigArray<float> value;         // empty if all values are 1
-  BigArray<float> label;         // for classes -1 or +1; else as in the file
+  BigArray<float> label;         // -1 or +1 for classes; otherwise as in the file
   uint32_t features = 0;         // largest index + 1
 
   size_t rows() const { return label.size(); }
   size_t nonzeros() const { return index.size(); }
   bool operator==(const SparseExamples&) const = default;
 
-  // From begin on, before end.
+  // The rows [begin, end).
   struct Rows {
     size_t begin = 0, end = 0;
   };
   bool on_disk() const { return index.bytes().is_mapped(); }
-  // From now on the system reads no more from the disk than rows that are fetched or used.
+  // Turns off read-ahead, so that only rows that are fetched or used are loaded from disk.
   void only_fetched() const;
-  // Has rows read from the disk, hardly waiting for them.
+  // Starts loading these rows from disk, mostly without waiting.
   void fetch(std::span<const Rows> rows) const;
-  // Call this before rows are read that may lie on the disk. Throws DiskError if they are damaged.
+  // Call this before reading rows that may be mapped from disk. Throws DiskError if they are
+  // damaged.
   void check(std::span<const Rows> rows) const;
 
   template <class Fields>  // DataFields (data/cache/data_cache.h)
@@ -70,7 +71,7 @@ struct LibsvmOptions {
   uint32_t first_index = 1;
   // A larger index is an error.
   uint32_t max_index = std::numeric_limits<uint32_t>::max() - 1;
-  // true: labels are classes and become -1 and +1; false: any finite number, unchanged.
+  // If true, labels are classes and become -1 and +1. Otherwise any finite number is kept as it is.
   bool classify = true;
   // For a test file: the `classes` of its training file, because a file with only one class does
   // not tell how it spells them. Without this, a lone 1 counts as positive.
@@ -79,7 +80,7 @@ struct LibsvmOptions {
   double hold_out = 0;
   // Lines that cannot be read are counted instead of being an error.
   bool skip_bad = false;
-  // The file is only scored: LibsvmFile::skipped gets its gaps.
+  // Set for a file to be scored, so that LibsvmFile::skipped records its gaps.
   bool to_score = false;
 };
 
@@ -102,7 +103,7 @@ std::optional<Classes> read_libsvm(const std::string& train, const std::string& 
 LibsvmFile read_libsvm(const std::string& path, const LibsvmOptions& options = {},
                        const Runner& run = in_order);
 
-// One chunk, for readers that bring their own chunks. Pure.
+// The result of parsing one chunk, for callers that split the file themselves.
 struct LibsvmPart : PartLines {
   std::vector<uint32_t> lengths;  // entries of each row
   std::vector<float> label;       // as in the file

@@ -76,7 +76,7 @@ class TableReader {
                  (plan_.left_out.empty() ? "" : "; without " + plan_.left_out);
     all_.form = form.text();
     for (SparseExamples* set : {&all_.train, &all_.test}) {
-      // Mostly words and whole numbers: then no values are kept.
+      // Categorical data often have only the value 1, in which case no values are stored.
       const BigArray<float>& values = set->value;
       if (std::all_of(values.begin(), values.end(), [](float v) { return v == 1; })) {
         set->value = {};
@@ -199,7 +199,7 @@ class TableReader {
     }
     size_t begin = 0;
     for (size_t row = 0; row < part.label.size(); begin = part.end[row], ++row) {
-      // Where lines come back, those of one kind must not be held out together.
+      // If lines repeat, identical ones must not all be held out together.
       const bool held =
           !test && options_.hold_out > 0 &&
           is_held_out(rows_, plan_.lines_repeat ? rows_ : part.content[row], options_.hold_out);
@@ -213,7 +213,7 @@ class TableReader {
     }
   }
 
-  // In order, each once.
+  // Appends a row's features in ascending order, without duplicates.
   void append_features(const TablePart& part, size_t begin, size_t end, SparseExamples& to) {
     entries_.clear();
     for (size_t i = begin; i < end; ++i) {
@@ -230,13 +230,14 @@ class TableReader {
     }
   }
 
-  // A word that the model does not know, unless the column says more: a code is also a number, and
-  // a text has other words.
+  // Whether an unknown word leaves its column without any feature. That is not so for a code, which
+  // is also a number, or for a text, which has other words.
   bool counts_for_nothing(std::string_view name) const {
     return !name.ends_with('=') && !is_of(Kind::code, name, '=') && !is_of(Kind::text, name, ':');
   }
 
-  // "shop=17" is of a code, "review:good" of a text.
+  // Whether the feature comes from a column of this kind: "shop=17" from a code, "review:good" from
+  // a text.
   bool is_of(Kind kind, std::string_view name, char sign) const {
     return std::any_of(plan_.columns.begin(), plan_.columns.end(), [&](const TableColumn& c) {
       return c.kind == kind && name.starts_with(c.name) && name.size() > c.name.size() &&
@@ -290,7 +291,7 @@ class TableReader {
     };
     std::string &negative = form.negative, &positive = form.positive;
     negative = classes_.name(0), positive = classes_.name(classes_.size() - 1);
-    // Of one class alone: 0 and -1 are the negative one.
+    // If only one class occurs, it is negative if it is 0 or -1, and positive otherwise.
     const bool alone = classes_.size() == 1 && negative != "0" && negative != "-1";
     const bool swapped = alone || before(positive, negative);
     for (SparseExamples* set : {&all_.train, &all_.test}) {

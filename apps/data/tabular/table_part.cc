@@ -25,7 +25,7 @@ class TableParser {
   }
 
  private:
-  // Returns what is wrong.
+  // Returns an error message, or an empty string on success.
   std::string add(std::span<const std::string_view> record) {
     const TablePlan& plan = form_.plan;
     if (record.size() != form_.columns.size()) {
@@ -78,9 +78,9 @@ class TableParser {
     }
   }
 
-  // Of the knots beside the number.
+  // Adds the interpolation weights of the two knots around the value.
   void add_shares(const Scale& scale, float value) {
-    // As std::upper_bound, without branches that nobody can foresee.
+    // Like std::upper_bound, but without unpredictable branches.
     const float* const knots = scale.knots.data();
     size_t at = 0, left = scale.knots.size();
     while (left > 1) {
@@ -102,7 +102,7 @@ class TableParser {
     if (words_.size() == word_texts_.size()) word_texts_.emplace_back();
     std::string& name = word_texts_[words_.size()].assign(column);
     name.append(1, sign).append(text);
-    // Names are kept in lines.
+    // Names are saved one per line, so they must not contain a line break.
     if (reader_.lines() != reader_.line()) std::replace(name.begin(), name.end(), '\n', ' ');
     words_.push_back(name);
     word_places_.push_back(part_.index.size());

@@ -1,4 +1,4 @@
-// One part of a table: whole lines, parsed by whichever thread.
+// Parses one chunk of a table. Chunks consist of whole lines and are parsed in parallel.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +17,7 @@ struct TableForm {
   const TablePlan& plan;
   const TableFileOptions& options;
   Columns file;
-  std::vector<size_t> columns;  // by place in the file: the column of the plan
+  std::vector<size_t> columns;  // for each column of the file, its index in the plan
   const Dictionary& names;      // of the features so far
 };
 
@@ -27,10 +27,10 @@ struct TablePart : PartLines {
   std::vector<size_t> end;      // by row: where its features end
   std::vector<float> label;     // classes: numbers of `classes`
   Dictionary words, classes;
-  // Places in `index` with a number of `words`, which have no feature yet.
+  // Positions in `index` that hold an id of `words`, because the word has no feature yet.
   std::vector<size_t> new_at;
   std::vector<uint64_t> class_lines;  // where each class occurs first, from 1
-  std::vector<uint64_t> content;      // by example, if some are held out
+  std::vector<uint64_t> content;      // a hash of each example, if some are held out
 
   void clear() {
     index.clear(), value.clear(), end.clear(), label.clear(), words.clear(), classes.clear();
@@ -39,7 +39,7 @@ struct TablePart : PartLines {
   }
 };
 
-// `file_begin`: the text may start with a byte order mark and the names of the columns. Pure.
+// If `file_begin` is set, the text may start with a byte order mark and a header. Thread-safe.
 void parse_table(std::string_view text, bool file_begin, const TableForm& form, TablePart& part);
 
 }  // namespace hemiola

@@ -21,7 +21,7 @@ constexpr ColumnRole kTableRoles[] = {
      "*fraud *spam *churn *churned *clicked *survived iscanceled iscancelled isdefault isduplicate "
      "isdefective"}};
 
-// So many lines, from all over the head of the file, say what a column holds.
+// The type of a column is inferred from this many lines, sampled evenly from the head of the file.
 constexpr size_t kSampledLines = 20'000;
 
 using TableRows = std::vector<std::vector<std::string>>;
@@ -69,20 +69,20 @@ struct ColumnSample {
   }
   bool can_be_label(TableUse use) const {
     if (words.size() == 2 || (is_number() && words.size() > 1)) return true;
-    // Classes come back; names do not.
+    // Class labels recur, whereas names do not.
     return use == TableUse::net && words.size() > 2 && words.size() <= kMostClasses &&
            2 * words.size() <= filled;
   }
-  // Nearly each line has another one.
+  // Whether nearly every line has a different value.
   bool is_name() const { return filled >= 100 && 10 * words.size() >= 9 * filled; }
-  // Several words that mostly do not come back together.
+  // Whether the values are free text: several words, in combinations that rarely recur.
   bool is_text() const {
     constexpr size_t kBlanks = 2;
     return filled >= 100 && 2 * words.size() >= filled && blanks >= kBlanks * filled;
   }
 };
 
-// `sorted`: of some of the lines; `lines`: of all.
+// `sorted` holds the values of the sampled lines, and `lines` counts all lines.
 std::vector<float> knots_for(const std::vector<float>& sorted, size_t lines) {
   constexpr size_t kMostPieces = 64, kLeastInPiece = 700, kOften = 20;
   std::vector<float> values;
@@ -113,7 +113,7 @@ TableRows sampled(std::string_view head, const RecordForm& form) {
   return rows;
 }
 
-// No number stands in the first line, but one below it.
+// Detects a header: the first line has no number, but there is one below it.
 bool has_names(const TableRows& rows) {
   const auto number = [](const std::string& text) { return is_number(text); };
   if (rows.size() < 2 || std::any_of(rows[0].begin(), rows[0].end(), number)) return false;
@@ -212,12 +212,12 @@ void set_dates(TableColumn& column, const std::vector<Date>& dates, size_t lines
 // `lines`: of the whole head.
 void set_kind(TableColumn& column, const ColumnSample& sample, size_t lines, TableUse use) {
   if (sample.is_number()) {
-    // It only counts the lines.
+    // An id column that merely numbers the lines carries no information.
     const bool counts = is_id(column.name) && sample.is_whole() && sample.is_name();
     column.kind = counts ? TableColumn::Kind::left_out : TableColumn::Kind::number;
     if (counts) return;
     add_scale(column, "", sample.numbers, lines, use);
-    // Many different whole numbers that all come back often are codes.
+    // A column of many distinct integers that all recur often holds codes.
     const size_t knots = knots_for(sample.numbers, lines).size();
     const bool codes = sample.is_whole() && sample.words.size() > knots &&
                        20 * sample.words.size() <= sample.filled;

@@ -1,11 +1,12 @@
-// What the columns of a table are: one is the label, the others become features.
+// Infers from the beginning of a table which column is the label and how each other column is
+// encoded as features.
 //
-// A column of numbers has knots. For a linear model a number is a share of the two knots beside it:
-// 27 is 0.3 of "age 20" and 0.7 of "age 30". So the model learns a curve of straight pieces, and
-// neither long tails nor missing values do harm. Beyond the last knot a number counts as that knot.
-// A date is up to four numbers: the day, the month, the day of the week, the hour. A net takes
-// numbers as they are. Anything else is a word, and each word is a feature; of long texts each of
-// their words is.
+// For a linear model, a numeric column is encoded by interpolating between knots: 27 becomes 0.3 of
+// the feature "age 20" and 0.7 of "age 30". The model thus learns a piecewise linear function,
+// which is robust to long tails and missing values. Values beyond the last knot are clamped. A
+// neural network takes numbers unchanged. A date becomes up to four numbers: the day, the month,
+// the day of the week and the hour. Any other value is categorical (a "word") and gets a feature of
+// its own, and free text gets one feature per word.
 #pragma once
 
 #include <cstdint>
@@ -20,36 +21,38 @@
 
 namespace hemiola {
 
-// Who learns from a table. A net tells up to kMostClasses classes, a linear model two.
-// plain: a linear model with one weight for a number, which has no knots and is never a code.
+// The kind of model that the table is encoded for. A neural network (`net`) distinguishes up to
+// kMostClasses classes, and a linear model two. `plain` is a linear model with a single weight per
+// numeric column, without knots or codes.
 enum class TableUse : uint8_t { linear, net, plain };
 constexpr size_t kMostClasses = 256;
 
-// A number of each line, and what a model learns of it.
+// The encoding of one numeric quantity as features.
 struct Scale {
   std::string name;          // "age", "born weekday"
   std::vector<float> knots;  // ascending; empty: the number is taken as it is
-  uint32_t first = 0;        // the feature of the first knot; a missing number's is behind the last
-  bool days = false;         // knots are called by their dates
+  uint32_t first = 0;        // the first knot's feature; "missing" follows the last knot
+  bool days = false;         // knots are named as dates
 
   uint32_t features() const { return static_cast<uint32_t>(knots.size()) + 1; }
-  // "age 20", "age missing"; of a net "age".
+  // For example "age 20" or "age missing"; for a neural network just "age".
   std::string feature_name(uint32_t feature) const;
 };
 
 struct TableColumn {
-  // code: a number that is a word too, such as the number of a shop.
+  // A `code` is a number that is also treated as a category, such as the number of a shop.
   enum class Kind : uint8_t { label, left_out, number, code, date, word, text };
   static constexpr size_t kMostScales = 4;
 
-  std::string name;  // of the heading, else the number from 1
+  std::string name;  // from the header, or else the column number from 1
   Kind kind = Kind::word;
   DateOrder order = DateOrder::year_first;
-  std::vector<Scale> scales;  // of numbers one, of dates one for each part
+  std::vector<Scale> scales;  // one for a number; one per component for a date
 
-  // By scale; false: the text is none. REQUIRES: there are scales.
+  // Parses one value per scale, and returns false if the text is invalid. REQUIRES: there are
+  // scales.
   bool read(std::string_view text, float* values) const;
-  // "age TAB number": how a model keeps it.
+  // The form in which a model stores the column, such as "age TAB number".
   std::string form() const;
 };
 
@@ -57,13 +60,13 @@ struct TablePlan {
   Columns file;  // form, heading and count
   std::vector<TableColumn> columns;
   size_t label = 0;
-  size_t lines = 0;           // of the head that was looked at
-  size_t classes = 0;         // different labels, if they are words or only two numbers; else 0
+  size_t lines = 0;           // how many lines were examined
+  size_t classes = 0;         // distinct labels if they are words or only two numbers, else 0
   bool lines_repeat = false;  // most lines occur more than once
   uint32_t numbers = 0;       // features of all scales; words come behind them
   std::string left_out;       // "id, name"
 
-  // "price of 8 columns": for people.
+  // A description such as "price of 8 columns".
   std::string text() const;
 };
 
@@ -71,19 +74,19 @@ struct TablePlan {
 std::span<const ColumnRole> table_roles();
 constexpr const char* kIgnored = "ignore";
 
-// So much of a file is looked at.
+// This many bytes at the beginning of a file are examined.
 constexpr size_t kTableHead = 8 << 20;
 
-// `head`: the begin of the file, whole lines. Throws Error if no column can be the label.
+// `head` holds the first lines of the file. Throws Error if no column can be the label.
 TablePlan plan_table(std::string_view head, const ColumnNames& asked, const std::string& path,
                      TableUse use = TableUse::linear);
 TablePlan plan_table(const std::string& path, const ColumnNames& asked, TableUse use);
 
-// The plan for a table that was read before, from the names of its features and its columns. Throws
-// Error if an older version read it.
+// Reconstructs the plan of an earlier run from its columns and feature names. Throws Error if they
+// were saved by an incompatible earlier version.
 TablePlan planned_before(const ExamplesForm& form, const Dictionary& features, TableUse use);
 
-// Reads numbers as a run before did, whose features these are.
+// Makes `plan` use the knots of the earlier run that had these features.
 void keep_scales(const Dictionary& features, TablePlan& plan);
 
 }  // namespace hemiola

@@ -16,7 +16,7 @@ enum class BagForm : uint8_t { docword, libsvm, text };
 
 constexpr uint32_t kMostBagWords = 1 << 26;
 
-// Both take what they return from the front of the text.
+// Both functions remove what they return from the front of the text.
 std::string_view cut_line(std::string_view& text) {
   std::string_view line = text.substr(0, text.find('\n'));
   text.remove_prefix(std::min(text.size(), line.size() + 1));
@@ -39,7 +39,7 @@ bool parse_wholes(std::string_view line, std::span<uint64_t> numbers) {
   return cut_word(line).empty();
 }
 
-// Calls f(word, count) for the pairs of a libsvm line. False: it is none.
+// Calls f(word, count) for each pair of a LIBSVM line. Returns false if the line is malformed.
 template <class F>
 bool each_word_count(std::string_view line, const F& f) {
   line = line.substr(0, line.find('#'));
@@ -77,7 +77,7 @@ BagForm bag_form_of(std::string_view head) {
   return BagForm::text;
 }
 
-// The lines of a file, for a reader that may refuse one.
+// Iterates over the lines of a file and counts them, for error messages.
 class CountedLines {
  public:
   explicit CountedLines(Chunks& file) : file_(file) {}
@@ -103,7 +103,7 @@ class CountedLines {
   uint64_t number_ = 0;
 };
 
-// Files of one form, with words as these number them.
+// Collects files of one format, with the word numbers that the files use.
 class BagFiles {
  public:
   std::optional<BagForm> form;
@@ -289,7 +289,7 @@ void read_documents(const DataOptions& data, const DocumentOptions& options, con
   for (size_t d = 0; d < all.size(); ++d) {
     uint64_t content = 0;
     for (const uint32_t w : all[d]) content += hashes[w];
-    // One word cannot be dealt into two halves.
+    // Evaluation splits a held-out document in two, so it needs at least two words.
     const bool held = data.test.empty() && all[d].size() > 1 &&
                       is_held_out(set.train.size(), content, data.hold_out);
     keep_document(all[d], held ? set.test : set.train);

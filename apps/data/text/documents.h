@@ -1,4 +1,4 @@
-// Documents as bags of words. The first lines of a file tell which of three forms it has:
+// Reads documents as bags of words. The format is detected from the first lines of a file:
 //
 //   docword  UCI's: three lines with the numbers of documents, words and further lines; then
 //            `document word count`, from 1, in order of documents
@@ -36,8 +36,8 @@ struct Documents {
 };
 
 struct Vocabulary {
-  Dictionary words;       // where nothing names them, their numbers in the files
-  bool numbered = false;  // files may have numbers for these words
+  Dictionary words;       // without a vocabulary file, the words' numbers as text
+  bool numbered = false;  // whether files may refer to these words by number
   uint32_t first = 1;     // the number of word 0 in libsvm files
 };
 
@@ -49,7 +49,7 @@ struct DocumentOptions {
 };
 
 struct DocumentSet {
-  Documents train, test;  // none is empty
+  Documents train, test;  // no document is empty
   Vocabulary vocabulary;
 
   template <class Fields>

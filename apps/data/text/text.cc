@@ -36,7 +36,7 @@ bool is_mark(char c) {
   return c > ' ' && c < 127 && !(c >= 'a' && c <= 'z') && !(c >= '0' && c <= '9');
 }
 
-// The bytes of a mark that is not ASCII, such as a dash or a quotation mark; 0: there is none.
+// Returns the length in bytes of a leading non-ASCII punctuation mark, or 0 if there is none.
 size_t wide_mark(std::string_view at) {
   if (at.starts_with("\xE2\x80") && at.size() > 2) return 3;                   // U+2000 .. U+203F
   for (const char* mark : {"\xC2\xAB", "\xC2\xBB", "\xC2\xA1", "\xC2\xBF"}) {  // « » ¡ ¿

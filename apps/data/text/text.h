@@ -1,6 +1,8 @@
-// Texts: words between blanks. A line end also ends a sentence; a text may have no line ends.
+// Reads running text as a sequence of words separated by blanks. A line break ends a sentence, but
+// a text does not need to have any.
 //
-// Words stay as written, or become plain. Rare words are dropped, as if the text did not have them.
+// Words are kept as written or normalised (see Spelling). Rare words are dropped, as if the text
+// did not contain them.
 #pragma once
 
 #include <cstdint>
@@ -14,14 +16,14 @@
 
 namespace hemiola {
 
-// 4 bytes for each word of the text.
+// A tokenised text, which takes 4 bytes per word.
 struct Corpus {
   BigArray<uint32_t> tokens;         // numbers of words
   BigArray<uint64_t> sentence_ends;  // places in `tokens`, ascending; the last is the end
   Dictionary words;           // most frequent first; equally frequent ones in order of appearance
   BigArray<uint64_t> counts;  // by word
-  uint64_t words_read = 0;    // with dropped ones
-  // Sentences that are held out, as in `tokens` and `sentence_ends`, which are without them.
+  uint64_t words_read = 0;    // including dropped ones
+  // The held-out sentences, in the same form as `tokens` and `sentence_ends`, which exclude them.
   BigArray<uint32_t> held_tokens;
   BigArray<uint64_t> held_ends;
 
@@ -37,7 +39,7 @@ struct Corpus {
 
 enum class Spelling : uint8_t {
   as_is,
-  plain,  // in lower case, as far as letters are ASCII, and without punctuation before and behind
+  plain,  // ASCII letters in lower case, without leading and trailing punctuation
 };
 
 struct TextOptions {
@@ -46,7 +48,7 @@ struct TextOptions {
   Spelling spelling = Spelling::as_is;
 };
 
-// Adds words as they are to a corpus that read_text() has still to complete.
+// Appends a sentence, without normalising it, to a corpus that read_text() will later complete.
 void add_sentence(std::string_view words, Corpus& corpus);
 
 // Reads the files in this order as one text into the corpus; each file ends a sentence.
@@ -59,11 +61,11 @@ struct TextPart : PartLines {
   Dictionary words;
   std::vector<uint32_t> tokens;
   std::vector<uint32_t> sentence_ends;  // one for each line end, so some may be equal
-  std::string lower;                    // of Spelling::plain: the chunk
+  std::string lower;                    // for Spelling::plain: the chunk in lower case
 };
 void parse_text(std::string_view chunk, TextPart& part, Spelling spelling = Spelling::as_is);
 
-// The plain words of a text, with blanks between them. Punctuation alone is no word.
+// Returns the words of a text in Spelling::plain, separated by blanks. Bare punctuation is dropped.
 std::string plain_words(std::string_view text);
 
 }  // namespace hemiola

@@ -1,4 +1,4 @@
-// Tests for word vectors: analogies and similarities of words.
+// Reads the benchmarks that evaluate word vectors: word analogies and word similarities.
 //
 // A word is looked up as written, then in lower case. Lines with a word that has no vector are
 // skipped and counted.
