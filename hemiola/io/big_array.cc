@@ -162,7 +162,7 @@ void BigBytes::fetch(size_t begin, size_t end) const {
 void BigBytes::check(size_t begin, size_t end) const {
   if (fits(begin, end)) return;
   ::unlink(path_.c_str());
-  throw DiskError(damaged_text() + "; start again, and the packed copy is made anew");
+  throw DiskError(damaged_text() + "; start again, and the data cache is rebuilt");
 }
 
 void BigBytes::fail(const char* what, int error) const {

@@ -86,10 +86,9 @@ TEST(BigArray, Damage_is_found_where_it_is_and_the_file_is_removed) {
   array.fetch(0, 100'000);
   array.check(0, 49'000);
   array.check(52'000, 100'000);
-  EXPECT_EQ(
-      test::error_of([&] { array.check(49'000, 52'000); }),
-      folder.path("a") +
-          " is damaged: its checksum is wrong; start again, and the packed copy is made anew");
+  EXPECT_EQ(test::error_of([&] { array.check(49'000, 52'000); }),
+            folder.path("a") +
+                " is damaged: its checksum is wrong; start again, and the data cache is rebuilt");
   EXPECT_FALSE(is_there(folder.path("a")));
 }
 

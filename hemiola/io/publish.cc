@@ -1,5 +1,6 @@
 #include "hemiola/io/publish.h"
 
+#include <fmt/core.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -40,7 +41,7 @@ Publisher::Publisher(std::string path, const FileStore& store)
   }
   // The temporary name may be taken by a process on another machine, or left over from a crash.
   for (int attempt = 0; !file_; ++attempt) {
-    temporary_path_ = path_ + ".part" + std::to_string(::getpid()) + "-" + std::to_string(attempt);
+    temporary_path_ = fmt::format("{}.part{}-{}", path_, ::getpid(), attempt);
     const int error = store_.create(temporary_path_, file_);
     if (error != 0 && (error != EEXIST || attempt == 1000)) fail("create", error);
   }

@@ -1,6 +1,7 @@
 #include "hemiola/io/safetensors.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -79,8 +80,7 @@ std::string read_shape(const Json* json, const NamedType& type, Entry& entry) {
     entry.shape.push_back(count);
   }
   if (bytes != entry.end - entry.begin) {
-    return "has " + std::to_string(entry.end - entry.begin) + " bytes, but its shape asks for " +
-           std::to_string(bytes);
+    return fmt::format("has {} bytes, but its shape asks for {}", entry.end - entry.begin, bytes);
   }
   return {};
 }
@@ -99,9 +99,8 @@ std::string read_entry(const Json& json, uint64_t data_bytes, Entry& entry) {
     return "has no `data_offsets` of two whole numbers";
   }
   if (entry.begin > entry.end || entry.end > data_bytes) {
-    return "has data from byte " + std::to_string(entry.begin) + " to " +
-           std::to_string(entry.end) + ", but the file has " + std::to_string(data_bytes) +
-           " bytes of data";
+    return fmt::format("has data from byte {} to {}, but the file has {} bytes of data",
+                       entry.begin, entry.end, data_bytes);
   }
   return read_shape(json.find("shape"), *type, entry);
 }
@@ -120,8 +119,7 @@ std::string gap_or_overlap(const std::vector<Entry>& entries, uint64_t data_byte
     at = e->end;
   }
   if (at == data_bytes) return {};
-  return "it has " + std::to_string(data_bytes) + " bytes of data, but its tensors end at byte " +
-         std::to_string(at);
+  return fmt::format("it has {} bytes of data, but its tensors end at byte {}", data_bytes, at);
 }
 
 }  // namespace
@@ -208,7 +206,7 @@ void SafetensorsFile::map() {
   if (::fstat(fd, &info) != 0) refuse(errno_text(errno));
   if (!S_ISREG(info.st_mode)) refuse("it is no regular file");
   size_ = static_cast<uint64_t>(info.st_size);
-  if (size_ < 8) refuse("it has only " + std::to_string(size_) + " bytes");
+  if (size_ < 8) refuse(fmt::format("it has only {} bytes", size_));
   void* map = ::mmap(nullptr, size_, PROT_READ, MAP_PRIVATE, fd, 0);
   if (map == MAP_FAILED) refuse(errno_text(errno));
   ::close(fd);
@@ -219,12 +217,10 @@ void SafetensorsFile::read_header() {
   uint64_t length = 0;
   std::memcpy(&length, map_, sizeof length);
   if (length > kLongestHeader) {
-    fail("its header would have " + std::to_string(length) + " bytes, more than " +
-         std::to_string(kLongestHeader));
+    fail(fmt::format("its header would have {} bytes, more than {}", length, kLongestHeader));
   }
   if (length > size_ - 8) {
-    fail("its header would have " + std::to_string(length) + " bytes, the file has " +
-         std::to_string(size_));
+    fail(fmt::format("its header would have {} bytes, the file has {}", length, size_));
   }
   data_begin_ = 8 + length;
   const std::string_view text(reinterpret_cast<const char*>(map_) + 8, length);
@@ -277,8 +273,7 @@ const TensorInfo& SafetensorsFile::tensor(std::string_view name, DType dtype,
          " where " + std::string(kTypes[static_cast<size_t>(dtype)].name) + " is expected");
   }
   if (found->shape.size() != dimensions) {
-    fail(quoted + " has " + std::to_string(found->shape.size()) + " dimensions, not " +
-         std::to_string(dimensions));
+    fail(fmt::format("{} has {} dimensions, not {}", quoted, found->shape.size(), dimensions));
   }
   return *found;
 }

@@ -1,6 +1,7 @@
 #include "hemiola/io/untrusted.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -32,8 +33,7 @@ bool is_special(const fs::file_status& status) {
 std::string identity_of(const std::string& path) {
   struct stat info {};
   if (::lstat(path.c_str(), &info) != 0) return "";
-  return std::to_string(info.st_ino) + " " + std::to_string(info.st_ctim.tv_sec) + " " +
-         std::to_string(info.st_ctim.tv_nsec) + "\n";
+  return fmt::format("{} {} {}\n", info.st_ino, info.st_ctim.tv_sec, info.st_ctim.tv_nsec);
 }
 
 }  // namespace

@@ -1,5 +1,7 @@
 #include "hemiola/storage/checkpoint.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <chrono>
 #include <thread>
@@ -26,7 +28,7 @@ void write_text(const std::string& path, const std::string& text, const FileStor
 }
 
 std::string name_of(const Manifest& m) {
-  return "the checkpoint of epoch " + std::to_string(m.epoch());
+  return fmt::format("the checkpoint of epoch {}", m.epoch());
 }
 
 bool replicas_are_equal(const ReplicaSet& replicas, WorkerId worker, const Checkpoints::Sum& sum) {
@@ -126,9 +128,9 @@ Checkpoints::Next Checkpoints::agree(const Point& point, bool acts_for_node, con
   if (sums[1] == 0) return next;
   if (is_leader) {
     if (next.has_folder) remove_checkpoint(path_of(next.sequence), store_);
-    log_(totals_.left_out == 0 ? Level::warning : Level::info,
-         "no checkpoint of epoch " + std::to_string(point.epoch) +
-             ": the last one is still being written");
+    log_(
+        totals_.left_out == 0 ? Level::warning : Level::info,
+        fmt::format("no checkpoint of epoch {}: the last one is still being written", point.epoch));
   }
   return {};
 }
@@ -168,11 +170,10 @@ Checkpoints::Visibility Checkpoints::check_visibility(const Point& point, uint32
   if (!acts_for_node || place.self.value != 0) return Visibility::not_by_all;
   remove_checkpoint(path_of(sequence), store_);
   if (!std::exchange(warned_of_unshared_folder_, true)) {
-    log_(Level::warning, "no checkpoints are written: the node of rank " +
-                             std::to_string(first - cannot_see.begin()) + " does not see " +
-                             options_.folder +
-                             ", which the first node has made; set `checkpoint.dir` to a folder "
-                             "that all nodes see, or `checkpoint.every` to none");
+    log_(Level::warning, fmt::format("no checkpoints are written: the node of rank {} does not see "
+                                     "{}, which the first node has made; set `checkpoint.dir` to a "
+                                     "folder that all nodes see, or `checkpoint.every` to none",
+                                     first - cannot_see.begin(), options_.folder));
   }
   return Visibility::not_by_all;
 }
@@ -219,8 +220,8 @@ std::optional<Checkpoints::Contents> Checkpoints::content(const Point& point, Wo
     port.sleep(milliseconds(1));
   }
   if (port.worker().value == 0) {
-    log_(Level::warning, "no checkpoint of epoch " + std::to_string(point.epoch) +
-                             ": rows keep moving between nodes");
+    log_(Level::warning,
+         fmt::format("no checkpoint of epoch {}: rows keep moving between nodes", point.epoch));
   }
   return std::nullopt;
 }
@@ -318,13 +319,13 @@ Manifest Checkpoints::wait_for_part(const Writing& writing, uint32_t node) const
        poll = std::min(2 * poll, kLongestPoll)) {
     if ((parts_lost_ && !is_there(path)) || waited.count() >= options_.patience_seconds ||
         waited_short.count() >= options_.short_patience_seconds) {
-      throw Error("node " + std::to_string(node) + " has not written its part into " +
-                  writing.path + (short_timeout_ ? "" : "; all nodes must see this folder"));
+      throw Error(fmt::format("node {} has not written its part into {}{}", node, writing.path,
+                              short_timeout_ ? "" : "; all nodes must see this folder"));
     }
     std::this_thread::sleep_for(poll);
     if (waited < kWarnAfter && waited + poll >= kWarnAfter) {
-      log_(Level::warning, "waiting 10 s for node " + std::to_string(node) +
-                               " to write its part of " + name_of(writing.manifest));
+      log_(Level::warning, fmt::format("waiting 10 s for node {} to write its part of {}", node,
+                                       name_of(writing.manifest)));
     }
     waited += poll;
     if (short_timeout_) waited_short += poll;

@@ -1,8 +1,9 @@
 #include "hemiola/storage/checkpoint_folder.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cerrno>
-#include <cstdio>
 #include <filesystem>
 #include <span>
 
@@ -45,13 +46,9 @@ uint32_t crc32_of(std::string_view text) { return crc32(std::as_bytes(std::span(
 
 }  // namespace
 
-std::string checkpoint_name(uint32_t sequence) {
-  char name[32];
-  std::snprintf(name, sizeof name, "ckpt-%06u", sequence);
-  return name;
-}
+std::string checkpoint_name(uint32_t sequence) { return fmt::format("ckpt-{:06}", sequence); }
 
-std::string part_file(uint32_t node) { return "node-" + std::to_string(node) + ".json"; }
+std::string part_file(uint32_t node) { return fmt::format("node-{}.json", node); }
 
 std::vector<CheckpointPlace> checkpoints_in(const std::string& folder) {
   std::vector<CheckpointPlace> places;
@@ -104,8 +101,8 @@ void verify_file(const std::string& path, const StoredFile& file) {
   const auto bytes = fs::file_size(path, error);
   if (error) throw Error(path + " is missing; if another machine wrote it, copy it here");
   if (bytes != file.bytes) {
-    throw Error(path + " is damaged: it has " + std::to_string(bytes) +
-                " bytes, but the manifest says " + std::to_string(file.bytes));
+    throw Error(fmt::format("{} is damaged: it has {} bytes, but the manifest says {}", path, bytes,
+                            file.bytes));
   }
   const bool tensors = path.ends_with(".safetensors");
   if ((tensors ? SafetensorsFile(path).crc32() : crc32_of(text_in(path))) != file.crc32) {

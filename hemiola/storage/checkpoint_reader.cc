@@ -1,5 +1,7 @@
 #include "hemiola/storage/checkpoint_reader.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstring>
 #include <utility>
@@ -53,9 +55,9 @@ class SavedStrategyState final : public StateFields {
 };
 
 std::string shape_text(const StoredTable& table) {
-  return "table `" + table.name + "` has " + std::to_string(table.rows) +
-         (table.rows == 1 ? " row of " : " rows of ") + std::to_string(table.columns) + " + " +
-         std::to_string(table.state_columns) + " floats";
+  return fmt::format("table `{}` has {}{}{} + {} floats", table.name, table.rows,
+                     table.rows == 1 ? " row of " : " rows of ", table.columns,
+                     table.state_columns);
 }
 
 // The number of rows may differ where it depends on the data.
@@ -74,7 +76,7 @@ void require_fits(const Manifest& manifest, const JobData& now) {
   };
   const auto tables = stored_tables(now);
   if (manifest.tables.size() != tables.size()) {
-    refuse("the model has " + std::to_string(manifest.tables.size()) + " tables",
+    refuse(fmt::format("the model has {} tables", manifest.tables.size()),
            std::to_string(tables.size()));
   }
   for (size_t t = 0; t < tables.size(); ++t) {
@@ -175,7 +177,7 @@ void CheckpointReader::open_replicas(size_t table) {
   const Manifest& m = good_.manifest;
   for (uint32_t w = 0; w < m.nodes * m.workers; ++w) {
     const SafetensorsFile& file = *files_[w / m.workers];
-    const std::string name = std::to_string(w) + "." + s.name;
+    const std::string name = fmt::format("{}.{}", w, s.name);
     if (w > 0 && file.find("state." + name)) {
       t.replicas.push_back(rows_in(file, "state." + name, s.rows, s.state_columns));
       continue;

@@ -1,5 +1,7 @@
 #include "hemiola/storage/checkpoint_rows.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -74,8 +76,8 @@ std::string CheckpointRows::open(uint32_t number) {
   }
   if (!reader_ && !resumed_.empty()) try_open(resumed_, nullptr);
   if (!reader_) return {};
-  return "the checkpoint of epoch " + std::to_string(reader_->manifest().epoch()) + " (" +
-         reader_->path() + ")";
+  return fmt::format("the checkpoint of epoch {} ({})", reader_->manifest().epoch(),
+                     reader_->path());
 }
 
 bool CheckpointRows::try_open(const std::string& path, const Manifest* newer) {

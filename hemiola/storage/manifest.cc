@@ -1,5 +1,7 @@
 #include "hemiola/storage/manifest.h"
 
+#include <fmt/core.h>
+
 #include <set>
 
 #include "hemiola/cluster/progress_log.h"
@@ -246,8 +248,7 @@ void check(const Manifest& m, bool part, const JsonReader& f) {
       f.fail(quoted + "has another number of rows than its kinds");
     }
     if (m.averages || part || rows == t.rows) continue;
-    f.fail(quoted + "has " + std::to_string(t.rows) + " rows, but its shards have " +
-           std::to_string(rows));
+    f.fail(fmt::format("{}has {} rows, but its shards have {}", quoted, t.rows, rows));
   }
   // Otherwise one small file, listed many times, could stand for a table of any size.
   std::set<std::string> files;
@@ -326,8 +327,8 @@ Manifest parse_manifest(std::string_view text, const std::string& path, bool par
   if (head.format != kFormat) f.fail("its `format` is wrong");
   fields(f, head);
   if (head.version < kWithoutChecksum || head.version > Manifest::kVersion) {
-    throw Error(path + " is of version " + std::to_string(head.version) +
-                "; this program reads versions up to " + std::to_string(Manifest::kVersion));
+    throw Error(fmt::format("{} is of version {}; this program reads versions up to {}", path,
+                            head.version, Manifest::kVersion));
   }
   if (!whole && head.version != kWithoutChecksum) f.fail("its checksum is missing");
   Manifest manifest;
@@ -341,7 +342,7 @@ Manifest parse_manifest(std::string_view text, const std::string& path, bool par
 }
 
 std::string shard_name(const std::string& table, uint32_t rank) {
-  return table + "." + std::to_string(rank) + ".safetensors";
+  return fmt::format("{}.{}.safetensors", table, rank);
 }
 
 std::string replicas_name(uint32_t rank) { return shard_name("workers", rank); }

@@ -1,5 +1,7 @@
 #include "hemiola/storage/model_saver.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <filesystem>
 #include <system_error>
@@ -67,7 +69,7 @@ void ModelSaver::fence() {
 
 std::string ModelSaver::shard_of(size_t table, uint32_t node) const {
   const std::string& name = manifest_.tables[table].name;
-  return shard_name(epoch_ > 0 ? name + "-" + std::to_string(epoch_) : name, node);
+  return shard_name(epoch_ > 0 ? fmt::format("{}-{}", name, epoch_) : name, node);
 }
 
 size_t ModelSaver::length() const { return result_index(tables_.in_model(), 0); }
@@ -117,8 +119,10 @@ void ModelSaver::finish(std::span<const double> sums) {
   for (uint32_t n = 1; n < tables_.place().nodes; ++n) {
     if (is_there(folder_ + "/" + shard_of(0, n))) continue;
     drafts_.clear();
-    throw Error("the model was not saved: the part of the node of rank " + std::to_string(n) +
-                " did not arrive in " + folder_ + "; give all nodes the same --out");
+    throw Error(
+        fmt::format("the model was not saved: the part of the node of rank {} did not arrive in "
+                    "{}; give all nodes the same --out",
+                    n, folder_));
   }
   for (const auto& file : drafts_) file->commit();
   drafts_.clear();
@@ -160,8 +164,8 @@ void ModelSaver::take_shards(std::span<const double> sums) {
            static_cast<uint32_t>(numbers[0])});
     }
     if (rows != table.rows) {
-      throw Error("the nodes own " + std::to_string(rows) + " rows of table `" + table.name +
-                  "`, which has " + std::to_string(table.rows));
+      throw Error(fmt::format("the nodes own {} rows of table `{}`, which has {}", rows, table.name,
+                              table.rows));
     }
   }
 }

@@ -1,5 +1,7 @@
 #include "hemiola/storage/names_file.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <functional>
 
@@ -23,7 +25,7 @@ StoredFile feed_names(const JobTable& table, const NamesSink& sink) {
     const std::string_view name = table.names(row);
     HEMIOLA_CHECK(name.find('\n') == name.npos);  // names come from lines
     if (name.empty()) {
-      piece += "#" + std::to_string(row);
+      piece += fmt::format("#{}", row);
     } else {
       piece += name;
     }
@@ -67,13 +69,13 @@ Dictionary read_names(const std::string& folder, const StoredTable& table) {
   for (size_t at = 0; at < text.size(); ++line) {
     const size_t end = std::min(text.find('\n', at), text.size());
     if (names.add(std::string_view(text).substr(at, end - at)) != line) {
-      throw Error(path + ":" + std::to_string(line + 1) + ": this name occurs twice");
+      throw Error(fmt::format("{}:{}: this name occurs twice", path, line + 1));
     }
     at = end + 1;
   }
   if (line != table.rows) {
-    throw Error(path + " has " + std::to_string(line) + " names for the " +
-                std::to_string(table.rows) + " rows of table `" + table.name + "`");
+    throw Error(fmt::format("{} has {} names for the {} rows of table `{}`", path, line, table.rows,
+                            table.name));
   }
   return names;
 }

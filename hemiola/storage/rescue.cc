@@ -1,5 +1,7 @@
 #include "hemiola/storage/rescue.h"
 
+#include <fmt/core.h>
+
 #include <cstring>
 #include <deque>
 
@@ -79,9 +81,9 @@ void write_remains(const std::string& path, const Remains& remains) {
   std::vector<TensorInfo> tensors;
   for (size_t t = 0; t < remains.tables.size(); ++t) {
     const Remains::Table& table = remains.tables[t];
-    tensors.push_back({"keys." + std::to_string(t), DType::u32, {table.keys.size()}});
-    tensors.push_back({"freshness." + std::to_string(t), DType::u32, {table.keys.size()}});
-    tensors.push_back({"rows." + std::to_string(t), DType::f32, {table.rows.size()}});
+    tensors.push_back({fmt::format("keys.{}", t), DType::u32, {table.keys.size()}});
+    tensors.push_back({fmt::format("freshness.{}", t), DType::u32, {table.keys.size()}});
+    tensors.push_back({fmt::format("rows.{}", t), DType::f32, {table.rows.size()}});
   }
   make_folders(folder_of(path), disk());
   SafetensorsWriter file(path, tensors, {{"speaks_for", std::to_string(remains.speaks_for)}});

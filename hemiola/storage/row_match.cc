@@ -1,5 +1,7 @@
 #include "hemiola/storage/row_match.h"
 
+#include <fmt/core.h>
+
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/number_text.h"
 
@@ -27,7 +29,7 @@ std::string change_text(const std::string& kind, uint32_t added, uint32_t gone) 
   std::string text = (added == 0 ? "no" : std::to_string(added)) + " new ";
   text += added == 1 ? kind : all;
   if (gone == 0) return text;
-  return text + ", " + std::to_string(gone) + (gone == 1 ? " is gone" : " are gone");
+  return fmt::format("{}, {}{}", text, gone, gone == 1 ? " is gone" : " are gone");
 }
 
 }  // namespace

@@ -1,6 +1,7 @@
 #include "hemiola/storage/run_folder.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -8,7 +9,6 @@
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
-#include <cstdio>
 #include <filesystem>
 #include <thread>
 #include <utility>
@@ -56,7 +56,7 @@ uint32_t newest_in(const std::string& runs) {
 }
 
 std::string numbered(const std::string& runs, uint32_t number) {
-  return runs + "/" + std::to_string(number);
+  return fmt::format("{}/{}", runs, number);
 }
 
 std::string new_mark() {
@@ -64,10 +64,8 @@ std::string new_mark() {
   if (::getrandom(&number, sizeof number, 0) != sizeof number) {
     throw Error("cannot draw a mark for the run: " + error_text(errno));
   }
-  char text[16];
   // It begins with a letter, so that checkpoints_of_run() can tell it from a date.
-  std::snprintf(text, sizeof text, "%c%07x", static_cast<char>('a' + number % 6), number >> 4);
-  return text;
+  return fmt::format("{}{:07x}", static_cast<char>('a' + number % 6), number >> 4);
 }
 
 // Other processes may begin and remove runs concurrently, so repeat until the link is up to date.

@@ -1,5 +1,7 @@
 #include "hemiola/storage/shard.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <filesystem>
 #include <utility>
@@ -91,7 +93,7 @@ ShardContent::ShardContent(const ReplicaSet& replicas,
     const WorkerId worker{place.first_worker().value + w};
     if (replicas.shared() && worker.value > 0) break;  // all have the same model
     const bool whole = !alike || worker.value == 0;
-    add_replica((whole ? "worker." : "state.") + std::to_string(worker.value) + ".",
+    add_replica(fmt::format("{}{}.", whole ? "worker." : "state.", worker.value),
                 replicas.of(worker).rows(), layout, whole ? Columns::all : Columns::state);
   }
   if (place.self.value == 0 && hash_of_values(replicas.mean(), layout) !=

@@ -1,5 +1,7 @@
 #include "hemiola/storage/stored_rows.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstring>
 
@@ -64,9 +66,9 @@ void StoredRows::index(const std::string& folder) {
     for (uint32_t i = 0; i < table_.shards[s].rows; ++i) {
       const uint32_t key = key_at(shards_[s].keys, i);
       if (key >= table_.rows || where_[key] != kNowhere) {
-        throw Error(folder + "/" + table_.shards[s].file.name + " has the row " +
-                    std::to_string(key) +
-                    (key < table_.rows ? ", which occurs twice" : ", which is out of range"));
+        throw Error(
+            fmt::format("{}/{} has the row {}{}", folder, table_.shards[s].file.name, key,
+                        key < table_.rows ? ", which occurs twice" : ", which is out of range"));
       }
       where_[key] = s << 32 | i;
     }

@@ -1,6 +1,7 @@
 #include "hemiola/transfer/file_transfer.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -61,7 +62,7 @@ FileAnswer FileTransfer::ask(FileRequest request, bool patient) const {
   call.request = std::move(request);
   ask_(call);
   if (!call.answer.error.empty()) {
-    throw Error("node " + std::to_string(server_.value) + ": " + call.answer.error);
+    throw Error(fmt::format("node {}: {}", server_.value, call.answer.error));
   }
   return std::move(call.answer);
 }

@@ -1,5 +1,6 @@
 #include "hemiola/transfer/sending_store.h"
 
+#include <fmt/core.h>
 #include <unistd.h>
 
 #include <filesystem>
@@ -19,7 +20,7 @@ SendingStore::~SendingStore() {
 }
 
 std::string SendingStore::marker_of(const Member& member) const {
-  return folders_.at("run/") + "/.node-" + std::to_string(member.node.value);
+  return fmt::format("{}/.node-{}", folders_.at("run/"), member.node.value);
 }
 
 // If the marker cannot be written, other nodes upload their files, which is harmless.

@@ -1,5 +1,7 @@
 #include "hemiola/transfer/state_machine.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <string>
 
@@ -15,7 +17,7 @@ bool delays_membership_change(const AskFile& ask) {
 }
 
 std::string gone_text(NodeId node) {
-  return "node " + std::to_string(node.value) + " has left the job before it had the whole file";
+  return fmt::format("node {} has left the job before it had the whole file", node.value);
 }
 
 }  // namespace
@@ -24,7 +26,7 @@ template <class Which>
 void FileStateMachine::fail_requests(const Which& which, Outbox& out) {
   std::erase_if(pending_, [&](const auto& at) {
     if (!which(at)) return false;
-    out.complete(*at.second, "node " + std::to_string(at.second->to.value) + " does not answer",
+    out.complete(*at.second, fmt::format("node {} does not answer", at.second->to.value),
                  ErrorCode::unavailable);
     return true;
   });

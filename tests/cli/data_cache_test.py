@@ -62,7 +62,7 @@ def test_a_node_trains_on_more_data_than_it_has_memory(hemiola, ratings):
                               *SMALL, preexec_fn=enter)
         said, wrong = first.communicate(timeout=120)
     assert first.returncode == 0, (said[-500:], wrong)
-    assert "packing train.txt" in said
+    assert "caching train.txt" in said
 
 
 @pytest.mark.timed
@@ -74,7 +74,7 @@ def test_a_second_run_does_not_parse_again(hemiola, ratings):
         done = hemiola.run("train", job, "data.kind=ratings", *files, *SMALL, "--out", out)
         assert done.returncode == 0, done.stderr
         summary = hemiola.summary(out)
-        assert ("packing train.txt" in done.stdout) == (out == "a"), done.stdout
+        assert ("caching train.txt" in done.stdout) == (out == "a"), done.stdout
         seconds.append(summary["load_seconds"])
         results.append(summary["final"])
     assert results[0] == results[1]

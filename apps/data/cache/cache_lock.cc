@@ -1,6 +1,7 @@
 #include "data/cache/cache_lock.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <sys/file.h>
 #include <unistd.h>
 
@@ -14,8 +15,8 @@
 namespace hemiola {
 namespace {
 
-constexpr unsigned kLookUs = 50'000;
-constexpr int kSayAfter = 20;  // polls
+constexpr unsigned kPollUs = 50'000;
+constexpr int kReportAfter = 20;  // polls
 // Waiting ends after this many polls in which the holder has used no CPU time: 10 s, or 2 s if it
 // has been stopped by a signal.
 constexpr int kIdle = 200, kStoppedCounts = 5;
@@ -41,7 +42,7 @@ CacheLock::CacheLock(const std::string& path, const std::string& does, const Say
     : file_(open_regular_file(path, O_RDWR | O_CREAT)) {
   held_ = file_ >= 0 && wait(does, say);
   if (!held_) return;
-  const std::string own = std::to_string(::getpid()) + "\n";
+  const std::string own = fmt::format("{}\n", ::getpid());
   [[maybe_unused]] const bool told =
       ::ftruncate(file_, 0) == 0 && ::pwrite(file_, own.data(), own.size(), 0) > 0;
 }
@@ -53,19 +54,19 @@ CacheLock::~CacheLock() {
 // Returns false if the file system has no locks, or if the holder makes no progress.
 bool CacheLock::wait(const std::string& does, const Say& say) const {
   std::string before;
-  for (int looks = 0, idle = 0; ::flock(file_, LOCK_EX | LOCK_NB) != 0; ++looks) {
+  for (int polls = 0, idle = 0; ::flock(file_, LOCK_EX | LOCK_NB) != 0; ++polls) {
     if (errno != EWOULDBLOCK && errno != EINTR) return false;
     const std::string process = holder(), who = "process " + process + ", which " + does;
     const Work work = work_of(process);
     const bool works = work.done.empty() || work.done != before;
     idle = works ? 0 : idle + (work.stopped ? kStoppedCounts : 1);
     before = work.done;
-    if (looks == kSayAfter && say) say("waiting for " + who);
+    if (polls == kReportAfter && say) say("waiting for " + who);
     if (idle >= kIdle) {
       if (say) say("no longer waiting for " + who + ": it is stopped");
       return false;
     }
-    ::usleep(kLookUs);
+    ::usleep(kPollUs);
   }
   return true;
 }

@@ -33,7 +33,7 @@ namespace fs = std::filesystem;
 
 constexpr uint64_t kFormat = 4;
 constexpr size_t kPart = size_t{16} << 20;  // a multiple of the page
-constexpr uint64_t kComparedLater = uint64_t{256} << 20;
+constexpr uint64_t kVerifyLazilyFrom = uint64_t{256} << 20;
 
 std::string hex(uint64_t value) { return fmt::format("{:016x}", value); }
 
@@ -49,7 +49,7 @@ class Digest : public DataFields {
     value = mix(value, hash_bytes(std::as_bytes(sums)));
   }
   void number(const std::string& name, double& number) override {
-    add(name + "=" + std::to_string(number));
+    add(fmt::format("{}={:f}", name, number));
   }
   void text(const std::string& name, std::string& text) override { add(name + "=" + text); }
 };
@@ -61,9 +61,9 @@ void for_parts(const Runner& run, size_t bytes, const std::function<void(size_t,
 }
 
 // Computes the page checksums of all arrays.
-class Summing final : public Digest {
+class ChecksumComputer final : public Digest {
  public:
-  explicit Summing(const Runner& run) : run_(run) {}
+  explicit ChecksumComputer(const Runner& run) : run_(run) {}
 
   std::vector<uint32_t> sums;  // of all arrays, in order
 
@@ -86,9 +86,9 @@ class Summing final : public Digest {
 
 // Attaches the stored checksums to the mapped arrays, and verifies all but the large in_parts()
 // ones.
-class Comparing final : public Digest {
+class ChecksumVerifier final : public Digest {
  public:
-  Comparing(const Runner& run, std::vector<uint32_t> sums, bool verify_all)
+  ChecksumVerifier(const Runner& run, std::vector<uint32_t> sums, bool verify_all)
       : run_(run), sums_(std::move(sums)), verify_all_(verify_all) {}
 
  protected:
@@ -99,7 +99,7 @@ class Comparing final : public Digest {
     at_ += pages;
     add(name, own);
     bytes.expect({own.begin(), own.end()});
-    if (!verify_all_ && in_parts_ && bytes.size() > kComparedLater) return;
+    if (!verify_all_ && in_parts_ && bytes.size() > kVerifyLazilyFrom) return;
     std::atomic<bool> fits = true;
     for_parts(run_, bytes.size(), [&](size_t begin, size_t end) {
       if (!bytes.fits(begin, end)) fits = false;
@@ -115,9 +115,9 @@ class Comparing final : public Digest {
 };
 
 // Lets each array grow in a file of its own.
-class Backing final : public DataFields {
+class FileBacker final : public DataFields {
  public:
-  explicit Backing(std::string folder) : folder_(std::move(folder)) {}
+  explicit FileBacker(std::string folder) : folder_(std::move(folder)) {}
 
  protected:
   void array(const std::string& name, BigBytes& bytes) override {
@@ -130,9 +130,9 @@ class Backing final : public DataFields {
   const std::string folder_;
 };
 
-class Saving final : public DataFields {
+class CacheWriter final : public DataFields {
  public:
-  explicit Saving(std::string folder) : folder_(std::move(folder)) {}
+  explicit CacheWriter(std::string folder) : folder_(std::move(folder)) {}
 
   Json::Object found;
 
@@ -150,9 +150,10 @@ class Saving final : public DataFields {
   const std::string folder_;
 };
 
-class Mapping final : public DataFields {
+class CacheMapper final : public DataFields {
  public:
-  Mapping(std::string folder, const Json& fields) : folder_(std::move(folder)), fields_(fields) {}
+  CacheMapper(std::string folder, const Json& fields)
+      : folder_(std::move(folder)), fields_(fields) {}
 
  protected:
   void array(const std::string& name, BigBytes& bytes) override {
@@ -185,7 +186,7 @@ class Mapping final : public DataFields {
   const Json& fields_;
 };
 
-class Resting final : public DataFields {
+class PageReleaser final : public DataFields {
  public:
   uint64_t bytes = 0;
 
@@ -212,29 +213,29 @@ std::vector<uint32_t> sums_in(const std::string& folder) {
 }
 
 // Maps the cache and returns its digest. Returns nothing if it is missing or damaged.
-std::optional<uint64_t> map_copy(const std::string& folder, const Runner& run,
-                                 const CacheOptions& options, const VisitFields& visit) {
+std::optional<uint64_t> try_map_cache(const std::string& folder, const Runner& run,
+                                      const CacheOptions& options, const VisitFields& visit) {
   if (!is_there(folder + "/" + kCacheManifest)) return {};
   try {
     return map_cache(folder, run, visit);
   } catch (const Error& e) {
-    if (options.say) options.say(std::string(e.what()) + "; the packed copy is made anew");
+    if (options.say) options.say(std::string(e.what()) + "; the data cache is rebuilt");
     return {};
   }
 }
 
 // Wraps a Runner so that it reports progress. In parse_lines(), every task but one parses a chunk.
-Runner telling(const Runner& run, const CacheOptions& options, const CacheSource& from) {
+Runner with_progress(const Runner& run, const CacheOptions& options, const CacheSource& from) {
   if (!options.say) return run;
-  const std::string what = "packing " + from.title + " for this and later runs";
+  const std::string what = "caching " + from.title + " for this and later runs";
   options.say(what + ", " + human_bytes(from.bytes));
-  auto chunks = std::make_shared<uint64_t>(0), said = std::make_shared<uint64_t>(0);
+  auto chunks = std::make_shared<uint64_t>(0), reported = std::make_shared<uint64_t>(0);
   return [=, &run, &options](size_t count, const std::function<void(size_t)>& task) {
     run(count, task);
     if (count > 0) *chunks += count - 1;
     const uint64_t read = *chunks * Chunks::kChunkBytes;
-    if (read < *said + std::max<uint64_t>(from.bytes / 10, uint64_t{256} << 20)) return;
-    *said = read;
+    if (read < *reported + std::max<uint64_t>(from.bytes / 10, uint64_t{256} << 20)) return;
+    *reported = read;
     options.say(what + ": " + human_bytes(read) + " of text read");
   };
 }
@@ -261,10 +262,8 @@ CacheSource cache_source_of_files(const std::vector<std::string>& files, std::st
     if (::stat(file.c_str(), &info) != 0 || !S_ISREG(info.st_mode)) return {};
     from.bytes += static_cast<uint64_t>(info.st_size);
     paths += file + "\n";
-    versions += file + " " + std::to_string(info.st_size) + " " +
-                std::to_string(info.st_mtim.tv_sec) + "." + std::to_string(info.st_mtim.tv_nsec) +
-                " " + std::to_string(info.st_ctim.tv_sec) + "." +
-                std::to_string(info.st_ctim.tv_nsec) + "\n";
+    versions += fmt::format("{} {} {}.{} {}.{}\n", file, info.st_size, info.st_mtim.tv_sec,
+                            info.st_mtim.tv_nsec, info.st_ctim.tv_sec, info.st_ctim.tv_nsec);
   }
   if (files.empty()) return {};
   from.title = fs::path(files[0]).filename();
@@ -294,7 +293,7 @@ CacheSource cache_source_of_set(const std::string& name, uint64_t digest, uint64
 }
 
 uint64_t digest_of(const VisitFields& fields, const Runner& run) {
-  Summing digest(run);
+  ChecksumComputer digest(run);
   fields(digest);
   return digest.value;
 }
@@ -310,9 +309,9 @@ uint64_t map_cache(const std::string& folder, const Runner& run, const VisitFiel
   const Json* digest = manifest.find("digest");
   uint64_t value = 0;
   if (!fields || !digest || !digest->whole(value)) throw Error(path + " is damaged");
-  Mapping mapping(folder, *fields);
+  CacheMapper mapping(folder, *fields);
   visit(mapping);
-  Comparing comparing(run, sums_in(folder), verify_all);
+  ChecksumVerifier comparing(run, sums_in(folder), verify_all);
   visit(comparing);
   if (comparing.value != value) throw Error(folder + " has wrong checksums");
   return value;
@@ -347,9 +346,9 @@ uint64_t read_cached(const CacheOptions& options, const CacheSource& from, const
   if (options.folder.empty() || from.version.empty() || from.bytes < options.from_bytes) {
     return in_memory();
   }
-  const std::string what =
+  const std::string prefix =
       options.folder + "/" + from.name + "-" + hex(mix(kFormat, hash_bytes(options.settings)));
-  const std::string folder = what + "-" + from.version;
+  const std::string folder = prefix + "-" + from.version;
   std::error_code error;
   fs::create_directories(options.folder, error);
   const auto made = [&](uint64_t digest) {
@@ -357,28 +356,28 @@ uint64_t read_cached(const CacheOptions& options, const CacheSource& from, const
     return from.worked_out ? 0 : digest;
   };
   const std::string title = from.title.empty() ? "the data" : from.title;
-  const CacheLock lock(what + ".lock", "packs " + title, options.say);
-  if (const auto digest = map_copy(folder, run, options, visit)) return made(*digest);
+  const CacheLock lock(prefix + ".lock", "caches " + title, options.say);
+  if (const auto digest = try_map_cache(folder, run, options, visit)) return made(*digest);
   clear();
-  const std::string part = folder + ".part" + std::to_string(::getpid());
+  const std::string part = fmt::format("{}.part{}", folder, ::getpid());
   fs::remove_all(part, error);
   try {
     if (!fs::create_directory(part, error)) {
       throw DiskError("cannot create " + part + ": " + error.message(), error.value());
     }
-    Backing backing(part);
+    FileBacker backing(part);
     visit(backing);
-    read(from.title.empty() ? run : telling(run, options, from));
-    Summing digest(run);
+    read(from.title.empty() ? run : with_progress(run, options, from));
+    ChecksumComputer digest(run);
     visit(digest);
-    Saving saving(part);
+    CacheWriter saving(part);
     visit(saving);
     write_whole(part + "/" + kCachePageSums, std::as_bytes(std::span(digest.sums)));
     const std::string manifest = to_text(
         Json::Object{{"digest", digest.value}, {"fields", std::move(saving.found)}}, 2, true);
     write_whole(part + "/" + kCacheManifest, std::as_bytes(std::span(manifest)));
     mark_as_made_here(part);
-    publish_cache(part, folder, what, lock.held());
+    publish_cache(part, folder, prefix, lock.held());
     return made(digest.value);
   } catch (const DiskError& e) {
     clear();
@@ -396,7 +395,7 @@ std::function<void(uint64_t)> memory_limit(const CacheOptions& options, VisitFie
                                            uint64_t examples) {
   if (options.memory == 0) return {};
   const auto rest = [fields = std::move(fields)] {
-    Resting all;
+    PageReleaser all;
     fields(all);
     return all.bytes;
   };

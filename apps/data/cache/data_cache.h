@@ -99,7 +99,7 @@ struct CacheSource {
   std::string version;  // changes when the cache is out of date; empty if unknown
   uint64_t bytes = 0;
   std::string title;        // shown in progress messages; empty for no messages
-  bool worked_out = false;  // from another data set
+  bool worked_out = false;  // computed from another data set
 };
 // `source` is what the user has specified, such as a folder or a pattern. If it later matches other
 // files, the same cache gets a new version. If it is empty, the paths are used.

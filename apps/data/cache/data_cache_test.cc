@@ -175,7 +175,7 @@ TEST_F(Packed, A_damaged_copy_is_made_anew) {
     read(set);
     expect_all(set);
     EXPECT_EQ(parsed_, 1 + ++damages) << name;
-    EXPECT_NE(said.find("; the packed copy is made anew"), std::string::npos) << said;
+    EXPECT_NE(said.find("; the data cache is rebuilt"), std::string::npos) << said;
   }
   for (const auto& entry : std::filesystem::recursive_directory_iterator(options_.folder)) {
     if (entry.path().filename() == "numbers") std::filesystem::resize_file(entry.path(), 8);

@@ -1,5 +1,7 @@
 #include "data/detection/format_detection.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cctype>
 #include <map>
@@ -113,11 +115,11 @@ constexpr std::string_view kCounts =
     "*count *counts *plays *clicks *views *visits *listens *purchases *orders quantity qty";
 
 // Records the detected columns as settings, in case the reader's defaults would choose others.
-void name_columns(DetectedFormat& look) {
-  const Columns& columns = look.columns;
+void name_columns(DetectedFormat& format) {
+  const Columns& columns = format.columns;
   for (size_t r = 0; r < columns.places.size(); ++r) {
     if (columns.places[r] == Columns::kNone) continue;
-    look.named[std::string(rating_roles()[r].name)] = {columns.called(r)};
+    format.named[std::string(rating_roles()[r].name)] = {columns.called(r)};
   }
 }
 
@@ -154,13 +156,13 @@ class FirstLines {
       return found(count == 3 && !unusual ? Holds::triples : Holds::table, triples_);
     }
     if (unusual) {
-      DetectedFormat look = found(Holds::table, ratings_);
-      look.ambiguous = true;
-      return look;
+      DetectedFormat format = found(Holds::table, ratings_);
+      format.ambiguous = true;
+      return format;
     }
-    DetectedFormat look = tails_stand_third() ? found(Holds::triples, triples_) : rated();
-    look.ambiguous = count == 3 && columns_[0].are_numbers() && columns_[1].are_numbers();
-    return look;
+    DetectedFormat format = tails_stand_third() ? found(Holds::triples, triples_) : rated();
+    format.ambiguous = count == 3 && columns_[0].are_numbers() && columns_[1].are_numbers();
+    return format;
   }
 
   // Nearly all lines have the same number of columns.
@@ -171,14 +173,14 @@ class FirstLines {
   }
 
   DetectedFormat found(Holds holds, const Columns& columns) const {
-    DetectedFormat look;
-    look.holds = holds;
-    look.columns = columns;
+    DetectedFormat format;
+    format.holds = holds;
+    format.columns = columns;
     for (const size_t place : columns.places) {
       const bool there = !records_.empty() && place < records_[0].size();
-      look.first.push_back(there ? records_[0][place] : "");
+      format.first.push_back(there ? records_[0][place] : "");
     }
-    return look;
+    return format;
   }
 
  private:
@@ -211,9 +213,9 @@ class FirstLines {
                (values.pass_scale() || names_no_ratings(ratings_.names[2]))) {
       why = "does not look like ratings";
     }
-    DetectedFormat look = found(why.empty() ? Holds::ratings : Holds::clicks, ratings_);
-    look.no_ratings = why;
-    return look;
+    DetectedFormat format = found(why.empty() ? Holds::ratings : Holds::clicks, ratings_);
+    format.no_ratings = why;
+    return format;
   }
 
   // Two columns: clicks, or a text and its class.
@@ -223,9 +225,9 @@ class FirstLines {
     if (ids && !classes && !(first.are_classes() && last.is_prose())) {
       return found(Holds::clicks, ratings_);
     }
-    DetectedFormat look = found(Holds::table, ratings_);
-    look.ambiguous = ids;
-    return look;
+    DetectedFormat format = found(Holds::table, ratings_);
+    format.ambiguous = ids;
+    return format;
   }
 
   // `1997-09-20 03:05:10,ann,dune`
@@ -245,9 +247,9 @@ class FirstLines {
     Columns columns = ratings_;
     columns.places = std::move(places);
     const bool rated = columns.places[2] != Columns::kNone;
-    DetectedFormat look = found(rated ? Holds::ratings : Holds::clicks, columns);
-    name_columns(look);
-    return look;
+    DetectedFormat format = found(rated ? Holds::ratings : Holds::clicks, columns);
+    name_columns(format);
+    return format;
   }
 
   // Whether the last column is a class: one of two words after three columns (`41,Bath,2.5,yes`),
@@ -326,12 +328,12 @@ DetectedFormat detect_text_format(std::string_view head) {
   // Drop the incomplete last line.
   const size_t last = head.rfind('\n');
   const std::string_view whole = last == head.npos ? head : head.substr(0, last + 1);
-  DetectedFormat look;
+  DetectedFormat format;
   const Records words = records_of(whole, {});
   if (is_libsvm(words)) {
-    look.holds = Holds::libsvm;
-    look.two_classes = has_two_labels(words);
-    return look;
+    format.holds = Holds::libsvm;
+    format.two_classes = has_two_labels(words);
+    return format;
   }
   const Columns ratings = find_columns(whole, rating_roles(), {}, ""),
                 triples = find_columns(whole, triple_roles(), {}, "");
@@ -343,10 +345,10 @@ DetectedFormat detect_text_format(std::string_view head) {
     return seen.columns();
   }
   if (text || is_prose(whole)) {
-    look.holds = Holds::text;
-    look.first = {common_word(words)};
+    format.holds = Holds::text;
+    format.first = {common_word(words)};
   }
-  return look;
+  return format;
 }
 
 DetectedFormat look_at(const std::string& path) {
@@ -361,49 +363,50 @@ DetectedFormat look_at(const std::string& path) {
   if (first != head.npos && (head[first] == '{' || head[first] == '[')) {
     throw Error(path + " is JSON, but has no object on each line; `jq -c '.[]'` writes such lines");
   }
-  DetectedFormat look = detect_text_format(head);
+  DetectedFormat format = detect_text_format(head);
   // A file may be sorted by its ratings.
-  if (look.no_ratings.starts_with(kAlways) && !is_always_the_same(files, look.columns)) {
-    look.holds = Holds::ratings;
-    look.no_ratings.clear();
+  if (format.no_ratings.starts_with(kAlways) && !is_always_the_same(files, format.columns)) {
+    format.holds = Holds::ratings;
+    format.no_ratings.clear();
   }
-  return look;
+  return format;
 }
 
 DetectedFormat detect_ratings_format(const std::string& path, const DetectedFormat& seen,
                                      const ColumnNames& asked, bool clicks) {
   const bool known = seen.holds == Holds::ratings || seen.holds == Holds::clicks;
-  DetectedFormat look = seen;
+  DetectedFormat format = seen;
   if (!known || !asked.empty()) {
     Chunks file(listed_files(path)[0]);
     const std::string_view head = file.head();
     const Columns columns = find_columns(head, rating_roles(), asked, path);
     if (asked.empty() && columns.heading > 0 && columns.count > 3 && !seen.ambiguous) {
-      throw Error(path + " has " + std::to_string(columns.count) +
-                  " columns, and their names do not say which are users and items; name them by "
-                  "data.columns.user and data.columns.item");
+      throw Error(
+          fmt::format("{} has {} columns, and their names do not say which are users and items; "
+                      "name them by data.columns.user and data.columns.item",
+                      path, columns.count));
     }
-    look = FirstLines(records_of(head, columns.form), columns, columns, false)
-               .found(Holds::ratings, columns);
+    format = FirstLines(records_of(head, columns.form), columns, columns, false)
+                 .found(Holds::ratings, columns);
   }
-  look.ambiguous = false;
-  std::vector<size_t>& places = look.columns.places;
+  format.ambiguous = false;
+  std::vector<size_t>& places = format.columns.places;
   // Naming only the user and item columns does not mean that the file has no ratings.
   const size_t rating = seen.holds == Holds::ratings ? seen.columns.places[2] : Columns::kNone;
   const bool free = rating != Columns::kNone && rating != places[0] && rating != places[1];
   if (!clicks && places[2] == Columns::kNone && free) {
     places[2] = rating;
-    look.columns.names[2] = seen.columns.names[2];
-    look.named["rating"] = {look.columns.called(2)};
+    format.columns.names[2] = seen.columns.names[2];
+    format.named["rating"] = {format.columns.called(2)};
   }
   if (clicks && asked.empty()) {
     places[2] = Columns::kNone;
-    name_columns(look);
+    name_columns(format);
   }
-  const bool rated = !clicks && places[2] != Columns::kNone && places[2] < look.columns.count;
-  look.holds = rated ? Holds::ratings : Holds::clicks;
-  look.no_ratings.clear();
-  return look;
+  const bool rated = !clicks && places[2] != Columns::kNone && places[2] < format.columns.count;
+  format.holds = rated ? Holds::ratings : Holds::clicks;
+  format.no_ratings.clear();
+  return format;
 }
 
 }  // namespace hemiola

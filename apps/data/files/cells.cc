@@ -1,8 +1,9 @@
 #include "data/files/cells.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <chrono>
-#include <cstdio>
 #include <iterator>
 #include <span>
 
@@ -154,11 +155,8 @@ bool read_date(std::string_view text, DateOrder order, Date& date) {
 
 std::string day_text(int32_t day) {
   const std::chrono::year_month_day when{std::chrono::sys_days(std::chrono::days(day))};
-  char text[16];
-  const int size =
-      std::snprintf(text, sizeof text, "%04d-%02u-%02u", static_cast<int>(when.year()),
-                    static_cast<unsigned>(when.month()), static_cast<unsigned>(when.day()));
-  return {text, static_cast<size_t>(size)};
+  return fmt::format("{:04}-{:02}-{:02}", static_cast<int>(when.year()),
+                     static_cast<unsigned>(when.month()), static_cast<unsigned>(when.day()));
 }
 
 }  // namespace hemiola

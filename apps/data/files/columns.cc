@@ -1,5 +1,7 @@
 #include "data/files/columns.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <optional>
 
@@ -241,7 +243,7 @@ size_t place_asked(const std::string& role, const std::string& column,
   if (parse_all(column, number) && number >= 1 && number <= count) return number - 1;
   std::string text =
       "`data.columns." + role + "` is \"" + column + "\", but the columns of " + path + " are ";
-  if (heading.empty()) throw Error(text + "1 to " + std::to_string(count));
+  if (heading.empty()) throw Error(fmt::format("{}1 to {}", text, count));
   for (size_t c = 0; c < count; ++c) text += (c == 0 ? "`" : ", `") + heading[c] + "`";
   const std::vector<std::string_view> names(heading.begin(), heading.end());
   const auto near = nearest_name(column, names);

@@ -1,5 +1,7 @@
 #include "data/files/lines.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstring>
 
@@ -42,7 +44,7 @@ std::string shown_line(std::string_view text, const char* at) {
 
 std::string line_error_text(const std::string& path, uint64_t lines_before,
                             const LineError& error) {
-  return path + ":" + std::to_string(lines_before + error.line) + ": " + error.text;
+  return fmt::format("{}:{}: {}", path, lines_before + error.line, error.text);
 }
 
 void throw_line_error(const std::string& path, uint64_t lines_before, const LineError& error) {
@@ -145,9 +147,9 @@ bool Chunks::next(TextBuffer& chunk) {
       return true;
     }
     if (text.size() >= kLongestLine) {
-      throw Error(path_ + (cut_ == Cut::lines ? " has a line of over " : " has a word of over ") +
-                  std::to_string(kLongestLine >> 20) + " MB: is it a text file? It begins with " +
-                  shown(text.substr(0, 20)));
+      throw Error(fmt::format("{}{}{} MB: is it a text file? It begins with {}", path_,
+                              cut_ == Cut::lines ? " has a line of over " : " has a word of over ",
+                              kLongestLine >> 20, shown(text.substr(0, 20))));
     }
     searched = text.size();
     wanted = 2 * wanted;

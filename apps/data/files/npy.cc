@@ -1,5 +1,7 @@
 #include "data/files/npy.h"
 
+#include <fmt/core.h>
+
 #include <bit>
 #include <utility>
 
@@ -14,8 +16,8 @@ constexpr size_t kNpyBufferBytes = 1 << 20;
 }  // namespace
 
 std::string npy_header(uint64_t rows, uint64_t columns) {
-  std::string text = "{'descr': '<f4', 'fortran_order': False, 'shape': (" + std::to_string(rows) +
-                     ", " + std::to_string(columns) + "), }";
+  std::string text =
+      fmt::format("{{'descr': '<f4', 'fortran_order': False, 'shape': ({}, {}), }}", rows, columns);
   constexpr size_t kBefore = 10;  // magic, version, length
   while ((kBefore + text.size() + 1) % 64 != 0) text += ' ';
   text += '\n';

@@ -80,9 +80,9 @@ class PlainFile : public Source {
 
 // The common part of the three decoders. It reads compressed input incrementally, accepts
 // concatenated streams, and distinguishes damaged files from truncated ones.
-class CacheFile : public Source {
+class CompressedFile : public Source {
  public:
-  explicit CacheFile(std::unique_ptr<PlainFile> file)
+  explicit CompressedFile(std::unique_ptr<PlainFile> file)
       : file_(std::move(file)), packed_(kPackedBytes) {}
 
   size_t read(char* into, size_t room) final {
@@ -123,9 +123,9 @@ class CacheFile : public Source {
   std::vector<char> packed_;
 };
 
-class GzipFile : public CacheFile {
+class GzipFile : public CompressedFile {
  public:
-  explicit GzipFile(std::unique_ptr<PlainFile> file) : CacheFile(std::move(file)) {
+  explicit GzipFile(std::unique_ptr<PlainFile> file) : CompressedFile(std::move(file)) {
     HEMIOLA_CHECK(inflateInit2(&zip_, 15 + 16) == Z_OK);
   }
   ~GzipFile() override { inflateEnd(&zip_); }
@@ -156,10 +156,10 @@ class GzipFile : public CacheFile {
   z_stream zip_{};
 };
 
-class ZstdFile : public CacheFile {
+class ZstdFile : public CompressedFile {
  public:
   explicit ZstdFile(std::unique_ptr<PlainFile> file)
-      : CacheFile(std::move(file)), zip_(ZSTD_createDStream(), ZSTD_freeDStream) {
+      : CompressedFile(std::move(file)), zip_(ZSTD_createDStream(), ZSTD_freeDStream) {
     HEMIOLA_CHECK(zip_ != nullptr);
   }
 
@@ -183,9 +183,9 @@ class ZstdFile : public CacheFile {
   std::unique_ptr<ZSTD_DStream, size_t (*)(ZSTD_DStream*)> zip_;
 };
 
-class Bzip2File : public CacheFile {
+class Bzip2File : public CompressedFile {
  public:
-  using CacheFile::CacheFile;
+  using CompressedFile::CompressedFile;
   ~Bzip2File() override {
     if (open_) BZ2_bzDecompressEnd(&zip_);
   }
@@ -234,7 +234,7 @@ void refuse_unknown_packing(const std::string& path, std::string_view head) {
 }
 
 // Whether the file is documentation that accompanies the data, such as a README.
-bool speaks(const std::string& path) {
+bool is_documentation(const std::string& path) {
   std::string name = std::filesystem::path(path).filename().string();
   for (char& c : name) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
   return name.starts_with("README") || name.starts_with("LICENSE") || name.starts_with("COPYING");
@@ -296,8 +296,8 @@ std::vector<std::string> listed_files(const std::string& list, std::vector<std::
     throw MissingFile(folder ? "no file is in " + pattern : "no file matches " + pattern);
   }
   if (files.empty()) throw Error("`" + list + "` names no file");
-  const auto data = std::stable_partition(files.begin(), files.end(),
-                                          [](const std::string& file) { return !speaks(file); });
+  const auto data = std::stable_partition(
+      files.begin(), files.end(), [](const std::string& file) { return !is_documentation(file); });
   if (data != files.begin()) {
     if (left_out) left_out->assign(data, files.end());
     files.erase(data, files.end());

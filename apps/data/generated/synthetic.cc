@@ -1,5 +1,7 @@
 #include "data/generated/synthetic.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 
@@ -123,7 +125,7 @@ void require_rows(uint64_t rows, uint32_t features, uint32_t nonzeros) {
   require(rows >= 2, "rows must be at least 2");
   require(features > 0 && features < UINT32_MAX, "features must lie between 1 and 4294967294");
   require(nonzeros > 0 && nonzeros <= features,
-          "nonzeros must lie between 1 and features (" + std::to_string(features) + ")");
+          fmt::format("nonzeros must lie between 1 and features ({})", features));
 }
 
 void require_skew(double skew) { require(skew >= 0, "skew must be 0 or more"); }

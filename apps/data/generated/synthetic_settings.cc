@@ -1,4 +1,5 @@
-#include <cstdio>
+
+#include <fmt/core.h>
 
 #include "data/generated/synthetic.h"
 
@@ -71,9 +72,7 @@ void declare(Settings& s, SyntheticRegression& o) {
 }
 
 std::string floor_text(const char* measure, double floor) {
-  char text[64];
-  std::snprintf(text, sizeof text, "; the planted model's %s is %.4g", measure, floor);
-  return text;
+  return fmt::format("; the planted model's {} is {:.4g}", measure, floor);
 }
 
 }  // namespace hemiola

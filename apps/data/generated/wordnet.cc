@@ -1,8 +1,9 @@
 #include "data/generated/wordnet.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
-#include <cstdio>
 #include <filesystem>
 #include <string_view>
 #include <system_error>
@@ -110,16 +111,12 @@ std::vector<Set> split(const std::vector<Fact>& facts, size_t synsets, uint32_t 
 }
 
 std::string synset_name(const WordnetSynset& s) {
-  char end[24];
-  std::snprintf(end, sizeof end, s.meaning > 0 ? ".%c.%02u" : ".%c.%08u", s.type,
-                s.meaning > 0 ? s.meaning : s.offset);
-  return s.word + end;
+  if (s.meaning > 0) return fmt::format("{}.{}.{:02}", s.word, s.type, s.meaning);
+  return fmt::format("{}.{}.{:08}", s.word, s.type, s.offset);
 }
 
 std::string about(const WordnetSynset& s) {
-  char place[24];
-  std::snprintf(place, sizeof place, "%08u-%c\t", s.offset, s.file());
-  return place + s.words + "\t" + s.gloss;
+  return fmt::format("{:08}-{}\t{}\t{}", s.offset, s.file(), s.words, s.gloss);
 }
 
 // Numbers synsets and relations by first appearance.

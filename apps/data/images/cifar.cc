@@ -1,5 +1,7 @@
 #include "data/images/cifar.h"
 
+#include <fmt/core.h>
+
 #include "data/files/source.h"
 #include "hemiola/core/check.h"
 
@@ -16,16 +18,18 @@ void read_batch(const std::string& path, Images& set) {
     const size_t got = read_up_to(*source, record.data(), record.size());
     if (got == 0 && number > 0) return;
     if (got < record.size()) {
-      throw Error(path + (number == 0 ? " is neither an IDX file nor a CIFAR batch: it has " +
-                                            std::to_string(got) + " bytes, less than an image"
-                                      : " ends in the middle of image " + std::to_string(number) +
-                                            " (from 0); an image of a CIFAR batch is " +
-                                            std::to_string(record.size()) + " bytes"));
+      throw Error(path + (number == 0 ? fmt::format(" is neither an IDX file nor a CIFAR batch: it "
+                                                    "has {} bytes, less than an image",
+                                                    got)
+                                      : fmt::format(" ends in the middle of image {} (from 0); an "
+                                                    "image of a CIFAR batch is {} bytes",
+                                                    number, record.size())));
     }
     if (record[0] >= kClasses) {
-      throw Error(path + " is no CIFAR-10 batch, or damaged: image " + std::to_string(number) +
-                  " (from 0) has label " + std::to_string(record[0]) + ", and labels are 0 to " +
-                  std::to_string(kClasses - 1));
+      throw Error(
+          fmt::format("{} is no CIFAR-10 batch, or damaged: image {} (from 0) has label {}, and "
+                      "labels are 0 to {}",
+                      path, number, record[0], kClasses - 1));
     }
     set.labels.push_back(record[0]);
     const size_t at = set.pixels.size();

@@ -1,8 +1,9 @@
 #include "data/images/idx.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
-#include <cstdio>
 
 #include "data/files/source.h"
 #include "hemiola/core/check.h"
@@ -15,11 +16,7 @@ constexpr uint32_t kImages = 0x803, kLabels = 0x801;  // bytes in three dimensio
 constexpr uint32_t kMostPixels = 1 << 24;
 constexpr size_t kPiece = 4 << 20;
 
-std::string magic_text(uint32_t magic) {
-  char text[16];
-  std::snprintf(text, sizeof text, "%08x", magic);
-  return text;
-}
+std::string magic_text(uint32_t magic) { return fmt::format("{:08x}", magic); }
 
 // Reads a file of one kind.
 class IdxFile {
@@ -53,14 +50,14 @@ class IdxFile {
       bytes.resize(had + piece);
       const size_t got = read_up_to(*source_, bytes.data() + had, piece);
       if (got < piece) {
-        throw Error(path_ + " ends after " + std::to_string((had + got) / size) + " of " +
-                    std::to_string(count) + " " + what_);
+        throw Error(
+            fmt::format("{} ends after {} of {} {}", path_, (had + got) / size, count, what_));
       }
     }
     uint8_t more = 0;
     if (read_up_to(*source_, &more, 1) > 0) {
-      throw Error(path_ + " goes on after the " + std::to_string(count) + " " + what_ +
-                  " that its header speaks of");
+      throw Error(
+          fmt::format("{} goes on after the {} {} that its header speaks of", path_, count, what_));
     }
     return bytes;
   }
@@ -91,9 +88,8 @@ Images read_idx(const std::string& images, const std::string& labels) {
   set.channels = 1;
   const uint64_t pixels = uint64_t{set.height} * set.width;
   if (count == 0 || pixels == 0 || pixels > kMostPixels) {
-    throw Error(images + " says that it has " + std::to_string(count) + " images of " +
-                std::to_string(set.height) + " x " + std::to_string(set.width) +
-                " pixels, which cannot be");
+    throw Error(fmt::format("{} says that it has {} images of {} x {} pixels, which cannot be",
+                            images, count, set.height, set.width));
   }
   if (labels.empty()) {
     set.labels.resize(count);
@@ -103,8 +99,8 @@ Images read_idx(const std::string& images, const std::string& labels) {
   IdxFile label_file(labels, kLabels, "labels");
   const uint32_t label_count = label_file.number();
   if (label_count != count) {
-    throw Error(labels + " has " + std::to_string(label_count) + " labels, but " + images +
-                " has " + std::to_string(count) + " images");
+    throw Error(
+        fmt::format("{} has {} labels, but {} has {} images", labels, label_count, images, count));
   }
   set.labels = label_file.rest(count, 1);
   set.pixels = image_file.rest(count, pixels);

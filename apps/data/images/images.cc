@@ -1,5 +1,7 @@
 #include "data/images/images.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 
@@ -31,8 +33,7 @@ std::string labels_beside(const std::string& images) {
 }
 
 std::string shape_text(const Images& images) {
-  return std::to_string(images.height) + " x " + std::to_string(images.width) + " x " +
-         std::to_string(images.channels);
+  return fmt::format("{} x {} x {}", images.height, images.width, images.channels);
 }
 
 }  // namespace
@@ -95,9 +96,8 @@ void check_same_kind(const Images& train, const std::string& train_path, const I
   }
   for (size_t i = 0; i < test.size(); ++i) {
     if (test.labels[i] >= train.classes) {
-      throw Error("image " + std::to_string(i) + " of " + test_path + " has label " +
-                  std::to_string(test.labels[i]) + ", but the labels of " + train_path +
-                  " go up to " + std::to_string(train.classes - 1));
+      throw Error(fmt::format("image {} of {} has label {}, but the labels of {} go up to {}", i,
+                              test_path, test.labels[i], train_path, train.classes - 1));
     }
   }
 }

@@ -1,5 +1,7 @@
 #include "data/ratings/ratings.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "data/hold_out.h"
@@ -85,9 +87,9 @@ class RatingsReader {
   void check_fold() const {
     for (size_t r = 0; r < columns_.places.size() && options_.fold_column > 0; ++r) {
       if (columns_.places[r] + 1 != options_.fold_column) continue;
-      throw Error("data.fold_column = " + std::to_string(options_.fold_column) +
-                  " is the column of the " + std::string(kRatingRoles[r].name) +
-                  "s; folds need a column of their own");
+      throw Error(fmt::format(
+          "data.fold_column = {} is the column of the {}s; folds need a column of their own",
+          options_.fold_column, kRatingRoles[r].name));
     }
   }
 
@@ -97,8 +99,8 @@ class RatingsReader {
     std::string list;
     for (const int32_t fold : folds_) list += (list.empty() ? "" : ", ") + std::to_string(fold);
     if (folds_.size() == kManyFolds) list += ", ...";
-    const std::string fold = "fold " + std::to_string(options_.test_fold) + " in column " +
-                             std::to_string(options_.fold_column);
+    const std::string fold =
+        fmt::format("fold {} in column {}", options_.test_fold, options_.fold_column);
     if (all_.test.size() == 0) {
       throw Error("no line of " + path + " has " + fold + ", so there is nothing to test on; " +
                   "the folds are " + list);
@@ -121,8 +123,9 @@ std::span<const ColumnRole> rating_roles() { return kRatingRoles; }
 void read_ratings(const std::string& train, const std::string& test, const RatingsOptions& options,
                   const Runner& run, RatingsSplit& into) {
   if (options.fold_column != 0 && !test.empty()) {
-    throw Error("a test file and fold_column = " + std::to_string(options.fold_column) +
-                " exclude each other; leave one of them out");
+    throw Error(
+        fmt::format("a test file and fold_column = {} exclude each other; leave one of them out",
+                    options.fold_column));
   }
   RatingsReader reader(options, run, into);
   for (const std::string& file : listed_files(train)) reader.read(file, false);

@@ -1,5 +1,7 @@
 #include "data/ratings/ratings_part.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <charconv>
 #include <cstring>
@@ -154,7 +156,7 @@ class RatingRecords {
     if (!texts[2].empty() && !number::is_float(texts[2], value)) return bad_rating(texts[2]);
     bool test = form_.test;
     if (form_.options.fold_column > 0) {
-      const std::string column = " in column " + std::to_string(form_.options.fold_column);
+      const std::string column = fmt::format(" in column {}", form_.options.fold_column);
       if (form_.options.fold_column - 1 >= columns.size())
         return "expected a fold" + column + found();
       const std::string_view text = columns[form_.options.fold_column - 1];

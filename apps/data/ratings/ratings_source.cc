@@ -1,5 +1,7 @@
 #include "data/ratings/ratings_source.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 #include <utility>
@@ -41,9 +43,10 @@ void require_plausible(const Ratings& ratings) {
   const float typical = sizes[(sizes.size() - 1) * 99 / 100];
   for (size_t i = 0; i < ratings.size(); ++i) {
     if (std::abs(ratings.value[i]) / kMostTimesTypical <= typical) continue;
-    throw Error("rating number " + std::to_string(i + 1) + " is " + number_text(ratings.value[i]) +
-                ", but nearly all others are at most " + number_text(typical) +
-                " in size; correct or remove it, or take the logarithm of counts");
+    throw Error(
+        fmt::format("rating number {} is {}, but nearly all others are at most {} in size; correct "
+                    "or remove it, or take the logarithm of counts",
+                    i + 1, number_text(ratings.value[i]), number_text(typical)));
   }
 }
 

@@ -1,5 +1,7 @@
 #include "data/tabular/example_arrays.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 
@@ -81,7 +83,7 @@ void ExampleRows::check(const std::string& name) {
                         : !finite          ? "its label and values must be finite numbers"
                         : !std::isfinite(weight) || weight < 0 ? "its weight must be 0 or more"
                                                                : nullptr;
-    if (wrong) throw Error(name + ", example " + std::to_string(row) + ": " + wrong);
+    if (wrong) throw Error(fmt::format("{}, example {}: {}", name, row, wrong));
     features_ = std::max(features_, static_cast<uint32_t>(next));
   }
 }

@@ -1,5 +1,7 @@
 #include "data/tabular/libsvm.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <bit>
 #include <cstring>
@@ -105,8 +107,8 @@ class LibsvmParser {
                      [](const auto& a, const auto& b) { return a.first < b.first; });
     for (size_t i = 1; i < row.size(); ++i) {
       if (row[i].first != row[i - 1].first) continue;
-      fail("index " + std::to_string(uint64_t{row[i].first} + options_.first_index) +
-           " occurs twice in one line");
+      fail(fmt::format("index {} occurs twice in one line",
+                       uint64_t{row[i].first} + options_.first_index));
       return false;
     }
     for (size_t i = 0; i < row.size(); ++i) {
@@ -148,9 +150,8 @@ class LibsvmParser {
 
   const char* bad_index(const char* at, const char* behind) {
     const std::string found(at, behind);
-    std::string text = "index " + found + " is out of range: indices go from " +
-                       std::to_string(options_.first_index) + " to " +
-                       std::to_string(options_.max_index);
+    std::string text = fmt::format("index {} is out of range: indices go from {} to {}", found,
+                                   options_.first_index, options_.max_index);
     if (found == "0") text += " (set first_index = 0 if the file counts from 0)";
     return fail(std::move(text));
   }
@@ -313,8 +314,8 @@ class LibsvmJoiner {
       text += "two classes are wanted, written -1 and 1, 0 and 1, or 1 and 2";
     }
     if (seen_.size() > 1) {
-      text += ", and " + number_text(seen_.front().first) + " stands in line " +
-              std::to_string(seen_.front().second);
+      text += fmt::format(", and {} stands in line {}", number_text(seen_.front().first),
+                          seen_.front().second);
     }
     return text;
   }

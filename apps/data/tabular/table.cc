@@ -1,5 +1,7 @@
 #include "data/tabular/table.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <bit>
 #include <cmath>
@@ -70,7 +72,7 @@ class TableReader {
     form.label = label_.name;
     const std::vector<std::string> classes = net() ? order_classes() : std::vector<std::string>();
     const std::string among = !options_.classify ? ""
-                              : net() ? ", one of " + std::to_string(classes.size()) + " classes"
+                              : net() ? fmt::format(", one of {} classes", classes.size())
                                       : name_classes(form);
     all_.about = "; the label is " + label_.name + among +
                  (plan_.left_out.empty() ? "" : "; without " + plan_.left_out);
@@ -172,10 +174,10 @@ class TableReader {
       class_of_.push_back(static_cast<float>(classes_.add(name)));
       if (classes_.size() <= (net() ? kMostClasses : 2)) continue;
       if (net()) {
-        throw Error("column `" + label_.name + "` of " + path + " has more than " +
-                    std::to_string(kMostClasses) +
-                    " different values, which are too many classes; model.kind=linear learns "
-                    "numbers");
+        throw Error(
+            fmt::format("column `{}` of {} has more than {} different values, which are too many "
+                        "classes; model.kind=linear learns numbers",
+                        label_.name, path, kMostClasses));
       }
       throw_line_error(
           path, part.before,

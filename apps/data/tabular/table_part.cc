@@ -1,5 +1,7 @@
 #include "data/tabular/table_part.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cctype>
 #include <deque>
@@ -29,8 +31,8 @@ class TableParser {
   std::string add(std::span<const std::string_view> record) {
     const TablePlan& plan = form_.plan;
     if (record.size() != form_.columns.size()) {
-      return "expected " + std::to_string(form_.columns.size()) + " columns, found " +
-             std::to_string(record.size()) + ": " + shown(reader_.text());
+      return fmt::format("expected {} columns, found {}: {}", form_.columns.size(), record.size(),
+                         shown(reader_.text()));
     }
     const size_t begin = part_.index.size();
     float label = kNoNumber;

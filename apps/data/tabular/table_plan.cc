@@ -1,5 +1,7 @@
 #include "data/tabular/table_plan.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 #include <iterator>
@@ -129,7 +131,7 @@ bool has_names(const TableRows& rows) {
 
 std::string label_text(TableUse use) {
   return std::string("a label is a number or one of ") +
-         (use == TableUse::net ? "up to " + std::to_string(kMostClasses) : "two") + " words";
+         (use == TableUse::net ? fmt::format("up to {}", kMostClasses) : "two") + " words";
 }
 
 size_t find_label(const std::vector<ColumnSample>& samples, const std::vector<std::string>& names,
@@ -293,7 +295,7 @@ std::string TableColumn::form() const {
 
 std::string TablePlan::text() const {
   return (file.heading > 0 ? "" : "column ") + columns[label].name + " from the other " +
-         (columns.size() == 2 ? "column" : std::to_string(columns.size() - 1) + " columns") +
+         (columns.size() == 2 ? "column" : fmt::format("{} columns", columns.size() - 1)) +
          (left_out.empty() ? "" : " without " + left_out);
 }
 
@@ -327,8 +329,8 @@ TablePlan plan_table(std::string_view head, const ColumnNames& asked, const std:
   const std::vector<bool> ignored = columns_ignored(asked, names, heading, path);
   const ColumnSample& labels = samples[plan.label];
   if (!labels.can_be_label(use)) {
-    throw Error("column `" + names[plan.label] + "` of " + path + " has " +
-                std::to_string(labels.words.size()) + " different words; " + label_text(use));
+    throw Error(fmt::format("column `{}` of {} has {} different words; {}", names[plan.label], path,
+                            labels.words.size(), label_text(use)));
   }
   plan.classes = labels.words.size() == 2 || !labels.is_number() ? labels.words.size() : 0;
   plan.lines_repeat = 2 * std::set(rows.begin(), rows.end()).size() < rows.size();

@@ -1,5 +1,7 @@
 #include "data/text/documents.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 #include <cmath>
@@ -144,12 +146,12 @@ class BagFiles {
 
  private:
   static std::string longest() {
-    return "a document of at most " + std::to_string(Documents::kLongest) + " words";
+    return fmt::format("a document of at most {} words", Documents::kLongest);
   }
   uint64_t length() const { return documents.tokens.size() - documents.begin.back(); }
 
   void admit(uint64_t word, const CountedLines& lines) {
-    if (word > kMostBagWords) lines.expected("at most " + std::to_string(kMostBagWords) + " words");
+    if (word > kMostBagWords) lines.expected(fmt::format("at most {} words", kMostBagWords));
     end = std::max(end, static_cast<uint32_t>(word + 1));
   }
 
@@ -178,17 +180,16 @@ class BagFiles {
       if (!parse_wholes(lines.line(), numbers)) lines.expected("`document word count`");
       const auto [document, word, count] = numbers;
       if (document < present || document > all) {
-        lines.expected("documents in order, here from " + std::to_string(present) + " to " +
-                       std::to_string(all));
+        lines.expected(fmt::format("documents in order, here from {} to {}", present, all));
       }
-      if (word < 1 || word > words) lines.expected("a word from 1 to " + std::to_string(words));
+      if (word < 1 || word > words) lines.expected(fmt::format("a word from 1 to {}", words));
       for (; present < document; ++present) documents.end_document();
       add(word, static_cast<double>(count), lines);
       ++found;
     }
     if (found != announced) {
-      throw Error(file.path() + " has " + std::to_string(found) +
-                  " lines of counts, but its third line says " + std::to_string(announced));
+      throw Error(fmt::format("{} has {} lines of counts, but its third line says {}", file.path(),
+                              found, announced));
     }
     for (; present <= all; ++present) documents.end_document();
   }
@@ -266,8 +267,8 @@ Vocabulary vocabulary_of(const BagFiles& files, const std::string& name, const D
     vocabulary.words.add(std::to_string(w));
   }
   if (vocabulary.first + vocabulary.words.size() >= files.end) return vocabulary;
-  throw Error(o.vocab + " names " + std::to_string(vocabulary.words.size()) + " words, but " +
-              name + " has " + std::to_string(files.end - vocabulary.first));
+  throw Error(fmt::format("{} names {} words, but {} has {}", o.vocab, vocabulary.words.size(),
+                          name, files.end - vocabulary.first));
 }
 
 void keep_document(std::span<const uint32_t> document, Documents& into) {

@@ -1,5 +1,7 @@
 #include "data/text/text.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <numeric>
 
@@ -208,8 +210,8 @@ void read_text(std::span<const std::string> paths, const TextOptions& options, c
   if (!corpus.tokens.empty()) return;
   const std::string files = paths.empty() ? "the text" : paths[0];
   if (corpus.words_read == 0) throw Error("there are no words in " + files);
-  throw Error("no word occurs " + std::to_string(options.min_count) + " times in " + files +
-              "; lower data.min_count");
+  throw Error(
+      fmt::format("no word occurs {} times in {}; lower data.min_count", options.min_count, files));
 }
 
 }  // namespace hemiola
