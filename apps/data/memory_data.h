@@ -8,6 +8,8 @@
 
 namespace hemiola {
 
+// The program fills the member that its model trains on. Loading moves the data out of that member,
+// so an object can be used for only one job.
 struct MemoryData {
   MemoryData() = default;
   MemoryData(const MemoryData&) = delete;

@@ -9,7 +9,7 @@ namespace hemiola {
 namespace {
 
 // What readers of lines see of a file.
-std::string seen(const std::string& text) {
+std::string as_csv(const std::string& text) {
   const test::TempFolder folder;
   Chunks chunks(folder.write("file", text), 64);
   TextBuffer chunk;
@@ -19,16 +19,16 @@ std::string seen(const std::string& text) {
 }
 
 TEST(JsonLines, Objects_are_records_below_a_heading_of_their_keys) {
-  EXPECT_EQ(seen("{\"user\": \"ann\", \"n\": 4.5}\n{\"n\": null, \"user\": \"b, \\\"c\\\"\\n\"}\n"
-                 "{\"user\": 17, \"tags\": [1, 2]}"),
+  EXPECT_EQ(as_csv("{\"user\": \"ann\", \"n\": 4.5}\n{\"n\": null, \"user\": \"b, \\\"c\\\"\\n\"}\n"
+                   "{\"user\": 17, \"tags\": [1, 2]}"),
             "user,n\nann,4.5\n\"b, \"\"c\"\" \",\n17,\n");
-  EXPECT_EQ(seen("{\"a\": 1}\n\n{\"a\" 2}\n{\"a\": true, \"b\": -3}\n"),
+  EXPECT_EQ(as_csv("{\"a\": 1}\n\n{\"a\" 2}\n{\"a\": true, \"b\": -3}\n"),
             "a,b\n1,\n\n\"{\"\"a\"\" 2}\"\ntrue,-3\n");
 }
 
 TEST(JsonLines, Files_that_have_none_stay_as_they_are) {
   for (const std::string text : {"{\n \"a\": 1\n}\n", "[1, 2]\n", "{x} 1\n", "{", ""}) {
-    EXPECT_EQ(seen(text), text);
+    EXPECT_EQ(as_csv(text), text);
   }
 }
 
@@ -39,9 +39,9 @@ TEST(JsonLines, Any_number_of_lines_comes_through) {
     text += "{\"a\":" + n + ",\"b\":\"x" + n + "\"}\n";
     want += n + ",x" + n + "\n";
   }
-  EXPECT_TRUE(seen(text) == want);
+  EXPECT_TRUE(as_csv(text) == want);
   text.pop_back();
-  EXPECT_TRUE(seen(test::gzip(text)) == want);
+  EXPECT_TRUE(as_csv(test::gzip(text)) == want);
 }
 
 }  // namespace

@@ -9,7 +9,7 @@
 namespace hemiola {
 namespace {
 
-constexpr std::string_view kBlanks = " \t";
+constexpr std::string_view kRecordBlanks = " \t";
 // A quote that is not closed within this many characters is treated as an ordinary character.
 constexpr size_t kLongestQuoted = 1 << 20;
 
@@ -27,9 +27,9 @@ size_t line_end(std::string_view text, size_t from) {
 std::string_view trimmed(std::string_view column) {
   const auto blank = [](char c) { return c == ' ' || c == '\t'; };
   if (!column.empty() && !blank(column.front()) && !blank(column.back())) return column;
-  const size_t first = column.find_first_not_of(kBlanks);
+  const size_t first = column.find_first_not_of(kRecordBlanks);
   if (first == column.npos) return {};
-  return column.substr(first, column.find_last_not_of(kBlanks) + 1 - first);
+  return column.substr(first, column.find_last_not_of(kRecordBlanks) + 1 - first);
 }
 
 // Calls use(position) for each occurrence of the character, in order. Fast if it is frequent.
@@ -125,10 +125,10 @@ bool RecordReader::next() {
 
 void RecordReader::split(std::string_view line, char separator) {
   if (separator == ' ') {
-    for (size_t at = line.find_first_not_of(kBlanks); at != line.npos;) {
-      const size_t end = std::min(line.find_first_of(kBlanks, at), line.size());
+    for (size_t at = line.find_first_not_of(kRecordBlanks); at != line.npos;) {
+      const size_t end = std::min(line.find_first_of(kRecordBlanks, at), line.size());
       columns_.push_back(line.substr(at, end - at));
-      at = line.find_first_not_of(kBlanks, end);
+      at = line.find_first_not_of(kRecordBlanks, end);
     }
     return;
   }

@@ -25,9 +25,9 @@ uint64_t place_key(char file, uint64_t offset) {
 }
 
 // The columns of a line, with single blanks between them. `bad` if one is missing or no number.
-class Columns {
+class WordnetColumns {
  public:
-  explicit Columns(std::string_view text) : rest_(text) {}
+  explicit WordnetColumns(std::string_view text) : rest_(text) {}
 
   std::string_view next() {
     const size_t end = std::min(rest_.find(' '), rest_.size());
@@ -72,7 +72,7 @@ std::string_view without_marker(std::string_view word) {
   return word.ends_with(')') ? word.substr(0, word.rfind('(')) : word;
 }
 
-std::string_view trimmed(std::string_view text) {
+std::string_view trim_gloss(std::string_view text) {
   while (text.starts_with(' ')) text.remove_prefix(1);
   while (text.ends_with(' ')) text.remove_suffix(1);
   return text;
@@ -121,7 +121,7 @@ class Reader {
  private:
   bool synset(char file, std::string_view line) {
     const size_t bar = std::min(line.find(" | "), line.size());
-    Columns columns(line.substr(0, bar));
+    WordnetColumns columns(line.substr(0, bar));
     WordnetSynset s;
     s.offset = static_cast<uint32_t>(columns.number());
     columns.next();  // number of the lexicographers' file
@@ -151,7 +151,7 @@ class Reader {
       targets_.push_back(place_key(target, offset));
     }
     if (columns.bad()) return false;
-    if (bar < line.size()) s.gloss = trimmed(line.substr(bar + 3));
+    if (bar < line.size()) s.gloss = trim_gloss(line.substr(bar + 3));
     std::replace(s.gloss.begin(), s.gloss.end(), '\t', ' ');
     by_place_.emplace(place_key(file, s.offset), here);
     files_.synsets.push_back(std::move(s));
@@ -160,7 +160,7 @@ class Reader {
 
   // word kind how_many how_many [symbol...] how_many how_many_in_texts offset...
   bool meanings(char file, std::string_view line) {
-    Columns columns(line);
+    WordnetColumns columns(line);
     const std::string_view word = columns.next();
     columns.next();
     const uint64_t synsets = columns.number();
