@@ -79,8 +79,8 @@ struct ColumnSample {
   bool is_name() const { return filled >= 100 && 10 * words.size() >= 9 * filled; }
   // Whether the values are free text: several words, in combinations that rarely recur.
   bool is_text() const {
-    constexpr size_t kWordSeparators = 2;
-    return filled >= 100 && 2 * words.size() >= filled && blanks >= kWordSeparators * filled;
+    constexpr size_t kBlanksPerValue = 2;
+    return filled >= 100 && 2 * words.size() >= filled && blanks >= kBlanksPerValue * filled;
   }
 };
 
