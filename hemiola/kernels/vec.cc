@@ -64,12 +64,12 @@ bool all_finite(const float* x, size_t n) {
   return true;
 }
 
-constexpr VecKernels kKernels = {copy,       add,     subtract,      axpy,  dot,
-                                 take_delta, refresh, add_and_scale, equal, all_finite};
+constexpr VecKernels kPlainVec = {copy,       add,     subtract,      axpy,  dot,
+                                  take_delta, refresh, add_and_scale, equal, all_finite};
 
 }  // namespace
 
-constinit const VecKernels VecKernels::plain = kKernels;
+constinit const VecKernels VecKernels::plain = kPlainVec;
 
 Simd simd_here() {
 #if defined(__x86_64__)

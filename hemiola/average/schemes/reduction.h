@@ -33,7 +33,7 @@ namespace hemiola {
 class Reduction {
  public:
   static constexpr size_t kChunk = 32 << 10;        // floats
-  static constexpr size_t kAheadBytes = 256 << 10;  // and at least one piece
+  static constexpr size_t kAheadBytes = 256 << 10;  // and at least one chunk
   // A vector is short if a node sends at most kShort floats of it to all others together; with a
   // codec, if it has at most kShortEncoded floats.
   static constexpr size_t kShort = 24 << 10;

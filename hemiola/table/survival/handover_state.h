@@ -1,4 +1,4 @@
-// How tables survive a change of the membership: a generation of machines ends, another begins.
+// How tables survive a change of the membership: one generation ends, and another begins.
 //
 // When a node fails, leaves or joins, each node parks its workers, takes the handover state from
 // its table state machine and destroys it. The new state machines start from the handover state
