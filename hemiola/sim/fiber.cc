@@ -47,7 +47,7 @@ Fiber::Fiber(size_t stack_bytes, std::function<void()> body) : body_(std::move(b
   __asan_unpoison_memory_region(mapping_ + page, usable);  // an earlier stack may have poisoned it
 #endif
 #ifdef HEMIOLA_SANITIZE_THREAD
-  inside_.fiber = __tsan_create_fiber(0);
+  inside_.fiber = own_tsan_fiber_ = __tsan_create_fiber(0);
 #endif
   other_ = context::make_fcontext(mapping_ + mapping_bytes_, usable, FiberEntry::enter);
 }
@@ -55,7 +55,7 @@ Fiber::Fiber(size_t stack_bytes, std::function<void()> body) : body_(std::move(b
 Fiber::~Fiber() {
   HEMIOLA_CHECK(finished_ || !started_);
 #ifdef HEMIOLA_SANITIZE_THREAD
-  __tsan_destroy_fiber(inside_.fiber);
+  __tsan_destroy_fiber(own_tsan_fiber_);
 #endif
   munmap(mapping_, mapping_bytes_);
 }
@@ -63,9 +63,6 @@ Fiber::~Fiber() {
 void Fiber::resume() {
   HEMIOLA_CHECK(!finished_);
   started_ = true;
-#ifdef HEMIOLA_SANITIZE_THREAD
-  outside_.fiber = __tsan_get_current_fiber();
-#endif
   switch_over(outside_, inside_, false);
 }
 
@@ -73,7 +70,7 @@ void Fiber::yield() { switch_over(inside_, outside_, false); }
 
 // The first frame on the body's stack: no exception may leave it.
 void Fiber::run() {
-  arrived(inside_, &outside_);
+  arrived(inside_, outside_);
   try {
     body_();
   } catch (...) {
@@ -85,7 +82,7 @@ void Fiber::run() {
   HEMIOLA_CHECK(!"a finished fiber was resumed");
 }
 
-void Fiber::switch_over(Shadow& from, [[maybe_unused]] Shadow& to, [[maybe_unused]] bool last) {
+void Fiber::switch_over(Shadow& from, Shadow& to, [[maybe_unused]] bool last) {
   // The layout of __cxa_eh_globals is fixed by the Itanium C++ ABI, section 2.2.2.
   auto* const globals = abi::__cxa_get_globals();
   Exceptions mine;
@@ -97,23 +94,18 @@ void Fiber::switch_over(Shadow& from, [[maybe_unused]] Shadow& to, [[maybe_unuse
                                  to.stack_bytes);
 #endif
 #ifdef HEMIOLA_SANITIZE_THREAD
+  from.fiber = __tsan_get_current_fiber();
   __tsan_switch_to_fiber(to.fiber, 0);
 #endif
   const context::transfer_t came = context::jump_fcontext(other_, this);
   other_ = came.fctx;
-  arrived(from, nullptr);
+  arrived(from, to);
 }
 
-// Only the first arrival inside learns where the caller's stack lies.
-void Fiber::arrived([[maybe_unused]] Shadow& here, [[maybe_unused]] Shadow* came_from) {
+// Completes a switch, and records the stack to which the next switch will return.
+void Fiber::arrived([[maybe_unused]] Shadow& here, [[maybe_unused]] Shadow& came_from) {
 #ifdef HEMIOLA_SANITIZE_ADDRESS
-  const void* bottom = nullptr;
-  size_t bytes = 0;
-  __sanitizer_finish_switch_fiber(here.fake_stack, &bottom, &bytes);
-  if (came_from) {
-    came_from->stack_bottom = bottom;
-    came_from->stack_bytes = bytes;
-  }
+  __sanitizer_finish_switch_fiber(here.fake_stack, &came_from.stack_bottom, &came_from.stack_bytes);
 #endif
 }
 

@@ -1,8 +1,12 @@
-// A function on a stack of its own, which can be left and entered again. With it the simulator runs
-// the blocking code of many workers in one thread.
+// A function that runs on a stack of its own, and that can be suspended and resumed. The simulator
+// uses fibers to run the blocking code of many workers in one thread, in a reproducible order.
 //
-// Thread safety: one thread creates, resumes and destroys a fiber, never from inside another fiber.
-// The sanitizers are told of every switch.
+// Fibers may be nested. The body of an outer fiber may resume an inner one, and code on the inner
+// stack may call outer.yield(). That suspends both, and the next outer.resume() continues on the
+// inner stack. An inner fiber that has yielded may later be resumed from a different outer fiber.
+//
+// Thread safety: one thread creates, resumes and destroys a fiber. The sanitizers are told of every
+// switch.
 #pragma once
 
 #include <cstddef>
@@ -21,9 +25,11 @@ class Fiber {
   Fiber(const Fiber&) = delete;
   Fiber& operator=(const Fiber&) = delete;
 
-  // Runs the body until it yields or ends. REQUIRES: not finished, not called inside a fiber.
+  // Runs the body until it yields or ends. REQUIRES: the fiber is not finished, and every
+  // earlier call of resume() on it has returned.
   void resume();
-  // Returns to the caller of resume(). REQUIRES: called by the body.
+  // Returns to the caller of resume(). REQUIRES: called by the body, or by a fiber that the body
+  // has resumed, directly or indirectly.
   void yield();
 
   bool started() const { return started_; }
@@ -38,7 +44,8 @@ class Fiber {
     void* caught = nullptr;
     unsigned int uncaught = 0;
   };
-  // What the sanitizers store about one side of a switch.
+  // What the sanitizers store about one side of a switch. It is recorded at every switch, because
+  // with nested fibers either side may be on a different stack each time.
   struct Shadow {
     void* fake_stack = nullptr;  // address sanitizer
     const void* stack_bottom = nullptr;
@@ -49,7 +56,7 @@ class Fiber {
   void run();
   // Leaves `from` for `to`; returns when `from` is entered again.
   void switch_over(Shadow& from, Shadow& to, bool last);
-  void arrived(Shadow& here, Shadow* came_from);
+  void arrived(Shadow& here, Shadow& came_from);
 
   std::function<void()> body_;
   std::exception_ptr error_;
@@ -61,6 +68,7 @@ class Fiber {
   Exceptions exceptions_;  // of the side that is not running
   Shadow inside_;
   Shadow outside_;
+  [[maybe_unused]] void* own_tsan_fiber_ = nullptr;
 
   friend struct FiberEntry;
 };

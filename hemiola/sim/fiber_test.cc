@@ -85,6 +85,44 @@ TEST(Fiber, Fibers_may_yield_inside_their_catch_blocks) {
   EXPECT_EQ(seen, (std::vector<std::string>{"1", "0", "2"}));
 }
 
+// The inner fiber outlives the first outer one. Exceptions are thrown on both stacks, because that
+// is when the address sanitizer needs to know which stack is running.
+TEST(Fiber, An_outer_fiber_may_yield_on_the_stack_of_an_inner_one) {
+  std::string story;
+  Fiber* outer = nullptr;
+  Fiber* inside = nullptr;
+  const auto add_by_exception = [&](const char* text) {
+    try {
+      throw std::runtime_error(text);
+    } catch (const std::runtime_error& error) {
+      outer->yield();
+      story += error.what();
+    }
+  };
+  Fiber inner(kStack, [&] {
+    add_by_exception("a");
+    add_by_exception("b");
+    inside->yield();
+    add_by_exception("c");
+    add_by_exception("d");
+  });
+  inside = &inner;
+  for (int round = 0; round < 2; ++round) {
+    Fiber fiber(kStack, [&] {
+      inner.resume();
+      add_by_exception("|");
+    });
+    outer = &fiber;
+    for (fiber.resume(); !fiber.finished(); fiber.resume()) {
+      EXPECT_EQ(std::current_exception(), nullptr);
+      story += "-";
+    }
+    EXPECT_EQ(fiber.error(), nullptr);
+  }
+  EXPECT_TRUE(inner.finished());
+  EXPECT_EQ(story, "-a-b-|-c-d-|");
+}
+
 TEST(Fiber, One_that_never_ran_is_dropped_with_its_body) {
   auto held = std::make_shared<int>(1);
   {
