@@ -1,17 +1,22 @@
-// The coordinator lets nodes in, makes views, deals blocks, adds up, and decides the end. It is in
-// the process of the leader, the first member of a view; while there is no view, in node 0's.
+// The coordinator makes the decisions that need a single authority: who is a member, when work
+// starts, and why the job ends. It runs in the process of the leader, which is the first member.
+// Before there is a membership, it runs on node 0.
 //
-// It talks to nodes by messages only, also to its own. Its decisions are pure functions that give a
-// reason (admission.h, verdict.h, dealer.h).
+// It talks to all nodes by messages, including its own node. It delegates the next membership to
+// MembershipPlanner and the work to WorkCoordinator. It goes through these phases:
 //
-// Phases: gathering → connecting (the view is out) → running (all were ready) → ending (the other
-// nodes are told) → over (its own node is told last, so that nobody takes its closing for a loss).
-// When nodes go or come, the coordinator asks for another view. Once that is in force, it begins
-// again with connecting, from what the members know of the work (agenda.h).
+//   gathering   waits until all of the first nodes have asked to join
+//   connecting  a membership is in force; waits until every node has reported that it is ready
+//   running     the workers work; each new membership leads back to connecting
+//   ending      the other nodes have been told why the job ends; waits for their confirmations
+//   over        its own node is told last, so that nobody mistakes its exit for a failure
 //
-// A node that is asked to leave is listed as leaving in the next view, and may go when that starts.
-// A job that is asked to end early winds up: workers get no more blocks, but finish in order.
-// Invariants: one view per epoch. No start before all are ready. One end, with one reason.
+// A node that is asked to leave is listed as leaving in the next membership, and may exit when the
+// members no longer need its state. A job that is asked to end early shuts down gracefully: its
+// workers get no more blocks, but finish the ones they have.
+//
+// Invariants: there is one membership per generation. Work does not start before all nodes are
+// ready. The job ends once, for one reason.
 #pragma once
 
 #include <map>
@@ -21,156 +26,125 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/cluster/block_scheduler.h"
+#include "hemiola/cluster/membership_planner.h"
 #include "hemiola/cluster/messages.h"
 #include "hemiola/cluster/options.h"
-#include "hemiola/cluster/reducer.h"
+#include "hemiola/cluster/work_coordinator.h"
 #include "hemiola/core/state_machine.h"
 
 namespace hemiola {
 
 class Coordinator {
  public:
-  // `options`: those of the node it lives on. They outlive it.
-  explicit Coordinator(const ClusterOptions& options) : options_(options) {}
+  // `options` are those of the node on which it runs. They must outlive it.
+  explicit Coordinator(const ClusterOptions& options)
+      : options_(options), planner_(options, membership_), work_(options, membership_) {}
+  Coordinator(const Coordinator&) = delete;
+  Coordinator& operator=(const Coordinator&) = delete;
 
-  // For a job that has no view yet.
+  // Begins to gather the nodes of a job that has no membership yet.
   void begin(Instant now) { phase_since_ = now; }
-  // The view is in force, and this node is its first member. elapsed: how long the job has run.
+  // The membership is in force, and this node is its first member. The job has run for `elapsed`.
   void lead(const Membership& membership, Duration elapsed, Instant now, Outbox& out);
-  // All members before this node are lost, so it takes their place. exclude() follows.
-  void succeed(const Membership& membership, Duration elapsed, Instant now);
-  // Links have failed, and the roll call has not found a side that may continue. Until exclude() is
-  // called, no view is proposed: a minority must not grow by new nodes or shrink by timeouts.
-  void hold_membership() { held_ = true; }
-  // The result of a roll call: the nodes to leave out of the next view, and why. This node may be
-  // among them. It replaces earlier results that have not been stored yet.
+  // All members before this node have failed, so it takes their place. exclude() must follow.
+  void take_over(const Membership& membership, Duration elapsed, Instant now);
+  // Links have failed, and the roll call has not found a side that may continue. No membership is
+  // proposed until exclude() is called, because a minority must not gain a quorum by admitting new
+  // nodes or by removing old ones after a timeout.
+  void hold_membership() { planner_.set_held(true); }
+  // Takes the result of a roll call: the nodes to remove, and why. This node may be among them. The
+  // result replaces earlier ones that have not been stored yet.
   void exclude(const std::map<NodeId, std::string>& nodes, Instant now, Outbox& out);
   // Ends the job because machines or links have failed.
   void give_up(const std::string& reason, Instant now, Outbox& out,
                ErrorCode code = ErrorCode::job_failed);
-  bool is_ending() const { return phase_ == Phase::ending || phase_ == Phase::over; }
-  // A leader that was taken for lost has started the work.
+  // This node's workers have started, possibly on the word of a leader that it took for failed.
   void work_has_begun() { membership_.begun = true; }
 
-  // A message for the coordinator; messages.h says which are.
+  // Takes one of the messages that messages.h describes as "node → leader".
   void on_message(const Envelope& message, Instant now, Outbox& out);
-  void on_up(NodeId node) { unlinked_.erase(node); }
+  void on_up(NodeId node) { disconnected_.erase(node); }
   void on_lost(NodeId node, const std::string& why, Instant now, Outbox& out);
   void on_failed(const Failed& failed, NodeId from, Instant now, Outbox& out);
-  // Called about once per heartbeat period. `reading`: nodes that still read their data.
+  // Called about once per heartbeat period. `loading`: the nodes that are still loading their data.
   // `all_heard`: every member has sent a heartbeat since then; by default, just now.
-  void on_tick(Instant now, Outbox& out, const std::set<NodeId>& reading = {},
+  void on_tick(Instant now, Outbox& out, const std::set<NodeId>& loading = {},
                std::optional<Instant> all_heard = {});
-  void on_ask_leave(NodeId from, const AskLeave& ask, Instant now, Outbox& out);
-  // How the data of a pass are cut, as this node's workers know it. Until then nobody gets a block.
+  // A worker of this node shows how the data of a pass are divided into blocks. No worker gets a
+  // block of that pass before then.
   void on_plan(uint32_t pass, std::shared_ptr<const BlockPlan> plan, Instant now, Outbox& out);
-  void on_blocks_done(const BlocksDone& done);
-  // As NextBlock::pauses.
-  void pause() { pauses_ = true; }
+  void on_blocks_done(const BlocksDone& done) { work_.on_blocks_done(done); }
+  // See NextBlock::pauses.
+  void pause() { work_.pause(); }
 
-  // A member that the next view leaves out.
-  std::optional<NodeId> first_gone() const {
-    return gone_.empty() ? std::nullopt : std::optional(gone_.begin()->first);
-  }
-
-  // The node has asked to join, and is in no view yet.
-  bool has_asked(NodeId node) const { return joined_.contains(node); }
-  // Whom workers wait for now (empty texts: nobody), and how long the job has run.
+  bool is_ending() const { return phase_ == Phase::ending || phase_ == Phase::over; }
+  // The first of the members that the next membership leaves out.
+  std::optional<NodeId> first_removed() const;
+  // True if the node is not a member, or is left out of the next membership.
+  bool has_removed(NodeId node) const;
+  // True if the node has asked to join, and is not a member yet.
+  bool wants_to_join(NodeId node) const { return planner_.joining().contains(node); }
+  // The leader's part of a heartbeat: what workers are waiting for, and how long the job has run.
   Heartbeat waits(Instant now) const;
-  Duration elapsed(Instant now) const;
-  bool known_to_be_gone(NodeId node) const;
+  Duration elapsed(Instant now) const { return work_.elapsed(now); }
 
  private:
   enum class Phase : uint8_t { gathering, connecting, running, ending, over };
-  enum class How : uint8_t { well, failed, for_now };  // for_now: another try may succeed
+  enum class Result : uint8_t { succeeded, failed, retryable };
 
-  void on_join(NodeId from, const Join& join, Instant now, Outbox& out);
-  void on_ready(NodeId from, const Ready& ready, Instant now, Outbox& out);
-  void send_start(Instant now, Outbox& out);
-  void on_finished(NodeId from, WorkerId worker, Instant now, Outbox& out);
-  void on_want_block(const WantBlock& want, Instant now, Outbox& out);
-  void on_reduce_part(NodeId from, ReducePart part, Instant now, Outbox& out);
-
-  void refuse(NodeId from, const Join& join, const std::string& why, Outbox& out) const;
-  void remove(NodeId node, const std::string& reason, Instant now, Outbox& out,
-              How otherwise = How::for_now, ErrorCode code = ErrorCode::job_failed);
-  void change_membership(Instant now, Outbox& out);
-  Membership next_membership() const;
-  void note_change(Outbox& out);
-  void let_leave(Instant all_heard, Instant now, Outbox& out);
-  void end_if_doomed(Instant now, Outbox& out);
-  void say_absent(Instant now, Outbox& out);
-  void say_unready(const std::set<NodeId>& reading, Instant now, Outbox& out);
-  void wind_up(const std::string& reason, Instant now, Outbox& out);
-  void end(How how, const std::string& reason, Instant now, Outbox& out,
-           ErrorCode code = ErrorCode::job_failed);
-  void end_host(Outbox& out);
-  void acknowledged(NodeId node, Outbox& out);
-  void send_all(Kind kind, const Bytes& body, Outbox& out) const;
-
-  bool owns(NodeId node, WorkerId worker) const;
-  std::vector<NodeId> absent() const;
-  std::vector<NodeId> unready() const;
-
-  const ClusterOptions& options_;
-  Phase phase_ = Phase::gathering;
-  Instant phase_since_;
-  Duration said_absent_;   // since phase_since_
-  Instant excused_until_;  // until then some member read its data, or the view was about to change
-
-  std::map<NodeId, Join> joined_;  // have asked to join, and are in no view yet
-  // A node has failed while others are still to come; they shall hear why.
-  struct Doom {
+  // A node has failed while others have yet to arrive. The job waits briefly to tell them why.
+  struct EarlyFailure {
     NodeId from;
     std::string reason;
     Instant since;
     ErrorCode code;
   };
-  std::optional<Doom> doom_;
+
+  // Messages, and the start and end of work: coordinator.cc.
+  bool on_member_message(const Envelope& message, Instant now, Outbox& out);
+  void on_ready(NodeId from, const Ready& ready, Instant now, Outbox& out);
+  void send_start(Instant now, Outbox& out);
+  void on_finished(NodeId from, WorkerId worker, Instant now, Outbox& out);
+  void shut_down_gracefully(const std::string& reason, Outbox& out);
+  void end(Result result, const std::string& reason, Instant now, Outbox& out,
+           ErrorCode code = ErrorCode::job_failed);
+  void on_end_confirmed(NodeId node, Outbox& out);
+  void end_own_node(Outbox& out);
+  bool owns(NodeId node, WorkerId worker) const;
+
+  // Joining, leaving and removal: coordinator_members.cc.
+  void on_join(NodeId from, const Join& join, Instant now, Outbox& out);
+  void on_ask_leave(NodeId from, const AskLeave& ask, Instant now, Outbox& out);
+  void remove(NodeId node, const std::string& reason, Instant now, Outbox& out,
+              Result otherwise = Result::retryable, ErrorCode code = ErrorCode::job_failed);
+  void propose_membership(Instant now, Outbox& out);
+  void let_nodes_leave(Instant all_heard, Instant now, Outbox& out);
+  void end_after_early_failure(Instant now, Outbox& out);
+  void log_absent(Instant now, Outbox& out);
+  void log_unready(const std::set<NodeId>& loading, Instant now, Outbox& out);
+  std::vector<NodeId> absent() const;
+  std::vector<NodeId> unready() const;
+
+  const ClusterOptions& options_;
   Membership membership_;
-  std::map<NodeId, std::string> gone_;  // members that the next view leaves out, and why
-  std::set<NodeId> excluded_;           // those of them that a roll call has named
-  // Members whose messages may have been lost or ignored under this view. Their later messages are
-  // ignored too, and a new view follows even if it has the same members.
-  std::set<NodeId> interrupted_;
-  bool held_ = false;          // see hold_membership()
-  std::set<NodeId> unlinked_;  // members whose link broke: no use to tell them the end
-  struct WishToLeave {
-    Instant since;
-    bool may_wait = false;   // as in LeaveAsked
-    bool postponed = false;  // and the log has said so
-  };
-  std::map<NodeId, WishToLeave> wish_to_leave_;  // members that were asked to leave
-  std::set<NodeId> let_go_;                      // members that leave with the next view
-  bool wants_membership_ = false;                // a view that follows membership_ was asked for
-  Instant asked_for_membership_;
-  std::map<NodeId, DataMark> ready_;
-  std::set<NodeId> need_leavers_;
-  uint64_t blocks_again_ = 0;     // to be dealt again, as ready nodes tell
-  RowsRecovered rows_recovered_;  // by ready nodes
-  std::set<uint32_t> in_hand_;    // blocks that were dealt out, and are not done
-  uint64_t left_in_hand_ = 0;     // of these, when the last view ended
-  std::optional<Instant> paused_since_;
-  Duration elapsed_before_;  // how long the job had run at running_since_
-  std::optional<Instant> running_since_;
+  MembershipPlanner planner_;
+  WorkCoordinator work_;
 
-  ProgressLog progress_log_;
-  std::optional<ProgressLog> begun_with_;          // the agenda when this view's work began
-  std::map<uint64_t, BlockScheduler> schedulers_;  // by hash of the plan
-  std::optional<std::pair<uint32_t, uint64_t>>
-      plan_;                      // the host's latest pass, and its plan's hash
-  std::vector<WantBlock> early_;  // asked before the plan was known
-  std::optional<Reducer> reducer_;
-  std::vector<RestartPoint> restart_points_;  // worker 0's, of the current sum
-  std::set<WorkerId> finished_;
-  Instant finishing_since_;
-  std::string winds_up_;  // why the job ends early; empty: it does not
-  bool pauses_ = false;   // until the next sum that tries to close a pass
-  bool cut_ = false;      // a block was refused: the current sum does not close its pass
+  Phase phase_ = Phase::gathering;
+  Instant phase_since_;
+  Duration logged_wait_;  // counted from phase_since_
+  // Time before this does not count towards the timeout for getting ready, because a member was
+  // still loading its data or the membership was about to change.
+  Instant excused_until_;
+  std::optional<EarlyFailure> early_failure_;
 
-  Bytes end_;                 // the message that all get
-  std::set<NodeId> unaware_;  // have not confirmed the end
+  std::map<NodeId, DataMark> ready_;  // the nodes that are ready, and their data
+  std::set<NodeId> need_leavers_;     // those that still fetch state from the leaving nodes
+
+  std::string shutdown_reason_;  // why the job ends early; empty if it does not
+  Bytes end_message_;
+  std::set<NodeId> disconnected_;  // members that cannot be told of the end
+  std::set<NodeId> unconfirmed_;   // nodes that have been told, and have not confirmed it
 };
 
 }  // namespace hemiola

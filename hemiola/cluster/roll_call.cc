@@ -17,6 +17,16 @@ bool was_lost_by(const MemberLinks& links, NodeId member, Cause cause) {
   return loss && loss->cause == cause;
 }
 
+// True if a member that cannot be reached has ended, so that it does not count towards the quorum.
+// A node that crashes before it has connected closes no connection. It has not trained with this
+// node, so it holds nothing that this node lacks, provided that this node `has_state`.
+bool is_known_to_have_ended(const MemberLinks& links, NodeId member, bool has_state,
+                            bool trusts_closing) {
+  return was_lost_by(links, member, Cause::replaced) ||
+         (has_state && was_lost_by(links, member, Cause::never_connected)) ||
+         (trusts_closing && was_lost_by(links, member, Cause::closed));
+}
+
 }  // namespace
 
 void RollCall::begin_round(uint64_t heartbeat, bool recovered, Instant now) {
@@ -41,7 +51,7 @@ std::optional<Survivors> RollCall::decide(const LinkReport& own, bool has_state,
   return survivors;
 }
 
-// Nothing while some member has neither answered nor failed.
+// Returns nullopt while some member has neither answered nor failed.
 std::optional<Connectivity> RollCall::gather(const LinkReport& own, bool has_state) const {
   const bool leader_stores_membership = options_.keeper == MembershipStorage::leader;
   Connectivity known{.self = options_.self, .self_must_stay = leader_stores_membership};
@@ -52,19 +62,13 @@ std::optional<Connectivity> RollCall::gather(const LinkReport& own, bool has_sta
     const LinkState link = state_in(own, peer);
     if (link.worst() != Reception::failed) {
       if (!answered_.contains(peer)) return std::nullopt;
-      const auto said = links_.peer_reports().find(peer);
-      known.reports[peer] = said == links_.peer_reports().end() ? LinkReport{} : said->second;
+      const auto report = links_.peer_reports().find(peer);
+      known.reports[peer] = report == links_.peer_reports().end() ? LinkReport{} : report->second;
       continue;
     }
     // Without a membership store, a node that loses the leader ends. Then the leader was cut off.
     const bool gave_up = leader_stores_membership && link.outbound == Reception::failed;
-    // A node that crashes before it has connected closes no connection. It has not trained with
-    // this node, so it holds nothing that this node lacks.
-    const bool never_came = has_state && was_lost_by(links_, peer, Cause::never_connected);
-    if (was_lost_by(links_, peer, Cause::replaced) || never_came ||
-        (was_lost_by(links_, peer, Cause::closed) && !gave_up)) {
-      known.ended.insert(peer);
-    }
+    if (is_known_to_have_ended(links_, peer, has_state, !gave_up)) known.ended.insert(peer);
   }
   return known;
 }
@@ -77,13 +81,13 @@ void RollCall::note_failed_links(const Connectivity& known, Instant now) {
       if (link.worst() == Reception::failed) failed.insert(std::minmax(node, link.peer));
     }
   }
-  const bool any_recovered = std::ranges::any_of(seen_, [&](const auto& link) {
+  const bool any_recovered = std::ranges::any_of(failed_links_, [&](const auto& link) {
     const bool reported = known.reports.contains(link.first) || known.reports.contains(link.second);
     return reported && !failed.contains(link);
   });
-  if (any_recovered || !std::ranges::includes(seen_, failed)) changed_ = now;
+  if (any_recovered || !std::ranges::includes(failed_links_, failed)) changed_ = now;
   recovering_ |= any_recovered;
-  seen_ = std::move(failed);
+  failed_links_ = std::move(failed);
 }
 
 Duration RollCall::time_to_wait(const Survivors& survivors, const LinkReport& own) const {
@@ -106,16 +110,14 @@ Duration RollCall::time_to_wait(const Survivors& survivors, const LinkReport& ow
 }
 
 bool is_in_minority(const Membership& membership, const MemberLinks& links, const LinkReport& own) {
-  size_t reachable = 0, running = 0;
+  std::set<NodeId> unreachable;
+  std::set<NodeId> ended;
   for (size_t i = 0; i < membership.parties(); ++i) {
-    if (i == membership.nodes() && 2 * reachable >= running)
-      break;  // leaving nodes count only if needed
-    const Member& m = membership.party(i);
-    const MemberLinks::Loss* loss = links.loss_of(m.node);
-    if (state_in(own, m.node).worst() != Reception::failed) ++reachable;
-    if (!loss || (loss->cause != Cause::never_connected && loss->cause < Cause::closed)) ++running;
+    const NodeId node = membership.party(i).node;
+    if (state_in(own, node).worst() == Reception::failed) unreachable.insert(node);
+    if (is_known_to_have_ended(links, node, true, true)) ended.insert(node);
   }
-  return 2 * reachable < running;
+  return !count_survivors(membership, unreachable, ended).has_quorum();
 }
 
 }  // namespace hemiola

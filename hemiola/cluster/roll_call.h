@@ -50,8 +50,8 @@ class RollCall {
   const MemberLinks& links_;
   uint64_t first_heartbeat_ = 0;
   std::set<NodeId> answered_;
-  std::set<std::pair<NodeId, NodeId>> seen_;  // the failed links at the last call of decide()
-  Instant changed_;                           // when any link last failed or recovered
+  std::set<std::pair<NodeId, NodeId>> failed_links_;  // as of the last call of decide()
+  Instant changed_;                                   // when any link last failed or recovered
   bool recovering_ = false;
 };
 

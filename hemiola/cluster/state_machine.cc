@@ -2,17 +2,12 @@
 
 #include <algorithm>
 
-#include "hemiola/cluster/verdict.h"
 #include "hemiola/cluster/why.h"
-#include "hemiola/core/check.h"
 
 namespace hemiola {
 namespace {
 
-constexpr Duration kFirstPause = milliseconds(20);  // between two tries to connect; doubles
-constexpr Duration kLongestPause = milliseconds(500);
-constexpr size_t kMostEarly = 10'000;
-constexpr Duration kForgetWait = seconds(3);
+constexpr size_t kMostFutureMessages = 10'000;
 
 bool is_for_coordinator(Kind kind) {
   return kind == Kind::join || kind == Kind::ready || kind == Kind::failed ||
@@ -20,243 +15,8 @@ bool is_for_coordinator(Kind kind) {
          kind == Kind::ask_leave;
 }
 
-}  // namespace
-
-ClusterStateMachine::ClusterStateMachine(ClusterOptions options)
-    : options_(std::move(options)), detector_(options_), members_(options_, detector_) {
-  validate(options_);
-  if (options_.reads) reading_.insert(options_.self);
-  if (options_.self == at_first_) coordinator_.emplace(options_);
-}
-
-void ClusterStateMachine::on(Event& event, Instant now, Outbox& out) {
-  if (phase_ == Phase::over) return;
-  if (auto* arrived = std::get_if<MessageArrived>(&event)) {
-    on_message(arrived->envelope, now, out);
-  } else if (auto* fired = std::get_if<TimerFired>(&event)) {
-    on_timer(fired->tag, now, out);
-  } else if (auto* posted = std::get_if<CallPosted>(&event)) {
-    on_call(static_cast<ClusterCall&>(*posted->call), now, out);
-  } else if (auto* up = std::get_if<PeerUp>(&event)) {
-    on_up(up->peer, now, out);
-  } else if (auto* lost = std::get_if<PeerLost>(&event)) {
-    on_lost(*lost, now, out);
-  } else if (auto* notice = std::get_if<Notice>(&event)) {
-    on_notice(*notice, now, out);
-  } else if (auto* stored = std::get_if<MembershipStored>(&event)) {
-    on_stored(stored->membership, now, out);
-  } else if (auto* lost_store = std::get_if<StoreLost>(&event)) {
-    if (!store_lost_) {
-      store_lost_ = now;
-      out.say(Level::warning, "the membership store does not answer (" + lost_store->why +
-                                  "): training continues, but no node can join or leave");
-    }
-  } else if (auto* asked = std::get_if<LeaveAsked>(&event)) {
-    on_leave_asked(*asked, out);
-  } else if (auto* prepared = std::get_if<Prepared>(&event)) {
-    on_prepared(*prepared, now, out);
-  } else if (auto* failed = std::get_if<StateFailed>(&event)) {
-    report({Failed::What::worker, kNoWorker.value, failed->why, failed->code}, now, out);
-  } else if (phase_ == Phase::parting) {
-    workers_run_ = false;
-    adopt(*std::exchange(next_, std::nullopt), now, out);
-  }
-  if (coordinates() && phase_ != Phase::over) hear_asks(now, out);
-}
-
-// Other nodes may know before this node that it leads.
-void ClusterStateMachine::hear_asks(Instant now, Outbox& out) {
-  for (const auto& [from, ask] : std::exchange(asks_, {})) {
-    coordinator_->on_message(ask, now, out);
-  }
-}
-
-void ClusterStateMachine::on_timer(uint64_t tag, Instant now, Outbox& out) {
-  switch (static_cast<Tag>(tag)) {
-    case Tag::begin:
-      return begin(now, out);
-    case Tag::tick:
-      return tick(now, out);
-    case Tag::dial:
-      return redial(now, out);
-    case Tag::end_wait:
-      if (!report_ || now < report_->until) return;
-      over(end_after(report_->failed, others_go_on()), out);
-  }
-}
-
-void ClusterStateMachine::begin(Instant now, Outbox& out) {
-  if (phase_ != Phase::idle) return;
-  phase_ = Phase::joining;
-  entry_since_ = now;
-  out.wake_at(StateMachineId::cluster, now + options_.heartbeat, static_cast<uint64_t>(Tag::tick));
-  // The membership store knows whether the job has begun.
-  if (options_.keeper == MembershipStorage::leader)
-    come_in(at_first_, options_.rendezvous, now, out);
-}
-
-void ClusterStateMachine::tick(Instant now, Outbox& out) {
-  if (coordinates()) {
-    Instant all_heard = now;
-    for (const Member& m : membership_.members) {
-      all_heard = std::min(all_heard, detector_.last_heard(m.node).value_or(now));
-    }
-    coordinator_->on_tick(now, out, reading_, all_heard);
-    told_ = coordinator_->waits(now);
-    told_at_ = now;
-  }
-  beat(now, out);
-  judge_silences(now, out);
-  review_links(now, out);
-  wait_while_blocked(now, out);
-  if (phase_ == Phase::over) return;
-  for (auto& [peer, d] : dials_) {
-    const Duration waited = now - d.since;
-    if (d.busy && waited >= options_.join_timeout) {
-      dial_failed(d, {peer, d.why.empty() ? "no answer" : d.why}, now, out);
-      if (phase_ == Phase::over) return;
-    } else if (waited >= options_.silence_warn &&
-               (d.told == Duration{} || waited >= d.told + options_.silence_repeat)) {
-      d.told = waited;
-      out.say(Level::warning, "waiting " + text_of(waited) + " for " + name_of(peer) + " at " +
-                                  d.address + (d.why.empty() ? "" : ": " + d.why));
-    }
-  }
-  say_waits(now, out);
-  say_entry(now, out);
-  tell_failure(now, out);
-  // Nodes that work under the view may be about to store it again.
-  if (forgotten_since_ && now - *forgotten_since_ >= kForgetWait) begin_anew(now, out);
-  out.wake_at(StateMachineId::cluster, now + options_.heartbeat, static_cast<uint64_t>(Tag::tick));
-}
-
-Heartbeat ClusterStateMachine::next_heartbeat(Instant now) {
-  Heartbeat heartbeat;
-  if (coordinates()) heartbeat = told_;
-  heartbeat.links.clear();
-  heartbeat.roll_call = false;
-  heartbeat.answers = 0;
-  heartbeat.number = ++beats_;
-  heartbeat.instance = options_.instance;
-  heartbeat.reads = reading_.contains(options_.self);
-  heartbeat.waited = waited_[options_.self];
-  if (tracks_members()) heartbeat.links = members_.report(membership_, now);
-  return heartbeat;
-}
-
-void ClusterStateMachine::beat(Instant now, Outbox& out) {
-  Heartbeat heartbeat = next_heartbeat(now);
-  heartbeat.roll_call = roll_call_.has_value();
-  const Bytes body = heartbeat.encode();
-  for (NodeId peer : links_) out.send(peer, Kind::heartbeat, body);
-}
-
-void ClusterStateMachine::judge_silences(Instant now, Outbox& out) {
-  FailureDetector::Findings findings = detector_.judge(now);
-  if (findings.held_up) out.say(Level::warning, *findings.held_up);
-  if (store_lost_) store_lost_ = std::min(now, *store_lost_ + findings.absence);
-  if (cut_since_) cut_since_ = std::min(now, *cut_since_ + findings.absence);
-  for (const auto& [peer, verdict] : findings.peers) {
-    if (verdict.what == Silence::tell) {
-      out.say(Level::warning, verdict.reason);
-    } else if (options_.goes_on && !membership_.has(peer)) {
-      // It joins or leaves, and holds nobody up. But nobody replaces a node 0 that never begins.
-      const bool gathers = phase_ == Phase::joining && peer == leader() && !heard_of_membership_;
-      if (gathers && now - entry_since_ >= options_.join_timeout) {
-        return over({false, verdict.reason + ", and the job has not begun", false, true}, out);
-      }
-    } else if (options_.goes_on) {
-      member_lost(peer, MemberLinks::Cause::silent, verdict.reason, now, out);
-    } else {
-      report({Failed::What::silent, peer.value, verdict.reason}, now, out);
-    }
-  }
-}
-
-void ClusterStateMachine::dial(NodeId peer, const std::string& address, Instant now, Outbox& out) {
-  dials_[peer] = {.address = address, .since = now, .pause = kFirstPause};
-  out.dial(peer, address);
-}
-
-void ClusterStateMachine::dial_failed(Dialling& d, const PeerLost& lost, Instant now, Outbox& out) {
-  const Duration tried = now - d.since;
-  // The leader removes a member that cannot be reached (review_links).
-  const bool no_end = options_.goes_on && phase_ != Phase::joining;
-  if (no_end || (!lost.final && tried < options_.join_timeout)) {
-    d.busy = false;
-    d.why = lost.why;
-    d.next = now + d.pause;
-    d.pause = std::min(d.pause + d.pause, kLongestPause);
-    out.wake_at(StateMachineId::cluster, d.next, static_cast<uint64_t>(Tag::dial));
-    return;
-  }
-  std::string text = "at " + d.address + ": " + lost.why;
-  if (!lost.final) text += "; tried for " + text_of(tried);
-  d.busy = false;
-  d.next = now + options_.join_timeout;
-  Failed failed{Failed::What::unreachable, lost.peer.value, std::move(text)};
-  if (lost.final && lost.peer == leader() && !report_) {  // another try would be refused too
-    return over({.reason = end_after(failed, false).reason, .code = lost.code}, out);
-  }
-  report(std::move(failed), now, out);
-}
-
-void ClusterStateMachine::redial(Instant now, Outbox& out) {
-  for (auto& [peer, d] : dials_) {
-    if (d.busy || now < d.next) continue;
-    d.busy = true;
-    out.dial(peer, d.address);
-  }
-}
-
-void ClusterStateMachine::on_up(NodeId peer, Instant now, Outbox& out) {
-  links_.insert(peer);
-  members_.connected(peer);
-  dials_.erase(peer);
-  detector_.watch(peer, now);
-  if (coordinates()) coordinator_->on_up(peer);
-  if (members_.loss_of(peer)) out.send(peer, Kind::heartbeat, next_heartbeat(now).encode());
-  if (phase_ == Phase::joining && peer == leader()) join(out);
-  tell_failure(now, out);
-  if (phase_ == Phase::connecting) become_ready(out);
-}
-
-void ClusterStateMachine::on_lost(const PeerLost& lost, Instant now, Outbox& out) {
-  links_.erase(lost.peer);
-  reading_.erase(lost.peer);
-  std::erase_if(asks_, [&](const auto& ask) { return ask.first.first == lost.peer; });
-  detector_.forget(lost.peer);
-  const auto d = dials_.find(lost.peer);
-  if (d != dials_.end() && d->second.busy) return dial_failed(d->second, lost, now, out);
-  if (coordinates()) coordinator_->on_lost(lost.peer, lost.why, now, out);
-  if (tracks_members()) {
-    const auto cause = lost.closed ? MemberLinks::Cause::closed : MemberLinks::Cause::broken;
-    if (membership_.has(lost.peer)) member_lost(lost.peer, cause, lost.why, now, out);
-    return review_links(now, out);
-  }
-  if (coordinates()) return;
-  if (phase_ == Phase::joining) {
-    if (lost.peer == leader()) dial(leader(), leader_address_, now, out);
-  } else if (phase_ != Phase::idle) {
-    report({Failed::What::lost, lost.peer.value, lost.why}, now, out);
-  }
-}
-
-std::map<NodeId, Duration> ClusterStateMachine::waited() const {
-  std::map<NodeId, Duration> members;
-  if (phase_ != Phase::running || leader() != options_.self) return members;
-  for (const auto& [node, time] : waited_) {
-    if (membership_.rank_of(node)) members[node] = time;
-  }
-  return members;
-}
-
-Duration ClusterStateMachine::elapsed(Instant now) const {
-  return told_.elapsed == Duration{} ? Duration{} : told_.elapsed + (now - told_at_);
-}
-
-// Whether a message counts only under the view that it was sent under.
-bool ClusterStateMachine::is_bound_to_membership(Kind kind) {
+// True if a message is valid only under the membership under which it was sent.
+bool is_bound_to_membership(Kind kind) {
   switch (kind) {
     case Kind::join:
     case Kind::membership:
@@ -271,84 +31,338 @@ bool ClusterStateMachine::is_bound_to_membership(Kind kind) {
   }
 }
 
+}  // namespace
+
+ClusterStateMachine::ClusterStateMachine(ClusterOptions options)
+    : options_(std::move(options)),
+      connections_(options_, static_cast<uint64_t>(Tag::dial)),
+      detector_(options_),
+      link_monitor_(options_, membership_, detector_),
+      status_(options_),
+      calls_(options_, membership_) {
+  validate(options_);
+  if (options_.self == joining_.leader) coordinator_.emplace(options_);
+}
+
+void ClusterStateMachine::on(Event& event, Instant now, Outbox& out) {
+  if (phase_ == Phase::over) return;
+  if (auto* arrived = std::get_if<MessageArrived>(&event)) {
+    on_message(arrived->envelope, now, out);
+  } else if (auto* fired = std::get_if<TimerFired>(&event)) {
+    on_timer(fired->tag, now, out);
+  } else if (auto* posted = std::get_if<CallPosted>(&event)) {
+    on_call(static_cast<ClusterCall&>(*posted->call), now, out);
+  } else if (auto* up = std::get_if<PeerUp>(&event)) {
+    on_peer_up(up->peer, now, out);
+  } else if (auto* lost = std::get_if<PeerLost>(&event)) {
+    on_peer_lost(*lost, now, out);
+  } else if (auto* notice = std::get_if<Notice>(&event)) {
+    on_notice(*notice, now, out);
+  } else if (auto* stored = std::get_if<MembershipStored>(&event)) {
+    on_stored(stored->membership, now, out);
+  } else if (auto* lost_store = std::get_if<StoreLost>(&event)) {
+    store_.on_unreachable(lost_store->why, now, out);
+  } else if (auto* request = std::get_if<LeaveAsked>(&event)) {
+    on_leave_requested(*request, out);
+  } else if (auto* prepared = std::get_if<Prepared>(&event)) {
+    on_prepared(*prepared, now, out);
+  } else if (auto* failed = std::get_if<StateFailed>(&event)) {
+    report_failure({Failed::What::worker, kNoWorker.value, failed->why, failed->code}, now, out);
+  } else if (phase_ == Phase::parting) {  // the event is Parted
+    workers_run_ = false;
+    adopt(*std::exchange(next_membership_, std::nullopt), now, out);
+  }
+  if (!coordinates() || phase_ == Phase::over) return;
+  for (const auto& [from, request] : std::exchange(deferred_requests_, {})) {
+    coordinator_->on_message(request, now, out);
+  }
+}
+
+void ClusterStateMachine::on_timer(uint64_t tag, Instant now, Outbox& out) {
+  switch (static_cast<Tag>(tag)) {
+    case Tag::begin:
+      return begin(now, out);
+    case Tag::tick:
+      return tick(now, out);
+    case Tag::dial:
+      return connections_.retry_due(now, out);
+    case Tag::end_wait:
+      if (!reported_failure_ || now < reported_failure_->deadline) return;
+      end_with(outcome_of(reported_failure_->failed, others_can_continue()), out);
+  }
+}
+
+void ClusterStateMachine::begin(Instant now, Outbox& out) {
+  if (phase_ != Phase::idle) return;
+  phase_ = Phase::joining;
+  joining_.waiting_since = now;
+  out.wake_at(StateMachineId::cluster, now + options_.heartbeat, static_cast<uint64_t>(Tag::tick));
+  // With a membership store, the node first waits to hear from it whether the job has begun.
+  if (options_.keeper == MembershipStorage::leader) {
+    join_through(joining_.leader, options_.rendezvous, now, out);
+  }
+}
+
+void ClusterStateMachine::tick(Instant now, Outbox& out) {
+  if (coordinates()) {
+    Instant all_heard = now;
+    for (const Member& m : membership_.members) {
+      all_heard = std::min(all_heard, detector_.last_heard(m.node).value_or(now));
+    }
+    coordinator_->on_tick(now, out, status_.loading(), all_heard);
+    status_.set_leader_status(coordinator_->waits(now), now);
+  }
+  send_heartbeats(now, out);
+  check_silent_peers(now, out);
+  review_links(now, out);
+  wait_while_blocked(now, out);
+  if (phase_ == Phase::over) return;
+  for (const NodeId peer : connections_.dialled_peers()) {
+    if (const auto lost = connections_.check_timeout(peer, now, out))
+      on_dial_failed(*lost, now, out);
+    if (phase_ == Phase::over) return;
+  }
+  calls_.log_long_waits(status_.leader_status(), now, out);
+  log_wait_to_join(now, out);
+  report_load_failure(now, out);
+  if (store_.is_membership_gone(now)) form_first_membership(now, out);
+  out.wake_at(StateMachineId::cluster, now + options_.heartbeat, static_cast<uint64_t>(Tag::tick));
+}
+
+Heartbeat ClusterStateMachine::next_heartbeat(Instant now) {
+  Heartbeat heartbeat = status_.next_heartbeat(coordinates());
+  if (tracks_members()) heartbeat.links = link_monitor_.links().report(membership_, now);
+  return heartbeat;
+}
+
+void ClusterStateMachine::send_heartbeats(Instant now, Outbox& out) {
+  Heartbeat heartbeat = next_heartbeat(now);
+  heartbeat.roll_call = link_monitor_.holds_roll_call();
+  const Bytes body = heartbeat.encode();
+  for (const NodeId peer : connections_.connected()) out.send(peer, Kind::heartbeat, body);
+}
+
 void ClusterStateMachine::on_heartbeat(NodeId from, Generation generation, Heartbeat heartbeat,
                                        Instant now, Outbox& out) {
   if (auto line = detector_.heard(from, now)) out.say(Level::warning, *line);
-  if (tracks_members() && membership_.has(from))
-    take_link_report(from, generation, heartbeat, now, out);
+  if (tracks_members() && membership_.has(from)) {
+    on_link_report(from, generation, heartbeat, now, out);
+  }
   if (heartbeat.roll_call) {
     Heartbeat answer = next_heartbeat(now);
     answer.answers = heartbeat.number;
     out.send(from, Kind::heartbeat, answer.encode());
   }
   if (membership_.has(from) && !membership_.has(from, heartbeat.instance)) return;
-  waited_[from] = heartbeat.waited;
-  if (heartbeat.reads) {
-    reading_.insert(from);
-  } else {
-    reading_.erase(from);
+  status_.set_waited(from, heartbeat.waited);
+  status_.set_loading(from, heartbeat.reads);
+  if (from == leader()) status_.set_leader_status(std::move(heartbeat), now);
+}
+
+void ClusterStateMachine::check_silent_peers(Instant now, Outbox& out) {
+  FailureDetector::Findings findings = detector_.judge(now);
+  if (findings.held_up) out.say(Level::warning, *findings.held_up);
+  store_.discount(findings.absence, now);
+  if (blocked_) blocked_->since = std::min(now, blocked_->since + findings.absence);
+  for (const auto& [peer, verdict] : findings.peers) {
+    if (verdict.what == Silence::tell) {
+      out.say(Level::warning, verdict.reason);
+    } else if (options_.goes_on && !membership_.has(peer)) {
+      // A silent peer that is not a member delays nobody. The exception is node 0 before the first
+      // membership, because no other node can take its place.
+      const bool forms_first_membership =
+          phase_ == Phase::joining && peer == leader() && !store_.has_seen_membership();
+      if (forms_first_membership && now - joining_.waiting_since >= options_.join_timeout) {
+        return end_with({.reason = verdict.reason + ", and the job has not begun", .early = true},
+                        out);
+      }
+    } else if (options_.goes_on) {
+      on_member_lost(peer, MemberLinks::Cause::silent, verdict.reason, now, out);
+    } else {
+      report_failure({Failed::What::silent, peer.value, verdict.reason}, now, out);
+    }
   }
-  if (from != leader()) return;
-  told_ = std::move(heartbeat);
-  told_at_ = now;
+}
+
+void ClusterStateMachine::on_dial_failed(const PeerLost& lost, Instant now, Outbox& out) {
+  // A member that stays unreachable is removed by a roll call, so there is no limit here.
+  const bool keeps_trying = options_.goes_on && phase_ != Phase::joining;
+  const bool has_time = connections_.time_dialling(lost.peer, now) < options_.join_timeout;
+  if (keeps_trying || (!lost.final && has_time)) return connections_.retry_later(lost, now, out);
+  Failed failed{Failed::What::unreachable, lost.peer.value, connections_.give_up(lost, now)};
+  // If the leader has refused this node, another attempt would be refused too.
+  if (lost.final && lost.peer == leader() && !reported_failure_) {
+    return end_with({.reason = outcome_of(failed, false).reason, .code = lost.code}, out);
+  }
+  report_failure(std::move(failed), now, out);
+}
+
+void ClusterStateMachine::on_peer_up(NodeId peer, Instant now, Outbox& out) {
+  connections_.on_connected(peer);
+  link_monitor_.links().connected(peer);
+  detector_.watch(peer, now);
+  if (coordinates()) coordinator_->on_up(peer);
+  if (link_monitor_.links().loss_of(peer)) {
+    out.send(peer, Kind::heartbeat, next_heartbeat(now).encode());
+  }
+  if (phase_ == Phase::joining && peer == leader()) send_join(out);
+  report_load_failure(now, out);
+  if (phase_ == Phase::connecting) send_ready_if_due(out);
+}
+
+void ClusterStateMachine::on_peer_lost(const PeerLost& lost, Instant now, Outbox& out) {
+  connections_.on_disconnected(lost.peer);
+  status_.set_loading(lost.peer, false);
+  std::erase_if(deferred_requests_,
+                [&](const auto& entry) { return entry.first.first == lost.peer; });
+  detector_.forget(lost.peer);
+  if (connections_.awaits_result(lost.peer)) return on_dial_failed(lost, now, out);
+  if (coordinates()) coordinator_->on_lost(lost.peer, lost.why, now, out);
+  if (tracks_members()) {
+    const auto cause = lost.closed ? MemberLinks::Cause::closed : MemberLinks::Cause::broken;
+    if (membership_.has(lost.peer)) on_member_lost(lost.peer, cause, lost.why, now, out);
+    return review_links(now, out);
+  }
+  if (coordinates()) return;
+  if (phase_ == Phase::joining) {
+    if (lost.peer == leader()) connections_.dial(leader(), joining_.leader_address, now, out);
+  } else if (phase_ != Phase::idle) {
+    report_failure({Failed::What::lost, lost.peer.value, lost.why}, now, out);
+  }
+}
+
+void ClusterStateMachine::on_call(ClusterCall& call, Instant now, Outbox& out) {
+  if (call.op == ClusterOp::fail) {
+    auto& fail = static_cast<Fail&>(call);
+    const auto what = fail.alone ? Failed::What::alone : Failed::What::worker;
+    report_failure({what, call.worker.value, fail.text, fail.code}, now, out);
+    if (phase_ != Phase::over) out.complete(call);
+  } else if (phase_ != Phase::running) {
+    out.complete(call, "the job has not started: workers call after JobStarted");
+  } else if (call.op == ClusterOp::begin) {
+    auto& begin = static_cast<Begin&>(call);
+    begin.log = calls_.log();
+    begin.elapsed = coordinates() ? coordinator_->elapsed(now) : status_.elapsed(now);
+    out.complete(call);
+  } else if (call.op == ClusterOp::next_block) {
+    auto& next = static_cast<NextBlock&>(call);
+    if (next.fixed) return calls_.take_fixed_block(next, status_.leader_status().winds_up, out);
+    calls_.request_blocks(next, now, out);
+    if (!coordinates()) return;
+    if (next.pauses) coordinator_->pause();
+    coordinator_->on_plan(next.pass, next.plan, now, out);
+  } else if (call.op == ClusterOp::reduce) {
+    calls_.reduce(static_cast<Reduce&>(call), now, out);
+  } else {
+    calls_.finish(call, now, out);
+  }
+}
+
+void ClusterStateMachine::on_notice(const Notice& notice, Instant now, Outbox& out) {
+  const auto* ready = std::get_if<StateReady>(&notice);
+  // A second StateReady means that the leaving nodes are no longer needed.
+  if (ready && readiness_.sent) return out.send(leader(), Kind::ready, Ready{}.encode());
+  if (ready && phase_ == Phase::connecting) {
+    ++readiness_.state_machines;
+    readiness_.message.rows += ready->rows;
+    readiness_.message.needs_leavers |= ready->needs_leavers;
+    return send_ready_if_due(out);
+  }
+  // Another state machine of this node has ended the job. The other nodes must learn why.
+  const auto* outcome = std::get_if<JobOver>(&notice);
+  if (!outcome) return;
+  if (!outcome->ok) {
+    report_failure({Failed::What::worker, kNoWorker.value, outcome->reason, outcome->code}, now,
+                   out);
+  }
+  phase_ = Phase::over;
+  calls_.drop_pending();
+}
+
+std::map<NodeId, Duration> ClusterStateMachine::waited() const {
+  std::map<NodeId, Duration> members;
+  if (phase_ != Phase::running || leader() != options_.self) return members;
+  for (const auto& [node, time] : status_.waited()) {
+    if (membership_.rank_of(node)) members[node] = time;
+  }
+  return members;
 }
 
 void ClusterStateMachine::on_message(const Envelope& message, Instant now, Outbox& out) {
   if (is_bound_to_membership(message.kind) && message.generation != membership_.generation) {
-    if (message.generation > membership_.generation && early_.size() < kMostEarly) {
-      early_.push_back(message);
+    if (message.generation > membership_.generation &&
+        future_messages_.size() < kMostFutureMessages) {
+      future_messages_.push_back(message);
     } else {
       out.say(Level::debug, "dropped a message of another epoch from " + name_of(message.from));
     }
     return;
   }
   if (is_for_coordinator(message.kind)) {
-    const bool asks = message.kind == Kind::join || message.kind == Kind::ask_leave;
+    const bool is_request = message.kind == Kind::join || message.kind == Kind::ask_leave;
     if (coordinates()) {
       coordinator_->on_message(message, now, out);
-    } else if (asks && options_.sabotage != ClusterSabotage::deaf_until_it_leads) {
-      asks_.insert_or_assign({message.from, message.kind}, message);
+    } else if (is_request && options_.sabotage != ClusterSabotage::deaf_until_it_leads) {
+      deferred_requests_.insert_or_assign({message.from, message.kind}, message);
     }
     return;
   }
-  bool understood = false;
+  bool valid = false;
   if (message.kind == Kind::heartbeat) {
     auto heartbeat = Heartbeat::decode(message.body);
-    understood = heartbeat.has_value();
-    if (understood) on_heartbeat(message.from, message.generation, std::move(*heartbeat), now, out);
+    valid = heartbeat.has_value();
+    if (valid) on_heartbeat(message.from, message.generation, std::move(*heartbeat), now, out);
   } else if (message.kind == Kind::blocks_done) {
     const auto done = BlocksDone::decode(message.body);
-    understood = done.has_value();
-    if (understood && options_.sabotage != ClusterSabotage::deputy_forgets) {
-      for (const BlockDone& block : done->blocks) progress_log_.add(done->pass, block);
+    valid = done.has_value();
+    if (valid && options_.sabotage != ClusterSabotage::deputy_forgets) {
+      calls_.on_blocks_done(*done);
       if (coordinates()) coordinator_->on_blocks_done(*done);
     }
-  } else if (message.from != leader() && !(phase_ == Phase::joining && message.kind == Kind::end)) {
-    understood = false;  // only the leader says such things; a new node may not know it yet
-  } else if (message.kind == Kind::membership) {
-    auto membership = decode_membership(message.body);
-    understood = membership && membership->nodes() <= most_nodes(options_);
-    if (understood && options_.keeper == MembershipStorage::leader)
-      on_membership(std::move(*membership), now, out);
-  } else if (message.kind == Kind::start) {
-    const auto begun = Start::decode(message.body);
-    understood = begun.has_value();
-    if (understood && (phase_ == Phase::connecting || phase_ == Phase::running)) start(*begun, out);
-  } else if (message.kind == Kind::end) {
-    const auto end = End::decode(message.body);
-    understood = end.has_value();
-    if (understood) on_end(*end, out);
-  } else if (message.kind == Kind::give_block) {
-    const auto give = GiveBlock::decode(message.body);
-    understood = give.has_value();
-    if (understood) on_give_block(*give, out);
-  } else if (message.kind == Kind::reduce_sum) {
-    const auto sum = ReduceSum::decode(message.body);
-    understood = sum.has_value();
-    if (understood) on_reduce_sum(*sum, out);
+  } else if (message.from == leader() || (phase_ == Phase::joining && message.kind == Kind::end)) {
+    // A joining node accepts an End from anybody, because it may not know the leader yet.
+    valid = on_leader_message(message, now, out);
   }
-  if (!understood) {
-    report({Failed::What::nonsense, message.from.value, "a message that makes no sense"}, now, out);
+  if (!valid) {
+    report_failure({Failed::What::nonsense, message.from.value, "a message that makes no sense"},
+                   now, out);
+  }
+}
+
+// Handles the messages that only the leader may send. Returns false if the message is invalid.
+bool ClusterStateMachine::on_leader_message(const Envelope& message, Instant now, Outbox& out) {
+  switch (message.kind) {
+    case Kind::membership: {
+      auto membership = decode_membership(message.body);
+      if (!membership || membership->nodes() > most_nodes(options_)) return false;
+      if (options_.keeper == MembershipStorage::leader) {
+        on_membership(std::move(*membership), now, out);
+      }
+      return true;
+    }
+    case Kind::start: {
+      const auto decoded = Start::decode(message.body);
+      if (decoded && (phase_ == Phase::connecting || phase_ == Phase::running))
+        start(*decoded, out);
+      return decoded.has_value();
+    }
+    case Kind::end: {
+      const auto end = End::decode(message.body);
+      if (end) on_end(*end, out);
+      return end.has_value();
+    }
+    case Kind::give_block: {
+      const auto give = GiveBlock::decode(message.body);
+      if (give) calls_.on_give_block(*give, out);
+      return give.has_value();
+    }
+    case Kind::reduce_sum: {
+      const auto sum = ReduceSum::decode(message.body);
+      if (sum) calls_.on_reduce_sum(*sum, out);
+      return sum.has_value();
+    }
+    default:
+      return false;
   }
 }
 

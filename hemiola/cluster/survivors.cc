@@ -1,8 +1,8 @@
 #include "hemiola/cluster/survivors.h"
 
 #include <algorithm>
+#include <compare>
 #include <optional>
-#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -28,6 +28,7 @@ class CoverSearch {
         return state_in(report.second, node).worst() == Reception::good;
       };
       if (std::ranges::none_of(known.reports, reaches)) unreachable_.insert(node);
+      if (unreachable_.contains(node) && known.ended.contains(node)) ended_.insert(node);
     }
     for (const auto& [node, report] : known.reports) {
       for (const LinkState& link : report) {
@@ -41,22 +42,40 @@ class CoverSearch {
 
   Survivors best() {
     search(unreachable_);
-    Survivors survivors = survivors_without(best_);
-    for (size_t rank = 0; rank < membership_.nodes() && membership_.nodes() > 1; ++rank) {
-      const NodeId node = membership_.members[rank].node;
-      const NodeId next = membership_.members[(rank + 1) % membership_.nodes()].node;
-      const bool both_go = best_.contains(node) && best_.contains(next);
-      survivors.waiting_may_save_rows |= both_go && !(has_ended(node) && has_ended(next));
+    Survivors survivors = count_survivors(membership_, best_, ended_);
+    survivors.only_unreachable_removed = failed_.empty();
+    for (const auto& [node, next] : neighbours_in(best_)) {
+      const bool both_ended = ended_.contains(node) && ended_.contains(next);
+      survivors.waiting_may_save_rows |= node != next && !both_ended;
     }
     return survivors;
   }
 
  private:
   using Links = std::set<std::pair<NodeId, NodeId>>;
-  using Cost = std::tuple<bool, bool, size_t, size_t, bool, size_t>;
 
-  bool has_ended(NodeId node) const {
-    return unreachable_.contains(node) && known_.ended.contains(node);
+  // What it costs to remove a set of nodes, from the most important criterion to the least.
+  struct Cost {
+    bool loses_quorum = false;
+    bool removes_neighbours = false;
+    size_t removed_nodes = 0;
+    // Links that are about to fail as well show which end of a failed link is at fault.
+    size_t doubtful_links_left = 0;
+    bool removes_self = false;
+    size_t seniority = 0;
+
+    auto operator<=>(const Cost&) const = default;
+  };
+
+  // The pairs of a member and the holder of its backups that are both in `nodes`.
+  Links neighbours_in(const NodeSet& nodes) const {
+    Links neighbours;
+    for (size_t rank = 0; rank < membership_.nodes(); ++rank) {
+      const NodeId node = membership_.members[rank].node;
+      const NodeId next = membership_.members[(rank + 1) % membership_.nodes()].node;
+      if (nodes.contains(node) && nodes.contains(next)) neighbours.emplace(node, next);
+    }
+    return neighbours;
   }
 
   // Either the node with the most failed links goes, or all the nodes that it has lost go.
@@ -87,40 +106,25 @@ class CoverSearch {
   }
 
   Cost cost_of(const NodeSet& removed) const {
-    bool neighbours = false;
-    size_t seniority = 0;
-    for (size_t rank = 0; rank < membership_.nodes(); ++rank) {
-      if (!removed.contains(membership_.members[rank].node)) continue;
-      neighbours |= removed.contains(membership_.members[(rank + 1) % membership_.nodes()].node);
-      seniority += membership_.nodes() - rank;
-    }
-    // Links that are about to fail as well tell which end of a failed link is at fault.
-    const size_t doubtful_left = std::ranges::count_if(doubtful_, [&](const auto& link) {
+    Cost cost;
+    cost.loses_quorum = !count_survivors(membership_, removed, ended_).has_quorum();
+    cost.removes_neighbours = !neighbours_in(removed).empty();
+    cost.removed_nodes = removed.size();
+    cost.doubtful_links_left = std::ranges::count_if(doubtful_, [&](const auto& link) {
       return !removed.contains(link.first) && !removed.contains(link.second);
     });
-    return {!survivors_without(removed).has_quorum(),
-            neighbours,
-            removed.size(),
-            doubtful_left,
-            removed.contains(known_.self),
-            seniority};
-  }
-
-  // Nodes that are leaving still have their rows, so they count if the members alone are too few.
-  Survivors survivors_without(const NodeSet& removed) const {
-    Survivors survivors{removed, failed_.empty()};
-    for (size_t i = 0; i < membership_.parties(); ++i) {
-      if (i == membership_.nodes() && survivors.has_quorum()) break;
-      const NodeId node = membership_.party(i).node;
-      if (!removed.contains(node)) ++survivors.staying;
-      if (!has_ended(node)) ++survivors.possibly_running;
+    cost.removes_self = removed.contains(known_.self);
+    for (size_t rank = 0; rank < membership_.nodes(); ++rank) {
+      if (removed.contains(membership_.members[rank].node))
+        cost.seniority += membership_.nodes() - rank;
     }
-    return survivors;
+    return cost;
   }
 
   const Membership& membership_;
   const Connectivity& known_;
   NodeSet unreachable_;
+  NodeSet ended_;   // the unreachable nodes that are known to have ended
   Links failed_;    // between nodes that are not unreachable
   Links doubtful_;  // the same, with the overdue ones
   int candidates_ = 0;
@@ -129,6 +133,18 @@ class CoverSearch {
 };
 
 }  // namespace
+
+Survivors count_survivors(const Membership& membership, const std::set<NodeId>& removed,
+                          const std::set<NodeId>& ended) {
+  Survivors survivors{removed};
+  for (size_t i = 0; i < membership.parties(); ++i) {
+    if (i == membership.nodes() && survivors.has_quorum()) break;
+    const NodeId node = membership.party(i).node;
+    if (!removed.contains(node)) ++survivors.staying;
+    if (!ended.contains(node)) ++survivors.possibly_running;
+  }
+  return survivors;
+}
 
 Survivors choose_survivors(const Membership& membership, const Connectivity& known) {
   return CoverSearch(membership, known).best();

@@ -44,4 +44,9 @@ struct Survivors {
 
 Survivors choose_survivors(const Membership& membership, const Connectivity& known);
 
+// Counts who stays if `removed` are removed, and who may be running if `ended` have ended. Leaving
+// nodes still have their rows, so they count if the members alone have no quorum.
+Survivors count_survivors(const Membership& membership, const std::set<NodeId>& removed,
+                          const std::set<NodeId>& ended);
+
 }  // namespace hemiola

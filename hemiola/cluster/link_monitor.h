@@ -1,0 +1,72 @@
+// Follows the failed links between members in a job that survives failures, and holds the roll call
+// (roll_call.h) when this node is the one to decide who is removed.
+//
+// It sends nothing itself. The cluster state machine calls review() whenever something may have
+// changed, and then sends the heartbeats and proposes the membership that the result calls for.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+
+#include "hemiola/cluster/member_links.h"
+#include "hemiola/cluster/roll_call.h"
+
+namespace hemiola {
+
+class LinkMonitor {
+ public:
+  // The arguments must outlive this. `membership` is always the node's current one.
+  LinkMonitor(const ClusterOptions& options, const Membership& membership,
+              const FailureDetector& detector)
+      : options_(options), membership_(membership), links_(options, detector) {}
+  LinkMonitor(const LinkMonitor&) = delete;
+  LinkMonitor& operator=(const LinkMonitor&) = delete;
+
+  MemberLinks& links() { return links_; }
+  const MemberLinks& links() const { return links_; }
+  // The members to which this node's link had failed at the last review.
+  const std::set<NodeId>& failed_peers() const { return failed_peers_; }
+  // This node itself, if it reaches nobody who comes before it in the membership.
+  NodeId most_senior_reachable() const;
+
+  // Call this just before the membership is replaced by `next`.
+  void change_membership(const Membership& next, const std::set<NodeId>& connected, Instant now);
+  // Records the link report in a member's heartbeat, which was sent under `generation`. Returns
+  // true if a review is needed.
+  bool take_report(NodeId from, Generation generation, const Heartbeat& heartbeat);
+
+  struct Review {
+    LinkReport own;
+    std::set<NodeId> changed;    // the peers whose link has failed or recovered since the last one
+    bool any_recovered = false;  // among these
+    bool any_failed = false;     // between any two members
+  };
+  Review review(Instant now);
+
+  bool holds_roll_call() const { return roll_call_.has_value(); }
+  // Begins a roll call, or another round of it. The arguments are those of RollCall::begin_round().
+  void begin_round(uint64_t heartbeat, bool recovered, Instant now);
+  void end_roll_call();
+  // As RollCall::decide(). REQUIRES: holds_roll_call().
+  std::optional<Survivors> decide(const LinkReport& own, bool has_state, Instant now);
+  // Why each of the removed nodes is removed, for the log.
+  std::map<NodeId, std::string> reasons_for(const Survivors& survivors,
+                                            const LinkReport& own) const;
+
+  // Why the last result of the roll call lacked a quorum; empty if it had one.
+  const std::string& why_no_quorum() const { return why_no_quorum_; }
+  // The same, but also for a node that holds no roll call and sees that it is in a minority.
+  std::string why_cut_off(Instant now) const;
+
+ private:
+  const ClusterOptions& options_;
+  const Membership& membership_;
+  MemberLinks links_;
+  std::set<NodeId> failed_peers_;
+  std::optional<RollCall> roll_call_;
+  std::string why_no_quorum_;
+};
+
+}  // namespace hemiola

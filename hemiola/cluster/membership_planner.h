@@ -1,0 +1,95 @@
+// Collects the changes that the next membership should make, and proposes that membership.
+//
+// Nodes ask to join, ask to leave, or are removed after a failure. At most one proposal is pending
+// at a time; changes that come up in the meantime go into the next one. The Coordinator decides
+// whether a change is allowed, and what happens to the job if it is not.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "hemiola/cluster/messages.h"
+#include "hemiola/cluster/options.h"
+#include "hemiola/core/state_machine.h"
+
+namespace hemiola {
+
+class MembershipPlanner {
+ public:
+  // What the members of the current membership are doing.
+  enum class Stage : uint8_t { gathering, connecting, running };
+
+  // Both arguments must outlive this. `membership` is always the coordinator's current one.
+  MembershipPlanner(const ClusterOptions& options, const Membership& membership)
+      : options_(options), membership_(membership) {}
+
+  // Forgets the changes that the new membership has made, and logs them.
+  void on_membership_changed(Outbox& out);
+  // Proposes the next membership, unless nothing would change, or proposals are blocked.
+  void propose(Stage stage, Instant now, Outbox& out);
+  bool is_pending() const { return proposed_at_.has_value(); }
+  bool is_blocked() const { return is_pending() || held_; }
+  void set_held(bool held) { held_ = held; }
+  // Forgets a proposal that the membership store may have missed. Returns true if there was one.
+  bool expire_proposal(Instant now);
+
+  // The nodes that have asked to join, and are not members yet.
+  const std::map<NodeId, Join>& joining() const { return joining_; }
+  // Both return true if the set of joining nodes has changed.
+  bool add_joining(NodeId node, const Join& join) {
+    return joining_.insert_or_assign(node, join).second;
+  }
+  bool drop_joining(NodeId node) { return joining_.erase(node) > 0; }
+
+  // The members that the next membership leaves out.
+  const std::set<NodeId>& removed() const { return removed_; }
+  void remove(NodeId node);
+  // How many members would be left if `node` were removed too.
+  size_t members_without(NodeId node) const;
+  // Notes that a roll call has named the node. A later result of the roll call may retract that.
+  void mark_excluded(NodeId node);
+  bool is_excluded(NodeId node) const { return excluded_.contains(node); }
+  void retract_exclusions_except(const std::map<NodeId, std::string>& nodes);
+  // Messages of the node may have been lost under this membership. Its later messages must be
+  // ignored, and a new membership follows even if it has the same members.
+  void mark_interrupted(NodeId node) { interrupted_.insert(node); }
+  bool ignores(NodeId node) const { return removed_.contains(node) || interrupted_.contains(node); }
+
+  // `may_wait` is as in LeaveAsked. Returns true for the node's first request.
+  bool request_leave(NodeId node, bool may_wait, Instant now);
+  struct Departure {
+    std::vector<NodeId> leaving;
+    size_t staying = 0;
+    Instant first_request;
+  };
+  // The nodes whose turn it is to leave, if there are any. They leave only after approve().
+  std::optional<Departure> next_departure(Instant now, Outbox& out);
+  void approve(const Departure& departure) {
+    approved_to_leave_.insert(departure.leaving.begin(), departure.leaving.end());
+  }
+
+ private:
+  struct LeaveRequest {
+    Instant since;
+    bool may_wait = false;
+    bool logged_as_postponed = false;
+  };
+
+  Membership next_membership(Stage stage) const;
+
+  const ClusterOptions& options_;
+  const Membership& membership_;
+  std::map<NodeId, Join> joining_;
+  std::set<NodeId> removed_;
+  std::set<NodeId> excluded_;
+  std::set<NodeId> interrupted_;
+  std::map<NodeId, LeaveRequest> leave_requests_;
+  std::set<NodeId> approved_to_leave_;
+  bool held_ = false;                   // see Coordinator::hold_membership()
+  std::optional<Instant> proposed_at_;  // while a proposal is pending
+};
+
+}  // namespace hemiola

@@ -1,0 +1,69 @@
+// The status that nodes share in their heartbeats: which of them are still loading their data, how
+// long their workers have waited for others, and the leader's account of the job as a whole.
+#pragma once
+
+#include <map>
+#include <set>
+#include <utility>
+
+#include "hemiola/cluster/messages.h"
+#include "hemiola/cluster/options.h"
+
+namespace hemiola {
+
+class NodeStatus {
+ public:
+  // `options` must outlive this.
+  explicit NodeStatus(const ClusterOptions& options) : options_(options) {
+    set_loading(options.self, options.reads);
+  }
+
+  // The nodes that are still loading their data, possibly including this one.
+  const std::set<NodeId>& loading() const { return loading_; }
+  bool is_loading() const { return loading_.contains(options_.self); }
+  void set_loading(NodeId node, bool loading) {
+    if (loading) {
+      loading_.insert(node);
+    } else {
+      loading_.erase(node);
+    }
+  }
+
+  const std::map<NodeId, Duration>& waited() const { return waited_; }
+  void set_waited(NodeId node, Duration waited) { waited_[node] = waited; }
+
+  const Heartbeat& leader_status() const { return leader_status_; }
+  void set_leader_status(Heartbeat status, Instant now) {
+    leader_status_ = std::move(status);
+    leader_status_time_ = now;
+  }
+  // How long the job has run, extrapolated from the leader's status; zero if that is not known.
+  Duration elapsed(Instant now) const {
+    if (leader_status_.elapsed == Duration{}) return {};
+    return leader_status_.elapsed + (now - leader_status_time_);
+  }
+
+  uint64_t next_heartbeat_number() const { return heartbeats_ + 1; }
+  // The next heartbeat of this node, without a link report.
+  Heartbeat next_heartbeat(bool with_leader_status) {
+    Heartbeat heartbeat = with_leader_status ? leader_status_ : Heartbeat{};
+    heartbeat.links.clear();
+    heartbeat.roll_call = false;
+    heartbeat.answers = 0;
+    heartbeat.number = ++heartbeats_;
+    heartbeat.instance = options_.instance;
+    heartbeat.reads = is_loading();
+    heartbeat.waited = waited_[options_.self];
+    return heartbeat;
+  }
+
+ private:
+  const ClusterOptions& options_;
+  std::set<NodeId> loading_;
+  std::map<NodeId, Duration> waited_;
+  Heartbeat leader_status_;
+  Instant leader_status_time_;
+  uint64_t heartbeats_ = 0;  // how many this node has made
+};
+
+}  // namespace hemiola

@@ -1,0 +1,109 @@
+// How the cluster state machine reports failures, leaves the job, and ends.
+
+#include <algorithm>
+
+#include "hemiola/cluster/state_machine.h"
+#include "hemiola/cluster/verdict.h"
+#include "hemiola/cluster/why.h"
+
+namespace hemiola {
+
+void ClusterStateMachine::report_failure(Failed failed, Instant now, Outbox& out) {
+  if (phase_ == Phase::over) return;
+  if (coordinates() && failed.what == Failed::What::alone && others_can_continue()) {
+    return end_with(outcome_of(failed, true), out);
+  }
+  if (coordinates()) return coordinator_->on_failed(failed, options_.self, now, out);
+  const bool is_about_leader = !failed.of_worker() && failed.subject == leader().value;
+  const bool reaches_leader = connections_.is_connected(leader());
+  if (is_about_leader || !reaches_leader) {
+    // A leader that was only suspended finds this message when it wakes up. In a job that survives
+    // failures it needs none, because the last heartbeat has reported the failed link.
+    if (reaches_leader && !(options_.goes_on && may_pass(failed))) {
+      out.send(leader(), Kind::failed, failed.encode());
+    }
+    const bool failed_first = reported_failure_ && reported_failure_->failed.of_worker();
+    const Failed& cause = failed_first ? reported_failure_->failed : failed;
+    return end_with(outcome_of(cause, others_can_continue()), out);
+  }
+  if (reported_failure_) return;
+  out.send(leader(), Kind::failed, failed.encode());
+  reported_failure_ = {std::move(failed), now + options_.end_wait};
+  out.wake_at(StateMachineId::cluster, reported_failure_->deadline,
+              static_cast<uint64_t>(Tag::end_wait));
+}
+
+// A node that cannot load its data waits briefly for a connection to the leader, which then informs
+// the others. If there is none by the deadline, the node ends alone.
+void ClusterStateMachine::report_load_failure(Instant now, Outbox& out) {
+  if (!load_failure_) return;
+  const bool has_time = now < load_failure_->deadline;
+  const bool reaches_leader =
+      coordinates() ? joining_.requested : connections_.is_connected(leader());
+  if (!reaches_leader && phase_ == Phase::joining && has_time) return;
+  // If the error came from the leader, the leader is about to report it itself.
+  const bool came_from_leader = load_failure_->failed.text.starts_with(name_of(leader()) + ": ");
+  if (came_from_leader && !coordinates() && has_time) return;
+  report_failure(std::exchange(load_failure_, std::nullopt)->failed, now, out);
+}
+
+// True if the job can continue without this node, even if it is the leader.
+bool ClusterStateMachine::others_can_continue() const {
+  return options_.goes_on && options_.keeper == MembershipStorage::store &&
+         membership_.nodes() > std::max(options_.min_nodes, 1u);
+}
+
+JobOver ClusterStateMachine::outcome_of(const Failed& cause, bool others_continue) const {
+  JobOver outcome{false, judge_failure(cause, options_.self, options_.self).reason};
+  outcome.alone = cause.what == Failed::What::alone && others_continue;
+  outcome.early = may_pass(cause);
+  outcome.code = cause.code;
+  return outcome;
+}
+
+// The leader decides when a node may leave. The request is repeated under each new membership.
+void ClusterStateMachine::on_leave_requested(const LeaveAsked& request, Outbox& out) {
+  const auto urgency = [](const LeaveAsked& a) { return a.whole_job ? 2 : a.may_wait ? 0 : 1; };
+  if (leave_request_ && urgency(*leave_request_) >= urgency(request)) return;
+  leave_request_ = request;
+  if (membership_.members.empty() && !(coordinates() && request.whole_job)) {
+    return end_after_leaving(out);
+  }
+  send_leave_request(out);
+}
+
+void ClusterStateMachine::send_leave_request(Outbox& out) {
+  // Before training begins, a leader has nothing to hand over, and the next member can take over.
+  const bool idle = phase_ == Phase::connecting && !membership_.begun;
+  if (coordinates() && idle && !leave_request_->whole_job && others_can_continue()) {
+    return end_after_leaving(out);
+  }
+  out.send(leader(), Kind::ask_leave,
+           AskLeave{leave_request_->whole_job, leave_request_->may_wait}.encode());
+}
+
+// REQUIRES: the other nodes need nothing more from this one.
+void ClusterStateMachine::end_after_leaving(Outbox& out) {
+  JobOver outcome{true, name_of(options_.self) + " has left, as it was asked to"};
+  outcome.left = true;
+  outcome.early = true;
+  end_with(std::move(outcome), out);
+}
+
+void ClusterStateMachine::on_end(const End& end, Outbox& out) {
+  if (end.instance != 0 && end.instance != options_.instance) return;  // for an earlier process
+  if (end.instance != 0) {
+    return end_with(
+        {.reason = name_of(leader()) + " refused this node: " + end.reason, .code = end.code}, out);
+  }
+  if (!coordinates()) out.send(leader(), Kind::finished, Finished{kNoWorker}.encode());
+  end_with({.ok = end.ok, .reason = end.reason, .early = end.early, .code = end.code}, out);
+}
+
+void ClusterStateMachine::end_with(JobOver outcome, Outbox& out) {
+  phase_ = Phase::over;
+  calls_.on_job_over(outcome.ok, out);
+  out.tell(std::move(outcome));
+}
+
+}  // namespace hemiola

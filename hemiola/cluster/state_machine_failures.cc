@@ -1,0 +1,170 @@
+// How the cluster state machine reacts to failed links in a job that survives failures: it reports
+// them, holds the roll call if it is the most senior node that it can reach, and waits while no
+// membership can be formed.
+
+#include <utility>
+
+#include "hemiola/cluster/state_machine.h"
+#include "hemiola/cluster/verdict.h"
+#include "hemiola/cluster/why.h"
+
+namespace hemiola {
+namespace {
+
+// By then all nodes have noticed that the job cannot continue.
+constexpr Duration kUntilStranded = seconds(3);
+// For a node that has received SIGTERM. Schedulers usually allow 30 seconds.
+constexpr Duration kPatienceWhenPreempted = seconds(15);
+
+}  // namespace
+
+bool ClusterStateMachine::tracks_members() const {
+  return options_.goes_on && !membership_.members.empty() && phase_ != Phase::over;
+}
+
+// The node with the higher number makes the connection again.
+void ClusterStateMachine::on_member_lost(NodeId peer, MemberLinks::Cause cause,
+                                         const std::string& why, Instant now, Outbox& out) {
+  link_monitor_.links().lose(peer, cause, why, now);
+  if (peer < options_.self && !connections_.is_connected(peer) && !connections_.is_dialling(peer)) {
+    connections_.dial(peer, membership_.party(*membership_.seat_of(peer)).address, now, out);
+  }
+}
+
+void ClusterStateMachine::on_link_report(NodeId from, Generation generation,
+                                         const Heartbeat& heartbeat, Instant now, Outbox& out) {
+  if (!membership_.has(from, heartbeat.instance)) {
+    on_member_lost(from, MemberLinks::Cause::replaced, "another process has taken its place", now,
+                   out);
+    return review_links(now, out);
+  }
+  // A peer under another membership may have removed this node, so hearing it proves nothing.
+  const bool restored = generation == membership_.generation && connections_.is_connected(from) &&
+                        link_monitor_.links().restore(from);
+  if (restored && from == leader()) {
+    // If the link broke before that node became the leader, it does not know that it has missed
+    // these messages.
+    if (phase_ == Phase::connecting && readiness_.sent) {
+      out.send(from, Kind::ready, readiness_.message.encode());
+    }
+    if (leave_request_) send_leave_request(out);
+  }
+  if (link_monitor_.take_report(from, generation, heartbeat)) review_links(now, out);
+}
+
+// Called whenever something may have changed about the links between members.
+void ClusterStateMachine::review_links(Instant now, Outbox& out) {
+  if (!tracks_members() || (coordinates() && coordinator_->is_ending())) return;
+  const LinkMonitor::Review review = link_monitor_.review(now);
+  const bool can_lead = leader() == options_.self || options_.keeper == MembershipStorage::store;
+  if (!review.any_failed || !can_lead || link_monitor_.most_senior_reachable() != options_.self) {
+    if (link_monitor_.holds_roll_call()) end_roll_call(now, out);
+    if (!review.changed.empty()) announce_links(review.changed, now, out);
+    if (can_lead || state_in(review.own, leader()).inbound != Reception::failed) return;
+    const std::string why = link_monitor_.links().loss_of(leader())->why +
+                            "; it kept the membership (set cluster.etcd to survive this)";
+    return report_failure({Failed::What::lost, leader().value, why}, now, out);
+  }
+  // A leaving node that has discarded its log must not take over, because it would remove the only
+  // nodes that may still have the model.
+  if (membership_.leaves(options_.self) && !calls_.knows_of_work()) return end_after_leaving(out);
+  if (!link_monitor_.holds_roll_call() || !review.changed.empty()) {
+    link_monitor_.begin_round(status_.next_heartbeat_number(), review.any_recovered, now);
+    if (coordinates()) coordinator_->hold_membership();
+    send_heartbeats(now, out);
+  }
+  const bool has_state = !membership_.begun || calls_.knows_of_work();
+  if (const auto survivors = link_monitor_.decide(review.own, has_state, now)) {
+    act_on_roll_call(*survivors, review.own, now, out);
+  }
+}
+
+// Informs the nodes that must know at once: the peers whose links have changed, and the node that
+// holds the roll call. All others learn it from the next regular heartbeat.
+void ClusterStateMachine::announce_links(std::set<NodeId> changed, Instant now, Outbox& out) {
+  changed.insert(link_monitor_.most_senior_reachable());
+  const Bytes body = next_heartbeat(now).encode();
+  for (const NodeId peer : changed) {
+    if (connections_.is_connected(peer)) out.send(peer, Kind::heartbeat, body);
+  }
+}
+
+// All links work again, or a more senior node can be reached again.
+void ClusterStateMachine::end_roll_call(Instant now, Outbox& out) {
+  link_monitor_.end_roll_call();
+  if (leader() == options_.self) return coordinator_->exclude({}, now, out);
+  coordinator_.reset();
+}
+
+void ClusterStateMachine::act_on_roll_call(const Survivors& survivors, const LinkReport& own,
+                                           Instant now, Outbox& out) {
+  if (!survivors.has_quorum()) {
+    if (!coordinates()) return;
+    coordinator_->hold_membership();
+    // The nodes that have lost this leader have ended, so there is nothing to wait for.
+    if (options_.keeper == MembershipStorage::leader) {
+      coordinator_->give_up(kCutOff + link_monitor_.why_no_quorum(), now, out, ErrorCode::cut_off);
+    }
+    return;
+  }
+  // If this node is among the removed ones, it proposes that too. It must not simply exit, because
+  // the store may accept another proposal, which counts on it.
+  if (!coordinates()) {
+    Membership current = membership_;
+    current.begun = current.begun || calls_.knows_of_work();
+    coordinator_.emplace(options_);
+    coordinator_->take_over(current, status_.elapsed(now), now);
+  }
+  coordinator_->exclude(link_monitor_.reasons_for(survivors, own), now, out);
+}
+
+// Why failed members cannot be removed; empty if they can, or if there are none.
+std::string ClusterStateMachine::why_blocked(Instant now) const {
+  auto missing = coordinates() ? coordinator_->first_removed() : std::nullopt;
+  if (!missing) missing = link_monitor_.links().first_lost();
+  if (missing && store_.unreachable_since()) {
+    return name_of(*missing) + " is lost and the membership store has not answered for " +
+           text_of(now - *store_.unreachable_since());
+  }
+  return link_monitor_.why_cut_off(now);
+}
+
+// A blocked job must wait, because the missing nodes may still be training behind a partition.
+void ClusterStateMachine::wait_while_blocked(Instant now, Outbox& out) {
+  if (!tracks_members()) return;
+  const std::set<NodeId>& failed_peers = link_monitor_.failed_peers();
+  if (store_.belongs_to_other_run() && !failed_peers.empty()) {
+    return end_with({.reason = name_of(*failed_peers.begin()) +
+                               " is lost, and the membership store belongs to another run",
+                     .fenced = true},
+                    out);
+  }
+  const std::string why = why_blocked(now);
+  if (why.empty()) return blocked_.reset();
+  if (!blocked_) {
+    blocked_ = Blocked{now, calls_.log()};
+    blocked_->log->history().resumed_at = status_.elapsed(now);
+  }
+  const Duration waited = now - blocked_->since;
+  if (waited < kUntilStranded) return;
+  if (auto log = std::exchange(blocked_->log, std::nullopt)) {
+    out.say(coordinates() || link_monitor_.holds_roll_call() ? Level::warning : Level::info,
+            why + ": the job pauses, and waits up to " + text_of(options_.patience) +
+                " (cluster.patience_s)");
+    if (phase_ != Phase::running) return;
+    stranded_ = {membership_, {}, std::move(*log)};
+    for (const Member& m : membership_.members) {
+      const bool reachable = connections_.is_connected(m.node) && !failed_peers.contains(m.node);
+      const bool removed = coordinates() && coordinator_->has_removed(m.node);
+      stranded_->lost.push_back(m.node != options_.self && (removed || !reachable));
+    }
+  } else if (waited >= options_.patience || (leave_request_ && leave_request_->whole_job)) {
+    end_with({.reason = kCutOff + why, .early = true, .code = ErrorCode::cut_off}, out);
+  } else if (leave_request_ && !leave_request_->may_wait && waited >= kPatienceWhenPreempted) {
+    end_with(
+        {.reason = name_of(options_.self) + " cannot leave gracefully: " + why, .fenced = true},
+        out);
+  }
+}
+
+}  // namespace hemiola

@@ -1,0 +1,240 @@
+// How the cluster state machine joins the job and moves from one membership to the next.
+
+#include <fmt/core.h>
+
+#include <utility>
+
+#include "hemiola/cluster/state_machine.h"
+#include "hemiola/cluster/why.h"
+
+namespace hemiola {
+namespace {
+
+// How long a node that cannot load its data tries to reach the leader.
+constexpr Duration kWaitToReportLoadFailure = seconds(5);
+
+}  // namespace
+
+void ClusterStateMachine::join_through(NodeId leader, const std::string& address, Instant now,
+                                       Outbox& out) {
+  if (joining_.leader != leader) connections_.stop_dialling(joining_.leader);
+  joining_.leader = leader;
+  joining_.leader_address = address;
+  if (leader == options_.self) {
+    coordinator_->begin(now);
+    send_join(out);
+  } else if (connections_.is_connected(leader)) {
+    send_join(out);
+  } else {
+    connections_.dial(leader, address, now, out);
+  }
+}
+
+void ClusterStateMachine::send_join(Outbox& out) {
+  joining_.requested = true;
+  Join join;
+  join.rank = options_.self;
+  join.nodes = options_.nodes;
+  join.workers = options_.workers;
+  join.instance = options_.instance;
+  join.job_hash = options_.job_hash;
+  join.address = options_.address;
+  join.job_summary = options_.job_summary;
+  join.reads = status_.is_loading();
+  join.data = data_;
+  out.send(leader(), Kind::join, join.encode());
+}
+
+// The leader does not log this, because its coordinator knows and logs more.
+void ClusterStateMachine::log_wait_to_join(Instant now, Outbox& out) {
+  if ((phase_ != Phase::joining && phase_ != Phase::connecting) || coordinates()) return;
+  const bool replaces_leader = phase_ == Phase::joining && leader() == options_.self;
+  if (!replaces_leader && !connections_.is_connected(leader())) return;
+  if (!status_.loading().empty()) return;  // the leader logs which nodes are still loading
+  const Duration waited = now - joining_.waiting_since;
+  if (waited < joining_.logged_wait + options_.say_wait) return;
+  joining_.logged_wait = waited;
+  if (replaces_leader) {
+    return out.say(Level::warning, fmt::format("waiting {} for the other nodes or the membership "
+                                               "store to drop the earlier process of {}",
+                                               text_of(waited), name_of(options_.self)));
+  }
+  out.say(Level::warning, fmt::format("waiting {} for {} {}", text_of(waited), name_of(leader()),
+                                      phase_ == Phase::joining ? "to let this node in"
+                                                               : "to say that all are ready"));
+}
+
+void ClusterStateMachine::on_prepared(const Prepared& prepared, Instant now, Outbox& out) {
+  status_.set_loading(options_.self, false);
+  data_ = {prepared.digest, prepared.examples};
+  if (prepared.resumed) resume_from(*prepared.resumed);
+  if (!prepared.error.empty()) {
+    load_failure_ = {{Failed::What::worker, kNoWorker.value, prepared.error, prepared.code},
+                     now + kWaitToReportLoadFailure};
+    return report_load_failure(now, out);
+  }
+  const bool reaches_leader = coordinates() || connections_.is_connected(leader());
+  if (phase_ == Phase::joining && joining_.requested && reaches_leader) send_join(out);
+  if (phase_ == Phase::connecting) send_ready_if_due(out);
+}
+
+void ClusterStateMachine::on_membership(Membership membership, Instant now, Outbox& out) {
+  const bool included = membership.has(options_.self, options_.instance);
+  // Two memberships have the same generation only if the store lost one and the job began again.
+  const bool known = membership.generation < membership_.generation ||
+                     (membership.generation == membership_.generation && included);
+  if (known || (next_membership_ && membership.generation <= next_membership_->generation)) return;
+  if (!included) {
+    if (phase_ == Phase::joining) return;
+    const bool leaves_before_training = leave_request_ && !membership_.begun && !workers_run_;
+    if (leaves_before_training || membership_.leaves(options_.self)) return end_after_leaving(out);
+    if (reported_failure_) return end_with(outcome_of(reported_failure_->failed, true), out);
+    return end_with({.reason = fmt::format("{} was dropped from the job while it did not answer "
+                                           "(view {}): its work since then does not count",
+                                           name_of(options_.self), membership.generation.value),
+                     .fenced = true},
+                    out);
+  }
+  if (!workers_run_) return adopt(std::move(membership), now, out);
+  next_membership_ = std::move(membership);
+  if (phase_ == Phase::parting) return;
+  phase_ = Phase::parting;
+  calls_.drop_pending();
+  out.tell(Parting{});
+}
+
+// Makes `membership` the current one. REQUIRES: no worker runs.
+void ClusterStateMachine::adopt(Membership membership, Instant now, Outbox& out) {
+  const Duration elapsed = status_.elapsed(now);
+  for (size_t i = 0; i < membership_.parties(); ++i) {
+    const NodeId node = membership_.party(i).node;
+    if (membership.has(node) || node == options_.self) continue;
+    // The connection may already belong to a process that wants to take the node's place.
+    if (coordinates() && coordinator_->wants_to_join(node)) continue;
+    connections_.on_disconnected(node);
+    connections_.stop_dialling(node);
+    status_.set_loading(node, false);
+    detector_.forget(node);
+    out.hangups.push_back(node);
+  }
+  link_monitor_.change_membership(membership, connections_.connected(), now);
+  membership_ = std::move(membership);
+  calls_.on_membership_changed();
+  phase_ = Phase::connecting;
+  joining_.waiting_since = now;
+  joining_.logged_wait = {};
+  readiness_ = {};
+  out.tell(MembershipChanged{membership_});
+  // Of two nodes, the one with the higher number makes the connection. The address is compared
+  // because a new process may have replaced the one that this node is still dialling.
+  for (size_t i = 0; i < membership_.parties(); ++i) {
+    const Member& m = membership_.party(i);
+    if (m.node < options_.self && !connections_.is_connected(m.node) &&
+        !connections_.is_dialling(m.node, m.address)) {
+      connections_.dial(m.node, m.address, now, out);
+    }
+  }
+  if (leader() == options_.self) {
+    if (!coordinator_) coordinator_.emplace(options_);
+    coordinator_->lead(membership_, elapsed, now, out);
+  } else {
+    coordinator_.reset();
+  }
+  for (Envelope& message : std::exchange(future_messages_, {})) on_message(message, now, out);
+  if (leave_request_) send_leave_request(out);
+  if (phase_ == Phase::over) return;
+  send_ready_if_due(out);
+  review_links(now, out);
+}
+
+// A node is ready when it is connected to all others, has its data, and has its state in place.
+void ClusterStateMachine::send_ready_if_due(Outbox& out) {
+  for (size_t i = 0; i < membership_.parties(); ++i) {
+    const NodeId node = membership_.party(i).node;
+    if (node != options_.self && !connections_.is_connected(node)) return;
+  }
+  if (!std::exchange(readiness_.connected, true)) out.tell(Connected{});
+  const bool has_state = readiness_.state_machines >= options_.state_machines;
+  if (readiness_.sent || status_.is_loading() || !has_state) return;
+  readiness_.sent = true;
+  readiness_.message.progress_log = calls_.log();
+  readiness_.message.blocks_again = calls_.unfinished_blocks();
+  readiness_.message.data = data_;
+  out.send(leader(), Kind::ready, readiness_.message.encode());
+}
+
+// If leaving nodes are still needed, Start comes a second time when they may go.
+void ClusterStateMachine::start(const Start& start, Outbox& out) {
+  const bool leaves = membership_.leaves(options_.self);
+  if (!start.needs_leavers) {
+    if (leaves) return end_after_leaving(out);
+    for (const Member& m : std::exchange(membership_.leaving, {})) {
+      link_monitor_.links().forget(m.node);
+      connections_.stop_dialling(m.node);
+      detector_.forget(m.node);
+    }
+  }
+  if (std::exchange(phase_, Phase::running) == Phase::running) return;
+  if (leaves) return calls_.discard_log();
+  workers_run_ = true;
+  calls_.start_work(start.progress_log);
+  if (coordinates()) coordinator_->work_has_begun();
+  out.tell(JobStarted{});
+}
+
+void ClusterStateMachine::on_stored(const Membership& membership, Instant now, Outbox& out) {
+  store_.on_answer(out);
+  if (membership.over() && (phase_ != Phase::joining || store_.has_seen_membership())) {
+    const std::string what =
+        membership.finished ? "the job has ended" : "the job was stopped early";
+    return end_with({.ok = true,
+                     .reason = what + " while " + name_of(options_.self) + " was away",
+                     .early = !membership.finished,
+                     .left = true},
+                    out);
+  }
+  if (phase_ != Phase::joining) {
+    // The membership of another run with the same name must not be overwritten.
+    const bool is_ours = membership.parties() == 0 || membership_.meets(membership);
+    const bool is_older = membership.generation < membership_.generation;
+    store_.set_belongs_to_other_run(!is_ours && is_older);
+    if (is_ours && is_older) restore_membership(membership.generation, out);
+    return on_membership(membership, now, out);
+  }
+  if (membership.generation == Generation{0} || membership.over()) {
+    if (!store_.has_seen_membership()) return form_first_membership(now, out);
+    return store_.on_membership_absent(now);  // running nodes may be about to store it again
+  }
+  store_.on_membership_present();
+  if (membership.rank_of(options_.self) && membership.has(options_.self, options_.instance)) {
+    return on_membership(membership, now, out);  // this node has been admitted
+  }
+  coordinator_.reset();
+  // If an earlier process of this node is the leader, its successor will admit this one.
+  const Member& first = membership.members[0];
+  if (first.node != options_.self) join_through(first.node, first.address, now, out);
+}
+
+// The store has no membership, so the nodes that are present form one, led by node 0.
+void ClusterStateMachine::form_first_membership(Instant now, Outbox& out) {
+  store_.clear_absence();
+  if (options_.self == NodeId{0} && !coordinator_) coordinator_.emplace(options_);
+  join_through(NodeId{0}, options_.rendezvous, now, out);
+}
+
+// The store has lost the membership, or has gone back to the older generation `stored`. The leader
+// stores it again; if the leader has failed, any node does.
+void ClusterStateMachine::restore_membership(Generation stored, Outbox& out) {
+  Membership restored = next_membership_ ? *next_membership_ : membership_;
+  const NodeId first = restored.members[0].node;
+  const bool leads = first == options_.self;
+  if (!leads && !coordinates() && !link_monitor_.links().loss_of(first)) return;
+  out.say(leads ? Level::warning : Level::debug,
+          "the membership store has lost the view: storing it again");
+  restored.generation =
+      store_.next_restore_generation(options_.self, most_nodes(options_), restored.generation);
+  restored.begun = restored.begun || calls_.knows_of_work();
+  out.proposals.push_back({stored, std::move(restored)});
+}
+
+}  // namespace hemiola

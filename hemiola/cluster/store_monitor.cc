@@ -1,0 +1,54 @@
+#include "hemiola/cluster/store_monitor.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace hemiola {
+namespace {
+
+// More than the number of memberships that can have been stored and lost before a node saw them.
+constexpr uint32_t kGenerationsToSkip = 1000;
+constexpr Duration kWaitForRestore = seconds(3);
+
+}  // namespace
+
+void StoreMonitor::on_unreachable(const std::string& why, Instant now, Outbox& out) {
+  if (unreachable_since_) return;
+  unreachable_since_ = now;
+  out.say(Level::warning, "the membership store does not answer (" + why +
+                              "): training continues, but no node can join or leave");
+}
+
+void StoreMonitor::on_answer(Outbox& out) {
+  if (std::exchange(unreachable_since_, std::nullopt)) {
+    out.say(Level::info, "the membership store answers again");
+  }
+}
+
+void StoreMonitor::discount(Duration suspended, Instant now) {
+  if (unreachable_since_) unreachable_since_ = std::min(now, *unreachable_since_ + suspended);
+}
+
+void StoreMonitor::on_membership_present() {
+  has_seen_membership_ = true;
+  absent_since_.reset();
+}
+
+void StoreMonitor::on_membership_absent(Instant now) {
+  if (!absent_since_) absent_since_ = now;
+}
+
+bool StoreMonitor::is_membership_gone(Instant now) const {
+  return absent_since_ && now - *absent_since_ >= kWaitForRestore;
+}
+
+// The multiples of kGenerationsToSkip belong to the nodes in turn.
+Generation StoreMonitor::next_restore_generation(NodeId self, uint32_t most_nodes,
+                                                 Generation last) {
+  uint32_t turn = std::max(last, last_restored_).value / kGenerationsToSkip + 1;
+  while (turn % most_nodes != self.value % most_nodes) ++turn;
+  last_restored_ = Generation{turn * kGenerationsToSkip};
+  return last_restored_;
+}
+
+}  // namespace hemiola

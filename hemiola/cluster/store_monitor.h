@@ -1,0 +1,47 @@
+// What one node knows about the condition of the membership store.
+//
+// The store may stop answering, may lose the membership (for example when etcd restarts without its
+// data), or may be taken over by another run with the same name. Training continues in all three
+// cases, but the cluster state machine must know about them before it changes the membership.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "hemiola/core/state_machine.h"
+
+namespace hemiola {
+
+class StoreMonitor {
+ public:
+  // Both log the change, if it is one.
+  void on_unreachable(const std::string& why, Instant now, Outbox& out);
+  void on_answer(Outbox& out);
+  const std::optional<Instant>& unreachable_since() const { return unreachable_since_; }
+  // This node itself was suspended for so long, which does not count against the store.
+  void discount(Duration suspended, Instant now);
+
+  // While this node joins: the store shows a membership, or shows none.
+  void on_membership_present();
+  void on_membership_absent(Instant now);
+  bool has_seen_membership() const { return has_seen_membership_; }
+  // True if the membership has been absent for longer than running nodes need to store it again.
+  bool is_membership_gone(Instant now) const;
+  void clear_absence() { absent_since_.reset(); }
+
+  bool belongs_to_other_run() const { return belongs_to_other_run_; }
+  void set_belongs_to_other_run(bool other) { belongs_to_other_run_ = other; }
+
+  // Chooses the generation under which node `self` stores a lost membership again. It is larger
+  // than any that may have followed `last` unnoticed, and no other node chooses the same one.
+  Generation next_restore_generation(NodeId self, uint32_t most_nodes, Generation last);
+
+ private:
+  std::optional<Instant> unreachable_since_;
+  bool has_seen_membership_ = false;
+  std::optional<Instant> absent_since_;
+  bool belongs_to_other_run_ = false;
+  Generation last_restored_;
+};
+
+}  // namespace hemiola

@@ -1,0 +1,172 @@
+#include "hemiola/cluster/work_coordinator.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "hemiola/cluster/why.h"
+
+namespace hemiola {
+namespace {
+
+// Heartbeats mention only waits that have lasted this long.
+constexpr Duration kShortestReportedWait = seconds(1);
+// A scheduler is kept between passes, because it remembers which rows each node had. A program
+// whose plan differs in every pass must not accumulate schedulers, though.
+constexpr size_t kMostSchedulers = 16;
+
+}  // namespace
+
+Duration WorkCoordinator::elapsed(Instant now) const {
+  return running_since_ ? elapsed_before_ + (now - *running_since_) : elapsed_before_;
+}
+
+void WorkCoordinator::set_clock(Duration elapsed, std::optional<Instant> running_since) {
+  elapsed_before_ = elapsed;
+  running_since_ = running_since;
+}
+
+void WorkCoordinator::on_membership_changed(Instant now) {
+  log_ = log_at_start_ = {};
+  if (!interrupted_since_) interrupted_since_ = now;
+  unfinished_reported_ = 0;
+  unfinished_assigned_ = std::max<uint64_t>(unfinished_assigned_, assigned_.size());
+  rows_recovered_ = {};
+  schedulers_.clear();
+  recent_plans_.clear();
+  planned_pass_.reset();
+  waiting_for_plan_.clear();
+  assigned_.clear();
+  paused_ = false;
+  reducer_ = Reducer(membership_.workers());
+  pass_was_cut_ = false;
+  restart_points_.clear();
+  finished_.clear();
+}
+
+void WorkCoordinator::on_ready(const Ready& ready) {
+  log_.merge(ready.progress_log);
+  unfinished_reported_ += ready.blocks_again;
+  rows_recovered_ += ready.rows;
+}
+
+void WorkCoordinator::start(Instant now) {
+  // A new leader may not know how long the job has run.
+  if (!running_since_ || elapsed(now) < log_.elapsed()) set_clock(log_.elapsed(), now);
+  if (log_.history().empty()) log_.history().resumed_at = elapsed(now);
+  log_at_start_ = options_.sabotage == ClusterSabotage::assigns_again ? ProgressLog{} : log_;
+  // A leader that assigned the blocks itself also knows those of the nodes that have failed.
+  log_.history().begun(membership_, (now - *interrupted_since_).seconds(),
+                       std::max(unfinished_reported_, unfinished_assigned_), rows_recovered_);
+  interrupted_since_.reset();
+  unfinished_assigned_ = 0;
+}
+
+std::string WorkCoordinator::on_plan(uint32_t pass, std::shared_ptr<const BlockPlan> plan,
+                                     Outbox& out) {
+  if (knows_plan_of(pass)) return {};
+  planned_pass_ = pass;
+  const uint64_t hash = hash_of(*plan);
+  const uint32_t workers_per_node = membership_.members.front().workers;
+  schedulers_.try_emplace(hash, std::move(plan), membership_.workers(), workers_per_node,
+                          log_at_start_);
+  std::erase(recent_plans_, hash);
+  recent_plans_.push_back(hash);
+  if (recent_plans_.size() > kMostSchedulers) {
+    schedulers_.erase(recent_plans_.front());
+    recent_plans_.pop_front();
+  }
+  for (const WantBlock& want : std::exchange(waiting_for_plan_, {})) {
+    if (std::string error = on_want_block(want, out); !error.empty()) return error;
+  }
+  return {};
+}
+
+std::string WorkCoordinator::on_want_block(const WantBlock& want, Outbox& out) {
+  if (stopping_ || paused_) {
+    refuse_block(want, out);
+    return {};
+  }
+  if (!knows_plan_of(want.pass)) {
+    waiting_for_plan_.push_back(want);
+    return {};
+  }
+  const NodeId node = node_of(want.worker, membership_);
+  const auto blocks = static_cast<uint32_t>(scheduler().plan().blocks.size());
+  if (want.pass == *planned_pass_ &&
+      (want.blocks != blocks || want.plan_hash != scheduler().plan_hash())) {
+    return fmt::format(
+        "{} cuts the training data into {} blocks and {} into {}{}: are the data files the same?",
+        name_of(node), want.blocks, name_of(options_.self), blocks,
+        want.blocks == blocks ? " others" : "");
+  }
+  const auto given = scheduler().several(want.worker, want.pass, want.seed, want.holds, want.most);
+  assigned_.insert(given.begin(), given.end());
+  out.send(node, Kind::give_block, GiveBlock{want.worker, want.pass, given}.encode());
+  return {};
+}
+
+void WorkCoordinator::refuse_block(const WantBlock& want, Outbox& out) {
+  const bool cut = !knows_plan_of(want.pass) || scheduler().any_left(want.pass);
+  out.send(node_of(want.worker, membership_), Kind::give_block,
+           GiveBlock{want.worker, want.pass, {}, cut}.encode());
+}
+
+void WorkCoordinator::stop(Outbox& out) {
+  stopping_ = true;
+  for (const WantBlock& want : std::exchange(waiting_for_plan_, {})) refuse_block(want, out);
+}
+
+void WorkCoordinator::on_blocks_done(const BlocksDone& done) {
+  for (const BlockDone& block : done.blocks) {
+    log_.add(done.pass, block);
+    assigned_.erase(block.block);
+  }
+}
+
+std::string WorkCoordinator::on_reduce_part(ReducePart part, Instant now, Outbox& out) {
+  pass_was_cut_ = pass_was_cut_ || part.cut;
+  if (part.worker == WorkerId{0}) restart_points_ = std::move(part.restart_points);
+  Reducer::Result result = reducer_.add(part.worker, part.round, std::move(part.values), now);
+  if (!result.sum) return result.error;
+  ReduceSum sum{part.round, part.closes, {}, stopping_};
+  if (part.closes) paused_ = false;
+  if (std::exchange(pass_was_cut_, false)) sum.closes.reset();
+  if (sum.closes && *sum.closes == log_.pass()) {
+    sum.totals = log_.close(std::move(*result.sum), elapsed(now).seconds(),
+                            std::exchange(restart_points_, {}));
+  } else {
+    sum.totals.reduced = std::move(*result.sum);
+  }
+  const Bytes body = sum.encode();
+  for (const Member& m : membership_.members) out.send(m.node, Kind::reduce_sum, body);
+  return {};
+}
+
+bool WorkCoordinator::on_finished(WorkerId worker, Instant now) {
+  if (finished_.empty()) first_finished_ = now;
+  finished_.insert(worker);
+  return finished_.size() >= membership_.workers();
+}
+
+void WorkCoordinator::describe_waits(Heartbeat& heartbeat, Instant now) const {
+  if (!waiting_for_plan_.empty()) {
+    heartbeat.blocks_wait_for =
+        name_of(options_.self) + ", which has not yet cut the training data into blocks";
+  }
+  const auto reduce = reducer_.waiting();
+  if (reduce && now - reduce->since >= kShortestReportedWait) {
+    heartbeat.reduce_waits_for =
+        fmt::format("reduce {} of {}", reduce->round, names_of(reduce->missing, membership_));
+  }
+  if (!finished_.empty() && now - first_finished_ >= kShortestReportedWait) {
+    std::vector<WorkerId> missing;
+    for (uint32_t w = 0; w < membership_.workers(); ++w) {
+      if (!finished_.contains(WorkerId{w})) missing.push_back(WorkerId{w});
+    }
+    heartbeat.finish_waits_for = names_of(missing, membership_) + " to finish";
+  }
+}
+
+}  // namespace hemiola

@@ -1,0 +1,100 @@
+// The leader's part in the work itself: it assigns blocks to workers, computes their sums, closes
+// passes, notices when all workers have finished, and measures how long the job has run.
+//
+// Its state is rebuilt under every membership from the progress logs in the members' Ready
+// messages, so a new leader needs nothing from the old one. It never ends the job: it returns
+// errors to the Coordinator, which does.
+#pragma once
+
+#include <deque>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "hemiola/cluster/block_scheduler.h"
+#include "hemiola/cluster/messages.h"
+#include "hemiola/cluster/options.h"
+#include "hemiola/cluster/reducer.h"
+#include "hemiola/core/state_machine.h"
+
+namespace hemiola {
+
+class WorkCoordinator {
+ public:
+  // Both arguments must outlive this. `membership` is always the coordinator's current one.
+  WorkCoordinator(const ClusterOptions& options, const Membership& membership)
+      : options_(options), membership_(membership) {}
+
+  const ProgressLog& log() const { return log_; }
+  // Summed over the Ready messages under the current membership.
+  const RowsRecovered& rows_recovered() const { return rows_recovered_; }
+
+  // How long the job has run.
+  Duration elapsed(Instant now) const;
+  // `running_since`: when the job had run for `elapsed`; nullopt if the clock does not run yet.
+  void set_clock(Duration elapsed, std::optional<Instant> running_since);
+
+  // Work under a membership begins with these three steps.
+  void on_membership_changed(Instant now);
+  void on_ready(const Ready& ready);
+  void start(Instant now);
+
+  // These return an error that must end the job, or an empty string.
+  [[nodiscard]] std::string on_plan(uint32_t pass, std::shared_ptr<const BlockPlan> plan,
+                                    Outbox& out);
+  [[nodiscard]] std::string on_want_block(const WantBlock& want, Outbox& out);
+  [[nodiscard]] std::string on_reduce_part(ReducePart part, Instant now, Outbox& out);
+
+  void on_blocks_done(const BlocksDone& done);
+  // Returns true once all workers have finished.
+  bool on_finished(WorkerId worker, Instant now);
+
+  // Assigns no blocks until the next sum that tries to close a pass.
+  void pause() { paused_ = true; }
+  // Assigns no more blocks, under this membership or a later one, so that the workers finish.
+  void stop(Outbox& out);
+
+  // Adds to the leader's heartbeat what workers have been waiting for.
+  void describe_waits(Heartbeat& heartbeat, Instant now) const;
+
+ private:
+  BlockScheduler& scheduler() { return schedulers_.at(recent_plans_.back()); }
+  bool knows_plan_of(uint32_t pass) const { return planned_pass_ && *planned_pass_ >= pass; }
+  void refuse_block(const WantBlock& want, Outbox& out);
+
+  const ClusterOptions& options_;
+  const Membership& membership_;
+
+  Duration elapsed_before_;  // how long the job had run at running_since_
+  std::optional<Instant> running_since_;
+
+  ProgressLog log_;
+  ProgressLog log_at_start_;  // what was done when work began under this membership
+
+  // For the history, about the latest change of the membership:
+  std::optional<Instant> interrupted_since_;
+  uint64_t unfinished_reported_ = 0;  // blocks that must be repeated, according to the members
+  uint64_t unfinished_assigned_ = 0;  // the same, according to this leader's own records
+  RowsRecovered rows_recovered_;
+
+  std::map<uint64_t, BlockScheduler> schedulers_;  // by hash of the plan
+  std::deque<uint64_t> recent_plans_;              // their hashes; the current one is the last
+  std::optional<uint32_t> planned_pass_;           // the latest pass of this node's workers
+  std::vector<WantBlock> waiting_for_plan_;
+  std::set<uint32_t> assigned_;  // blocks that are assigned and not yet finished
+  bool paused_ = false;
+  bool stopping_ = false;
+
+  Reducer reducer_{0};
+  // Of the current sum:
+  bool pass_was_cut_ = false;                 // a worker was refused a block, so no pass closes
+  std::vector<RestartPoint> restart_points_;  // from worker 0
+
+  std::set<WorkerId> finished_;
+  Instant first_finished_;
+};
+
+}  // namespace hemiola

@@ -1,0 +1,184 @@
+#include "hemiola/cluster/worker_calls.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "hemiola/cluster/block_scheduler.h"
+#include "hemiola/cluster/why.h"
+#include "hemiola/core/check.h"
+
+namespace hemiola {
+
+void WorkerCalls::resume_from(ProgressLog log) {
+  resumed_log_ = std::move(log);
+  if (!membership_.begun) log_ = resumed_log_;
+}
+
+void WorkerCalls::on_membership_changed() {
+  // If the first leader failed before the job counted as begun, any work so far is discarded.
+  if (!membership_.begun) {
+    log_ = resumed_log_;
+    unfinished_blocks_.clear();
+  }
+  pending_.clear();
+  fixed_shares_.clear();
+}
+
+void WorkerCalls::start_work(const ProgressLog& log) {
+  unfinished_blocks_.clear();
+  log_at_start_ = log;
+  // Merged, because nodes that started earlier may already have reported finished blocks.
+  log_.merge(log);
+}
+
+void WorkerCalls::discard_log() {
+  unfinished_blocks_.clear();
+  log_ = {};
+}
+
+void WorkerCalls::on_job_over(bool ok, Outbox& out) {
+  for (const PendingCall& pending : pending_) {
+    if (ok && pending.call->op == ClusterOp::finish) out.complete(*pending.call);
+  }
+  pending_.clear();
+}
+
+// The second member is informed too, so that no block is repeated if the leader fails.
+void WorkerCalls::report_done(uint32_t pass, std::vector<BlockDone>& done, Outbox& out) {
+  if (done.empty()) return;
+  const BlocksDone message{pass, std::exchange(done, {})};
+  const Bytes body = message.encode();
+  for (size_t rank = 0; rank < membership_.nodes() && rank < 2; ++rank) {
+    out.send(membership_.members[rank].node, Kind::blocks_done, body);
+  }
+  for (const BlockDone& block : message.blocks) {
+    log_.add(pass, block);
+    unfinished_blocks_.erase(block.block);
+  }
+}
+
+void WorkerCalls::request_blocks(NextBlock& call, Instant now, Outbox& out) {
+  HEMIOLA_CHECK(call.plan);
+  call.blocks.clear();
+  call.cut = false;
+  report_done(call.pass, call.done, out);
+  if (plan_ != call.plan) {
+    plan_ = call.plan;
+    plan_hash_ = hash_of(*plan_);
+  }
+  pending_.push_back({&call, now});
+  const auto blocks = static_cast<uint32_t>(plan_->blocks.size());
+  const WantBlock want{call.worker, call.pass,  call.seed, blocks,
+                       plan_hash_,  call.holds, call.most};
+  out.send(leader(), Kind::want_block, want.encode());
+}
+
+void WorkerCalls::take_fixed_block(NextBlock& call, bool job_is_stopping, Outbox& out) {
+  HEMIOLA_CHECK(call.plan);
+  call.blocks.clear();
+  call.cut = false;
+  report_done(call.pass, call.done, out);
+  const auto blocks = static_cast<uint32_t>(call.plan->blocks.size());
+  const auto [found, is_first] = fixed_shares_.try_emplace(call.worker);
+  FixedShare& share = found->second;
+  if (is_first || share.pass != call.pass) {
+    share = {call.pass, 0,
+             fixed_share(blocks, call.seed, call.pass, call.worker, membership_.workers(),
+                         call.plan->in_order, log_at_start_)};
+  }
+  if (share.next < share.blocks.size()) {
+    call.cut = job_is_stopping;
+    if (!call.cut) call.blocks = {share.blocks[share.next++]};
+    unfinished_blocks_.insert(call.blocks.begin(), call.blocks.end());
+  }
+  out.complete(call);
+}
+
+void WorkerCalls::reduce(Reduce& call, Instant now, Outbox& out) {
+  if (call.closes) report_done(*call.closes, call.done, out);
+  pending_.push_back({&call, now});
+  ReducePart part{call.worker, call.round, call.closes, call.values, call.cut, {}};
+  if (call.closes && call.worker == WorkerId{0}) part.restart_points = call.restart_points;
+  out.send(leader(), Kind::reduce_part, part.encode());
+}
+
+void WorkerCalls::finish(ClusterCall& call, Instant now, Outbox& out) {
+  pending_.push_back({&call, now});
+  out.send(leader(), Kind::finished, Finished{call.worker}.encode());
+}
+
+void WorkerCalls::on_blocks_done(const BlocksDone& done) {
+  for (const BlockDone& block : done.blocks) log_.add(done.pass, block);
+}
+
+void WorkerCalls::on_give_block(const GiveBlock& give, Outbox& out) {
+  const auto request = std::ranges::find_if(pending_, [&](const PendingCall& pending) {
+    return pending.call->op == ClusterOp::next_block && pending.call->worker == give.worker;
+  });
+  if (request == pending_.end()) return;
+  auto& call = static_cast<NextBlock&>(*request->call);
+  call.blocks = give.blocks;
+  call.cut = give.cut;
+  unfinished_blocks_.insert(give.blocks.begin(), give.blocks.end());
+  pending_.erase(request);
+  out.complete(call);
+}
+
+void WorkerCalls::on_reduce_sum(const ReduceSum& sum, Outbox& out) {
+  if (sum.closes) log_.close(*sum.closes, sum.totals);
+  std::erase_if(pending_, [&](const PendingCall& pending) {
+    if (pending.call->op != ClusterOp::reduce) return false;
+    auto& call = static_cast<Reduce&>(*pending.call);
+    if (call.round != sum.round) return false;
+    call.values = sum.totals.reduced;
+    call.totals = sum.totals;
+    call.closes = sum.closes;
+    call.winds_up = sum.winds_up;
+    out.complete(call);
+    return true;
+  });
+}
+
+// Workers that wait for the same thing share one line.
+void WorkerCalls::log_long_waits(const Heartbeat& leader_status, Instant now, Outbox& out) {
+  std::set<std::string> logged;
+  for (const PendingCall& pending : pending_) {
+    if (pending.logged) logged.insert(describe_wait(*pending.call, leader_status));
+  }
+  for (PendingCall& pending : pending_) {
+    if (pending.logged || now - pending.since < options_.say_wait) continue;
+    pending.logged = true;
+    const std::string awaited = describe_wait(*pending.call, leader_status);
+    if (!logged.insert(awaited).second) continue;
+    out.say(Level::warning,
+            fmt::format("waiting {} for {}", text_of(now - pending.since), awaited));
+  }
+}
+
+std::string WorkerCalls::describe_wait(const ClusterCall& call,
+                                       const Heartbeat& leader_status) const {
+  std::string awaited;
+  std::string subject;
+  switch (call.op) {
+    case ClusterOp::next_block:
+      awaited = leader_status.blocks_wait_for;
+      subject = "a block";
+      break;
+    case ClusterOp::reduce:
+      awaited = leader_status.reduce_waits_for;
+      subject = fmt::format("reduce {}", static_cast<const Reduce&>(call).round);
+      break;
+    case ClusterOp::finish:
+      awaited = leader_status.finish_waits_for;
+      subject = "the others to finish";
+      break;
+    case ClusterOp::begin:
+    case ClusterOp::fail:
+      break;
+  }
+  return awaited.empty() ? name_of(leader()) + " to answer about " + subject : awaited;
+}
+
+}  // namespace hemiola

@@ -1,0 +1,90 @@
+// Serves the calls of one node's workers (calls.h), and keeps the node's copy of the progress log.
+//
+// Most calls become a message to the leader and stay pending until its answer arrives. The log is
+// kept up to date from the blocks that workers finish and from the totals that the leader sends.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "hemiola/cluster/calls.h"
+#include "hemiola/cluster/messages.h"
+#include "hemiola/cluster/options.h"
+#include "hemiola/cluster/progress_log.h"
+#include "hemiola/core/state_machine.h"
+
+namespace hemiola {
+
+class WorkerCalls {
+ public:
+  // Both arguments must outlive this. `membership` is always the node's current one.
+  WorkerCalls(const ClusterOptions& options, const Membership& membership)
+      : options_(options), membership_(membership) {}
+
+  const ProgressLog& log() const { return log_; }
+  // True if this node has worked in this job, or has heard from a node that has.
+  bool knows_of_work() const { return !log_.history().empty(); }
+  // How many blocks the workers had received but not finished when they last worked.
+  size_t unfinished_blocks() const { return unfinished_blocks_.size(); }
+
+  void resume_from(ProgressLog log);
+  // Call this after the membership has been replaced.
+  void on_membership_changed();
+  // The workers start under the current membership, from the leader's log.
+  void start_work(const ProgressLog& log);
+  // The node is leaving. Its log would fall behind, so the job must not be continued from it.
+  void discard_log();
+  // Forgets the pending calls without completing them.
+  void drop_pending() { pending_.clear(); }
+  // Completes the pending Finish calls if the job has succeeded, and forgets all others.
+  void on_job_over(bool ok, Outbox& out);
+
+  // Calls of workers. REQUIRES: start_work() was called under the current membership.
+  void request_blocks(NextBlock& call, Instant now, Outbox& out);
+  void take_fixed_block(NextBlock& call, bool job_is_stopping, Outbox& out);
+  void reduce(Reduce& call, Instant now, Outbox& out);
+  void finish(ClusterCall& call, Instant now, Outbox& out);
+
+  // Messages from other nodes.
+  void on_blocks_done(const BlocksDone& done);
+  void on_give_block(const GiveBlock& give, Outbox& out);
+  void on_reduce_sum(const ReduceSum& sum, Outbox& out);
+
+  // Logs what workers have been waiting for, according to the leader's latest heartbeat.
+  void log_long_waits(const Heartbeat& leader_status, Instant now, Outbox& out);
+
+ private:
+  struct PendingCall {
+    ClusterCall* call = nullptr;
+    Instant since;
+    bool logged = false;
+  };
+  // How far a worker has come in its fixed share of a pass.
+  struct FixedShare {
+    uint32_t pass = 0;
+    size_t next = 0;
+    std::vector<uint32_t> blocks;
+  };
+
+  NodeId leader() const { return membership_.members[0].node; }
+  void report_done(uint32_t pass, std::vector<BlockDone>& done, Outbox& out);
+  std::string describe_wait(const ClusterCall& call, const Heartbeat& leader_status) const;
+
+  const ClusterOptions& options_;
+  const Membership& membership_;
+
+  ProgressLog log_;
+  ProgressLog resumed_log_;   // what was done before the job was resumed
+  ProgressLog log_at_start_;  // what was done when work began under this membership
+  std::set<uint32_t> unfinished_blocks_;
+
+  std::vector<PendingCall> pending_;  // in order of posting
+  std::map<WorkerId, FixedShare> fixed_shares_;
+  std::shared_ptr<const BlockPlan> plan_;  // the latest one, kept so that it is hashed only once
+  uint64_t plan_hash_ = 0;
+};
+
+}  // namespace hemiola
