@@ -107,6 +107,46 @@ TEST(ClusterStateMachine, A_finished_worker_does_not_end_the_job_of_the_others) 
   EXPECT_TRUE(h.over(1) && h.over(1)->ok);
 }
 
+TEST(ClusterStateMachine, Restart_points_of_worker_0_reach_every_log_unless_the_pass_is_cut) {
+  Harness h(2, 1);
+  h.start_all();
+  h.deliver_all();
+  for (uint32_t round = 0; round < 2; ++round) {
+    for (uint32_t w = 0; w < 2; ++w) {
+      auto reduce = std::make_shared<Reduce>();
+      reduce->round = round;
+      reduce->closes = 0;
+      reduce->cut = round == 0 && w == 1;
+      reduce->restart_points = {{3, 0, "of worker " + std::to_string(w), "record"}};
+      h.post(reduce, WorkerId{w});
+    }
+    h.deliver_all();
+  }
+  for (uint32_t w = 0; w < 2; ++w) {
+    const auto begin = std::make_shared<Begin>();
+    h.post(begin, WorkerId{w});
+    EXPECT_EQ(begin->log.pass(), 1u);
+    EXPECT_EQ(begin->log.restart_points().at(3), (RestartPoint{3, 0, "of worker 0", "record"}));
+  }
+}
+
+TEST(ClusterStateMachine, A_job_resumes_from_the_log_that_comes_with_the_data) {
+  ClusterOptions options;
+  options.reads = true;
+  NodeCore core(NodeId{0});
+  core.add(StateMachineId::cluster, std::make_unique<ClusterStateMachine>(options));
+  Outbox out;
+  core.on(TimerFired{StateMachineId::cluster, 0}, {}, out);
+  auto log = std::make_shared<ProgressLog>();
+  log->close({}, 5);
+  core.on(Prepared{.resumed = log}, {}, out);
+  Begin begin;
+  begin.worker = WorkerId{0};
+  core.on(CallPosted{&begin}, {}, out);
+  EXPECT_EQ(begin.log.pass(), 1u);
+  EXPECT_EQ(begin.elapsed, seconds(5));
+}
+
 // Whatever a peer sends, at worst a node ends with a reason.
 TEST(ClusterStateMachine, Random_messages_never_break_a_node) {
   constexpr Kind kKinds[] = {Kind::join,
