@@ -283,8 +283,8 @@ void finish(Command& command, const Raw& raw) {
 
 std::optional<std::string> unknown_command(std::string_view word) {
   static constexpr std::string_view kCommands[] = {
-      "train", "run",    "tune",    "join",    "leave", "sim",  "calibrate", "options",
-      "data",  "export", "predict", "inspect", "runs",  "node", "keep-views"};
+      "train", "run",    "tune",    "join",    "leave", "sim",  "calibrate",       "options",
+      "data",  "export", "predict", "inspect", "runs",  "node", "membership-store"};
   if (word.starts_with("-") ||
       std::find(std::begin(kCommands), std::end(kCommands), word) != std::end(kCommands)) {
     return std::nullopt;
@@ -374,6 +374,21 @@ std::optional<Stop> check_target(Command& command) {
   return std::nullopt;
 }
 
+Verb verb_named(std::string_view name) {
+  static constexpr std::pair<std::string_view, Verb> kVerbs[] = {
+      {"train", Verb::train},         {"run", Verb::run},
+      {"tune", Verb::tune},           {"join", Verb::join},
+      {"leave", Verb::leave},         {"sim", Verb::sim},
+      {"calibrate", Verb::calibrate}, {"options", Verb::options},
+      {"data", Verb::data},           {"export", Verb::export_model},
+      {"predict", Verb::predict},     {"inspect", Verb::inspect},
+      {"runs", Verb::runs},           {"membership-store", Verb::serve_membership}};
+  for (const auto& [known, verb] : kVerbs) {
+    if (known == name) return verb;
+  }
+  return Verb::node;
+}
+
 // Turns an exception of CLI11 into the help text that was requested, or into a usage error.
 Stop stop_with(const CLI::App& app, const CLI::ParseError& error) {
   std::ostringstream out, wrong;
@@ -409,7 +424,7 @@ std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv
       app.add_subcommand("inspect", "verify and describe a run's checkpoints and model");
   CLI::App* listed = app.add_subcommand("runs", "list all runs, or delete some");
   CLI::App* node = app.add_subcommand("node", "")->group("");
-  CLI::App* serve_membership = app.add_subcommand("keep-views", "")->group("");
+  CLI::App* serve_membership = app.add_subcommand("membership-store", "")->group("");
   for (CLI::App* a : {train, tune, sim, calibrate}) add_run_options(*a, command, raw);
   add_out(*train, command, "runs/NAME/7, the next number");
   add_out(*sim, command, "runs/NAME/sim/7, the next number");
@@ -442,21 +457,7 @@ std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv
   } catch (const CLI::ParseError& error) {
     return stop_with(app, error);
   }
-  command.verb = train->parsed()              ? Verb::train
-                 : tune->parsed()             ? Verb::tune
-                 : join->parsed()             ? Verb::join
-                 : leave->parsed()            ? Verb::leave
-                 : sim->parsed()              ? Verb::sim
-                 : calibrate->parsed()        ? Verb::calibrate
-                 : options->parsed()          ? Verb::options
-                 : data->parsed()             ? Verb::data
-                 : exported->parsed()         ? Verb::export_model
-                 : predicted->parsed()        ? Verb::predict
-                 : inspected->parsed()        ? Verb::inspect
-                 : listed->parsed()           ? Verb::runs
-                 : serve_membership->parsed() ? Verb::serve_membership
-                                              : Verb::node;
-  if (run->parsed()) command.verb = Verb::run;
+  command.verb = verb_named(app.get_subcommands().front()->get_name());
   if (node->parsed() && !command.launching.command.empty()) command.verb = Verb::remote_wrapper;
   if (const auto stop = check_target(command)) return *stop;
   finish(command, raw);

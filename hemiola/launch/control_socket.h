@@ -1,5 +1,9 @@
-// Where the launcher of a running job can be asked for more or fewer nodes: a socket that only its
-// user can reach. The file `launcher` in the run's folder holds its path.
+// How `hemiola join` and `hemiola leave` reach the supervisor of a running job.
+//
+// The supervisor listens on a Unix socket in its private folder, so only its user can connect, and
+// writes the socket's path into the file `launcher` in the run's folder. A client reads that file,
+// sends one request and gets one response. This socket is separate from the control connections
+// between the supervisor and its nodes (node_order.h).
 #pragma once
 
 #include <functional>
@@ -13,21 +17,22 @@ namespace hemiola {
 
 class ControlSocket {
  public:
-  // Throws Error. The destructor removes the socket and the file.
+  // Listens at `socket` and writes its path into the run's folder. The destructor removes both.
+  // Throws Error.
   ControlSocket(const std::string& socket, const std::string& run_folder);
   ~ControlSocket();
   ControlSocket(const ControlSocket&) = delete;
   ControlSocket& operator=(const ControlSocket&) = delete;
 
-  int fd() const { return questions_.fd(); }  // readable when a request waits
+  int fd() const { return questions_.fd(); }  // readable when a request is waiting
   void serve(const std::function<ControlResponse(const ControlRequest&)>& answer);
 
  private:
   net::Questions questions_;
-  const std::string note_;
+  const std::string address_file_;
 };
 
-// nullopt: no launcher runs a job with this folder. Throws Error if it does not answer.
+// Returns nothing if no supervisor runs a job in this folder. Throws Error if it does not answer.
 std::optional<ControlResponse> ask_supervisor(const std::string& run_folder,
                                               const ControlRequest& request);
 

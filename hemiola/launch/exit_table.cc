@@ -1,8 +1,9 @@
 #include "hemiola/launch/exit_table.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
-#include <cstdio>
 
 namespace hemiola {
 
@@ -13,8 +14,7 @@ std::string exit_table(std::vector<NodeEnd> ends) {
   using Line = std::array<std::string, 6>;
   std::vector<Line> lines = {{"node", "process", "host", "after", "restarts", "how it ended"}};
   for (const NodeEnd& end : ends) {
-    char after[32];
-    std::snprintf(after, sizeof after, "%.1f s", end.after);
+    const std::string after = fmt::format("{:.1f} s", end.after);
     lines.push_back({std::to_string(end.node), std::to_string(end.process), end.host, after,
                      std::to_string(end.restarts), end.how});
   }

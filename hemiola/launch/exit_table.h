@@ -1,4 +1,5 @@
-// A table for the user that says how the nodes of a job ended.
+// The table that the supervisor prints after a job in which nodes were lost, left or were
+// restarted. It has one line for each process.
 #pragma once
 
 #include <cstdint>
@@ -11,12 +12,12 @@ struct NodeEnd {
   uint32_t node = 0;
   int process = 0;
   std::string host;
-  std::string how;
+  std::string how;        // such as "done" or "signal 9 (Killed)"
   double after = 0;       // seconds since the job was launched
-  uint32_t restarts = 0;  // of this node, until then
+  uint32_t restarts = 0;  // earlier processes of this node
 };
 
-// A headline, and a line for each end in order of nodes and time.
+// A header line and one line per process, sorted by node and then by time.
 std::string exit_table(std::vector<NodeEnd> ends);
 
 }  // namespace hemiola

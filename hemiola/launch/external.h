@@ -1,5 +1,7 @@
-// For a node that Slurm, mpirun, torchrun or Kubernetes has started: where it listens, and what it
-// needs to join the others.
+// Joining a job that an external launcher has started, such as Slurm, mpirun, torchrun or
+// Kubernetes. There is no supervisor to send an order then. Each process knows only its rank and
+// the address of node 0 (find_place() in hemiola/launch.h), and derives the rest of its NodePlace:
+// where to listen, under which name the others can reach it, and the job's secret.
 #pragma once
 
 #include <string>
@@ -11,12 +13,12 @@
 
 namespace hemiola {
 
-// Throws Error if `cluster.rendezvous` or `cluster.secret_file` cannot be right, also for a run
-// that could do without. `launched`: something has told this process which nodes there are.
+// Throws Error if `cluster.rendezvous` or `cluster.secret_file` is invalid, even if this run would
+// not use it. `launched` is true if a launcher or --hosts has determined the set of nodes.
 void check_meeting(const EngineConfig& config, bool launched);
 
-// The secret is in cluster.secret_file. Without it all nodes must be on one machine, and use the
-// secret of the user who runs them. Throws Error.
+// The secret is read from `cluster.secret_file`. Without that setting, all nodes must be on one
+// machine, where they use the secret of their user (secret.h). Throws Error.
 NodePlace external_place(const LaunchPlace& launched, const EngineConfig& config,
                          EventStream& events);
 

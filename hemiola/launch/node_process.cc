@@ -268,9 +268,9 @@ std::string NodeProcess::end_phrase() const {
     return fmt::format("signal {} ({})", signal, ::strsignal(signal));
   }
   if (ended_as(kDoneStatus)) return "done";
-  if (ended_as(kEarlyStatus)) return "ended early, in order";
+  if (ended_as(kEarlyStatus)) return "stopped gracefully";
   if (ended_as(kLeftStatus)) return "left";
-  if (ended_as(kFencedStatus)) return "taken out while it was away";
+  if (ended_as(kFencedStatus)) return "removed while unresponsive";
   if (ended_as(kAloneStatus)) return "failed";
   if (killed() && remote_) return "lost";
   if (!judged_by_exit()) return fmt::format("status {}", status());

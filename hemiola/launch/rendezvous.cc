@@ -1,5 +1,7 @@
 #include "hemiola/launch/rendezvous.h"
 
+#include <fmt/core.h>
+
 #include <sstream>
 #include <vector>
 
@@ -14,9 +16,10 @@ namespace {
 constexpr uint64_t kFirstPort = 20000;
 constexpr uint64_t kPorts = 10000;
 
-class Reading {
+// Reads the variables of one launcher, and names that launcher in errors.
+class VariableReader {
  public:
-  Reading(const Environment& environment, std::string launcher)
+  VariableReader(const Environment& environment, std::string launcher)
       : environment_(environment), launcher_(std::move(launcher)) {}
 
   bool has(const char* name) const { return environment_.contains(name); }
@@ -51,26 +54,26 @@ class Reading {
 };
 
 std::string tcp(const std::string& host, uint64_t port) {
-  return "tcp:" + host + ":" + std::to_string(port);
+  return fmt::format("tcp:{}:{}", host, port);
 }
 
-// Jobs side by side on one host mostly get different ports.
+// Derives a port from a job id, so that concurrent jobs on one host rarely collide.
 uint64_t port_of(uint64_t job) { return kFirstPort + job % kPorts; }
 
-std::string slurm_rendezvous(const Reading& in) {
+std::string slurm_rendezvous(const VariableReader& in) {
   const char* list = in.has("SLURM_STEP_NODELIST") ? "SLURM_STEP_NODELIST" : "SLURM_JOB_NODELIST";
   const uint64_t job = in.number("SLURM_JOB_ID");
   return tcp(first_host(in.text(list)), port_of(job + in.number_or("SLURM_STEP_ID", 0)));
 }
 
-// Where one launcher puts each piece.
+// The environment variables in which one launcher gives the rank, the size and the address.
 struct Launcher {
   const char* name;
   bool (*present)(const Environment&);
   const char* rank;
-  const char* size;                      // nullptr: only the user knows
-  std::vector<const char*> local_ranks;  // the first that is set
-  std::string (*rendezvous)(const Reading&, const LaunchPlace&, const LaunchHints&);
+  const char* size;                      // nullptr: the user must give the size
+  std::vector<const char*> local_ranks;  // the first one that is set counts
+  std::string (*rendezvous)(const VariableReader&, const LaunchPlace&, const LaunchHints&);
 };
 
 bool slurm_here(const Environment& e) { return e.contains("SLURM_PROCID"); }
@@ -91,20 +94,22 @@ bool torchrun_here(const Environment& e) {
 bool kubeflow_here(const Environment& e) {
   return e.contains("PET_NNODES") || e.contains("PET_NODE_RANK");
 }
-// It sets these for every command, so on one machine --nodes is free.
+// SkyPilot sets its variables for every command. On a single machine they are ignored, so that
+// --nodes still works there.
 bool skypilot_here(const Environment& e) {
   return several(e, "SKYPILOT_NUM_NODES",
                  e.contains("SKYPILOT_NODE_RANK") || e.contains("SKYPILOT_NODE_IPS"));
 }
 
 // MPI launchers do not say where rank 0 is, unless Slurm does or all are on one host.
-std::string mpi_rendezvous(const Reading& in, uint32_t on_this_host, uint32_t size, uint64_t port) {
+std::string mpi_rendezvous(const VariableReader& in, uint32_t on_this_host, uint32_t size,
+                           uint64_t port) {
   if (in.has("SLURM_JOB_NODELIST")) return slurm_rendezvous(in);
   if (on_this_host == size) return tcp("127.0.0.1", port);
   in.fail("nothing says where rank 0 is: add --rendezvous tcp:HOST:PORT");
 }
 
-std::string open_mpi_rendezvous(const Reading& in, const LaunchPlace& place,
+std::string open_mpi_rendezvous(const VariableReader& in, const LaunchPlace& place,
                                 const LaunchHints& hints) {
   uint64_t port = hints.port;
   if (in.has("PMIX_NAMESPACE")) {
@@ -115,36 +120,41 @@ std::string open_mpi_rendezvous(const Reading& in, const LaunchPlace& place,
   return mpi_rendezvous(in, in.number_or("OMPI_COMM_WORLD_LOCAL_SIZE", 0), place.size, port);
 }
 
-std::string pmi_rendezvous(const Reading& in, const LaunchPlace& place, const LaunchHints& hints) {
+std::string pmi_rendezvous(const VariableReader& in, const LaunchPlace& place,
+                           const LaunchHints& hints) {
   return mpi_rendezvous(in, in.number_or("MPI_LOCALNRANKS", 0), place.size, hints.port);
 }
 
-std::string torchrun_rendezvous(const Reading& in, const LaunchPlace&, const LaunchHints&) {
+std::string torchrun_rendezvous(const VariableReader& in, const LaunchPlace&, const LaunchHints&) {
   const uint32_t port = in.number("MASTER_PORT");
   if (port == 0 || port > 65535) in.fail("MASTER_PORT is not a port");
   // torchrun's own store often listens on that port: take the next one.
   return tcp(in.text("MASTER_ADDR"), port == 65535 ? port - 1 : port + 1);
 }
 
-std::string kubeflow_rendezvous(const Reading& in, const LaunchPlace&, const LaunchHints& hints) {
+std::string kubeflow_rendezvous(const VariableReader& in, const LaunchPlace&,
+                                const LaunchHints& hints) {
   const uint32_t port = in.number_or("PET_MASTER_PORT", hints.port);
   if (port == 0 || port > 65535) in.fail("PET_MASTER_PORT is not a port");
   return tcp(in.text("PET_MASTER_ADDR"), port);
 }
 
-// An address on each line, by rank.
-std::string skypilot_rendezvous(const Reading& in, const LaunchPlace&, const LaunchHints& hints) {
+// SkyPilot lists one address per line, ordered by rank.
+std::string skypilot_rendezvous(const VariableReader& in, const LaunchPlace&,
+                                const LaunchHints& hints) {
   std::string first;
   std::istringstream(in.text("SKYPILOT_NODE_IPS")) >> first;
   if (first.empty()) in.fail("SKYPILOT_NODE_IPS is empty");
   return tcp(first, hints.port);
 }
 
-std::string kubernetes_rendezvous(const Reading& in, const LaunchPlace&, const LaunchHints&) {
+std::string kubernetes_rendezvous(const VariableReader& in, const LaunchPlace&,
+                                  const LaunchHints&) {
   in.fail("Kubernetes does not say where index 0 is: add --rendezvous tcp:JOB-0.SERVICE:PORT");
 }
 
-std::string slurm_only_rendezvous(const Reading& in, const LaunchPlace&, const LaunchHints&) {
+std::string slurm_only_rendezvous(const VariableReader& in, const LaunchPlace&,
+                                  const LaunchHints&) {
   return slurm_rendezvous(in);
 }
 
@@ -182,8 +192,9 @@ const std::vector<Launcher>& launchers() {
   return all;
 }
 
-// Rank, size and local rank; the address comes later.
-LaunchPlace numbers_of(const Launcher& launcher, const Reading& in, const LaunchHints& hints) {
+// Reads the rank, the size and the local rank, but not the address.
+LaunchPlace numbers_of(const Launcher& launcher, const VariableReader& in,
+                       const LaunchHints& hints) {
   LaunchPlace place{.launcher = launcher.name};
   place.rank = in.number(launcher.rank);
   if (launcher.size) {
@@ -202,23 +213,23 @@ LaunchPlace numbers_of(const Launcher& launcher, const Reading& in, const Launch
   }
   place.later = !launcher.size && place.rank >= place.size && place.rank < hints.most;
   if (place.rank >= place.size && !place.later) {
-    in.fail("rank " + std::to_string(place.rank) + " does not exist among " +
-            std::to_string(place.size) + ": ranks count from 0");
+    in.fail(
+        fmt::format("rank {} does not exist among {}: ranks count from 0", place.rank, place.size));
   }
   return place;
 }
 
-std::string told(const LaunchPlace& p) {
-  return p.launcher + " says rank " + std::to_string(p.rank) + " of " + std::to_string(p.size);
+std::string claim_of(const LaunchPlace& p) {
+  return fmt::format("{} says rank {} of {}", p.launcher, p.rank, p.size);
 }
 
 // Each of these three starts the processes itself, so only one of them can be right.
-bool starts_alone(const Launcher& launcher) {
+bool starts_processes_itself(const Launcher& launcher) {
   return launcher.present == open_mpi_here || launcher.present == pmi_here ||
          launcher.present == torchrun_here;
 }
 
-bool all_on_this_machine(const Launcher& launcher, const Reading& in, uint32_t size) {
+bool all_on_this_machine(const Launcher& launcher, const VariableReader& in, uint32_t size) {
   if (launcher.present == slurm_here) return in.number_or("SLURM_STEP_NUM_NODES", 0) == 1;
   return in.number_or("OMPI_COMM_WORLD_LOCAL_SIZE", 0) == size ||
          in.number_or("MPI_LOCALNRANKS", 0) == size || in.number_or("LOCAL_WORLD_SIZE", 0) == size;
@@ -236,19 +247,21 @@ std::optional<LaunchPlace> find_place(const Environment& environment, const Laun
   LaunchPlace place;
   for (const Launcher& launcher : launchers()) {
     if (!launcher.present(environment)) continue;
-    if (chosen && !(starts_alone(*chosen) && starts_alone(launcher))) continue;
-    const LaunchPlace found = numbers_of(launcher, Reading(environment, launcher.name), hints);
+    if (chosen && !(starts_processes_itself(*chosen) && starts_processes_itself(launcher)))
+      continue;
+    const LaunchPlace found =
+        numbers_of(launcher, VariableReader(environment, launcher.name), hints);
     if (chosen && (found.rank != place.rank || found.size != place.size)) {
-      throw Error("two launchers contradict each other: " + told(place) + ", " + told(found) +
-                  "; unset the variables of one");
+      throw Error("two launchers contradict each other: " + claim_of(place) + ", " +
+                  claim_of(found) + "; unset the variables of one");
     }
     if (!chosen) chosen = &launcher, place = found;
   }
   if (!chosen) return std::nullopt;
-  const Reading in(environment, chosen->name);
+  const VariableReader in(environment, chosen->name);
   if (hints.size && *hints.size != place.size) {
-    in.fail("it started " + std::to_string(place.size) + " and cluster.nodes is " +
-            std::to_string(*hints.size) + ": make them the same");
+    in.fail(fmt::format("it started {} and cluster.nodes is {}: make them the same", place.size,
+                        *hints.size));
   }
   if (place.size == 1 && !place.later) return place;
   if (chosen->present == slurm_here && batch_script_without_srun(environment)) {
@@ -259,7 +272,8 @@ std::optional<LaunchPlace> find_place(const Environment& environment, const Laun
     return place;
   }
   place.rendezvous = chosen->rendezvous(in, place, hints);
-  // The host's name may stand for an address that other machines reach, which takes a secret file.
+  // Prefer the loopback address, because the host's name may resolve to an address that other
+  // machines can reach, and that would require a secret file.
   if (hints.most <= place.size && all_on_this_machine(*chosen, in, place.size)) {
     place.rendezvous = "tcp:127.0.0.1" + place.rendezvous.substr(place.rendezvous.rfind(':'));
   }

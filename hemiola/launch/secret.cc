@@ -15,13 +15,13 @@
 namespace hemiola {
 namespace {
 
-constexpr size_t kBytes = 32;
+constexpr size_t kSecretBytes = 32;
 
 [[noreturn]] void refuse(const std::string& what) {
   throw Error(what + "; give every node the same `cluster.secret_file` instead");
 }
 
-// A link, or a folder that others may use, could lead to a secret that they know.
+// Refuses a symbolic link or a folder that others can access, because they could know the secret.
 net::Fd private_folder(const std::string& path) {
   if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) {
     refuse("cannot make the folder " + path + " for the job's secret: " + net::system_text(errno));
@@ -37,8 +37,8 @@ net::Fd private_folder(const std::string& path) {
 }  // namespace
 
 std::string random_secret() {
-  std::string secret(kBytes, '\0');
-  if (::getrandom(secret.data(), kBytes, 0) == ssize_t{kBytes}) return secret;
+  std::string secret(kSecretBytes, '\0');
+  if (::getrandom(secret.data(), kSecretBytes, 0) == ssize_t{kSecretBytes}) return secret;
   throw Error("cannot draw a secret for the job: " + net::system_text(errno));
 }
 
@@ -63,12 +63,13 @@ std::string secret_of_user(const std::string& folder) {
   const net::Fd place = private_folder(folder);
   const net::Fd file(
       ::openat(place.get(), "secret", O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
-  // Under the lock a file that is too short is new, or its writer has crashed.
+  // We hold the lock, so a file that is too short is either new or its writer has crashed.
   if (file && ::flock(file.get(), LOCK_EX) == 0) {
-    std::string secret(kBytes, '\0');
-    if (::pread(file.get(), secret.data(), kBytes, 0) == ssize_t{kBytes}) return secret;
+    std::string secret(kSecretBytes, '\0');
+    if (::pread(file.get(), secret.data(), kSecretBytes, 0) == ssize_t{kSecretBytes}) return secret;
     secret = random_secret();
-    if (::pwrite(file.get(), secret.data(), kBytes, 0) == ssize_t{kBytes}) return secret;
+    if (::pwrite(file.get(), secret.data(), kSecretBytes, 0) == ssize_t{kSecretBytes})
+      return secret;
   }
   refuse("cannot keep the job's secret in " + folder + ": " + net::system_text(errno));
 }

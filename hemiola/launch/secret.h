@@ -1,4 +1,9 @@
-// The secret of a job. Only a process that knows it can join.
+// The secret of a job. A node must prove in the handshake that it knows the secret, so that no
+// other user or machine can join the job.
+//
+// The supervisor generates a new secret for each job and sends it to its nodes. Under an external
+// launcher the nodes must find the same secret by themselves: in a file that the user names, or, on
+// one machine, in a file that only their user can read.
 #pragma once
 
 #include <string>
@@ -11,12 +16,12 @@ std::string random_secret();
 // The content of a `cluster.secret_file`, which only its owner may read. Throws Error.
 std::string secret_in(const std::string& file);
 
-// The secret of the user who runs this process, for jobs on one machine. The first process that
-// asks writes it to a file in `folder`, the others read it there. It stays for all later jobs, so
-// nodes may start in any order, crash and come again. Makes the folder, and refuses one that others
-// may use. Throws Error.
+// The secret of the user who runs this process, for jobs on one machine. The first caller writes it
+// to a file in `folder`, and the others read it. The file stays for later jobs, so nodes may start
+// in any order and may be restarted. Creates the folder, and refuses one that other users can
+// access. Throws Error.
 std::string secret_of_user(const std::string& folder);
-// The folder is in /tmp and not $XDG_RUNTIME_DIR, which depends on how a process was started.
+// Uses a folder in /tmp, because $XDG_RUNTIME_DIR depends on how a process was started.
 std::string secret_of_user();
 
 }  // namespace hemiola

@@ -38,7 +38,7 @@ void StoreProcess::start() {
   if (pid_ != 0) return;
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);
   ::signal(SIGINT, SIG_IGN);  // the nodes still need the store while they shut down after Ctrl-C
-  std::string verb = "keep-views";
+  std::string verb = "membership-store";
   char* arguments[] = {program_.data(), verb.data(), socket_.data(), nullptr};
   ::execv(program_.c_str(), arguments);
   ::_exit(127);

@@ -178,7 +178,8 @@ class Supervisor {
       if (is != net::SignalTimes::Is::first) continue;
       result_.interrupt_signal = static_cast<int>(info.ssi_signo);
       std::fputs(
-          "\nhemiola: ending in order and keeping what is done; a second signal ends it now\n",
+          "\nhemiola: shutting down gracefully and keeping what is done; a second signal ends it "
+          "now\n",
           stderr);
       for (const auto& p : processes_) p->interrupt(result_.interrupt_signal);
     }
@@ -326,7 +327,7 @@ class Supervisor {
     } else if (result_.user_program && !places_.job_has_begun()) {
       return fail_program(p);  // there is no job that could continue without this node
     } else {
-      print_notice(fmt::format("{}; it has died early {} times in a row and is not restarted",
+      print_notice(fmt::format("{}; it has failed early {} times in a row and is not restarted",
                                cause, kMaxShortLives));
     }
     p.excuse();
@@ -439,14 +440,14 @@ int supervise(const EngineConfig& config, const Flags& flags, const LaunchOption
   for (int without_progress = 0;;) {
     if (const auto status = Supervisor(config, attempt, options, starts).run(on_failure))
       return *status;
-    std::fputs("hemiola: all nodes that were at work have died\n", stderr);
+    std::fputs("hemiola: all working nodes have failed\n", stderr);
     const ResumeFlags next = newer_checkpoint(newest, known, attempt.resume);
     without_progress = next.path == attempt.resume.path ? without_progress + 1 : 0;
     attempt.resume = next;
     if (without_progress == kMaxAttemptsWithoutProgress) {
       on_failure(RunFailed{
           ErrorCode::state_lost,
-          fmt::format("the job ends: all nodes have died {} times without a new checkpoint",
+          fmt::format("the job ends: all nodes have failed {} times without a new checkpoint",
                       kMaxAttemptsWithoutProgress)});
       return kAgainStatus;
     }

@@ -104,7 +104,8 @@ bool LeaveRequests::asked(bool whole_job, bool may_wait) {
     ::_exit(kInterrupted);
   }
   if (from_ == From::user) {
-    say("\nhemiola: ending in order and keeping what is done; a second signal ends it now\n");
+    say("\nhemiola: shutting down gracefully and keeping what is done; a second signal ends it "
+        "now\n");
   }
   tell_({whole_job, may_wait});
   return true;

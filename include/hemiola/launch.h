@@ -50,7 +50,7 @@ int launch(const Config& config, const LaunchOptions& options);
 
 // The supervisor starts LaunchOptions::program with two hidden commands, which must call these.
 //
-// `PROGRAM keep-views PATH` serves the job's membership on a Unix socket until it is killed.
+// `PROGRAM membership-store PATH` serves the job's membership on a Unix socket until it is killed.
 [[noreturn]] void serve_membership_store(const std::string& path);
 // `PROGRAM node --exec -- COMMAND...` runs on another host, with the supervisor's connection as its
 // standard input. It runs the command, and returns an exit code that tells the supervisor how the

@@ -77,7 +77,7 @@ void bind_launch(nb::module_& m) {
       .def("moved", moved);
   m.attr("left_status") = kLeftStatus;
   const Bytes none = encode_membership(Membership{});
-  m.attr("no_view") = nb::bytes(none.data(), none.size());
+  m.attr("no_membership") = nb::bytes(none.data(), none.size());
   m.def("read_order", read_order);
   m.def("reported_status", reported_status);
   m.def("failure_report", failure_report);

@@ -4,8 +4,8 @@ from typing import Any
 import numpy as np
 
 version: str
-no_view: bytes
-left_status: int  # of a node that has left its job in order
+no_membership: bytes
+left_status: int  # of a node that has left its job gracefully
 
 class Error(ValueError):
     """Data, a setting or a question is wrong, or training has failed."""
@@ -78,7 +78,7 @@ def run_meant(said: str, /) -> str: ...
 class Order:
     node: int
     later: bool
-    attempt: str  # the same for nodes that belong together
+    attempt: str  # the same for all nodes until the whole job is restarted
     views: str
     out: str
     resume: str
@@ -88,3 +88,7 @@ class Order:
     def moved(self, place: dict[str, str], settings: dict[str, str], /) -> bytes: ...
 
 def read_order(text: bytes, /) -> Order: ...
+def reported_status(sent: bytes, otherwise: int, /) -> int:
+    """The status that a node has reported on its control connection, or else `otherwise`."""
+def failure_report(reason: str, /) -> bytes:
+    """The message with which a node reports a failure."""

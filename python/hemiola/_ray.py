@@ -1,8 +1,14 @@
-"""Runs the nodes of a job in actors of Ray.
+"""Runs the nodes of a job in Ray actors.
 
-The usual launcher runs here, beside the driver, whose death would end the actors anyway. It makes
-the secret and decides what starts again. But each process that it starts only stands in for a node.
-The Broker asks Ray for an actor, and passes bytes between both. Other actors keep the membership.
+The ordinary supervisor (hemiola/launch/supervisor.h) runs on the driver's machine. That adds no
+point of failure, because the actors end with the driver anyway. It creates the job's secret and
+decides which nodes to restart, but each process that it starts is only a stand-in
+(_ray_stand_in.py). For every stand-in the Broker asks Ray for an actor (_ray_node.py) and relays
+bytes between the two:
+
+    supervisor -- stand-in -- Broker -- HemiolaNode actor -- `hemiola node`
+
+Separate actors store the membership (_ray_membership.py).
 """
 
 import contextlib
@@ -27,19 +33,19 @@ from . import _core
 from ._core import Error
 from ._program import PROGRAM
 from ._ray_files import Collector, send_inputs
-from ._ray_keeper import HemiolaKeeper, forget, watch
-from ._ray_node import HemiolaNode, beside, pump
+from ._ray_membership import HemiolaMembershipStore, forget, watch
+from ._ray_node import HemiolaNode, in_thread, pump
 from ._temp import own_folder
 
-PATIENCE_S = 600  # for room at the start: an autoscaler needs minutes
+PLACEMENT_TIMEOUT_S = 600  # for the first nodes; an autoscaler needs minutes
 
 
-class Unwanted(Exception):
-    """The launcher has no use for this node any more."""
+class Cancelled(Exception):
+    """The supervisor no longer needs this node."""
 
 
 def workers_for(order):
-    """The free CPUs in equal shares that fit on the machines."""
+    """The number of workers per node: as set, or the most that the free CPUs allow for all."""
     if order.names("cluster.workers"):
         return int(order.setting("cluster.workers"))
     nodes = int(order.setting("cluster.nodes"))
@@ -50,25 +56,25 @@ def workers_for(order):
 
 
 class Node:
-    """One life of a node, between its stand-in and its actor."""
+    """One process of a node: the connection between its stand-in and its actor."""
 
     def __init__(self, broker, stand_in):
         self.broker, self.stand_in = broker, stand_in
         self.fds = dict(zip(("control", "out", "err"), socket.recv_fds(stand_in, 1, 3)[1]))
         self.actor = self.order = self.machine = self.address = None
-        self.runs = self.warned = False
+        self.running = self.preempted = False
 
-    def live(self):
+    def serve(self):
         try:
             status = self.run()
-        except (RayActorError, Unwanted):
+        except (RayActorError, Cancelled):
             status = -signal.SIGKILL
-        except Exception as error:  # the launcher prints it as the node's reason
+        except Exception as error:  # the supervisor prints it as the node's reason
             self.write("control", _core.failure_report(f"Ray: {error}"))
             status = 1
-        self.runs = False
-        # Who has left a machine that will go counts as lost, so that it starts again elsewhere.
-        lost = status < 0 or (self.warned and status == _core.left_status)
+        self.running = False
+        # A node that has left a draining machine counts as lost, so that it is restarted elsewhere.
+        lost = status < 0 or (self.preempted and status == _core.left_status)
         if self.actor and (lost or status == _core.left_status or self.address is None):
             ray.kill(self.actor)
             self.actor = None
@@ -80,11 +86,11 @@ class Node:
 
     def run(self):
         if len(self.fds) < 3:
-            raise Unwanted
+            raise Cancelled
         control = socket.socket(fileno=os.dup(self.fds["control"]))
         size = int.from_bytes(control.recv(4, socket.MSG_WAITALL), "little")
         self.order = order = _core.read_order(control.recv(size, socket.MSG_WAITALL))
-        workers = self.broker.enrol(self)
+        workers = self.broker.register(self)
         self.actor = HemiolaNode.options(num_cpus=workers, scheduling_strategy="SPREAD").remote()
         placed = self.actor.place.remote()
         self.wait(lambda: ray.wait([placed], timeout=0)[0], f"an actor of num_cpus={workers}")
@@ -95,44 +101,45 @@ class Node:
         if shared := order.setting("checkpoint.dir"):
             settings["checkpoint.dir"] = os.path.abspath(shared)
         else:
-            for last in self.broker.collector.checkpoints()[-1:]:  # so that numbers go on
+            # A placeholder for the newest checkpoint makes the node continue the numbering.
+            for last in self.broker.collector.checkpoints()[-1:]:
                 ray.get(self.actor.link.remote(f"run/checkpoints/{last.name}/.there", "", ()))
         self.address = f"tcp:{host}:{port}"
         self.wait(lambda: self.broker.rendezvous(order))
         place = {"listen": f"tcp:0.0.0.0:{port}", "host": host, "out": "run", "views": "views",
                  "resume": "resume", "rendezvous": self.broker.rendezvous(order)}
-        keepers = self.broker.keepers_for(order)
-        ray.get(self.actor.start.remote(order.moved(place, settings), keepers))
-        self.runs = True
-        beside(self.forward, control)
+        stores = self.broker.stores_for(order)
+        ray.get(self.actor.start.remote(order.moved(place, settings), stores))
+        self.running = True
+        in_thread(self.forward, control)
         status = self.relay()
         self.broker.collect()
         return status
 
     def wait(self, is_there, need=None):
-        begun, said = time.monotonic(), False
+        begun, announced = time.monotonic(), False
         while not is_there():
             if select.select([self.stand_in, self.fds["control"]], [], [], 0.05)[0]:
-                raise Unwanted
+                raise Cancelled
             waited = time.monotonic() - begun if need else 0
-            if waited > PATIENCE_S and not self.order.later:
+            if waited > PLACEMENT_TIMEOUT_S and not self.order.later:
                 raise Error(f"no room for node {self.order.node}, which needs {need}; ask for "
                             "fewer nodes or workers")
-            if waited > 15 and not said:
+            if waited > 15 and not announced:
                 print(f"hemiola: node {self.order.node} waits for {need}", file=sys.stderr)
-                said = True
+                announced = True
 
     def relay(self):
         reports = b""
         while True:
-            for channel, data in ray.get(self.actor.news.remote()):
+            for channel, data in ray.get(self.actor.next_messages.remote()):
                 if channel == "ended":
                     return data if data < 0 else _core.reported_status(reports, data)
                 if channel == "control":
                     reports += data
                     self.write(channel, data)
                     continue
-                # What a node says of its folder, as it holds for the one here.
+                # Adapt what the node prints about its own folder to the run's folder on the driver.
                 data = re.sub(rb".*; copy them together\n", b"", data)
                 self.write(channel, data.replace(b" run/", os.fsencode(f" {self.order.out}/")))
 
@@ -141,25 +148,25 @@ class Node:
             while data:
                 data = data[os.write(self.fds[channel], data):]
 
-    def tell(self, data):
+    def send_control(self, data):
         if actor := self.actor:
             with contextlib.suppress(RayActorError):
-                ray.get(actor.hear.remote(data))
+                ray.get(actor.send_control.remote(data))
 
     def forward(self, connection):
         with connection:
-            pump(connection.fileno(), lambda data: self.runs and self.tell(data))
+            pump(connection.fileno(), lambda data: self.running and self.send_control(data))
 
-    def heed(self, going):
-        if self.runs and not self.warned and self.machine in going:
-            self.warned = True
+    def leave_if_draining(self, draining):
+        if self.running and not self.preempted and self.machine in draining:
+            self.preempted = True
             self.write("err", f"hemiola: Ray takes the machine of node {self.order.node} away; the "
                               "node leaves and starts again elsewhere\n".encode())
-            self.tell(b"p")
+            self.send_control(b"p")
 
 
 class Broker:
-    """While it is entered, `hemiola train` with its `words` has the nodes run on Ray."""
+    """A context in which `hemiola train`, given the arguments in `words`, runs on Ray."""
 
     def __enter__(self):
         self.folder = tempfile.TemporaryDirectory(dir=own_folder())
@@ -173,9 +180,9 @@ class Broker:
         self.listener = socket.create_server(address, family=socket.AF_UNIX)
         self.lock, self.over = threading.Lock(), threading.Event()
         self.nodes, self.collector, self.workers = [], None, 0
-        self.name, self.keepers = f"hemiola/{secrets.token_hex(8)}", {}  # by attempt
-        self.threads = [beside(self.accept), beside(self.each_second, self.collect),
-                        beside(self.each_second, self.heed_notices)]
+        self.name, self.stores = f"hemiola/{secrets.token_hex(8)}", {}  # by attempt
+        self.threads = [in_thread(self.accept), in_thread(self.every_second, self.collect),
+                        in_thread(self.every_second, self.check_draining)]
         return self
 
     def __exit__(self, failure, *_):
@@ -187,12 +194,12 @@ class Broker:
         finally:
             for actor in filter(None, [node.actor for node in self.nodes]):
                 ray.kill(actor)
-            keepers = sum(self.keepers.values(), [])
+            stores = sum(self.stores.values(), [])
             with contextlib.suppress(RayError):
-                ray.get([keeper.close.remote() for keeper in keepers], timeout=5)
-                ray.get([keeper.newer.remote(0) for keeper in keepers], timeout=5)  # the last call
-            for keeper in keepers:
-                ray.kill(keeper)
+                ray.get([store.close.remote() for store in stores], timeout=5)
+                ray.get([store.newer.remote(0) for store in stores], timeout=5)  # the last call
+            for store in stores:
+                ray.kill(store)
             for thread in self.threads:
                 thread.join()
             forget(self.name)
@@ -206,10 +213,10 @@ class Broker:
         with contextlib.suppress(OSError):
             while True:
                 node = Node(self, self.listener.accept()[0])
-                self.threads.append(beside(node.live))
+                self.threads.append(in_thread(node.serve))
 
-    def enrol(self, node):
-        """Ends the actor of the node's last life. Returns the number of workers."""
+    def register(self, node):
+        """Kills the actor of the node's previous process. Returns the number of workers."""
         with self.lock:
             for old in self.nodes:
                 if old.order.node == node.order.node and (actor := old.actor):
@@ -219,41 +226,41 @@ class Broker:
             self.workers = self.workers or workers_for(node.order)
         return self.workers
 
-    def keepers_for(self, order):
-        """They begin on two machines of nodes, which are known to have Hemiola."""
-        def show_launcher(view):
+    def stores_for(self, order):
+        """The membership stores of this attempt, started on machines known to have Hemiola."""
+        def write_for_supervisor(membership):
             with contextlib.suppress(OSError):
-                Path(f"{order.views}.draft").write_bytes(view)
+                Path(f"{order.views}.draft").write_bytes(membership)
                 os.replace(f"{order.views}.draft", f"{order.views}.view")
 
-        def keeper_on(machine):
+        def store_on(machine):
             near = NodeAffinitySchedulingStrategy(machine, soft=True)
-            return HemiolaKeeper.options(scheduling_strategy=near).remote(
-                f"{self.name}/{len(self.keepers)}")
+            return HemiolaMembershipStore.options(scheduling_strategy=near).remote(
+                f"{self.name}/{len(self.stores)}")
         with self.lock:
-            if order.views and order.attempt not in self.keepers:
+            if order.views and order.attempt not in self.stores:
                 machines = list({node.machine for node in self.nodes if node.machine})
-                self.keepers[order.attempt] = keepers = [keeper_on(m) for m in machines[:2]]
-                ray.get([keeper.newer.remote(-1) for keeper in keepers])
-                beside(watch, keepers, show_launcher)
-            return self.keepers.get(order.attempt)
+                self.stores[order.attempt] = stores = [store_on(m) for m in machines[:2]]
+                ray.get([store.newer.remote(-1) for store in stores])
+                in_thread(watch, stores, write_for_supervisor)
+            return self.stores.get(order.attempt)
 
     def rendezvous(self, order):
-        """Where node 0 listens, once all have a place and their data."""
+        """The address of node 0, or None until all nodes have an actor and their data."""
         ready = {node.order.node: node.address for node in self.nodes
                  if node.address and node.order.attempt == order.attempt}
         return ready.get(0) if len(ready) >= int(order.setting("cluster.nodes")) else None
 
-    def each_second(self, work):
+    def every_second(self, work):
         while not self.over.wait(1):
-            with contextlib.suppress(OSError):  # a full disk is named by the last collect()
+            with contextlib.suppress(OSError):  # the last collect() reports a full disk
                 work()
 
     def collect(self):
         if self.collector:
             self.collector.collect([a for node in self.nodes if node.address and (a := node.actor)])
 
-    def heed_notices(self):
-        going = ray._private.state.state.get_draining_nodes()
+    def check_draining(self):
+        draining = ray._private.state.state.get_draining_nodes()
         for node in self.nodes:
-            node.heed(going)
+            node.leave_if_draining(draining)

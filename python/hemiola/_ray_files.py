@@ -1,4 +1,8 @@
-"""Brings data to Ray's actors, and what they write into the run's folder. They share no disk."""
+"""File transfer between the driver and the Ray actors, which need not share a disk.
+
+Data files and the checkpoint to resume from are sent to each actor before its node starts. Results
+are fetched into the run's folder on the driver while the job runs.
+"""
 
 import os
 import shutil
@@ -10,14 +14,14 @@ import ray
 from ray.exceptions import RayActorError
 
 from ._core import Error
-from ._ray_node import PIECE, pieces_of, stamp
+from ._ray_node import CHUNK, chunks_of, stamp
 from ._saved import files_in, model_files
 
 
 def send(actor, path, name):
     if not ray.get(actor.link.remote(name, os.path.abspath(path), stamp(path))):
-        for piece in pieces_of(path):
-            ray.get(actor.append.remote(name, piece))
+        for chunk in chunks_of(path):
+            ray.get(actor.append.remote(name, chunk))
     return name
 
 
@@ -30,7 +34,7 @@ def send_checkpoint(actor, folder, name):
 
 
 def send_inputs(actor, order):
-    """Returns the settings that name the files there."""
+    """Sends the node's input files. Returns the settings that name them in the actor's folder."""
     if order.resume and not order.later:
         send_checkpoint(actor, order.resume, "resume")
     return {key: ",".join(send(actor, path, f"{key}/{n}/{Path(path).name}")
@@ -39,7 +43,7 @@ def send_inputs(actor, order):
 
 
 def answers(calls):
-    """(actor, answer) of those that still live."""
+    """Yields (actor, answer) for each actor that is still alive."""
     for actor, call in calls.items():
         try:
             yield actor, ray.get(call)
@@ -48,7 +52,7 @@ def answers(calls):
 
 
 class Collector:
-    """A model or a checkpoint appears here whole or not at all. For any thread."""
+    """Fetches results. A model or a checkpoint appears completely or not at all. Thread-safe."""
 
     def __init__(self, order):
         self.out, self.keep = Path(order.out), int(order.setting("checkpoint.keep"))
@@ -67,7 +71,8 @@ class Collector:
 
     def collect(self, actors):
         with self.lock:
-            calls = {a: a.texts.remote(self.patterns, self.known.setdefault(a, {})) for a in actors}
+            calls = {a: a.changed_files.remote(self.patterns, self.known.setdefault(a, {}))
+                     for a in actors}
             for actor, texts in answers(calls):
                 for name, (now, text) in texts.items():
                     self.take(Path(name), text, actors)
@@ -103,7 +108,7 @@ class Collector:
         try:
             for name, actor in holders.items():
                 with open(into / name, "wb") as file:
-                    for at in range(0, files[name]["bytes"], PIECE):
+                    for at in range(0, files[name]["bytes"], CHUNK):
                         file.write(ray.get(actor.read.remote(name, at)))
                     file.flush()
                     os.fsync(file.fileno())

@@ -1,4 +1,9 @@
-"""The actor of Ray in which a node lives. _ray.py is its other end."""
+"""The Ray actor that runs one node.
+
+It starts the `hemiola` program in a private folder, relays the program's control connection and
+output to the broker (_ray.py), and connects the program to the membership store
+(_ray_membership.py). It also receives input files and serves result files (_ray_files.py).
+"""
 
 import contextlib
 import os
@@ -14,32 +19,33 @@ import ray
 from ray.exceptions import RayActorError
 
 from ._program import PROGRAM
-from ._ray_keeper import epoch_of, first_answer, frame_of, proposals_on, watch
+from ._ray_membership import generation_of, first_answer, frame_of, proposals_on, watch
 from ._temp import own_folder
 
-PIECE = 1 << 24  # bytes of a file that travel at once
+CHUNK = 1 << 24  # bytes of a file that are transferred in one call
 
 
 def stamp(path):
+    """Size and modification time, which identify a version of a file. None if it is missing."""
     with contextlib.suppress(OSError):
         about = os.stat(path)
         return about.st_size, about.st_mtime_ns
     return None
 
 
-def pieces_of(path):
+def chunks_of(path):
     with open(path, "rb") as file:
-        yield from iter(lambda: file.read(PIECE), b"")
+        yield from iter(lambda: file.read(CHUNK), b"")
 
 
-def beside(work, *arguments):
+def in_thread(work, *arguments):
     thread = threading.Thread(target=work, args=arguments, daemon=True)
     thread.start()
     return thread
 
 
 def pump(fd, take):
-    """Hands on all that is read, then b""."""
+    """Calls take with everything that is read, and with b"" at the end."""
     with contextlib.suppress(OSError):
         while data := os.read(fd, 1 << 16):
             take(data)
@@ -48,27 +54,28 @@ def pump(fd, take):
 
 @ray.remote(max_concurrency=8)
 class HemiolaNode:
-    """Has a folder and a process. Both go with it: their input closes, however it dies."""
+    """Owns a folder and a process. Both go when the actor ends, because their input closes."""
 
     def __init__(self):
         os.chdir(own_folder())
-        self.said, self.control = queue.Queue(), None
-        self.port = socket.socket()  # kept from others until the node listens
+        self.messages, self.control = queue.Queue(), None
+        self.port = socket.socket()  # reserves a port until the node listens on it
 
     def place(self):
+        """Ray's id of this machine, its address, and the port for the node."""
         self.port.bind(("", 0))
         return (ray.get_runtime_context().get_node_id(), ray.util.get_node_ip_address(),
                 self.port.getsockname()[1])
 
     def link(self, name, path, known):
-        """True if this machine sees the file, so that it need not be sent."""
+        """Links to the file if this machine sees the same one. Returns False if it must be sent."""
         Path(name).parent.mkdir(parents=True, exist_ok=True)
         sees = stamp(path) == known
         Path(name).symlink_to(path) if sees else Path(name).touch()
         return sees
 
     def link_checkpoint(self, name, folder, known):
-        """As link(), for a whole folder: the files in a checkpoint must not be links themselves."""
+        """Like link(), but links the folder, because the files in a checkpoint may not be links."""
         sees = stamp(Path(folder, "manifest.json")) == known
         if sees:
             Path(name).symlink_to(folder)
@@ -78,50 +85,53 @@ class HemiolaNode:
         with open(name, "ab") as file:
             file.write(data)
 
-    def start(self, order, keepers):
+    def start(self, order, stores):
         self.control, theirs = socket.socketpair()
-        beside(self._serve_views, socket.create_server("views", family=socket.AF_UNIX), keepers)
+        listener = socket.create_server("views", family=socket.AF_UNIX)
+        in_thread(self._serve_membership, listener, stores)
         self.port.close()
-        self.hear(len(order).to_bytes(4, "little"))  # the node expects the size to be there
+        self.send_control(len(order).to_bytes(4, "little"))  # the node expects the size to be there
         with theirs:
             process = subprocess.Popen(
                 [PROGRAM, "node"], env={**os.environ, "HEMIOLA_CONTROL_FD": str(theirs.fileno())},
                 pass_fds=[theirs.fileno()], stdout=subprocess.PIPE, stderr=subprocess.PIPE)
-        self.hear(order)
-        beside(self._watch, process)
+        self.send_control(order)
+        in_thread(self._watch, process)
 
     def _pump(self, channel, file):
-        pump(file.fileno(), lambda data: self.said.put((channel, data)))
+        pump(file.fileno(), lambda data: self.messages.put((channel, data)))
 
-    def _serve_views(self, listener, keepers):
-        connection, lock, told = listener.accept()[0], threading.Lock(), b""
+    def _serve_membership(self, listener, stores):
+        connection, lock, newest = listener.accept()[0], threading.Lock(), b""
 
-        def tell(view):
-            nonlocal told
+        def notify(membership):
+            nonlocal newest
             with lock:
-                told = max(view, told, key=epoch_of)  # two threads tell, and views never go back
-                connection.sendall(frame_of(told))
-        beside(watch, keepers, tell)
+                # Two threads call this, and the node must never see the generation decrease.
+                newest = max(membership, newest, key=generation_of)
+                connection.sendall(frame_of(newest))
+        in_thread(watch, stores, notify)
         with contextlib.suppress(OSError, RayActorError):
             for proposal in proposals_on(connection):
-                if other := first_answer([keeper.propose.remote(*proposal) for keeper in keepers]):
-                    tell(other)
+                if other := first_answer([store.propose.remote(*proposal) for store in stores]):
+                    notify(other)
 
     def _watch(self, process):
         files = {"out": process.stdout, "err": process.stderr, "control": self.control}
-        for thread in [beside(self._pump, *pair) for pair in files.items()]:
+        for thread in [in_thread(self._pump, *pair) for pair in files.items()]:
             thread.join()
-        self.said.put(("ended", process.wait()))
+        self.messages.put(("ended", process.wait()))
 
-    def hear(self, data):
+    def send_control(self, data):
+        """Sends bytes on the node's control connection. Empty data closes it."""
         with contextlib.suppress(OSError):
             self.control.sendall(data) if data else self.control.shutdown(socket.SHUT_RDWR)
 
-    def news(self):
-        """Waits until the node says something."""
-        return [self.said.get() for _ in range(max(1, self.said.qsize()))]
+    def next_messages(self):
+        """Waits for output, reports or the end of the node. Returns (channel, data) pairs."""
+        return [self.messages.get() for _ in range(max(1, self.messages.qsize()))]
 
-    def texts(self, patterns, known):
+    def changed_files(self, patterns, known):
         """Stamp and content of the run's files whose stamps are not the known ones."""
         found = {}
         for pattern in patterns:
@@ -132,7 +142,10 @@ class HemiolaNode:
         return found
 
     def hold(self, folder, files):
-        """Keeps a manifest's files that are here for read(), since the node may replace them."""
+        """Hard-links the local files of a manifest for read(), because the node may replace them.
+
+        Returns the names of those whose checksum is right.
+        """
         shutil.rmtree("held", ignore_errors=True)
         os.mkdir("held")
         for name in files:
@@ -140,11 +153,11 @@ class HemiolaNode:
                 os.link(Path("run", folder, name), Path("held", name))
         sums = dict.fromkeys(os.listdir("held"), 0)
         for name in sums:
-            for piece in pieces_of(Path("held", name)):
-                sums[name] = zlib.crc32(piece, sums[name])
+            for chunk in chunks_of(Path("held", name)):
+                sums[name] = zlib.crc32(chunk, sums[name])
         return [name for name in sums if sums[name] == files[name]["crc32"]]
 
     def read(self, name, at):
         with open(Path("held", name), "rb") as file:
             file.seek(at)
-            return file.read(PIECE)
+            return file.read(CHUNK)

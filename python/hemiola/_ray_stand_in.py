@@ -1,4 +1,8 @@
-"""What the launcher takes for a node: hands its files to _ray.py, and ends as the real one does."""
+"""The local process that the supervisor starts in place of a node when a job runs on Ray.
+
+It passes its control connection and its output streams to the broker in _ray.py, waits for the real
+node to end, and then ends in the same way. The supervisor therefore needs no knowledge of Ray.
+"""
 
 import os
 import signal

@@ -13,7 +13,7 @@ import pytest
 import ray
 from conftest import COMMAND, ROOT, command, ratings, wait_until
 from hemiola import _ray_files
-from hemiola._ray_node import beside
+from hemiola._ray_node import in_thread
 from pages_test import run_page
 from ray.cluster_utils import Cluster
 
@@ -61,9 +61,9 @@ def test_a_run_goes_on_from_its_checkpoint():
     assert hm.load("r").summary["resumed"]["epoch"] == 4
 
 
-def raylets_of_keepers():
+def raylets_of_stores():
     return [actor["Address"]["NodeID"] for actor in ray._private.state.actors().values()
-            if (actor["ActorClassName"], actor["State"]) == ("HemiolaKeeper", "ALIVE")]
+            if (actor["ActorClassName"], actor["State"]) == ("HemiolaMembershipStore", "ALIVE")]
 
 
 class Counting:
@@ -78,7 +78,7 @@ class Counting:
              "train.evaluate_every=0", "sync.scheme=async", "--stall-chance=1", "--stall=5ms",
              "checkpoint.every=1s"],
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-        beside(self.listen)
+        in_thread(self.listen)
 
     def listen(self):
         for line in self.process.stdout:
@@ -92,14 +92,14 @@ class Counting:
 
     def node(self, role):
         """Its process and its raylet. Only the leader writes metrics."""
-        keepers = raylets_of_keepers()
+        stores = raylets_of_stores()
         for raylet in self.cluster.worker_nodes:
             own = psutil.Process(raylet.all_processes["raylet"][0].process.pid)
             for process in own.children(recursive=True):
                 with contextlib.suppress(psutil.Error):
                     leads = Path(process.cwd(), "run/metrics.jsonl").exists()
                     fits = {"plain": not leads, "leader": leads,
-                            "keeper": raylet.node_id in keepers}
+                            "store": raylet.node_id in stores}
                     if process.name() == "hemiola" and fits[role]:
                         return process, raylet
         raise AssertionError("no such node")
@@ -116,7 +116,7 @@ class Counting:
         on, back = (self.said(f"going on with {n} nodes", begun) for n in (3, 4))
         print(f"the others went on after {on - ended:.2f} s; back after {back - begun:.1f} s")
         if os.environ.get("HEMIOLA_TIMED"):  # set by bench/time_limits.sh
-            assert on - ended <= (5 if role == "keeper" else 1) and back - begun <= 30
+            assert on - ended <= (5 if role == "store" else 1) and back - begun <= 30
         self.said("^epoch", back + 2)  # the launcher gives up on a node that always dies young
         last = self.checkpoint()
         wait_until(lambda: not folder.exists() and self.checkpoint() != last, 20)
@@ -127,8 +127,8 @@ def test_actors_and_raylets_die_or_are_preempted_and_nothing_is_lost(cluster):
     job = Counting(cluster)
     try:
         job.said("^epoch")
-        job.survives("keeper", lambda _, raylet: beside(cluster.remove_node, raylet, False))
-        wait_until(lambda: len(raylets_of_keepers()) == 2, 20)
+        job.survives("store", lambda _, raylet: in_thread(cluster.remove_node, raylet, False))
+        wait_until(lambda: len(raylets_of_stores()) == 2, 20)
         cluster.add_node(num_cpus=1)
         job.survives("plain", lambda actor, _: actor.kill())
         job.survives("leader", lambda actor, _: actor.kill())

@@ -248,7 +248,7 @@ def test_the_first_interrupt_shuts_a_run_down_gracefully(hemiola, settings):
         assert run.wait(timeout=10) == 130
         assert not any(alive(pid) for pid in nodes)
         said = run.stderr.read()
-        assert said.count("hemiola: ending in order") == 1, said
+        assert said.count("hemiola: shutting down gracefully") == 1, said
         assert said.count("hemiola: interrupted; all nodes have ended") == 1, said
         ended_early(hemiola)
         model = hemiola.run_in() / "model"
@@ -281,7 +281,7 @@ def test_a_signal_that_comes_twice_counts_once(hemiola, nodes):
         run.send_signal(signal.SIGTERM)
         os.killpg(run.pid, signal.SIGTERM)
         said = run.communicate(timeout=20)[1]
-        assert run.returncode == 130 and said.count("ending in order") == 1, said
+        assert run.returncode == 130 and said.count("shutting down gracefully") == 1, said
         ended_early(hemiola)
         assert (hemiola.run_in() / "model/manifest.json").exists()
     finally:

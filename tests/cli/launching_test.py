@@ -281,7 +281,7 @@ def test_a_run_over_ssh_takes_a_lost_node_in_again_and_shuts_down_gracefully(hem
         said += run.communicate(timeout=60)[1]
         assert run.returncode == 130, said
         assert re.search(r"node 2 on localhost \(process \d+\) was ended by signal 9", said), said
-        again = r"^ +2 +\d+ +localhost +[\d.]+ s +1 +ended early, in order$"
+        again = r"^ +2 +\d+ +localhost +[\d.]+ s +1 +stopped gracefully$"
         assert re.search(again, said, re.M), said
         assert hemiola.summary()["ended_early"]
     finally:

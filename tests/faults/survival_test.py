@@ -271,7 +271,7 @@ def test_if_all_nodes_fail_at_once_the_job_resumes_from_its_last_checkpoint(hemi
         wait_until(lambda: hemiola.epochs_done() >= 8 and good_epoch(hemiola) >= 4)
         kill_all_at_once(run)
         said, _ = finish(hemiola, run, undisturbed)
-        assert "all nodes that were at work have died" in said, said
+        assert "all working nodes have failed" in said, said
         resumed = hemiola.summary()["resumed"]
         assert resumed["epoch"] >= 4, resumed
     finally:
@@ -330,7 +330,7 @@ def role_of(pid):
         words = pathlib.Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")
     except OSError:
         return None
-    return "node" if b"node" in words else "keeper" if b"keep-views" in words else None
+    return "node" if b"node" in words else "keeper" if b"membership-store" in words else None
 
 
 def peaks_of(hemiola, epochs, kills):
