@@ -1,5 +1,7 @@
 #include "hemiola/cluster/admission.h"
 
+#include <fmt/core.h>
+
 #include <sstream>
 #include <string_view>
 
@@ -42,7 +44,7 @@ std::string difference(const std::string& there, const std::string& here) {
       ++more;
     }
   }
-  if (more > 0) text += ", and " + std::to_string(more) + " more";
+  if (more > 0) text += fmt::format(", and {} more", more);
   return text;
 }
 
@@ -50,19 +52,21 @@ std::optional<std::string> refusal(const ClusterOptions& here, NodeId from, cons
                                    const std::map<NodeId, Join>& joined) {
   const std::string who = name_of(from);
   if (join.version != kWireVersion) {
-    return who + " speaks version " + std::to_string(join.version) + " and node 0 version " +
-           std::to_string(kWireVersion) + ": run the same Hemiola on all nodes";
+    return fmt::format(
+        "{} speaks version {} and node 0 version {}: run the same Hemiola on all nodes", who,
+        join.version, kWireVersion);
   }
   if (join.rank != from) {
     return who + " says that it is " + name_of(join.rank) + ": a mix-up of ranks";
   }
   if (join.nodes != here.nodes) {
-    return who + " expects " + std::to_string(join.nodes) + " nodes and node 0 expects " +
-           std::to_string(here.nodes) + ": start all of them with the same cluster.nodes";
+    return fmt::format(
+        "{} expects {} nodes and node 0 expects {}: start all of them with the same cluster.nodes",
+        who, join.nodes, here.nodes);
   }
   if (join.rank.value >= most_nodes(here)) {
-    return "there is no " + who + " in a job of " + std::to_string(most_nodes(here)) +
-           " nodes: ranks count from 0";
+    return fmt::format("there is no {} in a job of {} nodes: ranks count from 0", who,
+                       most_nodes(here));
   }
   if (const std::string what = difference(join.job_summary, here.job_summary); !what.empty()) {
     return who + " runs another job: " + what;
@@ -71,7 +75,7 @@ std::optional<std::string> refusal(const ClusterOptions& here, NodeId from, cons
     return who + " runs another job: its job file or data differ from those of node 0";
   }
   if (join.workers == 0 || join.workers > 65536) {
-    return who + " has " + std::to_string(join.workers) + " workers: 1 to 65536 are possible";
+    return fmt::format("{} has {} workers: 1 to 65536 are possible", who, join.workers);
   }
   if (join.nodes > 1 && join.address.empty()) return who + " has no address for its peers";
   const auto holder = joined.find(join.rank);

@@ -1,4 +1,4 @@
-// May this node join? Pure judgements with a reason.
+// Decides whether a node may join a job. The functions are pure, and explain every refusal.
 #pragma once
 
 #include <map>
@@ -10,9 +10,9 @@
 
 namespace hemiola {
 
-// Why node 0, with settings `here`, refuses `join`, which came over the link of node `from`: one
-// sentence, or nothing if the node may join. `joined`: nodes let in so far. A rank that another
-// process holds is refused; the same process may join again.
+// Returns why the leader, whose options are `here`, refuses the request that arrived from node
+// `from`, or nullopt if the node may join. `joined` holds the requests accepted so far. A rank that
+// another process has claimed is refused, but the same process may repeat its request.
 std::optional<std::string> refusal(const ClusterOptions& here, NodeId from, const Join& join,
                                    const std::map<NodeId, Join>& joined);
 

@@ -46,12 +46,13 @@ BlockScheduler::BlockScheduler(std::shared_ptr<const BlockPlan> plan, uint32_t w
       workers_per_node_(workers_per_node),
       nodes_((workers + workers_per_node - 1) / workers_per_node),
       progress_log_(std::move(progress_log)),
-      hands_(workers) {
+      workers_(workers) {
   const auto& blocks = plan_->blocks;
   const bool grid = !blocks.empty() && blocks.front().row_group != BlockSpec::kNoGroup;
   if (grid) grid_.emplace(*plan_, nodes_);
-  // Changes of workers that share a column add up. With 64 on 5 columns they diverge.
-  at_work_ = grid && nodes_ > 1 ? std::max<size_t>(grid_->columns(), 4) : workers;
+  // The updates of workers that share a column add up, so the number of workers is limited. With 64
+  // workers on 5 columns, training diverges.
+  active_workers_ = grid && nodes_ > 1 ? std::max<size_t>(grid_->columns(), 4) : workers;
 }
 
 BlockScheduler::Left& BlockScheduler::left_of(uint32_t pass, uint64_t seed) {
@@ -59,8 +60,8 @@ BlockScheduler::Left& BlockScheduler::left_of(uint32_t pass, uint64_t seed) {
   Left& left = at->second;
   if (!first) return left;
   // Nobody works in an earlier pass any more.
-  for (Hand& hand : hands_) {
-    for (const uint32_t b : std::exchange(hand.blocks, {})) {
+  for (WorkerState& state : workers_) {
+    for (const uint32_t b : std::exchange(state.blocks, {})) {
       if (grid_) grid_->end_use(b);
     }
   }
@@ -91,35 +92,35 @@ uint32_t BlockScheduler::Left::take(NodeId node) {
 
 std::optional<uint32_t> BlockScheduler::next(WorkerId worker, uint32_t pass, uint64_t seed,
                                              uint32_t holds) {
-  HEMIOLA_CHECK(worker.value < hands_.size());
+  HEMIOLA_CHECK(worker.value < workers_.size());
   const NodeId node{worker.value / workers_per_node_};
-  Hand& hand = hands_[worker.value];
-  for (; hand.blocks.size() > holds; hand.blocks.pop_front()) {
-    if (grid_) grid_->end_use(hand.blocks.front());
+  WorkerState& state = workers_[worker.value];
+  for (; state.blocks.size() > holds; state.blocks.pop_front()) {
+    if (grid_) grid_->end_use(state.blocks.front());
   }
-  if (pass < hand.pass) return std::nullopt;
-  if (pass > hand.pass) {
-    hand.pass = pass;
-    hand.over = false;
+  if (pass < state.pass) return std::nullopt;
+  if (pass > state.pass) {
+    state.pass = pass;
+    state.over = false;
     forget_old_passes();
   }
   Left& left = left_of(pass, seed);
-  if (left.blocks == 0 || worker.value >= at_work_) return std::nullopt;
+  if (left.blocks == 0 || worker.value >= active_workers_) return std::nullopt;
   if (!grid_) {
-    hand.last = left.take(node);
+    state.last = left.take(node);
   } else {
-    // What the worker has is in nobody's way but others'.
-    for (const uint32_t b : hand.blocks) grid_->end_use(b);
-    const auto taken = grid_->take(*left.in_grid, node, hand.last, away(pass));
-    for (const uint32_t b : hand.blocks) grid_->use(b, node);
-    hand.over = !taken;
+    // The worker's own blocks conflict only with those of other workers.
+    for (const uint32_t b : state.blocks) grid_->end_use(b);
+    const auto taken = grid_->take(*left.in_grid, node, state.last, finished_nodes(pass));
+    for (const uint32_t b : state.blocks) grid_->use(b, node);
+    state.over = !taken;
     if (!taken) return std::nullopt;
     grid_->use(*taken, node);
-    hand.last = taken;
+    state.last = taken;
   }
   --left.blocks;
-  hand.blocks.push_back(*hand.last);
-  return hand.last;
+  state.blocks.push_back(*state.last);
+  return state.last;
 }
 
 std::vector<uint32_t> BlockScheduler::several(WorkerId worker, uint32_t pass, uint64_t seed,
@@ -130,23 +131,24 @@ std::vector<uint32_t> BlockScheduler::several(WorkerId worker, uint32_t pass, ui
     // In a grid the blocks of one worker keep others from their rows.
     const size_t left = left_.at(pass).blocks;
     const size_t spare = grid_ ? std::min(left / 2, grid_->rows()) : left;
-    // To wait for a few short blocks costs less than to ask again, if they are its own.
+    // If the blocks are its own, waiting for a few short ones costs less than another request.
     const auto& by_node = left_.at(pass).by_node;
-    const bool own = by_node.size() == hands_.size() && !by_node[worker.value].empty();
-    const size_t fair = std::max<size_t>(spare / hands_.size() / 2, own ? most / 8 : 0);
+    const bool own = by_node.size() == workers_.size() && !by_node[worker.value].empty();
+    const size_t fair = std::max<size_t>(spare / workers_.size() / 2, own ? most / 8 : 0);
     if (blocks.size() >= std::min<size_t>(most, fair)) break;
   }
   return blocks;
 }
 
 // The nodes whose workers have all ended the pass.
-NumberSet BlockScheduler::away(uint32_t pass) const {
-  const auto workers = static_cast<uint32_t>(hands_.size());
+NumberSet BlockScheduler::finished_nodes(uint32_t pass) const {
+  const auto workers = static_cast<uint32_t>(workers_.size());
   NumberSet away(workers);
   for (uint32_t w = 0; w < workers; ++w) away.add(w / workers_per_node_);
-  for (uint32_t w = 0; w < workers && w < at_work_; ++w) {
-    const Hand& hand = hands_[w];
-    if (hand.pass < pass || (hand.pass == pass && !hand.over)) away.remove(w / workers_per_node_);
+  for (uint32_t w = 0; w < workers && w < active_workers_; ++w) {
+    const WorkerState& state = workers_[w];
+    if (state.pass < pass || (state.pass == pass && !state.over))
+      away.remove(w / workers_per_node_);
   }
   return away;
 }
@@ -157,10 +159,10 @@ bool BlockScheduler::any_left(uint32_t pass) const {
   return pass != progress_log_.pass() || progress_log_.done().size() < plan_->blocks.size();
 }
 
-// A pass is over when nobody can ask for it any more; workers ask for passes in order.
+// Workers ask for passes in order, so a pass can be forgotten once all of them have moved on.
 void BlockScheduler::forget_old_passes() {
   uint32_t oldest = UINT32_MAX;
-  for (const Hand& hand : hands_) oldest = std::min(oldest, hand.pass);
+  for (const WorkerState& state : workers_) oldest = std::min(oldest, state.pass);
   left_.erase(left_.begin(), left_.lower_bound(oldest));
 }
 

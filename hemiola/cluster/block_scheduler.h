@@ -1,12 +1,17 @@
-// Which worker works on which block of the training data, and when.
+// Assigns the blocks of the training data to workers.
 //
-// Dynamic: a worker that asks gets the best of the blocks left, so slow workers do fewer. Where
-// blocks share rows, cluster/grid.h says which is best. Where blocks stay, block b is node b mod
-// N's; a node that has done its own takes the last of another. Else it is the next one. Only in a
-// grid may a worker idle while blocks are left.
-// Fixed: block b belongs to worker b mod P, in an order that depends on the pass.
+// With dynamic assignment (BlockScheduler), a worker asks for its next block when it needs one, so
+// slow workers do fewer blocks. Which block it gets depends on the plan. If the blocks form a grid
+// and share rows, grid.h chooses; only then may a worker stay idle while blocks are left. If the
+// blocks should stay on their nodes (BlockPlan::stays), block b belongs to node b mod N, and a node
+// that has finished its own takes from the end of another node's. Otherwise the worker gets the
+// next block in the order of the pass.
 //
-// Invariant: each pass deals each block exactly once, but none that was done before.
+// With fixed assignment (fixed_share), block b belongs to worker b mod P, which makes runs
+// reproducible. Only the order of a worker's blocks depends on the pass.
+//
+// Invariant: each pass assigns each block exactly once, except for the blocks that were finished
+// under an earlier membership.
 #pragma once
 
 #include <cstdint>
@@ -23,10 +28,11 @@
 
 namespace hemiola {
 
-// Nodes compare it, to find out whether they cut their data in the same way.
+// Nodes compare this hash to find out whether they have divided their data in the same way.
 uint64_t hash_of(const BlockPlan& plan);
 
-// The order in which blocks are dealt: 0 .. blocks-1, shuffled by seed and pass unless in_order.
+// The order in which blocks are assigned: 0 to blocks - 1, shuffled by seed and pass unless
+// `in_order` is set.
 std::vector<uint32_t> assignment_order(uint32_t blocks, uint64_t seed, uint32_t pass,
                                        bool in_order = false);
 
@@ -37,27 +43,30 @@ std::vector<uint32_t> fixed_share(uint32_t blocks, uint64_t seed, uint32_t pass,
 
 class BlockScheduler {
  public:
-  // The workers of a node have consecutive numbers. `agenda`: what was done when this view began.
+  // The workers of a node have consecutive numbers. `progress_log` says what was finished when work
+  // began under this membership.
   BlockScheduler(std::shared_ptr<const BlockPlan> plan, uint32_t workers, uint32_t workers_per_node,
                  ProgressLog progress_log = {});
 
   const BlockPlan& plan() const { return *plan_; }
   uint64_t plan_hash() const { return plan_hash_; }
 
-  // nullopt: all blocks of the pass are dealt out. The worker has done the blocks that it was given
-  // but for the last `holds`. A pass has the seed of the first worker that asks.
+  // Returns nullopt if there is no block left for this worker in the pass. The worker has finished
+  // all blocks that it was given, except for the last `holds`. The first request of a pass
+  // determines its seed.
   std::optional<uint32_t> next(WorkerId worker, uint32_t pass, uint64_t seed, uint32_t holds = 0);
-  // Up to `most` of next(). They become fewer as the pass ends, so that all workers end together.
+  // Calls next() up to `most` times. The batches shrink towards the end of the pass, so that all
+  // workers finish at about the same time.
   std::vector<uint32_t> several(WorkerId worker, uint32_t pass, uint64_t seed, uint32_t holds,
                                 uint32_t most);
   // Whether blocks are left. REQUIRES: the pass is not over.
   bool any_left(uint32_t pass) const;
 
  private:
-  struct Hand {
-    std::deque<uint32_t> blocks;   // that the worker has
-    std::optional<uint32_t> last;  // that it was given
-    uint32_t pass = 0;             // the latest that it asked for
+  struct WorkerState {
+    std::deque<uint32_t> blocks;   // assigned to the worker and not yet finished
+    std::optional<uint32_t> last;  // the block assigned to it most recently
+    uint32_t pass = 0;             // the latest pass for which it has asked
     bool over = false;             // it was told that this pass is over
   };
   // The blocks of a pass that are left.
@@ -69,18 +78,18 @@ class BlockScheduler {
     uint32_t take(NodeId node);
   };
 
-  NumberSet away(uint32_t pass) const;
+  NumberSet finished_nodes(uint32_t pass) const;
   Left& left_of(uint32_t pass, uint64_t seed);
   void forget_old_passes();
 
   std::shared_ptr<const BlockPlan> plan_;
   uint64_t plan_hash_;
   uint32_t workers_per_node_, nodes_;
-  size_t at_work_ = 0;  // so many workers get blocks
+  size_t active_workers_ = 0;  // only this many workers get blocks
   ProgressLog progress_log_;
   std::optional<Grid> grid_;
-  std::vector<Hand> hands_;        // by worker
-  std::map<uint32_t, Left> left_;  // by pass
+  std::vector<WorkerState> workers_;  // by worker
+  std::map<uint32_t, Left> left_;     // by pass
 };
 
 }  // namespace hemiola

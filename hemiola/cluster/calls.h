@@ -1,4 +1,8 @@
-// What a worker may ask of its node's cluster machine.
+// The calls that a worker makes to the cluster state machine of its node.
+//
+// Under each membership, a worker starts with Begin. In each pass it calls NextBlock until it gets
+// no block, and then closes the pass with Reduce. It ends with Finish or Fail. When the membership
+// changes, the workers of all nodes are stopped, and new ones start with Begin again.
 #pragma once
 
 #include <memory>
@@ -19,7 +23,7 @@ struct ClusterCall : Call {
   ClusterOp op;
 };
 
-// Where the job stands. When the view changes, the workers of all nodes end and begin again.
+// Asks how far the job has come.
 struct Begin : ClusterCall {
   Begin() : ClusterCall(ClusterOp::begin) {}
   // Out: a copy of this node's log. Only the leader's is sure to have all finished blocks.
@@ -27,57 +31,61 @@ struct Begin : ClusterCall {
   Duration elapsed;  // out, on the leader: how long the job has run
 };
 
-// The next blocks of pass `pass`, or none if all its blocks are dealt. Passes count from 0 and are
-// worked in order. Each block goes to exactly one worker; blocks that are not done when the view
-// changes are dealt again.
-// plan: the same on every node. The leader learns it from its own workers.
-// fixed: block b goes to worker b mod workers, a pure function (for bit-reproducible runs).
+// Asks for the next blocks of a pass; the answer is empty if all are assigned. Passes count from 0
+// and run in order. Each block goes to exactly one worker, but blocks that are unfinished when the
+// membership changes are assigned again.
 struct NextBlock : ClusterCall {
   NextBlock() : ClusterCall(ClusterOp::next_block) {}
   uint32_t pass = 0;
-  uint64_t seed = 0;  // of the order in which blocks are dealt
-  bool fixed = false;
+  uint64_t seed = 0;   // determines the order in which blocks are assigned
+  bool fixed = false;  // block b goes to worker b mod workers, for reproducible runs
+  // Must be the same on every node. The leader learns it from its own workers.
   std::shared_ptr<const BlockPlan> plan;
   uint32_t holds = 0;           // blocks of the pass that the worker was given and has not done
-  uint32_t most = 1;            // blocks that it takes at once
-  std::vector<BlockDone> done;  // of this pass, by this worker, not reported before
-  // On the leader: nobody gets another block until all workers have tried to close the pass. It
-  // stays open, and they may go on with it.
+  uint32_t most = 1;            // the largest number of blocks that it takes at once
+  std::vector<BlockDone> done;  // the blocks that it has finished since its last call
+  // If this is set on the leader, no worker gets another block until all have tried to close the
+  // pass. The pass then stays open and the workers may continue it, for example after a checkpoint.
   bool pauses = false;
 
   std::vector<uint32_t> blocks;  // out
-  bool cut = false;              // out: a block is left, but the job ends or pauses
+  bool cut = false;              // out: blocks are left, but the job is shutting down or pausing
 };
 
-// The sum over all workers of the job, added in order of WorkerId (so the same bits everywhere).
-// Every worker must call with the same `round` (0, 1, 2, ... in each view) and length. closes: this
-// also ends the pass, and all get its totals. But if any worker was refused a block (`cut`), the
-// pass stays open for all. REQUIRES: no worker works in that pass any more.
+// Sums `values` over all workers of the job. The parts are added in order of WorkerId, so every
+// worker gets the same bits. All workers must use the same length and the same `round`, which
+// counts from 0 under each membership.
+//
+// If `closes` is set, the call also closes that pass and returns its totals, unless any worker was
+// refused a block (`cut`); then the pass stays open for all. REQUIRES: the worker has stopped
+// working on that pass.
 struct Reduce : ClusterCall {
   Reduce() : ClusterCall(ClusterOp::reduce) {}
   uint32_t round = 0;
   std::optional<uint32_t> closes;  // in, and out: none if the pass was cut
   bool cut = false;                // this worker was refused a block of the pass
-  std::vector<BlockDone> done;     // as above
+  std::vector<BlockDone> done;     // as in NextBlock
   std::vector<double> values;      // in, and out
   // The points made since the previous pass. They count only if the call closes a pass, and only
   // worker 0's are sent, because all workers make the same ones.
   std::vector<RestartPoint> restart_points;
 
-  PassTotals totals;      // out, if a pass is closed
-  bool winds_up = false;  // out, the same for all workers: the job is to end, no pass begins
+  PassTotals totals;  // out, if a pass is closed
+  // Out, the same for all workers: the job is shutting down, so no further pass may begin.
+  bool winds_up = false;
 };
 
-// The worker has done its part. Done when all workers of all nodes have.
+// Reports that the worker has done its part. Completes when all workers of all nodes have.
 struct Finish : ClusterCall {
   Finish() : ClusterCall(ClusterOp::finish) {}
 };
 
-// The worker failed: the job ends on all nodes with this text and the names of node and worker.
+// Reports that the worker has failed. The job ends on all nodes, with this text and the numbers of
+// the node and the worker as the reason.
 struct Fail : ClusterCall {
   Fail() : ClusterCall(ClusterOp::fail) {}
   std::string text;
-  bool alone = false;  // the others need not end: if they can continue, only this node leaves
+  bool alone = false;                      // if the other nodes can continue, only this node leaves
   ErrorCode code = ErrorCode::job_failed;  // becomes JobOver::code on all nodes
 };
 

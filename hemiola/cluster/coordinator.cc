@@ -184,7 +184,7 @@ void Coordinator::on_failed(const Failed& failed, NodeId from, Instant now, Outb
     if (!early_failure_) early_failure_ = {from, verdict.reason, now, failed.code};
     return end_after_early_failure(now, out);
   }
-  const Result result = may_pass(failed) ? Result::retryable : Result::failed;
+  const Result result = is_retryable(failed) ? Result::retryable : Result::failed;
   if (verdict.gone && phase_ != Phase::gathering) {
     return remove(*verdict.gone, verdict.reason, now, out, result, failed.code);
   }

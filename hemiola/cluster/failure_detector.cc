@@ -7,10 +7,10 @@
 namespace hemiola {
 namespace {
 
-constexpr int64_t kTimesUsual = 4;
+constexpr int64_t kLimitOverUsualGap = 4;
 constexpr int64_t kOverdueBeats = 3;
-constexpr Duration kLeastLimit = seconds(2);
-constexpr int64_t kFadePercent = 2;  // of the longest silence, with each heartbeat
+constexpr Duration kShortestLimit = seconds(2);
+constexpr int64_t kDecayPercent = 2;  // how much the longest gap decays with each heartbeat
 
 }  // namespace
 
@@ -19,27 +19,27 @@ SilenceVerdict judge_silence(NodeId peer, const PeerHistory& history, Instant no
   const Duration silence = now - history.heard;
   const std::string fact = name_of(peer) + " is silent for " + text_of(silence);
   if (o.on_silence == OnSilence::remove) {
-    const Duration usual{kTimesUsual * history.longest.ns};
-    if (silence >= std::min(o.silence_limit, std::max(kLeastLimit, usual))) {
-      return {Silence::end, fact};
+    const Duration usual{kLimitOverUsualGap * history.longest.ns};
+    if (silence >= std::min(o.silence_limit, std::max(kShortestLimit, usual))) {
+      return {Silence::failed, fact};
     }
   }
   if (silence < o.silence_warn) return {};
   if (o.on_silence == OnSilence::end && silence >= o.silence_limit) {
-    return {Silence::end, fact};
+    return {Silence::failed, fact};
   }
-  const bool first = history.told == Duration{};
-  if (!first && silence < history.told + o.silence_repeat) return {};
-  return {Silence::tell, fact + ": waiting for it"};
+  const bool first = history.logged_silence == Duration{};
+  if (!first && silence < history.logged_silence + o.silence_repeat) return {};
+  return {Silence::warn, fact + ": waiting for it"};
 }
 
 std::optional<std::string> FailureDetector::heard(NodeId peer, Instant now) {
   const auto at = peers_.find(peer);
   if (at == peers_.end()) return std::nullopt;
   const PeerHistory before = at->second;
-  const Duration faded{before.longest.ns * (100 - kFadePercent) / 100};
+  const Duration faded{before.longest.ns * (100 - kDecayPercent) / 100};
   at->second = {now, {}, std::max(now - before.heard, faded)};
-  if (before.told == Duration{}) return std::nullopt;
+  if (before.logged_silence == Duration{}) return std::nullopt;
   return name_of(peer) + " answers again after " + text_of(now - before.heard);
 }
 
@@ -69,7 +69,7 @@ FailureDetector::Findings FailureDetector::judge(Instant now) {
   for (auto& [peer, history] : peers_) {
     SilenceVerdict verdict = judge_silence(peer, history, now, options_);
     if (verdict.what == Silence::none) continue;
-    history.told = now - history.heard;
+    history.logged_silence = now - history.heard;
     findings.peers.push_back({peer, std::move(verdict)});
   }
   return findings;

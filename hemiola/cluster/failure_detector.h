@@ -1,7 +1,9 @@
-// How silence is noticed. Nodes send each other heartbeats, and each node judges its peers by when
-// it heard them. A lost connection is not judged here, but in ClusterStateMachine::on_lost.
+// Detects peers that have gone silent. Nodes send each other heartbeats, and each node judges its
+// peers by when it last heard from them. Broken connections are not handled here, but in
+// ClusterStateMachine::on_peer_lost().
 //
-// While this node is held up (stopped, or in a busy loop) it hears nobody: that is no silence.
+// A node that was itself suspended, or stuck in a busy loop, has heard nobody during that time. The
+// detector notices the gap between its own checks and does not count it against the peers.
 #pragma once
 
 #include <map>
@@ -16,21 +18,21 @@ namespace hemiola {
 
 // What is known of one peer.
 struct PeerHistory {
-  Instant heard;     // when it was last heard, or its link came up
-  Duration told;     // the silence that was last logged; 0: none since it was heard
-  Duration longest;  // silence between its heartbeats; old ones fade
+  Instant heard;            // when it was last heard, or its link came up
+  Duration logged_silence;  // the silence that was last logged; 0: none since it was heard
+  Duration longest;         // the longest gap between its heartbeats; it decays over time
 };
 
-enum class Silence : uint8_t { none, tell, end };
+enum class Silence : uint8_t { none, warn, failed };
 
 struct SilenceVerdict {
   Silence what = Silence::none;
-  std::string reason;  // with tell and end
+  std::string reason;  // unless `what` is none
 };
 
-// Pure: the same history gives the same verdict. With OnSilence::remove the limit is several times
-// the longest silence between the peer's heartbeats, and at least 2 s. So it follows the load of
-// machines and links, and nobody needs to set it.
+// A pure function. With OnSilence::remove, the limit is several times the longest recent gap
+// between the peer's heartbeats, and at least 2 s. It thus adapts to the load of machines and
+// links, and needs no tuning.
 SilenceVerdict judge_silence(NodeId peer, const PeerHistory& history, Instant now,
                              const ClusterOptions& options);
 
@@ -41,7 +43,7 @@ class FailureDetector {
   void watch(NodeId peer, Instant now) { peers_[peer] = {now, {}, {}}; }
   void forget(NodeId peer) { peers_.erase(peer); }
 
-  // A heartbeat came. Returns a line for the log if it ends a silence that was logged.
+  // Records a heartbeat. Returns a line for the log if it ends a silence that was logged.
   std::optional<std::string> heard(NodeId peer, Instant now);
 
   // True if several heartbeats in a row have not come. That alone is no failure, but it shows which
@@ -57,7 +59,7 @@ class FailureDetector {
   };
   struct Findings {
     std::optional<std::string> held_up;  // a line for the log: this node was held up
-    Duration absence{};                  // for so long it heard nobody, by its own fault
+    Duration absence{};                  // how long this node itself was held up
     std::vector<Finding> peers;          // peers that are silent for too long
   };
   // REQUIRES: called about once per heartbeat period; a longer gap counts as being held up.

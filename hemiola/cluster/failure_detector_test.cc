@@ -17,11 +17,11 @@ TEST(FailureDetector, A_short_silence_is_nothing) {
 TEST(FailureDetector, A_silence_is_told_of_after_3_s_and_again_10_s_later) {
   const ClusterOptions o;
   const SilenceVerdict first = judge_silence(kPeer, {at(10), {}}, at(13.1), o);
-  EXPECT_EQ(first.what, Silence::tell);
+  EXPECT_EQ(first.what, Silence::warn);
   EXPECT_EQ(first.reason, "node 2 is silent for 3.1 s: waiting for it");
-  const PeerHistory told = {at(10), seconds(3.1)};
-  EXPECT_EQ(judge_silence(kPeer, told, at(23), o).what, Silence::none);
-  EXPECT_EQ(judge_silence(kPeer, told, at(23.1), o).reason,
+  const PeerHistory logged_silence = {at(10), seconds(3.1)};
+  EXPECT_EQ(judge_silence(kPeer, logged_silence, at(23), o).what, Silence::none);
+  EXPECT_EQ(judge_silence(kPeer, logged_silence, at(23.1), o).reason,
             "node 2 is silent for 13.1 s: waiting for it");
 }
 
@@ -31,7 +31,7 @@ TEST(FailureDetector, The_end_comes_at_the_limit_only_when_asked_for) {
   EXPECT_EQ(judge_silence(kPeer, {at(0), seconds(3)}, at(9), o).what, Silence::none);
   o.on_silence = OnSilence::end;
   const SilenceVerdict verdict = judge_silence(kPeer, {at(0), seconds(3)}, at(5), o);
-  EXPECT_EQ(verdict.what, Silence::end);
+  EXPECT_EQ(verdict.what, Silence::failed);
   EXPECT_EQ(verdict.reason, "node 2 is silent for 5 s");
 }
 
@@ -50,7 +50,7 @@ TEST(FailureDetector, Where_the_job_goes_on_the_limit_follows_what_is_usual) {
   o.on_silence = OnSilence::remove;
   const auto limit = [&](Duration longest) {
     for (double t = 0;; t += 0.1) {
-      if (judge_silence(kPeer, {at(0), {}, longest}, at(t), o).what == Silence::end) return t;
+      if (judge_silence(kPeer, {at(0), {}, longest}, at(t), o).what == Silence::failed) return t;
     }
   };
   EXPECT_NEAR(limit(milliseconds(250)), 2, 0.15);

@@ -11,23 +11,23 @@
 namespace hemiola {
 namespace {
 
-// A column that nodes have to use one after the other for this part of what is left of the pass
-// goes before all others.
-constexpr double kUrgent = 0.7;
-constexpr uint32_t kLongestRest = 8;
-// A row that moves for good is worth its examples of so many passes.
-constexpr double kForGood = 16;
+// A column is used by one node at a time, so it can become the critical path. It takes priority
+// when its examples exceed this fraction of what is left for each node.
+constexpr double kCriticalFraction = 0.7;
+constexpr uint32_t kLongestBackoff = 8;
+// The cost of moving a row permanently is weighed against its examples in this many passes.
+constexpr double kPassesPerMove = 16;
 
 }  // namespace
 
 Grid::Grid(const BlockPlan& plan, uint32_t nodes)
-    : keeps_(nodes > 1 ? kColumns : kRows),
-      changes_(1 - keeps_),
+    : kept_side_(nodes > 1 ? kColumns : kRows),
+      changing_side_(1 - kept_side_),
       least_to_move_(plan.least_to_move),
       cells_(plan.blocks.size()),
-      done_(nodes),
-      rests_(nodes) {
-  // An empty block is one too.
+      taken_by_node_(nodes),
+      backoffs_(nodes) {
+  // An empty block counts as one example.
   for (const BlockSpec& block : plan.blocks) examples_.push_back(block.examples + 1.0);
   for (const uint32_t side : {kRows, kColumns}) {
     const auto group_of = [&](const BlockSpec& block) {
@@ -70,18 +70,19 @@ void Grid::Side::move(uint32_t group, uint32_t to) {
 }
 
 Grid::Left Grid::begin(const std::vector<uint32_t>& blocks, uint64_t seed) {
-  if (over_) share_rows();
-  for (uint32_t n = 0; n < rests_.size(); ++n) {
-    Rest& rest = rests_[n];
-    if (rest.left > 0) {
-      --rest.left;
-    } else if (over_) {
+  if (some_node_ran_out_) rebalance_rows();
+  for (uint32_t n = 0; n < backoffs_.size(); ++n) {
+    Backoff& backoff = backoffs_[n];
+    if (backoff.left > 0) {
+      --backoff.left;
+    } else if (some_node_ran_out_) {
       const bool has_rows = std::ranges::count(sides_[kRows].node, n) > 0;
-      rest.left = rest.last = has_rows ? 0 : std::clamp(2 * rest.last, 1U, kLongestRest);
+      backoff.left = backoff.last =
+          has_rows ? 0 : std::clamp(2 * backoff.last, 1U, kLongestBackoff);
     }
   }
-  over_ = false;
-  done_.assign(done_.size(), 0);
+  some_node_ran_out_ = false;
+  taken_by_node_.assign(taken_by_node_.size(), 0);
   Left left;
   for (const uint32_t b : blocks) left.all_ += examples_[b];
   Random random(seed);
@@ -101,49 +102,54 @@ Grid::Left Grid::begin(const std::vector<uint32_t>& blocks, uint64_t seed) {
   return left;
 }
 
-// Of the groups that are near, free and left with this one, the one with most blocks. So the last
-// blocks of a pass are spread, and workers do not meet there.
+// Among the free groups in `near` that have a block left with `group`, returns the one with the
+// most examples left. That spreads out the last blocks of a pass, so that workers do not conflict
+// there.
 std::optional<uint32_t> Grid::fullest(const Left& left, uint32_t group,
                                       const NumberSet& near) const {
-  const auto& examples = left.examples_[changes_];
-  const auto& priority = left.priority_[changes_];
+  const auto& examples = left.examples_[changing_side_];
+  const auto& priority = left.priority_[changing_side_];
   std::optional<uint32_t> best;
-  NumberSet::any_in_all(left.across_[keeps_][group], sides_[changes_].free, near, [&](uint32_t g) {
-    const auto rank = [&](uint32_t h) { return std::pair(examples[h], priority[h]); };
-    if (!best || rank(g) > rank(*best)) best = g;
-    return false;
-  });
+  NumberSet::any_in_all(
+      left.across_[kept_side_][group], sides_[changing_side_].free, near, [&](uint32_t g) {
+        const auto rank = [&](uint32_t h) { return std::pair(examples[h], priority[h]); };
+        if (!best || rank(g) > rank(*best)) best = g;
+        return false;
+      });
   return best;
 }
 
 bool Grid::needed_where_it_is(const Left& left, uint32_t group) const {
-  const Side& others = sides_[changes_];
-  return NumberSet::any_in_all(left.across_[keeps_][group], others.at[sides_[keeps_].node[group]],
-                               others.all, [](uint32_t) { return true; });
+  const Side& others = sides_[changing_side_];
+  return NumberSet::any_in_all(left.across_[kept_side_][group],
+                               others.at[sides_[kept_side_].node[group]], others.all,
+                               [](uint32_t) { return true; });
 }
 
 std::optional<Grid::Cell> Grid::choose_free(const Left& left, NodeId node, const NumberSet& near,
                                             std::optional<uint32_t> last) const {
-  const Side& kept = sides_[keeps_];
+  const Side& kept = sides_[kept_side_];
   const auto cell = [&](uint32_t keeps, uint32_t changes) {
     Cell both;
-    both[keeps_] = keeps, both[changes_] = changes;
+    both[kept_side_] = keeps, both[changing_side_] = changes;
     return both;
   };
-  if (last && kept.free.has(cells_[*last][keeps_])) {
-    const uint32_t group = cells_[*last][keeps_];
+  if (last && kept.free.has(cells_[*last][kept_side_])) {
+    const uint32_t group = cells_[*last][kept_side_];
     if (const auto other = fullest(left, group, near)) return cell(group, *other);
   }
   std::optional<uint32_t> best;
   std::tuple<bool, int, double, uint32_t> highest;
   NumberSet::any_in_all(kept.free, kept.all, kept.all, [&](uint32_t group) {
-    const bool fits = NumberSet::any_in_all(left.across_[keeps_][group], sides_[changes_].free,
-                                            near, [](uint32_t) { return true; });
+    const bool fits =
+        NumberSet::any_in_all(left.across_[kept_side_][group], sides_[changing_side_].free, near,
+                              [](uint32_t) { return true; });
     if (!fits) return false;
     const int ease = kept.node[group] == node.value ? 2 : needed_where_it_is(left, group) ? 0 : 1;
-    const double examples = left.examples_[keeps_][group];
-    const bool urgent = examples * static_cast<double>(done_.size()) > kUrgent * left.all_;
-    const std::tuple rank(urgent, ease, examples, left.priority_[keeps_][group]);
+    const double examples = left.examples_[kept_side_][group];
+    const bool urgent =
+        examples * static_cast<double>(taken_by_node_.size()) > kCriticalFraction * left.all_;
+    const std::tuple rank(urgent, ease, examples, left.priority_[kept_side_][group]);
     if (!best || rank > highest) best = group, highest = rank;
     return false;
   });
@@ -151,13 +157,15 @@ std::optional<Grid::Cell> Grid::choose_free(const Left& left, NodeId node, const
   return cell(*best, *fullest(left, *best, near));
 }
 
-// Rows go from the node that would end last to the one that would then end first, as long as the
-// pass gets shorter. REQUIRES: no block is in use.
-void Grid::share_rows() {
+// Moves rows from the node that would finish last to the one that would then finish first, for as
+// long as that shortens the pass. REQUIRES: no block is in use.
+void Grid::rebalance_rows() {
   Side& rows = sides_[kRows];
-  std::vector<double> load(done_.size());
+  std::vector<double> load(taken_by_node_.size());
   for (uint32_t r = 0; r < rows.node.size(); ++r) load[rows.node[r]] += rows.examples[r];
-  const auto end = [&](uint32_t n, double more) { return (load[n] + more) / (done_[n] + 1e-9); };
+  const auto end = [&](uint32_t n, double more) {
+    return (load[n] + more) / (taken_by_node_[n] + 1e-9);
+  };
   std::vector<uint32_t> nodes(load.size());
   std::iota(nodes.begin(), nodes.end(), 0U);
   for (;;) {
@@ -168,25 +176,27 @@ void Grid::share_rows() {
     });
     const double examples = rows.examples[row];
     const uint32_t to = std::ranges::min(nodes, {}, [&](uint32_t n) { return end(n, examples); });
-    if (kForGood * examples < least_to_move_ || end(to, examples) >= end(from, 0)) return;
+    if (kPassesPerMove * examples < least_to_move_ || end(to, examples) >= end(from, 0)) return;
     rows.move(row, to);
     load[from] -= examples, load[to] += examples;
   }
 }
 
-// Rows of nodes that no longer work, and of those that have many blocks left and have done less
-// than `slower_than`. For the last few blocks it is not worth to move rows. own: the taker's work.
+// The rows that a node may take from others: those of nodes that no longer work, and those of nodes
+// that have many blocks left and have done less than `slower_than`. Moving rows does not pay for
+// the last few blocks. `own` is how much the taking node has done.
 NumberSet Grid::rows_to_take(const Left& left, const NumberSet& away, double own,
                              double slower_than) const {
   const Side& rows = sides_[kRows];
   const double few = std::accumulate(rows.examples.begin(), rows.examples.end(), 0.0) /
-                     static_cast<double>(done_.size()) / 16;
+                     static_cast<double>(taken_by_node_.size()) / 16;
   NumberSet all(static_cast<uint32_t>(rows.node.size()));
   for (uint32_t n = 0; n < rows.at.size(); ++n) {
     double examples = 0;
     rows.at[n].each([&](uint32_t row) { examples += left.examples_[kRows][row]; });
-    if (!away.has(n) && (examples <= few || done_[n] >= slower_than)) continue;
-    const double slower = own == 0 ? kForGood : std::max(1.0, own / (done_[n] + 1e-9));
+    if (!away.has(n) && (examples <= few || taken_by_node_[n] >= slower_than)) continue;
+    const double slower =
+        own == 0 ? kPassesPerMove : std::max(1.0, own / (taken_by_node_[n] + 1e-9));
     rows.at[n].each([&](uint32_t row) {
       if (away.has(n) || slower * left.examples_[kRows][row] >= least_to_move_) all.add(row);
     });
@@ -194,7 +204,7 @@ NumberSet Grid::rows_to_take(const Left& left, const NumberSet& away, double own
   return all;
 }
 
-// All blocks left in these rows have groups that others use: one such group is better than two.
+// Every block that is left in these rows has a group in use. Prefers one conflict to two.
 std::optional<Grid::Cell> Grid::choose_shared(const Left& left, const NumberSet& near) const {
   std::optional<Cell> best;
   bool free = false;
@@ -215,14 +225,15 @@ std::optional<Grid::Cell> Grid::choose_shared(const Left& left, const NumberSet&
 std::optional<Grid::Cell> Grid::choose(const Left& left, NodeId node, std::optional<uint32_t> last,
                                        const NumberSet& away) {
   const NumberSet& here = sides_[kRows].at[node.value];
-  if (const auto cell = choose_free(left, node, sides_[changes_].at[node.value], last)) return cell;
+  if (const auto cell = choose_free(left, node, sides_[changing_side_].at[node.value], last))
+    return cell;
   if (const auto cell = choose_shared(left, here)) return cell;
-  if (done_.size() == 1) return std::nullopt;
-  // A slow node takes nothing of a fast one, but to show its speed. A fast one also takes a row
-  // that a slower one is using.
-  const double own = done_[node.value];
-  over_ = over_ || own > 0;
-  const bool tries = own == 0 && rests_[node.value].left == 0;
+  if (taken_by_node_.size() == 1) return std::nullopt;
+  // A slow node takes rows from a fast one only when it has none, so that its speed can be
+  // measured. A fast node may even take a row that a slower one is using.
+  const double own = taken_by_node_[node.value];
+  some_node_ran_out_ = some_node_ran_out_ || own > 0;
+  const bool tries = own == 0 && backoffs_[node.value].left == 0;
   const auto cell =
       choose_free(left, node, rows_to_take(left, away, own, tries ? HUGE_VAL : 2 * own), last);
   return cell ? cell : choose_shared(left, rows_to_take(left, away, own, 0.8 * own));
@@ -234,7 +245,7 @@ std::optional<uint32_t> Grid::take(Left& left, NodeId node, std::optional<uint32
   if (!cell) return std::nullopt;
   const uint32_t block =
       block_at_[(*cell)[kRows] * sides_[kColumns].node.size() + (*cell)[kColumns]];
-  if (!over_) done_[node.value] += examples_[block];
+  if (!some_node_ran_out_) taken_by_node_[node.value] += examples_[block];
   left.all_ -= examples_[block];
   for (const uint32_t side : {kRows, kColumns}) {
     left.across_[side][(*cell)[side]].remove((*cell)[1 - side]);

@@ -1,5 +1,18 @@
-// Which block a worker gets next where the blocks are the cells of a grid, as in matrix
-// factorisation: a block is about one group of users and one of items, whose rows it changes.
+// Chooses the next block for a worker when the blocks are the cells of a grid. In matrix
+// factorisation, for example, a block holds the ratings of one group of users (a row of the grid)
+// for one group of items (a column), and training on it updates the parameters of both groups.
+//
+// There are two goals. Workers should not update the same parameters at the same time, so two
+// workers get blocks with a group in common only if there is no other choice. And parameters should
+// rarely move between nodes, so each group is taken to be at the node that used it last.
+//
+// With several nodes, a worker keeps its column, which is the smaller group, and combines it with
+// every row that is at its node. Rows therefore stay where they are, and a column visits each node
+// once per pass. With one node, a worker keeps its row instead, which then stays in the CPU caches.
+//
+// To balance the load, a node that runs out of blocks takes rows from one that has many left, and
+// before the next pass the rows are redistributed in proportion to the measured speeds. A node that
+// is too slow for even one row sits out 1, 2, 4 and then 8 passes, and is tried again in between.
 //
 // Two workers never get blocks with a group in common, as long as others are left. Groups also have
 // places: a group is at the node that used it last. Between nodes a worker keeps its column, the
@@ -62,30 +75,32 @@ class Grid {
   size_t rows() const { return sides_[kRows].node.size(); }
   size_t columns() const { return sides_[kColumns].node.size(); }
 
-  // The blocks of a pass that are not dealt yet.
+  // The blocks of a pass that are not assigned yet.
   class Left {
     friend class Grid;
-    BySide<std::vector<NumberSet>> across_;   // by group: those of the other side
+    // By group: the groups of the other side with which it has a block left.
+    BySide<std::vector<NumberSet>> across_;
     BySide<std::vector<double>> examples_;    // by group
     double all_ = 0;                          // examples
     BySide<std::vector<uint32_t>> priority_;  // by group: breaks ties
   };
   Left begin(const std::vector<uint32_t>& blocks, uint64_t seed);
 
-  // Takes the best block for a worker of this node, whose last one was `last`. nullopt: none is
-  // left but a few that their node does soon. `away`: nodes that no longer work in this pass.
+  // Takes the best block for a worker of `node` whose previous block was `last`. Returns nullopt if
+  // no blocks are left, or only a few that their own node will reach soon. `away` holds the nodes
+  // that no longer work in this pass.
   std::optional<uint32_t> take(Left& left, NodeId node, std::optional<uint32_t> last,
                                const NumberSet& away);
 
-  // A worker of the node uses the block's groups from now on, or no longer.
+  // A worker of the node begins or ceases to use the groups of the block.
   void use(uint32_t block, NodeId node);
   void end_use(uint32_t block);
 
  private:
   struct Side {
-    std::vector<uint32_t> node;    // by group: the one where it is
+    std::vector<uint32_t> node;    // by group: the node at which it is
     std::vector<NumberSet> at;     // by node: its groups
-    std::vector<uint32_t> users;   // by group: blocks in workers' hands
+    std::vector<uint32_t> users;   // by group: how many assigned blocks use it
     std::vector<double> examples;  // by group, in a whole pass
     NumberSet free, all;
 
@@ -94,7 +109,7 @@ class Grid {
   using Cell = BySide<uint32_t>;  // the numbers of a block's groups
 
   std::optional<uint32_t> fullest(const Left& left, uint32_t group, const NumberSet& near) const;
-  void share_rows();
+  void rebalance_rows();
   std::optional<Cell> choose(const Left& left, NodeId node, std::optional<uint32_t> last,
                              const NumberSet& away);
   std::optional<Cell> choose_free(const Left& left, NodeId node, const NumberSet& near,
@@ -104,19 +119,20 @@ class Grid {
   std::optional<Cell> choose_shared(const Left& left, const NumberSet& near) const;
   bool needed_where_it_is(const Left& left, uint32_t group) const;
 
-  const uint32_t keeps_, changes_;  // the sides whose groups a worker keeps, and changes
+  const uint32_t kept_side_, changing_side_;  // the sides whose groups a worker keeps, and changes
   const uint32_t least_to_move_;
   std::vector<Cell> cells_;         // by block
   std::vector<double> examples_;    // by block
   std::vector<uint32_t> block_at_;  // by row and column
   BySide<Side> sides_;
-  // In this pass: examples by node, until the first node had done all of its own.
-  std::vector<double> done_;
-  bool over_ = false;
-  struct Rest {
+  // By node: the examples that it took in this pass before the first node ran out of its own
+  // blocks. This is the measure of its speed.
+  std::vector<double> taken_by_node_;
+  bool some_node_ran_out_ = false;
+  struct Backoff {
     uint32_t left = 0, last = 0;  // passes
   };
-  std::vector<Rest> rests_;  // by node
+  std::vector<Backoff> backoffs_;  // by node
 };
 
 }  // namespace hemiola

@@ -7,20 +7,20 @@ namespace hemiola {
 
 void History::begun(const Membership& membership, double paused, uint64_t blocks_again,
                     const RowsRecovered& rows) {
-  const bool first = at_work_.empty();
+  const bool first = working_.empty();
   const auto in = [](const std::vector<Member>& members, const Process& p) {
     return std::any_of(members.begin(), members.end(), [&](const Member& m) {
       return m.node == p.node && m.instance == p.instance;
     });
   };
   uint32_t stayed = 0;
-  for (const Process& p : at_work_) {
+  for (const Process& p : working_) {
     const bool here = in(membership.members, p);
     stayed += here ? 1 : 0;
     if (!here) ++(in(membership.leaving, p) ? counts_.left : counts_.lost);
   }
-  at_work_.clear();
-  for (const Member& m : membership.members) at_work_.push_back({m.node, 0, m.instance});
+  working_.clear();
+  for (const Member& m : membership.members) working_.push_back({m.node, 0, m.instance});
   if (first) return;
   ++counts_.changes;
   counts_.joined += static_cast<uint32_t>(membership.nodes()) - stayed;
@@ -38,12 +38,12 @@ void History::merge(const History& other) {
 }
 
 void History::encode(Writer& out) const {
-  out.put_all(std::span(at_work_)).put(counts_).put(resumed_at);
+  out.put_all(std::span(working_)).put(counts_).put(resumed_at);
 }
 
 History History::decode(Reader& in) {
   History history;
-  history.at_work_ = in.get_all<Process>();
+  history.working_ = in.get_all<Process>();
   history.counts_ = in.get<Counts>();
   history.resumed_at = in.get<Duration>();
   return history;

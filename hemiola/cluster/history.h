@@ -1,5 +1,5 @@
-// What a job has gone through: nodes that came and went, the pauses that this caused, and what
-// became of rows and work. It is part of the agenda, so that the next leader knows it.
+// Counts the membership changes of a job, the pauses that they caused, and the rows and work that
+// had to be recovered. It is part of the progress log, so that it survives a change of leader.
 #pragma once
 
 #include <cstdint>
@@ -15,29 +15,30 @@ class History {
  public:
   // Over all nodes.
   struct Counts {
-    uint32_t changes = 0;  // of the view, after the job began
+    uint32_t changes = 0;  // of the membership, after the job began
     uint32_t lost = 0;     // nodes: killed, silent, or cut off
-    uint32_t left = 0;     // nodes that handed over first
-    uint32_t joined = 0;   // lost nodes that came again count too
-    double paused = 0;     // seconds without work, counted from when each view was in force
+    uint32_t left = 0;     // nodes that left gracefully
+    uint32_t joined = 0;   // including failed nodes that were restarted
+    double paused = 0;     // seconds from each new membership to the start of work under it
     double longest_pause = 0;
-    // In hand when a view ended, so dealt again. Those of a lost leader are not known.
+    // Blocks that were unfinished when a membership ended, and were assigned again. Those of a
+    // failed leader are not known.
     uint64_t blocks_again = 0;
     RowsRecovered rows;
   };
   const Counts& counts() const { return counts_; }
   // True on a node that has not worked and has not heard of one that has.
-  bool empty() const { return at_work_.empty(); }
+  bool empty() const { return working_.empty(); }
 
-  // The nodes of the view begin to work. The other arguments count only if nodes worked before.
+  // Records that the members begin to work. The other arguments are ignored the first time.
   void begun(const Membership& membership, double paused, uint64_t blocks_again,
              const RowsRecovered& rows);
 
   // What had become of rows before the job was resumed.
   void resume_with(const RowsRecovered& rows) { counts_.rows = rows; }
 
-  // How long the job had run when it was resumed, by the clock of its passes. In a checkpoint
-  // within an epoch: when that was taken.
+  // How long the job had run when it was resumed, on the same clock as PassTotals::ended. In a
+  // checkpoint that was taken within a pass, it is the time of the checkpoint.
   Duration resumed_at;
 
   // Takes over what another node knows, if that is later.
@@ -54,7 +55,7 @@ class History {
     uint64_t instance = 0;
   };
 
-  std::vector<Process> at_work_;
+  std::vector<Process> working_;
   Counts counts_;
 };
 

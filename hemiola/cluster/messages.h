@@ -1,5 +1,12 @@
-// The bodies of all cluster messages. decode() returns nothing unless the bytes are exactly one
-// such message. It checks the form only; the reader judges whether the message makes sense.
+// The messages of the cluster protocol.
+//
+// A node sends Join to the leader, which answers with a membership. Each member connects to the
+// others and sends Ready, and once all have, the leader sends Start. Workers then use WantBlock,
+// BlocksDone, ReducePart and Finished, until a new membership repeats the cycle or End ends the
+// job.
+//
+// decode() returns nullopt unless the bytes are exactly one message of that type. It checks only
+// the form; the receiver must check that the content makes sense.
 #pragma once
 
 #include <optional>
@@ -15,13 +22,13 @@
 
 namespace hemiola {
 
-// The data that a node has read; digest 0: not known.
+// Identifies the data that a node has loaded. A digest of 0 means that they are not known.
 struct DataMark {
   uint64_t digest = 0;
   uint64_t examples = 0;
 };
 
-// node → leader: let me in.
+// node → leader: a request to join.
 struct Join {
   uint16_t version = kWireVersion;
   NodeId rank;
@@ -31,25 +38,28 @@ struct Join {
   uint64_t job_hash = 0;
   std::string address;
   std::string job_summary;
-  bool reads = false;  // its data; it asks again when it has them
+  bool reads = false;  // it is still loading its data, and will ask again when it has them
   DataMark data;
 
   Bytes encode() const;
-  // Version and instance come first in all versions. Of another version only they are read.
+  // The version and the instance come first in every version of the protocol. If the sender has
+  // another version, only these two are read.
   static std::optional<Join> decode(const Bytes& body);
 };
 
-// leader → all: the view, as encode_membership() writes it (core/membership.h).
+// leader → all: the membership, as encode_membership() writes it (core/membership.h).
 
-// node → leader: I am connected to all and have what I need. This is what I know of the work, how
-// many blocks my workers had in hand, and which rows of others I have recovered.
-// leader → all: everyone is ready; continue from here.
+// node → leader: the node is connected to all others and has its state. The message carries its
+// progress log, the number of blocks that its workers left unfinished, and the rows that it has
+// recovered.
+// leader → all (as Start): all nodes are ready, and work continues from this progress log.
 struct Ready {
   ProgressLog progress_log;
   uint64_t blocks_again = 0;
   RowsRecovered rows;
   DataMark data;
-  bool needs_leavers = false;  // rows still move; the message comes again when they have
+  // Rows are still moving from leaving nodes; the message is repeated when they have arrived.
+  bool needs_leavers = false;
 
   Bytes encode() const;
   static std::optional<Ready> decode(const Bytes& body);
@@ -75,7 +85,8 @@ struct LinkState {
 // A node's links that are not good in both directions; usually none.
 using LinkReport = std::vector<LinkState>;
 
-// On every link. The leader's also tell how long the job has run, and whom workers wait for.
+// Sent regularly on every link. The leader's heartbeats also say how long the job has run and what
+// the workers are waiting for.
 struct Heartbeat {
   uint64_t number = 0;
   Duration elapsed;
@@ -83,9 +94,9 @@ struct Heartbeat {
   std::string reduce_waits_for;
   std::string finish_waits_for;
   uint64_t instance = 0;
-  bool winds_up = false;  // the job is to end: nobody gets another block
-  bool reads = false;     // the sender still reads its data
-  Duration waited;        // by a worker of the sender for others, in all
+  bool winds_up = false;  // the job is shutting down, so no more blocks are assigned
+  bool reads = false;     // the sender is still loading its data
+  Duration waited;        // the total time that a worker of the sender has waited for others
   LinkReport links;
   bool roll_call = false;  // asks the receiver for a heartbeat at once (roll_call.h)
   uint64_t answers = 0;    // the number of the heartbeat that asked for this one; 0: none did
@@ -135,7 +146,7 @@ struct End {
   static std::optional<End> decode(const Bytes& body);
 };
 
-// node → leader and the next in line: these blocks of the pass are done.
+// node → leader and second member: these blocks of the pass are finished.
 struct BlocksDone {
   uint32_t pass = 0;
   std::vector<BlockDone> blocks;
@@ -144,7 +155,7 @@ struct BlocksDone {
   static std::optional<BlocksDone> decode(const Bytes& body);
 };
 
-// node → leader: I am asked to leave, or to end the job.
+// node → leader: the node has been asked to leave, or to end the whole job.
 struct AskLeave {
   bool whole_job = false;
   bool may_wait = false;  // as in LeaveAsked
@@ -153,6 +164,7 @@ struct AskLeave {
   static std::optional<AskLeave> decode(const Bytes& body);
 };
 
+// node → leader: a worker's NextBlock call.
 struct WantBlock {
   WorkerId worker;
   uint32_t pass = 0;
@@ -160,22 +172,24 @@ struct WantBlock {
   uint32_t blocks = 0;     // in the asker's plan
   uint64_t plan_hash = 0;  // of the asker's plan
   uint32_t holds = 0;      // blocks that it was given and has not done
-  uint32_t most = 1;       // blocks that it takes at once
+  uint32_t most = 1;       // the largest number of blocks that it takes at once
 
   Bytes encode() const;
   static std::optional<WantBlock> decode(const Bytes& body);
 };
 
+// leader → node: the answer to WantBlock.
 struct GiveBlock {
   WorkerId worker;
   uint32_t pass = 0;
   std::vector<uint32_t> blocks;
-  bool cut = false;  // a block is left, but the job ends or pauses
+  bool cut = false;  // blocks are left, but the job is shutting down or pausing
 
   Bytes encode() const;
   static std::optional<GiveBlock> decode(const Bytes& body);
 };
 
+// node → leader: a worker's Reduce call.
 struct ReducePart {
   WorkerId worker;
   uint32_t round = 0;
@@ -188,11 +202,12 @@ struct ReducePart {
   static std::optional<ReducePart> decode(const Bytes& body);
 };
 
+// leader → all: the result of a round of Reduce calls.
 struct ReduceSum {
   uint32_t round = 0;
   std::optional<uint32_t> closes;
   PassTotals totals;      // of that pass; `reduced` is the sum, also if no pass ends
-  bool winds_up = false;  // no pass begins after this
+  bool winds_up = false;  // the job is shutting down, so no further pass may begin
 
   Bytes encode() const;
   static std::optional<ReduceSum> decode(const Bytes& body);

@@ -1,5 +1,7 @@
 #include "hemiola/cluster/options.h"
 
+#include <fmt/core.h>
+
 #include <charconv>
 #include <cmath>
 
@@ -31,12 +33,12 @@ void validate(const ClusterOptions& o) {
   const auto refuse = [](const std::string& text) { throw Error(text); };
   if (o.nodes == 0) refuse("cluster.nodes is 0: a job has at least one node");
   if (o.self.value >= most_nodes(o)) {
-    refuse("rank " + std::to_string(o.self.value) + " does not exist in a job of " +
-           std::to_string(most_nodes(o)) + " nodes: ranks count from 0");
+    refuse(fmt::format("rank {} does not exist in a job of {} nodes: ranks count from 0",
+                       o.self.value, most_nodes(o)));
   }
   if (o.min_nodes > o.nodes || most_nodes(o) < o.nodes) {
-    refuse("a job that starts with " + std::to_string(o.nodes) + " nodes cannot have at least " +
-           std::to_string(o.min_nodes) + " and at most " + std::to_string(most_nodes(o)));
+    refuse(fmt::format("a job that starts with {} nodes cannot have at least {} and at most {}",
+                       o.nodes, o.min_nodes, most_nodes(o)));
   }
   if (o.workers == 0) refuse("cluster.workers is 0: a node has at least one worker");
   if (o.nodes > 1 && o.address.empty()) refuse("this node has no address for its peers");

@@ -1,4 +1,4 @@
-// The settings of one node's cluster machine, with the defaults in place.
+// The options of one node's cluster state machine.
 #pragma once
 
 #include <cstdint>
@@ -12,15 +12,16 @@ namespace hemiola {
 // What to do about a connected but silent peer: wait and log it, end the job, or drop the peer.
 enum class OnSilence : uint8_t { wait, end, remove };
 
-// Who keeps the view, so that it changes only by compare-and-swap: the leader, whose loss then ends
-// the job, or a membership store outside of the nodes (the launcher's service, etcd).
+// Where the membership is stored, so that it changes only by compare-and-swap: in the leader, whose
+// failure then ends the job, or in a membership store outside of the nodes (the launcher's service,
+// or etcd).
 enum class MembershipStorage : uint8_t { leader, store };
 
-// Deliberate defects, so that tests can show that they notice them.
+// Deliberate defects. Tests enable them as negative controls, to show that their checks work.
 enum class ClusterSabotage : uint8_t {
   none,
-  assigns_again,        // after a change of the view the leader deals finished blocks again
-  deputy_forgets,       // the next in line does not keep what it is told
+  assigns_again,        // after a membership change, finished blocks are assigned again
+  deputy_forgets,       // the second member ignores reports of finished blocks
   leaves_at_once,       // a leaving node hands nothing over
   deaf_until_it_leads,  // a new leader forgets what was asked before it knew that it leads
   ignores_quorum        // any side of a partition removes the others, however small it is
@@ -41,12 +42,12 @@ struct ClusterOptions {
   std::string address;      // where the peers of this node reach it
   std::string rendezvous;   // where node 0 listens
 
-  // Nodes work together only if both agree. The summary has one "key = value" a line, so that a
-  // refusal can name what differs; the hash covers the rest.
+  // Two nodes work together only if both of these match. The summary has one "key = value" per
+  // line, so that a refusal can name what differs; the hash covers everything else.
   uint64_t job_hash = 0;
   std::string job_summary;
 
-  // Tells processes that claim the same rank apart, e.g. the process id. Not 0.
+  // Distinguishes processes that claim the same rank, for example by process id. It must not be 0.
   uint64_t instance = 1;
 
   Duration join_timeout = seconds(60);
@@ -54,26 +55,28 @@ struct ClusterOptions {
   Duration silence_warn = seconds(3);     // log a peer's silence after this,
   Duration silence_repeat = seconds(10);  // and log it again after this
   OnSilence on_silence = OnSilence::wait;
-  Duration silence_limit = seconds(30);  // for OnSilence::end; the most for OnSilence::remove
+  // The limit for OnSilence::end, and an upper bound for OnSilence::remove.
+  Duration silence_limit = seconds(30);
 
-  // The job survives lost nodes, and others may join.
+  // The job survives the failure of nodes, and new nodes may join.
   bool goes_on = false;
   uint32_t min_nodes = 1;
   bool allow_row_reset = false;  // the job also continues if rows got their initial values again
   MembershipStorage keeper = MembershipStorage::leader;
-  // How long a job that cannot go on waits: for the membership store, for half of its members, or
-  // for room on a disk.
+  // How long a blocked job waits for the membership store, for half of its members, or for space on
+  // a disk.
   Duration patience = seconds(600);
-  TimeLimit time_limit;  // the job ends in order so long after it began or resumed to work
-  Duration link_patience = seconds(1);  // for a failed link to work again, if both its ends live
-  Duration connect_patience = seconds(10);  // to make the first link to a member
-  uint32_t state_machines = 0;              // of this node that tell StateReady
-  bool reads = false;                       // its data, at first: Prepared will come
+  TimeLimit time_limit;  // the job shuts down gracefully this long after it began or resumed
+  // How long a failed link may take to recover if both its ends are running.
+  Duration link_patience = seconds(1);
+  Duration connect_patience = seconds(10);  // how long the first connection to a member may take
+  uint32_t state_machines = 0;              // how many state machines of this node emit StateReady
+  bool reads = false;  // the node starts by loading its data, and a Prepared event follows
 
-  std::string run;  // View::run, if this node makes the first view
+  std::string run;  // Membership::run, if this node creates the first membership
 
   Duration end_wait = seconds(1);   // how long nodes wait for each other when the job ends
-  Duration say_wait = seconds(10);  // a worker that waits longer logs for whom
+  Duration say_wait = seconds(10);  // longer waits are logged, with what is being waited for
 
   ClusterSabotage sabotage = ClusterSabotage::none;
 };
@@ -82,7 +85,7 @@ inline uint32_t most_nodes(const ClusterOptions& o) {
   return o.most_nodes > 0 ? o.most_nodes : o.nodes;
 }
 
-// [cluster] of a job, but for how its nodes reach each other.
+// Declares the settings of [cluster], except for those that say how nodes reach each other.
 void declare(Settings& s, ClusterOptions& o);
 
 // Throws Error when the settings make no sense.

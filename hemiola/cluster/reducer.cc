@@ -1,5 +1,7 @@
 #include "hemiola/cluster/reducer.h"
 
+#include <fmt/core.h>
+
 #include "hemiola/core/check.h"
 
 namespace hemiola {
@@ -9,10 +11,9 @@ Reducer::Result Reducer::add(WorkerId worker, uint32_t round, std::vector<double
   HEMIOLA_CHECK(worker.value < workers_);
   next_.resize(workers_);
   uint32_t& next = next_[worker.value];
-  const std::string who = "worker " + std::to_string(worker.value);
   if (round != next) {
-    return {std::nullopt, who + " called reduce " + std::to_string(round) + " instead of " +
-                              std::to_string(next)};
+    return {std::nullopt,
+            fmt::format("worker {} called reduce {} instead of {}", worker.value, round, next)};
   }
   auto [at, first] = open_.try_emplace(round);
   Round& r = at->second;
@@ -22,9 +23,8 @@ Reducer::Result Reducer::add(WorkerId worker, uint32_t round, std::vector<double
   }
   for (size_t w = 0; w < r.parts.size(); ++w) {
     if (!r.parts[w] || r.parts[w]->size() == values.size()) continue;
-    return {std::nullopt, "reduce " + std::to_string(round) + ": " + who + " has " +
-                              std::to_string(values.size()) + " values and worker " +
-                              std::to_string(w) + " has " + std::to_string(r.parts[w]->size())};
+    return {std::nullopt, fmt::format("reduce {}: worker {} has {} values and worker {} has {}",
+                                      round, worker.value, values.size(), w, r.parts[w]->size())};
   }
   ++next;
   r.parts[worker.value] = std::move(values);

@@ -1,5 +1,5 @@
-// Sums over all workers, added in order of worker, so that every node gets the same bits whatever
-// the order in which parts arrive.
+// Computes sums over all workers. The parts are added in order of WorkerId, so the result has the
+// same bits whatever the order in which they arrive.
 #pragma once
 
 #include <cstdint>

@@ -165,7 +165,7 @@ void ClusterStateMachine::check_silent_peers(Instant now, Outbox& out) {
   store_.discount(findings.absence, now);
   if (blocked_) blocked_->since = std::min(now, blocked_->since + findings.absence);
   for (const auto& [peer, verdict] : findings.peers) {
-    if (verdict.what == Silence::tell) {
+    if (verdict.what == Silence::warn) {
       out.say(Level::warning, verdict.reason);
     } else if (options_.goes_on && !membership_.has(peer)) {
       // A silent peer that is not a member delays nobody. The exception is node 0 before the first
@@ -294,7 +294,8 @@ void ClusterStateMachine::on_message(const Envelope& message, Instant now, Outbo
         future_messages_.size() < kMostFutureMessages) {
       future_messages_.push_back(message);
     } else {
-      out.say(Level::debug, "dropped a message of another epoch from " + name_of(message.from));
+      out.say(Level::debug,
+              "dropped a message of another generation from " + name_of(message.from));
     }
     return;
   }

@@ -19,7 +19,7 @@ void ClusterStateMachine::report_failure(Failed failed, Instant now, Outbox& out
   if (is_about_leader || !reaches_leader) {
     // A leader that was only suspended finds this message when it wakes up. In a job that survives
     // failures it needs none, because the last heartbeat has reported the failed link.
-    if (reaches_leader && !(options_.goes_on && may_pass(failed))) {
+    if (reaches_leader && !(options_.goes_on && is_retryable(failed))) {
       out.send(leader(), Kind::failed, failed.encode());
     }
     const bool failed_first = reported_failure_ && reported_failure_->failed.of_worker();
@@ -56,7 +56,7 @@ bool ClusterStateMachine::others_can_continue() const {
 JobOver ClusterStateMachine::outcome_of(const Failed& cause, bool others_continue) const {
   JobOver outcome{false, judge_failure(cause, options_.self, options_.self).reason};
   outcome.alone = cause.what == Failed::What::alone && others_continue;
-  outcome.early = may_pass(cause);
+  outcome.early = is_retryable(cause);
   outcome.code = cause.code;
   return outcome;
 }

@@ -90,7 +90,7 @@ void ClusterStateMachine::on_membership(Membership membership, Instant now, Outb
     if (leaves_before_training || membership_.leaves(options_.self)) return end_after_leaving(out);
     if (reported_failure_) return end_with(outcome_of(reported_failure_->failed, true), out);
     return end_with({.reason = fmt::format("{} was dropped from the job while it did not answer "
-                                           "(view {}): its work since then does not count",
+                                           "(generation {}): its work since then does not count",
                                            name_of(options_.self), membership.generation.value),
                      .fenced = true},
                     out);
@@ -230,7 +230,7 @@ void ClusterStateMachine::restore_membership(Generation stored, Outbox& out) {
   const bool leads = first == options_.self;
   if (!leads && !coordinates() && !link_monitor_.links().loss_of(first)) return;
   out.say(leads ? Level::warning : Level::debug,
-          "the membership store has lost the view: storing it again");
+          "the membership store has lost the membership: storing it again");
   restored.generation =
       store_.next_restore_generation(options_.self, most_nodes(options_), restored.generation);
   restored.begun = restored.begun || calls_.knows_of_work();

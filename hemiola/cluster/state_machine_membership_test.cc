@@ -347,7 +347,7 @@ TEST_F(InTheMembership,
   ASSERT_EQ(out_.proposals.size(), 1u);
   EXPECT_EQ(out_.proposals[0].after, Generation{0});
   EXPECT_EQ(out_.proposals[0].membership.generation, Generation{4000});
-  EXPECT_TRUE(said("the membership store has lost the view"));
+  EXPECT_TRUE(said("the membership store has lost the membership"));
   on(MembershipStored{three(Generation{2})});  // others may not have heard of it yet
   on(Parted{});
   on(MembershipStored{Membership{}});

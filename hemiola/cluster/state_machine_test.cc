@@ -61,7 +61,7 @@ TEST(ClusterStateMachine, Messages_of_an_epoch_that_is_over_change_nothing) {
   core.on(MessageArrived{{NodeId{0}, NodeId{0}, Generation{0}, Kind::ready, {}}}, {}, out);
   EXPECT_TRUE(out.sends.empty());
   ASSERT_EQ(out.lines.size(), 1u);
-  EXPECT_EQ(out.lines[0].text, "dropped a message of another epoch from node 0");
+  EXPECT_EQ(out.lines[0].text, "dropped a message of another generation from node 0");
 }
 
 TEST(ClusterStateMachine, Another_machine_may_end_the_job_and_all_hear_why) {

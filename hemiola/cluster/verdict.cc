@@ -1,5 +1,7 @@
 #include "hemiola/cluster/verdict.h"
 
+#include <fmt/core.h>
+
 #include "hemiola/cluster/why.h"
 
 namespace hemiola {
@@ -12,7 +14,7 @@ Verdict judge_failure(const Failed& failed, NodeId from, NodeId judge) {
     case Failed::What::worker:
     case Failed::What::alone: {
       const bool whole = failed.subject == kNoWorker.value;
-      const std::string worker = whole ? "" : ", worker " + std::to_string(failed.subject);
+      const std::string worker = whole ? "" : fmt::format(", worker {}", failed.subject);
       const bool alone = failed.what == Failed::What::alone;
       return {name_of(from) + worker + ": " + failed.text,
               alone ? std::optional(from) : std::nullopt};
@@ -29,7 +31,7 @@ Verdict judge_failure(const Failed& failed, NodeId from, NodeId judge) {
   return {name_of(from) + " failed: " + failed.text};
 }
 
-bool may_pass(const Failed& failed) {
+bool is_retryable(const Failed& failed) {
   return !failed.of_worker() && failed.what != Failed::What::nonsense;
 }
 
@@ -39,15 +41,14 @@ std::string judge_data(NodeId node, const DataMark& there, NodeId self, const Da
   if (there.examples == here.examples) {
     return text + "as many examples, but not the same; are the data files the same?";
   }
-  return text + std::to_string(there.examples) + " examples, not " + std::to_string(here.examples) +
-         "; are the data files the same?";
+  return fmt::format("{}{} examples, not {}; are the data files the same?", text, there.examples,
+                     here.examples);
 }
 
 Verdict judge_absence(std::span<const NodeId> missing, const ClusterOptions& o) {
-  return {names_of(missing) + " never arrived: waited " + text_of(o.join_timeout) +
-          (o.address.empty() ? "" : " at " + o.address) + "; " +
-          std::to_string(o.nodes - missing.size()) + " of " + std::to_string(o.nodes) +
-          " nodes are here"};
+  return {fmt::format("{} never arrived: waited {}{}; {} of {} nodes are here", names_of(missing),
+                      text_of(o.join_timeout), o.address.empty() ? "" : " at " + o.address,
+                      o.nodes - missing.size(), o.nodes)};
 }
 
 Verdict judge_unready(std::span<const NodeId> missing, const ClusterOptions& o) {

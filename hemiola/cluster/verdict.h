@@ -1,5 +1,5 @@
-// What happens after a failure, and the words for it: the only place that decides. Pure, and the
-// same wherever the coordinator runs.
+// Decides what follows from a failure, and words the reason. The functions are pure, so the result
+// does not depend on the node on which the coordinator runs.
 #pragma once
 
 #include <map>
@@ -13,26 +13,26 @@
 
 namespace hemiola {
 
-// How a job ends if only new nodes are left.
+// The reason with which a job ends if only newly joined nodes are left.
 inline constexpr const char* kNobodyKnows = "all nodes that had the trained model are lost";
-// How the reason begins if nodes cannot know whether others go on without them.
+// The beginning of the reason when nodes cannot know whether others continue without them.
 inline constexpr const char* kCutOff = "this side is cut off: ";
 
-// Without `gone` the failure ends the job. Otherwise the job may continue without that node, if it
-// survives lost nodes (options.h). In such a job failed links are not judged here, but by a roll
-// call (roll_call.h).
+// If `gone` is not set, the failure ends the job. Otherwise a job that survives failures may
+// continue without that node. In such a job, failed links are not judged here but by a roll call
+// (roll_call.h).
 struct Verdict {
   std::string reason;
   std::optional<NodeId> gone = std::nullopt;
 };
 
-// `from` reports `failed`; `judge` is the node that decides, and needs no witness.
+// `from` reports the failure and `judge` decides. The reason names `from` only if the two differ.
 Verdict judge_failure(const Failed& failed, NodeId from, NodeId judge);
 
-// Machines or links have failed, not the job: it may succeed when it is started again.
-bool may_pass(const Failed& failed);
+// True if machines or links have failed rather than the job, so that it may succeed when restarted.
+bool is_retryable(const Failed& failed);
 
-// What the node's data have other than those of `here`; empty: as far as is known, nothing.
+// Describes how the node's data differ from those of `self`; empty if no difference is known.
 std::string judge_data(NodeId node, const DataMark& there, NodeId self, const DataMark& here);
 
 // Some nodes have not joined in time: names them, and says how many are here.

@@ -1,5 +1,7 @@
 #include "hemiola/cluster/why.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "hemiola/core/check.h"
@@ -23,7 +25,7 @@ template <class T>
 std::string numbers(const char* one, const char* many, std::span<const T> ids, size_t more = 0) {
   std::vector<std::string> parts;
   for (const T id : ids) parts.push_back(std::to_string(id.value));
-  if (more > 0) parts.push_back(std::to_string(more) + " more");
+  if (more > 0) parts.push_back(fmt::format("{} more", more));
   return std::string(ids.size() == 1 && more == 0 ? one : many) + " " + listed(parts);
 }
 
@@ -31,12 +33,11 @@ std::string numbers(const char* one, const char* many, std::span<const T> ids, s
 
 std::string text_of(Duration d) {
   const int64_t tenths = (d.ns + 50'000'000) / 100'000'000;
-  std::string text = std::to_string(tenths / 10);
-  if (tenths % 10 != 0) text.append(".").append(std::to_string(tenths % 10));
-  return text + " s";
+  if (tenths % 10 == 0) return fmt::format("{} s", tenths / 10);
+  return fmt::format("{}.{} s", tenths / 10, tenths % 10);
 }
 
-std::string name_of(NodeId node) { return "node " + std::to_string(node.value); }
+std::string name_of(NodeId node) { return fmt::format("node {}", node.value); }
 
 std::string names_of(std::span<const NodeId> nodes) {
   const size_t named = std::min(nodes.size(), kNamed);
@@ -54,7 +55,7 @@ std::string names_of(std::span<const WorkerId> workers, const Membership& member
                     name_of(node));
     i = end;
   }
-  if (workers.size() > named) parts.push_back(std::to_string(workers.size() - named) + " more");
+  if (workers.size() > named) parts.push_back(fmt::format("{} more", workers.size() - named));
   return listed(parts);
 }
 

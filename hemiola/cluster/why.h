@@ -1,4 +1,4 @@
-// The words for waits, losses and refusals.
+// Formats durations, nodes and workers for log lines and error messages.
 #pragma once
 
 #include <span>
@@ -21,7 +21,7 @@ std::string names_of(std::span<const NodeId> nodes);
 // "worker 5 on node 2"; "workers 4 and 5 on node 2, worker 7 on node 3 and 9 more".
 std::string names_of(std::span<const WorkerId> workers, const Membership& membership);
 
-// The node that runs the worker. REQUIRES: the worker is in the view.
+// The node that runs the worker. REQUIRES: the worker belongs to the membership.
 NodeId node_of(WorkerId worker, const Membership& membership);
 
 }  // namespace hemiola

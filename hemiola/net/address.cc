@@ -1,6 +1,7 @@
 #include "hemiola/net/address.h"
 
 #include <arpa/inet.h>
+#include <fmt/core.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <sys/un.h>
@@ -37,9 +38,9 @@ SocketAddress unix_address(const std::string& path) {
   sockaddr_un un{};
   un.sun_family = AF_UNIX;
   if (path.size() >= sizeof(un.sun_path)) {
-    throw Error("the socket path " + path + " has " + std::to_string(path.size()) +
-                " characters, the system allows " + std::to_string(sizeof(un.sun_path) - 1) +
-                ": choose a shorter directory");
+    throw Error(fmt::format(
+        "the socket path {} has {} characters, the system allows {}: choose a shorter directory",
+        path, path.size(), sizeof(un.sun_path) - 1));
   }
   std::memcpy(un.sun_path, path.data(), path.size());
   SocketAddress address;

@@ -3,4 +3,4 @@ find_package(CURL REQUIRED)
 hemiola_folder(net core)
 target_link_libraries(hemiola_net PUBLIC OpenSSL::SSL OpenSSL::Crypto Threads::Threads
                       PRIVATE ${CMAKE_DL_LIBS})
-target_include_directories(hemiola_net SYSTEM PRIVATE ${CURL_INCLUDE_DIRS})  # see views/curl.h
+target_include_directories(hemiola_net SYSTEM PRIVATE ${CURL_INCLUDE_DIRS})  # see membership/curl.h

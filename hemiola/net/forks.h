@@ -1,10 +1,10 @@
-// A child made by fork() keeps its parent's sockets open. Then nobody notices at once when the
-// parent dies.
+// A child process created by fork() keeps its parent's sockets open, so peers would not notice
+// promptly when the parent fails.
 #pragma once
 
 namespace hemiola::net {
 
-// From now on such children lose the sockets of nodes. Defined in socket.cc.
+// From now on, such children drop the sockets of nodes. It is defined in socket.cc.
 void close_sockets_in_forks();
 
 }  // namespace hemiola::net

@@ -1,5 +1,7 @@
 #include "hemiola/net/framing.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstring>
 
@@ -57,8 +59,8 @@ std::array<std::byte, kHeaderBytes> encode_header(Kind kind, NodeId from, Genera
   return header;
 }
 
-// True if no slice of the block is alive. Other threads' reads of their slices must happen before
-// we write: hence the copy, which acquires.
+// True if no slice of the block is alive. Reads of slices in other threads must happen before the
+// block is overwritten, so the pointer is copied, which has acquire semantics.
 bool FrameParser::block_is_ours() const {
   if (block_.use_count() != 1) return false;
   const auto acquire = block_;
@@ -101,8 +103,8 @@ bool FrameParser::parse_header(const std::byte* at, FrameHeader& header) {
     return false;
   }
   if (get<uint16_t>(at + 2) != kWireVersion) {
-    fail("it sent a frame of wire version " + std::to_string(get<uint16_t>(at + 2)) +
-         ", this node speaks " + std::to_string(kWireVersion));
+    fail(fmt::format("it sent a frame of wire version {}, this node speaks {}",
+                     get<uint16_t>(at + 2), kWireVersion));
     return false;
   }
   header.length = get<uint32_t>(at + 4);
@@ -112,12 +114,12 @@ bool FrameParser::parse_header(const std::byte* at, FrameHeader& header) {
   header.checksum = get<uint32_t>(at + 20);
   header.stream = get<StreamHead>(at + 24);
   if (header.from != peer_) {
-    fail("it sent a frame in the name of node " + std::to_string(header.from.value));
+    fail(fmt::format("it sent a frame in the name of node {}", header.from.value));
     return false;
   }
   if (header.length > max_frame_bytes_) {
-    fail("it sent a frame of " + std::to_string(header.length) + " bytes, allowed are " +
-         std::to_string(max_frame_bytes_));
+    fail(fmt::format("it sent a frame of {} bytes, allowed are {}", header.length,
+                     max_frame_bytes_));
     return false;
   }
   return true;
@@ -149,7 +151,8 @@ std::optional<Envelope> FrameParser::next() {
   if (here >= header.length) {
     begin_ = body_at + header.length;
     if (header.length == 0) return finish(header, Bytes());
-    // Machines read floats in place. A body that is not aligned for that moves into its header.
+    // State machines read floats in place, so a misaligned body is moved a few bytes into its
+    // header.
     const size_t at = body_at - body_at % alignof(float);
     if (at != body_at) std::memmove(block_.get() + at, block_.get() + body_at, header.length);
     return finish(header, Bytes(block_, at, header.length));

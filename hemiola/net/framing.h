@@ -1,7 +1,8 @@
-// The frame: the form of a message on a link, and the parser that splits a stream into frames.
+// The wire format of a message on a link, and the parser that splits a byte stream into messages.
+// Each frame is a header of 32 bytes followed by the body:
 //
 //   0  u16 magic "HM"     2  u16 wire version   4  u32 length of the body   8  u16 kind
-//  10  u16 header check  12  u32 sender        16  u32 epoch               20  u32 checksum of body
+//  10  u16 header check  12  u32 sender        16  u32 generation          20  u32 checksum of body
 //  24  u32 number in the stream                28  u32 last number acknowledged
 //
 // All numbers are little-endian. The header check covers the other 30 bytes: it detects garbage
@@ -35,10 +36,10 @@ std::array<std::byte, kHeaderBytes> encode_header(Kind kind, NodeId from, Genera
                                                   std::span<const std::byte> body,
                                                   StreamHead stream = {});
 
-// Splits the stream of one authenticated peer into messages. Memory: one block of 64 KB, and the
-// one body that is still arriving, at most max_frame_bytes long. A body above kDirectBytes is
-// received straight into its final place. A smaller one is a slice of the block; a full block is
-// left to its slices, and a new one takes its place.
+// Splits the stream of one authenticated peer into messages, without copying the bodies. A body
+// larger than kDirectBytes is received directly into its own buffer, which is at most
+// max_frame_bytes long. A smaller one becomes a slice of a shared block of 64 KB. When that block
+// is full, it lives on for as long as its slices do, and the parser continues in a new one.
 class FrameParser {
  public:
   static constexpr size_t kBlockBytes = 64 << 10;
@@ -52,8 +53,8 @@ class FrameParser {
   std::array<std::span<std::byte>, 2> space();
   void filled(size_t bytes);
 
-  // The next whole message. None: more bytes are needed, or the stream is broken for good, and
-  // error() says why.
+  // Returns the next complete message. Returns nullopt if more bytes are needed, or if the stream
+  // is corrupt; then error() says why.
   std::optional<Envelope> next();
   const std::string& error() const { return error_; }
 

@@ -1,5 +1,6 @@
 #include "hemiola/net/handshake.h"
 
+#include <fmt/core.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
@@ -24,7 +25,7 @@ uint32_t digest_of(const std::string& job) {
   return first;
 }
 
-std::string name(uint32_t node) { return "node " + std::to_string(node); }
+std::string name(uint32_t node) { return fmt::format("node {}", node); }
 
 }  // namespace
 
@@ -96,22 +97,23 @@ std::string Handshake::sentence(Refusal refusal, const Block& theirs, bool by_th
   const std::string start = by_them ? who + " refused this node: " : "refused " + who + ": ";
   switch (refusal) {
     case Refusal::version:
-      return start + "it speaks wire version " + std::to_string(theirs.version) +
-             ", this node speaks " + std::to_string(mine_.version) +
-             "; run the same version of hemiola on every node";
+      return start + fmt::format(
+                         "it speaks wire version {}, this node speaks {}; run the same version of "
+                         "hemiola on every node",
+                         theirs.version, mine_.version);
     case Refusal::job:
       return start + "it runs another job; give every job its own address";
     case Refusal::nodes:
-      return start + "it counts " + std::to_string(theirs.nodes) + " nodes in the job, this node " +
-             std::to_string(mine_.nodes);
+      return start +
+             fmt::format("it counts {} nodes in the job, this node {}", theirs.nodes, mine_.nodes);
     case Refusal::secret:
       return start +
              "the two have different secrets; run all nodes as one user who sees one /tmp, or give "
              "every node the same `cluster.secret_file`";
     case Refusal::rank:
-      return start + "the node numbers do not fit (it is " + std::to_string(theirs.from) +
-             " and calls " + std::to_string(theirs.to) + ", this node is " +
-             std::to_string(mine_.from) + ")";
+      return start +
+             fmt::format("the node numbers do not fit (it is {} and calls {}, this node is {})",
+                         theirs.from, theirs.to, mine_.from);
     case Refusal::encryption:
       return start + "only one of the two uses encryption; use the same setting on every node";
     case Refusal::busy:

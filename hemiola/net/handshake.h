@@ -1,4 +1,5 @@
-// How two nodes authenticate each other before a connection may cost memory.
+// The handshake in which two nodes prove to each other that they know the job's secret. A
+// connection gets no buffers until the handshake has succeeded, so strangers cannot exhaust memory.
 //
 //   dialler                      acceptor
 //   hello, nonce d    ------->
@@ -7,10 +8,11 @@
 //                     <-------   proof a           both hellos and the role of the sender
 //   commit            ------->                     only if the dialler has the lower NodeId
 //
-// Either side may answer `refuse` with a reason instead, and closes. Each step is one block of 64
-// bytes. The node with the lower NodeId decides which connection the two keep: when both dial at
-// the same moment, exactly one remains.
-// Pure: bytes in, bytes out; the nonce is an argument.
+// At any step, either side may send `refuse` with a reason instead, and close the connection. Each
+// step is one block of 64 bytes. The node with the lower NodeId decides which connection the two
+// keep, so exactly one remains when both dial at the same moment.
+//
+// The class does no I/O and takes its nonce as an argument, so it is deterministic.
 #pragma once
 
 #include <array>

@@ -48,8 +48,8 @@ LeaveRequests::~LeaveRequests() {
 
 void LeaveRequests::tell(std::function<void(LeaveAsked)> to) {
   const std::lock_guard lock(mutex_);
-  tell_ = std::move(to);
-  if (const auto asked = std::exchange(waiting_, std::nullopt)) tell_(*asked);
+  listener_ = std::move(to);
+  if (const auto asked = std::exchange(waiting_, std::nullopt)) listener_(*asked);
 }
 
 void LeaveRequests::finish() {
@@ -65,7 +65,7 @@ void LeaveRequests::watch() {
         {{signals_.get(), POLLIN, 0}, {stop_.get(), POLLIN, 0}, {open ? control_ : -1, POLLIN, 0}}};
     ::poll(fds.data(), fds.size(), -1);
     if (fds[1].revents != 0) return;
-    if (fds[2].revents != 0) hear(open);
+    if (fds[2].revents != 0) read_commands(open);
     signalfd_siginfo info;
     while (::read(signals_.get(), &info, sizeof info) == sizeof info) {
       signalled(static_cast<int>(info.ssi_signo));
@@ -73,7 +73,7 @@ void LeaveRequests::watch() {
   }
 }
 
-void LeaveRequests::hear(bool& open) {
+void LeaveRequests::read_commands(bool& open) {
   char wish = 0;
   const ssize_t n = ::read(control_, &wish, 1);
   if (n < 0 && (errno == EINTR || errno == EAGAIN)) return;
@@ -94,12 +94,12 @@ void LeaveRequests::signalled(int signal) {
 
 bool LeaveRequests::asked(bool whole_job, bool may_wait) {
   const std::lock_guard lock(mutex_);
-  if (!tell_ && from_ == From::launcher) {
+  if (!listener_ && from_ == From::launcher) {
     waiting_ = {whole_job || (waiting_ && waiting_->whole_job),
                 may_wait && (!waiting_ || waiting_->may_wait)};
     return false;
   }
-  if (!tell_) {
+  if (!listener_) {
     say("\nhemiola: interrupted\n");
     ::_exit(kInterrupted);
   }
@@ -107,7 +107,7 @@ bool LeaveRequests::asked(bool whole_job, bool may_wait) {
     say("\nhemiola: shutting down gracefully and keeping what is done; a second signal ends it "
         "now\n");
   }
-  tell_({whole_job, may_wait});
+  listener_({whole_job, may_wait});
   return true;
 }
 

@@ -1,6 +1,6 @@
-// How a process is asked to leave its job: by SIGINT, SIGTERM, SIGHUP or SIGUSR1, or by its
-// launcher. The first request lets it end in order; the effect of a second signal depends on who
-// started it.
+// Receives requests to leave the job: SIGINT, SIGTERM, SIGHUP, SIGUSR1, or a command from the
+// launcher. The first request makes the process shut down gracefully. The effect of a second signal
+// depends on who started the process.
 #pragma once
 
 #include <chrono>
@@ -14,8 +14,8 @@
 
 namespace hemiola::net {
 
-// Which signals are one request: `timeout` sends its signal to a process and to its group, and some
-// launchers send one after the terminal has.
+// Treats signals in quick succession as one request. `timeout` sends its signal both to a process
+// and to its group, and some launchers forward a signal that the terminal has already sent.
 class SignalTimes {
  public:
   using Clock = std::chrono::steady_clock;
@@ -56,25 +56,25 @@ class LeaveRequests {
   LeaveRequests(const LeaveRequests&) = delete;
   LeaveRequests& operator=(const LeaveRequests&) = delete;
 
-  // Sets the listener. Without one a user's signal ends the process, because there is nothing to
-  // put in order; what a launcher asks waits for the listener.
+  // Sets the listener. While there is none, a user's signal ends the process at once, because there
+  // is nothing to shut down yet, and a launcher's request is kept for the listener.
   void tell(std::function<void(LeaveAsked)> to);
   bool asked(bool whole_job, bool may_wait = false);  // false: it waits for the listener
-  // Call this when the node has seen the end of its job: the process now ends in order without
-  // being asked, and the launcher is told to wait for it.
+  // Call this when the node has seen the end of its job. The process is then shutting down anyway,
+  // so later requests are ignored and the launcher is told to wait for it.
   void finish();
   static constexpr char kFinishing = 'f';
 
  private:
   void watch();
-  void hear(bool& open);
+  void read_commands(bool& open);
   void signalled(int signal);
 
   const From from_;
   const int control_;
   Fd signals_, stop_;
-  std::mutex mutex_;  // guards tell_ and waiting_
-  std::function<void(LeaveAsked)> tell_;
+  std::mutex mutex_;  // guards listener_ and waiting_
+  std::function<void(LeaveAsked)> listener_;
   std::optional<LeaveAsked> waiting_;
   SignalTimes times_;  // for the thread only
   std::thread thread_;

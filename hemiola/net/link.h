@@ -1,6 +1,6 @@
-// One authenticated connection to a peer: frames out, frames in, encrypted or not.
+// One authenticated connection to a peer, which sends and receives frames with or without TLS.
 //
-// Thread safety: none; only the holder of the node's baton uses it. Never blocks.
+// Thread safety: only the holder of the node's loop lock may use it. It never blocks.
 #pragma once
 
 #include <cstdint>
@@ -30,8 +30,9 @@ class Link {
   bool blocked() const { return blocked_; }
   size_t backlog() const { return queue_.bytes(); }
 
-  // Receives up to about kTurnBytes and gives each message to `sink`. Returns true if there may be
-  // more. `to_the_end`: the socket reported an end, so read until it comes.
+  // Receives up to about kTurnBytes and passes each message to `sink`. Returns true if there may be
+  // more. Set `to_the_end` if the socket has reported a hang-up; a short read then does not stop
+  // it.
   bool receive(bool to_the_end, const std::function<void(Envelope&&)>& sink);
 
   // Why the link cannot be used any more; empty while it works.

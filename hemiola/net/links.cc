@@ -1,5 +1,6 @@
 #include "hemiola/net/links.h"
 
+#include <fmt/core.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -18,7 +19,7 @@ constexpr size_t kReasonBytes = 500;
 constexpr uint32_t kArrivals = EPOLLIN | EPOLLRDHUP;
 constexpr uint32_t kEnd = EPOLLRDHUP | EPOLLHUP | EPOLLERR;
 
-std::string node_text(NodeId node) { return "node " + std::to_string(node.value); }
+std::string node_text(NodeId node) { return fmt::format("node {}", node.value); }
 
 }  // namespace
 
@@ -40,11 +41,12 @@ struct Links::Connection {
   bool gone = false;  // the other end was closed before it was answered
   bool wants_out = false;
   bool ending = false;
-  std::optional<ErrorCode> refused;  // by the handshake, for good
-  std::string why;                   // why it failed
-  std::string goodbye;               // the reason in the peer's kGoodbye
+  // Set if the handshake failed in a way that retrying cannot fix.
+  std::optional<ErrorCode> refused;
+  std::string why;      // why it failed
+  std::string goodbye;  // the reason in the peer's kGoodbye
   Block incoming;
-  size_t have = 0;             // bytes of incoming
+  size_t received_bytes = 0;   // bytes of incoming
   std::unique_ptr<Link> link;  // once authenticated
   size_t counted = 0;          // its share of backlog_
 };
@@ -72,7 +74,7 @@ struct Links::Peer {
   std::vector<Waiting> waiting;  // messages, until the link is up
   size_t waiting_bytes = 0;
 
-  std::optional<Instant> grace;  // the peer said goodbye and is gone: then it counts as lost
+  std::optional<Instant> grace;  // the peer has said goodbye, and counts as lost at this time
   std::string grace_why;
 };
 
@@ -200,23 +202,24 @@ void Links::connected(Connection& connection) {
 }
 
 // Reads handshake blocks, and never a byte beyond the one that it waits for.
-void Links::greet(Connection& connection, Instant now) {
+void Links::read_handshake(Connection& connection, Instant now) {
   while (!connection.failed && !connection.link) {
-    auto* into = reinterpret_cast<std::byte*>(&connection.incoming) + connection.have;
-    const ssize_t got = ::recv(connection.fd.get(), into, sizeof(Block) - connection.have, 0);
+    auto* into = reinterpret_cast<std::byte*>(&connection.incoming) + connection.received_bytes;
+    const ssize_t got =
+        ::recv(connection.fd.get(), into, sizeof(Block) - connection.received_bytes, 0);
     if (got < 0 && errno == EAGAIN) return;
     if (got < 0 && errno == EINTR) continue;
     if (got <= 0) return fail(connection, "it closed the connection while authenticating", true);
-    connection.have += static_cast<size_t>(got);
-    if (connection.have == sizeof(Block)) {
-      connection.have = 0;
-      answer(connection, now);
+    connection.received_bytes += static_cast<size_t>(got);
+    if (connection.received_bytes == sizeof(Block)) {
+      connection.received_bytes = 0;
+      on_handshake_block(connection, now);
     }
   }
   if (connection.link && !connection.failed) receive(connection, true, now);
 }
 
-void Links::answer(Connection& connection, Instant now) {
+void Links::on_handshake_block(Connection& connection, Instant now) {
   const NodeId before = connection.handshake.peer();
   const bool taken = before.value < peers_.size() && peers_[before.value].connection != nullptr;
   const auto outcome = connection.handshake.on(connection.incoming, taken);
@@ -275,13 +278,13 @@ void Links::up(Connection& connection, Instant) {
 void Links::send(NodeId to, Kind kind, Generation generation, Bytes body, StreamHead stream) {
   HEMIOLA_CHECK(to.value < peers_.size());
   if (body.size() > options_.max_frame_bytes) {
-    throw Error("a message of " + std::to_string(body.size()) + " bytes to " + node_text(to) +
-                " is larger than max_frame_bytes = " + std::to_string(options_.max_frame_bytes));
+    throw Error(fmt::format("a message of {} bytes to {} is larger than max_frame_bytes = {}",
+                            body.size(), node_text(to), options_.max_frame_bytes));
   }
   Peer& peer = peers_[to.value];
   if (!peer.up) {
-    const bool hope = (peer.dialling || peer.connection) && !leaving_;
-    if (!hope || peer.waiting_bytes + body.size() > options_.high_water_bytes) {
+    const bool may_connect = (peer.dialling || peer.connection) && !leaving_;
+    if (!may_connect || peer.waiting_bytes + body.size() > options_.high_water_bytes) {
       return sink_.say(Level::debug, "dropped a message to " + node_text(to) + ": no link");
     }
     peer.waiting_bytes += body.size() + kHeaderBytes;
@@ -294,7 +297,7 @@ void Links::send(NodeId to, Kind kind, Generation generation, Bytes body, Stream
   connection.link->add(kind, generation, body, stream);
   stats_.bytes_sent += kHeaderBytes + body.size();
   ++stats_.messages_sent;
-  account(connection);
+  update_backlog(connection);
   if (!connection.dirty) {
     connection.dirty = true;
     dirty_.push_back(&connection);
@@ -304,7 +307,7 @@ void Links::send(NodeId to, Kind kind, Generation generation, Bytes body, Stream
   }
 }
 
-void Links::account(Connection& connection) {
+void Links::update_backlog(Connection& connection) {
   const size_t now = connection.link->backlog();
   backlog_ += now - connection.counted;
   connection.counted = now;
@@ -314,7 +317,7 @@ void Links::flush(Connection& connection) {
   if (connection.failed) return;
   Link& link = *connection.link;
   link.flush();
-  account(connection);
+  update_backlog(connection);
   if (link.blocked() != connection.wants_out) {
     connection.wants_out = link.blocked();
     const uint32_t out = connection.wants_out ? EPOLLOUT : 0u;
@@ -344,7 +347,7 @@ void Links::ready(uint64_t token, uint32_t events, Instant now) {
     if (events & (EPOLLOUT | kEnd)) connected(connection);
     return;
   }
-  if (!connection.link) return greet(connection, now);
+  if (!connection.link) return read_handshake(connection, now);
   if (events & EPOLLOUT) flush(connection);
   if (events & (EPOLLIN | kEnd)) receive(connection, (events & kEnd) != 0, now);
 }
@@ -401,14 +404,14 @@ bool Links::settle(Instant now) {
   while (!broken_.empty()) {
     Connection& connection = *broken_.back();
     broken_.pop_back();
-    bury(connection, now);
+    remove_connection(connection, now);
   }
   return any;
 }
 
-void Links::bury(Connection& connection, Instant now) {
+void Links::remove_connection(Connection& connection, Instant now) {
   const auto found = connections_.find(connection.token);
-  const std::unique_ptr<Connection> grave = std::move(found->second);
+  const std::unique_ptr<Connection> owner = std::move(found->second);
   connections_.erase(found);
   std::erase(dirty_, &connection);
   std::erase(reading_, &connection);
@@ -430,7 +433,8 @@ void Links::bury(Connection& connection, Instant now) {
                    .why = node_text(node) + ": " + connection.why,
                    .closed = connection.link->closed_by_peer()});
     }
-    // The peer's job is over. Ours should hear so within kGrace; if not, the peer counts as lost.
+    // The peer's job is over, so this node should hear of the end within kGrace. If it does not,
+    // the peer counts as lost.
     peer.grace = now + kGrace;
     peer.grace_why = node_text(node) + " left: " + connection.goodbye;
     return want_tick(*peer.grace);
@@ -441,9 +445,11 @@ void Links::bury(Connection& connection, Instant now) {
 }
 
 void Links::stranger_failed(const Connection& connection) {
-  constexpr uint64_t kAll = 20;  // then each thousandth: a port scan must not fill the log
-  if (++strangers_refused_ > kAll && strangers_refused_ % 1000 != 0) return;
-  const Level level = leaving_ || connection.gone ? Level::info : Level::warning;  // a job ends
+  // After these, only every thousandth, so that a port scan cannot flood the log.
+  constexpr uint64_t kLoggedInFull = 20;
+  if (++strangers_refused_ > kLoggedInFull && strangers_refused_ % 1000 != 0) return;
+  // Normal when a job ends.
+  const Level level = leaving_ || connection.gone ? Level::info : Level::warning;
   sink_.say(level, "refused a connection from " + connection.where + ": " + connection.why);
 }
 
@@ -464,7 +470,7 @@ void Links::tick(Instant now) {
     const NodeId node = connection->handshake.peer();
     if (connection->failed || (connection->link && peers_[node.value].up)) continue;
     if (connection->deadline <= now) {
-      fail(*connection, "no answer within " + std::to_string(options_.hello_ms) + " ms", true);
+      fail(*connection, fmt::format("no answer within {} ms", options_.hello_ms), true);
     } else {
       want_tick(connection->deadline);
     }
@@ -478,8 +484,7 @@ void Links::tick(Instant now) {
     if (!peer.dialling || peer.connection) continue;
     if (peer.deadline <= now) {
       if (peer.attempt) fail(*peer.attempt, peer.last_why, false);
-      end_dial(node,
-               "gave up after " + std::to_string(options_.join_ms) + " ms (" + peer.last_why + ")");
+      end_dial(node, fmt::format("gave up after {} ms ({})", options_.join_ms, peer.last_why));
     } else if (!peer.attempt) {
       if (peer.next_try <= now) attempt(node, now);
       want_tick(peer.dialling && !peer.attempt ? peer.next_try : peer.deadline);

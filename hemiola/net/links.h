@@ -1,10 +1,11 @@
-// All connections of one node: its listener, connections that are not authenticated yet
-// ("strangers"), dials, and one link to each peer.
+// Manages all connections of one node: its listener, outgoing connection attempts, incoming
+// connections that are not yet authenticated ("strangers"), and one link to each peer.
 //
-// A connection costs one file and a few hundred bytes until it has proven that it knows the job's
-// secret; at most `max_strangers` may try at once, for `hello_ms` each.
-// Thread safety: none; only the holder of the node's baton uses it. The sink is called only within
-// ready(), read_on(), tick() and settle(), and may call send() and dial().
+// Until a connection has proved that it knows the job's secret, it costs only a file descriptor and
+// a few hundred bytes. At most `max_strangers` may try at once, for at most `hello_ms` each.
+//
+// Thread safety: only the holder of the node's loop lock may use it. The sink is called only from
+// ready(), read_on(), tick() and settle(), and may itself call send() and dial().
 #pragma once
 
 #include <functional>
@@ -26,11 +27,13 @@ struct LinksOptions {
   Identity identity;
   TlsSettings tls;
   size_t max_frame_bytes = size_t{256} << 20;
-  size_t high_water_bytes = size_t{64} << 20;  // waiting for a peer that is being dialled
+  // The most that is queued for a peer that is still being dialled.
+  size_t high_water_bytes = size_t{64} << 20;
   size_t max_strangers = 64;
   int hello_ms = 5'000;
-  int join_ms = 60'000;     // then a peer that could not be reached counts as lost
-  int silence_ms = 15'000;  // then a machine without a sign of life counts as gone
+  int join_ms = 60'000;  // after this time, a peer that cannot be reached counts as lost
+  // After this time, a machine that does not respond at all counts as lost.
+  int silence_ms = 15'000;
 };
 
 class LinkSink {
@@ -67,7 +70,7 @@ class Links {
 
   // Handles an event of a socket.
   void ready(uint64_t token, uint32_t events, Instant now);
-  // Reads on from sockets that had more than one turn takes.
+  // Continues to read from the sockets that had more data than one turn allows.
   void read_on(Instant now);
   bool has_more() const { return !reading_.empty(); }
 
@@ -98,16 +101,16 @@ class Links {
   void accept_all(Instant now);
   void attempt(NodeId peer, Instant now);
   void connected(Connection& connection);
-  void greet(Connection& connection, Instant now);
-  void answer(Connection& connection, Instant now);
+  void read_handshake(Connection& connection, Instant now);
+  void on_handshake_block(Connection& connection, Instant now);
   void commit(Connection& connection, Instant now);
   void up(Connection& connection, Instant now);
   void receive(Connection& connection, bool to_the_end, Instant now);
   void arrived(Connection& connection, Envelope&& envelope);
   void flush(Connection& connection);
-  void account(Connection& connection);
+  void update_backlog(Connection& connection);
   void fail(Connection& connection, std::string why, bool retry);
-  void bury(Connection& connection, Instant now);
+  void remove_connection(Connection& connection, Instant now);
   void lost(PeerLost loss);
   void retry_dial(NodeId peer, std::string why, Instant now);
   void end_dial(NodeId peer, const std::string& why,
@@ -120,15 +123,16 @@ class Links {
   Listener listener_;
   Poller& poller_;
   LinkSink& sink_;
-  std::optional<TlsContext> tls_;  // OpenSSL needs 3 MB to start, so only where links can be
-  std::vector<Peer> peers_;        // by NodeId
+  // Only in jobs of several nodes, because OpenSSL needs 3 MB to start.
+  std::optional<TlsContext> tls_;
+  std::vector<Peer> peers_;                                      // by NodeId
   std::map<uint64_t, std::unique_ptr<Connection>> connections_;  // by token
   uint64_t next_token_ = kListener + 1;
   size_t strangers_ = 0;
   uint64_t strangers_refused_ = 0;
   bool leaving_ = false;
   std::vector<Connection*> dirty_;    // have queued bytes since the last flush
-  std::vector<Connection*> reading_;  // had more to read than one turn takes
+  std::vector<Connection*> reading_;  // had more data than one turn allows
   std::vector<Connection*> broken_;   // settle() removes them
   size_t backlog_ = 0;
   Instant next_tick_ = kNever;

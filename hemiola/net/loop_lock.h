@@ -1,8 +1,8 @@
-// The right to run a node's loop: only its holder may touch the machines, links and timers.
+// The lock on a node's event loop. Only its holder may touch the state machines, links and timers.
 //
-// All operations are sequentially consistent, and Node relies on it: a thread that queues a call
-// and fails to take the baton may leave, because the holder looks into the queue again after it has
-// released the baton.
+// All operations are sequentially consistent, and Node relies on that: a thread that queues a call
+// and fails to take the lock may return, because the holder checks the queue again after it has
+// released the lock.
 #pragma once
 
 #include <atomic>

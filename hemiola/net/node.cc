@@ -1,5 +1,7 @@
 #include "hemiola/net/node.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 #include <chrono>
@@ -30,9 +32,9 @@ LinksOptions links_options(const NodeOptions& from) {
 }  // namespace
 
 // A worker's port and thread, and the call that it waits for.
-class Node::Seat final : public WorkerPort {
+class Node::WorkerThread final : public WorkerPort {
  public:
-  Seat(Node& node, WorkerId worker) : node_(node), worker_(worker) {}
+  WorkerThread(Node& node, WorkerId worker) : node_(node), worker_(worker) {}
 
   WorkerId worker() const override { return worker_; }
   void post(Call& call) override { node_.post(*this, call); }
@@ -46,7 +48,7 @@ class Node::Seat final : public WorkerPort {
     wakes.notify_one();
   }
 
-  // Guarded by the baton: the call that it sleeps for, in the poller or on `wakes`.
+  // The call for which it is sleeping, in the poller or on `wakes`. Guarded by the loop lock.
   Call* waiting = nullptr;
   std::atomic<uint32_t> wakes{0};
   std::thread thread;
@@ -76,7 +78,7 @@ JobOver Node::run() {
   now_ = poller_.now();
   handle(TimerFired{StateMachineId::cluster, 0});
   for (;;) {
-    work();
+    process();
     if (parting_ && live_workers_ == 0) {
       end_parting();
       continue;
@@ -86,9 +88,9 @@ JobOver Node::run() {
     release();
     poller_.wait_at_gate(timeout);
     loop_lock_.lock();
-    look();
+    poll_events();
   }
-  close_down();
+  shut_down();
   return result_;
 }
 
@@ -97,13 +99,13 @@ void Node::release() {
     loop_lock_.unlock();
     if (posted_.load() == nullptr || throttled_ || halted()) return;
     if (!loop_lock_.try_lock()) return;
-    work();
+    process();
     if (links_.has_more()) poller_.kick_loop();
   }
 }
 
 // Takes the events that have arrived, unless a driver will take them.
-void Node::look() {
+void Node::poll_events() {
   now_ = poller_.now();
   if (driver_) return;
   std::array<epoll_event, kEvents> events;
@@ -122,29 +124,29 @@ void Node::take_events(std::span<const epoll_event> events) {
   }
 }
 
-void Node::work() {
+void Node::process() {
   now_ = poller_.now();
   if (links_.has_more()) links_.read_on(now_);
   for (bool more = true; more && !over_;) {
     more = false;
-    work_round(more);
+    process_once(more);
   }
   if (over_) links_.flush();
-  arm();
-  publish();
+  arm_timer();
+  publish_stats();
 }
 
-void Node::work_round(bool& more) {
-  if (stop_asked_ || interrupted_) {
+void Node::process_once(bool& more) {
+  if (stop_requested_ || interrupted_) {
     JobOver end{false, "interrupted"};
-    if (stop_asked_) {
+    if (stop_requested_) {
       const std::lock_guard lock(mutex_);
       end.reason = stop_reason_;
     }
     handle(Notice{end});
     return job_over(end);
   }
-  if (any_told_) take_told();
+  if (has_external_events_) take_external_events();
   if (timer_due_) fire_timers();
   more = take_calls();
   links_.flush();
@@ -190,7 +192,7 @@ void Node::fire_timers() {
   if (links_.next_tick() <= now_) links_.tick(now_);
 }
 
-void Node::arm() {
+void Node::arm_timer() {
   Instant next = over_ ? kNever : links_.next_tick();
   if (!timers_.empty()) next = std::min(next, timers_.top().when);
   if (next >= armed_) return;  // an idle wake-up costs less than setting a later time
@@ -198,7 +200,7 @@ void Node::arm() {
   poller_.arm(next);
 }
 
-void Node::publish() {
+void Node::publish_stats() {
   const LinkStats& now = links_.stats();
   stats_.bytes_sent.store(now.bytes_sent, std::memory_order_relaxed);
   stats_.messages_sent.store(now.messages_sent, std::memory_order_relaxed);
@@ -215,7 +217,7 @@ void Node::handle(Event event) {
     core_->on(std::move(event), now_, out_);
     carry_out();
   } catch (const std::exception& error) {
-    job_over({false, "node " + std::to_string(options_.self.value) + ": " + exception_text(error)});
+    job_over({false, fmt::format("node {}: {}", options_.self.value, exception_text(error))});
   }
   out_.clear();
 }
@@ -234,7 +236,7 @@ void Node::carry_out() {
   }
   for (Call* call : out_.completions) complete(*call);
   for (auto& line : out_.lines) say(line.level, std::move(line.text));
-  for (const auto& notice : out_.notices) told(notice);
+  for (const auto& notice : out_.notices) on_notice(notice);
 }
 
 // Once `done` is set, the worker may destroy the call.
@@ -245,19 +247,19 @@ void Node::complete(Call& call) {
     return over_changed_.notify_all();
   }
   const uint32_t index = call.worker.value - first_worker_.value;
-  HEMIOLA_CHECK(index < seats_.size());
-  Seat& seat = *seats_[index];
+  HEMIOLA_CHECK(index < worker_threads_.size());
+  WorkerThread& worker_thread = *worker_threads_[index];
   call.done.store(1, std::memory_order_release);
-  if (seat.waiting != &call) return;
-  seat.waiting = nullptr;
-  if (driver_ == &seat) {
+  if (worker_thread.waiting != &call) return;
+  worker_thread.waiting = nullptr;
+  if (driver_ == &worker_thread) {
     poller_.kick_driver();
   } else {
-    seat.wake();
+    worker_thread.wake();
   }
 }
 
-void Node::told(const Notice& notice) {
+void Node::on_notice(const Notice& notice) {
   if (const auto* changed = std::get_if<MembershipChanged>(&notice)) {
     if (const auto rank = changed->membership.rank_of(options_.self)) {
       first_worker_ = changed->membership.members[*rank].first_worker;
@@ -267,13 +269,13 @@ void Node::told(const Notice& notice) {
   } else if (std::holds_alternative<JobStarted>(notice)) {
     start_workers();
   } else if (std::holds_alternative<Parting>(notice)) {
-    part();
+    stop_workers();
   } else if (const auto* end = std::get_if<JobOver>(&notice)) {
     job_over(*end);
   }
 }
 
-// The machines that set these timers are gone.
+// A membership change replaces all state machines but the cluster's, so their timers are dropped.
 void Node::forget_timers_of_shared_state() {
   std::vector<Timer> kept;
   for (; !timers_.empty(); timers_.pop()) {
@@ -282,21 +284,21 @@ void Node::forget_timers_of_shared_state() {
   for (const Timer& timer : kept) timers_.push(timer);
 }
 
-void Node::part() {
+void Node::stop_workers() {
   {
     const std::lock_guard lock(mutex_);
     parting_ = true;
   }
   over_changed_.notify_all();
-  for (auto& seat : seats_) seat->wake();
+  for (auto& worker_thread : worker_threads_) worker_thread->wake();
   if (driver_) poller_.kick_driver();
   poller_.kick_loop();
 }
 
 // Runs in the loop's thread when the last worker has ended.
 void Node::end_parting() {
-  for (auto& seat : seats_) seat->thread.join();
-  seats_.clear();
+  for (auto& worker_thread : worker_threads_) worker_thread->thread.join();
+  worker_threads_.clear();
   driver_ = nullptr;
   take_calls();
   throttled_ = false;
@@ -312,7 +314,7 @@ void Node::job_over(JobOver how) {
     over_ = true;
   }
   over_changed_.notify_all();
-  for (auto& seat : seats_) seat->wake();
+  for (auto& worker_thread : worker_threads_) worker_thread->wake();
   if (driver_) poller_.kick_driver();
   poller_.kick_loop();
 }
@@ -327,31 +329,34 @@ void Node::say(Level level, std::string text) {
 // --- the workers -----------------------------------------------------------------------------
 
 void Node::start_workers() {
-  if (!seats_.empty()) return;
+  if (!worker_threads_.empty()) return;
   for (uint32_t i = 0; i < workers_; ++i) {
-    seats_.push_back(std::make_unique<Seat>(*this, WorkerId{first_worker_.value + i}));
+    worker_threads_.push_back(
+        std::make_unique<WorkerThread>(*this, WorkerId{first_worker_.value + i}));
   }
   live_workers_ = workers_;
   for (uint32_t i = 0; i < workers_; ++i) {
     try {
-      seats_[i]->thread = std::thread([this, &seat = *seats_[i]] { run_worker(seat); });
+      worker_threads_[i]->thread =
+          std::thread([this, &worker_thread = *worker_threads_[i]] { run_worker(worker_thread); });
     } catch (const std::exception& error) {
       live_workers_ -= workers_ - i;
-      seats_.resize(i);
-      throw Error("cannot start worker " + std::to_string(i + 1) + " of " +
-                  std::to_string(workers_) + " (" + error.what() +
-                  "); take fewer workers, or raise `ulimit -u` and `ulimit -v`");
+      worker_threads_.resize(i);
+      throw Error(
+          fmt::format("cannot start worker {} of {} ({}); take fewer workers, or raise `ulimit -u` "
+                      "and `ulimit -v`",
+                      i + 1, workers_, error.what()));
     }
   }
 }
 
-void Node::run_worker(Seat& seat) {
-  const std::string who = "worker " + std::to_string(seat.worker().value) + " on node " +
-                          std::to_string(options_.self.value) + ": ";
+void Node::run_worker(WorkerThread& worker_thread) {
+  const std::string who =
+      fmt::format("worker {} on node {}: ", worker_thread.worker().value, options_.self.value);
   try {
-    worker_main_(seat);
+    worker_main_(worker_thread);
   } catch (const JobEnded&) {
-    // The job is over or the view changes: no failure.
+    // The job is over or the membership changes, which is not a failure.
   } catch (const std::exception& error) {
     stop(who + exception_text(error));
   } catch (...) {
@@ -361,8 +366,8 @@ void Node::run_worker(Seat& seat) {
   poller_.kick_loop();
 }
 
-void Node::post(Seat& seat, Call& call) {
-  call.worker = seat.worker();
+void Node::post(WorkerThread& worker_thread, Call& call) {
+  call.worker = worker_thread.worker();
   call.error.clear();
   call.done.store(0, std::memory_order_relaxed);
   if (halted()) return;
@@ -370,85 +375,85 @@ void Node::post(Seat& seat, Call& call) {
   do {
     call.next = head;
   } while (!posted_.compare_exchange_weak(head, &call));
-  // If this fails, the holder of the baton will find the call before it leaves.
+  // If this fails, the holder of the lock will find the call before it stops running the loop.
   if (!loop_lock_.try_lock()) return;
   now_ = poller_.now();
   take_calls();
   // An answer must not wake the loop's thread.
   if (!driver_ && links_.backlog() > 0) poller_.open_gate(false);
-  work();
+  process();
   // On a busy core the peer may have run meanwhile, and answered.
   if (!driver_) {
-    look();
-    work();
+    poll_events();
+    process();
   }
-  leave();
+  return_loop();
 }
 
-void Node::wait(Seat& seat, Call& call) {
+void Node::wait(WorkerThread& worker_thread, Call& call) {
   const auto done = [&call] { return call.done.load(std::memory_order_acquire) != 0; };
   if (!done() && !halted()) {
     loop_lock_.lock();
     for (;;) {
-      work();
+      process();
       if (done() || halted()) break;
       if (!driver_) {
-        drive(seat, call);
+        drive(worker_thread, call);
         continue;
       }
-      seat.waiting = &call;
-      const uint32_t wakes = seat.wakes;
+      worker_thread.waiting = &call;
+      const uint32_t wakes = worker_thread.wakes;
       if (links_.has_more()) poller_.kick_loop();
       release();
-      if (!done() && !halted()) seat.wakes.wait(wakes);
+      if (!done() && !halted()) worker_thread.wakes.wait(wakes);
       loop_lock_.lock();
-      seat.waiting = nullptr;
+      worker_thread.waiting = nullptr;
     }
-    leave();
+    return_loop();
   }
   // Read over_ first, `done` after it: a call that the job's last event has completed succeeded.
   const bool over = over_;
   const bool halted_now = over || parting_;
   if (!done()) {
     HEMIOLA_CHECK(halted_now);
-    throw JobEnded(over ? result_.reason : "the view changes");
+    throw JobEnded(over ? result_.reason : "the membership changes");
   }
   if (!call.error.empty()) throw Error(call.error, call.error_code);
 }
 
 // Gives the loop back to its own thread.
-void Node::leave() {
+void Node::return_loop() {
   if (!driver_) poller_.open_gate(true);
   if (links_.has_more()) poller_.kick_loop();
   release();
 }
 
-// Runs without the baton, but there is only one driver.
-size_t Node::look_for_a_moment(std::span<epoll_event> events) {
-  if (options_.spin_us == 0 || !patience_.worth_a_try()) return 0;
+// Runs without the loop lock, which is safe because there is only one driver.
+size_t Node::spin_for_events(std::span<epoll_event> events) {
+  if (options_.spin_us == 0 || !spin_policy_.should_spin()) return 0;
   const Instant end = poller_.now() + microseconds(options_.spin_us);
   size_t count = 0;
   do {
     count = poller_.wait(events, 0);
     if (count == 0) std::this_thread::yield();
   } while (count == 0 && poller_.now() < end);
-  patience_.tried(count > 0);
+  spin_policy_.tried(count > 0);
   return count;
 }
 
 // This worker runs the loop: it waits in the poller, and takes the events.
-void Node::drive(Seat& seat, Call& call) {
+void Node::drive(WorkerThread& worker_thread, Call& call) {
   std::array<epoll_event, kEvents> events;
   poller_.open_gate(false);
-  driver_ = &seat;
-  seat.waiting = &call;
+  driver_ = &worker_thread;
+  worker_thread.waiting = &call;
   const int timeout = links_.has_more() ? 0 : -1;
   release();
-  size_t count = timeout == 0 ? 0 : look_for_a_moment(events);
+  size_t count = timeout == 0 ? 0 : spin_for_events(events);
   if (count == 0) count = poller_.wait(events, timeout);
   loop_lock_.lock();
   driver_ = nullptr;
-  seat.waiting = nullptr;
+  worker_thread.waiting = nullptr;
   take_events(std::span(events).first(count));
 }
 
@@ -459,22 +464,22 @@ void Node::sleep(Duration time) {
 
 // --- the end ---------------------------------------------------------------------------------
 
-void Node::close_down() {
+void Node::shut_down() {
   links_.leave(result_.reason.empty() ? "its job is over" : result_.reason);
   const Instant deadline = poller_.now() + milliseconds(options_.flush_ms);
   while (live_workers_ > 0 || (!links_.all_closed() && poller_.now() < deadline)) {
     loop_lock_.unlock();
     poller_.wait_at_gate(20);
     loop_lock_.lock();
-    look();
+    poll_events();
     links_.read_on(now_);
     links_.flush();
     links_.settle(now_);
   }
-  publish();
+  publish_stats();
   loop_lock_.unlock();
-  for (auto& seat : seats_) seat->thread.join();
-  for (auto& thread : beside_) thread.join();
+  for (auto& worker_thread : worker_threads_) worker_thread->thread.join();
+  for (auto& thread : other_threads_) thread.join();
 }
 
 }  // namespace hemiola::net

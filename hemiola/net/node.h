@@ -1,10 +1,14 @@
-// Runs the machines of a NodeCore for real: on sockets, timers and worker threads.
+// Runs the state machines of a NodeCore on real sockets, timers and worker threads. sim::World is
+// its simulated counterpart.
 //
-// The thread that holds the baton runs the loop: it takes events from the poller, hands them to the
-// core, and carries out the effects. Usually that is the thread in run(). A worker that posts a
-// call takes the baton if it is free, and runs the loop until its call is done: so no thread has to
-// wake another between a request and its answer. Threads sleep in the poller or on a futex; only
-// the worker that runs the loop may first look for events for a moment (net/patience.h).
+// Whichever thread holds the loop lock runs the event loop: it takes events from the poller, passes
+// them to the core, and carries out the effects. Usually that is the thread in run(). But a worker
+// that posts a call takes the lock if it is free, and runs the loop itself until the call is
+// complete, so that no thread has to wake another between a request and its answer. Such a worker
+// is called the driver, and there is at most one.
+//
+// Threads sleep in the poller or on a futex. Only the driver may poll briefly first
+// (spin_policy.h).
 #pragma once
 
 #include <atomic>
@@ -23,8 +27,8 @@
 #include "hemiola/core/worker_port.h"
 #include "hemiola/net/links.h"
 #include "hemiola/net/loop_lock.h"
-#include "hemiola/net/patience.h"
 #include "hemiola/net/poller.h"
+#include "hemiola/net/spin_policy.h"
 
 namespace hemiola::net {
 
@@ -35,13 +39,14 @@ struct NodeOptions {
   std::string secret;  // shared by all nodes of the job
   TlsSettings tls;
 
-  // While more than this waits to be sent, the loop takes no calls of workers, until half is sent.
+  // Back pressure: when more than this is queued for sending, the loop accepts no calls from
+  // workers until the queue has shrunk to half of it.
   size_t high_water_bytes = size_t{64} << 20;
   size_t max_frame_bytes = size_t{256} << 20;  // the longest message
   int join_ms = 60'000;                        // to reach a peer
   int hello_ms = 5'000;                        // for a connection to authenticate itself
-  int silence_ms = 15'000;                     // a machine without a sign of life is then given up
-  int spin_us = 20;           // how long a waiting worker looks for events before it sleeps
+  int silence_ms = 15'000;    // after this time, a machine that does not respond counts as lost
+  int spin_us = 20;           // how long a waiting worker polls before it sleeps
   int flush_ms = 2'000;       // at the end: to send what is queued, and for peers to close
   size_t max_strangers = 64;  // connections that are not authenticated yet
   uint16_t wire_version = kWireVersion;  // tests set others
@@ -63,8 +68,8 @@ struct NodeStats {
 
 class Node final : private LinkSink {
  public:
-  // worker_main runs in a thread of its own for each worker that the view gives this node, and
-  // again in new threads under each later view.
+  // worker_main runs in a separate thread for each worker that the membership gives this node, and
+  // again in new threads under each later membership.
   Node(NodeOptions options, Listener listener, std::unique_ptr<NodeCore> core,
        std::function<void(WorkerPort&)> worker_main);
   ~Node() override;
@@ -84,17 +89,17 @@ class Node final : private LinkSink {
   // run().
   void tell(Event event);
 
-  // Like WorkerPort::call, for threads that are no workers. It goes on when the view changes.
-  // Throws Error if the call failed, and JobEnded.
+  // Like WorkerPort::call, for threads that are not workers. The call is not interrupted by a
+  // membership change. Throws Error if the call fails, and JobEnded if the job ends first.
   void call(Call& call);
-  // Runs `work` in a thread of its own, which may use call(), and which must end with JobEnded.
-  // Call this before run(), which waits for it.
+  // Runs `work` in a separate thread, which may use call() and must return when that throws
+  // JobEnded. Call this before run(), which joins the thread.
   void beside(std::function<void()> work);
 
   const NodeStats& stats() const { return stats_; }
 
  private:
-  class Seat;
+  class WorkerThread;
   struct Timer {
     Instant when;
     uint64_t order = 0;  // timers of the same instant fire in the order they were set
@@ -111,38 +116,38 @@ class Node final : private LinkSink {
   void peer_lost(PeerLost loss) override;
   void say(Level level, std::string text) override;
 
-  // With the baton:
+  // These require the loop lock.
   void handle(Event event);
   void carry_out();
   void complete(Call& call);
-  void told(const Notice& notice);
+  void on_notice(const Notice& notice);
   void start_workers();
-  void part();
+  void stop_workers();
   void end_parting();
   void forget_timers_of_shared_state();
-  void take_told();
+  void take_external_events();
   bool halted() const { return over_ || parting_; }
   void job_over(JobOver how);
-  void work();
-  void work_round(bool& more);
+  void process();
+  void process_once(bool& more);
   bool take_calls();
-  void look();
+  void poll_events();
   void take_events(std::span<const epoll_event> events);
   void fire_timers();
-  void arm();
-  void publish();
-  void close_down();
-  // Releases the baton, and makes sure that a call posted meanwhile is taken.
+  void arm_timer();
+  void publish_stats();
+  void shut_down();
+  // Releases the loop lock, and makes sure that any call posted in the meantime is handled.
   void release();
 
-  // In worker threads, without the baton:
-  void post(Seat& seat, Call& call);
-  void wait(Seat& seat, Call& call);
+  // These run in worker threads, without the loop lock unless noted.
+  void post(WorkerThread& worker_thread, Call& call);
+  void wait(WorkerThread& worker_thread, Call& call);
   void sleep(Duration time);
-  void drive(Seat& seat, Call& call);  // with the baton
-  size_t look_for_a_moment(std::span<epoll_event> events);
-  void leave();  // releases the baton
-  void run_worker(Seat& seat);
+  void drive(WorkerThread& worker_thread, Call& call);  // requires the loop lock
+  size_t spin_for_events(std::span<epoll_event> events);
+  void return_loop();  // releases the loop lock
+  void run_worker(WorkerThread& worker_thread);
 
   const NodeOptions options_;
   const LinksOptions links_options_;
@@ -158,31 +163,33 @@ class Node final : private LinkSink {
   uint64_t timers_made_ = 0;
   Instant armed_;
   bool timer_due_ = false;
-  std::vector<Call*> taken_;  // calls out of posted_, in order, from taken_first_ on
+  // Calls taken from posted_, in order; those before taken_first_ are handled.
+  std::vector<Call*> taken_;
   size_t taken_first_ = 0;
   uint32_t workers_ = 0;
   WorkerId first_worker_;
-  std::vector<std::unique_ptr<Seat>> seats_;  // by worker - first_worker_
+  std::vector<std::unique_ptr<WorkerThread>> worker_threads_;  // by worker - first_worker_
   JobOver result_;
   // The worker that waits in the poller; the gate is closed while there is one.
-  Seat* driver_ = nullptr;
-  Patience patience_;  // for the driver
+  WorkerThread* driver_ = nullptr;
+  SpinPolicy spin_policy_;  // for the driver
 
   const std::function<void(WorkerPort&)> worker_main_;
   std::atomic<Call*> posted_{nullptr};  // a stack: the last call comes first
   std::atomic<bool> throttled_{false};
   std::atomic<bool> over_{false};
-  std::atomic<bool> parting_{false};  // the workers must end because the view changes
+  std::atomic<bool> parting_{false};  // the workers must stop, because the membership changes
   std::atomic<uint32_t> live_workers_{0};
   std::atomic<bool> interrupted_{false};
-  std::atomic<bool> stop_asked_{false};
-  // Guards stop_reason_, told_, writes of over_ and parting_, and the end of calls of kNoWorker.
+  std::atomic<bool> stop_requested_{false};
+  // Guards stop_reason_, external_events_, writes of over_ and parting_, and the end of calls of
+  // kNoWorker.
   std::mutex mutex_;
   std::condition_variable over_changed_;
   std::string stop_reason_;
-  std::vector<Event> told_;
-  std::atomic<bool> any_told_{false};
-  std::vector<std::thread> beside_;
+  std::vector<Event> external_events_;
+  std::atomic<bool> has_external_events_{false};
+  std::vector<std::thread> other_threads_;
   NodeStats stats_;
 };
 

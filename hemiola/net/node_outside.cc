@@ -1,4 +1,4 @@
-// What threads beside the node's loop and its workers may do.
+// The methods of Node that may be called by threads other than its loop and its workers.
 #include <utility>
 
 #include "hemiola/core/check.h"
@@ -9,18 +9,18 @@ namespace hemiola::net {
 void Node::tell(Event event) {
   {
     const std::lock_guard lock(mutex_);
-    told_.push_back(std::move(event));
-    any_told_ = true;
+    external_events_.push_back(std::move(event));
+    has_external_events_ = true;
   }
   poller_.kick_loop();
 }
 
-void Node::take_told() {
+void Node::take_external_events() {
   std::vector<Event> events;
   {
     const std::lock_guard lock(mutex_);
-    events.swap(told_);
-    any_told_ = false;
+    events.swap(external_events_);
+    has_external_events_ = false;
   }
   for (Event& event : events) handle(std::move(event));
 }
@@ -37,7 +37,7 @@ void Node::call(Call& call) {
 }
 
 void Node::beside(std::function<void()> work) {
-  beside_.emplace_back([work = std::move(work)] {
+  other_threads_.emplace_back([work = std::move(work)] {
     try {
       work();
     } catch (const JobEnded&) {
@@ -50,7 +50,7 @@ void Node::stop(std::string reason) {
     const std::lock_guard lock(mutex_);
     if (stop_reason_.empty()) stop_reason_ = std::move(reason);
   }
-  stop_asked_ = true;
+  stop_requested_ = true;
   poller_.kick_loop();
 }
 

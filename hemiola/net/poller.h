@@ -1,10 +1,13 @@
-// Waits for sockets, for a point in time, or for a kick.
+// Waits for sockets, for a timer, or for a wake-up ("kick") from another thread.
 //
-// There are two places to wait: the loop's thread waits at the gate, a worker that runs the loop
-// (the driver) waits inside. Events inside reach the gate only while it is open: a driver that has
-// closed it knows that its events wake no other thread.
-// Thread safety: the kicks, wait_at_gate() and now() from any thread; all others one call at a
-// time, by the holder of the baton or the driver. Events inside are edge-triggered: reported once.
+// Two kinds of thread wait here, and an event should wake only one of them. So there are two nested
+// epoll instances. The inner one holds the sockets and the timer; a worker that runs the event loop
+// (the driver) waits on it directly. The loop's own thread waits on the outer one (the gate), which
+// reports the inner events only while it is open. A driver closes the gate, and then knows that its
+// events wake no other thread. The inner events are edge-triggered.
+//
+// Thread safety: any thread may call the kicks, wait_at_gate() and now(). The other methods are
+// called one at a time, by the holder of the loop lock or by the driver.
 #pragma once
 
 #include <sys/epoll.h>
@@ -28,14 +31,15 @@ class Poller {
   void add(int fd, uint64_t token, uint32_t events);
   void change(int fd, uint64_t token, uint32_t events);
 
-  // Waits inside and returns the number of events. timeout_ms: -1: for ever, 0: only looks.
+  // Waits on the inner instance and returns the number of events. A timeout of -1 means no limit,
+  // and 0 only polls.
   size_t wait(std::span<epoll_event> events, int timeout_ms);
 
-  // Waits until there is an event inside and the gate is open, or until kick_loop().
+  // Waits until there is an inner event and the gate is open, or until kick_loop().
   void wait_at_gate(int timeout_ms);
   void open_gate(bool open);
 
-  // Safe in a signal handler. kick_driver() is a kKick event inside.
+  // Both are safe in a signal handler. kick_driver() causes an inner kKick event.
   void kick_loop() const;
   void kick_driver() const;
 

@@ -13,7 +13,7 @@ void SendQueue::add(std::span<const std::byte> header, const Bytes& body) {
   if (body.size() < kShareFrom) {
     gather(body.span());
   } else {
-    pieces_.push_back({body, body.data(), body.size()});
+    segments_.push_back({body, body.data(), body.size()});
     bytes_ += body.size();
   }
 }
@@ -28,18 +28,18 @@ void SendQueue::gather(std::span<const std::byte> bytes) {
   std::memcpy(at, bytes.data(), bytes.size());
   chunk_used_ += bytes.size();
   bytes_ += bytes.size();
-  if (first_ < pieces_.size() && pieces_.back().data + pieces_.back().size == at) {
-    pieces_.back().size += bytes.size();
+  if (first_ < segments_.size() && segments_.back().data + segments_.back().size == at) {
+    segments_.back().size += bytes.size();
   } else {
-    pieces_.push_back({Bytes(chunk_, 0, kChunkBytes), at, bytes.size()});
+    segments_.push_back({Bytes(chunk_, 0, kChunkBytes), at, bytes.size()});
   }
 }
 
 size_t SendQueue::parts(std::span<iovec> into) const {
-  const size_t count = std::min(into.size(), pieces_.size() - first_);
+  const size_t count = std::min(into.size(), segments_.size() - first_);
   for (size_t i = 0; i < count; ++i) {
-    const Piece& piece = pieces_[first_ + i];
-    into[i] = {const_cast<std::byte*>(piece.data), piece.size};
+    const Segment& segment = segments_[first_ + i];
+    into[i] = {const_cast<std::byte*>(segment.data), segment.size};
   }
   return count;
 }
@@ -48,22 +48,22 @@ void SendQueue::sent(size_t bytes) {
   HEMIOLA_CHECK(bytes <= bytes_);
   bytes_ -= bytes;
   while (bytes > 0) {
-    Piece& piece = pieces_[first_];
-    const size_t part = std::min(bytes, piece.size);
-    piece.data += part;
-    piece.size -= part;
+    Segment& segment = segments_[first_];
+    const size_t part = std::min(bytes, segment.size);
+    segment.data += part;
+    segment.size -= part;
     bytes -= part;
-    if (piece.size == 0) {
-      piece.hold = Bytes();
+    if (segment.size == 0) {
+      segment.hold = Bytes();
       ++first_;
     }
   }
   if (bytes_ == 0) {
-    pieces_.clear();
+    segments_.clear();
     first_ = 0;
     chunk_used_ = 0;
-  } else if (first_ > 1024 && first_ * 2 > pieces_.size()) {
-    pieces_.erase(pieces_.begin(), pieces_.begin() + static_cast<ptrdiff_t>(first_));
+  } else if (first_ > 1024 && first_ * 2 > segments_.size()) {
+    segments_.erase(segments_.begin(), segments_.begin() + static_cast<ptrdiff_t>(first_));
     first_ = 0;
   }
 }

@@ -30,7 +30,7 @@ class SendQueue {
   bool empty() const { return bytes_ == 0; }
 
  private:
-  struct Piece {
+  struct Segment {
     Bytes hold;  // keeps the memory alive
     const std::byte* data;
     size_t size;
@@ -39,11 +39,11 @@ class SendQueue {
   // Copies into the current chunk; REQUIRES: size <= kChunkBytes.
   void gather(std::span<const std::byte> bytes);
 
-  std::vector<Piece> pieces_;
-  size_t first_ = 0;  // pieces before it are sent
+  std::vector<Segment> segments_;
+  size_t first_ = 0;  // segments before it are sent
   size_t bytes_ = 0;
 
-  // Invariant: no piece refers to the chunk's bytes from chunk_used_ on.
+  // Invariant: no segment refers to the chunk's bytes from chunk_used_ on.
   std::shared_ptr<std::byte[]> chunk_;
   size_t chunk_used_ = 0;
 };

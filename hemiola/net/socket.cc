@@ -45,14 +45,14 @@ bool is_stale(const SocketAddress& at) {
 
 namespace {
 
-// By descriptor: it is a link or a listener.
+// By file descriptor: whether it is a link or a listener.
 std::array<std::atomic<bool>, 1 << 16> sockets_of_nodes;
 
 void note_socket(int fd, bool open) {
   if (static_cast<size_t>(fd) < sockets_of_nodes.size()) sockets_of_nodes[fd] = open;
 }
 
-// Their numbers stay taken, since the child may still close them.
+// The descriptors are redirected rather than closed, because the child may still close them itself.
 void drop_sockets() {
   const Fd nothing(::open("/dev/null", O_RDWR | O_CLOEXEC));
   for (int fd = 0; fd < std::ssize(sockets_of_nodes); ++fd) {

@@ -30,21 +30,23 @@ class Fd {
   int fd_ = -1;
 };
 
-// The system's words for an errno value.
+// The system's description of an errno value.
 std::string system_text(int error);
 
-// The address (a number) of this machine's interface towards `host`. Sends nothing. Throws
-// Error if there is no route.
+// The numeric address of the interface through which this machine reaches `host`. Sends no packet.
+// Throws Error if there is no route.
 std::string own_host_towards(const std::string& host);
 
-// Starts to connect a non-blocking socket. No Fd: it failed at once, and errno says why.
+// Starts to connect a non-blocking socket. Returns an empty Fd and sets errno if that fails at
+// once.
 Fd start_connect(const SocketAddress& to);
 
-// For TCP: sends small messages without delay, and gives up a peer whose machine is silent for
-// `silence_ms`, with data in flight or without.
+// For TCP, disables Nagle's algorithm and makes the connection fail when the peer's machine has not
+// responded for `silence_ms`, whether or not data are in flight.
 void tune(int fd, bool tcp, int silence_ms);
 
-// Where others connect to a node. It exists before the node, so the port of "tcp:host:0" is known.
+// The socket on which a node accepts connections. It is opened before the node is created, so that
+// the port chosen for "tcp:host:0" is known by then.
 class Listener {
  public:
   // Throws Error if the address is in use, is not of this machine, or is too long.
@@ -59,7 +61,7 @@ class Listener {
   const std::string& address() const { return address_; }
   int fd() const { return fd_.get(); }
 
-  // The next waiting connection, non-blocking. No Fd: none waits, or errno says what failed.
+  // Accepts a connection without blocking. Returns an empty Fd and sets errno if there is none.
   Fd accept(SocketAddress& from);
 
   // Accepts no more connections, and frees the address.

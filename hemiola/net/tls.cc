@@ -11,7 +11,7 @@
 
 namespace hemiola::net {
 
-// OpenSSL's way to the two buffers of a TlsSession.
+// The BIO through which OpenSSL reads and writes the two buffers of a TlsSession.
 struct TlsPipe {
   static int write(BIO* bio, const char* data, int size) {
     auto& session = *static_cast<TlsSession*>(BIO_get_data(bio));

@@ -67,8 +67,8 @@ class TlsSession {
 
   // Encrypts the beginning of `plain`. `blocked`: send what is outgoing first.
   Status write(std::span<const std::byte> plain, size_t& taken);
-  // Decrypts into `plain`. `blocked`: more bytes must arrive. `broken`, no error(): the peer
-  // closed.
+  // Decrypts into `plain`. `blocked` means that more bytes must arrive first. `broken` with an
+  // empty error() means that the peer has closed the connection.
   Status read(std::span<std::byte> plain, size_t& given);
 
   const std::string& error() const { return error_; }

@@ -52,7 +52,7 @@ class ToyCluster : public StateMachine {
   }
 
  private:
-  // Workers start when all nodes have this epoch, because messages of another one are dropped.
+  // Workers start when all nodes have this generation, because messages of another one are dropped.
   void enter(Outbox& out) {
     Membership membership{Generation{1}, {}};
     for (uint32_t i = 0; i < toy_.addresses.size(); ++i) {

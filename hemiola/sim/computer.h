@@ -1,4 +1,4 @@
-// The model of the computers: how long work takes on each of them, stragglers included.
+// Models how long work takes on each simulated computer, including stragglers.
 #pragma once
 
 #include <vector>
@@ -10,16 +10,16 @@ namespace hemiola::sim {
 
 struct ComputerModel {
   std::vector<double> speeds;  // by NodeId: 2 is twice as fast; missing ones have 1
-  double spread = 0;           // each piece of work takes up to this share longer or shorter
-  double slow_chance = 0;      // this share of the pieces takes slow_factor times as long
+  double spread = 0;           // each step of work takes up to this fraction longer or shorter
+  double slow_chance = 0;      // this fraction of the steps takes slow_factor times as long
   double slow_factor = 2;
-  double stall_chance = 0;  // this share of the pieces is interrupted for `stall`
+  double stall_chance = 0;  // this fraction of the steps is interrupted for `stall`
   Duration stall = milliseconds(50);
 
   double speed(NodeId node) const { return node.value < speeds.size() ? speeds[node.value] : 1.0; }
 
-  // How long a piece of work takes on the node, if it takes `cost` at speed 1. Each worker passes
-  // its own `chance`, so its stalls do not depend on the other workers.
+  // How long a step of work takes on the node, if it takes `cost` at speed 1. Each worker passes
+  // its own random generator, so that its stalls do not depend on the other workers.
   Duration time_for(Duration cost, NodeId node, Random& chance) const;
 
   // Throws Error for values that make no sense.

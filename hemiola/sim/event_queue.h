@@ -1,4 +1,5 @@
-// A heap of due events: the earliest comes first; the seed decides the order within an instant.
+// The simulator's priority queue. The earliest event comes first, and a random number from the seed
+// decides the order of events at the same instant.
 #pragma once
 
 #include <cstddef>
@@ -10,7 +11,7 @@ namespace hemiola::sim {
 // 16 bytes, so the four children of a heap node share a cache line.
 struct Due {
   int64_t when = 0;    // nanoseconds
-  uint64_t order = 0;  // within an instant: random above, the event's slot below
+  uint64_t order = 0;  // a random number in the high half, the event's slot in the low half
 
   Due() = default;
   Due(int64_t when_ns, uint32_t tie, uint32_t slot)

@@ -1,7 +1,8 @@
 #include "hemiola/sim/faults.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
-#include <cstdio>
 
 #include "hemiola/core/check.h"
 #include "hemiola/core/random.h"
@@ -45,7 +46,7 @@ const char* plural_of(Fault::Kind kind) {
   static constexpr const char* kNames[] = {"lost links",      "one-way cuts",  "clogged links",
                                            "freezes",         "thaws",         "slow nodes",
                                            "killed nodes",    "restarts",      "store outages",
-                                           "half-open links", "leaving nodes", "lost views"};
+                                           "half-open links", "leaving nodes", "lost memberships"};
   return kNames[static_cast<size_t>(kind)];
 }
 
@@ -61,32 +62,27 @@ std::string to_string(const Fault& fault) {
   const bool pair = is_of_pair(fault.kind);
   const bool of_store =
       fault.kind == Fault::Kind::store_away || fault.kind == Fault::Kind::store_forgets;
-  char text[160];
-  int used = std::snprintf(text, sizeof text, "%s", kNames[kind]);
-  const auto add = [&](const char* format, auto... values) {
-    const auto at = static_cast<size_t>(used);
-    used += std::snprintf(text + at, sizeof text - at, format, values...);
-  };
+  std::string text = kNames[kind];
   if (pair) {
-    add(" %u %s %u", fault.a.value, fault.kind == Fault::Kind::drop_link ? "-" : "to",
-        fault.b.value);
+    text += fmt::format(" {} {} {}", fault.a.value,
+                        fault.kind == Fault::Kind::drop_link ? "-" : "to", fault.b.value);
   } else if (!of_store) {
-    add(" node %u", fault.a.value);
+    text += fmt::format(" node {}", fault.a.value);
   }
-  add(" at %.6f s", static_cast<double>(fault.at.ns) * 1e-9);
+  text += fmt::format(" at {:.6f} s", static_cast<double>(fault.at.ns) * 1e-9);
   if (fault.kind == Fault::Kind::thaw || fault.kind == Fault::Kind::kill ||
       fault.kind == Fault::Kind::restart || fault.kind == Fault::Kind::leave ||
       fault.kind == Fault::Kind::store_forgets) {
     return text;
   }
   if (fault.span == kWithoutEnd) {
-    add(" for ever");
+    text += " for ever";
   } else {
-    add(" for %.6f s", fault.span.seconds());
+    text += fmt::format(" for {:.6f} s", fault.span.seconds());
   }
-  if (fault.reset) add(" with resets");
-  if (fault.kind == Fault::Kind::clog) add(" by %.6f s", fault.extra.seconds());
-  if (fault.kind == Fault::Kind::slow) add(" by a factor of %g", fault.factor);
+  if (fault.reset) text += " with resets";
+  if (fault.kind == Fault::Kind::clog) text += fmt::format(" by {:.6f} s", fault.extra.seconds());
+  if (fault.kind == Fault::Kind::slow) text += fmt::format(" by a factor of {:g}", fault.factor);
   return text;
 }
 
@@ -118,7 +114,7 @@ Fault one(Draw& draw, Fault::Kind kind) {
 }
 
 // Nodes go silent one after another, and come back in another order.
-void volley(Draw& draw, std::vector<Fault>& faults) {
+void burst(Draw& draw, std::vector<Fault>& faults) {
   const Instant start = draw.moment();
   for (uint32_t node = 0; node < draw.options.nodes; ++node) {
     if (draw.random.chance(0.5)) continue;
@@ -150,7 +146,7 @@ std::vector<Fault> swizzle(uint64_t seed, const SwizzleOptions& options) {
   for (uint64_t left = kinds.empty() ? 0 : draw.random.below(most + 1); left > 0; --left) {
     faults.push_back(one(draw, kinds[draw.random.below(kinds.size())]));
   }
-  if (options.clogs && pairs && draw.random.chance(0.5)) volley(draw, faults);
+  if (options.clogs && pairs && draw.random.chance(0.5)) burst(draw, faults);
 
   std::vector<uint32_t> victims(options.nodes);
   for (uint32_t i = 0; i < options.nodes; ++i) victims[i] = i;

@@ -1,4 +1,5 @@
-// The faults of a simulation: an explicit list, or a schedule drawn from a seed.
+// The faults that can be injected into a simulation. A test lists them in WorldOptions::faults, or
+// draws a random schedule from a seed with swizzle().
 #pragma once
 
 #include <cstdint>
@@ -60,10 +61,10 @@ Fault half_open(Instant at, NodeId a, NodeId b, Duration span);
 // The membership store does not answer during the span, and proposals are lost.
 Fault store_away(Instant at, Duration span);
 
-// The membership store loses its view, as if there had been none.
+// The membership store loses the membership, as if there had never been one.
 Fault store_forgets(Instant at);
 
-// Asks the node to leave the job in order.
+// Asks the node to leave the job gracefully.
 Fault leave(Instant at, NodeId node);
 
 // "freeze node 2 at 1.500000 s for 0.250000 s"
@@ -89,8 +90,9 @@ struct SwizzleOptions {
   uint32_t store_away = 0;  // how many times, each for up to `longest`
 };
 
-// A random schedule, in order of time; equal arguments give equal schedules. Besides single faults
-// there are volleys: a random part of the nodes is clogged in one order and released in another.
+// Returns a random schedule in order of time; equal arguments give equal schedules. Besides single
+// faults it may contain a burst, in which the links of a random subset of the nodes are clogged in
+// one order and released in another.
 std::vector<Fault> swizzle(uint64_t seed, const SwizzleOptions& options);
 
 }  // namespace hemiola::sim

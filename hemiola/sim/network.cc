@@ -56,7 +56,7 @@ std::optional<Instant> Network::depart(NodeId from, NodeId to, size_t body_bytes
   return Instant{path.last_arrival};
 }
 
-// Bits stream through: an idle card has the whole message when its last bit arrives.
+// An idle card receives while the bits arrive, so it has the whole message with the last bit.
 Instant Network::admit(NodeId to, size_t body_bytes, Instant at) {
   if (model_.nic_bytes_per_second <= 0) return at;
   int64_t& free = in_free_[to.value];

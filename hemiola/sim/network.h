@@ -1,5 +1,7 @@
-// The model of the network: when a message that leaves now arrives, and whether it may leave at
-// all. It holds no messages and no clock: World asks it at departure and at arrival.
+// Models the network: whether a message can be sent, and when it arrives. The delay is made up of
+// queueing at the sender's network card, the bandwidth and latency of the link, and queueing at the
+// receiver's card. The model holds neither messages nor a clock; World consults it when a message
+// departs and when it arrives.
 #pragma once
 
 #include <cstdint>
@@ -50,7 +52,7 @@ struct Link {
   bool connecting = false;
   bool dialled = false;  // by the sending end: its messages wait for the connection
   bool was_open = false;
-  bool nowhere = false;           // the sending end has not noticed yet that its connection is gone
+  bool is_half_open = false;      // the sending end has not noticed yet that its connection is gone
   std::vector<uint32_t> waiting;  // slots of messages that wait for the connection, in order
   std::vector<uint32_t> held;     // slots of messages behind a cut, in order
 };
@@ -59,12 +61,12 @@ class Network {
  public:
   Network(NetworkModel model, size_t nodes, uint64_t seed);
 
-  // When a message that leaves at `at` reaches the peer's network card; nothing if there is no
-  // connection. Arrivals on one link strictly increase.
+  // When a message that departs at `at` reaches the peer's network card, or nullopt if there is no
+  // connection. The arrival times on one link strictly increase.
   std::optional<Instant> depart(NodeId from, NodeId to, size_t body_bytes, Instant at);
 
-  // When `to` has received a message that reached its card at `at`: the card takes one message
-  // after the other. Call this in order of arrival; each result is then later than all before.
+  // When `to` has received a message that reached its card at `at`. The card handles one message at
+  // a time. Call this in order of arrival; each result is then later than all earlier ones.
   Instant admit(NodeId to, size_t body_bytes, Instant at);
 
   // Latency and jitter of an empty packet that leaves now.

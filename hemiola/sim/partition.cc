@@ -1,5 +1,7 @@
 #include "hemiola/sim/partition.h"
 
+#include <fmt/core.h>
+
 #include "hemiola/core/check.h"
 
 namespace hemiola::sim {
@@ -46,8 +48,8 @@ std::string to_string(const Partition& partition) {
   using Shape = Partition::Shape;
   if (partition.shape == Shape::split) return "a split";
   if (partition.shape == Shape::partial) return "a partial partition";
-  return "node " + std::to_string(partition.node.value) +
-         (partition.shape == Shape::deaf ? " is deaf" : " is mute");
+  return fmt::format("node {} is {}", partition.node.value,
+                     partition.shape == Shape::deaf ? "deaf" : "mute");
 }
 
 }  // namespace hemiola::sim

@@ -1,7 +1,8 @@
 #include "hemiola/sim/trace.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
-#include <cstdio>
 #include <cstring>
 
 #include "hemiola/core/random.h"
@@ -10,10 +11,8 @@ namespace hemiola::sim {
 
 void Trace::line(Instant at, NodeId node, std::string_view what, std::string_view rest) {
   if (!record_) return;
-  char start[64];
-  std::snprintf(start, sizeof start, "%14.3f  n%-3u  %-10.*s", static_cast<double>(at.ns) * 1e-3,
-                node.value, static_cast<int>(what.size()), what.data());
-  text_ += start;
+  text_ +=
+      fmt::format("{:14.3f}  n{:<3}  {:<10}", static_cast<double>(at.ns) * 1e-3, node.value, what);
   if (!rest.empty()) text_ += "  ";
   text_ += rest;
   while (text_.ends_with(' ')) text_.pop_back();

@@ -1,4 +1,5 @@
-// A record of the run: a hash, to compare two runs, and text if asked for.
+// Records what happened in a simulation. The hash shows whether two runs were identical, and the
+// optional text shows where they differ.
 #pragma once
 
 #include <cstdint>
@@ -29,7 +30,7 @@ class Trace {
   std::string text_;
 };
 
-// Equal bytes give equal hashes. Fast: several bytes in a nanosecond.
+// A fast hash that is not cryptographic.
 uint64_t hash_of(std::span<const std::byte> bytes);
 
 }  // namespace hemiola::sim

@@ -1,7 +1,8 @@
 #include "hemiola/sim/worker.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
-#include <cstdio>
 
 #include "hemiola/core/check.h"
 #include "hemiola/sim/world.h"
@@ -13,8 +14,8 @@ namespace {
 constexpr int64_t kClockCostNs = 20;
 constexpr int64_t kLongestLeadNs = 100'000;
 
-const char* name_of(StateMachineId machine) {
-  switch (machine) {
+const char* name_of(StateMachineId id) {
+  switch (id) {
     case StateMachineId::link:
       return "link";
     case StateMachineId::cluster:
@@ -31,14 +32,14 @@ const char* name_of(StateMachineId machine) {
 
 }  // namespace
 
-Worker::Worker(World& world, WorkerId id, NodeId node, uint32_t index, uint32_t life,
+Worker::Worker(World& world, WorkerId id, NodeId node, uint32_t index, uint32_t incarnation,
                const std::function<void(WorkerPort&)>& main)
     : world_(world),
       id_(id),
       node_(node),
       index_(index),
-      life_(life),
-      chance_(mix(world.options().seed, 0x776f726b, id.value)),
+      incarnation_(incarnation),
+      random_(mix(world.options().seed, 0x776f726b, id.value)),
       fiber_(world.options().stack_bytes, [this, main] {
         try {
           main(*this);
@@ -117,12 +118,10 @@ Instant Worker::settle() {
 std::string Worker::state() const {
   if (ended()) return {};
   static constexpr const char* kDoes[] = {"is ready", "waits for the ", "computes", "sleeps"};
-  char text[128];
-  std::snprintf(text, sizeof text, "worker %u on node %u %s%s since %.6f s", id_.value, node_.value,
-                kDoes[static_cast<size_t>(state_)],
-                waiting_for_ ? name_of(waiting_for_->target) : "",
-                static_cast<double>(since_.ns) * 1e-9);
-  return text;
+  return fmt::format("worker {} on node {} {}{} since {:.6f} s", id_.value, node_.value,
+                     kDoes[static_cast<size_t>(state_)],
+                     waiting_for_ ? name_of(waiting_for_->target) : "",
+                     static_cast<double>(since_.ns) * 1e-9);
 }
 
 }  // namespace hemiola::sim

@@ -1,4 +1,5 @@
-// A worker of the simulated job: blocking code on a fiber, and the port that it uses.
+// A worker of the simulated job. It runs the same blocking code as a real worker thread, but on a
+// fiber, and is the WorkerPort through which that code makes calls and spends virtual time.
 #pragma once
 
 #include <functional>
@@ -12,18 +13,19 @@ namespace hemiola::sim {
 
 class World;
 
-// The world's time stands still while a worker runs. The cost of the worker's own steps adds up as
-// its lead over the world, and passes when the worker next blocks.
+// Virtual time stands still while a worker runs. The small costs of its own steps accumulate as a
+// lead over the world's clock, and that time passes when the worker next blocks.
 class Worker final : public WorkerPort {
  public:
-  // `index`: in World's list of workers. `life`: which process of the node it belongs to.
-  Worker(World& world, WorkerId id, NodeId node, uint32_t index, uint32_t life,
+  // `index` is its position in World's list of workers. `incarnation` says to which of the node's
+  // successive processes it belongs.
+  Worker(World& world, WorkerId id, NodeId node, uint32_t index, uint32_t incarnation,
          const std::function<void(WorkerPort&)>& main);
 
   WorkerId worker() const override { return id_; }
   void post(Call& call) override;
   void wait(Call& call) override;
-  // Costs a little virtual time, as reading a clock does: a loop that waits for a time ends.
+  // Costs a little virtual time, as reading a real clock does, so that a busy wait terminates.
   Instant now() override;
   void spend(Duration cost) override;
   void sleep(Duration time) override;
@@ -49,8 +51,8 @@ class Worker final : public WorkerPort {
   WorkerId id_;
   NodeId node_;
   uint32_t index_;
-  uint32_t life_;
-  Random chance_;  // its own, so its stalls do not depend on other workers
+  uint32_t incarnation_;
+  Random random_;  // its own, so its stalls do not depend on other workers
   Fiber fiber_;
 
   State state_ = State::ready;
@@ -58,8 +60,8 @@ class Worker final : public WorkerPort {
   Instant since_;  // when it blocked
   int64_t lead_ns_ = 0;
   int64_t last_post_ns_ = 0;  // the node's loop gets its calls at strictly increasing times
-  int64_t frozen_ns_ = 0;     // how much of the node's frozen time its work has made up for
-  uint32_t turn_ = 0;         // a resume event of an earlier turn is void
+  int64_t frozen_ns_ = 0;  // how much of the node's frozen time has already been added to its work
+  uint32_t turn_ = 0;      // resume events of earlier turns are ignored
   const std::string* over_ = nullptr;  // the reason why the job is over, or null
 };
 

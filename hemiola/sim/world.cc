@@ -1,8 +1,9 @@
 #include "hemiola/sim/world.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
-#include <cstdio>
 
 #include "hemiola/core/check.h"
 
@@ -10,13 +11,13 @@ namespace hemiola::sim {
 
 namespace {
 
-// Replaces the cluster machine in tests without one.
-class Usher : public StateMachine {
+// Stands in for the cluster state machine in tests that run without one.
+class ClusterStub : public StateMachine {
  public:
   enum Step : uint64_t { tell_membership, tell_start, tell_end, ask_start };
 
   // not_ready: how many of all nodes have not sent StateReady; 0: none needs to.
-  Usher(const Membership& membership, size_t& not_ready)
+  ClusterStub(const Membership& membership, size_t& not_ready)
       : membership_(membership), not_ready_(not_ready) {}
 
   void on(Event& event, Instant now, Outbox& out) override {
@@ -46,7 +47,7 @@ class Usher : public StateMachine {
 World::World(WorldOptions options)
     : options_(std::move(options)),
       ties_(mix(options_.seed, 0x7469)),
-      chance_(mix(options_.seed, 0x6368)),
+      random_(mix(options_.seed, 0x6368)),
       trace_(options_.record_trace) {
   options_.computer.validate();
   options_.network.validate();
@@ -66,14 +67,15 @@ void World::add_node(std::unique_ptr<NodeCore> core, std::function<void(WorkerPo
 void World::add_absent() {
   HEMIOLA_CHECK(!ran_);
   nodes_.push_back(std::make_unique<Node>());
-  nodes_.back()->dead = true;
+  nodes_.back()->killed = true;
 }
 
 void World::start_without_cluster(Membership membership, bool when_ready) {
   HEMIOLA_CHECK(!ran_ && !clusterless_ && membership.nodes() == nodes_.size());
   clusterless_ = std::make_unique<Membership>(std::move(membership));
   for (auto& each : nodes_) {
-    each->core->add(StateMachineId::cluster, std::make_unique<Usher>(*clusterless_, not_ready_));
+    each->core->add(StateMachineId::cluster,
+                    std::make_unique<ClusterStub>(*clusterless_, not_ready_));
   }
   if (when_ready) not_ready_ = nodes_.size();
   not_started_ = nodes_.size();
@@ -117,9 +119,9 @@ void World::start() {
   network_ = std::make_unique<Network>(options_.network, count, mix(options_.seed, 0x6e77));
   for (NodeId id{0}; id.value < count; ++id.value) {
     Node& each = node(id);
-    if (each.dead) continue;
+    if (each.killed) continue;
     ++nodes_left_;
-    const auto put = [&](Record record) { each.inbox.push_back(take(std::move(record))); };
+    const auto put = [&](Record record) { each.inbox.push_back(allocate(std::move(record))); };
     put({.what = What::timer,
          .node = id,
          .number = static_cast<uint32_t>(StateMachineId::cluster)});
@@ -134,7 +136,7 @@ void World::start() {
       put({.what = What::timer,
            .node = id,
            .number = static_cast<uint32_t>(StateMachineId::cluster),
-           .tag = Usher::tell_start});
+           .tag = ClusterStub::tell_start});
     }
     each.busy_until = Instant{} + network_->up_to(options_.start_spread);
     schedule_loop(id, each);
@@ -150,11 +152,11 @@ bool World::done() const {
 Outcome World::conclude(std::string stuck) {
   if (stuck.empty() && !failure_ && clusterless_) {
     for (NodeId id{0}; id.value < nodes_.size(); ++id.value) {
-      if (node(id).dead || node(id).over) continue;
-      handle(id, take({.what = What::timer,
-                       .node = id,
-                       .number = static_cast<uint32_t>(StateMachineId::cluster),
-                       .tag = Usher::tell_end}));
+      if (node(id).killed || node(id).over) continue;
+      handle(id, allocate({.what = What::timer,
+                           .node = id,
+                           .number = static_cast<uint32_t>(StateMachineId::cluster),
+                           .tag = ClusterStub::tell_end}));
     }
   }
   Outcome outcome;
@@ -164,7 +166,7 @@ Outcome World::conclude(std::string stuck) {
   outcome.events = events_;
   if (!outcome.finished) {
     if (stuck.empty()) stuck = "no node is left";
-    outcome.stuck_reason = stuck + who_is_left();
+    outcome.stuck_reason = stuck + describe_remaining();
   }
   unwind_workers(outcome.finished ? over_.reason : stuck);
   outcome.trace_hash = trace_.hash();
@@ -172,13 +174,12 @@ Outcome World::conclude(std::string stuck) {
   return outcome;
 }
 
-std::string World::who_is_left() const {
+std::string World::describe_remaining() const {
   std::string text;
   for (size_t id = 0; id < nodes_.size(); ++id) {
     const Node& each = *nodes_[id];
-    std::string name = "; node ";
-    name += std::to_string(id);
-    if (each.dead) {
+    const std::string name = fmt::format("; node {}", id);
+    if (each.killed) {
       text += name + (each.core ? " was killed" : " never came");
       continue;
     }
@@ -203,7 +204,7 @@ void World::unwind_workers(const std::string& reason) {
 
 // ---- the queue
 
-uint32_t World::take(Record record) {
+uint32_t World::allocate(Record record) {
   if (free_slots_.empty()) {
     records_.push_back(std::move(record));
     return static_cast<uint32_t>(records_.size() - 1);
@@ -214,12 +215,12 @@ uint32_t World::take(Record record) {
   return slot;
 }
 
-void World::drop(uint32_t slot) {
+void World::release_slot(uint32_t slot) {
   records_[slot].body = Bytes();
   free_slots_.push_back(slot);
 }
 
-void World::push(Instant at, Record record) { push_slot(at, take(std::move(record))); }
+void World::push(Instant at, Record record) { push_slot(at, allocate(std::move(record))); }
 
 void World::push_slot(Instant at, uint32_t slot) {
   HEMIOLA_CHECK(at >= now_);
@@ -237,16 +238,16 @@ void World::push_resume(const Worker& worker, Instant at) {
 
 Instant World::hand_over(Instant at) {
   const auto most = static_cast<uint64_t>(options_.hand_over.ns);
-  return at + options_.hand_over + Duration{static_cast<int64_t>(chance_.below(most + 1))};
+  return at + options_.hand_over + Duration{static_cast<int64_t>(random_.below(most + 1))};
 }
 
 Duration World::time_for(Duration cost, Worker& worker) {
-  const Node& home = node(worker.node_);
-  Duration time = options_.computer.time_for(cost, worker.node_, worker.chance_);
-  if (now_ < home.slow_until) {
-    time = Duration{std::llround(static_cast<double>(time.ns) * home.slow_factor)};
+  const Node& state = node(worker.node_);
+  Duration time = options_.computer.time_for(cost, worker.node_, worker.random_);
+  if (now_ < state.slow_until) {
+    time = Duration{std::llround(static_cast<double>(time.ns) * state.slow_factor)};
   }
-  worker.frozen_ns_ = home.frozen_ns;
+  worker.frozen_ns_ = state.frozen_ns;
   return time;
 }
 
@@ -272,7 +273,7 @@ void World::dispatch(uint32_t slot) {
       break;
   }
   const Record own = std::move(record);
-  drop(slot);
+  release_slot(slot);
   if (own.what == What::loop) {
     node(own.node).loop_due = false;
     turn_loop(own.node);
@@ -282,11 +283,11 @@ void World::dispatch(uint32_t slot) {
     release(own.peer, own.node);
   } else if (own.what == What::ask_store) {
     ask_store(own);
-  } else if (own.what == What::half_ends) {
-    end_half(own);
-  } else if (own.what == What::ice_ends) {
+  } else if (own.what == What::half_open_ends) {
+    end_half_open(own);
+  } else if (own.what == What::freeze_ends) {
     Node& frozen = node(own.node);
-    if (frozen.frozen && frozen.ice == own.number) thaw_node(own.node);
+    if (frozen.frozen && frozen.freeze_number == own.number) thaw_node(own.node);
   } else {
     apply(faults_[own.tag]);
   }

@@ -1,7 +1,13 @@
-// The simulator, the second driver of the machines. Nodes, their loops, their workers and the
-// network run in one thread and in virtual time. All random numbers come from one seed: the same
-// seed gives the same run, bit by bit. Hence no code in it depends on a clock, an address or the
-// order of a hash table.
+// A deterministic simulator for whole jobs.
+//
+// Failures of distributed protocols depend on timing, and are hard to reproduce with real
+// processes. World runs the same state machines and worker code as net::Node does, but runs all
+// nodes, their workers and the network in one thread and in virtual time. All randomness comes from
+// one seed, so a seed reproduces a run bit for bit. For this to hold, simulated code must not
+// depend on a real clock, on memory addresses, or on the order of a hash table.
+//
+// A test creates a World with its faults, calls add_node() for each node, and checks the Outcome of
+// run(). WorldOptions::after_event can check invariants after every event.
 #pragma once
 
 #include <deque>
@@ -33,19 +39,21 @@ struct WorldOptions {
   Instant deadline{seconds(1e6).ns};  // the run stops here, finished or not
   size_t max_events = SIZE_MAX;       // and after this many events
 
-  Duration loop_cost_per_message = microseconds(1);  // a loop needs this for an event or a send,
-  double loop_ns_per_byte = 0.1;                     // and for each byte of their bodies
-  Duration call_cost = nanoseconds(100);             // how long a worker needs to post a call
-  Duration hand_over = microseconds(1);     // from worker to loop, and back; up to twice as long
+  // The time that an event loop needs for an event or a send,.
+  Duration loop_cost_per_message = microseconds(1);
+  double loop_ns_per_byte = 0.1;          // and for each byte of their bodies
+  Duration call_cost = nanoseconds(100);  // how long a worker needs to post a call
+  // From a worker to the loop or back; drawn from this to twice as much.
+  Duration hand_over = microseconds(1);
   Duration start_spread = milliseconds(1);  // nodes and workers start within this time
 
   size_t stack_bytes = 256 << 10;  // of each worker
   bool record_trace = false;       // also keep the trace as text, a line for each event
 
-  // There is a membership store outside of the nodes; each node hears from it when it starts.
+  // Simulates a membership store outside of the nodes. Each node hears from it when it starts.
   bool membership_store = false;
-  bool store_takes_all = false;  // a defect: the store accepts every proposal
-  // Makes the process that replaces a node that is gone: its core, and its workers' code.
+  bool store_takes_all = false;  // a deliberate defect: the store accepts every proposal
+  // Creates the process that replaces a node that is gone: its core and its workers' code.
   std::function<std::pair<std::unique_ptr<NodeCore>, std::function<void(WorkerPort&)>>(NodeId)>
       reborn;
 
@@ -54,11 +62,11 @@ struct WorldOptions {
 };
 
 struct Outcome {
-  bool finished = false;  // the job is over on all nodes that live
+  bool finished = false;  // the job is over on all nodes that have not been killed
   JobOver over;           // the first failure that ended the job, else its planned end
   Instant end;
   uint64_t trace_hash = 0;
-  uint64_t events = 0;       // handled by machines
+  uint64_t events = 0;       // handled by state machines
   std::string stuck_reason;  // if not finished: why, and which workers wait where
 };
 
@@ -67,7 +75,7 @@ struct NodeCounters {
   uint64_t bytes_sent = 0;  // frames included
   uint64_t messages_received = 0;
   uint64_t messages_lost = 0;  // sent without a connection, or lost with it
-  uint64_t events = 0;         // handled by its machines
+  uint64_t events = 0;         // handled by its state machines
   Duration loop_busy;
 };
 
@@ -85,15 +93,17 @@ class World {
   // Adds a node that is absent at the start; a restart can start it (WorldOptions::reborn).
   void add_absent();
 
-  // Runs without cluster machines, for tests of single machines. Each node gets the view, PeerUp
-  // for all others, and JobStarted; the run ends when all workers have returned. when_ready: nodes
-  // first get Connected, and JobStarted once all have sent StateReady.
+  // Runs without cluster state machines, for tests of other state machines. Each node gets the
+  // membership, PeerUp for all other nodes, and JobStarted; the run ends when all workers have
+  // returned. If `when_ready` is set, nodes first get Connected, and get JobStarted once all have
+  // emitted StateReady.
   void start_without_cluster(Membership membership, bool when_ready = false);
 
   // Starts each node with TimerFired{cluster, 0}, and runs until the job is over on all nodes,
-  // nothing more can happen, or a limit is reached. Once the job is over on a node, its machines
-  // get no more events and its workers JobEnded. All workers have ended when it returns. Throws
-  // what a worker's code threw, except JobEnded. REQUIRES: called once.
+  // nothing more can happen, or a limit is reached. Once the job is over on a node, its state
+  // machines get no more events and its workers get JobEnded. All workers have ended when this
+  // returns. Rethrows what a worker's code threw, except for JobEnded. REQUIRES: it is called only
+  // once.
   Outcome run();
 
   // Adds a fault; also during the run.
@@ -104,7 +114,7 @@ class World {
   NodeCore& core(NodeId id) { return *node(id).core; }
   const NodeCounters& counters(NodeId id) const { return nodes_[id.value]->counters; }
   const Network& network() const { return *network_; }  // REQUIRES: it has run
-  bool alive(NodeId id) const { return !nodes_[id.value]->dead; }
+  bool alive(NodeId id) const { return !nodes_[id.value]->killed; }
   // What the membership store holds.
   const Membership& membership_in_store() const { return stored_; }
   const Trace& trace() const { return trace_; }
@@ -122,15 +132,15 @@ class World {
     parted,
     stored,
     store_lost,
-    leave_asked,  // up to here for a node's loop
+    leave_asked,  // the events up to here go to a node's loop
     loop,         // the loop has time for its next event
     resume,
     connect,
     fault,
     release,
     ask_store,
-    half_ends,
-    ice_ends  // and these for the world itself
+    half_open_ends,
+    freeze_ends  // the others are handled by the world itself
   };
 
   struct Record {
@@ -141,8 +151,11 @@ class World {
     Kind kind{};
     NodeId node;  // the node that gets the event
     NodeId peer;
-    uint32_t number = 0;  // a Link's generation, a freeze, a worker's turn, or a StateMachineId
-    uint32_t age = 0;     // call, timer: the node's life or generation; links: Link::ended
+    // A Link's generation, the number of a freeze, a worker's turn, or a StateMachineId.
+    uint32_t number = 0;
+    // Detects stale events: the node's incarnation or generation for calls and timers, and
+    // Link::ended for connections.
+    uint32_t age = 0;
     std::shared_ptr<const Outbox::Proposal> proposal = nullptr;
     Generation generation;
     uint64_t tag = 0;  // a timer's tag; the index of a worker or a fault
@@ -159,19 +172,19 @@ class World {
     std::deque<uint32_t> inbox;  // slots, in order of arrival
     Instant busy_until;
     bool loop_due = false;
-    bool dead = false;
+    bool killed = false;
     bool started = false;  // has seen JobStarted
     bool over = false;
     bool parting = false;
-    uint32_t life = 0;        // numbers the processes that ran as this node
-    uint32_t generation = 0;  // numbers its sets of workers, over all its lives
-    JobOver how;              // if it is over
+    uint32_t incarnation = 0;  // numbers the processes that ran as this node
+    uint32_t generation = 0;   // numbers its sets of workers, over all its incarnations
+    JobOver how;               // if it is over
     Member self;
     std::vector<uint32_t> workers;
     NodeCounters counters;
-    // While frozen: since when, for how long before that, and what waits for the thaw.
+    // The current freeze, the total length of earlier ones, and the events that wait for the thaw.
     bool frozen = false;
-    uint32_t ice = 0;  // numbers the freezes
+    uint32_t freeze_number = 0;  // numbers the freezes
     Instant frozen_since;
     Instant frozen_until;
     int64_t frozen_ns = 0;
@@ -181,11 +194,11 @@ class World {
   };
 
   Node& node(NodeId id) { return *nodes_[id.value]; }
-  bool gone(NodeId id) const { return nodes_[id.value]->dead || nodes_[id.value]->over; }
+  bool gone(NodeId id) const { return nodes_[id.value]->killed || nodes_[id.value]->over; }
 
   // The queue.
-  uint32_t take(Record record);
-  void drop(uint32_t slot);
+  uint32_t allocate(Record record);
+  void release_slot(uint32_t slot);
   void push(Instant at, Record record);
   void push_slot(Instant at, uint32_t slot);
   void push_call(NodeId node, Call& call, Instant at);
@@ -210,16 +223,16 @@ class World {
   void act_on(NodeId id, Notice& notice);
   void start_workers(NodeId id);
   void part_workers(NodeId id);
-  void tell_if_parted(NodeId id);
+  void report_if_parted(NodeId id);
   bool is_stale(const Record& record);
   void ask_store(const Record& record);
-  void tell_of_store(NodeId id);
+  void notify_of_store(NodeId id);
   void count_end(const JobOver& over);
   void end_job(NodeId id, const JobOver& over);
   void resume(uint32_t slot);
   bool done() const;
   Outcome conclude(std::string stuck);
-  std::string who_is_left() const;
+  std::string describe_remaining() const;
   void unwind_workers(const std::string& reason);
 
   // Connections and faults.
@@ -230,7 +243,7 @@ class World {
   void apply(const Fault& fault);
   void drop_connection(NodeId a, NodeId b, Instant down_until, bool reset);
   void half_open(NodeId a, NodeId b, Instant end);
-  void end_half(const Record& record);
+  void end_half_open(const Record& record);
   void lose_what_is_underway(Link& link);
   void lose_all(std::vector<uint32_t>& slots);
   void cut(NodeId from, NodeId to, Instant end);
@@ -245,7 +258,7 @@ class World {
   WorldOptions options_;
   Instant now_;
   Random ties_;
-  Random chance_;
+  Random random_;
   Trace trace_;
   EventQueue queue_;
   std::vector<Record> records_;  // by slot

@@ -1,4 +1,6 @@
-// The part of World that makes and breaks connections, nodes and their time.
+// The part of World that simulates connections and applies faults.
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -16,14 +18,15 @@ constexpr Duration kGrace = milliseconds(1000);
 
 // ---- the way of a message
 
-// A message has reached the receiver's end of a link: a cut holds it, else it passes the card.
+// A message has reached the receiver's end of a link. It is held back if the link is cut, and
+// otherwise passes through the network card.
 void World::arrive(uint32_t slot) {
   Record& record = records_[slot];
   Link& path = network_->link(record.peer, record.node);
   const bool lost = record.number != path.generation && record.what == What::message;
-  if (lost || node(record.node).dead) {
+  if (lost || node(record.node).killed) {
     if (record.what == What::message) ++node(record.peer).counters.messages_lost;
-    return drop(slot);
+    return release_slot(slot);
   }
   if (!record.admitted) {
     if (now_ < path.held_until || !path.held.empty()) {
@@ -39,7 +42,7 @@ void World::arrive(uint32_t slot) {
     ++node(record.node).counters.messages_received;
   } else {
     Link& own = network_->link(record.node, record.peer);
-    if (record.age != own.ended) return drop(slot);  // this end has hung up itself
+    if (record.age != own.ended) return release_slot(slot);  // this end has hung up itself
     own.open = false;
   }
   enqueue(slot);
@@ -62,7 +65,7 @@ void World::release(NodeId from, NodeId to) {
 
 void World::lose_what_is_underway(Link& path) {
   ++path.generation;
-  path.open = path.connecting = path.dialled = path.nowhere = false;
+  path.open = path.connecting = path.dialled = path.is_half_open = false;
   lose_all(path.held);
   lose_all(path.waiting);
 }
@@ -70,7 +73,7 @@ void World::lose_what_is_underway(Link& path) {
 void World::lose_all(std::vector<uint32_t>& slots) {
   for (const uint32_t slot : std::exchange(slots, {})) {
     if (records_[slot].what == What::message) ++node(records_[slot].peer).counters.messages_lost;
-    drop(slot);
+    release_slot(slot);
   }
 }
 
@@ -85,7 +88,7 @@ void World::dial(NodeId from, NodeId to, Instant at) {
   if (there.open) return;
   there.dialled = true;
   // PeerUp is in flight, unless the other end only believes that it is connected.
-  if (there.connecting || (back.open && !back.nowhere)) return;
+  if (there.connecting || (back.open && !back.is_half_open)) return;
   if (there.down_until == kForever) {
     lose_what_is_underway(there);
     return lose(from, to, "the connection cannot be made", at);
@@ -142,7 +145,7 @@ void World::peer_up(uint32_t slot) {
   const Record& record = records_[slot];
   Link& path = network_->link(record.node, record.peer);
   const bool hung_up = record.age != path.ended;
-  if (record.number != path.generation || hung_up || gone(record.node)) return drop(slot);
+  if (record.number != path.generation || hung_up || gone(record.node)) return release_slot(slot);
   const int64_t before = network_->link(record.peer, record.node).last_admitted;
   if (before >= now_.ns) return push_slot(Instant{before + 1}, slot);
   path.open = true;
@@ -192,20 +195,20 @@ void World::half_open(NodeId a, NodeId b, Instant end) {
   lose_what_is_underway(there);
   lose_what_is_underway(back);
   lose(a, b, "connection lost", now_);
-  back.open = back.nowhere = true;
+  back.open = back.is_half_open = true;
   // No new connection before the other end, too, has noticed the loss.
   const Instant noticed = end + options_.network.notice + Duration{1};
   there.down_until = back.down_until = std::max(noticed, there.down_until);
-  push(end, {.what = What::half_ends,
+  push(end, {.what = What::half_open_ends,
              .node = b,
              .peer = a,
              .number = back.generation,
              .age = back.ended});
 }
 
-void World::end_half(const Record& record) {
+void World::end_half_open(const Record& record) {
   Link& path = network_->link(record.node, record.peer);
-  if (!path.nowhere || record.number != path.generation || record.age != path.ended) return;
+  if (!path.is_half_open || record.number != path.generation || record.age != path.ended) return;
   lose_what_is_underway(path);
   lose(record.node, record.peer, "connection lost", now_);
 }
@@ -214,8 +217,8 @@ void World::end_half(const Record& record) {
 
 void World::apply(const Fault& fault) {
   if (fault.a.value >= nodes_.size() || fault.b.value >= nodes_.size()) {
-    throw Error("a fault names a node that does not exist (the nodes are 0 to " +
-                std::to_string(nodes_.size() - 1) + "): " + to_string(fault));
+    throw Error(fmt::format("a fault names a node that does not exist (the nodes are 0 to {}): {}",
+                            nodes_.size() - 1, to_string(fault)));
   }
   if (trace_.recording()) trace_.line(now_, fault.a, "fault", to_string(fault));
   const Instant end = until(now_, fault.span);
@@ -261,96 +264,98 @@ void World::apply(const Fault& fault) {
 }
 
 void World::freeze_node(NodeId id, Instant end) {
-  Node& home = node(id);
-  if (home.dead || (home.frozen && end <= home.frozen_until)) return;
-  if (!home.frozen) home.frozen_since = now_;
-  home.frozen = true;
-  home.frozen_until = end;
-  ++home.ice;
-  if (end < kForever) push(end, {.what = What::ice_ends, .node = id, .number = home.ice});
+  Node& state = node(id);
+  if (state.killed || (state.frozen && end <= state.frozen_until)) return;
+  if (!state.frozen) state.frozen_since = now_;
+  state.frozen = true;
+  state.frozen_until = end;
+  ++state.freeze_number;
+  if (end < kForever)
+    push(end, {.what = What::freeze_ends, .node = id, .number = state.freeze_number});
 }
 
 void World::thaw_node(NodeId id) {
-  Node& home = node(id);
-  home.frozen = false;
-  home.frozen_ns += now_.ns - home.frozen_since.ns;
+  Node& state = node(id);
+  state.frozen = false;
+  state.frozen_ns += now_.ns - state.frozen_since.ns;
   // The event that was being handled when the node froze needs its remaining time after the thaw.
-  if (home.busy_until > home.frozen_since) {
-    home.busy_until = home.busy_until + (now_ - home.frozen_since);
+  if (state.busy_until > state.frozen_since) {
+    state.busy_until = state.busy_until + (now_ - state.frozen_since);
   }
-  for (const auto& [slot, due] : home.stalled) {
+  for (const auto& [slot, due] : state.stalled) {
     Worker& worker = *workers_[records_[slot].tag];
     Instant at = now_;
     if (worker.state_ == Worker::State::spending) {
-      at = due + Duration{home.frozen_ns - worker.frozen_ns_};
-      worker.frozen_ns_ = home.frozen_ns;
+      at = due + Duration{state.frozen_ns - worker.frozen_ns_};
+      worker.frozen_ns_ = state.frozen_ns;
     }
     push_slot(at, slot);
   }
-  home.stalled.clear();
-  if (!home.loop_due && !home.inbox.empty()) schedule_loop(id, home);
+  state.stalled.clear();
+  if (!state.loop_due && !state.inbox.empty()) schedule_loop(id, state);
 }
 
 // The kernel closes a killed node's sockets. Messages that it had sent may still arrive; they are
 // lost if it had not read all that its peers had sent.
 void World::kill_node(NodeId id) {
-  Node& home = node(id);
-  if (home.dead) return;
-  home.dead = true;
-  home.parting = false;
-  ++home.generation;
-  for (const uint32_t slot : home.inbox) drop(slot);
-  home.inbox.clear();
-  for (const auto& [slot, due] : home.stalled) drop(slot);
-  home.stalled.clear();
-  if (!home.over) --nodes_left_;
-  if (clusterless_ && !home.started) --not_started_;
-  for (const uint32_t index : home.workers) workers_left_ -= !workers_[index]->ended();
+  Node& state = node(id);
+  if (state.killed) return;
+  state.killed = true;
+  state.parting = false;
+  ++state.generation;
+  for (const uint32_t slot : state.inbox) release_slot(slot);
+  state.inbox.clear();
+  for (const auto& [slot, due] : state.stalled) release_slot(slot);
+  state.stalled.clear();
+  if (!state.over) --nodes_left_;
+  if (clusterless_ && !state.started) --not_started_;
+  for (const uint32_t index : state.workers) workers_left_ -= !workers_[index]->ended();
   for (NodeId peer{0}; peer.value < nodes_.size(); ++peer.value) {
-    if (peer == id || node(peer).dead) continue;
-    if (chance_.chance(0.5)) lose_what_is_underway(network_->link(id, peer));
+    if (peer == id || node(peer).killed) continue;
+    if (random_.chance(0.5)) lose_what_is_underway(network_->link(id, peer));
     close(id, peer, {}, "connection closed by the other end");
   }
 }
 
 void World::restart_node(NodeId id) {
-  Node& home = node(id);
-  if (!home.dead && !home.over) return;
+  Node& state = node(id);
+  if (!state.killed && !state.over) return;
   HEMIOLA_CHECK(options_.reborn && !clusterless_);
-  if (home.over) {  // its end no longer counts
+  if (state.over) {  // its end no longer counts
     any_over_ = false;
     for (const auto& other : nodes_) {
-      if (other->over && other.get() != &home) count_end(other->how);
+      if (other->over && other.get() != &state) count_end(other->how);
     }
   }
   auto [core, worker_main] = options_.reborn(id);
   HEMIOLA_CHECK(core->self() == id);
-  home.core = std::move(core);
-  home.worker_main = std::move(worker_main);
-  home.workers.clear();
-  home.dead = home.over = home.started = home.parting = home.frozen = home.loop_due = false;
+  state.core = std::move(core);
+  state.worker_main = std::move(worker_main);
+  state.workers.clear();
+  state.killed = state.over = state.started = state.parting = state.frozen = state.loop_due = false;
   // Messages still in flight were meant for the old process.
   for (NodeId peer{0}; peer.value < nodes_.size(); ++peer.value) {
     if (peer != id) lose_what_is_underway(network_->link(peer, id));
   }
-  ++home.life;
-  ++home.generation;
-  ++home.ice;
-  home.busy_until = now_ + network_->up_to(options_.start_spread);
+  ++state.incarnation;
+  ++state.generation;
+  ++state.freeze_number;
+  state.busy_until = now_ + network_->up_to(options_.start_spread);
   ++nodes_left_;
-  home.inbox.push_back(take({.what = What::timer,
-                             .node = id,
-                             .number = static_cast<uint32_t>(StateMachineId::cluster),
-                             .age = home.life}));
-  if (options_.membership_store) home.inbox.push_back(take({.what = What::stored, .node = id}));
-  schedule_loop(id, home);
+  state.inbox.push_back(allocate({.what = What::timer,
+                                  .node = id,
+                                  .number = static_cast<uint32_t>(StateMachineId::cluster),
+                                  .age = state.incarnation}));
+  if (options_.membership_store)
+    state.inbox.push_back(allocate({.what = What::stored, .node = id}));
+  schedule_loop(id, state);
 }
 
 // A node whose job is over says goodbye. Its peers count it as lost only if their own job goes on
 // for longer than kGrace.
 void World::leave(NodeId id) {
   for (NodeId peer{0}; peer.value < nodes_.size(); ++peer.value) {
-    if (peer == id || node(peer).dead) continue;
+    if (peer == id || node(peer).killed) continue;
     close(id, peer, kGrace, "it left: its job is over");
   }
 }
@@ -359,12 +364,12 @@ void World::leave(NodeId id) {
 void World::close(NodeId id, NodeId peer, Duration later, const char* why) {
   Link& out = network_->link(id, peer);
   Link& in = network_->link(peer, id);
-  const bool told = in.open || in.dialled;
+  const bool must_notify = in.open || in.dialled;
   lose_what_is_underway(in);
   lose_all(out.waiting);
-  out.open = out.connecting = out.dialled = out.nowhere = false;
+  out.open = out.connecting = out.dialled = out.is_half_open = false;
   ++out.ended;
-  if (!told) return;
+  if (!must_notify) return;
   const Instant at = now_ + later + network_->delay(out, now_);
   out.last_arrival = std::max(at.ns, out.last_arrival + 1);
   push(Instant{out.last_arrival}, {.what = What::peer_lost,

@@ -1,6 +1,7 @@
 // The part of World that runs the nodes' loops and workers.
+#include <fmt/core.h>
+
 #include <algorithm>
-#include <cstdio>
 
 #include "hemiola/core/check.h"
 #include "hemiola/sim/world.h"
@@ -9,7 +10,7 @@ namespace hemiola::sim {
 
 namespace {
 
-const std::string kMembershipChanges = "the view changes";
+const std::string kMembershipChanges = "the membership changes";
 
 }  // namespace
 
@@ -17,53 +18,53 @@ const std::string kMembershipChanges = "the view changes";
 
 void World::enqueue(uint32_t slot) {
   const NodeId id = records_[slot].node;
-  Node& home = node(id);
-  if (home.dead) return drop(slot);
-  home.inbox.push_back(slot);
-  if (!home.loop_due && !home.frozen) turn_loop(id);
+  Node& state = node(id);
+  if (state.killed) return release_slot(slot);
+  state.inbox.push_back(slot);
+  if (!state.loop_due && !state.frozen) turn_loop(id);
 }
 
-void World::schedule_loop(NodeId id, Node& home) {
-  home.loop_due = true;
-  push(std::max(now_, home.busy_until), {.what = What::loop, .node = id});
+void World::schedule_loop(NodeId id, Node& state) {
+  state.loop_due = true;
+  push(std::max(now_, state.busy_until), {.what = What::loop, .node = id});
 }
 
 void World::turn_loop(NodeId id) {
-  Node& home = node(id);
-  if (home.dead || home.frozen || home.inbox.empty()) return;
-  if (now_ >= home.busy_until) {
-    const uint32_t slot = home.inbox.front();
-    home.inbox.pop_front();
+  Node& state = node(id);
+  if (state.killed || state.frozen || state.inbox.empty()) return;
+  if (now_ >= state.busy_until) {
+    const uint32_t slot = state.inbox.front();
+    state.inbox.pop_front();
     handle(id, slot);
   }
-  if (!home.inbox.empty() && !home.loop_due) schedule_loop(id, home);
+  if (!state.inbox.empty() && !state.loop_due) schedule_loop(id, state);
 }
 
 void World::handle(NodeId id, uint32_t slot) {
-  Node& home = node(id);
+  Node& state = node(id);
   Record& record = records_[slot];
   // The job is over here, or the worker that posted the call may be gone.
-  if (home.over || is_stale(record)) return drop(slot);
+  if (state.over || is_stale(record)) return release_slot(slot);
   note(record);
   const auto cost = static_cast<double>(options_.loop_cost_per_message.ns) +
                     options_.loop_ns_per_byte * static_cast<double>(record.body.size());
   Event event = event_of(record);
-  drop(slot);
+  release_slot(slot);
   ++events_;
-  ++home.counters.events;
+  ++state.counters.events;
   out_.clear();
-  home.core->on(std::move(event), now_, out_);
+  state.core->on(std::move(event), now_, out_);
   carry_out(id, static_cast<int64_t>(cost / options_.computer.speed(id)));
   if (options_.after_event) options_.after_event();
 }
 
-// True for events from workers or machines that no longer exist.
+// True for events from workers or state machines that no longer exist.
 bool World::is_stale(const Record& record) {
-  const Node& home = node(record.node);
-  if (record.what == What::call) return record.age != home.generation;
+  const Node& state = node(record.node);
+  if (record.what == What::call) return record.age != state.generation;
   if (record.what != What::timer) return false;
-  const bool lives_on = record.number == static_cast<uint32_t>(StateMachineId::cluster);
-  return record.age != (lives_on ? home.life : home.generation);
+  const bool survives_membership = record.number == static_cast<uint32_t>(StateMachineId::cluster);
+  return record.age != (survives_membership ? state.incarnation : state.generation);
 }
 
 Event World::event_of(Record& record) {
@@ -100,27 +101,24 @@ void World::note(const Record& record) {
   if (!trace_.recording()) return;
   static constexpr const char* kNames[] = {"message", "timer",  "call",       "up",   "lost",
                                            "parted",  "stored", "store lost", "leave"};
-  char rest[128] = "";
+  std::string rest;
   if (record.what == What::message) {
-    std::snprintf(rest, sizeof rest, "%04x from n%-3u %8zu bytes  %016lx",
-                  static_cast<unsigned>(record.kind), record.peer.value, record.body.size(),
-                  static_cast<unsigned long>(hash_of(record.body.span())));
+    rest = fmt::format("{:04x} from n{:<3} {:8} bytes  {:016x}", static_cast<unsigned>(record.kind),
+                       record.peer.value, record.body.size(), hash_of(record.body.span()));
   } else if (record.what == What::timer) {
-    std::snprintf(rest, sizeof rest, "%u.%lu", record.number,
-                  static_cast<unsigned long>(record.tag));
+    rest = fmt::format("{}.{}", record.number, record.tag);
   } else if (record.what == What::call) {
-    std::snprintf(rest, sizeof rest, "%u.w%u", static_cast<unsigned>(record.call->target),
-                  record.call->worker.value);
+    rest = fmt::format("{}.w{}", static_cast<unsigned>(record.call->target),
+                       record.call->worker.value);
   } else {
-    std::snprintf(rest, sizeof rest, "n%-3u %s", record.peer.value,
-                  record.again ? "again" : record.why);
+    rest = fmt::format("n{:<3} {}", record.peer.value, record.again ? "again" : record.why);
   }
   trace_.line(now_, record.node, kNames[what], rest);
 }
 
-// The loop sends a machine's messages one after the other.
+// Carries out the effects of an event. The loop sends the messages one after the other.
 void World::carry_out(NodeId id, int64_t cost_ns) {
-  Node& home = node(id);
+  Node& state = node(id);
   const double speed = options_.computer.speed(id);
   for (Outbox::Send& send : out_.sends) {
     const double cost = static_cast<double>(options_.loop_cost_per_message.ns) +
@@ -129,14 +127,14 @@ void World::carry_out(NodeId id, int64_t cost_ns) {
     transmit(id, send, now_ + Duration{cost_ns});
   }
   const Instant at = now_ + Duration{cost_ns};
-  home.busy_until = at;
-  home.counters.loop_busy = home.counters.loop_busy + Duration{cost_ns};
+  state.busy_until = at;
+  state.counters.loop_busy = state.counters.loop_busy + Duration{cost_ns};
   for (const Outbox::Wake& wake : out_.wakes) {
     push(std::max(wake.when, at),
          {.what = What::timer,
           .node = id,
           .number = static_cast<uint32_t>(wake.target),
-          .age = wake.target == StateMachineId::cluster ? home.life : home.generation,
+          .age = wake.target == StateMachineId::cluster ? state.incarnation : state.generation,
           .tag = wake.tag});
   }
   for (Call* call : out_.completions) complete(id, *call, at);
@@ -145,7 +143,7 @@ void World::carry_out(NodeId id, int64_t cost_ns) {
   }
   for (Notice& notice : out_.notices) act_on(id, notice);
   for (const NodeId peer : out_.hangups) close(id, peer, {}, "it hung up");
-  for (const Outbox::Dial& wish : out_.dials) dial(id, wish.peer, at);
+  for (const Outbox::Dial& request : out_.dials) dial(id, request.peer, at);
   for (Outbox::Proposal& proposal : out_.proposals) {
     push(at + network_->up_to(options_.network.notice),
          {.what = What::ask_store,
@@ -157,16 +155,16 @@ void World::carry_out(NodeId id, int64_t cost_ns) {
 void World::transmit(NodeId from, Outbox::Send& send, Instant at) {
   Node& sender = node(from);
   HEMIOLA_CHECK(send.to != from);
-  const uint32_t slot = take({.what = What::message,
-                              .kind = send.kind,
-                              .node = send.to,
-                              .peer = from,
-                              .generation = sender.core->generation(),
-                              .body = std::move(send.body),
-                              .stream = send.stream});
+  const uint32_t slot = allocate({.what = What::message,
+                                  .kind = send.kind,
+                                  .node = send.to,
+                                  .peer = from,
+                                  .generation = sender.core->generation(),
+                                  .body = std::move(send.body),
+                                  .stream = send.stream});
   if (send.to.value >= nodes_.size()) {
     ++sender.counters.messages_lost;
-    return drop(slot);
+    return release_slot(slot);
   }
   Link& path = network_->link(from, send.to);
   if (path.dialled && !path.open) {
@@ -179,11 +177,11 @@ void World::transmit(NodeId from, Outbox::Send& send, Instant at) {
 void World::depart(uint32_t slot, Instant at) {
   Record& record = records_[slot];
   NodeCounters& counters = node(record.peer).counters;
-  const bool nowhere = network_->link(record.peer, record.node).nowhere;
+  const bool is_half_open = network_->link(record.peer, record.node).half_open_end;
   const auto arrival = network_->depart(record.peer, record.node, record.body.size(), at);
-  if (!arrival || nowhere) {
+  if (!arrival || is_half_open) {
     ++counters.messages_lost;
-    return drop(slot);
+    return release_slot(slot);
   }
   ++counters.messages_sent;
   counters.bytes_sent += network_->wire_bytes(record.body.size());
@@ -192,10 +190,10 @@ void World::depart(uint32_t slot, Instant at) {
 }
 
 void World::act_on(NodeId id, Notice& notice) {
-  Node& home = node(id);
+  Node& state = node(id);
   if (const auto* changed = std::get_if<MembershipChanged>(&notice)) {
     if (const auto rank = changed->membership.rank_of(id))
-      home.self = changed->membership.members[*rank];
+      state.self = changed->membership.members[*rank];
   } else if (std::holds_alternative<JobStarted>(notice)) {
     start_workers(id);
   } else if (std::holds_alternative<Parting>(notice)) {
@@ -205,7 +203,8 @@ void World::act_on(NodeId id, Notice& notice) {
   }
 }
 
-// The end of a node without which the others go on counts only if there is no other.
+// Chooses the outcome of the job. The end of a node that has left or was removed counts only if
+// there is no other.
 void World::count_end(const JobOver& over) {
   const auto weight = [](const JobOver& o) {
     return (o.alone || o.fenced || o.left ? 0 : 2) + (o.ok ? 0 : 1);
@@ -215,19 +214,19 @@ void World::count_end(const JobOver& over) {
 }
 
 void World::end_job(NodeId id, const JobOver& over) {
-  Node& home = node(id);
-  if (home.over) return;
-  home.over = true;
-  home.how = over;
+  Node& state = node(id);
+  if (state.over) return;
+  state.over = true;
+  state.how = over;
   if (over.alone && options_.log) {
     options_.log(now_, id, Level::warning, over.reason + "; it is not restarted");
   }
   --nodes_left_;
   count_end(over);
-  for (const uint32_t index : home.workers) {
+  for (const uint32_t index : state.workers) {
     Worker& worker = *workers_[index];
     if (worker.ended()) continue;
-    worker.over_ = &home.how.reason;
+    worker.over_ = &state.how.reason;
     if (worker.ended()) {  // it had not begun
       --workers_left_;
     } else {
@@ -240,16 +239,16 @@ void World::end_job(NodeId id, const JobOver& over) {
 // ---- workers
 
 void World::start_workers(NodeId id) {
-  Node& home = node(id);
-  if (home.over || !home.workers.empty()) return;
-  if (clusterless_ && !home.started) --not_started_;
-  home.started = true;
-  for (uint32_t i = 0; i < home.self.workers; ++i) {
-    const WorkerId worker{home.self.first_worker.value + i};
+  Node& state = node(id);
+  if (state.over || !state.workers.empty()) return;
+  if (clusterless_ && !state.started) --not_started_;
+  state.started = true;
+  for (uint32_t i = 0; i < state.self.workers; ++i) {
+    const WorkerId worker{state.self.first_worker.value + i};
     const auto index = static_cast<uint32_t>(workers_.size());
     workers_.push_back(
-        std::make_unique<Worker>(*this, worker, id, index, home.life, home.worker_main));
-    home.workers.push_back(index);
+        std::make_unique<Worker>(*this, worker, id, index, state.incarnation, state.worker_main));
+    state.workers.push_back(index);
     ++workers_left_;
     workers_.back()->since_ = now_;
     push_resume(*workers_.back(), now_ + network_->up_to(options_.start_spread));
@@ -257,10 +256,10 @@ void World::start_workers(NodeId id) {
 }
 
 void World::part_workers(NodeId id) {
-  Node& home = node(id);
-  home.parting = true;
-  ++home.generation;
-  for (const uint32_t index : home.workers) {
+  Node& state = node(id);
+  state.parting = true;
+  ++state.generation;
+  for (const uint32_t index : state.workers) {
     Worker& worker = *workers_[index];
     if (worker.ended()) continue;
     worker.over_ = &kMembershipChanges;
@@ -270,41 +269,41 @@ void World::part_workers(NodeId id) {
       push_resume(worker, now_);
     }
   }
-  tell_if_parted(id);
+  report_if_parted(id);
 }
 
-void World::tell_if_parted(NodeId id) {
-  Node& home = node(id);
-  if (!home.parting || home.over) return;
-  for (const uint32_t index : home.workers) {
+void World::report_if_parted(NodeId id) {
+  Node& state = node(id);
+  if (!state.parting || state.over) return;
+  for (const uint32_t index : state.workers) {
     if (!workers_[index]->ended()) return;
   }
-  home.parting = false;
-  home.workers.clear();
+  state.parting = false;
+  state.workers.clear();
   push(now_, {.what = What::parted, .node = id});
 }
 
 void World::complete(NodeId id, Call& call, Instant at) {
   call.done.store(1, std::memory_order_release);
-  const Node& home = node(id);
-  const uint32_t place = call.worker.value - home.self.first_worker.value;
-  if (place >= home.workers.size()) return;
-  const Worker& worker = *workers_[home.workers[place]];
+  const Node& state = node(id);
+  const uint32_t place = call.worker.value - state.self.first_worker.value;
+  if (place >= state.workers.size()) return;
+  const Worker& worker = *workers_[state.workers[place]];
   if (worker.waiting_for_ == &call) push_resume(worker, std::max(hand_over(at), worker.since_));
 }
 
 // ---- the membership store
 
-void World::tell_of_store(NodeId id) {
+void World::notify_of_store(NodeId id) {
   if (gone(id)) return;
   push(now_ + network_->up_to(options_.network.notice), {.what = What::stored, .node = id});
 }
 
-// Without a proposal: the store answers again, and all nodes hear from it.
+// A record without a proposal means that the store is available again, and notifies all nodes.
 void World::ask_store(const Record& record) {
   const bool away = now_ < store_away_until_;
   if (!record.proposal) {
-    for (NodeId id{0}; !away && id.value < nodes_.size(); ++id.value) tell_of_store(id);
+    for (NodeId id{0}; !away && id.value < nodes_.size(); ++id.value) notify_of_store(id);
     return;
   }
   if (away) {
@@ -312,39 +311,37 @@ void World::ask_store(const Record& record) {
     return;
   }
   const bool late = record.proposal->after != stored_.generation;
-  if (late && !options_.store_takes_all) return tell_of_store(record.node);
+  if (late && !options_.store_takes_all) return notify_of_store(record.node);
   stored_ = record.proposal->membership;
-  for (NodeId id{0}; id.value < nodes_.size(); ++id.value) tell_of_store(id);
+  for (NodeId id{0}; id.value < nodes_.size(); ++id.value) notify_of_store(id);
 }
 
 void World::resume(uint32_t slot) {
   const Record& record = records_[slot];
   Worker& worker = *workers_[record.tag];
-  Node& home = node(worker.node_);
-  const bool of_before = worker.life_ != home.life || home.dead;
-  if (worker.ended() || of_before || record.number != worker.turn_) return drop(slot);
-  if (home.frozen) {
-    home.stalled.emplace_back(slot, now_);
+  Node& state = node(worker.node_);
+  const bool is_stale_worker = worker.incarnation_ != state.incarnation || state.killed;
+  if (worker.ended() || is_stale_worker || record.number != worker.turn_) return release_slot(slot);
+  if (state.frozen) {
+    state.stalled.emplace_back(slot, now_);
     return;
   }
   // Work that was going on when the node froze ends later by the frozen time.
-  const int64_t behind = home.frozen_ns - worker.frozen_ns_;
+  const int64_t behind = state.frozen_ns - worker.frozen_ns_;
   if (worker.state_ == Worker::State::spending && behind > 0 && !worker.over_) {
-    worker.frozen_ns_ = home.frozen_ns;
+    worker.frozen_ns_ = state.frozen_ns;
     return push_slot(now_ + Duration{behind}, slot);
   }
-  drop(slot);
+  release_slot(slot);
   trace_.note(uint64_t{worker.id_.value} << 32 | static_cast<uint64_t>(now_.ns & UINT32_MAX));
   worker.fiber_.resume();
   if (!worker.fiber_.finished()) return;
   --workers_left_;
   if (trace_.recording()) {
-    char name[16];
-    std::snprintf(name, sizeof name, "w%u", worker.id_.value);
-    trace_.line(now_, worker.node_, "returned", name);
+    trace_.line(now_, worker.node_, "returned", fmt::format("w{}", worker.id_.value));
   }
   if (worker.fiber_.error()) failure_ = worker.fiber_.error();
-  tell_if_parted(worker.node_);
+  report_if_parted(worker.node_);
 }
 
 }  // namespace hemiola::sim

@@ -1,5 +1,6 @@
 #include "hemiola/net/membership/etcd_client.h"
 
+#include <fmt/core.h>
 #include <openssl/evp.h>
 
 #include <algorithm>
@@ -47,7 +48,7 @@ const std::string& text(const Json& object, const char* name) {
   return *found;
 }
 
-// What is 0 or empty is left out.
+// etcd omits fields that are 0 or empty.
 int64_t number(const Json& object, const char* name) {
   return object.find(name) ? std::stoll(text(object, name)) : 0;
 }
@@ -73,7 +74,7 @@ Failure failure_of(CURLcode code, const std::string& details) {
         "`cluster.etcd_key`",
         true};
   }
-  // Those details say after how many milliseconds, so each node would have its own reason.
+  // The details of these errors contain a time in milliseconds, so they would differ between nodes.
   const bool plain = code == CURLE_COULDNT_CONNECT || code == CURLE_OPERATION_TIMEDOUT;
   return {plain || details.empty() ? HEMIOLA_CURL(easy_strerror)(code) : details};
 }
@@ -115,7 +116,7 @@ class EtcdClient::Http {
     long status = 0;
     HEMIOLA_CURL(easy_getinfo)(curl_, CURLINFO_RESPONSE_CODE, &status);
     if (status == 200) return body_;
-    failure.why = "HTTP status " + std::to_string(status) + ": " + body_.substr(0, 200);
+    failure.why = fmt::format("HTTP status {}: {}", status, body_.substr(0, 200));
     return std::nullopt;
   }
 
@@ -141,7 +142,7 @@ EtcdClient::EtcdClient(const EtcdAccess& access, const std::atomic<bool>* ended)
 
 EtcdClient::~EtcdClient() = default;
 
-// Asks one member after the other, until `read` understands an answer.
+// Sends the request to one member after another, until `read` accepts a response.
 template <class Read>
 auto EtcdClient::ask(const char* path, const Json& question, Read&& read)
     -> std::optional<decltype(read(question))> {

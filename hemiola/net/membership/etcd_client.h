@@ -26,17 +26,18 @@ struct EtcdEntry {
   int64_t version = 0;  // the number of writes since the key was created
 };
 
-// Calls block until a member answers. When all have failed, a call returns nothing and why() gives
-// the reasons. For one thread; others may set *ended, which ends a call early.
+// Each call tries the members in turn and blocks until one answers. If all fail, it returns nullopt
+// and why() gives the reasons. Only one thread may use a client, but another may set *ended to
+// cancel a call.
 class EtcdClient {
  public:
   // Throws Error if the endpoints are no list of addresses.
   EtcdClient(const EtcdAccess& access, const std::atomic<bool>* ended);
   ~EtcdClient();
 
-  // What the majority of the members holds.
+  // A linearisable read.
   std::optional<EtcdEntry> get(const std::string& key);
-  // Writes if the key still has this revision. Returns whether it did.
+  // Compare-and-swap: writes if the key still has this revision, and returns whether it did.
   std::optional<bool> swap(const std::string& key, int64_t revision, const std::string& value,
                            int64_t lease);
 

@@ -13,7 +13,7 @@ namespace {
 
 constexpr size_t kTagBytes = 32;
 constexpr size_t kRunNameBytes = 8;
-// Each node computes them when it starts, which takes milliseconds.
+// Each node runs these iterations once when it starts, which takes milliseconds.
 constexpr int kPbkdf2Iterations = 10'000;
 
 const unsigned char* bytes_of(const std::string& text) {

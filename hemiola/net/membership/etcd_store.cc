@@ -18,12 +18,13 @@ namespace {
 
 using std::chrono::steady_clock;
 
-constexpr auto kLook = std::chrono::milliseconds(200);
-// While a member reports changes: it would not report that it has lost the majority.
-constexpr auto kLookRarely = std::chrono::milliseconds(1000);
+constexpr auto kPollInterval = std::chrono::milliseconds(200);
+// Polling continues during a watch, because an etcd member does not report that it has lost its
+// quorum.
+constexpr auto kPollIntervalWhileWatching = std::chrono::milliseconds(1000);
 // A cluster that has lost its leader may need this long to elect another.
 constexpr auto kPatience = std::chrono::seconds(2);
-// How long a process that may have missed a view leaves the repair of the key to the others.
+// How long a process that may have missed a membership leaves the repair of the key to others.
 constexpr auto kRepairHeadStart = std::chrono::seconds(2);
 constexpr auto kLease = std::chrono::seconds(kMembershipLeaseSeconds);
 constexpr auto kRenew = std::chrono::seconds(10);
@@ -35,8 +36,8 @@ std::string text_of(const Membership& membership) {
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
 
-// The view in an entry, or nothing if the key is missing or its value is not authentic.
-std::optional<Membership> view_in(const EtcdEntry& entry, const EtcdSigner& signer) {
+// The membership in an entry, or nullopt if the key is missing or its value is not authentic.
+std::optional<Membership> membership_in(const EtcdEntry& entry, const EtcdSigner& signer) {
   const auto content = signer.verify(entry);
   return content ? decode_membership(Bytes::copy_of(*content)) : std::nullopt;
 }
@@ -59,7 +60,7 @@ class EtcdStore final : public MembershipStore {
   }
 
   void start(std::function<void(Event)> tell) override {
-    tell_ = std::move(tell);
+    notify_ = std::move(tell);
     thread_ = std::thread([this] { run(); });
   }
 
@@ -86,8 +87,8 @@ class EtcdStore final : public MembershipStore {
     while (!ended_ && !over_for_) {
       const auto proposal = std::exchange(proposal_, std::nullopt);
       lock.unlock();
-      look(proposal);
-      watch_.wait(watch_.holds() ? kLookRarely : kLook);
+      synchronise(proposal);
+      watch_.wait(watch_.holds() ? kPollIntervalWhileWatching : kPollInterval);
       lock.lock();
     }
     if (ended_) return;
@@ -98,9 +99,9 @@ class EtcdStore final : public MembershipStore {
     closed_.notify_all();
   }
 
-  // Reads the view, replaces it if a proposal may follow it, and reports the result.
-  void look(const std::optional<Outbox::Proposal>& proposal) {
-    if (proposal) told_.reset();  // report the result in any case
+  // Reads the membership, replaces it if the proposal may follow it, and reports the result.
+  void synchronise(const std::optional<Outbox::Proposal>& proposal) {
+    if (proposal) reported_revision_.reset();  // report the result in any case
     auto entry = read();
     if (!entry) return unanswered(client_.why());
     if (proposal && !leaves_repair_to_others() &&
@@ -110,13 +111,13 @@ class EtcdStore final : public MembershipStore {
       if (!entry) return unanswered(client_.why());
     }
     if (leaves_repair_to_others()) {
-      told_.reset();
+      reported_revision_.reset();
     } else {
-      if (stored_ && has_us(*stored_)) renew(entry->lease);
-      const bool news = lost_ || told_ != entry->revision;
+      if (stored_ && includes_this_process(*stored_)) renew(entry->lease);
+      const bool changed = lost_ || reported_revision_ != entry->revision;
       lost_ = false;
-      told_ = entry->revision;
-      if (news) tell_(MembershipStored{stored_.value_or(Membership{})});
+      reported_revision_ = entry->revision;
+      if (changed) notify_(MembershipStored{stored_.value_or(Membership{})});
     }
     report_loss(*entry);
   }
@@ -127,7 +128,7 @@ class EtcdStore final : public MembershipStore {
     const auto entry = client_.get(signer_.key());
     if (!entry) return std::nullopt;
     answered_ = steady_clock::now();
-    stored_ = view_in(*entry, signer_);
+    stored_ = membership_in(*entry, signer_);
     if (stored_) {
       newest_ = *stored_;
     } else if (newest_.generation > Generation{0} && may_have_missed_a_membership(*entry)) {
@@ -148,35 +149,35 @@ class EtcdStore final : public MembershipStore {
 
   bool leaves_repair_to_others() const { return !stored_ && steady_clock::now() < repair_from_; }
 
-  // Says why there is no view, but only once until there is one again.
+  // Reports why there is no membership, once for each time that it goes missing.
   void report_loss(const EtcdEntry& entry) {
     if (stored_) loss_reported_ = false;
     const bool forged = !stored_ && !entry.value.empty();
     const bool vanished = !stored_ && newest_.generation > Generation{0};
     if (!(forged || vanished) || std::exchange(loss_reported_, true)) return;
-    tell_(StoreLost{forged ? "somebody without the job's secret has written " + signer_.key() +
-                                 " in etcd; that value is ignored"
-                           : "etcd has lost the view"});
+    notify_(StoreLost{forged ? "somebody without the job's secret has written " + signer_.key() +
+                                   " in etcd; that value is ignored"
+                             : "etcd has lost the membership"});
   }
 
-  // Another run may have the same epoch, so the views must have a process in common. A first view
-  // may replace one that is over.
-  static bool may_follow(const Outbox::Proposal& proposal, const Membership& kept) {
-    if (kept.over())
+  // Another run may be at the same generation, so the two memberships must also have a process in
+  // common. A first membership may replace that of a job that is over.
+  static bool may_follow(const Outbox::Proposal& proposal, const Membership& stored) {
+    if (stored.over())
       return proposal.after == Generation{0} && proposal.membership.generation == Generation{1};
-    return proposal.after == kept.generation &&
-           (kept.parties() == 0 || kept.meets(proposal.membership));
+    return proposal.after == stored.generation &&
+           (stored.parties() == 0 || stored.meets(proposal.membership));
   }
 
-  // Only these processes renew the lease: when all are gone, it ends and the job can start anew.
-  bool has_us(const Membership& membership) const {
+  // Only members renew the lease, so that it expires when all of them are gone.
+  bool includes_this_process(const Membership& membership) const {
     for (size_t i = 0; i < membership.parties(); ++i) {
       if (membership.party(i).instance == instance_) return true;
     }
     return false;
   }
 
-  // False: no member answered. True also if another node was quicker.
+  // Returns false if no etcd member answered, and true otherwise, even if another node wrote first.
   bool write(const EtcdEntry& entry, const Membership& membership) {
     int64_t lease = stored_ && !stored_->over() ? entry.lease : 0;
     if (lease == 0) {
@@ -188,7 +189,8 @@ class EtcdStore final : public MembershipStore {
     return replace(entry, membership, lease);
   }
 
-  // Signs the view and writes it, unless the key has changed since `entry`. Returns as write().
+  // Signs the membership and writes it, unless the key has changed since `entry`. The result is as
+  // for write().
   bool replace(EtcdEntry entry, const Membership& membership, int64_t lease) {
     const std::string& key = signer_.key();
     if (entry.revision == 0) {
@@ -210,7 +212,8 @@ class EtcdStore final : public MembershipStore {
     client_.renew(lease);
   }
 
-  // Does not delete the key: a node that was suspended would write its old view again.
+  // The key is not deleted, because a node that was suspended would then restore its old
+  // membership.
   void close() {
     const auto entry = read();
     const auto membership = entry ? std::optional(newest_) : std::nullopt;
@@ -226,13 +229,13 @@ class EtcdStore final : public MembershipStore {
   void unanswered(const std::string& why) {
     if (ended_ || lost_ || steady_clock::now() < answered_ + kPatience) return;
     lost_ = true;
-    tell_(StoreLost{why});
+    notify_(StoreLost{why});
   }
 
   const EtcdSigner signer_;
   const uint64_t instance_;
   std::atomic<bool> ended_{false};
-  std::function<void(Event)> tell_;
+  std::function<void(Event)> notify_;
   std::thread thread_;
   std::mutex mutex_;
   std::condition_variable closed_;            // when the job is over
@@ -243,14 +246,15 @@ class EtcdStore final : public MembershipStore {
   // Only the thread uses these.
   EtcdClient client_;
   EtcdWatch watch_;
-  std::optional<int64_t> told_;  // the revision that was reported last
-  bool lost_ = false;            // StoreLost was reported
+  std::optional<int64_t> reported_revision_;  // the revision that was reported last
+  bool lost_ = false;                         // StoreLost was reported
   bool loss_reported_ = false;
   EtcdEntry last_read_;
-  std::optional<Membership> stored_;      // the authentic view in last_read_
-  Membership newest_;                     // the last authentic view that was read
-  steady_clock::time_point last_asked_;   // for last_read_
-  steady_clock::time_point repair_from_;  // a missing view is not reported or replaced before this
+  std::optional<Membership> stored_;     // the authentic membership in last_read_
+  Membership newest_;                    // the last authentic membership that was read
+  steady_clock::time_point last_asked_;  // for last_read_
+  // A missing membership is not reported or replaced before this time.
+  steady_clock::time_point repair_from_;
   steady_clock::time_point answered_;
   steady_clock::time_point renewed_;
 };
@@ -266,7 +270,7 @@ std::optional<Membership> membership_stored_in(const EtcdPlace& place) {
   const std::atomic<bool> ended{false};
   const auto entry = EtcdClient(place.access, &ended).get(place.signer.key());
   if (!entry) return std::nullopt;
-  return view_in(*entry, place.signer).value_or(Membership{});
+  return membership_in(*entry, place.signer).value_or(Membership{});
 }
 
 std::optional<std::string> wait_for_etcd(const EtcdPlace& place, double within_s) {
@@ -279,7 +283,7 @@ std::optional<std::string> wait_for_etcd(const EtcdPlace& place, double within_s
       return "etcd, which should hold the membership (`cluster.etcd`), does not answer: " +
              client.why();
     }
-    std::this_thread::sleep_for(kLook);
+    std::this_thread::sleep_for(kPollInterval);
   }
   return std::nullopt;
 }

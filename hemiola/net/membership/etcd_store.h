@@ -1,17 +1,17 @@
-// etcd as the membership store.
+// The membership store (membership_store.h) on an etcd cluster, for jobs on several machines.
 //
-// The key holds the view in the form of encode_membership(), and is changed by compare-and-swap on
-// its revision. It has a lease that the members renew: when all of them have died, the view soon
-// disappears, and the job can start anew. After an orderly end the key says so for a day; a new
-// first view may replace it.
+// One key holds the membership in the form of encode_membership(), and is changed by
+// compare-and-swap on its revision. The members renew its lease, so when all of them have failed,
+// the key soon expires and the job can start afresh. After a graceful shutdown, the key records the
+// end for a day; the first membership of a new run may replace that.
 //
-// Values are signed with the job's secret (etcd_signer.h). One that is not authentic counts as a
-// missing key, because whoever can write the key can also delete it. In both cases the store
-// reports that it holds no view, and the leader stores its view again
-// (ClusterStateMachine::keep_again). That repair is a proposal like any other, so of several
-// repairs and proposals only one succeeds. A process that may have missed a view reports the loss
-// later than the others, so that a node that was removed meanwhile does not repair the key with its
-// outdated view while the members are there.
+// Values are signed with the job's secret (etcd_signer.h). A value that is not authentic is treated
+// like a missing key, because whoever can write the key can also delete it. In both cases the store
+// reports that it holds no membership, and the leader stores it again
+// (ClusterStateMachine::restore_membership). That repair is a proposal like any other, so only one
+// of several competing repairs and proposals succeeds. A process that may have missed a membership
+// reports the loss later than the others. This keeps a node that has been removed in the meantime
+// from restoring its outdated membership while the members are still running.
 #pragma once
 
 #include <cstdint>
@@ -28,16 +28,18 @@ namespace hemiola::net {
 struct EtcdPlace {
   EtcdAccess access;
   EtcdSigner signer;      // also names the key
-  uint64_t instance = 0;  // this process's, as in views
+  uint64_t instance = 0;  // of this process, as in Member::instance
 };
 
-// A view disappears so long after its last process has died. Shorter than a new node waits to join.
+// A membership expires this long after its last process has failed. This is shorter than the time
+// for which a new node waits to join.
 inline constexpr int kMembershipLeaseSeconds = 40;
 
 // Throws Error as check_etcd_access() does.
 std::unique_ptr<MembershipStore> membership_in_etcd(const EtcdPlace& place);
 
-// Asks once. Nothing: no member answers; epoch 0: there is no authentic view.
+// Reads the key once. Returns nullopt if no etcd member answers, and a membership of generation 0
+// if there is no authentic one.
 std::optional<Membership> membership_stored_in(const EtcdPlace& place);
 
 // Waits for an answer. Returns an error message if no member gives one within `within_s`. Throws

@@ -268,7 +268,7 @@ TEST(SlowEtcdStoreTest, A_node_that_has_missed_a_view_leaves_the_repair_to_the_o
   both.members.push_back({NodeId{2}, "unix:/y", 1, WorkerId{1}, 5});
   ASSERT_TRUE(member.stores(Generation{0}, both));
 
-  // The deposed node's store is suspended in its report of view 1, until `wake` is set.
+  // The deposed node's store is suspended in its report of generation 1, until `wake` is set.
   std::promise<void> suspended, wake, loss;
   std::vector<Generation> epochs;
   auto deposed = membership_in_etcd(place_in(etcd));

@@ -14,7 +14,7 @@ using std::chrono::milliseconds;
 using std::chrono::steady_clock;
 
 constexpr auto kBetween = milliseconds(200);  // between two tries
-// A member whose machine has died is silent too: probe it.
+// A member whose machine has failed is as silent as an idle one, so TCP keep-alive probes are used.
 constexpr long kIdleSeconds = 5, kProbeSeconds = 2;
 
 }  // namespace
@@ -53,7 +53,7 @@ class EtcdWatch::Stream {
     if (std::exchange(open_, false)) HEMIOLA_CURL(multi_remove_handle)(multi_, curl_);
   }
 
-  // True if something has arrived. What changed, EtcdClient reads.
+  // True if anything has arrived. The content is ignored, because EtcdClient reads the key anyway.
   bool heard() {
     int running = 0;
     HEMIOLA_CURL(multi_perform)(multi_, &running);
@@ -111,7 +111,7 @@ void EtcdWatch::wait(milliseconds most) {
     if (!stream_->is_open()) next = std::min(next, again_);
     const auto now = steady_clock::now();
     if (now >= until) return;
-    // Rounds up: else it would wake a moment too early, again and again.
+    // Rounding down would wake the thread just too early, over and over.
     stream_->wait(std::chrono::ceil<milliseconds>(std::max(next, now) - now));
   }
 }

@@ -1,9 +1,9 @@
 // Waits until a key in etcd changes, without polling.
 //
-// Source: etcd.io/docs/v3.4/dev-guide/api_grpc_gateway: POST /v3/watch. Its answer does not end,
-// and has a line for each change. When the connection breaks, the next member is asked. A member
-// that is cut off from the others keeps it open and reports nothing: the caller must still read the
-// key now and then.
+// It uses POST /v3/watch (etcd.io/docs/v3.4/dev-guide/api_grpc_gateway), whose response is an
+// endless stream with one line per change. When the connection breaks, the next etcd member is
+// tried. A member that is cut off from the others keeps the stream open but reports nothing, so the
+// caller must still read the key from time to time.
 #pragma once
 
 #include <atomic>

@@ -35,8 +35,8 @@ constexpr int kRetryMs = 100;
 // Wait this long for a service that is starting or restarting.
 constexpr auto kBeginPatience = std::chrono::seconds(1);
 
-// Both directions use: a length, an epoch, a view. In a proposal the epoch is that of the view to
-// replace, else that of the view itself.
+// In both directions a frame consists of a length, a generation and a membership. In a proposal,
+// the generation is that of the membership to replace; otherwise it is the membership's own.
 Bytes frame(Generation after, const Membership& membership) {
   const Bytes body = encode_membership(membership);
   Writer out(16 + body.size());
@@ -45,7 +45,7 @@ Bytes frame(Generation after, const Membership& membership) {
   return std::move(out).take();
 }
 
-struct Told {
+struct MembershipFrame {
   Generation after;
   Membership membership;
 };
@@ -54,7 +54,7 @@ struct Told {
 class Inbox {
  public:
   // Returns false if the other end has closed or sends nonsense.
-  bool read_from(int fd, const std::function<void(Told)>& take) {
+  bool read_from(int fd, const std::function<void(MembershipFrame)>& take) {
     std::array<char, 4096> some;
     for (;;) {
       const ssize_t n = ::recv(fd, some.data(), some.size(), MSG_DONTWAIT);
@@ -66,7 +66,7 @@ class Inbox {
   }
 
  private:
-  bool take_all(const std::function<void(Told)>& take) {
+  bool take_all(const std::function<void(MembershipFrame)>& take) {
     for (;;) {
       uint32_t size = 0;
       if (bytes_.size() < sizeof size) return true;
@@ -96,7 +96,7 @@ bool send_all(int fd, const Bytes& bytes) {
   return true;
 }
 
-// Its thread holds a connection to the service, and renews it.
+// Its thread keeps a connection to the service, and reconnects when that breaks.
 class ServiceClient final : public MembershipStore {
  public:
   explicit ServiceClient(const std::string& path)
@@ -109,7 +109,7 @@ class ServiceClient final : public MembershipStore {
   }
 
   void start(std::function<void(Event)> tell) override {
-    tell_ = std::move(tell);
+    notify_ = std::move(tell);
     thread_ = std::thread([this] { run(); });
   }
 
@@ -136,7 +136,7 @@ class ServiceClient final : public MembershipStore {
       if (socket && ::connect(socket.get(), address_.get(), address_.size) == 0) {
         away_since.reset();
         lost = false;
-        talk(socket.get());
+        exchange_frames(socket.get());
         why = "its process has ended";
       } else {
         why = system_text(errno);
@@ -144,28 +144,29 @@ class ServiceClient final : public MembershipStore {
       if (ended_) return;
       if (!away_since) away_since = steady_clock::now();
       if (steady_clock::now() >= *away_since + kBeginPatience) {
-        if (!std::exchange(lost, true)) tell_(StoreLost{why});
+        if (!std::exchange(lost, true)) notify_(StoreLost{why});
         take_proposals();  // the service cannot get them
       }
       pollfd wake{wake_.get(), POLLIN, 0};
       ::poll(&wake, 1, kRetryMs);
-      calm_down();
+      clear_wake_ups();
     }
   }
 
-  void calm_down() const {
+  void clear_wake_ups() const {
     uint64_t count = 0;
     [[maybe_unused]] const ssize_t n = ::read(wake_.get(), &count, sizeof count);
   }
 
   std::vector<Outbox::Proposal> take_proposals() {
-    calm_down();
+    clear_wake_ups();
     const std::lock_guard lock(mutex_);
     return std::exchange(proposals_, {});
   }
 
-  // Runs until the connection breaks. The service sends its view as soon as a client connects.
-  void talk(int socket) {
+  // Runs until the connection breaks. The service sends its membership as soon as a client
+  // connects.
+  void exchange_frames(int socket) {
     Inbox inbox;
     while (!ended_) {
       for (const auto& proposal : take_proposals()) {
@@ -174,15 +175,16 @@ class ServiceClient final : public MembershipStore {
       std::array<pollfd, 2> fds{{{socket, POLLIN, 0}, {wake_.get(), POLLIN, 0}}};
       ::poll(fds.data(), fds.size(), -1);
       if (fds[0].revents == 0) continue;
-      if (!inbox.read_from(socket,
-                           [this](const Told& t) { tell_(MembershipStored{t.membership}); }))
+      if (!inbox.read_from(socket, [this](const MembershipFrame& t) {
+            notify_(MembershipStored{t.membership});
+          }))
         return;
     }
   }
 
   const SocketAddress address_;
   const Fd wake_;
-  std::function<void(Event)> tell_;
+  std::function<void(Event)> notify_;
   std::thread thread_;
   std::atomic<bool> ended_{false};
   std::mutex mutex_;
@@ -209,7 +211,7 @@ class Service {
       ::poll(fds.data(), fds.size(), -1);
       if (fds[0].revents != 0) accept_all();
       for (size_t i = 1; i < fds.size(); ++i) {
-        if (fds[i].revents != 0) hear(fds[i].fd);
+        if (fds[i].revents != 0) serve_client(fds[i].fd);
       }
     }
   }
@@ -230,22 +232,23 @@ class Service {
     }
   }
 
-  void hear(int fd) {
-    const bool lives = clients_[fd].inbox.read_from(fd, [&](const Told& told) {
-      if (told.after != membership_.generation || told.membership.generation <= told.after) {
+  void serve_client(int fd) {
+    const bool is_open = clients_[fd].inbox.read_from(fd, [&](const MembershipFrame& received) {
+      if (received.after != membership_.generation ||
+          received.membership.generation <= received.after) {
         send_all(fd, frame(membership_.generation, membership_));
         return;
       }
-      if (!remember(told.membership)) forget(errno);
-      membership_ = told.membership;
-      const Bytes news = frame(membership_.generation, membership_);
-      for (const auto& [number, client] : clients_) send_all(number, news);
+      if (!save_file(received.membership)) discard_file(errno);
+      membership_ = received.membership;
+      const Bytes update = frame(membership_.generation, membership_);
+      for (const auto& [number, client] : clients_) send_all(number, update);
     });
-    if (!lives) clients_.erase(fd);
+    if (!is_open) clients_.erase(fd);
   }
 
-  // Writes the whole view or nothing, before any node hears of it.
-  bool remember(const Membership& membership) const {
+  // Writes the file atomically. This happens before any node hears of the membership.
+  bool save_file(const Membership& membership) const {
     const std::string draft = file_ + ".new";
     const Bytes bytes = encode_membership(membership);
     std::ofstream out(draft, std::ios::binary);
@@ -257,10 +260,11 @@ class Service {
     return out && !error;
   }
 
-  // A service that is started again then has no view, and the nodes store theirs again.
-  void forget(int error) {
+  // Removes the outdated file. A restarted service then has no membership, and the nodes restore
+  // it.
+  void discard_file(int error) {
     ::unlink(file_.c_str());
-    if (std::exchange(said_, true)) return;
+    if (std::exchange(warned_, true)) return;
     std::fprintf(stderr,
                  "hemiola: cannot write %s in the folder for temporary files: %s; the job goes on, "
                  "with its membership in memory only\n",
@@ -270,7 +274,7 @@ class Service {
   const std::string file_;
   Fd listener_;
   Membership membership_;
-  bool said_ = false;
+  bool warned_ = false;
   std::map<int, Client> clients_;
 };
 
@@ -292,8 +296,8 @@ std::optional<Membership> membership_stored_at(const std::string& path) {
   if (::connect(socket.get(), address.get(), address.size) != 0) return membership;
   pollfd answer{socket.get(), POLLIN, 0};
   ::poll(&answer, 1, 10 * kRetryMs);
-  Inbox().read_from(socket.get(), [&](const Told& told) {
-    if (told.membership.generation > Generation{0}) membership = told.membership;
+  Inbox().read_from(socket.get(), [&](const MembershipFrame& received) {
+    if (received.membership.generation > Generation{0}) membership = received.membership;
   });
   return membership;
 }

@@ -1,8 +1,13 @@
-// The membership store outside of the nodes, for nodes and for the launcher.
+// The membership store, which decides between competing changes of a job's membership.
 //
-// It holds one value, the view, and changes it only by compare-and-swap on the epoch: of two nodes
-// that both want to replace the view one wins, and a node that cannot reach the store cannot make
-// one. It is needed only when nodes come or go; the job goes on without it otherwise.
+// When the leader fails or the network is partitioned, several nodes may each want to continue
+// without the others. The store holds a single value, the membership, and changes it only by
+// compare-and-swap on its generation. Exactly one of the competing proposals wins, and a node that
+// cannot reach the store cannot form a membership. The store is needed only when nodes join, leave
+// or fail; otherwise training continues without it.
+//
+// This file has the interface, and the implementation that the launcher runs for nodes on one
+// machine. etcd_store.h has the one for several machines.
 #pragma once
 
 #include <functional>
@@ -13,9 +18,9 @@
 
 namespace hemiola::net {
 
-// A node's connection to the store. It reports MembershipStored whenever the view has changed, once
-// for each proposal, and whenever the connection is made; and StoreLost when the store does not
-// answer. It tries again for as long as it lives.
+// A node's connection to the store. It reports MembershipStored when it connects, whenever the
+// membership changes, and once for each proposal. It reports StoreLost when the store does not
+// answer, and keeps trying to reconnect.
 class MembershipStore {
  public:
   virtual ~MembershipStore() = default;
@@ -24,20 +29,21 @@ class MembershipStore {
   virtual void start(std::function<void(Event)> tell) = 0;
   // From any thread; does not block. A proposal is lost if the store cannot be reached.
   virtual void propose(Outbox::Proposal proposal) = 0;
-  // Every node calls this when it leaves because the job is over. The leader leaves last, and then
-  // the store's view says that the job is over (View::over), and whether it was `finished`. Blocks
-  // for a moment at most.
+  // Every node calls this when it exits because the job is over. The leader exits last, and then
+  // records in the store that the job is over (Membership::over), and whether it was `finished`.
+  // This blocks only briefly.
   virtual void job_over(NodeId /*self*/, bool /*finished*/) {}
 };
 
 // The launcher's service, which listens at the Unix socket `path`.
 std::unique_ptr<MembershipStore> membership_service_at(const std::string& path);
 
-// The service itself. Keeps the view in memory and in the file `path`.view, where a restarted
-// service finds it. Serves until this process is ended. Throws Error if it cannot listen.
+// Runs the service until the process is ended. It keeps the membership in memory and in the file
+// `path`.view, where a restarted service finds it. Throws Error if it cannot listen.
 [[noreturn]] void serve_membership_store(const std::string& path);
 std::string membership_file(const std::string& path);
-// The view in that file, also while no service runs; else the service's. Nothing: no view yet.
+// The membership in that file, which is readable even while no service runs; failing that, the one
+// that the service holds. Returns nullopt if there is none yet.
 std::optional<Membership> membership_stored_at(const std::string& path);
 
 }  // namespace hemiola::net

@@ -1,5 +1,5 @@
-// A question and its answer, as texts, between two processes of one machine, over a socket that
-// only its user can reach.
+// A minimal request-response protocol between two processes on one machine. Each connection carries
+// one text in each direction, over a Unix socket that only its owner can reach.
 #pragma once
 
 #include <functional>
@@ -19,7 +19,7 @@ class Questions {
   Questions& operator=(const Questions&) = delete;
 
   int fd() const { return listener_.get(); }  // readable when a question waits
-  // Answers all questions that wait. Waits 2 s for a client that says nothing.
+  // Answers all pending requests. A client that sends nothing delays this by up to 2 s.
   void serve(const std::function<std::string(const std::string&)>& answer);
 
  private:
@@ -27,7 +27,7 @@ class Questions {
   Fd listener_;
 };
 
-// nullopt: nobody listens there. Empty: the listener gave no answer in time.
+// Returns nullopt if nobody listens at `path`, and an empty string if no answer came in time.
 std::optional<std::string> ask(const std::string& path, const std::string& question);
 
 }  // namespace hemiola::net

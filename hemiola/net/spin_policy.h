@@ -1,0 +1,27 @@
+// Decides whether a worker polls briefly for its answer before it sleeps.
+//
+// Sleeping and being woken costs both processes a few microseconds, and tens of microseconds on an
+// idle core, which is often more than the answer takes. But polling without success wastes the
+// whole polling time. After four failures in a row, a worker therefore polls only at every 32nd
+// wait.
+#pragma once
+
+#include <cstdint>
+
+namespace hemiola::net {
+
+class SpinPolicy {
+ public:
+  // Ask this before each wait.
+  bool should_spin() { return failures_ < kMostFailures || ++skipped_ % kRetryEvery == 0; }
+  void tried(bool succeeded) { failures_ = succeeded ? 0 : failures_ + 1; }
+
+ private:
+  static constexpr uint32_t kMostFailures = 4;
+  static constexpr uint32_t kRetryEvery = 32;
+
+  uint32_t failures_ = 0;  // in a row
+  uint32_t skipped_ = 0;
+};
+
+}  // namespace hemiola::net
