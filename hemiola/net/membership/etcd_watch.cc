@@ -10,10 +10,9 @@
 namespace hemiola::net {
 namespace {
 
-using std::chrono::milliseconds;
 using std::chrono::steady_clock;
 
-constexpr auto kBetween = milliseconds(200);  // between two tries
+constexpr auto kBetween = std::chrono::milliseconds(200);  // between two tries
 // A member whose machine has failed is as silent as an idle one, so TCP keep-alive probes are used.
 constexpr long kIdleSeconds = 5, kProbeSeconds = 2;
 
@@ -64,7 +63,7 @@ class EtcdWatch::Stream {
     const CURLMsg* message = HEMIOLA_CURL(multi_info_read)(multi_, &left);
     return message != nullptr && message->msg == CURLMSG_DONE;
   }
-  void wait(milliseconds most) {
+  void wait(std::chrono::milliseconds most) {
     HEMIOLA_CURL(multi_poll)(multi_, nullptr, 0, static_cast<int>(most.count()), nullptr);
   }
   void wake() { HEMIOLA_CURL(multi_wakeup)(multi_); }
@@ -99,7 +98,7 @@ void EtcdWatch::end() {
   at_ = (at_ + 1) % endpoints_.size();
 }
 
-void EtcdWatch::wait(milliseconds most) {
+void EtcdWatch::wait(std::chrono::milliseconds most) {
   const auto until = steady_clock::now() + most;
   while (true) {
     auto next = until;
@@ -112,7 +111,7 @@ void EtcdWatch::wait(milliseconds most) {
     const auto now = steady_clock::now();
     if (now >= until) return;
     // Rounding down would wake the thread just too early, over and over.
-    stream_->wait(std::chrono::ceil<milliseconds>(std::max(next, now) - now));
+    stream_->wait(std::chrono::ceil<std::chrono::milliseconds>(std::max(next, now) - now));
   }
 }
 
