@@ -177,7 +177,7 @@ void World::transmit(NodeId from, Outbox::Send& send, Instant at) {
 void World::depart(uint32_t slot, Instant at) {
   Record& record = records_[slot];
   NodeCounters& counters = node(record.peer).counters;
-  const bool is_half_open = network_->link(record.peer, record.node).half_open_end;
+  const bool is_half_open = network_->link(record.peer, record.node).is_half_open;
   const auto arrival = network_->depart(record.peer, record.node, record.body.size(), at);
   if (!arrival || is_half_open) {
     ++counters.messages_lost;
