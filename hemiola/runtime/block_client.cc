@@ -1,0 +1,103 @@
+#include "hemiola/runtime/block_client.h"
+
+#include <algorithm>
+
+namespace hemiola::runtime {
+namespace {
+
+// While it works on a block this short, a worker already asks for the next one.
+constexpr Duration kShortBlock = milliseconds(20);
+// A request costs the nodes about 50 us, so a worker asks for this much work at once.
+constexpr Duration kWorkPerRequest = milliseconds(5);
+constexpr int64_t kMaxBlocksPerRequest = 32;
+
+}  // namespace
+
+BlockClient::~BlockClient() {
+  try {
+    if (in_flight_) port_.wait(call_);
+  } catch (const std::exception&) {  // the generation has ended, and the call with it
+  }
+}
+
+void BlockClient::open(Pass pass, FinishedBlocks& finished) {
+  pass_ = std::move(pass);
+  finished_ = &finished;
+  last_answer_ = 1;
+}
+
+void BlockClient::request() {
+  call_.pass = pass_.number;
+  call_.plan = pass_.plan;
+  call_.seed = pass_.seed;
+  call_.fixed = pass_.fixed;
+  call_.most = pass_.batches ? batch_ : 1;
+  call_.holds = static_cast<uint32_t>(queue_.size());
+  call_.pauses = asks_for_pause;
+  call_.done.clear();
+  const uint64_t safe = state_.secured();
+  for (const FinishedBlock& finished : *finished_) {
+    if (finished.safe_point > safe) break;
+    call_.done.push_back(finished.block);
+  }
+  reported_ = call_.done.size();
+  static_cast<Call&>(call_).done.store(0, std::memory_order_relaxed);
+  port_.post(call_);
+  in_flight_ = true;
+}
+
+void BlockClient::receive() {
+  const Instant start = port_.now();
+  port_.wait(call_);
+  in_flight_ = false;
+  idle_ = idle_ + (port_.now() - start);
+  finished_->erase(finished_->begin(), finished_->begin() + static_cast<ptrdiff_t>(reported_));
+  was_refused_ = was_refused_ || call_.cut;
+  last_answer_ = call_.blocks.size();
+  for (const uint32_t block : std::exchange(call_.blocks, {})) {
+    if (held_pass != pass_.number || !held.contains(block)) queue_.push_back(block);
+  }
+}
+
+std::optional<Work> BlockClient::next() {
+  const size_t wanted = 1 + pass_.look_ahead;
+  while ((last_answer_ > 0 && queue_.size() < wanted) ||
+         (pass_.one_at_a_time && !finished_->empty())) {
+    if (!in_flight_) request();
+    receive();
+  }
+  if (queue_.empty()) {
+    asks_for_pause = false;
+    return std::nullopt;
+  }
+  const bool runs_out =
+      last_answer_ > 0 && !in_flight_ && queue_.size() <= wanted + last_answer_ / 2;
+  if (runs_out && (pass_.always_early || (pass_.batches && blocks_are_short_))) request();
+  Work work{.block = queue_.front(), .last_known = queue_.back()};
+  queue_.pop_front();
+  if (!queue_.empty()) work.next = queue_.front();
+  return work;
+}
+
+void BlockClient::adapt(Duration took, Duration busy, bool has_examples, const Place& place,
+                        bool merges) {
+  blocks_are_short_ = busy < kShortBlock && place.nodes > 1;
+  const int64_t fit = blocks_are_short_ && has_examples ? kWorkPerRequest.ns / (took.ns + 1) : 1;
+  batch_ = static_cast<uint32_t>(std::clamp<int64_t>(fit, 1, kMaxBlocksPerRequest));
+  // Nodes that merge take their whole share of a short pass, of which the scheduler would give an
+  // eighth. Asking early would then take the blocks of nodes that have not asked yet.
+  if (merges && pass_.plan->blocks.size() <= batch_ / 2 * place.workers()) {
+    batch_ *= 8;
+    blocks_are_short_ = false;
+  }
+}
+
+std::vector<BlockDone> BlockClient::all_finished() {
+  std::vector<BlockDone> blocks;
+  if (finished_->empty()) return blocks;
+  state_.secure(true);
+  for (const FinishedBlock& finished : *finished_) blocks.push_back(finished.block);
+  return blocks;
+}
+
+}  // namespace hemiola::runtime

@@ -1,0 +1,91 @@
+// The worker's side of the block scheduler: it asks for blocks, and reports those that are done.
+//
+// A request is a round trip to the leader. To hide it, a worker whose blocks are short asks for
+// several at once, and sends its next request while it still works. A finished block is reported
+// with a later request, as soon as its updates are on two nodes; until then the leader would assign
+// it again after a failure.
+#pragma once
+
+#include <deque>
+#include <memory>
+#include <optional>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "hemiola/cluster/calls.h"
+#include "hemiola/core/work.h"
+#include "hemiola/core/worker_port.h"
+#include "hemiola/runtime/shared_state.h"
+
+namespace hemiola::runtime {
+
+// A block that is finished, and that the leader is not known to have heard of.
+struct FinishedBlock {
+  BlockDone block;
+  uint64_t safe_point = 0;  // from SharedState::secure()
+};
+using FinishedBlocks = std::deque<FinishedBlock>;
+
+// Thread safety: belongs to one worker, in one generation.
+class BlockClient {
+ public:
+  struct Pass {
+    uint32_t number = 0;
+    std::shared_ptr<const BlockPlan> plan;
+    uint64_t seed = 0;   // of the order of the blocks
+    bool fixed = false;  // each worker always gets the same blocks
+    size_t look_ahead = 0;       // how many blocks beyond the current one the worker wants to know
+    bool always_early = false;   // sends the next request early even if blocks are long
+    bool batches = true;         // may take several short blocks at once
+    bool one_at_a_time = false;  // each block is reported before the next begins
+  };
+
+  // The time spent waiting for the leader is added to `idle`.
+  BlockClient(WorkerPort& port, SharedState& state, Duration& idle)
+      : port_(port), state_(state), idle_(idle) {}
+  // Waits for a request in flight, because the node would write its answer into this object.
+  ~BlockClient();
+
+  // `finished` must outlive the pass. The caller appends to it, and this class removes from it.
+  void open(Pass pass, FinishedBlocks& finished);
+  bool is_open(uint32_t pass) const { return finished_ && pass_.number == pass; }
+  // The next block, with an epoch of 0. Nothing: the scheduler has no more for this worker.
+  std::optional<Work> next();
+  // Sends a request without waiting for its answer.
+  void request();
+  // Adapts the size of requests to a block that took `took`, of which it computed for `busy`.
+  // merges: the node's workers share one replica.
+  void adapt(Duration took, Duration busy, bool has_examples, const Place& place, bool merges);
+  // Waits until all finished blocks are safe, and returns them for closing the pass.
+  std::vector<BlockDone> all_finished();
+
+  // The scheduler has withheld a block from this worker since the last call.
+  bool take_was_refused() { return std::exchange(was_refused_, false); }
+
+  // Blocks that workers had in hand when the generation began. They report these themselves, so
+  // whoever is assigned one of them in `held_pass` skips it.
+  std::set<uint32_t> held;
+  uint32_t held_pass = 0;
+  // On the leader: the next request makes the scheduler pause the pass for a checkpoint.
+  bool asks_for_pause = false;
+
+ private:
+  void receive();
+
+  WorkerPort& port_;
+  SharedState& state_;
+  Duration& idle_;
+  Pass pass_;
+  FinishedBlocks* finished_ = nullptr;
+  NextBlock call_;
+  bool in_flight_ = false;
+  size_t reported_ = 0;         // finished blocks in the request that is in flight
+  std::deque<uint32_t> queue_;  // assigned to this worker, and not begun
+  size_t last_answer_ = 0;      // its number of blocks; 0: the scheduler has no more
+  bool blocks_are_short_ = false;
+  uint32_t batch_ = 1;  // blocks in a request
+  bool was_refused_ = false;
+};
+
+}  // namespace hemiola::runtime

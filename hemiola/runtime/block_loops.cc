@@ -1,0 +1,435 @@
+#include "hemiola/runtime/block_loops.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <cmath>
+#include <utility>
+
+#include "hemiola/cluster/block_scheduler.h"
+#include "hemiola/core/random.h"
+#include "hemiola/runtime/run_report.h"
+
+namespace hemiola::runtime {
+namespace {
+
+constexpr size_t kMaxBlocks = size_t{1} << 24, kMaxSums = 1024;
+
+// Under "allreduce" all replicas must have the same bits. An error would show in no other result.
+void require_equal_replicas(WorkerGeneration& generation, uint32_t epoch) {
+  const auto own = generation.state->fingerprint();
+  if (!own) return;
+  std::vector<double> all(generation.place().workers());
+  all[generation.port.worker().value] = static_cast<double>(*own >> 11);
+  all = generation.sum(std::move(all));
+  const auto other = std::ranges::find_if(all, [&](double one) { return one != all[0]; });
+  if (other == all.end()) return;
+  throw Error(fmt::format("after epoch {} the replicas of workers 0 and {} differ, although this "
+                          "scheme keeps them equal: this is a defect of the program or of a machine",
+                          epoch + 1, other - all.begin()));
+}
+
+}  // namespace
+
+const char* BlockLoops::loop_name() const {
+  return kind_ == Kind::copying     ? "the end of blocks()"
+         : kind_ == Kind::zero_copy ? "the end of for_each_block()"
+                                    : "the end of evaluate()";
+}
+
+void BlockLoops::begin_generation(WorkerGeneration& generation) {
+  generation.after_step = [this, &generation](size_t n) { report_progress(generation, n); };
+  examples_before_generation_.reset();
+  if (!std::exchange(has_had_generation_, true) && !generation.node.first_pass) {
+    joined_in_pass_ = generation.log().pass();
+  }
+  if (generation.node.first_pass || generation.was_concluded) return;
+  if (kind_ != Kind::copying) in_hand_.reset();
+  if (kind_ != Kind::copying || generation.catching_up()) finished_.clear();
+  share_held_blocks(generation);
+  if (!finished_.empty()) {
+    const uint64_t point = generation.state->secure(false);
+    for (FinishedBlock& finished : finished_) finished.safe_point = point;
+  }
+  if (!in_hand_) return;
+  in_hand_->timed = false;
+  // The scheduler learns the plan from the leader's worker, which may be in a long block.
+  if (!generation.is_leader()) return;
+  open_pass(generation);
+  generation.blocks.request();
+}
+
+void BlockLoops::share_held_blocks(WorkerGeneration& generation) {
+  std::vector<double> own;
+  for (const FinishedBlock& finished : finished_) own.push_back(finished.block.block);
+  if (in_hand_) own.push_back(in_hand_->work.block);
+  // First every worker learns where its blocks end in the list of all.
+  const uint32_t self = generation.port.worker().value;
+  std::vector<double> ends(generation.place().workers());
+  std::fill(ends.begin() + self, ends.end(), static_cast<double>(own.size()));
+  ends = generation.sum(std::move(ends));
+  if (ends.back() == 0) return;
+  std::vector<double> all(static_cast<size_t>(ends.back()));
+  std::ranges::copy_backward(own, all.begin() + static_cast<ptrdiff_t>(ends[self]));
+  generation.blocks.held_pass = generation.log().pass();
+  for (const double block : generation.sum(std::move(all))) {
+    generation.blocks.held.insert(static_cast<uint32_t>(block));
+  }
+}
+
+void BlockLoops::open(Kind kind, BlockPlan plan) {
+  slot_.until_done([&](WorkerGeneration&) {
+    kind_ = kind;
+    plan_ = std::move(plan);
+  });
+  plan_hash_ = static_cast<double>(hash_of(plan_) >> 32);
+  plan_examples_ = plan_.examples();
+  files_.loop_examples = kind == Kind::evaluation ? 0 : plan_examples_;
+  own_totals_ = {};
+  trains_ = kind == Kind::zero_copy;
+  operations_.inside_blocks = true;
+}
+
+std::shared_ptr<const BlockPlan> BlockLoops::plan_for(WorkerGeneration& generation) const {
+  BlockPlan plan = plan_;
+  if (kind_ == Kind::evaluation) return std::make_shared<const BlockPlan>(std::move(plan));
+  // Replicas that keep AdaGrad's sums to themselves learn worse from the same blocks each time.
+  plan.stays = !config_.sync.averages() || config_.sync.average.rule.merges();
+  // After a failure the scheduler must not send the partitions of the surviving nodes around.
+  const TableSet& tables = generation.node.tables;
+  if (tables.rotated() && tables.homes().begun) {
+    const Partition& owners = tables.rows(TableId{0}).partition();
+    for (Key k{0}; k.value < owners.rows(); ++k.value) plan.homes.push_back(owners.owner(k).value);
+  }
+  return std::make_shared<const BlockPlan>(std::move(plan));
+}
+
+void BlockLoops::open_pass(WorkerGeneration& generation) {
+  const bool evaluates = kind_ == Kind::evaluation;
+  const bool stamps = kind_ == Kind::copying && declared_.has_stamps();
+  const bool rotates = generation.node.tables.rotated() && generation.place().nodes > 1;
+  // An evaluation belongs to the loop before it. The order of blocks does not depend on the number
+  // of the pass, so a run that is resumed with more epochs equals one that was never interrupted.
+  const uint32_t loops = position_.counters.block_loops;
+  const uint32_t loop = evaluates && loops > 0 ? loops - 1 : loops;
+  // With stamps a process that has just joined takes no blocks, which fixed shares do not allow.
+  const bool unchanged = generation.log().history().counts().changes == 0;
+  generation.blocks.open(
+      {.number = position_.pass,
+       .plan = plan_for(generation),
+       .seed = mix(mix(config_.seed, loop), 2 * loop + (evaluates ? 1 : 0)),
+       .fixed = config_.sync.strict && (!stamps || unchanged),
+       .look_ahead = evaluates ? 0U : rotates ? 2U : plan_.looks_ahead ? 1U : 0U,
+       .always_early = evaluates || rotates,
+       .batches = !evaluates && !stamps,
+       .one_at_a_time = stamps},
+      finished_);
+  pass_opened_ = generation.port.now();
+  if (evaluates) return;
+  generation.model_is_evaluated = false;
+  generation.state->begin_pass(loop);
+}
+
+// A run may be resumed in the middle of a pass with data that are cut into other blocks. Each
+// finished block has the hash of its plan, so all workers notice that.
+void BlockLoops::discard_blocks_of_other_plan(WorkerGeneration& generation) {
+  if (position_.pass != generation.log().pass()) return;
+  const auto of_this_plan = [&](const auto& done) {
+    return done.second.size() >= kFirstSumInBlock && done.second[kPlanInBlock] == plan_hash_;
+  };
+  if (std::ranges::all_of(generation.log().done(), of_this_plan)) return;
+  operations_.discard_pass(generation);
+  if (RunReport* report = generation.report()) {
+    report->events().text(
+        "the data are cut into other blocks now, so the unfinished epoch begins again, with what "
+        "it has learnt\n");
+  }
+}
+
+// A worker has one stamp in a row. It must not overwrite that of a block that may be repeated: its
+// own last block, or that of the failed process whose number it has.
+std::optional<Work> BlockLoops::ask_for_block(WorkerGeneration& generation) {
+  if (plan_.blocks.empty()) return std::nullopt;
+  if (kind_ != Kind::copying || !declared_.has_stamps()) return generation.blocks.next();
+  const bool on_leader = generation.place().self == NodeId{0};
+  if (joined_in_pass_ == position_.pass && !on_leader) return std::nullopt;
+  if (!finished_.empty()) generation.state->secure(true);
+  const auto work = generation.blocks.next();
+  // The leader's report is durable once its successor has it. A later backup on the same link
+  // confirms that.
+  if (work && on_leader) {
+    rows_.touch_own_row(generation);
+    generation.state->secure(true);
+  }
+  return work;
+}
+
+bool BlockLoops::take_block(WorkerGeneration& generation) {
+  std::optional<PassTotals> totals = operations_.recorded(generation, loop_name());
+  if (!totals && !generation.blocks.is_open(position_.pass)) {
+    if (kind_ != Kind::copying) operations_.heed_stop(generation);
+    discard_blocks_of_other_plan(generation);
+    if (kind_ != Kind::evaluation) files_.take_snapshot(generation);
+    open_pass(generation);
+  }
+  while (!totals) {
+    if (auto work = ask_for_block(generation)) {
+      work->epoch = position_.epoch ? position_.epoch->index : position_.counters.block_loops;
+      in_hand_ = {*work, generation.port.now(), generation.blocked()};
+      added_.clear();
+      stepped_in_block_ = false;
+      position_.changed = position_.changed || kind_ == Kind::zero_copy;
+      rows_.begin_block(position_.counters.blocks_before + work->block);
+      return true;
+    }
+    totals = try_to_close(generation);
+    if (totals) break;
+    operations_.heed_stop(generation);
+    files_.checkpoint_within_pass(generation);
+    open_pass(generation);
+  }
+  end_loop(*totals);
+  return false;
+}
+
+void BlockLoops::finish_block(WorkerGeneration& generation, double examples) {
+  const InHand block = *std::exchange(in_hand_, std::nullopt);
+  rows_.end_block();
+  std::vector<double> values{plan_hash_, examples};
+  values.insert(values.end(), added_.begin(), added_.end());
+  // It is in the list before anything can abort the attempt, and is not safe until secure() says.
+  finished_.push_back({{block.work.block, std::move(values)}, 0});
+  if (kind_ == Kind::evaluation) return;
+  finished_.back().safe_point = UINT64_MAX;
+  finished_.back().safe_point = generation.state->secure(false);
+  own_totals_.examples += examples;
+  own_totals_.sums = {own_totals_[0] + (added_.empty() ? 0 : added_[0])};
+  if (!block.timed) return;
+  const Duration took = generation.port.now() - block.began;
+  const Duration busy = took - (generation.blocked() - block.blocked_before);
+  const ReplicaSet* replicas = generation.node.replicas;
+  generation.blocks.adapt(took, busy, examples > 0, generation.place(),
+                          replicas && replicas->shared());
+  if (examples > 0) files_.note_cost(static_cast<double>(busy.ns) / examples);
+  if (const Checkpoints* checkpoints = generation.node.checkpoints;
+      checkpoints && generation.is_leader()) {
+    generation.blocks.asks_for_pause = checkpoints->is_overdue(
+        generation.job_seconds(), (generation.port.now() - pass_opened_).seconds());
+  }
+}
+
+std::optional<PassTotals> BlockLoops::try_to_close(WorkerGeneration& generation) {
+  SharedState& state = *generation.state;
+  if (kind_ == Kind::copying) {
+    trains_ = operations_.synchronise(generation, loop_name()) || trains_;
+  } else if (kind_ == Kind::zero_copy) {
+    rows_.take_changes(generation);
+    state.end_pass();
+    position_.changed = position_.stepped = false;
+    // So the model that is evaluated last is the one that is saved, whichever node fails between.
+    const auto& epoch = position_.epoch;
+    if (epoch && epoch->index + 1 == epoch->count) state.gather();
+    require_equal_replicas(generation, epoch ? epoch->index : 0);
+  }
+  const ReplicaSet* replicas = generation.node.replicas;
+  const auto spread = replicas && !replicas->shared() ? state.spread() : SharedState::Spread{};
+  auto totals = operations_.close(generation, loop_name(),
+                                  {trains_ ? 1.0 : 0.0, spread.distance2, spread.mean2},
+                                  generation.blocks.all_finished());
+  finished_.clear();
+  if (totals && kind_ == Kind::evaluation) generation.model_is_evaluated = true;
+  return totals;
+}
+
+void BlockLoops::end_loop(const PassTotals& totals) {
+  operations_.inside_blocks = false;
+  position_.after_zero_copy = kind_ != Kind::copying;
+  files_.loop_examples = 0;
+  finished_.clear();
+  std::vector<double> blocks = totals.blocks;
+  blocks.resize(std::max(blocks.size(), kFirstSumInBlock));
+  totals_ = {blocks[kExamplesInBlock], {blocks.begin() + kFirstSumInBlock, blocks.end()}};
+  if (kind_ == Kind::evaluation) return;
+  ++position_.counters.block_loops;
+  position_.counters.blocks_before += plan_.blocks.size();
+  if (totals.reduced[0] == 0 || !position_.epoch) return;
+  EpochRecord& record = position_.records.back();
+  record.samples += static_cast<uint64_t>(totals_.examples);
+  record.seconds = totals.ended - position_.epoch->began;
+  record.elapsed = totals.ended;
+  if (config_.sync.averages() && !config_.sync.average.rule.merges()) {
+    // Both are sums over the workers: of distances to the mean, and of the mean's squared length.
+    record.spread = std::sqrt(totals.reduced[1] / std::max(totals.reduced[2], 1e-30));
+  }
+}
+
+void BlockLoops::open_examples(size_t count, size_t size) {
+  const std::string arguments = fmt::format(" of {} examples in blocks of {}", count, size);
+  if (size == 0 || size > UINT32_MAX || count / size >= kMaxBlocks) {
+    throw Error(fmt::format("blocks(){}: a block has 1 to {} examples, and a loop fewer than {} "
+                            "blocks",
+                            arguments, UINT32_MAX, kMaxBlocks));
+  }
+  operations_.run({"blocks()", arguments});
+  example_count_ = count;
+  block_size_ = size;
+  BlockPlan plan;
+  for (size_t first = 0; first < count; first += size) {
+    plan.blocks.push_back({static_cast<uint32_t>(std::min(size, count - first))});
+  }
+  open(Kind::copying, std::move(plan));
+}
+
+std::optional<Examples> BlockLoops::next_examples() {
+  if (in_hand_ && !stepped_in_block_) step(0);
+  slot_.until_done([&](WorkerGeneration& generation) {
+    rows_.push_edits(generation);
+    if (in_hand_) finish_block(generation, plan_.blocks[in_hand_->work.block].examples);
+    take_block(generation);
+  });
+  slot_.until_done([&](WorkerGeneration& generation) { rows_.show_replicas(generation); });
+  if (!in_hand_) return std::nullopt;
+  const size_t first = in_hand_->work.block * block_size_;
+  return Examples(first, std::min(example_count_, first + block_size_));
+}
+
+void BlockLoops::for_each_block(const BlockPlan& plan, const std::function<void(Block&)>& body) {
+  operations_.require_outside_blocks("for_each_block()");
+  // The first time round, check that all workers have come here with the same plan. Otherwise they
+  // would wait for each other in different places.
+  if (!position_.epoch || position_.epoch->index == 0) {
+    operations_.run({"for_each_block()", fmt::format(" with plan {:08x}", hash_of(plan) >> 32)});
+  }
+  open(Kind::zero_copy, plan);
+  slot_.until_done([&](WorkerGeneration& generation) {
+    while (take_block(generation)) {
+      rows_.show_replicas(generation);
+      const Work& work = in_hand_->work;
+      Block block(*this, generation.state->training(), work, plan_.blocks[work.block].examples);
+      body(block);
+      rows_.push_edits(generation);
+      finish_block(generation, block.examples_);
+    }
+  });
+  slot_.until_done([&](WorkerGeneration& generation) { rows_.show_replicas(generation); });
+}
+
+PartitionRows BlockLoops::partition(const Block& block, TableId table) {
+  const DeclaredTable& declared = declared_.table(table);
+  const auto& ranges = declared.details.partitions;
+  const auto& first_ranges = declared_.table(TableId{0}).details.partitions;
+  const auto partition_of = [&](uint32_t index) {
+    const BlockSpec& spec = plan_.blocks[index];
+    return Key{table.value == 0 ? spec.row_group : spec.column_group - first_ranges[0].count};
+  };
+  if (ranges.size() != 1 || first_ranges.size() != 1 ||
+      partition_of(block.index()).value >= ranges[0].count) {
+    throw Error(fmt::format("partition() of `{}` needs a plan that grid() has made for that table",
+                            declared.spec.name));
+  }
+  const Key partition = partition_of(block.index());
+  const uint32_t count = ranges[0].count;
+  Parameters& parameters = block.parameters();
+  PartitionRows rows;
+  if (declared_.rotates()) {
+    const Key later = partition_of(block.work().last_known.value_or(block.index()));
+    parameters.prefetch(table, std::array{partition, later}, 0, 1);
+    parameters.rows(table, {&partition, 1}, Access::write, {&rows.base_, 1});
+    rows.stride_ = declared.spec.row_length;
+  } else if (const auto direct = parameters.direct(table)) {
+    rows.base_ = direct->base + partition.value * direct->stride;
+    rows.stride_ = count * direct->stride;
+  } else {
+    std::vector<Key> keys(ranges[0].rows_in(partition.value));
+    for (uint32_t i = 0; i < keys.size(); ++i) keys[i] = Key{i * count + partition.value};
+    rows.scattered_.resize(keys.size());
+    parameters.rows(table, keys, Access::write, rows.scattered_);
+  }
+  return rows;
+}
+
+void BlockLoops::evaluate_parts(WorkerGeneration& generation, const Evaluation& evaluation) {
+  const auto evaluate_part = [&](uint32_t part) {
+    const Instant start = generation.port.now();
+    const Duration blocked = generation.blocked();
+    added_.assign(evaluation.sums, 0);
+    evaluation.evaluate(part, generation.state->evaluation(), added_);
+    generation.evaluating =
+        generation.evaluating + (generation.port.now() - start) - (generation.blocked() - blocked);
+    in_hand_ = {Work{.block = part}};
+    finish_block(generation, 1);
+  };
+  // Parts go where their partitions are, unless some may have been done in an earlier generation.
+  const bool rotates = generation.node.tables.rotated() && generation.place().nodes > 1;
+  if (rotates && evaluation.partition_of && generation.closed_last_pass && !generation.stopping()) {
+    open_pass(generation);
+    for (const uint32_t part : local_parts(generation, evaluation)) evaluate_part(part);
+    return end_loop(*try_to_close(generation));
+  }
+  while (take_block(generation)) evaluate_part(in_hand_->work.block);
+}
+
+std::vector<Metric> BlockLoops::evaluate(const Evaluation& evaluation) {
+  operations_.require_quiet_tables("evaluate()");
+  BlockPlan plan;
+  plan.blocks.assign(evaluation.parts, BlockSpec{.examples = 1});
+  open(Kind::evaluation, std::move(plan));
+  const Totals of_training = totals_;
+  slot_.until_done([&](WorkerGeneration& generation) { evaluate_parts(generation, evaluation); });
+  std::vector<double> sums = std::exchange(totals_, of_training).sums;
+  sums.resize(evaluation.sums);
+  return evaluation.metrics(sums);
+}
+
+void BlockLoops::add(double value, size_t which) {
+  if (!in_hand_) throw Error("add() is for a loop over blocks; outside of one use sum()");
+  if (which >= kMaxSums) {
+    throw Error(fmt::format("add() has {} sums, and no number {}; use a table", kMaxSums, which));
+  }
+  if (which >= added_.size()) added_.resize(which + 1);
+  added_[which] += value;
+}
+
+void BlockLoops::step(size_t examples) {
+  stepped_in_block_ = true;
+  if (examples == 0) examples = in_hand_ ? plan_.blocks[in_hand_->work.block].examples : 1;
+  bool begun = false;  // clocks and rounds start anew in a generation, so a step is not repeated
+  slot_.until_done([&](WorkerGeneration& generation) {
+    rows_.take_changes_for_step(generation);
+    if (!std::exchange(begun, true) && !generation.catching_up()) {
+      position_.stepped = true;
+      generation.state->training().step(examples);
+    }
+    rows_.show_replicas(generation);
+  });
+}
+
+// An estimate from this node's own examples, which needs no message.
+void BlockLoops::report_progress(WorkerGeneration& generation, size_t examples) {
+  const uint64_t done =
+      generation.node.examples_done.fetch_add(examples, std::memory_order_relaxed) + examples;
+  RunReport* report = generation.report();
+  if (!report) return;
+  const auto per_epoch = static_cast<double>(std::max<uint64_t>(plan_examples_, 1));
+  const uint32_t epoch = position_.epoch ? position_.epoch->index : 0;
+  if (!examples_before_generation_) {
+    examples_before_generation_ = epoch * per_epoch + examples_done_in(generation.log());
+  }
+  if (!report->events().wants_progress()) return;
+  LiveState live;
+  live.nodes = generation.place().nodes;
+  const double in_generation = static_cast<double>(done) * live.nodes;
+  const double in_job = *examples_before_generation_ + in_generation;
+  live.epoch = epoch + 1;
+  if (position_.epoch && !declared_.description().stops_early) live.epochs = position_.epoch->count;
+  live.epoch_share = std::clamp(in_job / per_epoch - epoch, 0.0, 1.0);
+  const double seconds = generation.seconds_since_begin();
+  live.samples_per_second = seconds > 0 ? in_generation / seconds : 0;
+  const double left = per_epoch * live.epochs - in_job;
+  if (live.samples_per_second > 0 && left > 0) live.seconds_left = left / live.samples_per_second;
+  if (own_totals_.examples > 0) live.loss = own_totals_[0] / own_totals_.examples;
+  live.staleness = WorkerStats{generation.state->stats()}.total().staleness.mean();
+  report->progress(live);
+}
+
+}  // namespace hemiola::runtime

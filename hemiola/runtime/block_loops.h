@@ -1,0 +1,106 @@
+// The loops over blocks: blocks(), for_each_block() and evaluate(). Each is one pass of the
+// progress log, which ends when every block of its plan is done.
+//
+// The two levels differ in what a change of the membership does to them. for_each_block() is one
+// long attempt, so it is aborted, and the scheduler assigns all unreported blocks again. The body of
+// blocks() runs between attempts and cannot be aborted. So at the start of a generation the workers
+// tell each other which blocks they still hold, and nobody does those a second time.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "hemiola/block.h"
+#include "hemiola/runtime/operations.h"
+
+namespace hemiola::runtime {
+
+// Thread safety: belongs to the program's side of one worker, except for begin_generation(). What
+// both sides use changes only within attempts.
+class BlockLoops {
+ public:
+  BlockLoops(const EngineConfig& config, const Declarations& declared, WorkerSlot& slot,
+             ProgramPosition& position, RowCopies& rows, Operations& operations, RunFiles& files)
+      : config_(config),
+        declared_(declared),
+        slot_(slot),
+        position_(position),
+        rows_(rows),
+        operations_(operations),
+        files_(files) {}
+
+  // All workers of the job call it before their programs get the generation.
+  void begin_generation(WorkerGeneration& generation);
+
+  // The copying level. next_examples() ends the block in hand, and returns nothing at the end.
+  void open_examples(size_t count, size_t size);
+  std::optional<Examples> next_examples();
+
+  // The zero-copy level.
+  void for_each_block(const BlockPlan& plan, const std::function<void(Block&)>& body);
+  PartitionRows partition(const Block& block, TableId table);
+  std::vector<Metric> evaluate(const Evaluation& evaluation);
+
+  void add(double value, size_t which);
+  void step(size_t examples);
+  const Totals& totals() const { return totals_; }
+
+ private:
+  enum class Kind : uint8_t { copying, zero_copy, evaluation };
+
+  // The block that the program is working on.
+  struct InHand {
+    Work work;
+    Instant began;
+    Duration blocked_before;
+    bool timed = true;  // false: it began in an earlier generation
+  };
+
+  void open(Kind kind, BlockPlan plan);
+  void open_pass(WorkerGeneration& generation);
+  std::shared_ptr<const BlockPlan> plan_for(WorkerGeneration& generation) const;
+  void discard_blocks_of_other_plan(WorkerGeneration& generation);
+  // Returns false, with the loop ended, when all blocks are done.
+  bool take_block(WorkerGeneration& generation);
+  std::optional<Work> ask_for_block(WorkerGeneration& generation);
+  void finish_block(WorkerGeneration& generation, double examples);
+  std::optional<PassTotals> try_to_close(WorkerGeneration& generation);
+  void end_loop(const PassTotals& totals);
+  void share_held_blocks(WorkerGeneration& generation);
+  void report_progress(WorkerGeneration& generation, size_t examples);
+  void evaluate_parts(WorkerGeneration& generation, const Evaluation& evaluation);
+  const char* loop_name() const;
+
+  const EngineConfig& config_;
+  const Declarations& declared_;
+  WorkerSlot& slot_;
+  ProgramPosition& position_;
+  RowCopies& rows_;
+  Operations& operations_;
+  RunFiles& files_;
+
+  // The current or last loop.
+  Kind kind_ = Kind::copying;
+  BlockPlan plan_;
+  double plan_hash_ = 0;
+  uint64_t plan_examples_ = 0;
+  size_t example_count_ = 0, block_size_ = 0;  // the arguments of blocks()
+  std::optional<InHand> in_hand_;
+  bool stepped_in_block_ = false;
+  std::vector<double> added_;  // in the block in hand
+  FinishedBlocks finished_;
+  bool trains_ = false;  // some worker has changed a row in this loop
+  Instant pass_opened_;
+  Totals own_totals_;  // of this worker's blocks, for the progress display
+  Totals totals_;
+
+  // The pass that the job was in when this process joined it; nothing if it was there at the start.
+  std::optional<uint32_t> joined_in_pass_;
+  bool has_had_generation_ = false;
+  // The examples that the job had done when the generation began, for the progress display.
+  std::optional<double> examples_before_generation_;
+};
+
+}  // namespace hemiola::runtime

@@ -1,0 +1,235 @@
+#include "hemiola/runtime/declarations.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <fstream>
+#include <utility>
+
+#include "hemiola/average/graphs/topology.h"
+#include "hemiola/core/hash.h"
+#include "hemiola/core/random.h"
+#include "hemiola/runtime/memory_limit.h"
+
+namespace hemiola::runtime {
+namespace {
+
+constexpr uint64_t kMaxRows = UINT32_MAX - 1, kMaxRowLength = 1 << 24;
+// Rounds of "merge" in an epoch. With fewer the nodes learn worse.
+constexpr uint64_t kMinMergeRounds = 8, kMaxMergeRounds = 1 << 16;
+
+std::string initial_values_text(const DeclaredTable& table) {
+  const Initialiser& init = table.spec.init;
+  if (const auto& values = table.initial_values) {
+    return fmt::format("values with hash {}", hash_bytes(std::as_bytes(std::span(*values))) >> 32);
+  }
+  if (init.kind == Initialiser::Kind::normal) return fmt::format("normal({})", init.b);
+  if (init.kind == Initialiser::Kind::uniform) return fmt::format("uniform({}, {})", init.a, init.b);
+  return fmt::format("{}", init.a);
+}
+
+template <class T>
+void require_known_tables(const char* key, const std::map<std::string, T>& by_table,
+                          const Declarations& declared) {
+  for (const auto& [name, value] : by_table) {
+    std::string known;
+    bool found = false;
+    for (const DeclaredTable& table : declared.tables()) {
+      found = found || table.spec.name == name;
+      known += fmt::format("{}`{}`", known.empty() ? "" : ", ", table.spec.name);
+    }
+    if (found) continue;
+    throw Error(fmt::format("`{}` names `{}`, but the tables of model {} are: {}", key, name,
+                            declared.description().kind, known));
+  }
+}
+
+// The edges of a topology that a file describes.
+std::vector<Edge> edges_of_topology(const std::string& topology) {
+  const std::string path = topology.empty() ? "" : parse_topology(topology).path;
+  if (path.empty()) return {};
+  std::ifstream file(path);
+  if (!file) throw Error(fmt::format("cannot read {}, which sync.topology names", path));
+  const std::string text{std::istreambuf_iterator<char>(file), {}};
+  return parse_edges(text, path);
+}
+
+void require_exact_scheme(const std::string& name, const SyncOptions& sync) {
+  if (sync.averages() || sync.coding.lossy() || sync.updates != SyncOptions::Updates::exact) {
+    throw Error(fmt::format(
+        "`{}` is exact, so it needs a scheme that adds (shared, bsp, ssp, essp, async), and "
+        "neither sync.compress nor sync.updates=lockfree",
+        name));
+  }
+  if (!sync.placement_of(name).adapts()) return;
+  throw Error(fmt::format("`{0}` is exact, so its rows must not move: set sync.placements.{0}=static",
+                          name));
+}
+
+}  // namespace
+
+void Declarations::require_open(const std::string& what) const {
+  if (!closed_) return;
+  throw Error(what + " is declared too late: make all declarations before any other call of Run");
+}
+
+TableId Declarations::add_table(const std::string& name, const TableShape& shape) {
+  const uint64_t length = shape.dim + shape.state_dim;
+  if (shape.rows - 1 >= kMaxRows || shape.dim == 0 || length > kMaxRowLength ||
+      shape.dim > length) {
+    throw Error(fmt::format("`{}` has {} rows of {} floats, but may have 1 to {} rows of 1 to {}",
+                            name, shape.rows, length, kMaxRows, kMaxRowLength));
+  }
+  const auto& given = shape.init.values;
+  if (given && given->size() != shape.rows * shape.dim) {
+    throw Error(fmt::format("`{}` has {} rows of {} floats, but {} initial values", name,
+                            shape.rows, shape.dim, given->size()));
+  }
+  if (shape.exact) require_exact_scheme(name, config_.sync);
+  const uint32_t stamps =
+      shape.exact && config_.survives() ? 2 * config_.most_nodes() * config_.cluster.workers : 0;
+  const auto rows = static_cast<uint32_t>(shape.rows);
+  DeclaredTable table{.spec = {name, rows, static_cast<uint32_t>(length) + stamps,
+                               static_cast<uint32_t>(shape.dim), shape.init.rule},
+                      .length = static_cast<uint32_t>(length),
+                      .exact = shape.exact,
+                      .initial_values = given};
+  table.spec.init.seed = mix(config_.seed, tables_.size());
+  if (given) table.spec.init.given = given->data();
+  if (shape.partitions > 0) table.details.partitions = {{name, 0, rows, shape.partitions}};
+  return add(std::move(table));
+}
+
+TableId Declarations::add_table(TableSpec spec, TableDetails details) {
+  const uint32_t length = spec.row_length;
+  return add({std::move(spec), std::move(details), length});
+}
+
+TableId Declarations::add(DeclaredTable table) {
+  const TableSpec& spec = table.spec;
+  require_open("`" + spec.name + "`");
+  // The name becomes a part of file names.
+  if (spec.name.empty() || spec.name[0] == '.' || spec.name.find('/') != std::string::npos) {
+    throw Error(fmt::format("`{}` cannot name a table: it must be a file name without a slash or a "
+                            "leading dot",
+                            spec.name));
+  }
+  for (const DeclaredTable& other : tables_) {
+    if (other.spec.name == spec.name) throw Error(fmt::format("`{}` is declared twice", spec.name));
+  }
+  text_ += fmt::format("table {} = {}, {} rows of {} from {}{}", tables_.size() + 1, spec.name,
+                       spec.rows, table.length, initial_values_text(table),
+                       table.exact ? ", exact" : "");
+  for (const RowPartitions& range : table.details.partitions) {
+    if (range.count == 0 || range.count > range.rows) {
+      throw Error(fmt::format("`{}` has {} rows, so it can have 1 to {} partitions, not {}",
+                              range.name, range.rows, range.rows, range.count));
+    }
+    text_ += fmt::format(", {} partitions", range.count);
+  }
+  text_ += "\n";
+  tables_.push_back(std::move(table));
+  return TableId{static_cast<uint32_t>(tables_.size() - 1)};
+}
+
+uint32_t Declarations::add_sampler(SamplerSpec spec) {
+  require_open("a sampler");
+  samplers_.push_back(std::move(spec));
+  return static_cast<uint32_t>(samplers_.size() - 1);
+}
+
+void Declarations::add_hook(DeclaredHook hook) {
+  require_open("a hook");
+  hooks_.push_back(std::move(hook));
+}
+
+void Declarations::describe(Description description) {
+  require_open("the description");
+  description_ = std::move(description);
+}
+
+void Declarations::close() {
+  // Clocks and barriers belong to the tables, so there must be one.
+  if (tables_.empty()) add_table("none", {.rows = 1});
+  closed_ = true;
+}
+
+std::vector<TableSpec> Declarations::specs() const {
+  std::vector<TableSpec> all;
+  for (const DeclaredTable& table : tables_) all.push_back(table.spec);
+  return all;
+}
+
+JobData Declarations::job_data() const {
+  JobData data{{}, description_.data_digest};
+  for (const DeclaredTable& table : tables_) {
+    data.tables.push_back({table.spec, table.details.kinds, table.details.names});
+  }
+  return data;
+}
+
+bool Declarations::has_stamps() const {
+  return std::ranges::any_of(tables_, [](auto& t) { return t.length < t.spec.row_length; });
+}
+
+bool Declarations::rotates() const {
+  return config_.cluster.nodes > 1 && !config_.sync.averages() && config_.sync.rotates() &&
+         std::ranges::any_of(tables_, [](auto& t) { return !t.details.partitions.empty(); });
+}
+
+std::vector<TableOptions> Declarations::table_options() const {
+  const SyncOptions& sync = config_.sync;
+  require_known_tables("sync.tables", sync.tables, *this);
+  require_known_tables("sync.placements", sync.placements, *this);
+  // With more nodes another one wants a row sooner. Two nodes send 1.05 kB for a triple of WN18
+  // with a hysteresis of 3, and 0.98 kB with 0; 16 nodes send a fourth of the bytes with 3.
+  const auto hysteresis = static_cast<uint8_t>(std::min(config_.cluster.nodes / 4, 3u));
+  std::vector<TableOptions> all;
+  for (const DeclaredTable& table : tables_) {
+    TableOptions options;
+    options.spec = table.spec;
+    options.staleness = sync.staleness_of(table.spec.name);
+    options.placement = sync.placement_of(table.spec.name);
+    options.migration_hysteresis = hysteresis;
+    options.exact = sync.updates == SyncOptions::Updates::exact;
+    options.coding = sync.coding;
+    const bool partitioned = !table.details.partitions.empty();
+    if (!partitioned && options.placement.rotates() && config_.cluster.nodes > 1) {
+      throw Error(fmt::format("under the scheme \"rotate\" every table needs partitions, but `{}` "
+                              "has none; give it some, or choose another scheme such as ssp(3)",
+                              table.spec.name));
+    }
+    if (!rotates() || !partitioned) {
+      all.push_back(std::move(options));
+      continue;
+    }
+    for (TableOptions& part : in_partitions(options, table.details.partitions)) {
+      all.push_back(std::move(part));
+    }
+  }
+  return all;
+}
+
+std::unique_ptr<ReplicaSet> Declarations::make_replicas(const Place& place) const {
+  if (!config_.sync.averages()) return nullptr;
+  check_memory(config_, specs(), memory_of_machine());
+  AverageOptions options = config_.sync.average;
+  options.edges = edges_of_topology(options.topology);
+  options.seed = config_.seed;
+  if (options.rule.merges()) {
+    if (description_.examples == 0) {
+      throw Error(
+          "the scheme \"merge\" must know how many examples an epoch has; call "
+          "run.describe({.examples = ...}), or choose local(8)");
+    }
+    const uint64_t examples = description_.examples / place.nodes;
+    options.merge = description_.merge;
+    const uint64_t cheap = options.merge.examples > 0 ? examples / options.merge.examples : 0;
+    options.merge_rounds =
+        static_cast<uint32_t>(std::clamp(cheap, kMinMergeRounds, kMaxMergeRounds));
+    options.merge_after = examples / options.merge_rounds + 1;
+  }
+  return std::make_unique<ReplicaSet>(specs(), place, options);
+}
+
+}  // namespace hemiola::runtime

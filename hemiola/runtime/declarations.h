@@ -1,0 +1,80 @@
+// What a program declares before it starts: its tables, samplers and hooks, and a description of
+// its model. A node builds its state machines from the declarations of its first worker.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "hemiola/average/replicas/replica.h"
+#include "hemiola/config/engine_config.h"
+#include "hemiola/core/distribution.h"
+#include "hemiola/description.h"
+#include "hemiola/table/rows/options.h"
+
+namespace hemiola::runtime {
+
+struct DeclaredTable {
+  TableSpec spec;
+  TableDetails details = {};
+  // The floats of a row that the program sees. The rest of spec.row_length are the stamps of an
+  // exact table (row_copies.h).
+  uint32_t length = 0;
+  bool exact = false;
+  std::shared_ptr<const std::vector<float>> initial_values = {};  // spec.init may point into them
+};
+
+struct DeclaredHook {
+  Hook::When when{};
+  uint32_t rounds = 0;
+  std::function<void(const Hook&, Parameters&)> action;
+};
+
+class Declarations {
+ public:
+  // `config` must outlive this.
+  explicit Declarations(const EngineConfig& config) : config_(config) {}
+
+  // These throw Error for an impossible declaration, and after close().
+  TableId add_table(const std::string& name, const TableShape& shape);
+  TableId add_table(TableSpec spec, TableDetails details);
+  uint32_t add_sampler(SamplerSpec spec);
+  void add_hook(DeclaredHook hook);
+  void describe(Description description);
+  void require_open(const std::string& what) const;
+  // The program has made its first call that needs the job.
+  void close();
+
+  const std::vector<DeclaredTable>& tables() const { return tables_; }
+  const DeclaredTable& table(TableId id) const { return tables_[id.value]; }
+  const std::vector<SamplerSpec>& samplers() const { return samplers_; }
+  const std::vector<DeclaredHook>& hooks() const { return hooks_; }
+  const Description& description() const { return description_; }
+  // What all workers must agree on, as lines "key = value".
+  const std::string& text() const { return text_; }
+
+  std::vector<TableSpec> specs() const;
+  JobData job_data() const;  // for checkpoints and the saved model
+  bool has_stamps() const;
+  // Whether the engine stores whole partitions as its rows, so that they can move between nodes.
+  bool rotates() const;
+
+  // The options of the node's tables. Throws Error if a setting names a table that does not exist.
+  std::vector<TableOptions> table_options() const;
+  // The node's replicas; nullptr if the scheme keeps rows in tables.
+  std::unique_ptr<ReplicaSet> make_replicas(const Place& place) const;
+
+ private:
+  TableId add(DeclaredTable table);
+
+  const EngineConfig& config_;
+  std::vector<DeclaredTable> tables_;
+  std::vector<SamplerSpec> samplers_;
+  std::vector<DeclaredHook> hooks_;
+  Description description_;
+  std::string text_;
+  bool closed_ = false;
+};
+
+}  // namespace hemiola::runtime

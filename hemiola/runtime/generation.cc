@@ -1,0 +1,145 @@
+#include "hemiola/runtime/generation.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace hemiola::runtime {
+
+WorkerGeneration::WorkerGeneration(WorkerPort& worker_port, NodeGeneration& its_node,
+                                   const Declarations& declared, const ProgramPosition& position)
+    : port(worker_port),
+      node(its_node),
+      state(make_shared_state(node.tables, node.replicas, declared, port, node.cost,
+                              [this](size_t examples) { after_step(examples); })),
+      blocks(port, *state, idle),
+      position_(position),
+      began_(port.now()) {}
+
+void WorkerGeneration::begin() {
+  port.call(begin_);
+  require_same_start();
+  was_concluded = !node.first_pass && learn_whether_concluded();
+  if (was_concluded) return;
+  state->barrier();
+  state->run_hooks(Hook::When::start);
+  // Nobody may take a step while others still count as being at rest.
+  if (node.replicas) sum({});
+}
+
+// Processes that were started by hand each look for the newest checkpoint, and may find different
+// ones.
+void WorkerGeneration::require_same_start() const {
+  if (!node.first_pass || *node.first_pass == log().pass()) return;
+  throw Error(fmt::format(
+      "not all nodes resume from the same checkpoint: this one is at the end of epoch {}, another "
+      "at that of epoch {}; start all with --resume or all without, and let all see the same "
+      "folder",
+      node.first_epoch, records_in(log()).size()));
+}
+
+bool WorkerGeneration::learn_whether_concluded() {
+  const auto knows = [&](Concluded how) {
+    return is_first_of_node() && node.concluded == how ? 1.0 : 0.0;
+  };
+  const auto sums = sum({knows(Concluded::early), knows(Concluded::whole)});
+  if (sums[0] + sums[1] == 0) return false;
+  if (is_first_of_node()) node.concluded = sums[1] > 0 ? Concluded::whole : Concluded::early;
+  return true;
+}
+
+std::pair<ProgressLog, Duration> WorkerGeneration::current_log() {
+  Begin now;
+  port.call(now);
+  return {std::move(now.log), now.elapsed};
+}
+
+std::vector<double> WorkerGeneration::sum(std::vector<double> values) {
+  reduce_.values = std::move(values);
+  const Instant start = port.now();
+  static_cast<Call&>(reduce_).done.store(0, std::memory_order_relaxed);
+  port.call(reduce_);
+  idle = idle + (port.now() - start);
+  ++reduce_.round;
+  return std::move(reduce_.values);
+}
+
+std::optional<PassTotals> WorkerGeneration::close_pass(std::vector<double> values,
+                                                       std::vector<BlockDone> done) {
+  reduce_.closes = position_.pass;
+  reduce_.done = std::move(done);
+  reduce_.cut = blocks.take_was_refused();
+  if (is_leader()) reduce_.restart_points = position_.unsent_restart_points;
+  sum(std::move(values));
+  reduce_.cut = false;
+  reduce_.done.clear();
+  reduce_.restart_points.clear();
+  closed_last_pass = std::exchange(reduce_.closes, std::nullopt).has_value();
+  return closed_last_pass ? std::optional(std::move(reduce_.totals)) : std::nullopt;
+}
+
+WorkerTotals WorkerGeneration::spent() {
+  // Under averages: the time spent waiting for others at the ends of passes.
+  const Duration at_rest = node.replicas ? state->waited() - state->averaged() : Duration{};
+  WorkerTotals own;
+  own.tables.tables = state->stats();
+  own.time.compute =
+      std::max(0.0, seconds_since_begin() - (idle + evaluating + blocked()).seconds());
+  own.time.evaluate = evaluating.seconds();
+  own.time.average = state->averaged().seconds();
+  own.time.idle = (idle + state->stalled() + at_rest).seconds();
+  own.delays = state->delays();
+  own.rounds = state->rounds();
+  return own;
+}
+
+RunTotals totals_of_all_workers(WorkerGeneration& generation) {
+  TableSet& tables = generation.node.tables;
+  WorkerTotals spent = generation.spent();
+  NodeCounters node;
+  if (generation.is_first_of_node()) {
+    for (uint32_t t = 0; t < spent.tables.tables.size(); ++t) {
+      spent.tables.tables[t].moved_rows = tables.moves(TableId{t}).moved;
+    }
+    if (generation.node.counters) node = generation.node.counters();
+  }
+  spent.add_earlier(generation.earlier());
+
+  std::vector<double> own = {spent.time.compute,
+                             spent.time.evaluate,
+                             spent.time.idle,
+                             spent.time.average,
+                             static_cast<double>(node.bytes_sent),
+                             static_cast<double>(node.messages),
+                             node.cpu_seconds};
+  const size_t delays_at = own.size();
+  const auto delays = spent.delays.pack();
+  own.insert(own.end(), delays.begin(), delays.end());
+  const size_t tables_at = own.size();
+  const StatsSum packing(tables.size(), tables.place().nodes, tables.place().workers());
+  const auto packed = packing.pack(spent.tables, generation.port.worker());
+  own.insert(own.end(), packed.begin(), packed.end());
+  const auto sums = generation.sum(std::move(own));
+
+  RunTotals totals;
+  totals.time.compute = sums[0];
+  totals.time.evaluate = sums[1];
+  totals.time.idle = sums[2];
+  totals.time.average = sums[3];
+  totals.bytes_sent = static_cast<uint64_t>(sums[4]);
+  totals.messages = static_cast<uint64_t>(sums[5]);
+  totals.cpu_seconds = sums[6];
+  totals.rounds = std::move(spent.rounds);
+  totals.delays = DelayHistogram::unpack(std::span(sums).subspan(delays_at, delays.size()));
+  totals.tables = packing.unpack(std::span(sums).subspan(tables_at));
+  const TableStats all = totals.tables.total();
+  if (tables.in_model() < tables.size()) totals.tables.tables = {all};
+  totals.time.wait_rows = all.wait_rows.seconds();
+  totals.time.wait_clock = all.wait_clock.seconds();
+  totals.history = generation.log().history().counts();
+  totals.membership_changes = totals.history.changes;
+  return totals;
+}
+
+}  // namespace hemiola::runtime

@@ -1,0 +1,128 @@
+// What a node and its workers have during one generation, the time between two changes of the
+// membership.
+//
+// The protocols have no code for missing nodes. Instead, a change of the membership aborts every
+// pending call with JobEnded and replaces the node's tables and state machines. Everything that
+// points into them is collected here, and is built anew for the next generation. What must outlive
+// a generation is in ProgramPosition.
+#pragma once
+
+#include <atomic>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "hemiola/cluster/calls.h"
+#include "hemiola/report/summary.h"
+#include "hemiola/runtime/block_client.h"
+#include "hemiola/runtime/program_position.h"
+#include "hemiola/runtime/shared_state.h"
+#include "hemiola/storage/checkpoint.h"
+
+namespace hemiola {
+class ModelSaver;
+}
+
+namespace hemiola::runtime {
+
+class RunReport;
+
+// Whether the run's results are on disk, and if so whether it had done all its work.
+enum class Concluded : uint8_t { not_yet, early, whole };
+
+// A node's measurements outside of its workers. The summary has their sum over all nodes.
+struct NodeCounters {
+  uint64_t bytes_sent = 0;
+  uint64_t messages = 0;
+  double cpu_seconds = 0;
+};
+
+// What the workers of a node share.
+struct NodeGeneration {
+  TableSet& tables;
+  ReplicaSet* replicas = nullptr;  // if set, these are trained, and the tables only get the result
+  StepCost cost = {};
+  std::function<NodeCounters()> counters = {};
+  RunReport* report = nullptr;         // only on the leader
+  ModelSaver* saver = nullptr;         // set on all nodes or on none
+  Checkpoints* checkpoints = nullptr;  // set on all nodes or on none
+
+  // Set until the job has begun: this node's tables are those of the start of this pass.
+  std::optional<uint32_t> first_pass = {};
+  uint32_t first_epoch = 0;                  // the same as a number of complete epochs
+  Concluded concluded = Concluded::not_yet;  // written by the node's first worker
+  std::vector<WorkerTotals> earlier = {};    // by local worker: the totals of earlier generations
+  std::atomic<uint64_t> examples_done{0};    // by this node's workers
+};
+
+// One worker's connection to the job. Thread safety: belongs to whoever holds its WorkerSlot.
+class WorkerGeneration {
+ public:
+  WorkerGeneration(WorkerPort& worker_port, NodeGeneration& its_node, const Declarations& declared,
+                   const ProgramPosition& position);
+
+  // Fetches the job's progress log and meets all other workers.
+  void begin();
+
+  const Place& place() const { return node.tables.place(); }
+  bool is_leader() const { return port.worker().value == 0; }
+  bool is_first_of_node() const { return port.worker() == place().first_worker(); }
+  RunReport* report() const { return is_leader() ? node.report : nullptr; }
+  // The job has already completed the collective operation that this worker will call next.
+  bool catching_up() const { return position_.pass < log().pass(); }
+  // The log as it was when the generation began.
+  const ProgressLog& log() const { return begin_.log; }
+  // On the leader: the log as it is now, and for how long the job has run.
+  std::pair<ProgressLog, Duration> current_log();
+  double job_seconds() { return begin_.elapsed.seconds() + (port.now() - began_).seconds(); }
+
+  // The sum over all workers, which is not recorded: a new generation knows nothing of it.
+  std::vector<double> sum(std::vector<double> values);
+  bool any(bool own) { return sum({own ? 1.0 : 0.0})[0] > 0; }
+  Checkpoints::Sum sum_function() {
+    return [this](std::vector<double> values) { return sum(std::move(values)); };
+  }
+  // A sum that also closes the current pass and records its result in the progress log. Returns
+  // nothing if the pass stays open, because the scheduler has withheld blocks to pause or to stop.
+  std::optional<PassTotals> close_pass(std::vector<double> values, std::vector<BlockDone> done);
+  // The job was asked to stop. All workers learn this from the same sum.
+  bool stopping() const { return reduce_.winds_up; }
+
+  // How this worker has spent its time, and with the earlier generations added.
+  WorkerTotals spent();
+  WorkerTotals& earlier() { return node.earlier[port.worker().value - place().first_worker().value]; }
+  Duration blocked() const { return state->stalled() + state->waited(); }
+  double seconds_since_begin() { return (port.now() - began_).seconds(); }
+
+  WorkerPort& port;
+  NodeGeneration& node;
+  std::function<void(size_t examples)> after_step;
+  const std::unique_ptr<SharedState> state;
+  Duration idle, evaluating;
+  BlockClient blocks;
+
+  // The following are equal in all workers, which may therefore base collective work on them.
+  bool was_concluded = false;     // the results were published in an earlier generation
+  bool closed_last_pass = false;  // the previous pass was closed in this generation
+  bool model_is_evaluated = false;
+  bool has_final_checkpoint = false;
+
+  // A copy of the state at the start of a pass, for checkpoints within it (run_files.h).
+  std::optional<Checkpoints::Contents> snapshot;
+  uint32_t snapshot_pass = 0;
+
+ private:
+  void require_same_start() const;
+  bool learn_whether_concluded();
+
+  const ProgramPosition& position_;
+  Begin begin_;
+  Reduce reduce_;
+  Instant began_;
+};
+
+// Adds up the counters of all workers, each of which calls it.
+RunTotals totals_of_all_workers(WorkerGeneration& generation);
+
+}  // namespace hemiola::runtime

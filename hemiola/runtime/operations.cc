@@ -1,0 +1,141 @@
+#include "hemiola/runtime/operations.h"
+
+#include <fmt/core.h>
+
+#include <utility>
+
+#include "hemiola/core/check.h"
+#include "hemiola/core/random.h"
+
+namespace hemiola::runtime {
+namespace {
+
+constexpr std::string_view kDiscardedPass = "a discarded pass";
+
+// Small enough that its sum over all workers is exact.
+double hash_of_name(std::string_view name) {
+  uint64_t hash = 0;
+  for (const char c : name) hash = mix(hash, static_cast<uint8_t>(c));
+  return static_cast<double>(hash >> 32);
+}
+
+// `sums` start with the number of workers and the sum of their hashes.
+bool all_have_called(const std::vector<double>& sums, std::string_view name) {
+  return sums.size() >= 2 && sums[1] == sums[0] * hash_of_name(name);
+}
+
+}  // namespace
+
+void Operations::require_same_call(const std::vector<double>& sums, std::string_view call) const {
+  if (all_have_called(sums, call)) return;
+  throw Error(fmt::format(
+      "collective operation {} is {} in worker {}, and something else in another worker or in the "
+      "checkpoint: all workers must call the collective operations in the same order",
+      position_.pass + 1, call, worker_));
+}
+
+PassTotals Operations::advance(PassTotals totals) {
+  ++position_.pass;
+  position_.counters.last_pass_ended = totals.ended;
+  position_.unsent_restart_points.clear();
+  position_.changed = position_.stepped = false;
+  totals.reduced.erase(totals.reduced.begin(), totals.reduced.begin() + 2);
+  return totals;
+}
+
+std::optional<PassTotals> Operations::recorded(WorkerGeneration& generation,
+                                               std::string_view name) {
+  while (generation.catching_up()) {
+    const PassTotals* totals = generation.log().totals(position_.pass);
+    if (!totals || !all_have_called(totals->reduced, kDiscardedPass)) {
+      require_same_call(totals ? totals->reduced : std::vector<double>(), name);
+      rows_.take_changes(generation);
+      return advance(*totals);
+    }
+    advance(*totals);
+  }
+  if (generation.was_concluded) conclude(generation, generation.node.concluded);
+  return std::nullopt;
+}
+
+// Every operation begins alike, so workers that are in different ones meet here and notice it.
+bool Operations::synchronise(WorkerGeneration& generation, const std::string& call) {
+  rows_.take_changes(generation);
+  generation.state->barrier();
+  const auto sums = generation.sum({1, hash_of_name(call), position_.changed ? 1.0 : 0.0});
+  require_same_call(sums, call);
+  const bool anyone_changed = sums[2] > 0;
+  if (anyone_changed) {
+    generation.model_is_evaluated = false;
+    generation.state->end_pass();
+    generation.state->secure(true);
+  }
+  position_.changed = position_.stepped = false;
+  return anyone_changed;
+}
+
+std::optional<PassTotals> Operations::close(WorkerGeneration& generation, std::string_view name,
+                                            std::vector<double> values,
+                                            std::vector<BlockDone> done) {
+  values.insert(values.begin(), {1, hash_of_name(name)});
+  auto totals = generation.close_pass(std::move(values), std::move(done));
+  if (!totals) return std::nullopt;
+  require_same_call(totals->reduced, name);
+  return advance(std::move(*totals));
+}
+
+void Operations::discard_pass(WorkerGeneration& generation) {
+  close(generation, kDiscardedPass, {});
+}
+
+std::vector<double> Operations::run(const Call& call) {
+  require_outside_blocks(call.name);
+  std::optional<PassTotals> totals;
+  slot_.until_done([&](WorkerGeneration& generation) {
+    if (!totals) totals = recorded(generation, call.name);
+    if (!totals) {
+      synchronise(generation, call.name + call.arguments);
+      if (call.work) call.work(generation);
+      totals = close(generation, call.name, call.values);
+      if (call.may_stop) heed_stop(generation);
+    }
+    rows_.show_replicas(generation);
+  });
+  position_.after_zero_copy = false;
+  return std::move(totals->reduced);
+}
+
+void Operations::heed_stop(WorkerGeneration& generation) {
+  if (generation.stopping()) conclude(generation, Concluded::early);
+}
+
+void Operations::conclude(WorkerGeneration& generation, Concluded how) {
+  if (!generation.was_concluded) {
+    synchronise(generation, how == Concluded::whole ? "finish()" : "the end of a stopped job");
+    files_.conclude(generation, how);
+  }
+  Finish finish;
+  generation.port.call(finish);
+  throw JobEnded("this worker has finished");
+}
+
+void Operations::require_outside_blocks(std::string_view name) const {
+  if (!inside_blocks) return;
+  throw Error(fmt::format(
+      "worker {} came to {} before its loop over blocks had ended; use add() in a block, and no "
+      "`break`",
+      worker_, name));
+}
+
+void Operations::require_quiet_tables(const std::string& name) {
+  require_outside_blocks(name);
+  if (!position_.after_zero_copy) {
+    run({.name = name, .may_stop = false});
+  } else if (position_.changed || position_.stepped) {
+    throw Error(fmt::format(
+        "worker {} has pushed or stepped between for_each_block() and {}; call barrier() after that",
+        worker_, name));
+  }
+}
+
+}  // namespace hemiola::runtime

@@ -1,0 +1,75 @@
+// How far a worker has come in the user's program. This outlives changes of the membership.
+//
+// Every collective operation is one pass of the cluster's progress log, which records its result on
+// all nodes. So a worker's position is mainly the number of its next pass. A new process would have
+// to replay all passes to get there. To bound that, each iteration of epochs() or commit() makes a
+// restart point: a snapshot of this struct and of the user's registered variables. Restart points
+// cost no message, because they travel with the next pass that is closed.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "hemiola/cluster/progress_log.h"
+#include "hemiola/events.h"
+
+namespace hemiola::runtime {
+
+// The counters that a restart point restores.
+struct ProgramCounters {
+  uint32_t block_loops = 0;    // complete loops over blocks; it seeds the order of the next one
+  uint32_t saved_epoch = 0;    // counted from 1: the epoch of the last Run::save(); 0: none
+  uint64_t blocks_before = 0;  // in those loops; a once() counts as one block
+  double last_pass_ended = 0;  // in seconds since the job began
+};
+
+struct ProgramPosition {
+  // The iteration of epochs() that is running.
+  struct Epoch {
+    uint32_t index = 0, count = 0;
+    double began = 0;
+  };
+
+  uint32_t pass = 0;  // of the next collective operation
+  ProgramCounters counters;
+  std::vector<RestartPoint> unsent_restart_points;
+
+  std::optional<Epoch> epoch;  // if set, records.back() is its record
+  std::vector<EpochRecord> records;
+  bool in_restartable_loop = false;
+
+  // Since the last collective operation this worker has changed a row, or has taken a step.
+  bool changed = false, stepped = false;
+  // The last collective operation was of the zero-copy level. The program has then promised to do
+  // nothing outside of blocks, so what follows needs no barrier of its own.
+  bool after_zero_copy = false;
+
+  std::span<const EpochRecord> complete_records() const {
+    return std::span(records).first(records.size() - (epoch ? 1 : 0));
+  }
+};
+
+// The content of RestartPoint::state.
+struct LoopState {
+  uint32_t iteration = 0;  // of epochs(): the next one
+  uint32_t count = 0;      // its argument
+  bool left = false;       // the program has left the loop
+  ProgramCounters counters = {};
+  std::map<std::string, std::string> variables = {};  // of Run::state(), by name
+};
+
+// The decoding functions throw Error for bytes that are damaged.
+std::string encode_loop_state(const LoopState& state);
+LoopState decode_loop_state(const std::string& bytes);
+// The encodings of two lists may be concatenated.
+std::string encode_records(std::span<const EpochRecord> records);
+std::vector<EpochRecord> decode_records(const std::string& bytes);
+
+// The records in all restart points of a log.
+std::vector<EpochRecord> records_in(const ProgressLog& log);
+
+}  // namespace hemiola::runtime

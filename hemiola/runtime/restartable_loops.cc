@@ -1,0 +1,175 @@
+#include "hemiola/runtime/restartable_loops.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "hemiola/runtime/run_report.h"
+
+namespace hemiola::runtime {
+
+void RestartableLoops::add_variable(const std::string& name, Variable variable) {
+  if (loops_entered_ > 0) {
+    throw Error(fmt::format("state `{}` is registered too late: do it before epochs() and commit()",
+                            name));
+  }
+  if (!variables_.emplace(name, std::move(variable)).second) {
+    throw Error(fmt::format("state `{}` is registered twice", name));
+  }
+}
+
+std::optional<LoopState> RestartableLoops::enter_loop(WorkerGeneration& generation) {
+  const auto& points = generation.log().restart_points();
+  const auto found = points.find(loops_entered_++);
+  records_in_points_ = position_.records.size();
+  if (found == points.end()) return std::nullopt;
+  LoopState state = decode_loop_state(found->second.state);
+  for (const auto& [name, variable] : variables_) {
+    const auto saved = state.variables.find(name);
+    if (saved == state.variables.end()) {
+      throw Error(fmt::format("the checkpoint has no state `{}`; resume with the program that wrote "
+                              "it, or start from its saved model",
+                              name));
+    }
+    variable.load(saved->second);
+  }
+  position_.pass = found->second.pass;
+  position_.counters = state.counters;
+  position_.unsent_restart_points.clear();
+  for (EpochRecord& record : decode_records(found->second.records)) {
+    position_.records.push_back(std::move(record));
+  }
+  records_in_points_ = position_.records.size();
+  return state;
+}
+
+void RestartableLoops::make_restart_point(LoopState state) {
+  state.counters = position_.counters;
+  for (const auto& [name, variable] : variables_) state.variables[name] = variable.save();
+  RestartPoint point{loops_entered_ - 1, position_.pass, encode_loop_state(state),
+                     encode_records(std::span(position_.records).subspan(records_in_points_))};
+  records_in_points_ = position_.records.size();
+  auto& unsent = position_.unsent_restart_points;
+  if (!unsent.empty() && unsent.back().loop == point.loop) {
+    point.records = std::move(unsent.back().records.append(point.records));
+    unsent.pop_back();
+  }
+  unsent.push_back(std::move(point));
+}
+
+std::optional<int> RestartableLoops::first_epoch(int count) {
+  operations_.require_outside_blocks("epochs()");
+  if (position_.epoch) throw Error("epochs() cannot be nested; use a plain loop inside an epoch");
+  const auto wanted = static_cast<uint32_t>(std::max(count, 0));
+  LoopState state{.count = wanted};
+  slot_.until_done([&](WorkerGeneration& generation) {
+    const auto restored = enter_loop(generation);
+    if (!restored) return;
+    state.iteration = restored->iteration;
+    state.left = restored->left && restored->count == wanted;
+    // A resumed run may have another number of epochs. What followed the point is then void.
+    if (state.left || (!restored->left && state.iteration < wanted)) return;
+    if (generation.log().restart_points().contains(loops_entered_)) {
+      throw Error(fmt::format("the checkpoint was written after this loop of {} epochs had ended; "
+                              "resume with the same number, or start from the saved model",
+                              restored->count));
+    }
+    position_.pass = generation.log().pass();
+  });
+  has_had_epochs_ = true;
+  planned_epochs_ = static_cast<uint32_t>(position_.records.size()) - state.iteration + wanted;
+  in_commit_loop_ = false;
+  state.left = state.left || state.iteration >= wanted;
+  make_restart_point(state);
+  position_.in_restartable_loop = !state.left;
+  position_.after_zero_copy = false;
+  return state.left ? std::nullopt : begin_epoch(state.iteration, wanted);
+}
+
+std::optional<int> RestartableLoops::begin_epoch(uint32_t index, uint32_t count) {
+  const double now = position_.counters.last_pass_ended;
+  position_.epoch = {index, count, now};
+  EpochRecord& record = position_.records.emplace_back();
+  record.epoch = static_cast<uint32_t>(position_.records.size());
+  record.elapsed = now;
+  return static_cast<int>(index);
+}
+
+void RestartableLoops::complete_epoch(bool leaves_loop) {
+  const ProgramPosition::Epoch epoch = *std::exchange(position_.epoch, std::nullopt);
+  EpochRecord& record = position_.records.back();
+  record.elapsed = position_.counters.last_pass_ended;
+  if (record.samples == 0) record.seconds = record.elapsed - epoch.began;
+  has_new_record_ = true;
+  position_.in_restartable_loop = !leaves_loop;
+  position_.after_zero_copy = false;
+  make_restart_point({epoch.index + 1, epoch.count, leaves_loop});
+}
+
+std::optional<int> RestartableLoops::next_epoch() {
+  operations_.require_quiet_tables("the end of the epoch");
+  const ProgramPosition::Epoch epoch = *position_.epoch;
+  const bool last = epoch.index + 1 == epoch.count;
+  complete_epoch(last);
+  slot_.until_done([&](WorkerGeneration& generation) {
+    report_records(generation);
+    files_.checkpoint_after_epoch(generation, last);
+  });
+  return last ? std::nullopt : begin_epoch(epoch.index + 1, epoch.count);
+}
+
+void RestartableLoops::leave_epochs() {
+  // Inside a loop over blocks only an exception can have led here, and the job fails.
+  if (position_.epoch && !operations_.inside_blocks && std::uncaught_exceptions() == 0) {
+    complete_epoch(true);
+  }
+}
+
+void RestartableLoops::commit() {
+  operations_.require_outside_blocks("commit()");
+  if (position_.epoch) throw Error("commit() is for a loop without epochs(), which commits itself");
+  if (!std::exchange(in_commit_loop_, true)) {
+    slot_.until_done([&](WorkerGeneration& generation) { enter_loop(generation); });
+  }
+  position_.in_restartable_loop = true;
+  position_.after_zero_copy = false;
+  make_restart_point({});
+}
+
+void RestartableLoops::log(const std::vector<Metric>& metrics) {
+  auto& records = position_.records;
+  const bool own_record = !position_.epoch && (!has_had_epochs_ || records.empty());
+  if (own_record) {
+    const double before = records.empty() ? 0 : records.back().elapsed;
+    EpochRecord& record = records.emplace_back();
+    record.epoch = static_cast<uint32_t>(records.size());
+    record.elapsed = position_.counters.last_pass_ended;
+    record.seconds = record.elapsed - before;
+  }
+  EpochRecord& record = records.back();
+  for (const Metric& metric : metrics) {
+    const auto same = std::ranges::find(record.metrics, metric.name, &Metric::name);
+    if (metric.name == "loss") {
+      record.loss = metric.value;
+    } else if (same != record.metrics.end()) {
+      same->value = metric.value;
+    } else {
+      record.metrics.push_back(metric);
+    }
+  }
+  if (!own_record) return;
+  has_new_record_ = true;
+  slot_.until_done([&](WorkerGeneration& generation) { report_records(generation); });
+}
+
+void RestartableLoops::report_records(WorkerGeneration& generation) {
+  const bool is_new = std::exchange(has_new_record_, false);
+  RunReport* report = generation.report();
+  if (!report || generation.catching_up()) return;
+  // A resumed run may replay the epoch that its checkpoint has completed.
+  const bool replayed = position_.complete_records().size() <= generation.node.first_epoch;
+  report->add_records(position_.complete_records(), is_new && !replayed, planned_epochs_);
+}
+
+}  // namespace hemiola::runtime

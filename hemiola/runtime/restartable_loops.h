@@ -1,0 +1,66 @@
+// The loops from which a process can continue: epochs(), and a loop of the user's that calls
+// commit(). This class makes their restart points, restores them (program_position.h), and keeps
+// the record of each epoch.
+//
+// The loops of a program are numbered in the order in which it enters them. The progress log has
+// the latest restart point of each, so a new process skips every loop that is over and enters the
+// current one at its latest iteration.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "hemiola/runtime/operations.h"
+
+namespace hemiola::runtime {
+
+// Thread safety: belongs to the program's side of one worker.
+class RestartableLoops {
+ public:
+  struct Variable {
+    std::function<std::string()> save;
+    std::function<void(std::string_view)> load;
+  };
+
+  RestartableLoops(WorkerSlot& slot, ProgramPosition& position, Operations& operations,
+                   RunFiles& files)
+      : slot_(slot), position_(position), operations_(operations), files_(files) {}
+
+  void add_variable(const std::string& name, Variable variable);
+
+  // Both return the epoch that begins; nothing if the loop is over.
+  std::optional<int> first_epoch(int count);
+  std::optional<int> next_epoch();
+  // The loop is destroyed. If an epoch is still running, the program has left it with `break`.
+  void leave_epochs();
+
+  void commit();
+  void log(const std::vector<Metric>& metrics);
+  // Lets the leader report the records that are complete and not reported yet.
+  void report_records(WorkerGeneration& generation);
+
+ private:
+  // Enters the next loop. Returns its state if the job has been in it before, and restores that.
+  std::optional<LoopState> enter_loop(WorkerGeneration& generation);
+  void make_restart_point(LoopState state);
+  std::optional<int> begin_epoch(uint32_t index, uint32_t count);
+  void complete_epoch(bool leaves_loop);
+
+  WorkerSlot& slot_;
+  ProgramPosition& position_;
+  Operations& operations_;
+  RunFiles& files_;
+  std::map<std::string, Variable> variables_;
+  uint32_t loops_entered_ = 0;
+  bool in_commit_loop_ = false;
+  bool has_had_epochs_ = false;
+  uint32_t planned_epochs_ = 0;   // the number of the last record of the current loop
+  size_t records_in_points_ = 0;  // how many of the records are in restart points
+  bool has_new_record_ = false;   // the last complete record was not replayed, and is not reported
+};
+
+}  // namespace hemiola::runtime

@@ -1,0 +1,342 @@
+#include "hemiola/runtime/run_files.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "hemiola/cluster/why.h"
+#include "hemiola/core/check.h"
+#include "hemiola/runtime/run_report.h"
+#include "hemiola/storage/checkpoint_folder.h"
+#include "hemiola/storage/model_saver.h"
+
+namespace hemiola::runtime {
+namespace {
+
+// Shorter than any silence for which a node is removed.
+constexpr Duration kSurelyLeads = seconds(1);
+// A run that is asked to stop evaluates its model for at most this long.
+constexpr Duration kFinalEvaluation = seconds(3);
+constexpr size_t kRecentBlockCosts = 1 << 16;
+
+std::optional<Error> error_of(const std::function<void()>& attempt) {
+  try {
+    attempt();
+  } catch (const Error& error) {
+    return error;
+  }
+  return std::nullopt;
+}
+
+void warn(WorkerGeneration& generation, const std::string& line) {
+  if (RunReport* report = generation.report()) report->events().log(Level::warning, line);
+}
+
+// Brings the model to rest on the nodes. Throws on a node whose part is not finite, before anything
+// is written or reported.
+void gather_finite_model(WorkerGeneration& generation) {
+  generation.state->gather();
+  if (generation.is_first_of_node()) generation.state->require_finite_model();
+}
+
+// Waits for the checkpoint that is being written. Returns true in all workers if a disk was full.
+bool wait_for_checkpoint(WorkerGeneration& generation) {
+  Checkpoints* checkpoints = generation.node.checkpoints;
+  return checkpoints &&
+         checkpoints->settle(generation.place(), generation.port, generation.sum_function());
+}
+
+bool make_room_on_disk(WorkerGeneration& generation) {
+  wait_for_checkpoint(generation);
+  RunReport* report = generation.report();
+  if (generation.any(report && report->free_reserve())) return true;
+  const Checkpoints* checkpoints = generation.node.checkpoints;
+  if (!checkpoints) return false;
+  const std::string gone = generation.is_leader() ? spare_checkpoint(checkpoints->folder()) : "";
+  if (!gone.empty()) warn(generation, "the disk is full, so " + gone + " is deleted to make room");
+  return generation.any(!gone.empty());
+}
+
+// It is not there if the disk failed, or if the run was resumed in another folder.
+bool folder_has_model_of(WorkerGeneration& generation, uint32_t epoch) {
+  const ModelSaver* saver = generation.node.saver;
+  return saver && epoch > 0 &&
+         generation.any(generation.is_leader() && saver->epoch_there() == epoch);
+}
+
+}  // namespace
+
+double examples_done_in(const ProgressLog& log) {
+  double examples = 0;
+  for (const auto& [block, values] : log.done()) {
+    if (values.size() > kExamplesInBlock) examples += values[kExamplesInBlock];
+  }
+  return examples;
+}
+
+std::vector<uint32_t> local_parts(WorkerGeneration& generation, const Evaluation& evaluation) {
+  const TableSet& tables = generation.node.tables;
+  const Place& place = tables.place();
+  const bool by_partition = tables.rotated() && evaluation.partition_of;
+  std::vector<double> node_of(evaluation.parts);
+  for (uint32_t part = 0; part < evaluation.parts; ++part) {
+    if (!by_partition) {
+      node_of[part] = part;
+    } else if (generation.is_first_of_node() &&
+               tables.rows(TableId{0}).owns(evaluation.partition_of(part))) {
+      node_of[part] = place.self.value;
+    }
+  }
+  // This gives exactly one node also to a partition that is on its way between two.
+  if (by_partition) node_of = generation.sum(std::move(node_of));
+  std::vector<uint32_t> parts;
+  uint32_t turn = generation.port.worker().value - place.first_worker().value;
+  for (uint32_t part = 0; part < evaluation.parts; ++part) {
+    if (static_cast<uint32_t>(node_of[part]) % place.nodes != place.self.value) continue;
+    if (turn == 0) parts.push_back(part);
+    turn = turn == 0 ? place.workers_per_node - 1 : turn - 1;
+  }
+  return parts;
+}
+
+bool RunFiles::uses_snapshot(const WorkerGeneration& generation) const {
+  return generation.snapshot && generation.snapshot_pass == position_.pass;
+}
+
+Checkpoints::Point RunFiles::checkpoint_point(WorkerGeneration& generation,
+                                              bool with_blocks) const {
+  with_blocks = with_blocks && !uses_snapshot(generation);
+  const auto records = position_.complete_records();
+  Checkpoints::Point point{
+      .log =
+          [this, &generation, with_blocks] {
+            const ProgressLog now = generation.current_log().first;
+            ProgressLog log(now.pass(), now.last_pass_ended(), now.totals(), {});
+            for (const auto& [loop, restart] : now.restart_points()) log.add(restart);
+            for (const RestartPoint& restart : position_.unsent_restart_points) log.add(restart);
+            for (const auto& [block, values] : now.done()) {
+              if (with_blocks) log.add(log.pass(), {block, values});
+            }
+            return log;
+          },
+      .epoch = static_cast<uint32_t>(records.size()),
+      .elapsed = position_.counters.last_pass_ended,
+      .tables = generation.node.tables,
+      .replicas = generation.node.replicas,
+      .examples = declared_.description().examples,
+      .gather = [&generation] { gather_finite_model(generation); },
+      .epochs = [records] { return std::vector(records.begin(), records.end()); },
+      .recovered = generation.log().history().counts().rows};
+  if (uses_snapshot(generation)) point.held = &*generation.snapshot;
+  if (with_blocks && generation.is_leader()) {
+    point.elapsed = generation.current_log().second.seconds();
+  }
+  return point;
+}
+
+void RunFiles::take_snapshot(WorkerGeneration& generation) {
+  Checkpoints* checkpoints = generation.node.checkpoints;
+  const bool at_start =
+      generation.node.first_pass == position_.pass && generation.log().done().empty();
+  if (!checkpoints || !config_.sync.strict || !(generation.closed_last_pass || at_start)) return;
+  generation.snapshot.reset();
+  generation.snapshot = checkpoints->hold(checkpoint_point(generation, false), generation.port,
+                                          generation.sum_function());
+  generation.snapshot_pass = position_.pass;
+}
+
+void RunFiles::write_checkpoint(WorkerGeneration& generation, const Checkpoints::Point& point) {
+  const Instant start = generation.port.now();
+  const Duration idle = generation.idle;
+  generation.node.checkpoints->at(point, generation.port, generation.sum_function());
+  generation.idle = idle + (generation.port.now() - start);
+}
+
+void RunFiles::checkpoint_within_pass(WorkerGeneration& generation) {
+  if (generation.node.checkpoints) write_checkpoint(generation, checkpoint_point(generation, true));
+}
+
+// After a change of the membership some workers may be past this point, so it is then skipped.
+void RunFiles::checkpoint_after_epoch(WorkerGeneration& generation, bool last) {
+  if (!generation.node.checkpoints || !generation.closed_last_pass) return;
+  if (generation.stopping() && !last) return;
+  Checkpoints::Point point = checkpoint_point(generation, false);
+  point.last = last;
+  write_checkpoint(generation, point);
+  generation.has_final_checkpoint = last;
+}
+
+void RunFiles::checkpoint_now(WorkerGeneration& generation) {
+  if (!generation.node.checkpoints || generation.node.first_pass == position_.pass) return;
+  wait_for_checkpoint(generation);
+  Checkpoints::Point point = checkpoint_point(generation, false);
+  point.forced = true;
+  write_checkpoint(generation, point);
+  wait_for_checkpoint(generation);
+}
+
+void RunFiles::write_last_checkpoint(WorkerGeneration& generation) {
+  if (!generation.node.checkpoints) return;
+  do {
+    Checkpoints::Point point = checkpoint_point(generation, trains_in_unfinished_pass());
+    point.last = true;
+    write_checkpoint(generation, point);
+  } while (wait_for_checkpoint(generation) && make_room_on_disk(generation));
+}
+
+// The first worker of each node saves. The others wait, so that nobody changes a row. Returns what
+// has failed on this node.
+std::optional<Error> RunFiles::try_to_save(WorkerGeneration& generation, uint32_t epoch) const {
+  if (!generation.node.saver) return std::nullopt;
+  ModelSaver& saver = *generation.node.saver;
+  RunReport* report = generation.report();
+  const bool writes = generation.is_first_of_node();
+  if (writes && epoch > 0) saver.set_epoch(epoch);
+  generation.state->copy_model_to_tables();
+  if (generation.is_leader()) saver.fence();
+  uint64_t bytes = 0;
+  for (const DeclaredTable& table : declared_.tables()) {
+    bytes += sizeof(float) * table.spec.rows * (table.spec.row_length + 1);
+  }
+  if (report) report->saving(bytes / generation.place().nodes);
+  std::vector<double> sums = generation.sum({});
+  for (uint32_t step = 0; step < ModelSaver::kSteps; ++step) {
+    sums = generation.sum(writes ? saver.step(step, sums) : std::vector<double>(saver.length()));
+  }
+  if (report) report->saving(0);
+  const auto error = writes ? error_of([&] { saver.finish(sums); }) : std::nullopt;
+  if (!error && report && sums[0] == 0 && saver.bytes() > 0) {
+    report->saved(saver.folder(), saver.bytes(), epoch);
+  }
+  return error;
+}
+
+void RunFiles::save_model(WorkerGeneration& generation, uint32_t epoch) {
+  gather_finite_model(generation);
+  try_to_save(generation, epoch);
+}
+
+// On a full disk this makes room, or waits for it. Other failures get a second try, because a node
+// that was wrongly removed may have been in the way. Returns false if another node has failed and
+// ends the job.
+bool RunFiles::insist(WorkerGeneration& generation,
+                      const std::function<std::optional<Error>()>& attempt) const {
+  const Duration patience = config_.cluster.patience;
+  const Instant until = generation.port.now() + patience;
+  for (bool again = false, waits = false;; again = true) {
+    const std::optional<Error> error = attempt();
+    if (!generation.any(error.has_value())) return true;
+    const bool full = generation.any(error && error->code() == ErrorCode::disk_full);
+    if (full ? !waits && make_room_on_disk(generation) : !again) continue;
+    if (!full || generation.any(generation.port.now() >= until) || generation.stopping()) {
+      if (error) throw *error;
+      return false;
+    }
+    if (!std::exchange(waits, true)) {
+      warn(generation, fmt::format("{}; waiting up to {} for room (cluster.patience_s)",
+                                   error ? error->what() : "the disk of another node is full",
+                                   text_of(patience)));
+    }
+    generation.port.sleep(seconds(1));
+  }
+}
+
+Beyond RunFiles::progress_beyond_last_epoch(WorkerGeneration& generation, bool saves) const {
+  const auto [log, elapsed] = generation.current_log();
+  Beyond beyond;
+  if (trains_in_unfinished_pass()) {
+    beyond.share = examples_done_in(log) / static_cast<double>(loop_examples);
+  } else if (position_.epoch && position_.records.back().samples > 0) {
+    beyond.share = 1;
+  }
+  beyond.seconds = elapsed.seconds() - position_.counters.last_pass_ended;
+  beyond.again = uses_snapshot(generation) && beyond.share > 0;
+  beyond.saved = saves && !generation.model_is_evaluated;
+  const auto& evaluation = declared_.description().final_evaluation;
+  if (!beyond.saved || !evaluation) return beyond;
+
+  const Instant until = generation.port.now() + kFinalEvaluation;
+  std::vector<double> sums(evaluation->sums);
+  bool late = false;
+  for (const uint32_t part : local_parts(generation, *evaluation)) {
+    late = generation.port.now() > until;
+    if (late) break;
+    std::vector<double> of_part(sums.size());
+    evaluation->evaluate(part, generation.state->evaluation(), of_part);
+    for (size_t i = 0; i < sums.size(); ++i) sums[i] += of_part[i];
+  }
+  if (!generation.any(late)) beyond.metrics = evaluation->metrics(generation.sum(std::move(sums)));
+  return beyond;
+}
+
+void RunFiles::conclude(WorkerGeneration& generation, Concluded how) {
+  const bool early = how == Concluded::early;
+  gather_finite_model(generation);
+  // A failure may have cost the checkpoint of the last epoch. A resumed run that had nothing left
+  // to do needs none.
+  const bool did_nothing = generation.node.first_pass == position_.pass && position_.pass > 0;
+  if (early || !(generation.has_final_checkpoint || did_nothing)) write_last_checkpoint(generation);
+
+  const auto records = position_.complete_records();
+  const uint32_t saved_epoch = position_.counters.saved_epoch;
+  const bool saves = !folder_has_model_of(generation, saved_epoch);
+  // Rows may have been lost since the last evaluation.
+  const bool stale =
+      !generation.model_is_evaluated && generation.log().history().counts().rows.lost() > 0;
+  const Beyond beyond = early || stale
+                            ? progress_beyond_last_epoch(generation, saves && generation.node.saver)
+                            : Beyond{};
+  RunTotals totals = totals_of_all_workers(generation);
+  if (RunReport* report = generation.report()) {
+    totals.ended_early = early;
+    totals.beyond = beyond;
+    totals.ns_per_example = typical_cost();
+    report->finished(records, std::move(totals), position_.counters.last_pass_ended, saved_epoch);
+  }
+  const auto epoch = static_cast<uint32_t>(saved_epoch > 0 ? records.size() : 0);
+  if (saves && !insist(generation, [&] { return try_to_save(generation, epoch); })) return;
+  wait_for_checkpoint(generation);
+  publish_summary(generation, how);
+}
+
+void RunFiles::publish_summary(WorkerGeneration& generation, Concluded how) const {
+  RunReport* report = generation.report();
+  bool tried = false;
+  const auto publish = [&]() -> std::optional<Error> {
+    std::function<void()> commit;
+    std::optional<Error> error;
+    if (report) error = error_of([&] { commit = report->draft(); });
+    // The parts of one sum may have been sent long ago. Two sums show that the others still follow
+    // this leader, so a later leader will find the draft and delete it.
+    const Instant followed = generation.port.now();
+    generation.sum({});
+    generation.sum({});
+    if (commit) error = error_of(commit);
+    const bool first_try = !std::exchange(tried, true);
+    if (!generation.is_leader() || error) return error;
+    // The next leader may have reported the result. Then this one never gets to a second try.
+    if (first_try && generation.port.now() - followed > kSurelyLeads) {
+      return Error("this node was held up");
+    }
+    if (commit) report->announce_result();
+    generation.node.concluded = how;
+    return std::nullopt;
+  };
+  if (insist(generation, publish) && generation.is_first_of_node()) generation.node.concluded = how;
+}
+
+void RunFiles::note_cost(double ns_per_example) {
+  if (block_costs_.size() < kRecentBlockCosts) block_costs_.emplace_back();
+  block_costs_[blocks_timed_++ % kRecentBlockCosts] = ns_per_example;
+}
+
+// The median, which other load on the machine hardly changes.
+double RunFiles::typical_cost() {
+  if (block_costs_.empty()) return 0;
+  const auto middle = block_costs_.begin() + static_cast<ptrdiff_t>(block_costs_.size() / 2);
+  std::nth_element(block_costs_.begin(), middle, block_costs_.end());
+  return *middle;
+}
+
+}  // namespace hemiola::runtime

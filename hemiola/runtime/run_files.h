@@ -1,0 +1,77 @@
+// A worker's part in what a run leaves on disk: checkpoints, the model and the summary. All workers
+// of the job make the same calls in the same order, while none of them trains.
+//
+// The job ends only when all nodes know that the results are there. So if the leader fails before
+// that, the next leader writes them; and if a node fails after that, nobody touches them again.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "hemiola/block.h"
+#include "hemiola/runtime/generation.h"
+
+namespace hemiola::runtime {
+
+// The values of a finished block in the progress log: the hash of its plan, its examples, and then
+// the sums of Run::add().
+inline constexpr size_t kPlanInBlock = 0, kExamplesInBlock = 1, kFirstSumInBlock = 2;
+
+// The examples in the finished blocks of the log's current pass.
+double examples_done_in(const ProgressLog& log);
+
+// This worker's share of the parts of an evaluation: under "rotate" those whose partitions are on
+// its node. All workers call it.
+std::vector<uint32_t> local_parts(WorkerGeneration& generation, const Evaluation& evaluation);
+
+// Thread safety: belongs to the program's side of one worker.
+class RunFiles {
+ public:
+  RunFiles(const EngineConfig& config, const Declarations& declared,
+           const ProgramPosition& position)
+      : config_(config), declared_(declared), position_(position) {}
+
+  // Runs that must be equal bit by bit can resume only between passes. For them this keeps the
+  // present state in memory, and a checkpoint within the pass that begins now writes that copy.
+  void take_snapshot(WorkerGeneration& generation);
+  // These write a checkpoint if one is due.
+  void checkpoint_within_pass(WorkerGeneration& generation);
+  void checkpoint_after_epoch(WorkerGeneration& generation, bool last);
+  // Returns when the checkpoint is on disk, or has failed.
+  void checkpoint_now(WorkerGeneration& generation);
+
+  // Saves the model as that of `epoch`. A failing disk is no reason to end the run here.
+  void save_model(WorkerGeneration& generation, uint32_t epoch);
+
+  // Writes the last checkpoint, the model and the summary. Throws Error where that failed.
+  void conclude(WorkerGeneration& generation, Concluded how);
+
+  // Records the computing time per example of a block, for the summary.
+  void note_cost(double ns_per_example);
+
+  // The examples of the loop over blocks that the program is in; 0 in an evaluation and outside of
+  // loops.
+  uint64_t loop_examples = 0;
+
+ private:
+  bool trains_in_unfinished_pass() const { return loop_examples > 0; }
+  Checkpoints::Point checkpoint_point(WorkerGeneration& generation, bool with_blocks) const;
+  void write_checkpoint(WorkerGeneration& generation, const Checkpoints::Point& point);
+  void write_last_checkpoint(WorkerGeneration& generation);
+  bool uses_snapshot(const WorkerGeneration& generation) const;
+  Beyond progress_beyond_last_epoch(WorkerGeneration& generation, bool saves) const;
+  std::optional<Error> try_to_save(WorkerGeneration& generation, uint32_t epoch) const;
+  bool insist(WorkerGeneration& generation,
+              const std::function<std::optional<Error>()>& attempt) const;
+  void publish_summary(WorkerGeneration& generation, Concluded how) const;
+  double typical_cost();
+
+  const EngineConfig& config_;
+  const Declarations& declared_;
+  const ProgramPosition& position_;
+  std::vector<double> block_costs_;  // the most recent ones
+  size_t blocks_timed_ = 0;
+};
+
+}  // namespace hemiola::runtime

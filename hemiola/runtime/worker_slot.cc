@@ -1,0 +1,77 @@
+#include "hemiola/runtime/worker_slot.h"
+
+#include <utility>
+
+#include "hemiola/core/check.h"
+#include "hemiola/runtime/generation.h"
+#include "hemiola/sim/fiber.h"
+
+namespace hemiola::runtime {
+namespace {
+
+// As much as a thread has. Only the pages that are touched take memory.
+constexpr size_t kProgramStackBytes = size_t{8} << 20;
+
+}  // namespace
+
+WorkerSlot::WorkerSlot(std::function<void()> before_first_attempt)
+    : before_first_attempt_(std::move(before_first_attempt)) {}
+
+WorkerSlot::~WorkerSlot() = default;
+
+WorkerGeneration& WorkerSlot::wait_for_generation(std::unique_lock<std::mutex>& lock) {
+  if (!fiber_) lock.lock();
+  for (;;) {
+    if (closed_) throw *closed_;
+    if (WorkerGeneration* generation = offered_) return *generation;
+    fiber_ ? fiber_->yield() : changed_.wait(lock);
+  }
+}
+
+bool WorkerSlot::try_once(const Attempt& attempt) {
+  if (in_use_) return attempt(*in_use_), true;
+  if (!std::exchange(used_, true)) before_first_attempt_();
+  std::unique_lock lock(mutex_, std::defer_lock);
+  struct Use {
+    WorkerGeneration*& in_use;
+    ~Use() { in_use = nullptr; }
+  } use{in_use_ = &wait_for_generation(lock)};
+  try {
+    attempt(*in_use_);
+  } catch (const JobEnded&) {
+    offered_ = nullptr;
+    return false;
+  }
+  return true;
+}
+
+void WorkerSlot::start_simulated(std::function<void()> program) {
+  fiber_ = std::make_unique<sim::Fiber>(kProgramStackBytes, std::move(program));
+  fiber_->resume();
+}
+
+void WorkerSlot::offer(WorkerGeneration& generation) {
+  if (fiber_) {
+    offered_ = &generation;
+    if (!fiber_->finished()) fiber_->resume();
+    offered_ = nullptr;
+    return;
+  }
+  std::unique_lock lock(mutex_);
+  offered_ = &generation;
+  changed_.notify_all();
+  lock.unlock();
+  generation.port.sleep(seconds(1e9));  // the end of the generation wakes it
+  offered_ = nullptr;  // before taking the lock, or a busy program would take it again and again
+  lock.lock();
+}
+
+void WorkerSlot::close(const Error& why) {
+  std::unique_lock lock(mutex_);
+  if (!closed_) closed_ = why;
+  changed_.notify_all();
+  lock.unlock();
+  if (fiber_ && !fiber_->finished()) fiber_->resume();
+}
+
+}  // namespace hemiola::runtime

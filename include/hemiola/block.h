@@ -1,0 +1,93 @@
+// Blocks: the units of work that the engine assigns to workers.
+//
+// Machines differ in speed and may fail, so the data are not split among the workers in advance.
+// Instead they are cut into many blocks, and each worker asks for the next one when it is free. A
+// block counts as done only when its updates would survive the failure of its node; otherwise it is
+// assigned again. Run::blocks() and Run::for_each_block() are the two loops over blocks.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <ranges>
+#include <span>
+#include <vector>
+
+#include "hemiola/core/metric.h"
+#include "hemiola/core/parameters.h"
+#include "hemiola/core/work.h"
+#include "hemiola/table.h"
+
+namespace hemiola {
+
+namespace runtime {
+class BlockLoops;
+}
+
+// A block of Run::blocks(): consecutive numbers of examples. Use it as `for (size_t i : block)`,
+// `block[0]` and `block.size()`.
+using Examples = std::ranges::iota_view<size_t, size_t>;
+
+// The result of a loop over blocks. It is the same in all workers, and contains every block exactly
+// once, even if the block was repeated after a failure.
+struct Totals {
+  double examples = 0;
+  std::vector<double> sums;  // of the values given to Run::add()
+
+  double operator[](size_t which) const { return which < sums.size() ? sums[which] : 0; }
+};
+
+// The rows of one partition of a table, in the engine's own memory. rows[i] is the row with the key
+// i * partitions + partition. They are valid until the next step.
+class PartitionRows {
+ public:
+  float* operator[](size_t i) const { return base_ ? base_ + i * stride_ : scattered_[i]; }
+
+ private:
+  friend class runtime::BlockLoops;
+
+  float* base_ = nullptr;
+  size_t stride_ = 0;
+  std::vector<float*> scattered_;  // used if the rows are not in one array
+};
+
+// A block of Run::for_each_block(), with zero-copy access to the rows.
+class Block {
+ public:
+  // Its position in BlockPlan::blocks.
+  uint32_t index() const { return work_.block; }
+  // Also the epoch, and the blocks that this worker will get next.
+  const Work& work() const { return work_; }
+
+  // Pointers to any rows, prefetching and sampling.
+  Parameters& parameters() const { return parameters_; }
+  // For a plan from Run::grid(): this block's partition of one of the two tables, for writing.
+  PartitionRows partition(const Table& table) const;
+
+  // Reports how many examples the block had, if that differs from the plan.
+  void set_examples(double examples) { examples_ = examples; }
+
+ private:
+  friend class runtime::BlockLoops;
+  Block(runtime::BlockLoops& loops, Parameters& parameters, const Work& work, double examples)
+      : loops_(loops), parameters_(parameters), work_(work), examples_(examples) {}
+
+  runtime::BlockLoops& loops_;
+  Parameters& parameters_;
+  Work work_;
+  double examples_;
+};
+
+// How a model is evaluated. The evaluation is cut into parts, which the workers share like blocks.
+// Every part gives some numbers, and the metrics are computed from their sums.
+struct Evaluation {
+  uint32_t parts = 1;
+  size_t sums = 1;  // how many numbers a part gives
+  // Reads rows and adds to `sums`, which start as zeros. It must not change a row.
+  std::function<void(uint32_t part, Parameters& rows, std::span<double> sums)> evaluate;
+  std::function<std::vector<Metric>(std::span<const double> sums)> metrics;
+  // Optional, for the scheme "rotate": the partition of the first table that a part reads. The part
+  // then runs on the node that has this partition.
+  std::function<Key(uint32_t part)> partition_of = {};
+};
+
+}  // namespace hemiola

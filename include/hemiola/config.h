@@ -1,0 +1,100 @@
+// How a job is to run: its scheme, where it writes, whom it tells about its progress, and for
+// experiments which faults it suffers. Every field has a default, so `join({})` is a valid job.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <vector>
+
+#include "hemiola/engine_settings.h"
+#include "hemiola/events.h"
+
+namespace hemiola {
+
+struct Manifest;
+
+// For Config::resume: continue from the newest checkpoint if there is one, and otherwise start from
+// the beginning. The same command then serves for the first start and for every retry.
+inline constexpr const char* kResumeIfAny = "auto";
+
+// Deliberate disturbances, in real and in simulated runs.
+struct Faults {
+  double stall_chance = 0;  // the probability that a step stalls
+  double stall_seconds = 0.05;
+  uint32_t throwing_node = 0;  // the workers of this node throw an exception
+  uint64_t throwing_step = 0;  // in this step, counted from 1; 0: never
+};
+
+// The computers and the network of simulate(). All times are virtual seconds.
+struct Simulation {
+  struct NodeAt {
+    uint32_t node = 0;
+    double at = 0;
+  };
+
+  double ns_per_example = 100;  // the computing time that Run::step() charges
+  double latency = 50e-6;
+  double jitter = 10e-6;
+  double bytes_per_second = 1.25e9;  // of each node, in each direction
+  std::vector<double> speeds = {};   // by node; 0.5 is half as fast
+  double spread = 0;                 // 0.1: a step takes up to 10 % more or less time
+  std::vector<NodeAt> kills = {};
+  std::vector<NodeAt> restarts = {};  // of nodes that were killed before
+  double power_cut_at = 0;            // all nodes fail at this time; 0: never
+  // Checkpoints are written by real threads, so a simulation with them is not reproducible unless
+  // sync.strict is set.
+  bool checkpoints = false;
+};
+
+// For an application that has job files or a command line of its own, as `hemiola train` does.
+struct Frontend {
+  // Complete settings. They replace the fields of Config from `name` to `settings`.
+  EngineSettings settings;
+  uint32_t epochs = 0;  // planned epochs, for messages; 0: unknown
+  // Throws Error if the job must not start from this checkpoint or saved model.
+  std::function<void(const Manifest&)> check_resume = {};
+  // Called before any node trains, in the one process that has chosen the run's folder.
+  std::function<void(const std::string& folder, bool resumes)> on_folder = {};
+};
+
+struct Config {
+  std::string name = {};    // of the job; the default is the name of the program
+  int nodes = 1;            // in simulate(); a real job has as many as its launcher starts
+  int workers = 1;          // threads in each node; more than one needs run() or simulate()
+  std::string scheme = {};  // the default is "shared" on one node and "ssp(3)" on more
+  uint64_t seed = 1;        // of initial values and of the order of blocks
+  // "key=value" for any setting of job.*, sync.*, cluster.* and checkpoint.* that `hemiola options
+  // --all` lists. They override the fields above, and the settings of `hemiola run` override them.
+  std::vector<std::string> settings = {};
+
+  // The run's folder, which gets summary.json, metrics.jsonl, checkpoints/ and model/. The default
+  // is runs/NAME/N with the next free number. Under `hemiola run` its --out and --resume decide.
+  std::string folder = {};
+  // A run, a checkpoint or a saved model to continue from. An empty string means the newest run of
+  // this job; see also kResumeIfAny.
+  std::optional<std::string> resume = {};
+  bool writes_files = true;  // false: the run has no folder at all
+  bool saves_model = true;   // whether Run::finish() saves the tables
+
+  Output output = {};  // what is printed
+  // Gets every event of this node. It is called from any thread, one call at a time, and must
+  // neither throw nor use the Run.
+  EventListener listener = {};
+
+  // Ends the job gracefully at its next collective operation, with a checkpoint and a summary.
+  std::stop_token stop = {};
+  // Ends this node at once. Nothing more is saved.
+  std::stop_token cancel = {};
+  // While the job runs, SIGINT and SIGTERM ask this node to leave gracefully. This works only if
+  // the process has no other threads when it joins.
+  bool handles_signals = true;
+
+  Faults faults = {};
+  Simulation simulation = {};
+  std::optional<Frontend> frontend = {};
+};
+
+}  // namespace hemiola

@@ -1,0 +1,55 @@
+// What a program may tell the engine about its model and data. All of it is optional. It makes
+// saved models self-describing, lets the engine notice changed data, and tunes the scheme "merge".
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "hemiola/block.h"
+#include "hemiola/core/merge_plan.h"
+#include "hemiola/events.h"
+
+namespace hemiola {
+
+struct Manifest;
+
+// How a run continues from a checkpoint.
+struct ResumeChoice {
+  bool start_over = false;  // keep the parameters, but begin again with the first epoch
+  std::string note = {};    // for people, printed with what has changed in the data
+};
+
+struct Description {
+  // These are stored in the manifests of checkpoints and of the model.
+  std::string kind = "user program";
+  std::map<std::string, std::string> settings = {};  // in addition to those of the job
+  std::map<std::string, double> facts = {};          // numbers that users of the model need
+  // Writes the text of known.txt beside the model, piece by piece.
+  std::function<void(const std::function<void(std::string_view)>& write)> known = {};
+
+  // A hash of the training data. Nodes with different hashes refuse to train together, and a
+  // resumed run knows from it whether the data have changed.
+  uint64_t data_digest = 0;
+  // Examples in an epoch. The scheme "merge" needs it to spread its rounds over the epoch.
+  uint64_t examples = 0;
+  MergePlan merge = {};
+
+  // For people: `text` is printed when the run starts, and the rest goes into the summary.
+  std::string text = {};
+  double load_seconds = 0;
+  std::function<std::string(std::span<const EpochRecord>)> evaluated_on = {};
+  // The number of epochs is only an upper limit, so progress is shown without it.
+  bool stops_early = false;
+
+  // If a run is stopped between two evaluations, this evaluates the model that it saves.
+  std::optional<Evaluation> final_evaluation = {};
+  // Called once on every node that resumes. It may throw Error to refuse the checkpoint.
+  std::function<ResumeChoice(const Manifest& checkpoint, bool other_data)> on_resume = {};
+};
+
+}  // namespace hemiola

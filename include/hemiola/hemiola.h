@@ -1,0 +1,6 @@
+// Everything that a program needs to train with Hemiola. Start reading at run.h;
+// docs/guides/own-programs.md is the tutorial.
+#pragma once
+
+#include "hemiola/core/random.h"
+#include "hemiola/run.h"

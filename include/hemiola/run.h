@@ -1,0 +1,249 @@
+// Run: one worker's handle on a distributed training job. Everything that a program does with
+// Hemiola goes through it, and the built-in models use nothing else.
+//
+// All workers run the same program. They may differ in speed, fail, and join at any time:
+//
+//   Run run = hemiola::join({.scheme = "ssp(3)"});
+//   Table items = run.table("items", {.rows = 1000, .dim = 64, .init = normal(0.1)});
+//   for (int epoch : run.epochs(10)) {
+//     for (Examples block : run.blocks(examples, 10'000)) {
+//       Pulled rows = items.pull(keys_of(block));
+//       items.push(keys_of(block), gradient(rows));
+//       run.step();
+//     }
+//     run.log({{"loss", run.totals()[0] / examples}});
+//   }
+//   run.finish();
+//
+// There are two levels of access to the tables. Table::pull() and push() copy rows, and are never
+// aborted. for_each_block() gives pointers into the engine's memory; in return a block is aborted
+// and repeated if the membership changes while it runs.
+//
+// *Collective operations* are the loops over blocks, evaluate(), sum(), barrier(), once(),
+// checkpoint(), save() and finish(). All workers must call them in the same order, and after each
+// of them all workers see the same values in the tables.
+//
+// A process that replaces a failed one, or resumes from a checkpoint, starts the program from the
+// top. When it reaches epochs() or commit(), the variables registered with state() are restored,
+// and it jumps to the current iteration. Collective operations that the job has already completed
+// return their recorded results at once, and pushes before them are ignored. So everything that
+// must outlive an iteration belongs in a table, a replica or state().
+//
+// Thread safety: a Run belongs to one thread. Calls throw Error when the job has ended.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <cstring>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <type_traits>
+#include <vector>
+
+#include "hemiola/block.h"
+#include "hemiola/config.h"
+#include "hemiola/core/block_plan.h"
+#include "hemiola/core/distribution.h"
+#include "hemiola/description.h"
+#include "hemiola/error.h"
+#include "hemiola/events.h"
+#include "hemiola/table.h"
+
+namespace hemiola {
+
+class FileExchange;
+namespace runtime {
+class RealNode;
+class Worker;
+}  // namespace runtime
+
+// A range for a `for` loop, which can be traversed once.
+template <class T>
+class [[nodiscard]] Loop {
+ public:
+  struct Iterator {
+    T operator*() const { return *value; }
+    void operator++() { value = loop->next_(); }
+    bool operator==(std::default_sentinel_t) const { return !value; }
+    Loop* loop;
+    std::optional<T> value;
+  };
+
+  explicit Loop(std::function<std::optional<T>()> next, std::function<void()> leave = {})
+      : next_(std::move(next)), leave_(std::move(leave)) {}
+  Loop(const Loop&) = delete;
+  ~Loop() {
+    if (leave_) leave_();
+  }
+  Iterator begin() { return {this, next_()}; }
+  std::default_sentinel_t end() const { return {}; }
+
+ private:
+  std::function<std::optional<T>()> next_;
+  std::function<void()> leave_;
+};
+
+// The outcome of a job that has done all its work.
+struct Result {
+  double seconds = 0;  // of training
+  uint32_t nodes_lost = 0, nodes_joined = 0;
+  std::string folder = {};  // the run's folder
+  // False in a replacement process that came too late: the others had finished the job without it.
+  bool took_part = true;
+};
+
+class Run {
+ public:
+  // Programs get a Run from join(), run() or simulate().
+  explicit Run(runtime::Worker& worker, std::unique_ptr<runtime::RealNode> node);
+  Run(const Run&) = delete;
+  // Destroying the Run of join() before finish() fails the job on all nodes.
+  ~Run();
+
+  // Declarations. All workers make the same ones, before any other call.
+
+  Table table(const std::string& name, const TableShape& shape);
+  Table table(TableSpec spec, TableDetails details = {});
+  // Registers `values` as this worker's copy of a dense model. The program computes in it, and each
+  // step averages it with the other workers' copies as the scheme says. It must start equal in all
+  // workers, and must stay where it is until finish().
+  void replica(const std::string& name, std::span<float> values);
+  // Draws the rows of a table in proportion to `weights`, or uniformly if there are none.
+  KeySampler sampler(const Table& table, std::vector<float> weights = {});
+  KeySampler sampler(SamplerSpec spec);
+  // Maintenance on the tables at moments when nobody trains; see Hook. `action` may be called from
+  // another thread, and only under schemes that keep rows in tables.
+  void hook(Hook::When when, uint32_t rounds, std::function<void(const Hook&, Parameters&)> action);
+  void describe(Description description);
+
+  // Registers a variable that outlives an iteration of epochs() or commit(). It must have the same
+  // value in all workers, is part of every checkpoint, and must live until finish().
+  template <class T>
+  requires std::is_trivially_copyable_v<T>
+  void state(const std::string& name, T& variable) {
+    state_in_place(name, std::as_writable_bytes(std::span(&variable, 1)));
+  }
+  // The same for any object, which `save` turns into bytes. `save` must not throw.
+  void state(const std::string& name, std::function<std::string()> save,
+             std::function<void(std::string_view)> load);
+
+  // Loops from which a process can continue.
+
+  // The numbers 0 to count - 1, or from the job's current epoch on. The end of an epoch is a
+  // collective operation: it reports the epoch, and writes a checkpoint if one is due. All workers
+  // may leave the loop together with `break`.
+  Loop<int> epochs(int count);
+  // For a loop with its own counter instead of epochs(): call this first in every iteration. It
+  // records the registered state, sends no message, and lets the job forget earlier iterations.
+  // Its first call in a replacement or resumed process restores that state instead, as it was in
+  // the last iteration with a collective operation.
+  void commit();
+
+  // Loops over blocks.
+
+  // This worker's share of the examples 0 to count - 1, in blocks of `size`. Faster workers get
+  // more blocks. The loop ends when all blocks are done; it must not be left earlier.
+  Loop<Examples> blocks(size_t count, size_t size);
+  // Calls `body` for this worker's share of the plan's blocks, with zero-copy access to the rows.
+  // A change of the membership aborts `body` with an exception, which it must let pass; blocks that
+  // were not safely done by then are repeated. Pushing outside of a block between this call and
+  // evaluate() or the end of the epoch requires a barrier().
+  Totals for_each_block(const BlockPlan& plan, const std::function<void(Block&)>& body);
+  // A plan for data in which every example touches one row of each of two partitioned tables, such
+  // as ratings. Block i * (partitions of `columns`) + j has the examples of partition i of `rows`
+  // and partition j of `columns`; `examples` has their numbers. Blocks that run at the same time
+  // then share no rows. `rows` must be the first table and should be the larger one, because under
+  // the scheme "rotate" its partitions stay in place while those of `columns` move.
+  BlockPlan grid(const Table& rows, const Table& columns, std::span<const uint32_t> examples) const;
+  // Inside a block: adds to one of the loop's sums, such as the loss.
+  void add(double value, size_t which = 0);
+  // The totals of the last loop over blocks.
+  const Totals& totals() const;
+
+  // Ends an update over so many examples; 0 means those of the block. This advances the worker's
+  // clock, by which the scheme bounds staleness and averages replicas, so it may wait for others. A
+  // block of blocks() in which it was not called gets one step at its end.
+  void step(size_t examples = 0);
+
+  // Other collective operations.
+
+  std::vector<Metric> evaluate(const Evaluation& evaluation);
+  // The sum over the workers that are members of the job at that time.
+  double sum(double value);
+  std::vector<double> sum(std::vector<double> values);
+  void barrier();
+  // One worker runs `action` while the others wait. If its node fails, another worker repeats it.
+  void once(const std::function<void()>& action);
+  // Writes a checkpoint now, in addition to those of the setting checkpoint.every.
+  void checkpoint();
+  // Saves the tables as the run's model now, in place of an earlier one. finish() then keeps this
+  // model, so calling it after each improvement keeps the best. If the disk fails, training
+  // continues, and finish() saves the final model instead.
+  void save();
+  // Waits for all workers, checks that the model is finite, and saves it with the summary.
+  Result finish();
+
+  // Reporting.
+
+  // Adds metrics to the record of the current epoch; the name "loss" sets its training loss. All
+  // workers must log the same. After the last epoch this adds to the summary's result, and in a
+  // program without epochs() each call makes a record of its own.
+  void log(const std::vector<Metric>& metrics);
+  // The records so far, with that of the current epoch at the end.
+  std::span<const EpochRecord> history() const;
+  // For messages of the program, which then reach the same listeners as the engine's.
+  EventStream& events();
+
+  // The workers on all nodes that the job was started with, and this worker's number among them. A
+  // process that replaces a failed one gets its numbers.
+  int workers() const;
+  int id() const;
+  // The workers of the job when it was first started, before any resume. Data that are cut for this
+  // number are cut in the same way each time.
+  int planned_workers();
+  // Whether this worker currently reports for the job. That changes when its node fails.
+  bool is_leader();
+
+ private:
+  void state_in_place(const std::string& name, std::span<std::byte> bytes);
+
+  runtime::Worker& worker_;
+  std::unique_ptr<runtime::RealNode> node_;  // only in the Run of join()
+};
+
+// Joins the job that this process was started for, by `hemiola run`, srun, mpirun, torchrun or
+// Kubernetes. Without a launcher the process is a job of one node, which opens no socket. It
+// returns at once and connects in the background, so the program can read its data meanwhile.
+Run join(const Config& config = {});
+
+// What Program::prepare can use. It may keep all of it.
+struct Preparation {
+  std::string resumed_from;             // the folder of the checkpoint; empty: none, or not known
+  std::shared_ptr<FileExchange> files;  // with the other nodes; nullptr: there are none
+  std::shared_ptr<EventStream> events;
+  bool first_node = true;  // node 0 at the start of the job
+};
+
+struct Program {
+  // Optional: runs once in each process before its workers start, for example to read the data. If
+  // the job ends meanwhile nobody waits for it, so it must own everything that it uses.
+  std::function<void(const Preparation&)> prepare;
+  std::function<void(Run&)> work;
+};
+
+// Joins like join(), calls `work` in each of this node's workers, and finishes the run. If `work`
+// throws Error, the job fails on all nodes. After another exception only this node leaves, if the
+// others can continue. Either exception is thrown again here.
+Result run(const Config& config, const std::function<void(Run&)>& work);
+Result run(const Config& config, const Program& program);
+
+// The same with all nodes in this process, on simulated computers and in virtual time. Equal
+// configurations give equal runs. Only one worker runs at a time.
+Result simulate(const Config& config, const std::function<void(Run&)>& work);
+Result simulate(const Config& config, const Program& program);
+
+}  // namespace hemiola

@@ -1,0 +1,151 @@
+// Tables: the shared parameters of a job, as rows of floats that every worker can read and add to.
+//
+// Where a row is stored, and how old a value that a worker reads may be, is decided by the job's
+// scheme (Config::scheme). A program is the same under all of them:
+//
+//   Table items = run.table("items", {.rows = 1000, .dim = 64, .init = normal(0.1)});
+//   Pulled rows = items.pull(keys);    // copies of the rows
+//   items.push(keys, deltas);          // adds to the rows
+//
+// This is the copying level of the API. Its calls are never aborted: when the membership changes
+// they wait, and then continue. The zero-copy level is Run::for_each_block().
+#pragma once
+
+#include <concepts>
+#include <cstdint>
+#include <initializer_list>
+#include <iterator>
+#include <memory>
+#include <span>
+#include <vector>
+
+#include "hemiola/core/table_spec.h"
+#include "hemiola/storage/row_names.h"
+
+namespace hemiola {
+
+namespace runtime {
+class RowCopies;
+}
+
+// The initial values of a table's rows. The default is zeros. Random values depend only on the
+// job's seed, the table and the row, so every node computes the same ones.
+struct Init {
+  Initialiser rule = {};
+  std::shared_ptr<const std::vector<float>> values = {};
+};
+Init constant(double value);
+Init uniform(double low, double high);
+Init normal(double deviation);
+// All rows, one after the other. Every worker must give the same values.
+Init values(std::vector<float> row_after_row);
+
+struct TableShape {
+  uint64_t rows = 0;
+  uint64_t dim = 1;  // parameters in a row
+  Init init = {};
+  // Further floats at the end of each row for the optimizer, such as AdaGrad's sums. They start as
+  // zeros and are part of checkpoints, but replicas do not average them.
+  uint64_t state_dim = 0;
+  // Splits the table for a grid of blocks (Run::grid): row r is row r / partitions of partition
+  // r % partitions. Under the scheme "rotate" whole partitions move between nodes. 0: no grid.
+  uint32_t partitions = 0;
+  // For counts. When a node fails in the middle of a block, some of its pushes may have arrived,
+  // and the block is repeated. An exact table skips the pushes that it already has. This requires
+  // that a block pushes the same keys in the same order each time, and costs two floats in each row
+  // for each worker of the job.
+  bool exact = false;
+};
+
+// What a table that is declared by a TableSpec can have in addition.
+struct TableDetails {
+  // What the rows stand for. With these a checkpoint can be resumed on data that have more rows, or
+  // the same rows in another order. The function must stay valid until the run has ended.
+  std::vector<RowKind> kinds = {};
+  RowNames names = {};
+  // Ranges of rows and their partitions, for the scheme "rotate".
+  std::vector<RowPartitions> partitions = {};
+};
+
+// Row numbers, from any range of integers.
+struct Keys {
+  Keys(std::initializer_list<int64_t> keys) : all(keys) {}
+  template <std::integral Number>
+  Keys(std::initializer_list<Number> keys) : all(keys.begin(), keys.end()) {}
+  template <class Range>
+  requires std::integral<std::iter_value_t<decltype(std::declval<Range&>().begin())>> Keys(
+      Range&& keys)
+      : all(static_cast<size_t>(std::ranges::distance(keys))) {
+    int64_t* to = all.data();
+    for (const auto key : keys) *to++ = static_cast<int64_t>(key);
+  }
+
+  std::vector<int64_t> all;
+};
+
+// The rows of a list of keys: rows[i] is the row of the i-th key, with dim + state_dim floats.
+// Equal keys share their memory.
+template <class Float>
+class RowsOf {
+ public:
+  std::span<Float> operator[](size_t i) const { return {values_ + places_[i] * stride_, length_}; }
+  size_t size() const { return size_; }
+
+ private:
+  friend class runtime::RowCopies;
+
+  Float* values_ = nullptr;
+  const uint32_t* places_ = nullptr;
+  size_t stride_ = 0, length_ = 0, size_ = 0;
+  std::shared_ptr<const void> memory_;
+};
+using Pulled = RowsOf<const float>;
+using Edited = RowsOf<float>;
+
+// A handle that is cheap to copy. It belongs to the Run that declared it. Calls throw Error for a
+// key that is not a row of the table, and when the job has ended.
+class Table {
+ public:
+  // Returns copies of the rows, after waiting until they are as fresh as the scheme demands. They
+  // always contain this worker's own pushes.
+  Pulled pull(const Keys& keys) const;
+  // Adds `deltas` to the rows, one row after the other. Keys may repeat.
+  void push(const Keys& keys, std::span<const float> deltas) const;
+  void push(const Keys& keys, std::initializer_list<float> deltas) const;
+  // Returns rows that may be changed in place. The changes are pushed by the next Run::step() or
+  // collective operation at the latest. Exact tables do not allow this.
+  Edited edit(const Keys& keys) const;
+  // A hint that this worker will pull these rows after so many steps. Returns at once.
+  void prefetch(const Keys& keys, uint32_t steps = 1) const;
+  // Copies of all rows, one after the other.
+  std::vector<float> values() const;
+
+  // The table's number in calls of Parameters. Tables are numbered in the order of declaration.
+  TableId id() const { return id_; }
+
+ private:
+  friend class Run;
+  Table(runtime::RowCopies& rows, TableId id) : rows_(&rows), id_(id) {}
+
+  runtime::RowCopies* rows_;
+  TableId id_;
+};
+
+// Draws random rows of a table, for example negative samples. The engine chooses the rows, so it
+// can prefer those that are on this node (the setting sync.sampling).
+class KeySampler {
+ public:
+  std::vector<int64_t> draw(uint32_t count) const;
+
+  // The sampler's number in Parameters::prepare_sample().
+  uint32_t id() const { return id_; }
+
+ private:
+  friend class Run;
+  KeySampler(runtime::RowCopies& rows, uint32_t id) : rows_(&rows), id_(id) {}
+
+  runtime::RowCopies* rows_;
+  uint32_t id_;
+};
+
+}  // namespace hemiola
