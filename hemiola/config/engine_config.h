@@ -52,6 +52,8 @@ struct EngineConfig {
     const auto found = std::ranges::find_if(values, [&](auto& v) { return v.first == key; });
     return found == values.end() ? "" : found->second;
   }
+  // As EngineSettings::same_value().
+  bool same_value(std::string_view key, const std::string& stored, const std::string& now) const;
   // The largest number of nodes at any time, including those that join later.
   uint32_t most_nodes() const { return std::max(cluster.nodes, cluster.most_nodes); }
   // Whether the job continues when it loses nodes.

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "hemiola/config/engine_config.h"
+#include "hemiola/core/text/number_text.h"
 #include "hemiola/core/text/settings.h"
 #include "hemiola/error.h"
 #include "hemiola/written_settings.h"
@@ -191,6 +192,16 @@ const std::vector<std::string>& EngineSettings::notices() const { return config_
 
 const std::vector<std::pair<std::string, std::string>>& EngineSettings::values() const {
   return config_->values;
+}
+
+bool EngineConfig::same_value(std::string_view key, const std::string& stored, const std::string& now) const {
+  if (stored == now || (stored == "auto" && !has_named(key))) return true;
+  double a = 0, b = 0;
+  return parse_all(stored, a) && parse_all(now, b) && static_cast<float>(a) == static_cast<float>(b);
+}
+
+bool EngineSettings::same_value(std::string_view key, const std::string& stored, const std::string& now) const {
+  return config_->same_value(key, stored, now);
 }
 
 }  // namespace hemiola

@@ -1,10 +1,8 @@
-// What the command line tells a run and the job file does not: where output goes, how much is
-// printed, and how the simulated world behaves.
+// What every node must know about a run besides the job's settings: which run it is, how much to
+// print, and which faults to inject. The supervisor sends this to the nodes that it starts.
 #pragma once
 
 #include <string>
-#include <utility>
-#include <vector>
 
 #include "hemiola/core/types.h"
 #include "hemiola/events.h"
@@ -24,51 +22,30 @@ struct ResumeFlags {
 };
 
 struct Flags {
-  // Which run this is. One process decides it for all nodes of the job (train/run_choice.h).
-  std::string out;         // the run's folder
+  // Which run this is. One process decides it for all nodes of the job (runtime/run_choice.h).
+  std::string out;         // the run's folder; empty: it has none
   bool named_out = false;  // by --out: this node writes there, wherever the others do
   std::string mark;        // in the folder's lock file; empty: nobody else knows the folder
   std::string refusal;     // why the run cannot begin; nodes that join a running job ignore it
   ResumeFlags resume;
 
-  bool json = false;      // standard output has the summary as JSON and nothing else
-  bool quiet = false;     // only warnings and errors
-  bool verbose = false;   // also the log
-  bool terminal = false;  // output goes to a terminal
+  // As in Output.
+  bool json = false;
+  bool quiet = false;
+  bool verbose = false;
+  bool terminal = false;
   bool colour = false;
-  std::string events_file;  // gets every event as a line of JSON; empty for none
+  std::string events_file;
 
-  // Disturbances, in real runs and in simulated ones.
-  double stall_chance = 0;  // probability that a step stalls
+  // As in Faults.
+  double stall_chance = 0;
   Duration stall = milliseconds(50);
-  uint32_t throwing_node = 0;  // its workers throw an exception
-  uint64_t throwing_step = 0;  // in this step, counted from 1; 0: never
-
-  // For the simulator only.
-  Duration latency = microseconds(50);
-  Duration jitter = microseconds(10);
-  double bandwidth_bytes_per_second = 1.25e9;  // of each node and direction
-  double ns_per_example = 0;                   // time to compute an example; 0: as calibrated
-  std::vector<std::pair<uint32_t, double>> slow_nodes;  // {3, 6}: node 3 is 6 times slower
-  double spread = 0;  // 0.1: a step takes up to 10 % longer or shorter
-  std::vector<std::pair<uint32_t, Duration>> kills, restarts;  // which node, and when
+  uint32_t throwing_node = 0;
+  uint64_t throwing_step = 0;
 };
 
-Output output_of(const Flags& flags);
-
-// "50us", "1.5ms", "2s", "40ns". Throws Error that names the flag.
-Duration parse_duration(const std::string& text, const std::string& flag);
-// What people wait for: "30s", "10m", "2h".
-Duration parse_wait(const std::string& text, const std::string& flag);
-// As nanoseconds with a fraction: "0.4ns".
-double parse_nanoseconds(const std::string& text, const std::string& flag);
-// Returns bytes per second. Reads bits ("10Gbit", "100Mbit") and bytes ("1.25GB").
-double parse_bandwidth(const std::string& text, const std::string& flag);
-// "2:100": node 2, step 100, counted from 1.
-std::pair<uint32_t, uint64_t> parse_throw(const std::string& text, const std::string& flag);
-// "3:2s": node 3, after 2 seconds.
-std::pair<uint32_t, Duration> parse_node_time(const std::string& text, const std::string& flag);
-// "3:6x" or "3:6": node 3 is 6 times slower.
-std::pair<uint32_t, double> parse_slow_node(const std::string& text, const std::string& flag);
+inline Output output_of(const Flags& flags) {
+  return {flags.quiet, flags.verbose, flags.json, flags.terminal, flags.colour, flags.events_file};
+}
 
 }  // namespace hemiola

@@ -7,6 +7,20 @@
 
 namespace hemiola::runtime {
 
+void RecordArchive::update(std::span<const EpochRecord> records, uint32_t pass) {
+  const std::lock_guard lock(mutex_);
+  for (size_t i = records_.size(); i < records.size(); ++i) records_.emplace_back(pass, records[i]);
+}
+
+std::vector<EpochRecord> RecordArchive::complete_at(uint32_t pass) {
+  const std::lock_guard lock(mutex_);
+  std::vector<EpochRecord> complete;
+  for (const auto& [since, record] : records_) {
+    if (since <= pass) complete.push_back(record);
+  }
+  return complete;
+}
+
 WorkerGeneration::WorkerGeneration(WorkerPort& worker_port, NodeGeneration& its_node,
                                    const Declarations& declared, const ProgramPosition& position)
     : port(worker_port),

@@ -10,6 +10,7 @@
 #include <atomic>
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <vector>
 
@@ -38,15 +39,32 @@ struct NodeCounters {
   double cpu_seconds = 0;
 };
 
+// The complete records of a node's first worker, for an emergency checkpoint, which another thread
+// writes.
+class RecordArchive {
+ public:
+  // `records` are all that are complete at the start of `pass`.
+  void update(std::span<const EpochRecord> records, uint32_t pass);
+  std::vector<EpochRecord> complete_at(uint32_t pass);
+
+ private:
+  std::mutex mutex_;
+  std::vector<std::pair<uint32_t, EpochRecord>> records_;  // with the pass by which it was complete
+};
+
 // What the workers of a node share.
 struct NodeGeneration {
   TableSet& tables;
   ReplicaSet* replicas = nullptr;  // if set, these are trained, and the tables only get the result
+  uint64_t number = 0;
+  std::string folder = {};       // of the run
+  uint32_t planned_workers = 1;  // as Run::planned_workers()
   StepCost cost = {};
   std::function<NodeCounters()> counters = {};
   RunReport* report = nullptr;         // only on the leader
   ModelSaver* saver = nullptr;         // set on all nodes or on none
   Checkpoints* checkpoints = nullptr;  // set on all nodes or on none
+  RecordArchive* archive = nullptr;    // set with `checkpoints`
 
   // Set until the job has begun: this node's tables are those of the start of this pass.
   std::optional<uint32_t> first_pass = {};

@@ -66,6 +66,7 @@ std::optional<int> RestartableLoops::first_epoch(int count) {
   slot_.until_done([&](WorkerGeneration& generation) {
     const auto restored = enter_loop(generation);
     if (!restored) return;
+    report_records(generation);
     state.iteration = restored->iteration;
     state.left = restored->left && restored->count == wanted;
     // A resumed run may have another number of epochs. What followed the point is then void.
@@ -165,6 +166,9 @@ void RestartableLoops::log(const std::vector<Metric>& metrics) {
 
 void RestartableLoops::report_records(WorkerGeneration& generation) {
   const bool is_new = std::exchange(has_new_record_, false);
+  if (generation.node.archive && generation.is_first_of_node()) {
+    generation.node.archive->update(position_.complete_records(), position_.pass);
+  }
   RunReport* report = generation.report();
   if (!report || generation.catching_up()) return;
   // A resumed run may replay the epoch that its checkpoint has completed.

@@ -1,121 +1,131 @@
-// One worker's tables and replicas: copies between the guest's memory and the engine's rows. Where
-// nodes may come or go the guest never points into the engine, so rows may move while it computes.
+// The copying level of the API: moves values between the program's memory and the engine's rows,
+// for one worker's tables and replicas.
 //
-// A push first gets all its rows, which may wait, and then adds, which does not. So a change of the
-// membership finds it either done or not begun.
+// Where nodes may come or go, the program never gets a pointer into the engine, so rows may move
+// while it computes. A push first gets all its rows, which may wait, and then adds to them, which
+// does not. So a change of the membership finds it either done or not begun.
 //
 // A row of an exact table ends with a *stamp* for each worker: the last block in which that worker
-// pushed to it, and how many rows that block had pushed by then. Value and stamp travel together,
-// so whoever does a block again sees in each row which of its pushes are in it.
+// pushed to the row, and how many rows that block had pushed by then. Value and stamp travel
+// together, so whoever repeats a block sees in each row which of its pushes are already there.
 #pragma once
 
+#include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
-#include "hemiola/guest/seat.h"
-#include "hemiola/guest/table.h"
-#include "job/job.h"
+#include "hemiola/runtime/declarations.h"
+#include "hemiola/runtime/generation.h"
+#include "hemiola/runtime/worker_slot.h"
+#include "hemiola/table.h"
 
-namespace hemiola::guest {
+namespace hemiola::runtime {
 
-// A process that catches up has read a table, which no longer has the values of that time. All
-// that it would do with them is in doubt, so it leaves the job to the others.
-struct ReadTooLate {};
-
-// Thread safety: the guest's thread. Functions that take a shift: whoever has that.
-class Memory {
+// Thread safety: the program's side of one worker. end_generation() is for the engine's side.
+class RowCopies {
  public:
-  Memory(const Job& job, uint32_t worker, Seat& seat) : job_(job), worker_(worker), seat_(seat) {}
+  // `withdraw` is called, and must throw, when a process that catches up reads values which it
+  // cannot trust.
+  RowCopies(const EngineConfig& config, uint32_t worker, Declarations& declared, WorkerSlot& slot,
+            ProgramPosition& position, WorkerSlot::Attempt withdraw)
+      : config_(config),
+        worker_(worker),
+        declared_(declared),
+        slot_(slot),
+        position_(position),
+        withdraw_(std::move(withdraw)) {}
 
-  TableId declare(const std::string& name, const TableShape& shape);
-  void declare(const std::string& name, std::span<float> replica);
-  std::vector<TableSpec> specs() const;
-  // What all workers must agree on, as lines "key = value".
-  const std::string& declared() const { return declared_; }
-  // The memory of its replicas, with their names.
-  std::vector<std::pair<const float*, std::string>> buffers() const;
-  bool has_stamps() const;
-
+  // The calls of Run, Table and KeySampler.
+  void add_replica(const std::string& name, std::span<float> values);
   Pulled pull(TableId table, const Keys& keys);
   Edited edit(TableId table, const Keys& keys);
   void push(TableId table, const Keys& keys, std::span<const float> deltas);
-  void intend(TableId table, const Keys& keys, uint32_t ticks);
+  void prefetch(TableId table, const Keys& keys, uint32_t steps);
   std::vector<float> values(TableId table);
+  std::vector<int64_t> draw(uint32_t sampler, uint32_t count);
 
-  // Adds what the guest has changed in edited rows; in those and in its replicas. A second call
-  // adds nothing.
-  void push_edits(Shift& shift);
-  void take_changes(Shift& shift);
-  // Throws NonFiniteValue. Replicas that are shared are checked when they leave the node.
-  void require_finite_unshared() const;
-  // Writes the engine's values into the replicas that were taken.
-  void show_replicas(Shift& shift);
-  // The work has returned: their memory is gone.
-  void forget_replicas() { replicas_.clear(), unshared_.clear(); }
-  // The rows will change: keeps what the replicas were last given.
-  void end_shift();
-  // Changes a row that this node owns, by nothing.
-  void touch(Shift& shift);
+  // Adds the memory of this worker's replicas to `claimed`. Throws Error if it is there already.
+  void claim_replica_memory(std::set<const float*>& claimed) const;
 
-  // Course sets these, with a shift.
-  bool replays = false;           // the job is beyond this worker's step: pushes do not count
-  bool changed = false;           // since the last step; until then reads give the mean
-  std::optional<uint64_t> block;  // or once(); numbered through the whole job
-  uint32_t pushed = 0;            // rows of exact tables, in this block
+  // These add what the program has changed to the engine's rows; a second call adds nothing. The
+  // first covers edited rows, the others replicas too. A worker that is alone need not copy its
+  // replicas for a step.
+  void push_edits(WorkerGeneration& generation);
+  void take_changes(WorkerGeneration& generation);
+  void take_changes_for_step(WorkerGeneration& generation);
+  // Writes the engine's values into the replicas whose changes were taken.
+  void show_replicas(WorkerGeneration& generation);
+  // The engine's rows are about to be replaced: remembers what the replicas were last given.
+  void end_generation();
+
+  // The block that the following pushes belong to, numbered through the whole job.
+  void begin_block(uint64_t number) { block_ = number, pushed_in_block_ = 0; }
+  void end_block() { block_.reset(); }
+  // Marks one row that this node owns as changed, so that a backup is sent.
+  void touch_own_row(WorkerGeneration& generation);
 
  private:
+  // The rows of one pull() or edit().
   struct Copies {
-    std::vector<Key> keys;  // each once
-    std::vector<uint32_t> places;
+    std::vector<Key> keys;         // each once
+    std::vector<uint32_t> places;  // for each key of the call: its index in `keys`
     std::vector<float> memory;
     std::span<float> values;
-    float* base = nullptr;  // of edited rows that are still to be pushed
-  };
-  struct Declared {
-    TableSpec spec;  // its value_columns are the guest's, the others are stamps
-    Init init;
-    bool exact = false;
-    std::vector<std::shared_ptr<Copies>> copies = {};  // those that the guest let go are used again
+    float* base = nullptr;  // for edited rows that are still to be pushed: their values before
   };
   struct Replica {
     TableId table;
     std::span<float> values;
     std::vector<Key> keys = {};
     // What `values` was last given. Under averages a worker has rows of its own, which change only
-    // in its calls: while these are `shown`, they stand for `base` and save a copy.
+    // in its own calls: while these are `shown`, they stand for `base`, which saves a copy.
     std::vector<float> base = {};
     Parameters* shown = nullptr;
-    bool taken = false;  // and not shown since
+    bool taken = false;      // its changes are in the engine, and it was not shown since
+    bool ever_shown = false;
   };
 
-  bool is_alone() const { return job_.most_nodes() * job_.cluster.workers == 1; }
-  Parameters& reading(Shift& shift) const;
-  std::span<float* const> rows(Parameters& from, TableId table, std::span<const Key> keys,
-                               Access access);
-  std::span<const Key> keys_in(TableId table, const Keys& keys);
-  void find_equal(TableId table, const Keys& keys, Copies& into);
+  bool is_alone() const { return config_.most_nodes() * config_.cluster.workers == 1; }
+  Parameters& for_reading(WorkerGeneration& generation) const;
+  void require_trustworthy_reads(WorkerGeneration& generation) const;
+  // Fills rows_ and latched_.
+  void locate(Parameters& from, TableId table, std::span<const Key> keys, Access access);
+  void locate_in_partitions(Parameters& from, TableId table, std::span<const Key> keys,
+                            Access access);
+  std::span<const Key> checked_keys(TableId table, const Keys& keys);
+  void find_distinct_keys(TableId table, const Keys& keys, Copies& into);
   template <class Float>
   RowsOf<Float> take(TableId table, const Keys& keys);
-  std::shared_ptr<Copies> free_copies(Shift& shift, TableId table);
-  void push_edit(Shift& shift, TableId table, const std::shared_ptr<Copies>& copies);
+  std::shared_ptr<Copies> free_copies(WorkerGeneration& generation, TableId table);
+  void push_edit(WorkerGeneration& generation, TableId table, const std::shared_ptr<Copies>& copies);
   void read(Parameters& from, TableId table, std::span<const Key> keys, std::span<float> into);
-  // Adds `values`; or `values` - `base`, and then `base` is `values`.
-  void add(Shift& shift, TableId table, std::span<const Key> keys, std::span<const float> values,
-           float* base, float times = 1);
+  // Adds `values` times `factor`. With `base` it adds the difference, and sets base to `values`.
+  void add(WorkerGeneration& generation, TableId table, std::span<const Key> keys,
+           std::span<const float> values, float* base, float factor = 1);
+  void take_replica(WorkerGeneration& generation, Replica& replica);
   bool stamp(std::span<float> stamps);
 
-  const Job& job_;
+  const EngineConfig& config_;
   const uint32_t worker_;
-  Seat& seat_;
-  std::vector<Declared> tables_;
+  Declarations& declared_;
+  WorkerSlot& slot_;
+  ProgramPosition& position_;
+  const WorkerSlot::Attempt withdraw_;
+
+  // By table. Those that the program has let go are used again.
+  std::vector<std::vector<std::shared_ptr<Copies>>> copies_;
   std::vector<Replica> replicas_;
-  std::vector<std::span<const float>> unshared_;  // the replicas of a worker that is alone
-  std::string declared_;
+  std::optional<uint64_t> block_;
+  uint32_t pushed_in_block_ = 0;  // rows of exact tables
+
+  // Scratch space.
   std::vector<Key> keys_;
   std::vector<float> delta_;
   std::vector<float*> rows_;
-  std::vector<uint32_t> found_;  // a hash table: 1 + the place of a key among the different ones
+  std::vector<float*> latched_;  // for partitioned rows: the start of each row's partition
+  std::vector<uint32_t> found_;  // a hash table: 1 + the index of a key among the distinct ones
 };
 
-}  // namespace hemiola::guest
+}  // namespace hemiola::runtime

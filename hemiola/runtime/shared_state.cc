@@ -1,4 +1,4 @@
-#include "hemiola/train/shared_state.h"
+#include "hemiola/runtime/shared_state.h"
 
 #include <algorithm>
 #include <utility>
@@ -6,26 +6,31 @@
 #include "hemiola/average/replicas/calls.h"
 #include "hemiola/core/finite.h"
 #include "hemiola/core/local_parameters.h"
-#include "hemiola/train/table_parameters.h"
+#include "hemiola/runtime/table_parameters.h"
 
-namespace hemiola {
+namespace hemiola::runtime {
 namespace {
 
 class SharedTables final : public SharedState {
  public:
-  SharedTables(TableSet& tables, const Task& task, WorkerPort& port, const StepCost& cost,
+  SharedTables(TableSet& tables, const Declarations& declared, WorkerPort& port, const StepCost& cost,
                std::function<void(size_t)> after_step)
-      : task_(task),
+      : declared_(declared),
         worker_(port.worker()),
-        unheard_(tables.ticks_unheard()),
+        clocks_unknown_(tables.ticks_unheard()),
         client_(tables, port),
         params_(client_, port, cost, std::move(after_step)) {}
 
   Parameters& training() override { return params_; }
   Parameters& evaluation() override { return params_; }
-  void begin() override {
-    client_.barrier();
-    run_hooks(Hook::When::start);
+  void barrier() override { client_.barrier(); }
+  void run_hooks(Hook::When when) override {
+    for (const DeclaredHook& hook : declared_.hooks()) {
+      for (uint32_t round = 0; hook.when == when && round < hook.rounds; ++round) {
+        hook.action({when, round, worker_.value, client_.tables().place().workers()}, params_);
+        client_.barrier();
+      }
+    }
   }
   void begin_pass(uint32_t pass) override { client_.begin_pass(pass); }
   void end_pass() override {
@@ -39,7 +44,7 @@ class SharedTables final : public SharedState {
     client_.await_rows();
     if (!std::exchange(gathered_, true)) run_hooks(Hook::When::save);
   }
-  void hand_over() override { gather(); }
+  void copy_model_to_tables() override { gather(); }
   void require_finite_model() override {
     const TableSet& tables = client_.tables();
     for (TableId table{0}; table.value < tables.in_model(); ++table.value) {
@@ -54,7 +59,7 @@ class SharedTables final : public SharedState {
   std::vector<TableStats> stats() const override {
     std::vector<TableStats> all = client_.stats();
     // Nobody knows the clocks of the others.
-    for (TableStats& table : std::span(all).first(unheard_ ? all.size() : 0)) table.staleness = {};
+    for (TableStats& table : std::span(all).first(clocks_unknown_ ? all.size() : 0)) table.staleness = {};
     return all;
   }
   Duration waited() const override {
@@ -66,16 +71,9 @@ class SharedTables final : public SharedState {
   Duration stalled() const override { return params_.stalled(); }
 
  private:
-  void run_hooks(Hook::When when) {
-    for (uint32_t round = 0; round < task_.hook_rounds(when); ++round) {
-      task_.run_hook({when, round, worker_.value, client_.tables().place().workers()}, params_);
-      client_.barrier();
-    }
-  }
-
-  const Task& task_;
+  const Declarations& declared_;
   const WorkerId worker_;
-  const bool unheard_;
+  const bool clocks_unknown_;
   bool gathered_ = false;  // since the last pass
   Client client_;
   TableParameters params_;
@@ -92,22 +90,20 @@ LocalTables tables_in(float* replica, const ReplicaLayout& layout) {
 // One worker's replica: each step ends with averaging.
 class ReplicaParameters final : public LocalParameters {
  public:
-  ReplicaParameters(LocalTables& tables, const Task& task, uint64_t seed, WorkerPort& port,
+  ReplicaParameters(LocalTables& tables, const Declarations& declared, uint64_t seed, WorkerPort& port,
                     const StepCost& cost, std::function<void(size_t)> after_step)
-      : LocalParameters(tables, task.samplers(), seed),
+      : LocalParameters(tables, declared.samplers(), seed),
         port_(port),
-        pace_(port, cost, std::move(after_step)) {}
+        charges_(port, cost, std::move(after_step)) {}
 
   void step(size_t examples) override {
-    pace_.step(examples);
-    untold_ += examples;
-    if (untold_ < step_.may_skip && port_.now() - told_ < kShortStep) return;
-    step_.examples = std::exchange(untold_, 0);
+    charges_.step(examples);
+    unreported_ += examples;
+    if (unreported_ < step_.may_skip && port_.now() - last_report_ < kShortStep) return;
+    step_.examples = std::exchange(unreported_, 0);
     averaged_ = averaged_ + timed(step_);
-    told_ = port_.now();
+    last_report_ = port_.now();
     delays_.add(step_.delay);
-    gaps_.held += step_.held ? 1 : 0;
-    gaps_.passed_over += step_.passed_over;
   }
 
   template <class C>
@@ -120,51 +116,49 @@ class ReplicaParameters final : public LocalParameters {
 
   Duration averaged() const { return averaged_; }
   const DelayHistogram& delays() const { return delays_; }
-  const GapCounts& gaps() const { return gaps_; }
-  Duration stalled() const { return pace_.stalled(); }
+  Duration stalled() const { return charges_.stalled(); }
 
  private:
-  // A call costs 2 us. So where nodes merge, one call tells of several short steps.
+  // A call costs 2 us. So where nodes merge, one call reports several short steps.
   static constexpr Duration kShortStep = microseconds(200);
 
-  uint64_t untold_ = 0;  // examples
-  Instant told_;
+  uint64_t unreported_ = 0;  // examples
+  Instant last_report_;
   WorkerPort& port_;
-  StepPace pace_;
+  StepCharges charges_;
   StepCall step_;
   Duration averaged_;
   DelayHistogram delays_;
-  GapCounts gaps_;
 };
 
 class SharedReplicas final : public SharedState {
  public:
-  SharedReplicas(ReplicaSet& replicas, TableSet& tables, const Task& task, WorkerPort& port,
+  SharedReplicas(ReplicaSet& replicas, TableSet& tables, const Declarations& declared, WorkerPort& port,
                  const StepCost& cost, std::function<void(size_t)> after_step)
       : replicas_(replicas),
         tables_(tables),
         port_(port),
         own_(tables_in(replicas.of(port.worker()).rows(), replicas.layout())),
         mean_(tables_in(replicas.mean(), replicas.layout())),
-        training_(own_, task, seed(0), port, cost, std::move(after_step)),
+        training_(own_, declared, seed(0), port, cost, std::move(after_step)),
         evaluation_(mean_) {}
 
   Parameters& training() override { return training_; }
   Parameters& evaluation() override { return evaluation_; }
-  void begin() override { at_rest_ = at_rest_ + training_.timed(rest_); }
+  void barrier() override { at_rest_ = at_rest_ + training_.timed(rest_); }
   void begin_pass(uint32_t pass) override {
     if (pass > 0) training_.draw_anew(seed(pass));
   }
   void end_pass() override {
-    begin();
-    averaging_ = averaging_ + training_.timed(taking_);
+    barrier();
+    averaging_ = averaging_ + training_.timed(mean_call_);
   }
 
   void require_finite_model() override {
     require_finite({replicas_.mean(), replicas_.layout().floats()});
   }
 
-  void hand_over() override {
+  void copy_model_to_tables() override {
     if (port_.worker() != replicas_.place().first_worker()) return;
     for (uint32_t t = 0; t < tables_.size(); ++t) {
       const Rows& rows = tables_.rows(TableId{t});
@@ -180,15 +174,13 @@ class SharedReplicas final : public SharedState {
   Duration waited() const override { return averaged() + at_rest_; }
   Duration averaged() const override { return training_.averaged() + averaging_; }
   Duration stalled() const override { return training_.stalled(); }
-  Spread spread() const override { return {taking_.distance2, taking_.norm2}; }
+  Spread spread() const override { return {mean_call_.distance2, mean_call_.norm2}; }
   std::optional<uint64_t> fingerprint() const override {
     if (replicas_.options().rule.kind != AverageRule::Kind::allreduce) return {};
-    return taking_.fingerprint;
+    return mean_call_.fingerprint;
   }
   DelayHistogram delays() const override { return training_.delays(); }
-  GapCounts gaps() const override { return training_.gaps(); }
-  std::string codec_note() const override { return taking_.codec_note; }
-  std::map<std::string, uint64_t> rounds() const override { return taking_.reasons; }
+  std::map<std::string, uint64_t> rounds() const override { return mean_call_.reasons; }
 
  private:
   uint64_t seed(uint32_t pass) const {
@@ -203,24 +195,15 @@ class SharedReplicas final : public SharedState {
   ReplicaParameters training_;
   LocalParameters evaluation_;
   RestCall rest_;
-  MeanCall taking_;
+  MeanCall mean_call_;
   Duration at_rest_, averaging_;
 };
 
 }  // namespace
 
-std::unique_ptr<SharedState> shared_tables(TableSet& tables, const Task& task, WorkerPort& port,
-                                           const StepCost& cost,
-                                           std::function<void(size_t)> after_step) {
-  return std::make_unique<SharedTables>(tables, task, port, cost, std::move(after_step));
+std::unique_ptr<SharedState> make_shared_state(TableSet& tables, ReplicaSet* replicas, const Declarations& declared, WorkerPort& port, const StepCost& cost, std::function<void(size_t)> after_step) {
+  if (!replicas) return std::make_unique<SharedTables>(tables, declared, port, cost, std::move(after_step));
+  return std::make_unique<SharedReplicas>(*replicas, tables, declared, port, cost, std::move(after_step));
 }
 
-std::unique_ptr<SharedState> shared_replicas(ReplicaSet& replicas, TableSet& tables,
-                                             const Task& task, WorkerPort& port,
-                                             const StepCost& cost,
-                                             std::function<void(size_t)> after_step) {
-  return std::make_unique<SharedReplicas>(replicas, tables, task, port, cost,
-                                          std::move(after_step));
-}
-
-}  // namespace hemiola
+}  // namespace hemiola::runtime

@@ -1,5 +1,8 @@
-// The model that all workers of a job train, as one worker sees it: rows in tables, or replicas
-// that are averaged. Tasks do not know which.
+// The parameters that all workers train, as one worker sees them in one generation.
+//
+// A scheme either keeps each row in a table that is spread over the nodes, or gives each worker a
+// whole replica and averages the replicas. This interface hides the difference from the rest of the
+// runtime.
 #pragma once
 
 #include <functional>
@@ -9,84 +12,73 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/average/replicas/gap.h"
 #include "hemiola/average/replicas/replica.h"
+#include "hemiola/core/parameters.h"
 #include "hemiola/core/stats.h"
 #include "hemiola/core/worker_port.h"
+#include "hemiola/runtime/declarations.h"
+#include "hemiola/runtime/step_cost.h"
 #include "hemiola/table/rows/table_set.h"
-#include "hemiola/train/step_pace.h"
-#include "models/task.h"
 
-namespace hemiola {
+namespace hemiola::runtime {
 
 // Thread safety: belongs to one worker.
 class SharedState {
  public:
   virtual ~SharedState() = default;
 
-  // The task trains on training(). evaluation() may be used between end_pass() and the next step.
+  // The program trains on training(). evaluation() may be read between end_pass() and the next step.
   virtual Parameters& training() = 0;
   virtual Parameters& evaluation() = 0;
 
-  // A barrier: returns when all workers of the job have called it.
-  virtual void begin() = 0;
-  // Negative samples depend on the number of the pass, not on how earlier passes went.
-  virtual void begin_pass(uint32_t pass) = 0;
-  // Called when this worker has no work left in the pass. Returns when no worker has; then
-  // evaluation() contains everything that was learnt.
+  // Returns when all workers of the job have called it.
+  virtual void barrier() = 0;
+  // All workers call it. Hooks run only under schemes with tables.
+  virtual void run_hooks(Hook::When) {}
+  // Makes the samples depend on this number, and not on how earlier passes went.
+  virtual void begin_pass(uint32_t number) = 0;
+  // Called when this worker has no work left in the pass. Returns when no worker has any;
+  // evaluation() then contains everything that was learnt.
   virtual void end_pass() = 0;
 
-  // Returns a number for all that this worker has learnt so far; numbers rise. The work survives
-  // the death of this node once secured() has reached the number. secure(true) returns only then.
-  // Always 0 where nothing protects the work.
-  virtual uint64_t secure(bool) { return 0; }
+  // Returns a rising number that stands for all of this worker's updates so far. They survive the
+  // failure of this node once secured() has reached that number; with `wait` it returns only then.
+  // Both return 0 where nothing protects the updates.
+  virtual uint64_t secure(bool /*wait*/) { return 0; }
   virtual uint64_t secured() const { return 0; }
 
   // Every worker calls it after end_pass() and before the whole model is read.
   virtual void gather() {}
   // Throws NonFiniteValue unless this node's part of the model is finite. REQUIRES: gather().
   virtual void require_finite_model() = 0;
-  // Puts the model into the rows of this node's tables.
-  virtual void hand_over() = 0;
+  // Puts the model into the rows of this node's tables, from which it is saved.
+  virtual void copy_model_to_tables() = 0;
 
   virtual std::vector<TableStats> stats() const = 0;  // by table
-  // Time that this worker was blocked by others, in steps and at the ends of passes.
+  // The time that this worker was blocked by others, in steps and at the ends of passes.
   virtual Duration waited() const = 0;
   virtual Duration averaged() const = 0;  // the part of waited() that averaging took
-  virtual Duration stalled() const = 0;   // in stalls that StepCost asked for
+  virtual Duration stalled() const = 0;   // in the stalls that StepCost asks for
 
-  // How far replicas were from their mean at the last end_pass(): this worker's squared distance
-  // from it, and the mean's squared length. Zeros under tables, where there is only one model.
+  // How far the replicas were from their mean at the last end_pass(): this worker's squared
+  // distance from it, and the mean's squared length. Zeros under tables.
   struct Spread {
     double distance2 = 0, mean2 = 0;
   };
   virtual Spread spread() const { return {}; }
-
-  // A fingerprint of this worker's replica at the last end_pass(). Only for schemes that average
-  // after each step: there all replicas must be the same bits.
+  // A hash of this worker's replica at the last end_pass(), under schemes that keep all replicas
+  // equal bit by bit.
   virtual std::optional<uint64_t> fingerprint() const { return {}; }
-
   // Under averages: how many changes by others each step of this worker has missed.
   virtual DelayHistogram delays() const { return {}; }
-
-  // This worker's steps that waited for a neighbour, and those that were skipped.
-  virtual GapCounts gaps() const { return {}; }
-
-  // The codec that sync.compress = "auto" has chosen, and why.
-  virtual std::string codec_note() const { return {}; }
-
-  // Rounds of averages that ended on this node, counted by reason.
+  // The rounds of averaging that ended on this node, counted by the reason why they ended.
   virtual std::map<std::string, uint64_t> rounds() const { return {}; }
 };
 
-std::unique_ptr<SharedState> shared_tables(TableSet& tables, const Task& task, WorkerPort& port,
-                                           const StepCost& cost,
-                                           std::function<void(size_t)> after_step);
+// `replicas`: nullptr under schemes with tables. `after_step` gets the examples of each step.
+std::unique_ptr<SharedState> make_shared_state(TableSet& tables, ReplicaSet* replicas,
+                                               const Declarations& declared, WorkerPort& port,
+                                               const StepCost& cost,
+                                               std::function<void(size_t)> after_step);
 
-// hand_over() fills `tables`.
-std::unique_ptr<SharedState> shared_replicas(ReplicaSet& replicas, TableSet& tables,
-                                             const Task& task, WorkerPort& port,
-                                             const StepCost& cost,
-                                             std::function<void(size_t)> after_step);
-
-}  // namespace hemiola
+}  // namespace hemiola::runtime

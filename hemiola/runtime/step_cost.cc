@@ -1,12 +1,12 @@
-#include "hemiola/train/step_pace.h"
+#include "hemiola/runtime/step_cost.h"
 
 #include <cmath>
 #include <stdexcept>
 #include <string>
 
-namespace hemiola {
+namespace hemiola::runtime {
 
-void StepPace::step(size_t examples) {
+void StepCharges::step(size_t examples) {
   after_step_(examples);
   if (++steps_ == cost_.throws_at) {
     throw std::runtime_error("step " + std::to_string(steps_) + " throws, as --throw asks");
@@ -21,4 +21,4 @@ void StepPace::step(size_t examples) {
   }
 }
 
-}  // namespace hemiola
+}  // namespace hemiola::runtime

@@ -1,4 +1,5 @@
-// What a step costs besides the model's own work.
+// What a step costs besides the program's own work: virtual time in the simulator, and the stalls and
+// exceptions that Faults ask for.
 #pragma once
 
 #include <functional>
@@ -6,7 +7,7 @@
 #include "hemiola/core/random.h"
 #include "hemiola/core/worker_port.h"
 
-namespace hemiola {
+namespace hemiola::runtime {
 
 struct StepCost {
   double ns_per_example = 0;  // virtual time, for the simulator only
@@ -17,10 +18,10 @@ struct StepCost {
 };
 
 // Thread safety: belongs to one worker.
-class StepPace {
+class StepCharges {
  public:
   // step() first calls after_step with the number of examples.
-  StepPace(WorkerPort& port, const StepCost& cost, std::function<void(size_t)> after_step)
+  StepCharges(WorkerPort& port, const StepCost& cost, std::function<void(size_t)> after_step)
       : port_(port),
         cost_(cost),
         chance_(mix(cost.seed, port.worker().value)),
@@ -39,4 +40,4 @@ class StepPace {
   const std::function<void(size_t)> after_step_;
 };
 
-}  // namespace hemiola
+}  // namespace hemiola::runtime

@@ -1,10 +1,10 @@
-#include "hemiola/train/table_parameters.h"
+#include "hemiola/runtime/table_parameters.h"
 
-namespace hemiola {
+namespace hemiola::runtime {
 
 TableParameters::TableParameters(Client& client, WorkerPort& port, const StepCost& cost,
                                  std::function<void(size_t)> after_step)
-    : client_(client), pace_(port, cost, std::move(after_step)) {}
+    : client_(client), charges_(port, cost, std::move(after_step)) {}
 
 std::optional<Parameters::Direct> TableParameters::direct(TableId table) {
   Rows& rows = client_.tables().rows(table);
@@ -13,8 +13,8 @@ std::optional<Parameters::Direct> TableParameters::direct(TableId table) {
 }
 
 void TableParameters::step(size_t examples) {
-  pace_.step(examples);
+  charges_.step(examples);
   client_.tick();
 }
 
-}  // namespace hemiola
+}  // namespace hemiola::runtime

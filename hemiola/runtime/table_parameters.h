@@ -1,4 +1,4 @@
-// A model's parameters in tables: gives a Task access to the rows through the worker's Client.
+// The zero-copy level of the API under schemes with tables: Parameters on top of the worker's Client.
 #pragma once
 
 #include <algorithm>
@@ -7,9 +7,9 @@
 
 #include "hemiola/core/parameters.h"
 #include "hemiola/table/client.h"
-#include "hemiola/train/step_pace.h"
+#include "hemiola/runtime/step_cost.h"
 
-namespace hemiola {
+namespace hemiola::runtime {
 
 // Thread safety: belongs to one worker.
 class TableParameters : public Parameters {
@@ -23,7 +23,7 @@ class TableParameters : public Parameters {
             std::span<float*> out) override {
     client_.rows(table, keys, access, out);
   }
-  void intend(TableId table, std::span<const Key> keys, uint32_t first, uint32_t last) override {
+  void prefetch(TableId table, std::span<const Key> keys, uint32_t first, uint32_t last) override {
     client_.intend(table, keys, from_now(first), from_now(last));
   }
   Samples prepare_sample(uint32_t sampler, uint32_t n, uint32_t first, uint32_t last) override {
@@ -35,7 +35,7 @@ class TableParameters : public Parameters {
   Latches& latches(TableId table) override { return client_.latches(table); }
   void step(size_t examples) override;
 
-  Duration stalled() const { return pace_.stalled(); }
+  Duration stalled() const { return charges_.stalled(); }
 
  private:
   Clock from_now(uint32_t steps) const {
@@ -43,7 +43,7 @@ class TableParameters : public Parameters {
   }
 
   Client& client_;
-  StepPace pace_;
+  StepCharges charges_;
 };
 
-}  // namespace hemiola
+}  // namespace hemiola::runtime

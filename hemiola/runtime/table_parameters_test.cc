@@ -1,12 +1,12 @@
-#include "hemiola/train/table_parameters.h"
+#include "hemiola/runtime/table_parameters.h"
 
 #include <gtest/gtest.h>
 
 #include <array>
 
-#include "hemiola/train/solo_for_test.h"
+#include "hemiola/runtime/solo_for_test.h"
 
-namespace hemiola {
+namespace hemiola::runtime {
 namespace {
 
 std::vector<TableOptions> two_rows() {
@@ -55,4 +55,4 @@ TEST(TableParameters, Stalls_come_as_often_as_said_and_are_counted) {
 }
 
 }  // namespace
-}  // namespace hemiola
+}  // namespace hemiola::runtime

@@ -68,7 +68,7 @@ void WorkerSlot::offer(WorkerGeneration& generation) {
 
 void WorkerSlot::close(const Error& why) {
   std::unique_lock lock(mutex_);
-  if (!closed_) closed_ = why;
+  if (!is_closed_.exchange(true)) closed_ = why;
   changed_.notify_all();
   lock.unlock();
   if (fiber_ && !fiber_->finished()) fiber_->resume();

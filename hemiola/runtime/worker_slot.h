@@ -46,6 +46,7 @@ class WorkerSlot {
     }
   }
   bool was_used() const { return used_; }
+  bool is_closed() const { return is_closed_; }
 
   // The engine's side.
 
@@ -68,6 +69,7 @@ class WorkerSlot {
   std::condition_variable changed_;
   std::atomic<WorkerGeneration*> offered_ = nullptr;
   std::optional<Error> closed_;
+  std::atomic<bool> is_closed_ = false;
 };
 
 }  // namespace hemiola::runtime

@@ -102,7 +102,7 @@ bool Checkpoints::settle(const Place& place, WorkerPort& port, const Sum& sum) {
 // Worker 0's clock decides, and a sum broadcasts the decision.
 bool Checkpoints::due(const Point& point, WorkerPort& port, const Sum& sum) const {
   if (options_.every.never()) return false;
-  if (point.last) return true;
+  if (point.last || point.forced) return true;
   if (options_.every.epochs > 0) return point.epoch % options_.every.epochs == 0;
   const bool late = point.elapsed - last_elapsed_ >= options_.every.seconds;
   return sum({port.worker().value == 0 && late ? 1.0 : 0.0})[0] > 0;
@@ -239,10 +239,9 @@ void Checkpoints::begin_writing(const Point& point, uint32_t sequence, const Con
   manifest.nodes = place.nodes;
   manifest.workers = place.workers_per_node;
   manifest.examples = point.examples;
-  manifest.progress_log = point.log;
+  manifest.progress_log = point.log();
   manifest.progress_log->history().resumed_at = seconds(point.elapsed);
   manifest.progress_log->history().resume_with(point.recovered);
-  manifest.cut = point.cut;
   manifest.epochs = point.epochs();
   writing->path = path_of(sequence);
   writing->last = point.last;

@@ -56,16 +56,17 @@ class Checkpoints {
 
   // The state of the run at the moment of a checkpoint.
   struct Point {
-    ProgressLog log;     // including the finished blocks of the current pass
+    // With the finished blocks of the current pass. The first worker of a node calls it.
+    std::function<ProgressLog()> log;
     uint32_t epoch = 0;  // how many epochs are finished
     double elapsed = 0;  // seconds since the run began
     bool last = false;   // whether this is the run's final checkpoint
+    bool forced = false;  // it is written even if none is due
     const TableSet& tables;
     ReplicaSet* replicas = nullptr;
     uint64_t examples = 0;         // in a pass
     std::function<void()> gather;  // brings the whole model to each node; all workers call it
     std::function<std::vector<EpochRecord>()> epochs;
-    uint64_t cut = 0;                // as in Manifest
     RowsRecovered recovered{};       // so far; a resumed run still reports the rows that were lost
     const Contents* held = nullptr;  // if set, it is written instead of the current state
 

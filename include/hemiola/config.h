@@ -11,6 +11,7 @@
 
 #include "hemiola/engine_settings.h"
 #include "hemiola/events.h"
+#include "hemiola/launch.h"
 
 namespace hemiola {
 
@@ -53,6 +54,8 @@ struct Simulation {
 struct Frontend {
   // Complete settings. They replace the fields of Config from `name` to `settings`.
   EngineSettings settings;
+  // This process's place, if an external launcher has started it; see find_place().
+  std::optional<LaunchPlace> place = {};
   uint32_t epochs = 0;  // planned epochs, for messages; 0: unknown
   // Throws Error if the job must not start from this checkpoint or saved model.
   std::function<void(const Manifest&)> check_resume = {};

@@ -93,6 +93,9 @@ class EngineSettings {
   std::string text(std::string_view key) const;
   // Whether the user has written this setting.
   bool has_named(std::string_view key) const;
+  // Whether the text of a setting in a manifest means the same as its text now. Earlier versions
+  // stored "auto" for defaults, and numbers with more digits.
+  bool same_value(std::string_view key, const std::string& stored, const std::string& now) const;
   // What the user has written, under the current names. It is enough to rebuild these settings.
   const std::vector<NamedSetting>& named() const;
   // The key and text of every setting, including defaults.

@@ -99,7 +99,8 @@ struct Result {
 class Run {
  public:
   // Programs get a Run from join(), run() or simulate().
-  explicit Run(runtime::Worker& worker, std::unique_ptr<runtime::RealNode> node);
+  explicit Run(runtime::Worker& worker);
+  Run(runtime::Worker& worker, std::unique_ptr<runtime::RealNode> node);
   Run(const Run&) = delete;
   // Destroying the Run of join() before finish() fails the job on all nodes.
   ~Run();

@@ -41,6 +41,12 @@ struct BlockPlan {
   // that decays from block to block. Otherwise each pass shuffles them.
   bool in_order = false;
 
+  // If true, a worker is assigned each block one block early, so that Work::next is known and the
+  // program can prefetch its rows.
+  bool looks_ahead = false;
+
+  // The runtime sets the next two.
+
   // If true, a block goes to the same node in every pass, as long as that node keeps up with the
   // others. It has no effect with `in_order`.
   bool stays = false;

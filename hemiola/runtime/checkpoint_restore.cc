@@ -1,0 +1,152 @@
+#include "hemiola/runtime/checkpoint_restore.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <array>
+
+#include "hemiola/core/check.h"
+#include "hemiola/kernels/vec.h"
+#include "hemiola/runtime/program_position.h"
+
+namespace hemiola::runtime {
+namespace {
+
+bool same_setting(const Manifest& manifest, const EngineConfig& config, std::string_view key) {
+  const auto then = manifest.settings.find(std::string(key));
+  for (const auto& [name, value] : config.values) {
+    if (name != key) continue;
+    return then != manifest.settings.end() && config.same_value(name, then->second, value);
+  }
+  return then == manifest.settings.end();
+}
+
+std::string counted(uint64_t n, const std::string& what) {
+  return std::to_string(n) + " " + what + (n == 1 ? "" : "s");
+}
+
+// Checkpoints of version 2 have no restart points. Theirs is the start of the unfinished epoch.
+ProgressLog log_of_version_2(const Manifest& manifest) {
+  const double ended = manifest.epochs.empty() ? 0 : manifest.epochs.back().elapsed;
+  const uint32_t epochs = manifest.epoch();
+  const LoopState state{.iteration = epochs, .counters = {.block_loops = epochs, .last_pass_ended = ended}};
+  ProgressLog log(epochs, ended, {}, {{0, epochs, encode_loop_state(state), encode_records(manifest.epochs)}});
+  log.history() = manifest.progress_log->history();
+  return log;
+}
+
+}  // namespace
+
+std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config, const Declarations& declared, const std::string& path) {
+  GoodCheckpoint good{path, read_manifest(path)};
+  Manifest& manifest = good.manifest;
+  const Description& description = declared.description();
+  const bool is_checkpoint = manifest.sequence > 0;
+  const bool other_data = manifest.has_other_data(description.data_digest, description.examples);
+  const ResumeChoice choice = description.on_resume ? description.on_resume(manifest, other_data) : ResumeChoice{};
+  ResumePlan plan = resume_plan(manifest, config);
+  if (is_checkpoint && manifest.version == 2) manifest.progress_log = log_of_version_2(manifest);
+  if (other_data) manifest.progress_log->forget_done_blocks();
+  if (choice.start_over) {
+    manifest.progress_log->start_over();
+    manifest.epochs.clear();
+  }
+  CheckpointReader checkpoint(std::move(good), declared.job_data());
+  if (checkpoint.finds_few()) {
+    throw Error(fmt::format("these data lack most of what the model has learnt ({}); train on the old and the new data together", checkpoint.changes()));
+  }
+  if (!checkpoint.same_rows() && plan.what == Resuming::all) plan.what = Resuming::replicas;
+  std::string text = checkpoint.changes();
+  if (text.empty() && other_data && is_checkpoint) text = "other data, but no new rows";
+  if (!text.empty()) text = "resumes with " + text + (choice.note.empty() ? "" : "; ");
+  return std::make_unique<const Resumed>(std::move(checkpoint), plan, text + choice.note);
+}
+
+ResumePlan resume_plan(const Manifest& manifest, const EngineConfig& config) {
+  const uint32_t nodes = config.cluster.nodes, workers = config.cluster.workers;
+  std::string place = manifest.nodes == nodes
+                          ? ""
+                          : counted(manifest.nodes, "node") + " wrote it, " + counted(nodes, "node") +
+                                (nodes == 1 ? " reads it" : " read it");
+  if (!config.sync.averages()) {
+    if (manifest.averages) place = "the mean of its replicas becomes the tables' rows";
+    return {Resuming::all, place};
+  }
+  if (!manifest.averages) return {Resuming::model, "every replica starts from the tables' rows"};
+  // All nodes have all rows at the end of an epoch.
+  if (config.sync.scheme->average->merges()) return {Resuming::model, place};
+  const uint32_t then = manifest.nodes * manifest.workers, now = nodes * workers;
+  if (then != now) {
+    return {Resuming::model, "it has the replicas of " + counted(then, "worker") + ", now there " +
+                                 (now == 1 ? "is " : "are ") + std::to_string(now) +
+                                 ": every replica starts from their mean"};
+  }
+  for (const char* key : {"sync.scheme", "sync.compress", "sync.topology", "sync.outer_rate",
+                          "sync.outer_momentum"}) {
+    if (same_setting(manifest, config, key)) continue;
+    return {Resuming::model,
+            std::string(key) + " has changed: every replica starts from the mean of all"};
+  }
+  if (manifest.nodes != nodes) {
+    return {Resuming::replicas,
+            place + ": replicas are restored, but not what codecs had left for later rounds"};
+  }
+  return {Resuming::all, ""};
+}
+
+void restore_tables(const CheckpointReader& checkpoint, TableSet& tables) {
+  const NodeId self = tables.place().self;
+  for (uint32_t t = 0; t < tables.size(); ++t) {
+    const Rows& rows = tables.rows(TableId{t});
+    const uint32_t length = rows.row_length();
+    const auto fill = [&](Key key, float* row) {
+      rows.options().each_in(key, row, [&](Key k, std::span<float> one) {
+        checkpoint.row(tables.model_table_of(TableId{t}), k, one);
+      });
+    };
+    if (!rows.adapts()) {
+      rows.partition().each_of(self, [&](Key key) { fill(key, rows.owned(key)); });
+      continue;
+    }
+    // Copies that were made in advance have initial values too, so restore them as well.
+    for (uint32_t k = 0; k < rows.partition().rows(); ++k) {
+      const Copies::Found found = rows.backup_store().look(Key{k});
+      if (found.slot == Copies::kNone) continue;
+      float* value = rows.backup_store().value(found.slot);
+      fill(Key{k}, value);
+      if (!found.owned) vec().copy(rows.backup_store().base(found.slot), value, length);
+    }
+  }
+}
+
+void restore_replicas(const CheckpointReader& checkpoint, Resuming what, ReplicaSet& replicas,
+             AverageStateMachine& machine) {
+  const ReplicaLayout& layout = replicas.layout();
+  const Place& place = replicas.place();
+  for (uint32_t t = 0; t < layout.tables().size(); ++t) {
+    const TableSpec& spec = layout.tables()[t];
+    const auto at = [&](float* replica, uint32_t k) {
+      return replica + layout.table_at(TableId{t}) + k * layout.stride(TableId{t});
+    };
+    std::vector<float> model(spec.row_length);
+    for (uint32_t k = 0; k < spec.rows; ++k) {
+      checkpoint.row(TableId{t}, Key{k}, model);
+      std::copy_n(model.begin(), layout.width(TableId{t}), at(replicas.mean(), k));
+      for (uint32_t w = 0; w < place.workers_per_node; ++w) {
+        const WorkerId worker{place.first_worker().value + w};
+        const std::span<float> row(at(replicas.of(worker).rows(), k), spec.row_length);
+        if (what == Resuming::model) {
+          std::copy(model.begin(), model.end(), row.begin());
+        } else {
+          checkpoint.replica_row(worker, TableId{t}, Key{k}, row);
+        }
+      }
+    }
+  }
+  if (what == Resuming::replicas) replicas.set_carried(checkpoint.momentum());
+  std::unique_ptr<StateFields> kept;
+  if (what == Resuming::all) kept = checkpoint.kept(place.self.value);
+  machine.resume(kept.get());
+}
+
+}  // namespace hemiola::runtime

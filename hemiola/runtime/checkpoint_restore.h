@@ -1,0 +1,46 @@
+// Resuming from a checkpoint: how much of it a job can use, and how it gets into the node's state.
+//
+// The numbers of nodes and workers, the scheme and even the rows may differ from those of the run
+// that wrote the checkpoint. The parameters are always restored. What a scheme keeps beside them,
+// such as momentum and the errors of compression, is restored only if it still has its meaning.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "hemiola/average/state_machine.h"
+#include "hemiola/cluster/progress_log.h"
+#include "hemiola/runtime/declarations.h"
+#include "hemiola/storage/checkpoint_reader.h"
+#include "hemiola/table/rows/table_set.h"
+
+namespace hemiola::runtime {
+
+// How much of the checkpoint is restored.
+enum class Resuming : uint8_t {
+  all,       // the state of every worker
+  replicas,  // under averages: the replicas and the momentum, without what else the scheme stores
+  model,     // under averages: every replica starts from the mean
+};
+struct ResumePlan {
+  Resuming what = Resuming::all;
+  std::string text;  // for people: what is restored, and why not all
+};
+ResumePlan resume_plan(const Manifest& manifest, const EngineConfig& config);
+
+// A checkpoint or saved model that is open for a run to continue from.
+struct Resumed {
+  CheckpointReader checkpoint;
+  ResumePlan plan;
+  std::string text;  // for people: what has changed in the data, and what follows; may be empty
+
+  const ProgressLog& log() const { return *checkpoint.manifest().progress_log; }
+};
+// Throws Error if the checkpoint does not fit the declarations.
+std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config, const Declarations& declared, const std::string& path);
+
+// Every node calls one of these, right after it has made its table or average state machine.
+void restore_tables(const CheckpointReader& checkpoint, TableSet& tables);
+void restore_replicas(const CheckpointReader& checkpoint, Resuming what, ReplicaSet& replicas, AverageStateMachine& machine);
+
+}  // namespace hemiola::runtime

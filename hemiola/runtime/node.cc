@@ -1,0 +1,252 @@
+#include "hemiola/runtime/node.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "hemiola/core/exit_status.h"
+#include "hemiola/core/random.h"
+#include "hemiola/launch/run_identity.h"
+#include "hemiola/runtime/emergency_checkpoint.h"
+#include "hemiola/runtime/run_choice.h"
+#include "hemiola/storage/checkpoint_rows.h"
+
+namespace hemiola::runtime {
+namespace {
+
+// With all settings but those of [cluster], which only say where the model was trained.
+Manifest manifest_of(const EngineConfig& config, const Description& description) {
+  Manifest about;
+  about.job = config.name;
+  about.model = description.kind;
+  for (const auto& [key, value] : config.values) {
+    if (!key.starts_with("cluster.")) about.settings[key] = value;
+  }
+  for (const auto& [key, value] : description.settings) about.settings[key] = value;
+  about.facts = description.facts;
+  return about;
+}
+
+uint32_t planned_workers_of(const EngineConfig& config, const Flags& flags) {
+  return flags.resume ? flags.resume.planned_workers : config.cluster.nodes * config.cluster.workers;
+}
+
+Checkpoints::Log log_to(EventStream& events) {
+  return [&events](Level level, const std::string& line) { events.log(level, line); };
+}
+
+// The line of `text` in which it first differs from `other`.
+std::string first_different_line(const std::string& text, const std::string& other) {
+  const auto equal = static_cast<size_t>(std::ranges::mismatch(text, other).in1 - text.begin());
+  const size_t from = text.substr(0, equal).rfind('\n') + 1;
+  return from < text.size() ? text.substr(from, text.find('\n', from) - from) : "no more";
+}
+
+}  // namespace
+
+Error error_of_outcome(const JobOver& over) {
+  if (job_finished(over)) return Error("the job has finished", ErrorCode::job_over);
+  ErrorCode code = code_of(over);
+  if (exit_code(code) != exit_status(over)) {
+    code = exit_status(over) == kAgainStatus ? ErrorCode::unavailable : ErrorCode::job_failed;
+  }
+  return Error(code == ErrorCode::interrupted ? "the job was stopped on request" : over.reason, code);
+}
+
+Node::Node(const NodeSetup& setup, NodeId self, Driver driver)
+    : setup_(setup), config_(setup.engine()), self_(self), driver_(std::move(driver)) {
+  const WorkerHost host{[this] { worker_is_ready(nullptr); },
+                        [this](const std::exception& error) { worker_is_ready(&error); },
+                        [this] { driver_.leave(); }};
+  for (uint32_t w = 0; w < config_.cluster.workers; ++w) {
+    workers_.push_back(
+        std::make_unique<Worker>(setup, self.value * config_.cluster.workers + w, host));
+  }
+}
+
+void Node::worker_is_ready(const std::exception* failure) {
+  if (!failure && ++workers_ready_ < workers_.size()) return;
+  if (!told_ready_.exchange(true)) driver_.ready(failure);
+}
+
+void Node::require_equal_declarations() const {
+  std::set<const float*> replicas;
+  for (const auto& worker : workers_) {
+    const std::string &first = declared().text(), &own = worker->declared.text();
+    if (first != own) {
+      throw Error(fmt::format("one worker declares {}, another {}; all must declare the same, with "
+                              "equal initial values",
+                              first_different_line(first, own), first_different_line(own, first)));
+    }
+    worker->rows.claim_replica_memory(replicas);
+  }
+}
+
+void Node::attach(NodeCore& core, ClusterStateMachine& cluster, Attachment attachment) {
+  require_equal_declarations();
+  attachment_ = std::move(attachment);
+  state_.emplace(config_, declared(), self_, attachment_.large_bytes);
+  // With etcd the job may have begun already. Then this node hears which run it is when it joins.
+  const bool knows_run = driver_.simulated || !config_.in_etcd();
+  if (knows_run) enter_folder();
+  open_run(attachment_.comes_later);
+  core.on_renew([this, &core, &cluster](const Membership& now) { renew(core, cluster, now); });
+  if (self_.value != 0 || attachment_.comes_later) return;
+  if (const std::string& text = declared().description().text; !text.empty()) {
+    setup_.events->text(text);
+  }
+  if (resumed_ && !resumed_->text.empty()) setup_.events->text(resumed_->text + "\n");
+  if (knows_run) report();  // so a folder that cannot be written is noticed before training
+}
+
+void Node::enter_folder() {
+  Flags& flags = attachment_.flags;
+  if (flags.mark.empty() || driver_.simulated) return;
+  folder_.emplace(RunFolder::join(flags.out, flags.mark));
+  if (folder_->path() != flags.out && attachment_.sees_run_folder) {
+    setup_.events->log(Level::warning,
+                       fmt::format("another run on this machine is in {}, so this node writes into {}",
+                                   flags.out, folder_->path()));
+  }
+  flags.out = folder_->path();
+  link_checkpoints(config_, flags);
+  if (const auto& store = attachment_.sending_store) {
+    store->enter(flags.out, checkpoint_folder(config_, flags));
+  }
+}
+
+void Node::open_run(bool joins_later) {
+  const Flags& flags = attachment_.flags;
+  // A node that joins later gets its state from the others, and the checkpoint may be gone.
+  const bool resumes = flags.resume && !(joins_later && !is_there(flags.resume.path));
+  resumed_ = resumes ? open_checkpoint(config_, declared(), flags.resume.path) : nullptr;
+  checkpoints_.reset();
+  const bool allowed = !driver_.simulated || setup_.config.simulation.checkpoints;
+  if (config_.checkpoint.every.never() || !setup_.config.writes_files || !allowed) return;
+
+  CheckpointOptions options = config_.checkpoint;
+  options.folder = checkpoint_folder(config_, flags);
+  options.resumed = flags.resume.number;
+  options.last_before = flags.resume.last;
+  JobData data = declared().job_data();
+  Manifest about = manifest_of(config_, declared().description());
+  about.averages = config_.sync.averages();
+  about.scheme = sync_text(config_.sync);
+  about.seed = config_.seed;
+  about.planned_workers = planned_workers_of(config_, flags);
+  about.data = data.examples;
+  about.tables = stored_tables(data);
+  const double elapsed = resumed_ ? resumed_->log().elapsed().seconds() : 0;
+  const auto& store = attachment_.sending_store;
+  checkpoints_ = std::make_unique<Checkpoints>(std::move(options), std::move(about), std::move(data),
+                                               elapsed, log_to(*setup_.events),
+                                               store ? *store : disk());
+}
+
+void Node::renew(NodeCore& core, ClusterStateMachine& cluster, const Membership& membership) {
+  if (!std::exchange(has_had_membership_, true)) {
+    if (!driver_.simulated &&
+        (join_run(config_, membership.run, attachment_.flags) || config_.in_etcd())) {
+      enter_folder();
+      open_run(membership.begun);
+    }
+    if (resumed_) cluster.resume_from(resumed_->log());
+  }
+  if (const auto& store = attachment_.sending_store) store->follow(membership.party(0));
+  if (membership.begun && checkpoints_) checkpoints_->hurry();
+  saver_.reset();
+  NodeState::Storage storage{resumed_.get()};
+  if (setup_.config.writes_files && (checkpoints_ || !driver_.simulated)) {
+    storage.lost_rows = [this] {
+      const Flags& flags = attachment_.flags;
+      return std::make_unique<CheckpointRows>(
+          checkpoint_folder(config_, flags),
+          checkpoints_ ? checkpoints_->begun() : std::vector<uint32_t>(), flags.resume.path,
+          declared().job_data(), log_to(*setup_.events));
+    };
+  }
+  state_->renew(core, membership, storage);
+  if (NodeGeneration* generation = state_->generation()) equip(*generation, membership);
+}
+
+void Node::equip(NodeGeneration& generation, const Membership& membership) {
+  const Flags& flags = attachment_.flags;
+  generation.number = membership.generation.value;
+  generation.folder = flags.out;
+  generation.planned_workers = planned_workers_of(config_, flags);
+  generation.cost = {
+      .ns_per_example = driver_.simulated ? setup_.config.simulation.ns_per_example : 0,
+      .stall_chance = flags.stall_chance,
+      .stall = flags.stall,
+      .seed = mix(config_.seed, 0x57a11),
+      .throws_at = flags.throwing_node == self_.value ? flags.throwing_step : 0};
+  generation.counters = driver_.counters;
+  generation.checkpoints = checkpoints_.get();
+  generation.archive = checkpoints_ ? &archive_ : nullptr;
+  if (!membership.begun) generation.first_pass = resumed_ ? resumed_->log().pass() : 0;
+  generation.first_epoch = resumed_ ? resumed_->checkpoint.manifest().epoch() : 0;
+  if (setup_.config.saves_model && setup_.config.writes_files) {
+    const Description& description = declared().description();
+    const auto& store = attachment_.sending_store;
+    saver_ = std::make_unique<ModelSaver>(flags.out + "/model", manifest_of(config_, description),
+                                          declared().job_data(), generation.tables,
+                                          description.known, store ? *store : disk());
+    generation.saver = saver_.get();
+  }
+  const bool leads = generation.tables.place().self == NodeId{0};
+  if (leads && generation.concluded == Concluded::not_yet) generation.report = &report();
+}
+
+RunReport& Node::report() {
+  if (report_) return *report_;
+  const auto before_summary = [this](Summary& summary) {
+    if (attachment_.before_summary) attachment_.before_summary();
+    if (checkpoints_) summary.checkpoints = checkpoints_->totals();
+  };
+  const bool continues = attachment_.flags.resume || has_had_membership_;
+  report_ = std::make_unique<RunReport>(setup_, attachment_.flags, declared(), driver_.simulated,
+                                        continues, before_summary);
+  return *report_;
+}
+
+void Node::serve(WorkerPort& port) {
+  NodeGeneration& generation = *state_->generation();
+  const uint32_t local = port.worker().value - generation.tables.place().first_worker().value;
+  workers_[local]->serve(port, generation);
+}
+
+void Node::write_emergency_checkpoint(Stranded stranded, NodeCore& core) {
+  if (!checkpoints_ || !state_->generation()) return;
+  emergency_writer_.post(emergency_checkpoint(std::move(stranded), core, *state_->generation(),
+                                              declared(), *setup_.events));
+}
+
+JobOver Node::outcome(JobOver over) const {
+  const Concluded concluded = state_ ? state_->concluded() : Concluded::not_yet;
+  if (concluded == Concluded::not_yet) return over;
+  return {.ok = true,
+          .reason = std::move(over.reason),
+          .early = concluded == Concluded::early,
+          .left = over.left || over.fenced || over.alone};
+}
+
+void Node::conclude(const JobOver& over) {
+  if (checkpoints_) checkpoints_->finish(over.ok);
+  const bool others_continue = over.left || over.fenced || over.alone;
+  if (others_continue || !report_ || !report_->has_result()) return;
+  if (state_->concluded() != Concluded::not_yet) return;
+  try {
+    report_->publish();
+    report_->announce_result();
+  } catch (const Error&) {
+    if (over.ok) throw;  // otherwise the job has its reason already
+  }
+}
+
+void Node::close(const JobOver& over) {
+  const Error why = error_of_outcome(over);
+  for (const auto& worker : workers_) worker->slot.close(why);
+}
+
+}  // namespace hemiola::runtime

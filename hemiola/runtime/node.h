@@ -1,0 +1,107 @@
+// The node builder: one node of a job, whichever driver runs it.
+//
+// A Node owns the workers, the state that they train (node_state.h), and the node's part of the run
+// on disk. A driver (real_node.h, simulated_node.h) uses it in four steps:
+//
+//   1. It starts the program in each worker. Driver::ready tells it when all have made their
+//      declarations.
+//   2. It calls attach(), after which the node makes its state machines for every membership.
+//   3. It runs serve() in each of its own workers, in every generation.
+//   4. When the job is over it calls conclude() and close().
+#pragma once
+
+#include <atomic>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "hemiola/cluster/state_machine.h"
+#include "hemiola/runtime/node_state.h"
+#include "hemiola/runtime/run_report.h"
+#include "hemiola/runtime/worker.h"
+#include "hemiola/storage/background.h"
+#include "hemiola/storage/model_saver.h"
+#include "hemiola/storage/run_folder.h"
+#include "hemiola/transfer/sending_store.h"
+
+namespace hemiola::runtime {
+
+// How the job has ended for a node, as the exception that its program gets.
+Error error_of_outcome(const JobOver& over);
+
+class Node {
+ public:
+  struct Driver {
+    bool simulated = false;
+    // Called once, by the last worker to declare, or with the first failure before that.
+    std::function<void(const std::exception* failure)> ready;
+    std::function<void()> leave;
+    std::function<NodeCounters()> counters;
+  };
+
+  // How this node takes part in the run.
+  struct Attachment {
+    Flags flags;               // which run this is; the first membership may say otherwise
+    bool comes_later = false;  // the job has begun
+    // Sends files to the leader's machine. nullptr: all nodes are on this machine.
+    std::shared_ptr<SendingStore> sending_store = nullptr;
+    bool sees_run_folder = true;
+    std::function<void()> before_summary = {};
+    size_t large_bytes = TableOptions{}.large_bytes;  // tests make small tables count as large
+  };
+
+  // `setup` must outlive it.
+  Node(const NodeSetup& setup, NodeId self, Driver driver);
+
+  const std::vector<std::unique_ptr<Worker>>& workers() const { return workers_; }
+  // REQUIRES for these two: Driver::ready was called without a failure.
+  const Declarations& declared() const { return workers_[0]->declared; }
+  // Throws Error, for example if the checkpoint does not fit the declarations.
+  void attach(NodeCore& core, ClusterStateMachine& cluster, Attachment attachment);
+
+  void serve(WorkerPort& port);
+  // The node is cut off from the others and from the membership store: saves what it has.
+  void write_emergency_checkpoint(Stranded stranded, NodeCore& core);
+
+  // Combines the end that the cluster has reported with what this node knows of the run's results.
+  // Once these are on disk, no later failure makes the run fail.
+  JobOver outcome(JobOver over) const;
+  // Waits for the last checkpoint, and publishes a result that the job has not published.
+  void conclude(const JobOver& over);
+  // Makes every call of the programs throw, with ErrorCode::job_over if the job has finished.
+  void close(const JobOver& over);
+
+ private:
+  void worker_is_ready(const std::exception* failure);
+  void require_equal_declarations() const;
+  void enter_folder();
+  void open_run(bool joins_later);
+  void renew(NodeCore& core, ClusterStateMachine& cluster, const Membership& membership);
+  void equip(NodeGeneration& generation, const Membership& membership);
+  RunReport& report();
+
+  const NodeSetup& setup_;
+  const EngineConfig& config_;
+  const NodeId self_;
+  const Driver driver_;
+  std::vector<std::unique_ptr<Worker>> workers_;
+  std::atomic<uint32_t> workers_ready_ = 0;
+  std::atomic<bool> told_ready_ = false;
+
+  Attachment attachment_;
+  bool has_had_membership_ = false;
+  std::optional<RunFolder> folder_;  // nothing: no other process knows it, or it is not known yet
+  std::unique_ptr<const Resumed> resumed_;
+  std::unique_ptr<Checkpoints> checkpoints_;
+  std::unique_ptr<RunReport> report_;
+  std::optional<NodeState> state_;
+  std::unique_ptr<ModelSaver> saver_;
+  RecordArchive archive_;
+  Background emergency_writer_{0, 0};
+};
+
+}  // namespace hemiola::runtime

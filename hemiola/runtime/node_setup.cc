@@ -1,0 +1,86 @@
+#include "hemiola/runtime/node_setup.h"
+
+#include <errno.h>
+#include <fmt/core.h>
+
+namespace hemiola::runtime {
+
+EngineSettings settings_of(const Config& config, const std::vector<NamedSetting>& from_launcher) {
+  if (config.frontend) return config.frontend->settings;
+  std::vector<NamedSetting> written;
+  const auto write = [&](std::string key, std::string text) {
+    written.push_back({std::move(key), std::move(text), "the configuration"});
+  };
+  // Defaults are left out, because a supervisor passes on what was written.
+  const Config defaults;
+  write("job.name", config.name.empty() ? program_invocation_short_name : config.name);
+  if (config.nodes != defaults.nodes) write("cluster.nodes", std::to_string(config.nodes));
+  if (config.workers != defaults.workers) write("cluster.workers", std::to_string(config.workers));
+  if (config.seed != defaults.seed) write("job.seed", std::to_string(config.seed));
+  if (!config.scheme.empty()) write("sync.scheme", config.scheme);
+  for (const std::string& setting : config.settings) {
+    const size_t equals = setting.find('=');
+    if (equals == std::string::npos) {
+      throw Error(fmt::format("`{}` is not a setting; write key=value", setting));
+    }
+    write(setting.substr(0, equals), setting.substr(equals + 1));
+  }
+  written.insert(written.end(), from_launcher.begin(), from_launcher.end());
+  return EngineSettings::parse(written);
+}
+
+Flags flags_of(const Config& config) {
+  const Output& output = config.output;
+  const Faults& faults = config.faults;
+  return {.out = config.folder,
+          .named_out = !config.folder.empty(),
+          .json = output.json,
+          .quiet = output.quiet,
+          .verbose = output.verbose,
+          .terminal = output.terminal,
+          .colour = output.colour,
+          .events_file = output.events_file,
+          .stall_chance = faults.stall_chance,
+          .stall = seconds(faults.stall_seconds),
+          .throwing_node = faults.throwing_node,
+          .throwing_step = faults.throwing_step};
+}
+
+NodeSetup setup_of(const Config& config, const std::vector<NamedSetting>& from_launcher) {
+  NodeSetup setup{config, settings_of(config, from_launcher), flags_of(config),
+                  std::make_shared<EventStream>(config.output, config.listener)};
+  const uint32_t nodes = setup.engine().most_nodes();
+  if (config.faults.throwing_step > 0 && config.faults.throwing_node >= nodes) {
+    throw Error(fmt::format("--throw names node {}, but the nodes are 0 to {}",
+                            config.faults.throwing_node, nodes - 1));
+  }
+  // A frontend prints its own.
+  for (const std::string& notice : setup.settings.notices()) {
+    if (!config.frontend) setup.events->log(Level::warning, notice);
+  }
+  return setup;
+}
+
+std::string agreement_text(const EngineConfig& config) {
+  std::string text;
+  for (const auto& [key, value] : config.values) {
+    const bool own = key == "cluster.secret_file" || key == "cluster.rendezvous" ||
+                     key == "cluster.cert" || key == "cluster.key" || key == "cluster.ca" ||
+                     key.starts_with("cluster.etcd_");
+    if (!own) text += key + " = " + value + "\n";
+  }
+  return text;
+}
+
+ClusterOptions cluster_options(const EngineConfig& config, NodeId self, uint64_t instance) {
+  ClusterOptions options = config.cluster;
+  options.self = self;
+  options.instance = instance;
+  options.goes_on = config.survives();
+  if (options.goes_on) options.on_silence = OnSilence::remove;
+  options.most_nodes = config.most_nodes();
+  options.state_machines = config.sync.averages() ? 2 : 1;
+  return options;
+}
+
+}  // namespace hemiola::runtime

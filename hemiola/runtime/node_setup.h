@@ -1,0 +1,33 @@
+// Turns the Config that a program has written into what the nodes of its job work with.
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "hemiola/config.h"
+#include "hemiola/config/engine_config.h"
+#include "hemiola/config/flags.h"
+
+namespace hemiola::runtime {
+
+struct NodeSetup {
+  Config config;
+  EngineSettings settings;
+  Flags flags;
+  std::shared_ptr<EventStream> events;
+
+  const EngineConfig& engine() const { return settings.config(); }
+};
+
+// `from_launcher` override the settings of `config`. Throws Error.
+EngineSettings settings_of(const Config& config, const std::vector<NamedSetting>& from_launcher = {});
+Flags flags_of(const Config& config);
+// For a process without a supervisor. Throws Error.
+NodeSetup setup_of(const Config& config, const std::vector<NamedSetting>& from_launcher = {});
+
+// The settings that must be equal on all nodes, as lines "key = value".
+std::string agreement_text(const EngineConfig& config);
+// The part of the cluster's options that real and simulated nodes have in common.
+ClusterOptions cluster_options(const EngineConfig& config, NodeId self, uint64_t instance);
+
+}  // namespace hemiola::runtime

@@ -1,0 +1,17 @@
+// Runs Program::prepare beside a node that is already connected.
+//
+// Reading data can take minutes and cannot be interrupted. If the job fails or is stopped
+// meanwhile, the process should still end at once, so the reading thread is left behind.
+#pragma once
+
+#include <functional>
+#include <stop_token>
+
+namespace hemiola::runtime {
+
+// Runs `work` in a thread of its own. Returns true when it has returned, and throws what it has
+// thrown. Returns false as soon as `stop` is requested. `work` may then still run, so it must own
+// all that it uses, and exit() will skip the destructors of static objects.
+bool run_unless_stopped(std::function<void()> work, const std::stop_token& stop);
+
+}  // namespace hemiola::runtime

@@ -1,0 +1,373 @@
+#include "hemiola/runtime/real_node.h"
+
+#include <fmt/core.h>
+#include <sys/eventfd.h>
+#include <sys/resource.h>
+
+#include <utility>
+#include <vector>
+
+#include "hemiola/core/exit_status.h"
+#include "hemiola/core/hash.h"
+#include "hemiola/core/random.h"
+#include "hemiola/core/text/failure_text.h"
+#include "hemiola/launch.h"
+#include "hemiola/launch/external.h"
+#include "hemiola/launch/run_identity.h"
+#include "hemiola/launch/supervisor_link.h"
+#include "hemiola/net/forks.h"
+#include "hemiola/net/leave_requests.h"
+#include "hemiola/net/membership/etcd_store.h"
+#include "hemiola/net/membership/membership_store.h"
+#include "hemiola/net/node.h"
+#include "hemiola/runtime/preparation.h"
+#include "hemiola/runtime/run_choice.h"
+#include "hemiola/runtime/watched_cluster.h"
+#include "hemiola/transfer/node_file_exchange.h"
+#include "hemiola/transfer/state_machine.h"
+
+namespace hemiola::runtime {
+namespace {
+
+double process_cpu_seconds() {
+  rusage usage{};
+  ::getrusage(RUSAGE_SELF, &usage);
+  const auto seconds = [](const timeval& t) {
+    return static_cast<double>(t.tv_sec) + 1e-6 * static_cast<double>(t.tv_usec);
+  };
+  return seconds(usage.ru_utime) + seconds(usage.ru_stime);
+}
+
+// Without this check the shortage would show much later, as a peer that never arrives or as a model
+// that cannot be saved.
+void require_file_descriptors(const EngineConfig& config) {
+  // For the event loop, the membership store, and the files of data and results.
+  constexpr size_t kBesideLinks = 16;
+  const size_t needed = kBesideLinks + config.cluster.nodes - 1;
+  std::vector<net::Fd> opened;
+  while (opened.size() < needed) {
+    net::Fd next(::eventfd(0, EFD_CLOEXEC));
+    if (!next) break;
+    opened.push_back(std::move(next));
+  }
+  if (opened.size() == needed) return;
+  throw Error(fmt::format("a node of this job must open about {} sockets and files, which exceeds "
+                          "the limit; raise `ulimit -n`",
+                          needed));
+}
+
+// Where the membership is stored outside of the nodes; nullptr: the leader stores it.
+std::unique_ptr<net::MembershipStore> membership_store_for(const EngineConfig& config,
+                                                           const NodePlace& place) {
+  if (!place.views.empty()) return net::membership_service_at(place.views);
+  if (!config.in_etcd()) return nullptr;
+  const net::EtcdPlace etcd = etcd_place(config, place);
+  auto store = net::membership_in_etcd(etcd);
+  // The nodes of a running job continue without etcd, so a node that joins later may wait for it.
+  if (place.comes_later) return store;
+  if (const auto error = net::wait_for_etcd(etcd, config.cluster.join_timeout.seconds())) {
+    throw Error(*error, ErrorCode::unavailable);
+  }
+  return store;
+}
+
+// The address under which the other nodes reach this one.
+std::string public_address(const NodePlace& place, const net::Listener& listener) {
+  if (place.listen.empty()) return "none";
+  if (place.host.empty()) return listener.address();
+  net::Address address = net::Address::parse(listener.address());
+  address.host = place.host;
+  return address.text();
+}
+
+}  // namespace
+
+RealNode::RealNode(const Config& config) : cpu_before_(process_cpu_seconds()) {
+  supervisor_ = SupervisorLink::of_this_process();
+  try {
+    supervisor_ ? take_order(config) : find_place(config);
+    node_.emplace(setup_, place_.self,
+                  Node::Driver{.ready = [this](const std::exception* error) { on_ready(error); },
+                               .leave = [this] { driver_->tell(LeaveAsked{}); },
+                               .counters =
+                                   [this] {
+                                     const net::NodeStats& stats = driver_->stats();
+                                     return NodeCounters{stats.bytes_sent, stats.messages_sent,
+                                                         process_cpu_seconds() - cpu_before_};
+                                   }});
+    take_signals();
+    connect();
+    if (!is_alone()) start_loop();
+  } catch (const std::exception& error) {
+    if (supervisor_) supervisor_->report(error);
+    wait_until_over();
+    throw;
+  }
+}
+
+RealNode::~RealNode() {
+  if (loop_.joinable()) driver_->stop("the program has ended");
+  wait_until_over();
+  membership_store_.reset();  // it uses the driver
+}
+
+void RealNode::take_order(const Config& config) {
+  const NodeOrder& order = supervisor_->order();
+  std::vector<NamedSetting> settings = order.settings;
+  settings.push_back({"cluster.nodes", std::to_string(order.nodes), "the launcher"});
+  Config merged = config;
+  Output& output = merged.output;
+  output.quiet = output.quiet || order.flags.quiet;
+  output.verbose = output.verbose || order.flags.verbose;
+  output.json = output.json || order.flags.json;
+  output.terminal = order.flags.terminal;
+  output.colour = order.flags.colour;
+  if (!order.flags.events_file.empty()) output.events_file = order.flags.events_file;
+  setup_ = setup_of(merged, settings);
+  setup_.flags = order.flags;
+  place_ = order.place;
+}
+
+void RealNode::find_place(const Config& config) {
+  // How many nodes there are is known from the launcher, and decides which settings go together.
+  std::optional<LaunchPlace> launched = config.frontend ? config.frontend->place : std::nullopt;
+  if (!config.frontend) {
+    const EngineSettings written = settings_of(config);
+    const EngineConfig& engine = written.config();
+    LaunchHints hints{.rendezvous = engine.meeting.rendezvous, .most = engine.cluster.most_nodes};
+    if (engine.cluster.nodes > 1) hints.size = engine.cluster.nodes;
+    launched = hemiola::find_place(environment(), hints);
+  }
+  std::vector<NamedSetting> from_launcher;
+  if (launched) from_launcher = {{"cluster.nodes", std::to_string(launched->size), "the launcher"}};
+  setup_ = setup_of(config, from_launcher);
+  const EngineConfig& engine = setup_.engine();
+  check_meeting(engine, launched.has_value());
+  if (!launched && engine.most_nodes() > 1) {
+    throw Error(fmt::format("this job has {0} nodes, but no launcher has started it; run `hemiola "
+                            "run -n {0} PROGRAM`, or call simulate()",
+                            engine.most_nodes()));
+  }
+  if (!launched || (launched->rank == 0 && !launched->later)) {
+    // With etcd the job may be running already. Then this node joins it, and its choice is void.
+    const bool may_be_running = launched && engine.in_etcd();
+    try {
+      if (auto folder = choose_run(setup_); folder && !may_be_running) {
+        chosen_folder_.emplace(std::move(*folder));
+        announce_folder(setup_);
+      }
+    } catch (const Error& error) {
+      if (!may_be_running) throw;
+      setup_.flags.refusal = error.what();
+    }
+  }
+  if (launched) place_ = external_place(*launched, engine, *setup_.events);
+}
+
+void RealNode::take_signals() {
+  if (!supervisor_ && !setup_.config.handles_signals) return;
+  // A command line keeps them blocked, so that no signal changes its exit code at the last moment.
+  if (!setup_.config.frontend) ::pthread_sigmask(SIG_BLOCK, nullptr, &signal_mask_.emplace());
+  using From = net::LeaveRequests::From;
+  leave_requests_ = supervisor_
+                        ? std::make_unique<net::LeaveRequests>(From::launcher, supervisor_->fd())
+                        : std::make_unique<net::LeaveRequests>(From::user);
+}
+
+bool RealNode::is_there_from_start() const {
+  return !is_alone() && !place_.comes_later && !setup_.engine().in_etcd();
+}
+
+void RealNode::connect() {
+  const EngineConfig& config = setup_.engine();
+  if (!is_alone() && !setup_.config.frontend) net::close_sockets_in_forks();
+  net::Listener listener = is_alone() ? net::Listener::none() : net::Listener::open(place_.listen);
+  ClusterOptions cluster = cluster_options(config, place_.self, instance_of(place_));
+  cluster.address = public_address(place_, listener);
+  cluster.rendezvous = place_.self.value == 0 ? cluster.address : place_.rendezvous;
+  cluster.job_summary = agreement_text(config);
+  const bool has_store = !place_.views.empty() || config.in_etcd();
+  cluster.keeper = has_store ? MembershipStorage::store : MembershipStorage::leader;
+  cluster.reads = true;
+  cluster.run = run_text(setup_.flags);
+
+  auto core = std::make_unique<NodeCore>(place_.self);
+  core_ = core.get();
+  auto watched = std::make_unique<WatchedCluster>(cluster, *setup_.events);
+  cluster_ = watched.get();
+  cluster_->stranded = [this](Stranded stranded) {
+    node_->write_emergency_checkpoint(std::move(stranded), *core_);
+  };
+  core->add(StateMachineId::cluster, std::move(watched));
+  core->add(StateMachineId::files, std::make_unique<FileStateMachine>(cluster.instance));
+  core->await_prepared();
+
+  require_file_descriptors(config);
+  net::NodeOptions options{.self = place_.self,
+                           .nodes = config.most_nodes(),
+                           .job = config.name,
+                           .secret = place_.secret,
+                           .tls = config.meeting.tls,
+                           .join_ms = static_cast<int>(config.cluster.join_timeout.seconds() * 1e3)};
+  options.log = [this](Level level, std::string_view line) { setup_.events->log(level, line); };
+  membership_store_ = membership_store_for(config, place_);
+  if (membership_store_) {
+    options.propose = [this](Outbox::Proposal p) { membership_store_->propose(std::move(p)); };
+  }
+  driver_ = std::make_unique<net::Node>(
+      std::move(options), std::move(listener), std::move(core), [this](WorkerPort& port) {
+        if (is_alone()) return node_->serve(port);
+        cluster_->run(port, [this](WorkerPort& measured) { node_->serve(measured); });
+      });
+  if (is_alone()) return;
+
+  const Ask ask = [this](Call& call) { driver_->call(call); };
+  sending_store_ = std::make_shared<SendingStore>(ask, place_.self, cluster.instance);
+  exchange_ = std::make_shared<NodeFileExchange>(ask, place_.self, config.most_nodes(),
+                                                 !is_there_from_start());
+  if (is_there_from_start() && place_.self.value == 0 && !setup_.flags.out.empty()) {
+    offer_.emplace(setup_.flags);
+  }
+  driver_->beside([this, ask] {
+    const FilePlaces data = [this](const std::string& name) { return exchange_->locate(name); };
+    FileServer(ask, offer_ ? offer_->with_run_files(data) : data, [this](const std::string& name) {
+      return sending_store_->place(name);
+    }).serve();
+  });
+}
+
+void RealNode::start_loop() {
+  if (membership_store_) {
+    membership_store_->start([this](Event event) { driver_->tell(std::move(event)); });
+  }
+  if (leave_requests_) leave_requests_->tell([this](LeaveAsked asked) { driver_->tell(asked); });
+  loop_ = std::thread([this] { run_loop(); });
+}
+
+void RealNode::run_loop() {
+  JobOver over;
+  try {
+    const std::stop_callback stop(setup_.config.stop, [&] { driver_->tell(LeaveAsked{true}); });
+    const std::stop_callback cancel(setup_.config.cancel, [&] { driver_->stop("cancelled"); });
+    over = driver_->run();
+  } catch (const std::exception& error) {
+    over = {.reason = exception_text(error), .code = code_of(error)};
+  }
+  if (leave_requests_) leave_requests_->finish();
+  if (exchange_) exchange_->close();
+  const std::lock_guard lock(mutex_);
+  const Flags& flags = setup_.flags;
+  if (over.ok && !over.left && place_.self.value == flags.throwing_node && !place_.comes_later) {
+    warn_of_unreached_throw(setup_);
+  }
+  over = node_->outcome(std::move(over));
+  if (membership_store_ && over.ok && !over.left) {
+    membership_store_->job_over(place_.self, job_finished(over));
+  }
+  membership_store_.reset();
+  try {
+    node_->conclude(over);
+  } catch (const std::exception& error) {
+    over = {.reason = exception_text(error), .code = code_of(error)};
+  }
+  end(over);
+}
+
+// REQUIRES: mutex_ is held.
+void RealNode::end(const JobOver& over) {
+  over_ = over;
+  offer_.reset();
+  if (supervisor_) supervisor_->report(over);
+  node_->close(over);
+  ended_.request_stop();
+}
+
+// A node on another machine may not see the run's folder, or the checkpoint that it resumes from.
+void RealNode::locate_run() {
+  if (located_run_) return;
+  const bool asks = is_there_from_start() && place_.self.value > 0 && !place_.host.empty();
+  located_run_ = asks ? ask_for_run(setup_.engine(), setup_.flags,
+                                    [this](Call& call) { driver_->call(call); })
+                      : RemoteRun{setup_.flags};
+}
+
+void RealNode::on_ready(const std::exception* failure) {
+  if (failure) return refuse(*failure);
+  try {
+    locate_run();
+    const std::lock_guard lock(mutex_);
+    if (over_) return;
+    node_->attach(*core_, *cluster_,
+                  {.flags = located_run_->flags,
+                   .comes_later = place_.comes_later,
+                   .sending_store = place_.host.empty() ? nullptr : sending_store_,
+                   .sees_run_folder = located_run_->sees_folder,
+                   .before_summary = [this] { cluster_->names_stalls = false; }});
+    const Description& description = node_->declared().description();
+    driver_->tell(Prepared{"", mix(description.data_digest, hash_bytes(node_->declared().text())),
+                           description.examples});
+    if (is_alone()) start_loop();
+  } catch (const std::exception& error) {
+    refuse(error);
+  }
+}
+
+// This node cannot take part. The others hear why, unless there are none.
+void RealNode::refuse(const std::exception& error) {
+  if (!is_alone()) {
+    return driver_->tell(Prepared{.error = exception_text(error), .code = code_of(error)});
+  }
+  const std::lock_guard lock(mutex_);
+  end({.reason = exception_text(error), .code = code_of(error)});
+}
+
+Worker& RealNode::only_worker() {
+  if (node_->workers().size() == 1) return *node_->workers()[0];
+  const Error error("join() gives one Run, but cluster.workers is above 1; use hemiola::run(), "
+                    "which calls a function in each worker");
+  refuse(error);
+  wait_until_over();
+  throw error;
+}
+
+// Returns false if the node cannot go on.
+bool RealNode::prepare(const Program& program) {
+  try {
+    locate_run();
+    if (!program.prepare) return true;
+    // With etcd a node may hear only when it joins from what the run resumes.
+    const Preparation preparation{setup_.engine().in_etcd() ? "" : located_run_->flags.resume.path,
+                                  exchange_, setup_.events,
+                                  place_.self.value == 0 && !place_.comes_later};
+    if (is_alone()) return program.prepare(preparation), true;
+    return run_unless_stopped([work = program.prepare, preparation] { work(preparation); },
+                              ended_.get_token());
+  } catch (const std::exception& error) {
+    refuse(error);
+    return false;
+  }
+}
+
+Result RealNode::run(const Program& program) {
+  const auto& workers = node_->workers();
+  if (prepare(program)) {
+    std::vector<std::jthread> threads;
+    for (size_t w = 1; w < workers.size(); ++w) {
+      threads.emplace_back([&, w] { workers[w]->run_program(program.work); });
+    }
+    workers[0]->run_program(program.work);
+  }
+  wait_until_over();
+  for (const auto& worker : workers) rethrow_unless_error(worker->failure);
+  if (!job_finished(*over_)) throw error_of_outcome(*over_);
+  return workers[0]->result.value_or(Result{.took_part = false});
+}
+
+void RealNode::wait_until_over() {
+  if (loop_.joinable()) loop_.join();
+  leave_requests_.reset();
+  if (signal_mask_) ::pthread_sigmask(SIG_SETMASK, &*signal_mask_, nullptr);
+  signal_mask_.reset();
+}
+
+}  // namespace hemiola::runtime

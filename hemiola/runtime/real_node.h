@@ -1,0 +1,90 @@
+// This process as a node of a job, on sockets and in real time.
+//
+// It finds out who has started the process, chooses or learns the run, and connects to the other
+// nodes at once, so that they get its heartbeats while the program still reads its data. The node's
+// event loop runs in a thread of its own. A process that is alone starts that thread only when its
+// program has made its declarations, and opens no socket.
+#pragma once
+
+#include <signal.h>
+
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <stop_token>
+#include <thread>
+
+#include "hemiola/launch/node_place.h"
+#include "hemiola/run.h"
+#include "hemiola/runtime/node.h"
+#include "hemiola/runtime/run_offer.h"
+
+namespace hemiola {
+class NodeFileExchange;
+class SupervisorLink;
+namespace net {
+class LeaveRequests;
+class MembershipStore;
+class Node;
+}  // namespace net
+}  // namespace hemiola
+
+namespace hemiola::runtime {
+
+class WatchedCluster;
+
+class RealNode {
+ public:
+  // Throws Error for what is wrong before the node has connected.
+  explicit RealNode(const Config& config);
+  // Ends the node if it still runs.
+  ~RealNode();
+
+  // For join(). Throws Error if the node has several workers.
+  Worker& only_worker();
+  // For hemiola::run().
+  Result run(const Program& program);
+  // Returns when the job is over for this node, and gives the signals back to the program.
+  void wait_until_over();
+
+ private:
+  void find_place(const Config& config);
+  void take_order(const Config& config);
+  void take_signals();
+  void connect();
+  void start_loop();
+  void run_loop();
+  void locate_run();
+  bool prepare(const Program& program);
+  void on_ready(const std::exception* failure);
+  void refuse(const std::exception& error);
+  void end(const JobOver& over);
+  bool is_alone() const { return place_.listen.empty(); }
+  // Later, or with etcd, node 0 may be another process than the one that began the run.
+  bool is_there_from_start() const;
+
+  const double cpu_before_;
+  SupervisorLink* supervisor_ = nullptr;
+  NodeSetup setup_;
+  NodePlace place_;
+  std::optional<RunFolder> chosen_folder_;  // in the process that has chosen it
+  std::optional<sigset_t> signal_mask_;     // to restore
+  std::unique_ptr<net::LeaveRequests> leave_requests_;
+
+  std::optional<Node> node_;
+  std::unique_ptr<net::Node> driver_;
+  NodeCore* core_ = nullptr;  // owned by the driver, as is the next
+  WatchedCluster* cluster_ = nullptr;
+  std::unique_ptr<net::MembershipStore> membership_store_;
+  std::shared_ptr<SendingStore> sending_store_;
+  std::shared_ptr<NodeFileExchange> exchange_;
+  std::optional<RunOffer> offer_;
+  std::optional<RemoteRun> located_run_;
+
+  std::mutex mutex_;  // keeps attaching the node and ending it apart
+  std::optional<JobOver> over_;
+  std::stop_source ended_;
+  std::thread loop_;
+};
+
+}  // namespace hemiola::runtime

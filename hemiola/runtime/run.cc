@@ -1,0 +1,194 @@
+// The public calls of Run, Table and Block, which forward to the parts of a runtime::Worker.
+#include "hemiola/run.h"
+
+#include <fmt/core.h>
+
+#include <utility>
+
+#include "hemiola/runtime/real_node.h"
+#include "hemiola/runtime/worker.h"
+
+namespace hemiola {
+
+Init constant(double value) { return {{Initialiser::Kind::constant, static_cast<float>(value)}}; }
+Init uniform(double low, double high) {
+  return {{Initialiser::Kind::uniform, static_cast<float>(low), static_cast<float>(high)}};
+}
+Init normal(double deviation) {
+  return {{Initialiser::Kind::normal, 0, static_cast<float>(deviation)}};
+}
+Init values(std::vector<float> row_after_row) {
+  return {{Initialiser::Kind::given},
+          std::make_shared<const std::vector<float>>(std::move(row_after_row))};
+}
+
+Pulled Table::pull(const Keys& keys) const { return rows_->pull(id_, keys); }
+Edited Table::edit(const Keys& keys) const { return rows_->edit(id_, keys); }
+void Table::push(const Keys& keys, std::span<const float> deltas) const {
+  rows_->push(id_, keys, deltas);
+}
+void Table::push(const Keys& keys, std::initializer_list<float> deltas) const {
+  rows_->push(id_, keys, deltas);
+}
+void Table::prefetch(const Keys& keys, uint32_t steps) const { rows_->prefetch(id_, keys, steps); }
+std::vector<float> Table::values() const { return rows_->values(id_); }
+
+std::vector<int64_t> KeySampler::draw(uint32_t count) const { return rows_->draw(id_, count); }
+
+PartitionRows Block::partition(const Table& table) const {
+  return loops_.partition(*this, table.id());
+}
+
+Run::Run(runtime::Worker& worker) : worker_(worker) {}
+
+Run::Run(runtime::Worker& worker, std::unique_ptr<runtime::RealNode> node)
+    : worker_(worker), node_(std::move(node)) {}
+
+Run::~Run() {
+  if (!node_ || worker_.result) return;
+  worker_.fail(std::uncaught_exceptions() > 0
+                   ? Error("the program has left the job with an exception", ErrorCode::job_failed)
+                   : Error("the program has left the job without calling finish()"));
+}
+
+Table Run::table(const std::string& name, const TableShape& shape) {
+  return {worker_.rows, worker_.declared.add_table(name, shape)};
+}
+Table Run::table(TableSpec spec, TableDetails details) {
+  return {worker_.rows, worker_.declared.add_table(std::move(spec), std::move(details))};
+}
+void Run::replica(const std::string& name, std::span<float> values) {
+  worker_.rows.add_replica(name, values);
+}
+
+KeySampler Run::sampler(const Table& table, std::vector<float> weights) {
+  const TableSpec& rows = worker_.declared.table(table.id()).spec;
+  SamplerSpec spec{rows.name, table.id(), Key{0}, rows.rows};
+  if (!weights.empty()) spec.weights = std::make_shared<const std::vector<float>>(std::move(weights));
+  return sampler(std::move(spec));
+}
+KeySampler Run::sampler(SamplerSpec spec) {
+  return {worker_.rows, worker_.declared.add_sampler(std::move(spec))};
+}
+
+void Run::hook(Hook::When when, uint32_t rounds,
+               std::function<void(const Hook&, Parameters&)> action) {
+  worker_.declared.add_hook({when, rounds, std::move(action)});
+}
+void Run::describe(Description description) { worker_.declared.describe(std::move(description)); }
+
+void Run::state(const std::string& name, std::function<std::string()> save,
+                std::function<void(std::string_view)> load) {
+  worker_.loops.add_variable(name, {std::move(save), std::move(load)});
+}
+
+void Run::state_in_place(const std::string& name, std::span<std::byte> bytes) {
+  const auto save = [bytes] {
+    return std::string(reinterpret_cast<const char*>(bytes.data()), bytes.size());
+  };
+  state(name, save, [name, bytes](std::string_view saved) {
+    if (saved.size() != bytes.size()) {
+      throw Error(fmt::format("state `{}` has {} bytes, but {} in the checkpoint; resume with the "
+                              "program that wrote it",
+                              name, bytes.size(), saved.size()));
+    }
+    std::memcpy(bytes.data(), saved.data(), bytes.size());
+  });
+}
+
+Loop<int> Run::epochs(int count) {
+  runtime::RestartableLoops& loops = worker_.loops;
+  return Loop<int>(
+      [&loops, count, begun = false]() mutable {
+        return std::exchange(begun, true) ? loops.next_epoch() : loops.first_epoch(count);
+      },
+      [&loops] { loops.leave_epochs(); });
+}
+
+void Run::commit() { worker_.loops.commit(); }
+
+Loop<Examples> Run::blocks(size_t count, size_t size) {
+  return Loop<Examples>([&blocks = worker_.blocks, count, size, begun = false]() mutable {
+    if (!std::exchange(begun, true)) blocks.open_examples(count, size);
+    return blocks.next_examples();
+  });
+}
+
+Totals Run::for_each_block(const BlockPlan& plan, const std::function<void(Block&)>& body) {
+  worker_.blocks.for_each_block(plan, body);
+  return totals();
+}
+
+BlockPlan Run::grid(const Table& rows, const Table& columns,
+                    std::span<const uint32_t> examples) const {
+  const auto& down = worker_.declared.table(rows.id()).details.partitions;
+  const auto& across = worker_.declared.table(columns.id()).details.partitions;
+  if (rows.id().value != 0 || columns.id().value != 1 || down.size() != 1 || across.size() != 1) {
+    throw Error("grid() takes the first and the second table, and both need `partitions`");
+  }
+  const uint32_t height = down[0].count, width = across[0].count;
+  if (examples.size() != size_t{height} * width) {
+    throw Error(fmt::format("a grid of {} by {} partitions needs {} numbers of examples, not {}",
+                            height, width, size_t{height} * width, examples.size()));
+  }
+  BlockPlan plan;
+  for (uint32_t b = 0; b < examples.size(); ++b) {
+    plan.blocks.push_back({examples[b], b / width, height + b % width});
+  }
+  // Moving a partition costs about as much as four examples for each of its rows.
+  plan.least_to_move = 4 * down[0].rows_in(0);
+  return plan;
+}
+
+void Run::add(double value, size_t which) { worker_.blocks.add(value, which); }
+const Totals& Run::totals() const { return worker_.blocks.totals(); }
+void Run::step(size_t examples) { worker_.blocks.step(examples); }
+
+std::vector<Metric> Run::evaluate(const Evaluation& evaluation) {
+  return worker_.blocks.evaluate(evaluation);
+}
+double Run::sum(double value) { return sum(std::vector{value})[0]; }
+std::vector<double> Run::sum(std::vector<double> values) {
+  return worker_.operations.run(
+      {.name = fmt::format("sum() of {}", values.size()), .values = std::move(values)});
+}
+void Run::barrier() { worker_.operations.run({"barrier()"}); }
+void Run::once(const std::function<void()>& action) { worker_.once(action); }
+void Run::checkpoint() { worker_.checkpoint(); }
+void Run::save() { worker_.save(); }
+
+Result Run::finish() {
+  const Result result = worker_.result ? *worker_.result : worker_.finish();
+  if (node_) node_->wait_until_over();
+  return result;
+}
+
+void Run::log(const std::vector<Metric>& metrics) { worker_.loops.log(metrics); }
+std::span<const EpochRecord> Run::history() const { return worker_.position.records; }
+EventStream& Run::events() { return *worker_.setup.events; }
+
+int Run::workers() const {
+  return static_cast<int>(worker_.setup.settings.nodes() * worker_.setup.settings.workers());
+}
+int Run::id() const { return static_cast<int>(worker_.id); }
+int Run::planned_workers() {
+  return worker_.ask([](auto& now) { return static_cast<int>(now.node.planned_workers); });
+}
+bool Run::is_leader() {
+  return worker_.ask([](auto& now) { return now.is_leader(); });
+}
+
+Run join(const Config& config) {
+  auto node = std::make_unique<runtime::RealNode>(config);
+  runtime::Worker& worker = node->only_worker();
+  return Run(worker, std::move(node));
+}
+
+Result run(const Config& config, const Program& program) {
+  return runtime::RealNode(config).run(program);
+}
+Result run(const Config& config, const std::function<void(Run&)>& work) {
+  return run(config, Program{{}, work});
+}
+
+}  // namespace hemiola

@@ -1,0 +1,153 @@
+#include "hemiola/runtime/run_choice.h"
+
+#include <fmt/core.h>
+
+#include <filesystem>
+
+#include "hemiola/io/file_store.h"
+#include "hemiola/io/publish.h"
+#include "hemiola/launch/run_identity.h"
+#include "hemiola/runtime/checkpoint_restore.h"
+#include "hemiola/storage/checkpoint_folder.h"
+
+namespace hemiola::runtime {
+namespace {
+
+namespace fs = std::filesystem;
+
+// The run or the checkpoints that Config::resume means.
+std::string source_of_resume(const NodeSetup& setup, const std::string& named) {
+  if (!named.empty()) return run_meant(named, has_checkpoint);
+  const std::string& out = setup.flags.out;
+  const std::string from =
+      out.empty() ? run_meant("runs/" + setup.settings.name(), has_checkpoint) : out;
+  if (!checkpoints_in(from + "/checkpoints").empty()) return from;
+  throw Error(fmt::format("there is no checkpoint in {} to resume from; start without --resume, or "
+                          "name another run behind it",
+                          from));
+}
+
+RunFolder begin_run(NodeSetup& setup, const std::optional<std::string>& resume,
+                    const std::string& runs) {
+  Flags& flags = setup.flags;
+  const bool named = !flags.out.empty();
+  if (resume == kResumeIfAny) {
+    const std::string run = named ? flags.out : run_meant(runs, has_checkpoint);
+    // Then this node joins it, and need not wait for the folder.
+    if (setup.settings.in_etcd() && is_alive(run)) throw Error("the run in " + run + " is alive");
+    if (has_checkpoint(run)) return begin_run(setup, "", runs);
+    const bool has_failed = named && has_run(run) && !is_there(run + "/summary.json");
+    if (!has_failed) return begin_run(setup, std::nullopt, runs);
+    RunFolder folder = RunFolder::resume(run);
+    flags.mark = folder.mark();
+    return folder;
+  }
+  const std::string from = resume ? source_of_resume(setup, *resume) : "";
+  std::error_code error;
+  const bool continues =
+      resume && has_run(from) && (!named || fs::equivalent(from, flags.out, error));
+  RunFolder folder = continues ? RunFolder::resume(from)
+                     : named   ? RunFolder::begin(flags.out)
+                               : RunFolder::next(runs);
+  flags.out = folder.path();
+  flags.mark = folder.mark();
+  if (resume) flags.resume = checkpoint_to_resume(setup, continues ? "" : from, *setup.events);
+  return folder;
+}
+
+void let_frontend_check(const NodeSetup& setup, const Manifest& manifest) {
+  const auto& frontend = setup.config.frontend;
+  if (frontend && frontend->check_resume) frontend->check_resume(manifest);
+}
+
+// A warm start: the run takes only the rows of a saved model, and begins with its first epoch.
+ResumeFlags start_from_model(const NodeSetup& setup, const std::string& folder,
+                             EventStream& events) {
+  const Manifest manifest = read_manifest(folder);
+  let_frontend_check(setup, manifest);
+  verify(folder, manifest);
+  events.text(fmt::format("starts from the model in {}\n", folder));
+  return {.path = folder, .planned_workers = setup.settings.nodes() * setup.settings.workers()};
+}
+
+}  // namespace
+
+std::optional<RunFolder> choose_run(NodeSetup& setup, bool simulated) {
+  const Config& config = setup.config;
+  if (config.writes_files) {
+    const std::string runs = "runs/" + setup.settings.name() + (simulated ? "/sim" : "");
+    return begin_run(setup, config.resume, runs);
+  }
+  if (!config.folder.empty() || config.resume) {
+    throw Error("a run without files (writes_files = false) can have no folder and cannot resume");
+  }
+  return std::nullopt;
+}
+
+void announce_folder(const NodeSetup& setup) {
+  const auto& frontend = setup.config.frontend;
+  if (frontend && frontend->on_folder) {
+    frontend->on_folder(setup.flags.out, static_cast<bool>(setup.flags.resume));
+  }
+}
+
+ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from,
+                                 EventStream& events) {
+  const bool is_model = !from.empty() && is_there(from + "/" + std::string(kManifestFile)) &&
+                        read_manifest(from).sequence == 0;
+  if (is_model) return start_from_model(setup, from, events);
+  const std::string own = checkpoint_folder(setup.engine(), setup.flags);
+  auto places = from.empty() ? checkpoints_in(own) : checkpoints_meant(from);
+  if (from.empty() && places.empty()) places = checkpoints_meant(setup.flags.out);
+  const auto good = newest_good(places, [&](const std::string& why) {
+    events.log(Level::warning, "a checkpoint is not used: " + why);
+  });
+  if (!good) throw Error("no checkpoint is whole, so the run cannot resume");
+  const Manifest& manifest = good->manifest;
+  let_frontend_check(setup, manifest);
+
+  std::string text = fmt::format("resumes from {}, epoch {}", good->path, manifest.epoch());
+  const auto& frontend = setup.config.frontend;
+  if (frontend && frontend->epochs > 0) text += fmt::format(" of {}", frontend->epochs);
+  if (const size_t blocks = manifest.unfinished_blocks(); blocks > 0) {
+    text += fmt::format(" and {} block{}", blocks, blocks == 1 ? "" : "s");
+  }
+  // Only the nodes know the scheme of a user's program.
+  const std::string restored = frontend ? resume_plan(manifest, setup.engine()).text : "";
+  events.text(text + (restored.empty() ? "" : "; ") + restored + "\n");
+
+  ResumeFlags resume{good->path, manifest.epoch(), manifest.planned_workers, 0, 0};
+  std::error_code error;
+  if (fs::equivalent(folder_of(good->path), own, error)) {
+    resume.number = manifest.sequence;
+    resume.last = next_sequence(own) - 1;
+  }
+  return resume;
+}
+
+void link_checkpoints(const EngineConfig& config, const Flags& flags) {
+  if (config.checkpoint.folder.empty() || config.checkpoint.every.never()) return;
+  const std::string link = flags.out + "/checkpoints";
+  const fs::path target = fs::absolute(checkpoint_folder(config, flags));
+  std::error_code ignored;
+  if (fs::is_symlink(link, ignored) && fs::read_symlink(link, ignored) != target) {
+    fs::remove(link, ignored);
+  }
+  fs::create_directory_symlink(target, link, ignored);
+}
+
+bool join_run(const EngineConfig& config, const std::string& text, Flags& flags) {
+  Flags told = flags;
+  if (!read_run(text, told)) throw Error("what the first node tells about the run cannot be read");
+  if (!told.refusal.empty()) throw Error(told.refusal);
+  if (told.mark == flags.mark) return false;
+  if (flags.named_out) told.out = flags.out;
+  ResumeFlags& resume = told.resume;
+  if (resume.number > 0) {
+    resume.path = checkpoint_folder(config, told) + "/" + checkpoint_name(resume.number);
+  }
+  flags = told;
+  return true;
+}
+
+}  // namespace hemiola::runtime

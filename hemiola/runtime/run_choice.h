@@ -1,0 +1,36 @@
+// Which run a job is: where it writes, and from which checkpoint it resumes. One process decides
+// this for all nodes. Nodes that a launcher such as srun has started hear of it when they join, so
+// they do not need a common file system.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "hemiola/runtime/node_setup.h"
+#include "hemiola/storage/run_folder.h"
+
+namespace hemiola::runtime {
+
+// Begins a run in Config::folder, or else under the next number in runs/NAME, and writes what it
+// has decided into setup.flags. Returns nothing if the run writes no files. Throws Error.
+//
+// A run that Config::resume names continues in its own folder. If it names a single checkpoint or a
+// model, or if Config::folder is another folder, a new run begins from there.
+std::optional<RunFolder> choose_run(NodeSetup& setup, bool simulated = false);
+// Calls Frontend::on_folder.
+void announce_folder(const NodeSetup& setup);
+
+// Finds the newest complete checkpoint in `from`, or in this run's folder if that is empty. Tells
+// `events` which one it is, and why newer ones are not used. Throws Error if there is none, or if
+// the frontend refuses it.
+ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from,
+                                 EventStream& events);
+
+// If checkpoint.dir is set, makes `checkpoints` in the run's folder a link to where they are.
+void link_checkpoints(const EngineConfig& config, const Flags& flags);
+
+// This node enters a job whose first node has sent `text` as Membership::run. Returns false if
+// `flags` already described that run. Throws Error with the reason if the run cannot begin.
+bool join_run(const EngineConfig& config, const std::string& text, Flags& flags);
+
+}  // namespace hemiola::runtime

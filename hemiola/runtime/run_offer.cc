@@ -1,0 +1,78 @@
+#include "hemiola/runtime/run_offer.h"
+
+#include <filesystem>
+#include <system_error>
+#include <utility>
+
+#include "hemiola/core/check.h"
+#include "hemiola/io/publish.h"
+#include "hemiola/storage/checkpoint_folder.h"
+#include "hemiola/runtime/checkpoint_run.h"
+#include "hemiola/launch/run_identity.h"
+#include "hemiola/runtime/run_choice.h"
+
+namespace hemiola::runtime {
+namespace {
+
+constexpr const char* kOffer = ".offer";
+
+bool is_below(const std::string& name, const std::string& folder) {
+  return name.starts_with(folder + "/");
+}
+
+// Throws Error if the name leads out of the folder again. REQUIRES: is_below().
+std::string place_below(const std::string& name, const std::string& folder) {
+  return files_in(folder)(name.substr(folder.size() + 1));
+}
+
+}  // namespace
+
+RunOffer::RunOffer(const Flags& flags) : out_(flags.out), resumed_(flags.resume.path) {
+  std::error_code ignored;
+  std::filesystem::create_directories(out_, ignored);
+  const std::string text = run_text(flags);
+  Publisher file(out_ + "/" + kOffer);
+  file.write(text.data(), text.size());
+  file.commit();
+}
+
+RunOffer::~RunOffer() {
+  std::error_code ignored;
+  std::filesystem::remove(out_ + "/" + kOffer, ignored);
+}
+
+FilePlaces RunOffer::with_run_files(FilePlaces others) const {
+  return [out = out_, resumed = resumed_, others = std::move(others)](const std::string& name) {
+    if (name == kOffer) return out + "/" + kOffer;
+    return !resumed.empty() && is_below(name, resumed) ? place_below(name, resumed) : others(name);
+  };
+}
+
+RemoteRun ask_for_run(const EngineConfig& config, const Flags& flags, const Ask& ask) {
+  const FileTransfer transfer(ask, NodeId{0});
+  RemoteRun run{flags};
+  std::string text;
+  try {
+    text = transfer.read(kOffer);
+  } catch (const Error&) {
+    return run;
+  }
+  join_run(config, text, run.flags);
+  Flags told;
+  read_run(text, told);
+  if (text_in(told.out + "/" + kOffer) == text) return run;
+  run.sees_folder = false;
+  if (!told.resume) return run;
+  const std::string folder = "runs/.packed/received/" + told.mark + "-" +
+                             std::filesystem::path(told.resume.path).filename().string();
+  std::filesystem::create_directories(folder);
+  const std::string manifest(kManifestFile);
+  transfer.fetch(told.resume.path + "/" + manifest, folder + "/" + manifest);
+  for (const StoredFile& file : read_manifest(folder).files()) {
+    transfer.fetch(told.resume.path + "/" + file.name, folder + "/" + file.name);
+  }
+  run.flags.resume.path = folder;
+  return run;
+}
+
+}  // namespace hemiola::runtime

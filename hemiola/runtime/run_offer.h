@@ -1,0 +1,35 @@
+// How a node that does not share node 0's file system learns which run the job is, and gets the
+// checkpoint that it resumes from.
+#pragma once
+
+#include <string>
+
+#include "hemiola/config/engine_config.h"
+#include "hemiola/config/flags.h"
+#include "hemiola/transfer/file_transfer.h"
+
+namespace hemiola::runtime {
+
+// While this exists, node 0 offers the identity of its run and the files of that checkpoint.
+class RunOffer {
+ public:
+  explicit RunOffer(const Flags& flags);
+  ~RunOffer();
+  RunOffer(const RunOffer&) = delete;
+  RunOffer& operator=(const RunOffer&) = delete;
+
+  // Adds the offered files to those that `others` finds.
+  FilePlaces with_run_files(FilePlaces others) const;
+
+ private:
+  const std::string out_, resumed_;
+};
+
+struct RemoteRun {
+  Flags flags;              // as node 0 has chosen them, with a checkpoint that can be read here
+  bool sees_folder = true;  // the run's folder is the same as on node 0
+};
+// Asks node 0. If that is another process by now, which offers nothing, `flags` stay as they are.
+RemoteRun ask_for_run(const EngineConfig& config, const Flags& flags, const Ask& ask);
+
+}  // namespace hemiola::runtime

@@ -1,0 +1,153 @@
+#include "hemiola/runtime/run_report.h"
+
+#include <fcntl.h>
+#include <fmt/core.h>
+#include <signal.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <utility>
+
+#include "hemiola/runtime/generation.h"
+
+namespace hemiola::runtime {
+
+RunReport::RunReport(const NodeSetup& setup, const Flags& flags, const Declarations& declared,
+                     bool simulated, bool continues, std::function<void(Summary&)> complete)
+    : setup_(setup), declared_(declared), flags_(flags), complete_(std::move(complete)) {
+  const EngineConfig& config = setup.engine();
+  summary_.job = config.name;
+  if (declared.description().kind != Description().kind) summary_.model = declared.description().kind;
+  summary_.sync = sync_text(config.sync);
+  summary_.world = simulated ? "sim" : "net";
+  summary_.seed = config.seed;
+  summary_.nodes = config.cluster.nodes;
+  summary_.workers = config.cluster.nodes * config.cluster.workers;
+  summary_.load_seconds = declared.description().load_seconds;
+  if (flags.resume) summary_.resumed = ResumedFrom{flags.resume.path, flags.resume.epoch};
+  for (const DeclaredTable& table : declared.tables()) summary_.table_names.push_back(table.spec.name);
+  if (!setup.config.writes_files) return;
+  metrics_.emplace(flags.out, continues);
+  reserve_room();
+}
+
+// About as much as the model and the summary need. A disk that cannot give it is no reason not to
+// train.
+void RunReport::reserve_room() {
+  constexpr uint64_t kRecordBytes = 512, kKeyAndNameBytes = 24, kKnownBytesPerExample = 8;
+  const auto& frontend = setup_.config.frontend;
+  const uint32_t epochs = frontend && frontend->epochs > 0 ? frontend->epochs : 300;
+  uint64_t bytes = (64 << 10) + kRecordBytes * std::min(epochs, 1000U);
+  if (setup_.config.saves_model) {
+    for (const DeclaredTable& table : declared_.tables()) {
+      bytes += table.spec.rows * (sizeof(float) * table.spec.row_length + kKeyAndNameBytes);
+    }
+    bytes += std::min<uint64_t>(kKnownBytesPerExample * declared_.description().examples, 64 << 20);
+  }
+  std::error_code unknown;
+  bytes = std::min<uint64_t>(bytes, std::filesystem::space(flags_.out, unknown).available / 2);
+  reserve_ = ::open(flags_.out.c_str(), O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
+  if (::fallocate(reserve_, 0, 0, static_cast<off_t>(bytes)) != 0) free_reserve();
+}
+
+bool RunReport::free_reserve() {
+  return reserve_ >= 0 && ::close(std::exchange(reserve_, -1)) == 0;
+}
+
+void RunReport::begin_generation(const WorkerGeneration& generation) {
+  saving(0);
+  if (!generation.node.first_pass) {
+    const History::Counts counts = generation.log().history().counts();
+    events().emit(NodesChanged{generation.node.number, generation.place().nodes, counts.lost,
+                               counts.joined, counts.left});
+  } else if (!std::exchange(has_started_, true)) {
+    events().emit(RunStarted{flags_.out, flags_.resume.path, summary_.nodes, summary_.workers,
+                             summary_.sync});
+  }
+}
+
+void RunReport::add_records(std::span<const EpochRecord> records, bool announce_last,
+                            uint32_t planned) {
+  if (records.size() <= summary_.epochs.size()) return;
+  const auto fresh = records.subspan(summary_.epochs.size());
+  summary_.epochs.insert(summary_.epochs.end(), fresh.begin(), fresh.end());
+  const std::string error = metrics_ ? metrics_->add(fresh) : "";
+  if (!error.empty() && !std::exchange(warned_of_metrics_, true)) {
+    events().log(Level::warning, error + "; training goes on, and what is missing there follows");
+  }
+  if (announce_last) {
+    events().emit(EpochFinished{records.back(), declared_.description().stops_early ? 0 : planned});
+  }
+}
+
+void RunReport::saving(uint64_t bytes) {
+  saving_.reset();
+  if (bytes > 0) saving_.emplace(events(), ActivityStarted::Kind::saving, bytes);
+}
+
+void RunReport::saved(const std::string& folder, uint64_t bytes, uint32_t epoch) {
+  model_ = {folder, bytes};
+  if (has_result_) summary_.kept = epoch;
+}
+
+void RunReport::finished(std::span<const EpochRecord> records, RunTotals totals, double seconds,
+                         uint32_t saved_epoch) {
+  add_records(records, false, 0);
+  summary_.epochs.assign(records.begin(), records.end());  // the last may have more metrics now
+  for (const EpochRecord& record : records) totals.samples += record.samples;
+  summary_.membership_changes = totals.membership_changes;
+  summary_.totals = std::move(totals);
+  summary_.seconds = seconds;
+  summary_.kept = std::min(saved_epoch, static_cast<uint32_t>(records.size()));
+  if (const auto& describe = declared_.description().evaluated_on) {
+    summary_.evaluated_on = describe(records);
+  }
+  has_result_ = true;
+}
+
+std::function<void()> RunReport::draft() {
+  saving(0);
+  complete_(summary_);
+  return metrics_ ? draft_summary(flags_.out, summary_) : [] {};
+}
+
+void RunReport::publish() {
+  // Signals wait until the file is complete, so that no half of it is left.
+  struct BlockedSignals {
+    sigset_t before;
+    BlockedSignals() {
+      sigset_t all;
+      sigfillset(&all);
+      pthread_sigmask(SIG_BLOCK, &all, &before);
+    }
+    ~BlockedSignals() { pthread_sigmask(SIG_SETMASK, &before, nullptr); }
+  } blocked;
+  draft()();
+}
+
+void RunReport::announce_result() {
+  if (model_) events().emit(*model_);
+  events().emit(run_finished(summary_, flags_.mark.empty() ? "" : flags_.out));
+}
+
+std::string sync_text(const SyncOptions& sync) {
+  std::string text = sync.scheme->name();
+  for (const auto& [table, staleness] : sync.tables) text += " " + table + "=" + staleness.name();
+  if (sync.placement->adapts() && !sync.scheme->rotate) {
+    text += " placement=" + sync.placement->name();
+  }
+  for (const auto& [table, placement] : sync.placements) {
+    text += " " + table + ".placement=" + placement.name();
+  }
+  return text;
+}
+
+void warn_of_unreached_throw(const NodeSetup& setup) {
+  if (setup.flags.throwing_step == 0) return;
+  setup.events->log(Level::warning,
+                    fmt::format("--throw had no effect, because no worker of node {} reached step {}",
+                                setup.flags.throwing_node, setup.flags.throwing_step));
+}
+
+}  // namespace hemiola::runtime

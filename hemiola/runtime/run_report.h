@@ -1,0 +1,73 @@
+// What the leader reports about a run: events for the listeners, a line in metrics.jsonl for each
+// epoch, and at the end summary.json. A node makes its RunReport when it first becomes the leader.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <span>
+#include <string>
+
+#include "hemiola/report/summary.h"
+#include "hemiola/runtime/declarations.h"
+#include "hemiola/runtime/node_setup.h"
+
+namespace hemiola::runtime {
+
+class WorkerGeneration;
+
+// Thread safety: worker 0 makes all calls, or else whoever ends the node after its workers.
+class RunReport {
+ public:
+  // continues: the folder's metrics.jsonl is from this run. `complete` adds to the summary before
+  // it is written. `setup` and `declared` must outlive this. Throws Error if it cannot write.
+  RunReport(const NodeSetup& setup, const Flags& flags, const Declarations& declared,
+            bool simulated, bool continues, std::function<void(Summary&)> complete);
+  ~RunReport() { free_reserve(); }
+
+  EventStream& events() const { return *setup_.events; }
+
+  void begin_generation(const WorkerGeneration& generation);
+  void progress(const LiveState& state) { events().emit(Progress{state}); }
+  // `records` are all so far, of which it skips those that it has. announce_last: emits the last.
+  void add_records(std::span<const EpochRecord> records, bool announce_last, uint32_t planned);
+  // This node begins to write about so many bytes of the model; 0: it has ended.
+  void saving(uint64_t bytes);
+  // The model is on disk. `epoch`: that of Run::save(), or 0.
+  void saved(const std::string& folder, uint64_t bytes, uint32_t epoch);
+  // Training has ended. `seconds`: since it began.
+  void finished(std::span<const EpochRecord> records, RunTotals totals, double seconds,
+                uint32_t saved_epoch);
+  // Whether finished() was called and no other leader has taken over since.
+  bool has_result() const { return has_result_ && !(metrics_ && metrics_->replaced()); }
+
+  // Frees the room on the disk that was set aside for the results. Returns false if there is none.
+  bool free_reserve();
+  // As draft_summary().
+  [[nodiscard]] std::function<void()> draft();
+  // Writes summary.json in one go.
+  void publish();
+  // Emits the last events of the run, once its summary is published.
+  void announce_result();
+
+ private:
+  void reserve_room();
+
+  const NodeSetup& setup_;
+  const Declarations& declared_;
+  const Flags flags_;
+  const std::function<void(Summary&)> complete_;
+  std::optional<MetricsFile> metrics_;  // nothing: the run writes no files
+  Summary summary_;
+  bool has_started_ = false, has_result_ = false, warned_of_metrics_ = false;
+  std::optional<ModelSaved> model_;
+  std::optional<ScopedActivity> saving_;
+  int reserve_ = -1;  // a file without a name, so it disappears with this process
+};
+
+// For summaries: the scheme, and the settings of [sync] that differ from their defaults.
+std::string sync_text(const SyncOptions& sync);
+
+// For a run that the node of Faults::throwing_node has finished without an exception.
+void warn_of_unreached_throw(const NodeSetup& setup);
+
+}  // namespace hemiola::runtime

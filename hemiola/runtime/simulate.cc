@@ -1,0 +1,243 @@
+// hemiola::simulate(): runs a program on modelled computers and a modelled network, in virtual time.
+// The program, the runtime and the protocols are the same as in a real run.
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <list>
+#include <set>
+
+#include "hemiola/core/exit_status.h"
+#include "hemiola/run.h"
+#include "hemiola/runtime/run_choice.h"
+#include "hemiola/runtime/simulated_node.h"
+#include "hemiola/sim/world.h"
+
+namespace hemiola::runtime {
+namespace {
+
+// An entry of Simulation::kills or Simulation::restarts.
+struct NodeFault {
+  Instant at;
+  uint32_t node;
+  bool kills;
+
+  const char* flag() const { return kills ? "--kill" : "--restart"; }
+};
+
+// In order of time. At equal times a restart comes first, so it needs an earlier kill.
+std::vector<NodeFault> node_faults(const Simulation& simulation, uint32_t nodes) {
+  std::vector<NodeFault> faults;
+  for (const auto& [node, at] : simulation.restarts) faults.push_back({{seconds(at).ns}, node, false});
+  for (const auto& [node, at] : simulation.kills) faults.push_back({{seconds(at).ns}, node, true});
+  std::ranges::stable_sort(faults, {}, [](const NodeFault& fault) { return fault.at.ns; });
+  std::vector<bool> alive(nodes, true);
+  for (const NodeFault& fault : faults) {
+    const std::string names = fmt::format("{} names node {}", fault.flag(), fault.node);
+    if (fault.node >= nodes) {
+      throw Error(fmt::format("{}, but the nodes are 0 to {}", names, nodes - 1));
+    }
+    if (alive[fault.node] != fault.kills) {
+      throw Error(names + (fault.kills ? ", which is dead then; add --restart with an earlier time"
+                                       : ", which is alive then; add --kill with an earlier time"));
+    }
+    alive[fault.node] = !fault.kills;
+  }
+  return faults;
+}
+
+sim::WorldOptions world_options(const NodeSetup& setup) {
+  const Simulation& wanted = setup.config.simulation;
+  if (!(wanted.ns_per_example >= 0 && wanted.latency >= 0 && wanted.jitter >= 0 &&
+        wanted.bytes_per_second > 0) ||
+      !std::ranges::all_of(wanted.speeds, [](double speed) { return speed > 0; })) {
+    throw Error("a simulation needs times of 0 or more, and speeds above 0");
+  }
+  if (wanted.speeds.size() > setup.settings.nodes()) {
+    throw Error(fmt::format("--slow-node names node {}, but the nodes are 0 to {}",
+                            wanted.speeds.size() - 1, setup.settings.nodes() - 1));
+  }
+  sim::WorldOptions options;
+  options.seed = setup.settings.seed();
+  options.membership_store = setup.settings.survives();
+  options.network.latency = seconds(wanted.latency);
+  options.network.jitter = seconds(wanted.jitter);
+  options.network.nic_bytes_per_second = wanted.bytes_per_second;
+  // Packing rows, the socket, and merging them, as bench/scaling/simulator_accuracy.py measures.
+  if (setup.settings.rotates() || setup.settings.merges()) options.loop_ns_per_byte = 1;
+  options.computer.spread = wanted.spread;
+  options.computer.speeds = wanted.speeds;
+  if (wanted.power_cut_at > 0) options.deadline = Instant{seconds(wanted.power_cut_at).ns};
+  options.log = [&events = *setup.events](Instant, NodeId, Level level, std::string_view line) {
+    events.log(level, line);
+  };
+  return options;
+}
+
+// Shows the bottleneck: the share of the time in which event loops and network cards were busy, as
+// a mean and for the busiest node.
+std::string utilisation_text(const sim::World& world, Duration span) {
+  const auto nodes = static_cast<uint32_t>(world.nodes());
+  const auto describe = [&](const char* what, const auto& busy) {
+    double sum = 0;
+    uint32_t most = 0;
+    for (uint32_t n = 0; n < nodes; ++n) {
+      sum += busy(NodeId{n}).seconds();
+      if (busy(NodeId{n}) > busy(NodeId{most})) most = n;
+    }
+    return fmt::format("{} {:.0f} % of the time, node {} {:.0f} %", what,
+                       100 * sum / nodes / span.seconds(), most,
+                       100 * busy(NodeId{most}).seconds() / span.seconds());
+  };
+  return fmt::format(
+      "{}; {}; {}\n",
+      describe("loops were busy", [&](NodeId n) { return world.counters(n).loop_busy; }),
+      describe("network cards sent", [&](NodeId n) { return world.network().sending(n); }),
+      describe("received", [&](NodeId n) { return world.network().receiving(n); }));
+}
+
+class Simulator {
+ public:
+  Simulator(const NodeSetup& setup, std::function<void(Run&)> work)
+      : setup_(setup),
+        work_(std::move(work)),
+        faults_(node_faults(setup.config.simulation, setup.settings.nodes())) {}
+
+  Result run() {
+    sim::WorldOptions options = world_options(setup_);
+    options.reborn = [this](NodeId node) { return start_process(node); };
+    options.after_event = [this] { after_event(); };
+    world_.emplace(std::move(options));
+    for (NodeId node{0}; node.value < setup_.settings.nodes(); ++node.value) {
+      auto [core, serve] = start_process(node);
+      world_->add_node(std::move(core), std::move(serve));
+    }
+    for (const NodeFault& fault : faults_) {
+      const NodeId node{fault.node};
+      world_->inject(fault.kills ? sim::kill(fault.at, node) : sim::restart(fault.at, node));
+    }
+    const sim::Outcome outcome = world_->run();
+    if (outcome.finished) describe(outcome);
+    return conclude(outcome);
+  }
+
+ private:
+  using Process = std::pair<std::unique_ptr<NodeCore>, std::function<void(WorkerPort&)>>;
+
+  Process start_process(NodeId id) {
+    const bool restarts = processes_.size() >= setup_.settings.nodes();
+    SimulatedNode& process = processes_.emplace_back(
+        setup_, work_,
+        SimulatedNode::Options{
+            .cluster = simulated_cluster(setup_.engine(), id, processes_.size() + 1),
+            .leave = [this, id] { world_->inject(sim::leave(world_->now(), id)); },
+            .counters =
+                [this, id] {
+                  const sim::NodeCounters& counters = world_->counters(id);
+                  return NodeCounters{counters.bytes_sent, counters.messages_sent, 0};
+                },
+            .attachment = {.flags = setup_.flags, .comes_later = restarts}});
+    // All nodes share this process's memory, so they could share a replica by mistake. That of a
+    // killed process stays allocated, because its program is unwound only at the end.
+    for (const auto& worker : process.node().workers()) worker->rows.claim_replica_memory(replicas_);
+    return {process.take_core(), [&process](WorkerPort& port) { process.serve(port); }};
+  }
+
+  void after_event() {
+    if (setup_.config.cancel.stop_requested()) throw Error("cancelled", ErrorCode::job_failed);
+    if (setup_.config.stop.stop_requested() && !std::exchange(asked_to_stop_, true)) {
+      for (NodeId node{0}; node.value < world_->nodes(); ++node.value) {
+        world_->inject(sim::leave(world_->now(), node));
+      }
+    }
+    // A job begins only when all its nodes have met. So a node that is killed before that is
+    // started again, as the supervisor would do.
+    if (!setup_.settings.survives() || world_->membership_in_store().generation > Generation{0}) {
+      return;
+    }
+    for (const NodeFault& fault : faults_) {
+      if (!fault.kills || world_->alive(NodeId{fault.node})) continue;
+      world_->inject(sim::restart(world_->now(), NodeId{fault.node}));
+      restarted_.insert(fault.node);
+    }
+  }
+
+  // Whoever asks for a fault takes the result for that of a run with this fault.
+  void describe(const sim::Outcome& outcome) const {
+    EventStream& events = *setup_.events;
+    for (const uint32_t node : restarted_) {
+      events.log(Level::warning,
+                 fmt::format("--kill hit node {} before all nodes had met, so it was started again "
+                             "at once, as the launcher would do; choose a later time to lose it "
+                             "during training",
+                             node));
+    }
+    for (const NodeFault& fault : faults_) {
+      if (fault.at <= outcome.end) continue;
+      events.log(Level::warning,
+                 fmt::format("{} of node {} had no effect, because the job ended before, after {}us",
+                             fault.flag(), fault.node, outcome.end.ns / 1000));
+    }
+    const bool stayed = !setup_.settings.survives() ||
+                        world_->membership_in_store().has(NodeId{setup_.flags.throwing_node});
+    if (outcome.over.ok && stayed) warn_of_unreached_throw(setup_);
+    if (setup_.settings.nodes() > 1) events.text(utilisation_text(*world_, outcome.end - Instant{}));
+  }
+
+  Result conclude(const sim::Outcome& outcome) {
+    JobOver over = outcome.over;
+    const double power_cut = setup_.config.simulation.power_cut_at;
+    if (!outcome.finished && power_cut > 0) {
+      over = {.reason = "all nodes have lost their power", .code = ErrorCode::unavailable};
+    } else if (!outcome.finished) {
+      over = {.reason = "the simulation came to a halt: " + outcome.stuck_reason};
+    } else if (!over.ok && over.reason.empty()) {
+      over = {.reason = "all nodes were killed", .code = ErrorCode::state_lost};
+    }
+    world_.reset();
+    // The job's results may be on disk, whatever has happened to it afterwards.
+    const auto has_results = [&](SimulatedNode& process) { return process.node().outcome({}).ok; };
+    const auto witness = std::ranges::find_if(processes_, has_results);
+    if (witness != processes_.end()) over = witness->node().outcome(over);
+    std::optional<Result> result;
+    for (SimulatedNode& process : processes_) {
+      JobOver own = over;
+      own.left = witness != processes_.end() || !outcome.finished;  // then it publishes nothing
+      process.node().conclude(own);
+      process.node().close(over);
+      if (has_results(process)) result = process.node().workers()[0]->result;
+    }
+    if (job_finished(over) && result) return *result;
+    for (SimulatedNode& process : processes_) {
+      for (const auto& worker : process.node().workers()) rethrow_unless_error(worker->failure);
+    }
+    throw error_of_outcome(over);
+  }
+
+  const NodeSetup& setup_;
+  const std::function<void(Run&)> work_;
+  const std::vector<NodeFault> faults_;
+  std::set<const float*> replicas_;
+  std::set<uint32_t> restarted_;
+  bool asked_to_stop_ = false;
+  std::list<SimulatedNode> processes_;  // also those that were killed
+  std::optional<sim::World> world_;     // ends before them
+};
+
+}  // namespace
+}  // namespace hemiola::runtime
+
+namespace hemiola {
+
+Result simulate(const Config& config, const Program& program) {
+  runtime::NodeSetup setup = runtime::setup_of(config);
+  const std::optional<RunFolder> folder = runtime::choose_run(setup, /*simulated=*/true);
+  if (folder) runtime::announce_folder(setup);
+  if (program.prepare) program.prepare({setup.flags.resume.path, nullptr, setup.events});
+  return runtime::Simulator(setup, program.work).run();
+}
+
+Result simulate(const Config& config, const std::function<void(Run&)>& work) {
+  return simulate(config, Program{{}, work});
+}
+
+}  // namespace hemiola

@@ -1,0 +1,42 @@
+#include "hemiola/runtime/simulated_node.h"
+
+#include <utility>
+
+namespace hemiola::runtime {
+
+ClusterOptions simulated_cluster(const EngineConfig& config, NodeId self, uint64_t instance) {
+  ClusterOptions options = cluster_options(config, self, instance);
+  options.address = "sim:" + std::to_string(self.value);
+  options.rendezvous = "sim:0";
+  options.on_silence = options.goes_on ? OnSilence::remove : OnSilence::wait;
+  options.keeper = options.goes_on ? MembershipStorage::store : MembershipStorage::leader;
+  return options;
+}
+
+SimulatedNode::SimulatedNode(const NodeSetup& setup, std::function<void(Run&)> work,
+                             Options options)
+    : work_(std::move(work)),
+      node_(setup, options.cluster.self,
+            {.simulated = true,
+             .ready = [](const std::exception*) {},
+             .leave = std::move(options.leave),
+             .counters = std::move(options.counters)}),
+      core_(std::make_unique<NodeCore>(options.cluster.self)) {
+  try {
+    for (const auto& worker : node_.workers()) {
+      worker->slot.start_simulated([this, &worker] { worker->run_program(work_); });
+      if (worker->failure) std::rethrow_exception(worker->failure);
+    }
+    options.cluster.job_summary += node_.declared().text();
+    auto cluster = std::make_unique<ClusterStateMachine>(options.cluster);
+    node_.attach(*core_, *cluster, std::move(options.attachment));
+    core_->add(StateMachineId::cluster, std::move(cluster));
+  } catch (...) {
+    node_.close({.reason = "the node could not start"});
+    throw;
+  }
+}
+
+SimulatedNode::~SimulatedNode() { node_.close({.reason = "the simulation has ended"}); }
+
+}  // namespace hemiola::runtime

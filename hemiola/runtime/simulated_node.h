@@ -1,0 +1,42 @@
+// One process of a node in the simulator. simulate() makes one for every start of a node; tests
+// that need their own World use it directly.
+#pragma once
+
+#include <functional>
+#include <memory>
+
+#include "hemiola/runtime/node.h"
+
+namespace hemiola::runtime {
+
+// The options of a simulated node's cluster state machine. `instance` counts the processes from 1.
+ClusterOptions simulated_cluster(const EngineConfig& config, NodeId self, uint64_t instance);
+
+class SimulatedNode {
+ public:
+  struct Options {
+    ClusterOptions cluster;
+    std::function<void()> leave = {};
+    std::function<NodeCounters()> counters = {};
+    Node::Attachment attachment = {};
+  };
+
+  // Runs `work` in each worker until it has made its declarations. Throws what it has thrown until
+  // then. `setup` must outlive this.
+  SimulatedNode(const NodeSetup& setup, std::function<void(Run&)> work, Options options);
+  // REQUIRES: the World is destroyed, or has ended.
+  ~SimulatedNode();
+
+  // The two halves of a node for World::add_node().
+  std::unique_ptr<NodeCore> take_core() { return std::move(core_); }
+  void serve(WorkerPort& port) { node_.serve(port); }
+
+  Node& node() { return node_; }
+
+ private:
+  const std::function<void(Run&)> work_;
+  Node node_;
+  std::unique_ptr<NodeCore> core_;
+};
+
+}  // namespace hemiola::runtime

@@ -1,0 +1,168 @@
+#include "hemiola/runtime/worker.h"
+
+#include <fmt/core.h>
+
+#include <cstdio>
+#include <iostream>
+#include <utility>
+
+#include "hemiola/core/check.h"
+#include "hemiola/core/text/failure_text.h"
+#include "hemiola/runtime/run_report.h"
+
+namespace hemiola::runtime {
+namespace {
+
+// Every worker would throw the same Error, so it ends the job. After any other exception only this
+// node leaves, if the others can continue.
+void report_failure(WorkerPort& port, const std::exception& error) {
+  Fail call;
+  call.text = exception_text(error);
+  call.alone = dynamic_cast<const Error*>(&error) == nullptr;
+  call.code = code_of(error);
+  port.call(call);
+}
+
+}  // namespace
+
+void rethrow_unless_error(const std::exception_ptr& failure) {
+  try {
+    if (failure) std::rethrow_exception(failure);
+  } catch (const Error&) {
+  }
+}
+
+Worker::Worker(const NodeSetup& node_setup, uint32_t worker_id, WorkerHost host)
+    : setup(node_setup),
+      id(worker_id),
+      declared(setup.engine()),
+      slot([this] {
+        declared.close();
+        host_.has_declared();
+        // The replicas start from the checkpoint, or from the state of the running job.
+        slot.until_done([this](WorkerGeneration& generation) {
+          rows.take_changes(generation);
+          rows.show_replicas(generation);
+        });
+      }),
+      rows(setup.engine(), id, declared, slot, position,
+           [this](WorkerGeneration& generation) { withdraw(generation); }),
+      files(setup.engine(), declared, position),
+      operations(id, slot, position, rows, files),
+      blocks(setup.engine(), declared, slot, position, rows, operations, files),
+      loops(slot, position, operations, files),
+      host_(std::move(host)) {}
+
+void Worker::serve(WorkerPort& port, NodeGeneration& node) {
+  WorkerGeneration generation(port, node, declared, position);
+  try {
+    generation.after_step = [](size_t) {};
+    generation.begin();
+    blocks.begin_generation(generation);
+    if (RunReport* report = generation.report()) report->begin_generation(generation);
+    slot.offer(generation);
+  } catch (const JobEnded&) {  // before the program got the generation
+  } catch (const std::exception& error) {
+    try {
+      report_failure(port, error);
+    } catch (const std::exception&) {  // the job has ended already
+    }
+  }
+  rows.end_generation();
+  WorkerTotals spent = generation.spent();
+  spent.add_earlier(generation.earlier());
+  generation.earlier() = std::move(spent);
+}
+
+void Worker::run_program(const std::function<void(Run&)>& work) {
+  try {
+    Run run(*this);
+    work(run);
+    if (!result) finish();
+  } catch (const std::exception& error) {
+    if (!slot.is_closed()) failure = std::current_exception();
+    fail(error);
+  } catch (...) {
+    failure = std::current_exception();
+    fail(std::runtime_error("an exception that is not a std::exception"));
+  }
+}
+
+void Worker::fail(const std::exception& error) {
+  if (!slot.was_used()) return host_.cannot_declare(error);
+  try {
+    // A change of the membership can discard the report, so it is sent in every generation.
+    slot.until_done([&](WorkerGeneration& generation) {
+      report_failure(generation.port, error);
+      throw JobEnded("this worker has failed");
+    });
+  } catch (const Error&) {  // the job is over
+  }
+}
+
+// A process that catches up would read newer values than the others did at this point. Everything
+// that it computed from them would be in doubt, so it leaves the job to the others.
+void Worker::withdraw(WorkerGeneration& generation) {
+  const std::string why = fmt::format(
+      "the new process of node {} cannot catch up: it reads a table outside of blocks(), once() "
+      "and epochs()",
+      id / setup.engine().cluster.workers);
+  if (generation.place().nodes <= setup.engine().cluster.min_nodes) throw Error(why);
+  if (!std::exchange(has_withdrawn_, true)) setup.events->log(Level::warning, why);
+  host_.leave();
+  throw JobEnded(why);
+}
+
+Result Worker::finish() {
+  operations.require_outside_blocks("finish()");
+  Result outcome{.took_part = false};
+  try {
+    slot.until_done([&](WorkerGeneration& generation) {
+      const History::Counts history = generation.log().history().counts();
+      outcome = {position.counters.last_pass_ended, history.lost, history.joined,
+                 generation.node.folder};
+      loops.report_records(generation);
+      operations.recorded(generation, "finish()");
+      operations.conclude(generation, Concluded::whole);
+    });
+  } catch (const Error& error) {
+    if (error.code() != ErrorCode::job_over) throw;
+  }
+  result = outcome;
+  return outcome;
+}
+
+void Worker::once(const std::function<void()>& action) {
+  operations.run({"once()"});
+  rows.begin_block(position.counters.blocks_before++);
+  for (bool done = false; !done;) {
+    const bool mine = ask([](auto& now) { return now.is_leader() && !now.catching_up(); });
+    if (mine) {
+      action();
+      std::cout.flush();  // what it has printed must not be lost with this process
+      std::fflush(stdout);
+    }
+    done = operations.run({.name = "the end of once()", .values = {mine ? 1.0 : 0.0}})[0] > 0;
+  }
+  rows.end_block();
+}
+
+// The first pass is in the checkpoint, so a resumed run does not repeat the pushes before it.
+void Worker::checkpoint() {
+  operations.run({"checkpoint()"});
+  operations.run({.name = "the end of checkpoint()",
+                  .work = [&](WorkerGeneration& generation) { files.checkpoint_now(generation); }});
+}
+
+void Worker::save() {
+  const auto epoch = static_cast<uint32_t>(position.records.size());
+  if (setup.config.saves_model) {
+    operations.run(
+        {.name = "save()",
+         .work = [&](WorkerGeneration& generation) { files.save_model(generation, epoch); },
+         .may_stop = false});
+  }
+  position.counters.saved_epoch = epoch;
+}
+
+}  // namespace hemiola::runtime

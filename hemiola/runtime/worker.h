@@ -1,0 +1,76 @@
+// One worker of a node: everything behind a Run. It puts together the parts that implement the
+// public calls, and connects them to the driver's worker of each generation.
+#pragma once
+
+#include <exception>
+#include <functional>
+#include <optional>
+
+#include "hemiola/run.h"
+#include "hemiola/runtime/block_loops.h"
+#include "hemiola/runtime/node_setup.h"
+#include "hemiola/runtime/restartable_loops.h"
+
+namespace hemiola::runtime {
+
+// What a worker needs from its node.
+struct WorkerHost {
+  std::function<void()> has_declared;
+  // The program has failed before it had made its declarations.
+  std::function<void(const std::exception&)> cannot_declare;
+  std::function<void()> leave;  // asks for this node to leave the job gracefully
+};
+
+// Throws `failure` if it is set and is not an Error. The job's own outcome stands for an Error,
+// because it also names the node.
+void rethrow_unless_error(const std::exception_ptr& failure);
+
+class Worker {
+ public:
+  // `setup` must outlive it. `id`: as Run::id().
+  Worker(const NodeSetup& setup, uint32_t id, WorkerHost host);
+
+  // The program's side.
+
+  // Runs `work` and finishes the run. If that fails, it fails the job and waits for its end.
+  void run_program(const std::function<void(Run&)>& work);
+  Result finish();
+  // Returns when the job is over for this node.
+  void fail(const std::exception& error);
+  void once(const std::function<void()>& action);
+  void checkpoint();
+  void save();
+  // Runs `query` with the generation.
+  template <class Query>
+  auto ask(const Query& query) {
+    decltype(query(std::declval<WorkerGeneration&>())) answer{};
+    slot.until_done([&](WorkerGeneration& generation) { answer = query(generation); });
+    return answer;
+  }
+
+  // The engine's side: what the driver's worker runs in each generation.
+  void serve(WorkerPort& port, NodeGeneration& node);
+
+  // After run_program(): set if the program has finished, or has thrown an exception of its own.
+  std::optional<Result> result;
+  std::exception_ptr failure;
+
+  const NodeSetup& setup;
+  const uint32_t id;
+  Declarations declared;
+  ProgramPosition position;
+  WorkerSlot slot;
+  RowCopies rows;
+  RunFiles files;
+  Operations operations;
+  BlockLoops blocks;
+  RestartableLoops loops;
+
+ private:
+  [[noreturn]] void withdraw(WorkerGeneration& generation);
+
+  const WorkerHost host_;
+  bool has_withdrawn_ = false;
+};
+
+}  // namespace hemiola::runtime
