@@ -47,9 +47,14 @@ if(HEMIOLA_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
   set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_SLOPPINESS=pch_defines,time_macros ${HEMIOLA_CCACHE})
 endif()
 
-# Most of a compiler's time goes into headers, so sources of one sub-folder are compiled together,
-# eight at a time. Sources with flags of their own stay alone.
+# Most of a compiler's time goes into headers and into the templates that they instantiate, so the
+# sources of a library are compiled as one unit. With BY_SUBFOLDER there is a unit for at most eight
+# sources of one sub-folder instead. Sources with flags of their own stay alone.
 function(hemiola_join target)
+  set_target_properties(${target} PROPERTIES UNITY_BUILD_BATCH_SIZE 0)
+  if(NOT "BY_SUBFOLDER" IN_LIST ARGN)
+    return()
+  endif()
   get_target_property(sources ${target} SOURCES)
   foreach(source ${sources})
     cmake_path(GET source PARENT_PATH folder)
@@ -60,6 +65,12 @@ function(hemiola_join target)
     set_source_files_properties(${source} PROPERTIES UNITY_GROUP ${folder}_${batch})
   endforeach()
   set_target_properties(${target} PROPERTIES UNITY_BUILD_MODE GROUP)
+endfunction()
+
+# For libraries that no training step runs through. They are optimised less, which compiles
+# faster.
+function(hemiola_rarely_runs name)
+  target_compile_options(hemiola_${name} PRIVATE $<$<CONFIG:Release>:-O1>)
 endfunction()
 
 find_package(Threads REQUIRED)
@@ -80,7 +91,7 @@ endif()
 # compiled often and run once, so they are optimised less than what they test.
 function(hemiola_test name)
   add_executable(${name} ${ARGN})
-  hemiola_join(${name})
+  hemiola_join(${name} BY_SUBFOLDER)
   hemiola_precompile(${name} tests)
   add_dependencies(tests ${name})
   set(run ${test_launcher})  # the caller may set a command that starts the program
@@ -130,7 +141,7 @@ endfunction()
 
 set(HEMIOLA_ONLY "" CACHE STRING "folders to build, to work on one floor alone; empty: all")
 set(HEMIOLA_FOLDERS core kernels codec io net sim cluster table average transfer report storage
-    config data models job train tune launch guest cli)
+    config launch runtime data models job trainer tune cli)
 if(HEMIOLA_ONLY)
   set(HEMIOLA_FOLDERS ${HEMIOLA_ONLY})
 endif()

@@ -5,11 +5,10 @@ include(CMakePackageConfigHelpers)
 add_library(hemiola_library INTERFACE)
 add_library(hemiola::hemiola ALIAS hemiola_library)
 set_target_properties(hemiola_library PROPERTIES EXPORT_NAME hemiola)
-target_link_libraries(hemiola_library INTERFACE hemiola_guest hemiola_cli)
+target_link_libraries(hemiola_library INTERFACE hemiola_runtime)
 target_compile_features(hemiola_library INTERFACE cxx_std_20)
 target_include_directories(hemiola_library SYSTEM INTERFACE
   $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}> $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
-add_dependencies(hemiola hemiola_guest)  # who has built the program can install
 
 if(NOT PROJECT_IS_TOP_LEVEL)
   return()

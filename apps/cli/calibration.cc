@@ -45,7 +45,7 @@ void write_calibration(const std::string& path, const Job& job, double ns_per_ex
   const auto folder = std::filesystem::path(path).parent_path();
   if (!folder.empty()) std::filesystem::create_directories(folder);
   const std::string text = to_json(numbers);
-  Publisher file(behind_links(path));
+  Publisher file(follow_links(path));
   file.write(text.data(), text.size());
   file.commit();
 }

@@ -7,10 +7,12 @@
 #include <filesystem>
 #include <iterator>
 #include <span>
+#include <set>
 #include <sstream>
 #include <tuple>
 #include <utility>
 
+#include "cli/flag_values.h"
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/nearest.h"
 #include "job/catalogue.h"
@@ -41,19 +43,19 @@ void add_run_options(CLI::App& app, Command& command, Raw& raw) {
   app.add_option("--workers", raw.workers, "worker threads per node (cluster.workers)")
       ->type_name("W");
   app.add_option("--seed", raw.seed, "seed for all random choices (job.seed)")->type_name("S");
-  app.add_flag("--json", command.flags.json, "print only the summary, as JSON, on standard output");
-  app.add_flag("-q,--quiet", command.flags.quiet, "print only warnings and errors");
-  app.add_flag("-v,--verbose", command.flags.verbose, "also print the log of the nodes");
+  app.add_flag("--json", command.config.output.json, "print only the summary, as JSON, on standard output");
+  app.add_flag("-q,--quiet", command.config.output.quiet, "print only warnings and errors");
+  app.add_flag("-v,--verbose", command.config.output.verbose, "also print the log of the nodes");
 }
 
 void add_events(CLI::App& app, Command& command) {
-  app.add_option("--events", command.flags.events_file,
+  app.add_option("--events", command.config.output.events_file,
                  "append the run's events to this file, one JSON object per line")
       ->type_name("FILE");
 }
 
 void add_out(CLI::App& app, Command& command, const char* default_folder) {
-  app.add_option("--out", command.flags.out,
+  app.add_option("--out", command.config.folder,
                  fmt::format("folder of the run (default: {})", default_folder))
       ->type_name("DIR");
 }
@@ -106,7 +108,7 @@ void add_running(CLI::App& app, Command& command, const char* which) {
 }
 
 void add_stalls(CLI::App& app, Command& command, Raw& raw) {
-  app.add_option("--stall-chance", command.flags.stall_chance,
+  app.add_option("--stall-chance", command.config.faults.stall_chance,
                  "probability that a step stalls, which imitates stragglers")
       ->check(CLI::Range(0.0, 1.0))
       ->type_name("P");
@@ -144,7 +146,7 @@ void add_world(CLI::App& app, Command& command, Raw& raw) {
   app.add_option("--restart", raw.restarts, "let a killed node rejoin at this virtual time")
       ->type_name("NODE:TIME")
       ->allow_extra_args(false);
-  app.add_option("--spread", command.flags.spread,
+  app.add_option("--spread", command.config.simulation.spread,
                  "vary the duration of steps by up to this fraction (default: 0)")
       ->type_name("SHARE")
       ->check(CLI::Range(0.0, 0.99));
@@ -220,9 +222,9 @@ void take_resume(Command& command, const std::string& word) {
   const std::string_view key = std::string_view(word).substr(0, word.find('='));
   if (key.size() < word.size() && find_known(key)) {
     command.overrides.insert(command.overrides.begin(), word);
-    command.resume = "";
+    command.config.resume = "";
   } else {
-    command.resume = word;
+    command.config.resume = word;
   }
 }
 
@@ -244,6 +246,40 @@ std::vector<std::string> parse_hosts(const std::string& list,
   return hosts;
 }
 
+void take_faults(Faults& faults, const Raw& raw) {
+  if (!raw.stall.empty()) faults.stall_seconds = parse_duration(raw.stall, "--stall").seconds();
+  if (!raw.stall.empty() && faults.stall_chance == 0) {
+    throw Error("--stall has no effect unless steps stall; add for example --stall-chance 0.1");
+  }
+  if (!raw.throws.empty()) {
+    std::tie(faults.throwing_node, faults.throwing_step) = parse_throw(raw.throws, "--throw");
+  }
+}
+
+void take_simulation(Simulation& world, const Raw& raw) {
+  if (!raw.latency.empty()) world.latency = parse_duration(raw.latency, "--latency").seconds();
+  if (!raw.jitter.empty()) world.jitter = parse_duration(raw.jitter, "--jitter").seconds();
+  if (!raw.bandwidth.empty()) world.bytes_per_second = parse_bandwidth(raw.bandwidth, "--bandwidth");
+  if (!raw.cost.empty()) world.ns_per_example = parse_nanoseconds(raw.cost, "--cost-per-example");
+  std::set<uint32_t> slowed;
+  for (const std::string& text : raw.slow_nodes) {
+    constexpr uint32_t kMaxNodes = 1 << 20;
+    const auto [node, times] = parse_slow_node(text, "--slow-node");
+    if (node >= kMaxNodes) throw Error(fmt::format("--slow-node names node {}, which no job has", node));
+    if (!slowed.insert(node).second) {
+      throw Error(fmt::format("--slow-node names node {} twice; name it once", node));
+    }
+    world.speeds.resize(std::max<size_t>(world.speeds.size(), node + 1), 1.0);
+    world.speeds[node] = 1 / times;
+  }
+  const auto node_at = [](const std::string& text, const char* flag) {
+    const auto [node, time] = parse_node_time(text, flag);
+    return Simulation::NodeAt{node, time.seconds()};
+  };
+  for (const std::string& text : raw.kills) world.kills.push_back(node_at(text, "--kill"));
+  for (const std::string& text : raw.restarts) world.restarts.push_back(node_at(text, "--restart"));
+}
+
 void finish(Command& command, const Raw& raw) {
   if (raw.resume) take_resume(command, *raw.resume);
   const auto override_with = [&](const char* key, const auto& value) {
@@ -259,26 +295,9 @@ void finish(Command& command, const Raw& raw) {
   if (!raw.nodes && !command.launching.hosts.empty()) {
     command.overrides.push_back("cluster.nodes=" + std::to_string(command.launching.hosts.size()));
   }
-  Flags& flags = command.flags;
-  flags.named_out = !flags.out.empty();
-  if (!raw.stall.empty()) flags.stall = parse_duration(raw.stall, "--stall");
-  if (!raw.stall.empty() && flags.stall_chance == 0) {
-    throw Error("--stall has no effect unless steps stall; add for example --stall-chance 0.1");
-  }
-  if (!raw.throws.empty()) {
-    std::tie(flags.throwing_node, flags.throwing_step) = parse_throw(raw.throws, "--throw");
-  }
-  if (!raw.latency.empty()) flags.latency = parse_duration(raw.latency, "--latency");
-  if (!raw.jitter.empty()) flags.jitter = parse_duration(raw.jitter, "--jitter");
-  if (!raw.bandwidth.empty()) {
-    flags.bandwidth_bytes_per_second = parse_bandwidth(raw.bandwidth, "--bandwidth");
-  }
-  for (const auto& s : raw.slow_nodes)
-    flags.slow_nodes.push_back(parse_slow_node(s, "--slow-node"));
-  for (const auto& s : raw.kills) flags.kills.push_back(parse_node_time(s, "--kill"));
-  for (const auto& s : raw.restarts) flags.restarts.push_back(parse_node_time(s, "--restart"));
   if (!raw.time.empty()) command.tuning_time = parse_wait(raw.time, "--time");
-  if (!raw.cost.empty()) flags.ns_per_example = parse_nanoseconds(raw.cost, "--cost-per-example");
+  take_faults(command.config.faults, raw);
+  take_simulation(command.config.simulation, raw);
 }
 
 std::optional<std::string> unknown_command(std::string_view word) {
@@ -364,7 +383,7 @@ std::optional<Stop> check_target(Command& command) {
   }
   if (command.verb != Verb::join && command.verb != Verb::leave) return std::nullopt;
   std::string& job = command.job_file;
-  if (job.empty() && command.flags.out.empty()) {
+  if (job.empty() && command.config.folder.empty()) {
     return Stop{2, "hemiola: name the job's file or its name, or the run's folder with --out\n"};
   }
   std::error_code ignored;

@@ -12,7 +12,7 @@
 #include "cli/inspect.h"
 #include "cli/predict.h"
 #include "cli/runs.h"
-#include "hemiola/config/flags.h"
+#include "hemiola/config.h"
 #include "hemiola/launch.h"
 #include "job/job_text.h"
 
@@ -50,7 +50,9 @@ struct Command {
   std::string model;                   // for Verb::options; empty: all models
   bool all_options = false;            // for Verb::options: also the uncommon settings
   std::vector<std::string> overrides;  // "key=value"
-  Flags flags;                         // `out` is empty if not given
+  // The folder, the checkpoint to resume, the output, faults and the simulated world. Its
+  // ns_per_example is 0 unless it was given.
+  Config config{.simulation = {.ns_per_example = 0}};
   std::string calibration = "runs/calibration.json";
   Duration tuning_time = seconds(600);
   // Has `command` for Verb::run and Verb::remote_wrapper. `program` is empty unless it was named.
@@ -59,7 +61,6 @@ struct Command {
   DataSetOptions data;
   ExportOptions exporting;
   PredictOptions predicting;
-  std::optional<std::string> resume;  // the argument of --resume; empty: the newest run
   InspectOptions inspecting;
   RunsOptions listing;
   std::string views;  // for Verb::serve_membership: the path of the socket

@@ -83,7 +83,7 @@ std::string make_click_files(const std::string& folder, const DataSetOptions& o)
   SyntheticClicks settings{.seed = o.seed};
   return write_parts(folder, o.examples, [&](uint64_t first, uint64_t rows) {
     settings.first = first, settings.rows = rows;
-    MadeExamples made = make_clicks(settings, run);
+    GeneratedExamples made = make_clicks(settings, run);
     return std::pair(std::move(made.train), std::move(made.test));
   });
 }

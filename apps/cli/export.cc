@@ -156,7 +156,7 @@ class Exporter {
     } else if (is_folder) {
       path += (path.ends_with('/') ? "" : "/") + stem + extension();
     } else {
-      path = behind_links(path);
+      path = follow_links(path);
     }
     const std::string folder = fs::path(path).parent_path();
     std::error_code error;

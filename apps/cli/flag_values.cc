@@ -1,4 +1,4 @@
-#include "hemiola/config/flags.h"
+#include "cli/flag_values.h"
 
 #include <algorithm>
 #include <charconv>
@@ -31,15 +31,6 @@ double parse_quantity(const std::string& text, const std::string& flag, std::spa
 }
 
 }  // namespace
-
-Output output_of(const Flags& flags) {
-  return {.quiet = flags.quiet,
-          .verbose = flags.verbose,
-          .json = flags.json,
-          .terminal = flags.terminal,
-          .colour = flags.colour,
-          .events_file = flags.events_file};
-}
 
 double parse_nanoseconds(const std::string& text, const std::string& flag) {
   static constexpr Unit kUnits[] = {{"ns", 1}, {"us", 1e3}, {"ms", 1e6}, {"s", 1e9}};

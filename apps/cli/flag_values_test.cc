@@ -1,4 +1,4 @@
-#include "hemiola/config/flags.h"
+#include "cli/flag_values.h"
 
 #include <gtest/gtest.h>
 

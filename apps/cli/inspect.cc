@@ -100,7 +100,7 @@ int inspect(const InspectOptions& options, std::ostream& out) {
   const auto model = find_model(folder);
   bool newest_is_intact = true;
   if (!model || std::filesystem::exists(folder + "/checkpoints")) {
-    for (const CheckpointPlace& place : checkpoints_meant(folder)) {
+    for (const CheckpointPlace& place : resolve_checkpoints(folder)) {
       // The folder is empty if the leader failed before any node had written its part.
       if (model && names_in(place.path).empty()) continue;
       newest_is_intact = describe_folder(place.path, options.fast, out);

@@ -1,4 +1,3 @@
-// The program `hemiola`: what any user of the library could write.
-#include "hemiola/hemiola.h"
+#include "cli/program.h"
 
 int main(int argc, char** argv) { return hemiola::main(argc, argv); }

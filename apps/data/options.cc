@@ -94,7 +94,7 @@ bool has_form(const DataOptions& o, DataForm form) {
   return source.generator == o.generator;
 }
 
-bool can_be_made(DataForm form) { return source_of(form).generator.has_value(); }
+bool can_be_generated(DataForm form) { return source_of(form).generator.has_value(); }
 
 void choose_source(DataOptions& o, DataForm form, bool kind_is_named, bool generator_is_named) {
   const Supply& source = source_of(form);

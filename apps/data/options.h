@@ -37,7 +37,7 @@ void declare(Settings& s, DataOptions& o);
 const char* name_of(DataForm form);
 bool has_form(const DataOptions& o, DataForm form);
 // Whether there is a generator for this type of data.
-bool can_be_made(DataForm form);
+bool can_be_generated(DataForm form);
 // Sets the defaults for data.kind and data.generator: data are read if a file is named, and
 // otherwise generated if possible.
 void choose_source(DataOptions& o, DataForm form, bool kind_is_named, bool generator_is_named);

@@ -59,7 +59,7 @@ void complete(Settings& settings, Model& model, Job& job) {
   if (!model.learns_from(job.data)) {
     throw Error("model.kind = \"" + job.model_name + "\" learns from " + name_of(model.form()) +
                 ", but " +
-                key_and_value(generated && can_be_made(model.form()) ? generator : kind));
+                key_and_value(generated && can_be_generated(model.form()) ? generator : kind));
   }
   model.complete(job.data);
   if (!generated && job.data.train.empty()) {

@@ -89,13 +89,13 @@ class Task {
 
   // The mean loss of a trivial model, such as one that always predicts the mean label. A run that
   // ends no better has learnt nothing. 0 if it is unknown.
-  virtual double guessing() const { return 0; }
+  virtual double baseline_loss() const { return 0; }
 
   // How nodes combine their updates under the scheme `merge`.
   virtual MergePlan merge_plan() const { return {}; }
   // A sentence for the user that says how batch size and learning rate were adapted to the number
   // of workers (step_scaling.h). Empty if they were not.
-  const std::string& pace() const { return pace_; }
+  const std::string& step_scaling_note() const { return pace_; }
 
   // An evaluation is divided into parts, which are shared out among the workers. evaluate() adds
   // the statistics of one part to `sums`, which has metric_sums() entries and starts at zero.

@@ -1,1 +1,2 @@
-hemiola_folder(tune train job models storage report net sim cluster table average transfer data core)
+hemiola_folder(tune trainer)
+hemiola_rarely_runs(tune)

@@ -1,5 +1,5 @@
-// A run of a job in this process that leaves nothing behind: shows what the job's settings are
-// worth.
+// One trial of a search: trains a job in this process, without leaving any file, to see how well
+// its settings learn.
 #pragma once
 
 #include <functional>
@@ -8,24 +8,23 @@
 #include <string>
 #include <vector>
 
-#include "hemiola/report/progress.h"
-#include "hemiola/report/summary.h"
+#include "hemiola/events.h"
 #include "job/job.h"
 
 namespace hemiola {
 
 struct TrialRun {
   std::vector<EpochRecord> epochs;    // those that are complete
-  std::optional<EpochRecord> result;  // the one whose model `train` would keep, of those evaluated
-  std::string failed;                 // why training failed; empty: it did not
+  std::optional<EpochRecord> result;  // of the evaluated epochs, the one that `train` would keep
+  std::string failed;                 // why training failed; empty if it did not
 };
 
-// Hears the epochs so far after each of them, and many times a second; the run ends when it is
-// false. One worker calls it.
+// Gets the epochs so far, after each of them and several times a second. The trial ends when it
+// returns false.
 using GoesOn = std::function<bool(std::span<const EpochRecord>)>;
 
-// `progress` gets the live line and nothing else. REQUIRES: the job has one node and saves nothing.
+// `events` gets only Progress events. REQUIRES: the job has one node.
 TrialRun run_trial(const Job& job, const LoadedTask& loaded, const GoesOn& goes_on,
-                   Progress& progress);
+                   EventStream& events);
 
 }  // namespace hemiola

@@ -1,4 +1,4 @@
-#include "hemiola/train/run_trial.h"
+#include "tune/run_trial.h"
 
 #include <gtest/gtest.h>
 
@@ -15,7 +15,7 @@ TrialRun run(std::initializer_list<std::string> settings, const GoesOn& goes_on)
     text.set(s);
   }
   const Job job = make_job(text);
-  Progress progress({.quiet = true});
+  EventStream progress({.quiet = true});
   return run_trial(job, load_task(job, in_order), goes_on, progress);
 }
 

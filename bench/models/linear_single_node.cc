@@ -110,11 +110,11 @@ int main() {
     std::printf("no %s.zst: skipped\n", a9a.c_str());
   }
   {
-    const MadeExamples made = make_clicks({});
+    const GeneratedExamples made = make_clicks({});
     result("clicks_best_possible", made.floor, "log_loss");
     measure("clicks", made.train, made.test, 4, "<=4");
   }
-  const MadeExamples made = make_logistic({});
+  const GeneratedExamples made = make_logistic({});
   result("sparse_best_possible", made.floor, "log_loss");
   measure("sparse", made.train, made.test, 3, "-");
 }

@@ -17,12 +17,11 @@ uint64_t hash_of(const BlockPlan& plan) {
   return hash;
 }
 
-std::vector<uint32_t> assignment_order(uint32_t blocks, uint64_t seed, uint32_t pass,
-                                       bool in_order) {
+std::vector<uint32_t> assignment_order(uint32_t blocks, uint64_t seed, bool in_order) {
   std::vector<uint32_t> order(blocks);
   std::iota(order.begin(), order.end(), 0u);
   if (in_order) return order;
-  Random random(mix(seed, pass));
+  Random random(seed);
   shuffle(order, random);
   return order;
 }
@@ -32,7 +31,7 @@ std::vector<uint32_t> fixed_share(uint32_t blocks, uint64_t seed, uint32_t pass,
                                   const ProgressLog& progress_log) {
   HEMIOLA_CHECK(worker.value < workers);
   std::vector<uint32_t> share;
-  for (uint32_t b : assignment_order(blocks, seed, pass, in_order)) {
+  for (uint32_t b : assignment_order(blocks, seed, in_order)) {
     const bool done = pass == progress_log.pass() && progress_log.has(b);
     if (b % workers == worker.value && !done) share.push_back(b);
   }
@@ -66,12 +65,12 @@ BlockScheduler::Left& BlockScheduler::left_of(uint32_t pass, uint64_t seed) {
     }
   }
   std::vector<uint32_t> order =
-      assignment_order(static_cast<uint32_t>(plan_->blocks.size()), seed, pass, plan_->in_order);
+      assignment_order(static_cast<uint32_t>(plan_->blocks.size()), seed, plan_->in_order);
   if (pass == progress_log_.pass())
     std::erase_if(order, [&](uint32_t b) { return progress_log_.has(b); });
   left.blocks = order.size();
   if (grid_) {
-    left.in_grid = grid_->begin(order, mix(seed, pass));
+    left.in_grid = grid_->begin(order, seed);
   } else {
     left.by_node.resize(plan_->stays && !plan_->in_order ? nodes_ : 1);
     for (const uint32_t b : order) left.by_node[b % left.by_node.size()].push_back(b);

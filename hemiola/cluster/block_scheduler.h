@@ -8,7 +8,7 @@
 // next block in the order of the pass.
 //
 // With fixed assignment (fixed_share), block b belongs to worker b mod P, which makes runs
-// reproducible. Only the order of a worker's blocks depends on the pass.
+// reproducible. Only the order of a worker's blocks depends on the seed.
 //
 // Invariant: each pass assigns each block exactly once, except for the blocks that were finished
 // under an earlier membership.
@@ -31,10 +31,9 @@ namespace hemiola {
 // Nodes compare this hash to find out whether they have divided their data in the same way.
 uint64_t hash_of(const BlockPlan& plan);
 
-// The order in which blocks are assigned: 0 to blocks - 1, shuffled by seed and pass unless
+// The order in which blocks are assigned: 0 to blocks - 1, shuffled by the seed unless
 // `in_order` is set.
-std::vector<uint32_t> assignment_order(uint32_t blocks, uint64_t seed, uint32_t pass,
-                                       bool in_order = false);
+std::vector<uint32_t> assignment_order(uint32_t blocks, uint64_t seed, bool in_order = false);
 
 // The fixed blocks of one worker in one pass, in order, without those that are done.
 std::vector<uint32_t> fixed_share(uint32_t blocks, uint64_t seed, uint32_t pass, WorkerId worker,

@@ -72,7 +72,7 @@ struct Reduce : ClusterCall {
 
   PassTotals totals;  // out, if a pass is closed
   // Out, the same for all workers: the job is shutting down, so no further pass may begin.
-  bool winds_up = false;
+  bool shutting_down = false;
 };
 
 // Reports that the worker has done its part. Completes when all workers of all nodes have.

@@ -103,11 +103,11 @@ void Coordinator::take_over(const Membership& membership, Duration elapsed, Inst
 
 void Coordinator::on_ready(NodeId from, const Ready& ready, Instant now, Outbox& out) {
   if (phase_ == Phase::running) {
-    if (!ready.needs_leavers) need_leavers_.erase(from);
+    if (!ready.needs_leaving_nodes) need_leavers_.erase(from);
     return;
   }
   if (!ready_.emplace(from, ready.data).second) return;
-  if (ready.needs_leavers) need_leavers_.insert(from);
+  if (ready.needs_leaving_nodes) need_leavers_.insert(from);
   if (const auto own = ready_.find(options_.self); own != ready_.end()) {
     for (const auto& [node, data] : ready_) {
       const std::string mismatch = judge_data(node, data, options_.self, own->second);
@@ -120,7 +120,7 @@ void Coordinator::on_ready(NodeId from, const Ready& ready, Instant now, Outbox&
   if (ready_.size() < membership_.parties()) return;
   if (membership_.begun && work_.log().history().empty()) {
     return end(Result::retryable,
-               std::string(kNobodyKnows) + "; continue from the last checkpoint with --resume", now,
+               std::string(kModelIsLost) + "; continue from the last checkpoint with --resume", now,
                out, ErrorCode::state_lost);
   }
   // This is checked before any worker starts, so that no checkpoint or model ever has such rows.
@@ -141,7 +141,7 @@ void Coordinator::on_ready(NodeId from, const Ready& ready, Instant now, Outbox&
 // If the leaving nodes are still needed, this is called a second time when they may go.
 void Coordinator::send_start(Instant now, Outbox& out) {
   const Bytes start =
-      Start{.progress_log = work_.log(), .needs_leavers = !need_leavers_.empty()}.encode();
+      Start{.progress_log = work_.log(), .needs_leaving_nodes = !need_leavers_.empty()}.encode();
   for (size_t i = 0; i < membership_.parties(); ++i) {
     out.send(membership_.party(i).node, Kind::start, start);
   }
@@ -287,7 +287,7 @@ void Coordinator::end_own_node(Outbox& out) {
 Heartbeat Coordinator::waits(Instant now) const {
   Heartbeat heartbeat;
   heartbeat.elapsed = elapsed(now);
-  heartbeat.winds_up = !shutdown_reason_.empty();
+  heartbeat.shutting_down = !shutdown_reason_.empty();
   if (phase_ == Phase::running) work_.describe_waits(heartbeat, now);
   return heartbeat;
 }

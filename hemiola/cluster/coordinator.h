@@ -138,7 +138,7 @@ class Coordinator {
   Instant excused_until_;
   std::optional<EarlyFailure> early_failure_;
 
-  std::map<NodeId, DataMark> ready_;  // the nodes that are ready, and their data
+  std::map<NodeId, DataFingerprint> ready_;  // the nodes that are ready, and their data
   std::set<NodeId> need_leavers_;     // those that still fetch state from the leaving nodes
 
   std::string shutdown_reason_;  // why the job ends early; empty if it does not

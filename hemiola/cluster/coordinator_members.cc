@@ -149,7 +149,7 @@ void Coordinator::end_after_early_failure(Instant now, Outbox& out) {
 
 void Coordinator::log_absent(Instant now, Outbox& out) {
   const Duration waited = now - phase_since_;
-  if (waited < logged_wait_ + options_.say_wait) return;
+  if (waited < logged_wait_ + options_.log_wait) return;
   logged_wait_ = waited;
   out.say(Level::warning,
           fmt::format("waiting {} for {}; {} of {} nodes are here", text_of(waited),
@@ -158,7 +158,7 @@ void Coordinator::log_absent(Instant now, Outbox& out) {
 
 void Coordinator::log_unready(const std::set<NodeId>& loading, Instant now, Outbox& out) {
   const Duration waited = now - phase_since_;
-  if (waited < logged_wait_ + options_.say_wait) return;
+  if (waited < logged_wait_ + options_.log_wait) return;
   logged_wait_ = waited;
   auto late = unready();
   if (late.empty()) return;

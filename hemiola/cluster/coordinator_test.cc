@@ -247,7 +247,7 @@ TEST_F(GoingOn, A_node_that_may_wait_leaves_only_when_enough_others_stay) {
   all_ready({0, 1});
   wait(seconds(5));
   EXPECT_TRUE(out_.proposals.empty());
-  EXPECT_FALSE(coordinator_.waits(now_).winds_up);
+  EXPECT_FALSE(coordinator_.waits(now_).shutting_down);
   come(2, 20);
   EXPECT_EQ(accept(), "0.10 1.11 2.20");
   all_ready({0, 1, 2});
@@ -271,7 +271,7 @@ TEST_F(GoingOn, A_node_that_is_being_preempted_ends_the_job_if_too_few_would_sta
   start();
   send(1, Kind::ask_leave, AskLeave{}.encode());
   wait(seconds(1));
-  EXPECT_TRUE(coordinator_.waits(now_).winds_up);
+  EXPECT_TRUE(coordinator_.waits(now_).shutting_down);
 }
 
 TEST_F(GoingOn, A_pass_is_not_closed_with_one_whose_words_may_be_lost) {

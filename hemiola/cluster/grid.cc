@@ -23,7 +23,7 @@ constexpr double kPassesPerMove = 16;
 Grid::Grid(const BlockPlan& plan, uint32_t nodes)
     : kept_side_(nodes > 1 ? kColumns : kRows),
       changing_side_(1 - kept_side_),
-      least_to_move_(plan.least_to_move),
+      least_to_move_(plan.min_examples_to_move),
       cells_(plan.blocks.size()),
       taken_by_node_(nodes),
       backoffs_(nodes) {

@@ -30,9 +30,9 @@ struct Moves {
 // Nodes with one worker each take turns, by their speed, for some passes. Each is given its blocks
 // one block early. Counts what happens in the last pass.
 Moves play(uint32_t users, uint32_t items, const std::vector<double>& speeds, int passes,
-           uint32_t least_to_move = 0) {
+           uint32_t min_examples_to_move = 0) {
   BlockPlan plan = users_and_items(users, items);
-  plan.least_to_move = least_to_move;
+  plan.min_examples_to_move = min_examples_to_move;
   const auto nodes = static_cast<uint32_t>(speeds.size());
   Grid grid(plan, nodes);
   std::vector<uint32_t> all(plan.blocks.size());

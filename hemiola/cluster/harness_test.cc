@@ -98,7 +98,7 @@ std::string describe(Kind kind, const Bytes& body) {
       const auto m = ReduceSum::decode(body).value();
       return "reduce_sum " + number(m.round) + ":" + text(m.totals.reduced) +
              (m.closes ? " closes pass " + number(*m.closes) : "") +
-             (m.winds_up ? " winds up" : "");
+             (m.shutting_down ? " winds up" : "");
     }
     default:
       return "kind " + number(static_cast<uint32_t>(kind));
@@ -252,7 +252,7 @@ void Harness::completed_call(Call& call) {
     const auto& reduce = static_cast<Reduce&>(call);
     line += "gets the sum" + text(reduce.values);
     if (reduce.closes) line += " and closes pass " + number(*reduce.closes);
-    if (reduce.winds_up) line += ", the last but for the end's";
+    if (reduce.shutting_down) line += ", the last but for the end's";
     check(invariants_.summed(reduce.round, reduce.values));
   } else {
     line += cluster.op == ClusterOp::finish ? "may go" : "has told its failure";

@@ -80,14 +80,14 @@ std::optional<Join> Join::decode(const Bytes& body) {
 }
 
 using ReadyForm = Form<Ready, &Ready::progress_log, &Ready::blocks_again, &Ready::rows,
-                       &Ready::data, &Ready::needs_leavers>;
+                       &Ready::data, &Ready::needs_leaving_nodes>;
 Bytes Ready::encode() const { return ReadyForm::write(*this); }
 std::optional<Ready> Ready::decode(const Bytes& body) { return ReadyForm::read(body); }
 
 using HeartbeatForm =
     Form<Heartbeat, &Heartbeat::number, &Heartbeat::elapsed, &Heartbeat::blocks_wait_for,
          &Heartbeat::reduce_waits_for, &Heartbeat::finish_waits_for, &Heartbeat::instance,
-         &Heartbeat::winds_up, &Heartbeat::reads, &Heartbeat::waited, &Heartbeat::links,
+         &Heartbeat::shutting_down, &Heartbeat::reads, &Heartbeat::waited, &Heartbeat::links,
          &Heartbeat::roll_call, &Heartbeat::answers>;
 Bytes Heartbeat::encode() const { return HeartbeatForm::write(*this); }
 std::optional<Heartbeat> Heartbeat::decode(const Bytes& body) { return HeartbeatForm::read(body); }
@@ -134,7 +134,7 @@ std::optional<ReducePart> ReducePart::decode(const Bytes& body) {
 }
 
 using ReduceSumForm = Form<ReduceSum, &ReduceSum::round, &ReduceSum::closes, &ReduceSum::totals,
-                           &ReduceSum::winds_up>;
+                           &ReduceSum::shutting_down>;
 Bytes ReduceSum::encode() const { return ReduceSumForm::write(*this); }
 std::optional<ReduceSum> ReduceSum::decode(const Bytes& body) { return ReduceSumForm::read(body); }
 

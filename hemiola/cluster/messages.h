@@ -23,7 +23,7 @@
 namespace hemiola {
 
 // Identifies the data that a node has loaded. A digest of 0 means that they are not known.
-struct DataMark {
+struct DataFingerprint {
   uint64_t digest = 0;
   uint64_t examples = 0;
 };
@@ -39,7 +39,7 @@ struct Join {
   std::string address;
   std::string job_summary;
   bool reads = false;  // it is still loading its data, and will ask again when it has them
-  DataMark data;
+  DataFingerprint data;
 
   Bytes encode() const;
   // The version and the instance come first in every version of the protocol. If the sender has
@@ -57,9 +57,9 @@ struct Ready {
   ProgressLog progress_log;
   uint64_t blocks_again = 0;
   RowsRecovered rows;
-  DataMark data;
+  DataFingerprint data;
   // Rows are still moving from leaving nodes; the message is repeated when they have arrived.
-  bool needs_leavers = false;
+  bool needs_leaving_nodes = false;
 
   Bytes encode() const;
   static std::optional<Ready> decode(const Bytes& body);
@@ -94,7 +94,7 @@ struct Heartbeat {
   std::string reduce_waits_for;
   std::string finish_waits_for;
   uint64_t instance = 0;
-  bool winds_up = false;  // the job is shutting down, so no more blocks are assigned
+  bool shutting_down = false;  // the job is shutting down, so no more blocks are assigned
   bool reads = false;     // the sender is still loading its data
   Duration waited;        // the total time that a worker of the sender has waited for others
   LinkReport links;
@@ -207,7 +207,7 @@ struct ReduceSum {
   uint32_t round = 0;
   std::optional<uint32_t> closes;
   PassTotals totals;      // of that pass; `reduced` is the sum, also if no pass ends
-  bool winds_up = false;  // the job is shutting down, so no further pass may begin
+  bool shutting_down = false;  // the job is shutting down, so no further pass may begin
 
   Bytes encode() const;
   static std::optional<ReduceSum> decode(const Bytes& body);

@@ -64,7 +64,7 @@ void declare(Settings& s, ClusterOptions& o) {
   s.add("cluster.join_timeout_s", o.join_timeout, "the job ends when a node has not joined by then")
       .from(0.1, 1e6)
       .unit("s");
-  s.add("cluster.say_wait_s", o.say_wait, "a worker that waits longer logs for whom")
+  s.add("cluster.say_wait_s", o.log_wait, "a worker that waits longer logs for whom")
       .from(0.1, 1e6)
       .unit("s");
   s.add("cluster.patience_s", o.patience,

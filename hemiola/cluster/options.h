@@ -76,7 +76,7 @@ struct ClusterOptions {
   std::string run;  // Membership::run, if this node creates the first membership
 
   Duration end_wait = seconds(1);   // how long nodes wait for each other when the job ends
-  Duration say_wait = seconds(10);  // longer waits are logged, with what is being waited for
+  Duration log_wait = seconds(10);  // longer waits are logged, with what is being waited for
 
   ClusterSabotage sabotage = ClusterSabotage::none;
 };

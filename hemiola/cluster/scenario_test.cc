@@ -149,7 +149,7 @@ class Scenario {
     if (command == "next" || command == "next_fixed") {
       auto next = std::make_unique<NextBlock>();
       next->pass = word<uint32_t>(words);
-      next->seed = 7;
+      next->seed = mix(7, next->pass);
       next->plan = plan_;
       next->fixed = command == "next_fixed";
       h.post(std::move(next), worker);

@@ -68,7 +68,7 @@ void ClusterStateMachine::on(Event& event, Instant now, Outbox& out) {
     on_prepared(*prepared, now, out);
   } else if (auto* failed = std::get_if<StateFailed>(&event)) {
     report_failure({Failed::What::worker, kNoWorker.value, failed->why, failed->code}, now, out);
-  } else if (phase_ == Phase::parting) {  // the event is Parted
+  } else if (phase_ == Phase::parting) {  // the event is WorkersStopped
     workers_run_ = false;
     adopt(*std::exchange(next_membership_, std::nullopt), now, out);
   }
@@ -246,7 +246,7 @@ void ClusterStateMachine::on_call(ClusterCall& call, Instant now, Outbox& out) {
     out.complete(call);
   } else if (call.op == ClusterOp::next_block) {
     auto& next = static_cast<NextBlock&>(call);
-    if (next.fixed) return calls_.take_fixed_block(next, status_.leader_status().winds_up, out);
+    if (next.fixed) return calls_.take_fixed_block(next, status_.leader_status().shutting_down, out);
     calls_.request_blocks(next, now, out);
     if (!coordinates()) return;
     if (next.pauses) coordinator_->pause();
@@ -265,7 +265,7 @@ void ClusterStateMachine::on_notice(const Notice& notice, Instant now, Outbox& o
   if (ready && phase_ == Phase::connecting) {
     ++readiness_.state_machines;
     readiness_.message.rows += ready->rows;
-    readiness_.message.needs_leavers |= ready->needs_leavers;
+    readiness_.message.needs_leaving_nodes |= ready->needs_leaving_nodes;
     return send_ready_if_due(out);
   }
   // Another state machine of this node has ended the job. The other nodes must learn why.

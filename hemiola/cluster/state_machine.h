@@ -6,9 +6,9 @@
 //
 //   MembershipChanged -> Connected -> JobStarted -> JobOver
 //          ^                              |
-//          +------ Parted <- Parting <----+   (when the membership changes)
+//          +------ WorkersStopped <- StopWorkers <----+   (when the membership changes)
 //
-// Workers may post calls (calls.h) between JobStarted and Parting or JobOver. Only Fail may come at
+// Workers may post calls (calls.h) between JobStarted and StopWorkers or JobOver. Only Fail may come at
 // any time; a Fail from kNoWorker speaks for the whole node. JobOver is emitted once, and no call
 // is touched after it.
 //
@@ -73,7 +73,7 @@ class ClusterStateMachine : public StateMachine {
   // These values for all members. Empty unless this node is the leader and the workers are running.
   std::map<NodeId, Duration> waited() const;
   // Sets the log from which the job resumes. Call it before the first event, or from NodeCore's
-  // on_renew hook if ClusterOptions::state_machines is not 0. Otherwise use Prepared::resumed.
+  // on_renew hook if ClusterOptions::state_machines is not 0.
   // REQUIRES: this node has not reported that it is ready under the current membership.
   void resume_from(ProgressLog log) { calls_.resume_from(std::move(log)); }
 
@@ -171,7 +171,7 @@ class ClusterStateMachine : public StateMachine {
   Phase phase_ = Phase::idle;
   Membership membership_;
   std::optional<Membership> next_membership_;  // while the workers stop for it
-  bool workers_run_ = false;                   // from JobStarted to Parted
+  bool workers_run_ = false;                   // from JobStarted to WorkersStopped
 
   PeerConnections connections_;
   FailureDetector detector_;
@@ -183,7 +183,7 @@ class ClusterStateMachine : public StateMachine {
 
   Joining joining_;
   Readiness readiness_;
-  DataMark data_;  // of this node
+  DataFingerprint data_;  // of this node
   std::vector<Envelope>
       future_messages_;  // sent under memberships that this node does not have yet
   // Requests to join or leave from nodes that learnt before this one that it is the leader.

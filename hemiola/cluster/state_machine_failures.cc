@@ -27,7 +27,7 @@ void ClusterStateMachine::on_member_lost(NodeId peer, MemberLinks::Cause cause,
                                          const std::string& why, Instant now, Outbox& out) {
   link_monitor_.links().lose(peer, cause, why, now);
   if (peer < options_.self && !connections_.is_connected(peer) && !connections_.is_dialling(peer)) {
-    connections_.dial(peer, membership_.party(*membership_.seat_of(peer)).address, now, out);
+    connections_.dial(peer, membership_.party(*membership_.position_of(peer)).address, now, out);
   }
 }
 

@@ -52,7 +52,7 @@ void ClusterStateMachine::log_wait_to_join(Instant now, Outbox& out) {
   if (!replaces_leader && !connections_.is_connected(leader())) return;
   if (!status_.loading().empty()) return;  // the leader logs which nodes are still loading
   const Duration waited = now - joining_.waiting_since;
-  if (waited < joining_.logged_wait + options_.say_wait) return;
+  if (waited < joining_.logged_wait + options_.log_wait) return;
   joining_.logged_wait = waited;
   if (replaces_leader) {
     return out.say(Level::warning, fmt::format("waiting {} for the other nodes or the membership "
@@ -67,7 +67,6 @@ void ClusterStateMachine::log_wait_to_join(Instant now, Outbox& out) {
 void ClusterStateMachine::on_prepared(const Prepared& prepared, Instant now, Outbox& out) {
   status_.set_loading(options_.self, false);
   data_ = {prepared.digest, prepared.examples};
-  if (prepared.resumed) resume_from(*prepared.resumed);
   if (!prepared.error.empty()) {
     load_failure_ = {{Failed::What::worker, kNoWorker.value, prepared.error, prepared.code},
                      now + kWaitToReportLoadFailure};
@@ -100,7 +99,7 @@ void ClusterStateMachine::on_membership(Membership membership, Instant now, Outb
   if (phase_ == Phase::parting) return;
   phase_ = Phase::parting;
   calls_.drop_pending();
-  out.tell(Parting{});
+  out.tell(StopWorkers{});
 }
 
 // Makes `membership` the current one. REQUIRES: no worker runs.
@@ -166,7 +165,7 @@ void ClusterStateMachine::send_ready_if_due(Outbox& out) {
 // If leaving nodes are still needed, Start comes a second time when they may go.
 void ClusterStateMachine::start(const Start& start, Outbox& out) {
   const bool leaves = membership_.leaves(options_.self);
-  if (!start.needs_leavers) {
+  if (!start.needs_leaving_nodes) {
     if (leaves) return end_after_leaving(out);
     for (const Member& m : std::exchange(membership_.leaving, {})) {
       link_monitor_.links().forget(m.node);

@@ -47,7 +47,7 @@ class InTheMembership : public testing::Test {
     for (Member& m : membership.members) m.first_worker.value -= 1;
     return membership;
   }
-  void ask_in(uint32_t node, uint64_t instance, bool reads = false, DataMark data = {}) {
+  void ask_in(uint32_t node, uint64_t instance, bool reads = false, DataFingerprint data = {}) {
     Join join;
     join.rank = NodeId{node}, join.nodes = 3, join.workers = 1, join.instance = instance;
     join.address = "tcp:a:1";
@@ -195,7 +195,7 @@ TEST_F(InTheMembership, What_others_did_before_this_node_began_is_not_forgotten)
   Membership next = without_node_0();
   next.begun = true;
   on(MembershipStored{next});
-  on(Parted{});
+  on(WorkersStopped{});
   const auto ready = std::find_if(out_.sends.rbegin(), out_.sends.rend(),
                                   [](const auto& s) { return s.kind == Kind::ready; });
   ASSERT_NE(ready, out_.sends.rend());
@@ -349,7 +349,7 @@ TEST_F(InTheMembership,
   EXPECT_EQ(out_.proposals[0].membership.generation, Generation{4000});
   EXPECT_TRUE(said("the membership store has lost the membership"));
   on(MembershipStored{three(Generation{2})});  // others may not have heard of it yet
-  on(Parted{});
+  on(WorkersStopped{});
   on(MembershipStored{Membership{}});
   ASSERT_EQ(out_.proposals.size(), 2u);
   EXPECT_EQ(out_.proposals[1].membership.generation, Generation{8000});

@@ -130,16 +130,17 @@ TEST(ClusterStateMachine, Restart_points_of_worker_0_reach_every_log_unless_the_
   }
 }
 
-TEST(ClusterStateMachine, A_job_resumes_from_the_log_that_comes_with_the_data) {
+TEST(ClusterStateMachine, A_job_resumes_from_the_log_that_it_is_given_before_its_data_are_read) {
   ClusterOptions options;
   options.reads = true;
   NodeCore core(NodeId{0});
   core.add(StateMachineId::cluster, std::make_unique<ClusterStateMachine>(options));
   Outbox out;
   core.on(TimerFired{StateMachineId::cluster, 0}, {}, out);
-  auto log = std::make_shared<ProgressLog>();
-  log->close({}, 5);
-  core.on(Prepared{.resumed = log}, {}, out);
+  ProgressLog log;
+  log.close({}, 5);
+  static_cast<ClusterStateMachine*>(core.machine(StateMachineId::cluster))->resume_from(log);
+  core.on(Prepared{}, {}, out);
   Begin begin;
   begin.worker = WorkerId{0};
   core.on(CallPosted{&begin}, {}, out);

@@ -14,7 +14,7 @@
 namespace hemiola {
 
 // The reason with which a job ends if only newly joined nodes are left.
-inline constexpr const char* kNobodyKnows = "all nodes that had the trained model are lost";
+inline constexpr const char* kModelIsLost = "all nodes that had the trained model are lost";
 // The beginning of the reason when nodes cannot know whether others continue without them.
 inline constexpr const char* kCutOff = "this side is cut off: ";
 
@@ -33,7 +33,7 @@ Verdict judge_failure(const Failed& failed, NodeId from, NodeId judge);
 bool is_retryable(const Failed& failed);
 
 // Describes how the node's data differ from those of `self`; empty if no difference is known.
-std::string judge_data(NodeId node, const DataMark& there, NodeId self, const DataMark& here);
+std::string judge_data(NodeId node, const DataFingerprint& there, NodeId self, const DataFingerprint& here);
 
 // Some nodes have not joined in time: names them, and says how many are here.
 Verdict judge_absence(std::span<const NodeId> missing, const ClusterOptions& options);

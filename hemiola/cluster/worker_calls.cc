@@ -135,7 +135,7 @@ void WorkerCalls::on_reduce_sum(const ReduceSum& sum, Outbox& out) {
     call.values = sum.totals.reduced;
     call.totals = sum.totals;
     call.closes = sum.closes;
-    call.winds_up = sum.winds_up;
+    call.shutting_down = sum.shutting_down;
     out.complete(call);
     return true;
   });
@@ -148,7 +148,7 @@ void WorkerCalls::log_long_waits(const Heartbeat& leader_status, Instant now, Ou
     if (pending.logged) logged.insert(describe_wait(*pending.call, leader_status));
   }
   for (PendingCall& pending : pending_) {
-    if (pending.logged || now - pending.since < options_.say_wait) continue;
+    if (pending.logged || now - pending.since < options_.log_wait) continue;
     pending.logged = true;
     const std::string awaited = describe_wait(*pending.call, leader_status);
     if (!logged.insert(awaited).second) continue;

@@ -50,7 +50,7 @@ struct Membership {
   }
   // Nothing if the node is not a member.
   std::optional<uint32_t> rank_of(NodeId node) const {
-    const auto position = seat_of(node);
+    const auto position = position_of(node);
     return position && *position < members.size() ? position : std::nullopt;
   }
 
@@ -58,16 +58,16 @@ struct Membership {
   const Member& party(size_t position) const {
     return position < members.size() ? members[position] : leaving[position - members.size()];
   }
-  std::optional<uint32_t> seat_of(NodeId node) const {
+  std::optional<uint32_t> position_of(NodeId node) const {
     for (size_t position = 0; position < parties(); ++position) {
       if (party(position).node == node) return static_cast<uint32_t>(position);
     }
     return std::nullopt;
   }
-  bool has(NodeId node) const { return seat_of(node).has_value(); }
+  bool has(NodeId node) const { return position_of(node).has_value(); }
   // Whether this very process takes part, rather than another one with the same NodeId.
   bool has(NodeId node, uint64_t instance) const {
-    const auto position = seat_of(node);
+    const auto position = position_of(node);
     return position && party(*position).instance == instance;
   }
   bool leaves(NodeId node) const { return has(node) && !rank_of(node); }

@@ -48,7 +48,7 @@ void NodeCore::on(Event event, Instant now, Outbox& out) {
 }
 
 void NodeCore::notice(const Notice& notice, Instant now, Outbox& out) {
-  if (std::holds_alternative<Parting>(notice)) parting_ = true;
+  if (std::holds_alternative<StopWorkers>(notice)) parting_ = true;
   const auto* changed = std::get_if<MembershipChanged>(&notice);
   if (changed) {
     membership_ = changed->membership;
@@ -147,7 +147,7 @@ void NodeCore::dispatch_to_shared_state(StateMachine& machine, Event& event, Ins
     return machine.on(event, now, out);
   }
   const auto to_position = [this](NodeId& node) {
-    const auto position = membership_.seat_of(node);
+    const auto position = membership_.position_of(node);
     if (position) node = NodeId{*position};
     return position.has_value();
   };

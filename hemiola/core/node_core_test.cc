@@ -151,7 +151,7 @@ TEST_F(NodeCoreTest, While_workers_part_shared_state_gets_no_events_and_then_new
   });
   cluster_->script = [](Event& event, Outbox& out) {
     if (const auto* fired = std::get_if<TimerFired>(&event); fired && fired->tag == 1) {
-      out.tell(Parting{});
+      out.tell(StopWorkers{});
     } else if (fired) {
       out.tell(MembershipChanged{
           {Generation{5}, {{kOther, "", 1, WorkerId{0}}, {kSelf, "", 1, WorkerId{1}}}}});

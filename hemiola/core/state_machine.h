@@ -28,8 +28,6 @@
 
 namespace hemiola {
 
-class ProgressLog;
-
 // Used instead of a worker's id for any other thread, or for the node as a whole.
 inline constexpr WorkerId kNoWorker{UINT32_MAX};
 
@@ -79,8 +77,8 @@ struct PeerLost {
   ErrorCode code = ErrorCode::unavailable;  // if final: other_job or invalid_input
 };
 
-// All workers of this node have stopped, as Parting has requested.
-struct Parted {};
+// All workers of this node have stopped, as StopWorkers has requested.
+struct WorkersStopped {};
 // This node has loaded its data, or has failed to, in which case `error` says why. Nodes compare
 // their digests to make sure that they have the same data; 0 means that there is nothing to
 // compare.
@@ -89,7 +87,6 @@ struct Prepared {
   uint64_t digest = 0;
   uint64_t examples = 0;
   ErrorCode code = ErrorCode::invalid_input;   // of the error
-  std::shared_ptr<const ProgressLog> resumed;  // the log from which the job resumes; null: none
 };
 // The user or the system asks this node, or the whole job, to shut down gracefully.
 struct LeaveAsked {
@@ -119,12 +116,12 @@ struct StateFailed {
 //
 //   MembershipChanged, Connected, StateReady (for the tables and for the replicas), JobStarted
 //
-// When the membership changes, Parting follows, and the sequence repeats for the new generation.
+// When the membership changes, StopWorkers follows, and the sequence repeats for the new generation.
 //
-// On Parting, the driver stops this node's workers: it discards their calls, and their waits throw
-// JobEnded. It then sends Parted. The state machines of the tables and replicas get no more events,
+// On StopWorkers, the driver stops this node's workers: it discards their calls, and their waits throw
+// JobEnded. It then sends WorkersStopped. The state machines of the tables and replicas get no more events,
 // because the next generation replaces them (core/node_core.h).
-struct Parting {};
+struct StopWorkers {};
 struct MembershipChanged {
   Membership membership;
 };
@@ -153,7 +150,7 @@ struct StateReady {
   StateMachineId from{};
   RowsRecovered rows{};  // restored by this node
   // Rows are still migrating from leaving nodes. The notice is sent again when they have arrived.
-  bool needs_leavers = false;
+  bool needs_leaving_nodes = false;
 };
 // All nodes are ready: workers may start.
 struct JobStarted {};
@@ -174,9 +171,9 @@ struct JobOver {
   // If not ok: the specific cause, if one is known. Read it with code_of() in core/exit_status.h.
   ErrorCode code = ErrorCode::job_failed;
 };
-using Notice = std::variant<MembershipChanged, JobStarted, JobOver, Parting, Connected, StateReady>;
+using Notice = std::variant<MembershipChanged, JobStarted, JobOver, StopWorkers, Connected, StateReady>;
 
-using Event = std::variant<MessageArrived, TimerFired, CallPosted, PeerUp, PeerLost, Notice, Parted,
+using Event = std::variant<MessageArrived, TimerFired, CallPosted, PeerUp, PeerLost, Notice, WorkersStopped,
                            MembershipStored, StoreLost, LeaveAsked, Prepared, StateFailed>;
 
 // The effects of handling an event. Each list is carried out in order. Drivers begin with `sends`,

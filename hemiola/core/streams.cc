@@ -37,7 +37,7 @@ bool Streams::admit(const Event& event, Outbox& out) {
     return envelope.kind == acked_ ? accept(envelope) : accept(envelope, envelope.stream);
   }
   const auto* up = std::get_if<PeerUp>(&event);
-  if (up && up->again && up->peer.value < peers_.size()) link_again(up->peer, out);
+  if (up && up->again && up->peer.value < peers_.size()) resend_unacked(up->peer, out);
   return true;
 }
 
@@ -83,7 +83,7 @@ void Streams::acknowledge(NodeId to, bool now, Outbox& out) {
   out.send(to, acked_, std::move(writer).take());
 }
 
-void Streams::link_again(NodeId node, Outbox& out) {
+void Streams::resend_unacked(NodeId node, Outbox& out) {
   for (const Sent& sent : peers_[node.value].unacked) {
     out.sends.push_back({node, sent.kind, sent.body, sent.beside});
   }

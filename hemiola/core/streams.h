@@ -47,7 +47,7 @@ class Streams {
   bool accept(const Envelope& envelope);
 
   // Call this before the state machine handles an event. If it returns false, for the same reasons
-  // as accept(), the event must be ignored. When a link is restored, it calls link_again().
+  // as accept(), the event must be ignored. When a link is restored, it calls resend_unacked().
   bool admit(const Event& event, Outbox& out);
   // Call this after the event. It numbers and keeps the messages in out.sends from index `first`
   // on, except those to `self`.
@@ -65,7 +65,7 @@ class Streams {
   }
 
   // Resends everything that is unacknowledged, after the link to the peer was restored.
-  void link_again(NodeId peer, Outbox& out);
+  void resend_unacked(NodeId peer, Outbox& out);
 
  private:
   static constexpr uint32_t kMessagesPerAck = 16;

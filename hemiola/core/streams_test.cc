@@ -64,7 +64,7 @@ TEST_F(StreamsTest, After_a_lost_link_what_was_not_acknowledged_comes_again_in_i
   const Bytes second = send(here_, kThere), third = send(here_, kThere);
   EXPECT_TRUE(accept(there_, kHere, second));  // the third is lost
   Outbox out;
-  here_.link_again(kThere, out);
+  here_.resend_unacked(kThere, out);
   ASSERT_EQ(out.sends.size(), 3u);
   EXPECT_FALSE(accept(there_, kHere, out.sends[0].body)) << "it has come before";
   EXPECT_TRUE(accept(there_, kHere, out.sends[1].body));
@@ -128,7 +128,7 @@ TEST_F(StreamsTest, Numbers_go_round_after_four_billion_messages) {
   EXPECT_FALSE(here_.has(kThere, 4));
   send(here_, kThere);
   Outbox out;
-  here_.link_again(kThere, out);
+  here_.resend_unacked(kThere, out);
   EXPECT_EQ(out.sends.size(), 2u);
 }
 

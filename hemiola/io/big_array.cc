@@ -146,7 +146,7 @@ void BigBytes::rest() const {
   if (is_mapped() && data_) ::madvise(data_, capacity_, MADV_DONTNEED);
 }
 
-void BigBytes::only_fetched() const {
+void BigBytes::disable_read_ahead() const {
   if (is_mapped() && data_) ::madvise(data_, capacity_, MADV_RANDOM);
 }
 

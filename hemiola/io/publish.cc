@@ -18,7 +18,7 @@ constexpr int kLinks = 40;  // the limit of Linux on nested symbolic links
 
 }  // namespace
 
-std::string behind_links(std::string path) {
+std::string follow_links(std::string path) {
   std::error_code error;
   for (int links = 0; links < kLinks && fs::is_symlink(path, error); ++links) {
     path = fs::path(path).parent_path() / fs::read_symlink(path, error);
@@ -36,7 +36,7 @@ Publisher::Publisher(std::string path, const FileStore& store)
   // The rename would destroy a pipe or a device.
   std::error_code unknown;
   const fs::file_status there = fs::status(path_, unknown);
-  if (!store.is_far() && fs::exists(there) && !fs::is_regular_file(there)) {
+  if (!store.is_remote() && fs::exists(there) && !fs::is_regular_file(there)) {
     throw Error("cannot write " + path_ + ": it is no regular file");
   }
   // The temporary name may be taken by a process on another machine, or left over from a crash.

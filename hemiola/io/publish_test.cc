@@ -59,7 +59,7 @@ TEST(PublishTest, A_link_that_the_user_has_named_stays_and_its_file_is_replaced)
   fs::create_symlink("old", folder.path("link"));
   fs::create_symlink("new", folder.path("other"));
   for (const char* name : {"link", "other"}) {
-    Publisher file(behind_links(folder.path(name)));
+    Publisher file(follow_links(folder.path(name)));
     file.write("text", 4);
     file.commit();
     EXPECT_TRUE(fs::is_symlink(folder.path(name)));

@@ -268,7 +268,7 @@ void Node::on_notice(const Notice& notice) {
     forget_timers_of_shared_state();
   } else if (std::holds_alternative<JobStarted>(notice)) {
     start_workers();
-  } else if (std::holds_alternative<Parting>(notice)) {
+  } else if (std::holds_alternative<StopWorkers>(notice)) {
     stop_workers();
   } else if (const auto* end = std::get_if<JobOver>(&notice)) {
     job_over(*end);
@@ -303,7 +303,7 @@ void Node::end_parting() {
   take_calls();
   throttled_ = false;
   parting_ = false;
-  handle(Parted{});
+  handle(WorkersStopped{});
 }
 
 void Node::job_over(JobOver how) {

@@ -1,1 +1,2 @@
 hemiola_folder(report cluster average io core)
+hemiola_rarely_runs(report)

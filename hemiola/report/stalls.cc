@@ -10,7 +10,7 @@
 
 namespace hemiola {
 
-std::optional<std::string> Stalls::look(const Waited& waited, Instant now) {
+std::optional<std::string> StragglerDetector::look(const Waited& waited, Instant now) {
   constexpr Duration kShort = seconds(2), kLong = seconds(10);
   const auto follows = [](const auto& then, const auto& is) {
     return then.first == is.first && then.second <= is.second;
@@ -24,7 +24,7 @@ std::optional<std::string> Stalls::look(const Waited& waited, Instant now) {
   return severe ? severe : find_straggler(kLong, 0.25);
 }
 
-std::optional<std::string> Stalls::find_straggler(Duration span, double tolerated) {
+std::optional<std::string> StragglerDetector::find_straggler(Duration span, double tolerated) {
   const Sample& last = samples_.back();
   const auto first = std::find_if(samples_.rbegin(), samples_.rend(),
                                   [&](const Sample& l) { return last.at - l.at >= span; });

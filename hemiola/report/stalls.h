@@ -14,7 +14,7 @@
 
 namespace hemiola {
 
-class Stalls {
+class StragglerDetector {
  public:
   // For each node, the total time that one of its workers has waited so far.
   using Waited = std::map<NodeId, Duration>;

@@ -47,7 +47,7 @@ struct WorkerTotals {
 };
 
 // For a run that has ended early: the work that it did after its last complete epoch.
-struct Beyond {
+struct PartialEpoch {
   // The fraction of the next epoch that was trained.
   double share = 0;
   double seconds = 0;  // that this work took
@@ -71,7 +71,7 @@ struct RunTotals {
   History::Counts history;
   // The run was asked to stop and has shut down gracefully.
   bool ended_early = false;
-  Beyond beyond;
+  PartialEpoch beyond;
   WorkerStats tables;
   DelayHistogram delays;                   // of steps, under model averaging
   std::map<std::string, uint64_t> rounds;  // averaging rounds on the first node, by why they ended

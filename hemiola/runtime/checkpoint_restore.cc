@@ -52,7 +52,7 @@ std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config, const
     manifest.epochs.clear();
   }
   CheckpointReader checkpoint(std::move(good), declared.job_data());
-  if (checkpoint.finds_few()) {
+  if (checkpoint.matches_few_rows()) {
     throw Error(fmt::format("these data lack most of what the model has learnt ({}); train on the old and the new data together", checkpoint.changes()));
   }
   if (!checkpoint.same_rows() && plan.what == Resuming::all) plan.what = Resuming::replicas;
@@ -110,11 +110,11 @@ void restore_tables(const CheckpointReader& checkpoint, TableSet& tables) {
     }
     // Copies that were made in advance have initial values too, so restore them as well.
     for (uint32_t k = 0; k < rows.partition().rows(); ++k) {
-      const Copies::Found found = rows.backup_store().look(Key{k});
+      const Copies::Found found = rows.row_slots().look(Key{k});
       if (found.slot == Copies::kNone) continue;
-      float* value = rows.backup_store().value(found.slot);
+      float* value = rows.row_slots().value(found.slot);
       fill(Key{k}, value);
-      if (!found.owned) vec().copy(rows.backup_store().base(found.slot), value, length);
+      if (!found.owned) vec().copy(rows.row_slots().base(found.slot), value, length);
     }
   }
 }

@@ -14,13 +14,13 @@ namespace hemiola::runtime {
 namespace {
 
 // A row on its way between two nodes is still among the backups of the one that gave it.
-Remains remains_of(const TableSet& tables, const BackupStore* backups, bool backs_lost) {
-  Remains remains{std::vector<Remains::Table>(tables.in_model()), tables.any_due()        ? 0U
+SurvivorRows remains_of(const TableSet& tables, const BackupStore* backups, bool backs_lost) {
+  SurvivorRows remains{std::vector<SurvivorRows::Table>(tables.in_model()), tables.any_due()        ? 0U
                                                                   : backs_lost && backups ? 2U
                                                                                           : 1U};
   for (TableId t{0}; t.value < tables.size(); ++t.value) {
     const Rows& rows = tables.rows(t);
-    Remains::Table& table = remains.tables[tables.model_table_of(t).value];
+    SurvivorRows::Table& table = remains.tables[tables.model_table_of(t).value];
     const auto add = [&](Key key, uint32_t fresh, const float* row) {
       rows.options().each_in(key, row, [&](Key k, auto one) { table.add(k, fresh, one); });
     };
@@ -37,13 +37,13 @@ Remains remains_of(const TableSet& tables, const BackupStore* backups, bool back
 }
 
 // A replica may be in the middle of a round, so the last mean counts.
-Remains remains_of(const ReplicaSet& replicas) {
+SurvivorRows remains_of(const ReplicaSet& replicas) {
   const ReplicaLayout& layout = replicas.layout();
   const float* own = replicas.of(replicas.place().first_worker()).rows();
-  Remains remains{std::vector<Remains::Table>(layout.tables().size()), replicas.place().nodes};
+  SurvivorRows remains{std::vector<SurvivorRows::Table>(layout.tables().size()), replicas.place().nodes};
   for (TableId t{0}; t.value < remains.tables.size(); ++t.value) {
     const TableSpec& spec = layout.tables()[t.value];
-    Remains::Table& table = remains.tables[t.value];
+    SurvivorRows::Table& table = remains.tables[t.value];
     for (Key k{0}; k.value < spec.rows; ++k.value) {
       const size_t at = layout.table_at(t) + k.value * layout.stride(t);
       table.add(k, 0, {own + at, spec.row_length});
@@ -95,12 +95,12 @@ Background::Work emergency_checkpoint(Stranded stranded, NodeCore& core, const N
   }
   const bool backs_lost = stranded.lost[(place.self.value + place.nodes - 1) % place.nodes];
   const auto* table = static_cast<TableStateMachine*>(core.machine(StateMachineId::table));
-  Remains remains = generation.replicas ? remains_of(*generation.replicas)
+  SurvivorRows remains = generation.replicas ? remains_of(*generation.replicas)
                                    : remains_of(generation.tables, table->whole_backups(), backs_lost);
   return [=, &events, remains = std::move(remains),
           manifest = manifest_at(std::move(stranded.progress_log), generation, declared.description().examples)](const auto&) {
     try {
-      write_remains(own, remains);
+      write_survivor_rows(own, remains);
       if (own != files[0]) return;
       await_files(files);
       events.log(Level::warning, "an emergency checkpoint of epoch " +

@@ -105,7 +105,7 @@ class WorkerGeneration {
   // nothing if the pass stays open, because the scheduler has withheld blocks to pause or to stop.
   std::optional<PassTotals> close_pass(std::vector<double> values, std::vector<BlockDone> done);
   // The job was asked to stop. All workers learn this from the same sum.
-  bool stopping() const { return reduce_.winds_up; }
+  bool stopping() const { return reduce_.shutting_down; }
 
   // How this worker has spent its time, and with the earlier generations added.
   WorkerTotals spent();

@@ -45,7 +45,7 @@ void NodeState::end_generation() {
 }
 
 void NodeState::renew(NodeCore& core, const Membership& membership, const Storage& storage) {
-  const Place place{NodeId{*membership.seat_of(self_)}, static_cast<uint32_t>(membership.nodes()),
+  const Place place{NodeId{*membership.position_of(self_)}, static_cast<uint32_t>(membership.nodes()),
                     config_.cluster.workers, static_cast<uint32_t>(membership.leaving.size())};
   // Until workers have run, all nodes start from the same initial values or checkpoint.
   const bool first = !membership.begun;
@@ -57,7 +57,7 @@ void NodeState::renew(NodeCore& core, const Membership& membership, const Storag
   for (size_t i = 0; i < membership_.parties(); ++i) {
     const Member& member = membership_.party(i);
     restore.now.push_back(membership.has(member.node, member.instance)
-                              ? std::optional(NodeId{*membership.seat_of(member.node)})
+                              ? std::optional(NodeId{*membership.position_of(member.node)})
                               : std::nullopt);
   }
   core.replace(StateMachineId::table, nullptr);
@@ -98,7 +98,7 @@ void NodeState::make_replicas(NodeCore& core, const Membership& membership,
     replicas_ = std::make_unique<ReplicaSet>(declared_.specs(), place, replicas_->options());
   }
   replicas_->move_to(place);
-  if (!first && untouched) replicas_->set_knows_nothing(true);
+  if (!first && untouched) replicas_->set_lacks_model(true);
   auto machine = std::make_unique<AverageStateMachine>(*replicas_, !first);
   if (first && resumed) restore_replicas(resumed->checkpoint, resumed->plan.what, *replicas_, *machine);
   core.replace(StateMachineId::average, std::move(machine));

@@ -338,7 +338,7 @@ bool RealNode::prepare(const Program& program) {
     // With etcd a node may hear only when it joins from what the run resumes.
     const Preparation preparation{setup_.engine().in_etcd() ? "" : located_run_->flags.resume.path,
                                   exchange_, setup_.events,
-                                  place_.self.value == 0 && !place_.comes_later};
+                                  place_.self.value == 0 && !place_.comes_later, !is_alone() && place_.host.empty()};
     if (is_alone()) return program.prepare(preparation), true;
     return run_unless_stopped([work = program.prepare, preparation] { work(preparation); },
                               ended_.get_token());

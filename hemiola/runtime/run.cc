@@ -136,7 +136,7 @@ BlockPlan Run::grid(const Table& rows, const Table& columns,
     plan.blocks.push_back({examples[b], b / width, height + b % width});
   }
   // Moving a partition costs about as much as four examples for each of its rows.
-  plan.least_to_move = 4 * down[0].rows_in(0);
+  plan.min_examples_to_move = 4 * down[0].rows_in(0);
   return plan;
 }
 

@@ -17,10 +17,10 @@ namespace fs = std::filesystem;
 
 // The run or the checkpoints that Config::resume means.
 std::string source_of_resume(const NodeSetup& setup, const std::string& named) {
-  if (!named.empty()) return run_meant(named, has_checkpoint);
+  if (!named.empty()) return resolve_run(named, has_checkpoint);
   const std::string& out = setup.flags.out;
   const std::string from =
-      out.empty() ? run_meant("runs/" + setup.settings.name(), has_checkpoint) : out;
+      out.empty() ? resolve_run("runs/" + setup.settings.name(), has_checkpoint) : out;
   if (!checkpoints_in(from + "/checkpoints").empty()) return from;
   throw Error(fmt::format("there is no checkpoint in {} to resume from; start without --resume, or "
                           "name another run behind it",
@@ -32,7 +32,7 @@ RunFolder begin_run(NodeSetup& setup, const std::optional<std::string>& resume,
   Flags& flags = setup.flags;
   const bool named = !flags.out.empty();
   if (resume == kResumeIfAny) {
-    const std::string run = named ? flags.out : run_meant(runs, has_checkpoint);
+    const std::string run = named ? flags.out : resolve_run(runs, has_checkpoint);
     // Then this node joins it, and need not wait for the folder.
     if (setup.settings.in_etcd() && is_alive(run)) throw Error("the run in " + run + " is alive");
     if (has_checkpoint(run)) return begin_run(setup, "", runs);
@@ -97,8 +97,8 @@ ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from
                         read_manifest(from).sequence == 0;
   if (is_model) return start_from_model(setup, from, events);
   const std::string own = checkpoint_folder(setup.engine(), setup.flags);
-  auto places = from.empty() ? checkpoints_in(own) : checkpoints_meant(from);
-  if (from.empty() && places.empty()) places = checkpoints_meant(setup.flags.out);
+  auto places = from.empty() ? checkpoints_in(own) : resolve_checkpoints(from);
+  if (from.empty() && places.empty()) places = resolve_checkpoints(setup.flags.out);
   const auto good = newest_good(places, [&](const std::string& why) {
     events.log(Level::warning, "a checkpoint is not used: " + why);
   });

@@ -53,7 +53,7 @@ bool make_room_on_disk(WorkerGeneration& generation) {
   if (generation.any(report && report->free_reserve())) return true;
   const Checkpoints* checkpoints = generation.node.checkpoints;
   if (!checkpoints) return false;
-  const std::string gone = generation.is_leader() ? spare_checkpoint(checkpoints->folder()) : "";
+  const std::string gone = generation.is_leader() ? remove_spare_checkpoint(checkpoints->folder()) : "";
   if (!gone.empty()) warn(generation, "the disk is full, so " + gone + " is deleted to make room");
   return generation.any(!gone.empty());
 }
@@ -242,9 +242,9 @@ bool RunFiles::insist(WorkerGeneration& generation,
   }
 }
 
-Beyond RunFiles::progress_beyond_last_epoch(WorkerGeneration& generation, bool saves) const {
+PartialEpoch RunFiles::progress_beyond_last_epoch(WorkerGeneration& generation, bool saves) const {
   const auto [log, elapsed] = generation.current_log();
-  Beyond beyond;
+  PartialEpoch beyond;
   if (trains_in_unfinished_pass()) {
     beyond.share = examples_done_in(log) / static_cast<double>(loop_examples);
   } else if (position_.epoch && position_.records.back().samples > 0) {
@@ -284,9 +284,9 @@ void RunFiles::conclude(WorkerGeneration& generation, Concluded how) {
   // Rows may have been lost since the last evaluation.
   const bool stale =
       !generation.model_is_evaluated && generation.log().history().counts().rows.lost() > 0;
-  const Beyond beyond = early || stale
+  const PartialEpoch beyond = early || stale
                             ? progress_beyond_last_epoch(generation, saves && generation.node.saver)
-                            : Beyond{};
+                            : PartialEpoch{};
   RunTotals totals = totals_of_all_workers(generation);
   if (RunReport* report = generation.report()) {
     totals.ended_early = early;

@@ -60,7 +60,7 @@ class RunFiles {
   void write_checkpoint(WorkerGeneration& generation, const Checkpoints::Point& point);
   void write_last_checkpoint(WorkerGeneration& generation);
   bool uses_snapshot(const WorkerGeneration& generation) const;
-  Beyond progress_beyond_last_epoch(WorkerGeneration& generation, bool saves) const;
+  PartialEpoch progress_beyond_last_epoch(WorkerGeneration& generation, bool saves) const;
   std::optional<Error> try_to_save(WorkerGeneration& generation, uint32_t epoch) const;
   bool insist(WorkerGeneration& generation,
               const std::function<std::optional<Error>()>& attempt) const;

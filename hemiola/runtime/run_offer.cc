@@ -7,7 +7,7 @@
 #include "hemiola/core/check.h"
 #include "hemiola/io/publish.h"
 #include "hemiola/storage/checkpoint_folder.h"
-#include "hemiola/runtime/checkpoint_run.h"
+#include "hemiola/storage/checkpoint_folder.h"
 #include "hemiola/launch/run_identity.h"
 #include "hemiola/runtime/run_choice.h"
 

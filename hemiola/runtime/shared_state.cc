@@ -147,7 +147,7 @@ class SharedReplicas final : public SharedState {
   Parameters& evaluation() override { return evaluation_; }
   void barrier() override { at_rest_ = at_rest_ + training_.timed(rest_); }
   void begin_pass(uint32_t pass) override {
-    if (pass > 0) training_.draw_anew(seed(pass));
+    if (pass > 0) training_.reseed(seed(pass));
   }
   void end_pass() override {
     barrier();

@@ -43,7 +43,7 @@ class WatchedCluster final : public ClusterStateMachine {
   std::vector<Wait> waits_;  // by worker
   Instant looked_;
   Duration seen_, counted_;  // of the mean wait
-  Stalls stalls_;
+  StragglerDetector stalls_;
 };
 
 }  // namespace hemiola::runtime

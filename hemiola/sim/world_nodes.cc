@@ -79,7 +79,7 @@ Event World::event_of(Record& record) {
     case What::peer_up:
       return PeerUp{record.peer, record.again};
     case What::parted:
-      return Parted{};
+      return WorkersStopped{};
     case What::stored:
       return MembershipStored{stored_};
     case What::store_lost:
@@ -196,7 +196,7 @@ void World::act_on(NodeId id, Notice& notice) {
       state.self = changed->membership.members[*rank];
   } else if (std::holds_alternative<JobStarted>(notice)) {
     start_workers(id);
-  } else if (std::holds_alternative<Parting>(notice)) {
+  } else if (std::holds_alternative<StopWorkers>(notice)) {
     part_workers(id);
   } else if (const auto* over = std::get_if<JobOver>(&notice)) {
     end_job(id, *over);

@@ -157,7 +157,7 @@ Checkpoints::Visibility Checkpoints::check_visibility(const Point& point, uint32
   // By node: cannot see the folder; then: uploads its files.
   std::vector<double> cannot_see(2 * place.nodes);
   if (acts_for_node) cannot_see[place.self.value] = is_there(path_of(sequence)) ? 0 : 1;
-  if (acts_for_node) cannot_see[place.nodes + place.self.value] = store_.is_far() ? 1 : 0;
+  if (acts_for_node) cannot_see[place.nodes + place.self.value] = store_.is_remote() ? 1 : 0;
   cannot_see = sum(std::move(cannot_see));
   bool uploads = false;
   for (uint32_t n = 1; n < place.nodes; ++n) {

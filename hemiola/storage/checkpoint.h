@@ -9,7 +9,7 @@
 //   4. When node 0 has found all partial manifests, it writes the full manifest, which completes
 //      the checkpoint. Only then does it remove older checkpoints.
 //
-// Every node must either see the folder or upload its files to it (FileStore::is_far). Otherwise no
+// Every node must either see the folder or upload its files to it (FileStore::is_remote). Otherwise no
 // checkpoints are written and a warning is logged. A disk failure loses that one checkpoint and
 // logs a warning, but training continues.
 #pragma once

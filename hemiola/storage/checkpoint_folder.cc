@@ -140,7 +140,7 @@ std::optional<GoodCheckpoint> newest_good(
   return std::nullopt;
 }
 
-std::vector<CheckpointPlace> checkpoints_meant(const std::string& path) {
+std::vector<CheckpointPlace> resolve_checkpoints(const std::string& path) {
   std::string folder = path;
   while (folder.size() > 1 && folder.ends_with('/')) folder.pop_back();
   if (!fs::exists(folder)) throw Error("there is no folder " + folder);
@@ -188,7 +188,7 @@ void remove_checkpoint(const std::string& checkpoint, const FileStore& store) {
   [[maybe_unused]] const int ignored = store.remove(checkpoint);  // harmless without a manifest
 }
 
-std::string spare_checkpoint(const std::string& folder) {
+std::string remove_spare_checkpoint(const std::string& folder) {
   const auto newest = newest_good(folder, [](const std::string&) {});
   for (const CheckpointPlace& place : checkpoints_in(folder)) {
     if (newest && place.path == newest->path) continue;

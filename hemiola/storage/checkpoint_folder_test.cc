@@ -30,16 +30,16 @@ TEST(CheckpointFolder, A_run_its_checkpoints_and_one_of_them_can_be_meant) {
   CheckpointedJob job(folder.path("run/checkpoints"), 1);
   job.whole_epoch();
   job.whole_epoch();
-  EXPECT_EQ(checkpoints_meant(folder.path("run")).size(), 2U);
-  EXPECT_EQ(checkpoints_meant(folder.path("run/checkpoints/")).size(), 2U);
-  const auto one = checkpoints_meant(folder.path("run/checkpoints/ckpt-000001"));
+  EXPECT_EQ(resolve_checkpoints(folder.path("run")).size(), 2U);
+  EXPECT_EQ(resolve_checkpoints(folder.path("run/checkpoints/")).size(), 2U);
+  const auto one = resolve_checkpoints(folder.path("run/checkpoints/ckpt-000001"));
   ASSERT_EQ(one.size(), 1U);
   EXPECT_EQ(newest_good(one, [](const auto&) {})->manifest.epoch(), 1U);
   std::filesystem::create_directory(folder.path("other"));
-  EXPECT_EQ(refusal_of([&] { checkpoints_meant(folder.path("other")); }),
+  EXPECT_EQ(refusal_of([&] { resolve_checkpoints(folder.path("other")); }),
             "there is no checkpoint in " + folder.path("other") +
                 ": neither it nor its folder `checkpoints` has anything called ckpt-N");
-  EXPECT_EQ(refusal_of([&] { checkpoints_meant(folder.path("none")); }),
+  EXPECT_EQ(refusal_of([&] { resolve_checkpoints(folder.path("none")); }),
             "there is no folder " + folder.path("none"));
 }
 

@@ -119,7 +119,7 @@ struct CheckpointedJob {
     for (uint32_t n = 0; n < sets.size(); ++n) {
       threads.emplace_back([&, n] {
         QuietPort port(WorkerId{n});
-        Checkpoints::Point point{.log = progress_log,
+        Checkpoints::Point point{.log = [&] { return progress_log; },
                                  .epoch = now,
                                  .elapsed = elapsed,
                                  .last = last,

@@ -96,7 +96,7 @@ CheckpointReader::CheckpointReader(GoodCheckpoint checkpoint, const JobData& now
   bool finds_any = false;
   for (size_t t = 0; t < tables_.size(); ++t) {
     match_rows(t);
-    finds_any = finds_any || !tables_[t].match.finds_none();
+    finds_any = finds_any || !tables_[t].match.matches_no_rows();
   }
   if (!finds_any) {
     throw Error("the checkpoint belongs to other data: it has none of the rows of table `" +
@@ -116,7 +116,7 @@ bool CheckpointReader::same_rows() const {
   return std::all_of(tables_.begin(), tables_.end(), [](const Table& t) { return t.match.same(); });
 }
 
-bool CheckpointReader::finds_few() const {
+bool CheckpointReader::matches_few_rows() const {
   for (size_t t = 0; t < tables_.size(); ++t) {
     const RowMatch& match = tables_[t].match;
     if (!match.same() && 2 * uint64_t{match.found()} < spec(t).rows) return true;

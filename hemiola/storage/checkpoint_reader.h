@@ -41,7 +41,7 @@ class CheckpointReader {
   // Whether every row has the same key as in the checkpoint.
   bool same_rows() const;
   // Whether the current data contain fewer than half of the saved rows of some table.
-  bool finds_few() const;
+  bool matches_few_rows() const;
   // Describes changes in the data, such as "212 new entities, 3 are gone". Empty if there are none.
   std::string changes() const;
 

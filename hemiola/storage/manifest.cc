@@ -189,7 +189,6 @@ void fields(F& f, RunOf& run) {
     if (m.version < 3) f("agenda", old);
   }
   if (!F::kReads || m.version >= 3) f("progress", *m.progress_log);
-  f.maybe("cut", m.cut, !m.progress_log->done().empty());
 }
 
 template <class F>

@@ -71,23 +71,23 @@ Shard write_all_rows(const std::string& folder, const TableSpec& spec,
 
 }  // namespace
 
-void Remains::Table::add(Key key, uint32_t fresh, std::span<const float> row) {
+void SurvivorRows::Table::add(Key key, uint32_t fresh, std::span<const float> row) {
   keys.push_back(key.value);
   freshness.push_back(fresh);
   rows.insert(rows.end(), row.begin(), row.end());
 }
 
-void write_remains(const std::string& path, const Remains& remains) {
+void write_survivor_rows(const std::string& path, const SurvivorRows& remains) {
   std::vector<TensorInfo> tensors;
   for (size_t t = 0; t < remains.tables.size(); ++t) {
-    const Remains::Table& table = remains.tables[t];
+    const SurvivorRows::Table& table = remains.tables[t];
     tensors.push_back({fmt::format("keys.{}", t), DType::u32, {table.keys.size()}});
     tensors.push_back({fmt::format("freshness.{}", t), DType::u32, {table.keys.size()}});
     tensors.push_back({fmt::format("rows.{}", t), DType::f32, {table.rows.size()}});
   }
   make_folders(folder_of(path), disk());
   SafetensorsWriter file(path, tensors, {{"speaks_for", std::to_string(remains.speaks_for)}});
-  for (const Remains::Table& table : remains.tables) {
+  for (const SurvivorRows::Table& table : remains.tables) {
     file.write(std::span(table.keys));
     file.write(std::span(table.freshness));
     file.write(std::span(table.rows));

@@ -14,7 +14,7 @@
 namespace hemiola {
 
 // The rows that one survivor holds.
-struct Remains {
+struct SurvivorRows {
   struct Table {
     std::vector<uint32_t> keys;
     std::vector<uint32_t> freshness;  // if survivors have the same key, the highest value wins
@@ -27,7 +27,7 @@ struct Remains {
 };
 
 // Throws Error.
-void write_remains(const std::string& path, const Remains& remains);
+void write_survivor_rows(const std::string& path, const SurvivorRows& remains);
 
 // Merges these files into the next checkpoint in `folder` and returns its path. The files and the
 // sequence number of `manifest` are filled in here. Rows that no survivor holds get their initial

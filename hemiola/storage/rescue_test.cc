@@ -13,11 +13,11 @@ namespace {
 struct Rescue : testing::Test {
   Rescue() {
     for (uint32_t n = 0; n < 2; ++n) {
-      Remains remains{{{}}, 1 + n};
+      SurvivorRows remains{{{}}, 1 + n};
       const std::vector<float> row = {1.0F + n, 10.0F + n};
       remains.tables[0].add(Key{0}, 5 - n, row);
       remains.tables[0].add(Key{2}, 5 + n, row);
-      write_remains(files.emplace_back(folder.path("of-" + std::to_string(n))), remains);
+      write_survivor_rows(files.emplace_back(folder.path("of-" + std::to_string(n))), remains);
     }
     manifest.tables = stored_tables(data);
     manifest.nodes = 3;

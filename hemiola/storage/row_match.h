@@ -25,7 +25,7 @@ class RowMatch {
   // The row's number in the saved table, or kNew.
   uint32_t saved(uint32_t row) const { return rows_.empty() ? row : rows_[row]; }
   bool same() const { return rows_.empty(); }
-  bool finds_none() const { return !same() && found_ == 0; }
+  bool matches_no_rows() const { return !same() && found_ == 0; }
   // How many of the saved rows were matched; 0 for the identity mapping.
   uint32_t found() const { return found_; }
 

@@ -306,7 +306,7 @@ std::vector<std::string> runs_in(const std::string& folder) {
   return runs;
 }
 
-std::string run_meant(const std::string& name,
+std::string resolve_run(const std::string& name,
                       const std::function<bool(const std::string&)>& fits) {
   std::string newest;
   for (const std::string& place : {std::string(kRuns) + "/" + name, name}) {

@@ -145,13 +145,13 @@ TEST(RunFolder, A_name_means_the_newest_run_that_has_what_is_asked_for) {
   const std::string job = folder.path("job");
   for (int n = 0; n < 3; ++n) finish(RunFolder::next(job));
   put_model(job);  // as earlier versions did
-  EXPECT_EQ(run_meant(job, has_model), job);
+  EXPECT_EQ(resolve_run(job, has_model), job);
   put_model(job + "/2");
-  EXPECT_EQ(run_meant(job, has_model), job + "/2");
-  EXPECT_EQ(run_meant(job + "/latest", has_model), job + "/3");
-  EXPECT_EQ(run_meant(job, has_checkpoint), job + "/3");
-  EXPECT_EQ(run_meant(job + "/2/model", has_model), job + "/2/model");
-  EXPECT_EQ(run_meant(folder.path("none"), has_model), folder.path("none"));
+  EXPECT_EQ(resolve_run(job, has_model), job + "/2");
+  EXPECT_EQ(resolve_run(job + "/latest", has_model), job + "/3");
+  EXPECT_EQ(resolve_run(job, has_checkpoint), job + "/3");
+  EXPECT_EQ(resolve_run(job + "/2/model", has_model), job + "/2/model");
+  EXPECT_EQ(resolve_run(folder.path("none"), has_model), folder.path("none"));
   EXPECT_EQ(runs_in(job), (std::vector<std::string>{job + "/3", job + "/2", job + "/1", job}));
 }
 

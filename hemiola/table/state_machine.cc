@@ -41,7 +41,7 @@ void TableStateMachine::on(Event& event, Instant now, Outbox& out) {
       on_timer(now, out);
     }
   } else if (auto* up = std::get_if<PeerUp>(&event)) {
-    if (up->again && up->peer.value < tables_.place().nodes) streams_.link_again(up->peer, out);
+    if (up->again && up->peer.value < tables_.place().nodes) streams_.resend_unacked(up->peer, out);
   } else if (const auto* notice = std::get_if<Notice>(&event)) {
     on_notice(*notice, now, out);
   }

@@ -37,7 +37,7 @@ void SendingStore::follow(const Member& leader) {
   leader_ = leader;
 }
 
-bool SendingStore::is_far() const {
+bool SendingStore::is_remote() const {
   std::unique_lock lock(mutex_);
   if (leader_.node == self_.node || folders_.empty()) return false;
   const std::string marker = marker_of(leader_), wanted = std::to_string(leader_.instance);
@@ -60,12 +60,12 @@ std::string SendingStore::place(const std::string& name) const {
 
 int SendingStore::create(const std::string& path, std::unique_ptr<File>& file) const {
   std::error_code ignored;
-  if (is_far()) std::filesystem::create_directories(folder_of(path), ignored);
+  if (is_remote()) std::filesystem::create_directories(folder_of(path), ignored);
   return disk().create(path, file);
 }
 
 int SendingStore::rename(const std::string& from, const std::string& to) const {
-  if (!is_far()) return disk().rename(from, to);
+  if (!is_remote()) return disk().rename(from, to);
   std::unique_lock lock(mutex_);
   const FileTransfer transfer(ask_, leader_.node);
   std::string name;

@@ -37,9 +37,9 @@ class SendingStore final : public FileStore {
   int remove(const std::string& path) const override { return disk().remove(path); }
   int make_folder(const std::string& path) const override { return disk().make_folder(path); }
   int sync_folder(const std::string& path) const override {
-    return is_far() ? 0 : disk().sync_folder(path);
+    return is_remote() ? 0 : disk().sync_folder(path);
   }
-  bool is_far() const override;
+  bool is_remote() const override;
 
  private:
   std::string marker_of(const Member& member) const;

@@ -26,7 +26,7 @@ TEST(SendingStore, A_file_goes_to_whoever_leads_or_stays_here_if_that_node_is_go
     Publisher file(here.path("a/") + name, store);
     file.write("abc", 3);
     file.commit();
-    return std::pair(store.is_far(), here.has("a/" + name));
+    return std::pair(store.is_remote(), here.has("a/" + name));
   };
   EXPECT_EQ(write(2, 22, "model/shard"), std::pair(true, false));
   EXPECT_EQ(write(2, 22, "safe/part"), std::pair(true, false));

@@ -63,7 +63,7 @@ void FileStateMachine::on(Event& event, Instant now, Outbox& out) {
   } else if (auto* notice = std::get_if<Notice>(&event)) {
     if (const auto* changed = std::get_if<MembershipChanged>(notice))
       on_membership(changed->membership, out);
-    if (std::holds_alternative<Parting>(*notice)) {
+    if (std::holds_alternative<StopWorkers>(*notice)) {
       membership_changing_ = true;
       fail_requests([&](const auto& at) { return cannot_be_delivered(*at.second); }, out);
       for (const auto& [id, ask] : pending_) {

@@ -71,7 +71,7 @@ TEST_F(FileStateMachineTest,
   on(CallPosted{&before});
   on(TimerFired{StateMachineId::files, 41});
   EXPECT_TRUE(out_.completions.empty());
-  on(Notice{Parting{}});
+  on(Notice{StopWorkers{}});
   ASSERT_EQ(out_.wakes.size(), 1u);
   on(CallPosted{&after});
   ASSERT_EQ(out_.wakes.size(), 1u);
@@ -87,7 +87,7 @@ TEST_F(FileStateMachineTest, A_file_for_a_dead_leader_does_not_hold_up_the_next_
   on(CallPosted{&sent});
   on(PeerLost{kServer, "reset"});
   EXPECT_TRUE(out_.completions.empty());
-  on(Notice{Parting{}});
+  on(Notice{StopWorkers{}});
   EXPECT_EQ(out_.completions, std::vector<Call*>{&sent});
 }
 

@@ -1,73 +1,58 @@
-// A job of one node in Python's process, on data in its memory.
+// Trains a job of one node in Python's process, on data in its memory.
 #include <malloc.h>
 
-#include <cstdio>
-#include <mutex>
+#include <atomic>
+#include <stop_token>
 
-#include "data/memory_data.h"
 #include "hemiola/core/text/failure_text.h"
-#include "hemiola/train/run_choice.h"
-#include "hemiola/train/run_node.h"
 #include "job/catalogue.h"
 #include "job/job_text.h"
 #include "python/bindings/parts.h"
+#include "trainer/trainer.h"
 
 namespace hemiola {
 namespace {
 
-// A file that keeps what is written, until another thread takes it.
-class Heard {
+class Training {
  public:
-  Heard() : file(::fopencookie(this, "w", {.write = hear})) {
-    if (!file) throw std::bad_alloc();
-    std::setbuf(file, nullptr);
-  }
-  ~Heard() { std::fclose(file); }
-
-  std::string take() {
-    const std::lock_guard lock(mutex_);
-    return std::exchange(text_, {});
-  }
-
-  std::FILE* const file;
-
- private:
-  static ssize_t hear(void* self, const char* bytes, size_t size) {
-    Heard& heard = *static_cast<Heard*>(self);
-    const std::lock_guard lock(heard.mutex_);
-    heard.text_.append(bytes, size);
-    return static_cast<ssize_t>(size);
-  }
-
-  std::mutex mutex_;
-  std::string text_;
-};
-
-struct Training {
-  net::LeaveRequests requests;
-  Heard output, log;
-
+  // Returns the exit code that the program would have. Python follows the run in `events_file`.
   int run(MemoryData& data, const std::vector<std::string>& settings, const std::string& out,
-          bool shows, const std::string& start) {
-    Progress progress({.out = output.file, .quiet = !shows, .terminal = shows, .log = log.file});
-    JobOver over{false};
+          const std::string& events_file, const std::string& start) {
+    const Output output{.quiet = true, .events_file = events_file, .log = nullptr};
+    int status = 0;
     try {
-      JobText text({"data.train=memory", "data.packed="});
+      JobText text({"data.train=memory", "data.cache="});
       for (const std::string& setting : settings) text.set(setting);
       Job job = make_job(text);
       job.data.memory = {&data, [](MemoryData*) {}};
-      Flags flags{.out = out};
-      const auto resume = start.empty() ? std::nullopt : std::optional(start);
-      const RunFolder folder = begin_run(job, resume, flags, progress);
-      over = run_node(job, flags, {}, progress, &requests);
+      const auto listen = [this](const RunEvent& event) {
+        if (std::holds_alternative<RunStarted>(event)) has_started_ = true;
+      };
+      hemiola::run(config_for(job, {.folder = out,
+                                    .resume = start.empty() ? std::nullopt : std::optional(start),
+                                    .output = output,
+                                    .listener = listen,
+                                    .stop = stop_.get_token(),
+                                    .handles_signals = false}),
+                   training_program(job));
     } catch (const std::exception& error) {
-      over.reason = exception_text(error);
+      const ErrorCode code = code_of(error);
+      if (code != ErrorCode::interrupted) EventStream(output).emit(RunFailed{code, exception_text(error)});
+      status = exit_code(code);
     }
-    requests.finish();
     ::malloc_trim(0);
-    if (!over.ok) progress.log(Level::error, over.reason);
-    return exit_status(over);
+    return status;
   }
+
+  // Asks the run to stop gracefully. Returns false if it has not begun, so there is nothing to save.
+  bool end() {
+    stop_.request_stop();
+    return has_started_;
+  }
+
+ private:
+  std::stop_source stop_;
+  std::atomic<bool> has_started_ = false;
 };
 
 // Whether a setting only says how to learn, and names no file, folder, address or process.
@@ -85,9 +70,7 @@ void bind_train(nb::module_& m) {
   nb::class_<Training>(m, "Training")
       .def(nb::init<>())
       .def("run", &Training::run, nb::call_guard<nb::gil_scoped_release>())
-      .def("end", [](Training& t) { return t.requests.asked(true); })
-      .def("output", [](Training& t) { return python_text(t.output.take()); })
-      .def("log", [](Training& t) { return python_text(t.log.take()); });
+      .def("end", &Training::end);
 }
 
 }  // namespace hemiola

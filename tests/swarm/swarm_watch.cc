@@ -116,7 +116,7 @@ void Watch::heard(Life& life, const Notice& notice) {
   } else if (const auto* over = std::get_if<JobOver>(&notice)) {
     life.over = true;
     life.fenced = over->fenced;
-    const bool given_up = over->reason.find(kNobodyKnows) != std::string::npos;
+    const bool given_up = over->reason.find(kModelIsLost) != std::string::npos;
     const bool threw = over->reason.find("throws, as --throw asks") != std::string::npos;
     if ((given_up && !anyone_has_worked(life.membership)) ||
         (threw && !over->alone && !anyone_works())) {

@@ -273,7 +273,7 @@ CacheSource cache_source_of_files(const std::vector<std::string>& files, std::st
   return from;
 }
 
-CacheSource packed_from(const DataOptions& data) {
+CacheSource cache_source_of_job(const DataOptions& data) {
   std::vector<std::string> files;
   std::string source;
   try {

@@ -104,7 +104,7 @@ struct CacheSource {
 // `source` is what the user has specified, such as a folder or a pattern. If it later matches other
 // files, the same cache gets a new version. If it is empty, the paths are used.
 CacheSource cache_source_of_files(const std::vector<std::string>& files, std::string source = "");
-CacheSource packed_from(const DataOptions& data);  // the files of a job
+CacheSource cache_source_of_job(const DataOptions& data);  // the files of a job
 // For a data set that is derived from the one with this digest. It gets no digest of its own.
 CacheSource cache_source_of_set(const std::string& name, uint64_t digest, uint64_t bytes);
 

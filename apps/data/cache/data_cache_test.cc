@@ -143,9 +143,9 @@ TEST_F(Packed, A_folder_that_gains_a_file_has_one_copy) {
   data.train = folder_.path("days/");
   std::filesystem::create_directory(data.train);
   folder_.write("days/2", "2");
-  const CacheSource before = packed_from(data);
+  const CacheSource before = cache_source_of_job(data);
   folder_.write("days/1", "1");
-  const CacheSource after = packed_from(data);
+  const CacheSource after = cache_source_of_job(data);
   EXPECT_EQ(before.name, after.name);
   EXPECT_TRUE(after.name.starts_with("days-")) << after.name;
   EXPECT_NE(before.version, after.version);

@@ -64,7 +64,7 @@ struct CachingNode {
 
   uint64_t read(RemoteSet& into, uint64_t from_bytes) {
     const CacheOptions options{.folder = data.packed, .from_bytes = from_bytes, .peers = &remote};
-    return read_cached(options, packed_from(data), in_order, into,
+    return read_cached(options, cache_source_of_job(data), in_order, into,
                        [this](RemoteSet& parsed, const Runner&) {
                          parsed.text = text_in(data.train);
                          if (parsed.text.empty()) throw MissingFile(data.train);

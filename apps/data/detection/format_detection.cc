@@ -321,7 +321,7 @@ bool is_always_the_same(const std::vector<std::string>& files, const Columns& co
 }  // namespace
 
 bool names_no_ratings(const std::string& name) {
-  return says_when(name) || place_by_usual_name({name}, kCounts) == 0;
+  return is_time_name(name) || place_by_usual_name({name}, kCounts) == 0;
 }
 
 DetectedFormat detect_text_format(std::string_view head) {

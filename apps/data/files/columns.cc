@@ -169,7 +169,7 @@ class Finder {
     for (size_t c = 0; c < begin_.first.size(); ++c) {
       if (holds(places, c)) continue;
       const bool no_number = c < begin_.second.size() && !is_number(begin_.second[c]);
-      if (heading && role.number && (says_when(begin_.first[c]) || no_number)) continue;
+      if (heading && role.number && (is_time_name(begin_.first[c]) || no_number)) continue;
       return c;
     }
     if (!role.needed) return Columns::kNone;
@@ -216,7 +216,7 @@ std::string plain_word(std::string_view name) {
   return word;
 }
 
-bool says_when(std::string_view name) {
+bool is_time_name(std::string_view name) {
   const std::string word = plain_word(name);
   return word.ends_with("time") || word.ends_with("timestamp") || word.ends_with("date") ||
          word == "ts";
@@ -255,8 +255,8 @@ bool is_number(std::string_view text) {
   return number::is_float(text, value);
 }
 
-std::string_view behind_heading(std::string_view text, const Columns& columns, uint64_t& lines) {
-  text = behind_mark(text);
+std::string_view skip_header(std::string_view text, const Columns& columns, uint64_t& lines) {
+  text = skip_byte_order_mark(text);
   RecordReader reader(text, columns.form);
   while (reader.line() < columns.heading && reader.next()) continue;
   lines = reader.lines();
@@ -294,7 +294,7 @@ std::string Columns::expected() const {
 
 Columns find_columns(std::string_view head, std::span<const ColumnRole> roles,
                      const ColumnNames& asked, const std::string& path, const Columns* like) {
-  head = behind_mark(head);
+  head = skip_byte_order_mark(head);
   const auto needed = static_cast<size_t>(
       std::count_if(roles.begin(), roles.end(), [](const ColumnRole& r) { return r.needed; }));
   for (const auto& [asked_role, column] : asked) {

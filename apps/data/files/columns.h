@@ -59,7 +59,7 @@ Columns find_columns(std::string_view head, std::span<const ColumnRole> roles,
 
 // Returns the text after the byte order mark and the header, if there are any. `lines` is set to
 // the number of lines that were skipped.
-std::string_view behind_heading(std::string_view file_begin, const Columns& columns,
+std::string_view skip_header(std::string_view file_begin, const Columns& columns,
                                 uint64_t& lines);
 
 // Finds the separator that best splits the first lines into the wanted number of columns.
@@ -69,7 +69,7 @@ RecordForm find_form(std::string_view head, size_t most_wanted, size_t least_wan
 std::string plain_word(std::string_view name);
 
 // Whether the name denotes a time, as `timestamp` and `order_date` do.
-bool says_when(std::string_view name);
+bool is_time_name(std::string_view name);
 
 // Returns the index of the column that matches `words` (see ColumnRole::usual), or kNone.
 size_t place_by_usual_name(const std::vector<std::string>& heading, std::string_view words);

@@ -56,7 +56,7 @@ class RecordReader {
 };
 
 // Returns the text without its byte order mark, if it has one.
-inline std::string_view behind_mark(std::string_view text) {
+inline std::string_view skip_byte_order_mark(std::string_view text) {
   return text.substr(text.starts_with("\xEF\xBB\xBF") ? 3 : 0);
 }
 

@@ -242,7 +242,7 @@ bool is_documentation(const std::string& path) {
 
 }  // namespace
 
-Packing packing_of(std::string_view head) {
+Packing compression_of(std::string_view head) {
   if (head.starts_with("\x1F\x8B")) return Packing::gzip;
   if (head.starts_with("\x28\xB5\x2F\xFD")) return Packing::zstd;
   if (head.starts_with("BZh") && head.size() > 3 && head[3] >= '1' && head[3] <= '9') {
@@ -255,7 +255,7 @@ std::unique_ptr<Source> open_source(const std::string& path) {
   auto file = std::make_unique<PlainFile>(path);
   const std::string_view head = file->peek(8);
   refuse_unknown_packing(path, head);
-  switch (packing_of(head)) {
+  switch (compression_of(head)) {
     case Packing::gzip:
       return std::make_unique<GzipFile>(std::move(file));
     case Packing::zstd:

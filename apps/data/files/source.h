@@ -20,7 +20,7 @@ class MissingFile : public Error {
 enum class Packing : uint8_t { none, gzip, zstd, bzip2 };
 
 // `head`: the beginning of the file; four bytes are enough.
-Packing packing_of(std::string_view head);
+Packing compression_of(std::string_view head);
 
 // Thread safety: one thread at a time.
 class Source {

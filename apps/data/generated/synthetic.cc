@@ -72,7 +72,7 @@ void resize(SparseExamples& examples, uint64_t rows, uint32_t length, uint32_t f
   examples.features = features;
 }
 
-void make_rows(MadeExamples& made, uint64_t rows, double test_share, uint32_t length,
+void make_rows(GeneratedExamples& made, uint64_t rows, double test_share, uint32_t length,
                uint32_t features, bool values, const Runner& run, const RowMaker& make) {
   const uint64_t test = test_rows(rows, test_share);
   const uint64_t train = rows - test;
@@ -132,7 +132,7 @@ void require_skew(double skew) { require(skew >= 0, "skew must be 0 or more"); }
 
 }  // namespace
 
-MadeRatings make_ratings(const SyntheticRatings& s, const Runner& run) {
+GeneratedRatings make_ratings(const SyntheticRatings& s, const Runner& run) {
   require(s.users > 0 && s.items > 0, "users and items must be at least 1");
   require(s.rank > 0, "rank must be at least 1");
   require(s.noise >= 0, "noise must be 0 or more");
@@ -147,7 +147,7 @@ MadeRatings make_ratings(const SyntheticRatings& s, const Runner& run) {
   const Scatter user_ids(s.users, mix(s.seed, kScatter, kUsers));
   const Scatter item_ids(s.items, mix(s.seed, kScatter, kItems));
 
-  MadeRatings made;
+  GeneratedRatings made;
   const uint64_t test = test_rows(s.ratings, s.test_share);
   const uint64_t train = s.ratings - test;
   for (auto [part, size] : {std::pair(&made.split.train, train), {&made.split.test, test}}) {
@@ -179,11 +179,11 @@ MadeRatings make_ratings(const SyntheticRatings& s, const Runner& run) {
   return made;
 }
 
-MadeExamples make_logistic(const SyntheticLogistic& s, const Runner& run) {
+GeneratedExamples make_logistic(const SyntheticLogistic& s, const Runner& run) {
   require_rows(s.rows, s.features, s.nonzeros);
   require_skew(s.skew);
   require(s.noise >= 0 && s.noise <= 0.5, "noise must lie between 0 and 0.5");
-  MadeExamples made;
+  GeneratedExamples made;
   made.weights = normals(s.features, s.signal, mix(s.seed, kWeights));
   const Zipf zipf(s.features, s.skew);
   const Scatter scatter(s.features, mix(s.seed, kScatter));
@@ -218,7 +218,7 @@ std::vector<uint32_t> field_sizes(uint32_t fields, uint32_t features) {
   return sizes;
 }
 
-MadeExamples make_clicks(const SyntheticClicks& s, const Runner& run) {
+GeneratedExamples make_clicks(const SyntheticClicks& s, const Runner& run) {
   require_rows(s.rows, s.features, s.fields);
   require_skew(s.skew);
   const auto sizes = field_sizes(s.fields, s.features);
@@ -228,7 +228,7 @@ MadeExamples make_clicks(const SyntheticClicks& s, const Runner& run) {
     laws.emplace_back(sizes[f], s.skew);
     scatters.emplace_back(sizes[f], mix(s.seed, kScatter, f));
   }
-  MadeExamples made;
+  GeneratedExamples made;
   made.weights = normals(s.features, s.signal, mix(s.seed, kWeights));
   make_rows(made, s.rows, s.test_share, s.fields, s.features, false, run,
             [&](uint64_t row, RowSlot slot) {
@@ -245,11 +245,11 @@ MadeExamples make_clicks(const SyntheticClicks& s, const Runner& run) {
   return made;
 }
 
-MadeExamples make_regression(const SyntheticRegression& s, const Runner& run) {
+GeneratedExamples make_regression(const SyntheticRegression& s, const Runner& run) {
   require_rows(s.rows, s.features, s.nonzeros);
   require(s.true_weights <= s.features, "true_weights must not exceed features");
   require(s.noise >= 0, "noise must be 0 or more");
-  MadeExamples made;
+  GeneratedExamples made;
   made.weights.resize(s.features);
   const Scatter chosen(s.features, mix(s.seed, kScatter));
   Random weights(mix(s.seed, kWeights));

@@ -33,12 +33,12 @@ struct SyntheticRatings {
   uint64_t first = 0;  // row that the data begin with; a multiple of 8192
 };
 
-struct MadeRatings {
+struct GeneratedRatings {
   RatingsSplit split;
   double floor = 0;  // RMSE of the planted model on the test set; close to `noise`
 };
 
-MadeRatings make_ratings(const SyntheticRatings& settings, const Runner& run = in_order);
+GeneratedRatings make_ratings(const SyntheticRatings& settings, const Runner& run = in_order);
 
 // Rows of `nonzeros` different features with value 1, drawn by a power law. The label is +1 with
 // the logistic probability of bias + the sum of the row's planted weights, which are normal with
@@ -83,15 +83,15 @@ struct SyntheticRegression {
   uint64_t seed = 1;
 };
 
-struct MadeExamples : SparseSplit {  // both with the same `features`
+struct GeneratedExamples : SparseSplit {  // both with the same `features`
   std::vector<float> weights;        // the planted ones
   double floor = 0;  // log-loss, or mean squared error, of the planted model on the test set
 };
 
 // Throw Error that names the invalid setting.
-MadeExamples make_logistic(const SyntheticLogistic& settings, const Runner& run = in_order);
-MadeExamples make_clicks(const SyntheticClicks& settings, const Runner& run = in_order);
-MadeExamples make_regression(const SyntheticRegression& settings, const Runner& run = in_order);
+GeneratedExamples make_logistic(const SyntheticLogistic& settings, const Runner& run = in_order);
+GeneratedExamples make_clicks(const SyntheticClicks& settings, const Runner& run = in_order);
+GeneratedExamples make_regression(const SyntheticRegression& settings, const Runner& run = in_order);
 
 // [data] of a job; the seed is the job's.
 void declare(Settings& s, SyntheticRatings& o);

@@ -43,19 +43,19 @@ TEST(SyntheticTest, One_seed_gives_one_set_on_any_number_of_threads_and_another_
   const SyntheticLogistic logistic{.rows = 30'000, .features = 1'000};
   SyntheticLogistic other = logistic;
   other.seed = 2;
-  const MadeExamples one = make_logistic(logistic);
+  const GeneratedExamples one = make_logistic(logistic);
   EXPECT_TRUE(one.train == make_logistic(logistic, test::on_threads).train);
   EXPECT_EQ(one.floor, make_logistic(logistic, test::on_threads).floor);
   EXPECT_FALSE(one.train == make_logistic(other).train);
 
   const SyntheticRatings ratings{.ratings = 30'000};
-  const MadeRatings rated = make_ratings(ratings);
+  const GeneratedRatings rated = make_ratings(ratings);
   EXPECT_TRUE(rated.split.train == make_ratings(ratings, test::on_threads).split.train);
   EXPECT_FALSE(rated.split.train == make_ratings({.ratings = 30'000, .seed = 2}).split.train);
 }
 
 TEST(SyntheticTest, Ratings_have_the_stated_spread_and_floor) {
-  const MadeRatings made = make_ratings({.users = 3000, .items = 2000, .ratings = 400'000});
+  const GeneratedRatings made = make_ratings({.users = 3000, .items = 2000, .ratings = 400'000});
   const Ratings& train = made.split.train;
   EXPECT_EQ(train.size(), 360'000u);
   EXPECT_EQ(made.split.test.size(), 40'000u);
@@ -71,7 +71,7 @@ TEST(SyntheticTest, Ratings_have_the_stated_spread_and_floor) {
 }
 
 TEST(SyntheticTest, Popular_items_take_their_share_and_are_not_neighbours) {
-  const MadeRatings made =
+  const GeneratedRatings made =
       make_ratings({.users = 1000, .items = 1000, .ratings = 200'000, .item_skew = 1.0});
   std::vector<int> count(1000);
   for (const uint32_t item : made.split.train.item) ++count[item];
@@ -86,7 +86,7 @@ TEST(SyntheticTest, Logistic_rows_are_in_order_and_the_floor_is_the_planted_mode
   for (const double noise : {0.0, 0.1}) {
     const SyntheticLogistic s{
         .rows = 50'000, .features = 2'000, .nonzeros = 12, .noise = noise, .test_share = 0.2};
-    const MadeExamples made = make_logistic(s);
+    const GeneratedExamples made = make_logistic(s);
     EXPECT_EQ(made.train.rows(), 40'000u);
     EXPECT_EQ(made.test.rows(), 10'000u);
     EXPECT_TRUE(made.train.value.empty());
@@ -98,7 +98,7 @@ TEST(SyntheticTest, Logistic_rows_are_in_order_and_the_floor_is_the_planted_mode
 }
 
 TEST(SyntheticTest, A_law_too_steep_for_different_features_still_fills_the_rows) {
-  const MadeExamples made =
+  const GeneratedExamples made =
       make_logistic({.rows = 1'000, .features = 40, .nonzeros = 30, .skew = 6});
   expect_ascending_rows(made.train, 30);
   expect_ascending_rows(make_logistic({.rows = 100, .features = 5, .nonzeros = 5}).train, 5);
@@ -106,7 +106,7 @@ TEST(SyntheticTest, A_law_too_steep_for_different_features_still_fills_the_rows)
 
 TEST(SyntheticTest, Clicks_have_one_feature_of_each_field) {
   const SyntheticClicks s{.rows = 20'000, .features = 30'000};
-  const MadeExamples made = make_clicks(s);
+  const GeneratedExamples made = make_clicks(s);
   const auto sizes = field_sizes(s.fields, s.features);
   expect_ascending_rows(made.train, s.fields);
   for (size_t r = 0; r < made.train.rows(); ++r) {
@@ -134,7 +134,7 @@ TEST(SyntheticTest, Field_sizes_grow_and_add_up) {
 
 TEST(SyntheticTest, Regression_labels_follow_the_sparse_weights) {
   const SyntheticRegression s{.rows = 20'000, .features = 3'000, .true_weights = 40};
-  const MadeExamples made = make_regression(s);
+  const GeneratedExamples made = make_regression(s);
   EXPECT_EQ(std::count_if(made.weights.begin(), made.weights.end(), [](float w) { return w != 0; }),
             40);
   expect_ascending_rows(made.train, s.nonzeros);

@@ -54,7 +54,7 @@ struct TriplesPart : PartLines {
 void parse_triples(std::string_view text, bool file_begin, const TriplesForm& form,
                    TriplesPart& part) {
   part.clear();
-  if (file_begin) text = behind_heading(text, form.columns, part.lines);
+  if (file_begin) text = skip_header(text, form.columns, part.lines);
   RecordReader reader(text, form.columns.form, part.lines);
   while (reader.next()) {
     if (part.add(reader.columns(), form)) continue;

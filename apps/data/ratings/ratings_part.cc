@@ -220,7 +220,7 @@ IdColumn items_of(RatingsSplit& split) {
 void parse_ratings(std::string_view text, bool file_begin, const RatingsForm& form,
                    RatingsPart& part) {
   clear(part);
-  if (file_begin) text = behind_heading(text, form.columns, part.lines);
+  if (file_begin) text = skip_header(text, form.columns, part.lines);
   if (PlainLines::possible(text, form)) text = PlainLines(text, form, part).read();
   RatingRecords(text, form, part).read();
 }

@@ -85,7 +85,7 @@ SourcedRatings load_ratings(const RatingsSource& from, const DataOptions& data, 
     RatingsOptions options = from.file;
     options.columns = data.columns;
     options.skip_bad = data.skip_bad;
-    loaded.digest = read_cached(packed, packed_from(data), run, loaded.split,
+    loaded.digest = read_cached(packed, cache_source_of_job(data), run, loaded.split,
                                 [&](RatingsSplit& into, const Runner& r) {
                                   if (data.memory) {
                                     into = settled(*data.memory);
@@ -105,7 +105,7 @@ SourcedRatings load_ratings(const RatingsSource& from, const DataOptions& data, 
   } else {
     SyntheticRatings settings = from.made;
     settings.seed = seed;
-    MadeRatings made = make_ratings(settings, run);
+    GeneratedRatings made = make_ratings(settings, run);
     loaded.split = std::move(made.split);
     more = floor_text("rmse", made.floor);
   }

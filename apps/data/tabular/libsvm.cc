@@ -24,7 +24,7 @@ class LibsvmParser {
       : text_(text), end_(text.data() + text.size()), options_(options), part_(part) {}
 
   void parse() {
-    const char* at = behind_mark(text_).data();
+    const char* at = skip_byte_order_mark(text_).data();
     while (at != end_) {
       const size_t used = used_;
       const uint64_t largest = largest_;
@@ -363,9 +363,9 @@ void declare(Settings& s, LibsvmOptions& o) {
       .only("data.kind=libsvm");
 }
 
-void SparseExamples::only_fetched() const {
-  offset.bytes().only_fetched(), label.bytes().only_fetched();
-  index.bytes().only_fetched(), value.bytes().only_fetched();
+void SparseExamples::disable_read_ahead() const {
+  offset.bytes().disable_read_ahead(), label.bytes().disable_read_ahead();
+  index.bytes().disable_read_ahead(), value.bytes().disable_read_ahead();
 }
 
 void SparseExamples::fetch(std::span<const Rows> rows) const {

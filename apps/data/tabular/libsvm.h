@@ -33,7 +33,7 @@ struct SparseExamples {
   };
   bool on_disk() const { return index.bytes().is_mapped(); }
   // Turns off read-ahead, so that only rows that are fetched or used are loaded from disk.
-  void only_fetched() const;
+  void disable_read_ahead() const;
   // Starts loading these rows from disk, mostly without waiting.
   void fetch(std::span<const Rows> rows) const;
   // Call this before reading rows that may be mapped from disk. Throws DiskError if they are

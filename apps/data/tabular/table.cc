@@ -109,7 +109,7 @@ class TableReader {
     for (size_t c = 0; c < plan_.columns.size(); ++c) form.columns.push_back(c);
     if (first) return form;
     form.file.heading = 0;
-    RecordReader reader(behind_mark(file.head()), plan_.file.form);
+    RecordReader reader(skip_byte_order_mark(file.head()), plan_.file.form);
     next_record(reader);
     std::vector<size_t> columns;
     for (const std::string_view name : reader.columns()) {
@@ -128,7 +128,7 @@ class TableReader {
   TableForm form_to_score(Chunks& file) {
     std::vector<TableColumn>& known = plan_.columns;
     const size_t count = known.size();
-    const std::string_view head = behind_mark(file.head());
+    const std::string_view head = skip_byte_order_mark(file.head());
     TableForm form{plan_, options_, {}, {}, all_.names};
     form.file.form = find_form(head, 3, 2);
     RecordReader reader(head, form.file.form);

@@ -165,7 +165,7 @@ class TableParser {
 
 void parse_table(std::string_view text, bool file_begin, const TableForm& form, TablePart& part) {
   part.clear();
-  if (file_begin) text = behind_heading(text, form.file, part.lines);
+  if (file_begin) text = skip_header(text, form.file, part.lines);
   TableParser(text, form, part).parse();
 }
 

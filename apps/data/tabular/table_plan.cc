@@ -302,7 +302,7 @@ std::string TablePlan::text() const {
 TablePlan plan_table(std::string_view head, const ColumnNames& asked, const std::string& path,
                      TableUse use) {
   if (head.size() >= kTableHead) head = head.substr(0, head.rfind('\n') + 1);
-  head = behind_mark(head);
+  head = skip_byte_order_mark(head);
   TablePlan plan;
   plan.file.form = find_form(head, 3, 2);
   TableRows rows = sampled(head, plan.file.form);

@@ -210,7 +210,7 @@ MergePlan DenseTask::merge_plan() const {
   return {.examples = uint64_t{options_.batch} * std::max(8U, 64 / options_.parallelism.workers)};
 }
 
-double DenseTask::guessing() const { return std::log(input_.classes); }
+double DenseTask::baseline_loss() const { return std::log(input_.classes); }
 
 uint32_t DenseTask::evaluation_parts() const {
   return static_cast<uint32_t>(

@@ -82,7 +82,7 @@ class DenseTask : public Task {
   // The loss is the cross-entropy. Throws Error if it is no longer finite.
   LossSum train(const Work& work, Parameters& params) const override;
 
-  double guessing() const override;
+  double baseline_loss() const override;
   MergePlan merge_plan() const override;
 
   uint32_t evaluation_parts() const override;

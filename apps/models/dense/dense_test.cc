@@ -277,7 +277,7 @@ TEST(Dense, Nodes_that_merge_do_not_raise_a_rate_that_is_high_already) {
   const auto scaling_text = [&](float momentum) {
     DenseOptions options{.momentum = momentum, .rate = 0.1F};
     options.parallelism = {.workers = 16, .averages = true, .merges = true};
-    return DenseTask(data_of(train, train), options).pace();
+    return DenseTask(data_of(train, train), options).step_scaling_note();
   };
   EXPECT_EQ(scaling_text(0), "each of 16 workers takes steps of 16 examples at 2 times the rate");
   EXPECT_EQ(scaling_text(0.9F), "");

@@ -143,7 +143,7 @@ class DenseModel final : public Model {
                         const Runner& run) const {
     auto table = std::make_shared<DenseTable>();
     const uint64_t digest = read_cached(
-        shape.cache, packed_from(data), run, *table,
+        shape.cache, cache_source_of_job(data), run, *table,
         [&](DenseTable& into, const Runner& r) { read_dense_table(data, libsvm_, r, into); });
     const SparseExamples &train = table->train, &test = table->test;
     LoadedTask loaded{table, std::make_unique<DenseTask>(input_of(*table), options)};

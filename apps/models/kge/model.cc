@@ -126,7 +126,7 @@ class KgeModel final : public Model {
     options.schedule.set_epochs(shape.epochs);
     auto triples = std::make_shared<TripleData>();
     const TripleOptions how{.columns = data.columns, .skip_bad = data.skip_bad};
-    uint64_t digest = read_cached(shape.cache, packed_from(data), run, *triples,
+    uint64_t digest = read_cached(shape.cache, cache_source_of_job(data), run, *triples,
                                   [&](TripleData& into, const Runner& r) {
                                     read_triples(data.train, data.valid, data.test, r, how, into);
                                     if (data.test.empty()) hold_out(into, data.hold_out);

@@ -126,7 +126,7 @@ BlockPlan LdaTask::plan(uint32_t) const {
   return plan;
 }
 
-double LdaTask::guessing() const { return std::log(layout_.words()); }
+double LdaTask::baseline_loss() const { return std::log(layout_.words()); }
 
 LossSum LdaTask::train(const Work& work, Parameters& params) const {
   const LdaBlock& block = blocks_[work.block];

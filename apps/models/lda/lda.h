@@ -36,7 +36,7 @@ class LdaTask final : public Task {
   BlockPlan plan(uint32_t) const override;
   // The loss is -log of a token's likelihood given all others, estimated from some of them.
   LossSum train(const Work& work, Parameters& params) const override;
-  double guessing() const override;
+  double baseline_loss() const override;
 
   uint32_t hook_rounds(Hook::When when) const override;
   void run_hook(const Hook& hook, Parameters& params) const override;

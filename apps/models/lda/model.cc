@@ -60,7 +60,7 @@ class LdaModel final : public Model {
     DataOptions files = data;
     files.valid = reading_.vocab;  // so that the cache is also invalidated when this file changes
     const uint64_t digest = read_cached(
-        shape.cache, packed_from(files), run, *set,
+        shape.cache, cache_source_of_job(files), run, *set,
         [&](DocumentSet& into, const Runner& r) { read_documents(data, reading_, r, into); });
     if (set->train.tokens.size() == set->train.size()) {
       throw Error("no document of " + data.train +

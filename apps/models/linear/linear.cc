@@ -98,7 +98,7 @@ LinearTask::LinearTask(const LinearData& data, const LinearOptions& options,
   HEMIOLA_CHECK(options.loss != LinearLoss::softmax);
   if (data.train.rows() == 0) throw Error("linear: there are no examples to train on");
   for (const SparseSpans* set : {&data.train, &data.test}) {
-    if (set->on_disk) set->on_disk->only_fetched();
+    if (set->on_disk) set->on_disk->disable_read_ahead();
   }
   if (options_.parallelism.merges) uses_.assign(counts.uses.begin(), counts.uses.end());
   if (options_.l1 == 0 && options_.l2 == 0) return;
@@ -165,7 +165,7 @@ MergePlan LinearTask::merge_plan() const {
           .curvature = std::move(curvature)};
 }
 
-double LinearTask::guessing() const {
+double LinearTask::baseline_loss() const {
   const auto labels = data_.train.label;
   double sum = 0, squares = 0;
   for (const float label : labels) sum += label, squares += double{label} * label;

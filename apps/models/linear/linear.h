@@ -69,7 +69,7 @@ class LinearTask : public Task {
   LossSum train(const Work& work, Parameters& params) const override;
 
   // The loss of predicting the mean label, or the share of each class.
-  double guessing() const override;
+  double baseline_loss() const override;
 
   // The metrics are those of LinearQuality, and with l1 also `nonzeros`, the number of weights that
   // are not 0.

@@ -29,7 +29,7 @@ std::string form_with(const Classes& classes) {
 // A run that is resumed on more data must encode numeric columns as it did before, so it gets a
 // cache entry of its own.
 CacheSource packed_like(const DataOptions& data, const Dictionary& before, TableUse use) {
-  CacheSource from = packed_from(data);
+  CacheSource from = cache_source_of_job(data);
   if (data.kind != DataOptions::Kind::table) return from;
   if (use == TableUse::plain) from.name += "-plain";
   if (use == TableUse::plain || before.size() == 0) return from;
@@ -97,7 +97,7 @@ LoadedExamples ExampleSource::load(const DataOptions& data, LinearLoss loss, con
         shape.cache, packed_like(data, before, use_), run, *loaded,
         [&](NamedExamples& into, const Runner& r) { read(data, loss, before, r, into); });
   } else {
-    MadeExamples made = make(data.generator, shape.seed, run);
+    GeneratedExamples made = make(data.generator, shape.seed, run);
     loaded->about = data.generator == Generator::lasso ? floor_text("rmse", std::sqrt(made.floor))
                                                        : floor_text("log_loss", made.floor);
     static_cast<SparseSplit&>(*loaded) = std::move(made);
@@ -126,7 +126,7 @@ LoadedClasses ExampleSource::load_classes(const DataOptions& data, const RunShap
     return {set, ExampleRows(data.memory->examples, data.train), 0, facts};
   }
   const uint64_t digest =
-      read_cached(shape.cache, packed_from(data), run, *set,
+      read_cached(shape.cache, cache_source_of_job(data), run, *set,
                   [&](WeightedExamples& into, const Runner& r) { read_classes(data, r, into); });
   return {set, ExampleRows(set->train, set->weight), digest, facts};
 }
@@ -179,7 +179,7 @@ LibsvmOptions ExampleSource::file_options(const DataOptions& data, bool two_clas
   return options;
 }
 
-MadeExamples ExampleSource::make(Generator generator, uint64_t seed, const Runner& run) const {
+GeneratedExamples ExampleSource::make(Generator generator, uint64_t seed, const Runner& run) const {
   const auto seeded = [seed](auto settings) { return settings.seed = seed, settings; };
   if (generator == Generator::clicks) return make_clicks(seeded(clicks_), run);
   if (generator == Generator::sparse) return make_logistic(seeded(sparse_), run);

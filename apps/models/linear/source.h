@@ -57,7 +57,7 @@ class ExampleSource {
             NamedExamples& into) const;
   void read_classes(const DataOptions& data, const Runner& run, WeightedExamples& into) const;
   LibsvmOptions file_options(const DataOptions& data, bool two_classes) const;
-  MadeExamples make(Generator generator, uint64_t seed, const Runner& run) const;
+  GeneratedExamples make(Generator generator, uint64_t seed, const Runner& run) const;
 
   TableUse use_;
   LibsvmOptions file_;

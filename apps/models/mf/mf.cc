@@ -234,7 +234,7 @@ BlockPlan MfTask::plan(uint32_t) const {
                            cut_.user_groups() + cut_.item_group(b)});
     if (items_stay_) std::swap(plan.blocks.back().row_group, plan.blocks.back().column_group);
   }
-  if (rotates()) plan.least_to_move = 4 * partitions()[0].rows_in(0);
+  if (rotates()) plan.min_examples_to_move = 4 * partitions()[0].rows_in(0);
   plan.in_order = options_.schedule.rises();
   return plan;
 }
@@ -371,7 +371,7 @@ double MfTask::train_fetched(uint32_t block, const MfStep& step, Parameters& par
   return sum;
 }
 
-double MfTask::guessing() const {
+double MfTask::baseline_loss() const {
   double sum = 0, ratings = 0;
   for (uint32_t b = 0; b < cut_.blocks(); ++b) {
     for (const MfRating& r : cut_.block(b)) sum += std::pow(r.value - scale_.mean, 2);

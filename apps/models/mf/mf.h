@@ -95,7 +95,7 @@ class MfTask : public Task {
   // The loss is the squared error. Throws Error if it is no longer finite.
   LossSum train(const Work& work, Parameters& params) const override;
 
-  double guessing() const override;
+  double baseline_loss() const override;
   MergePlan merge_plan() const override {
     if (options_.optimizer != Optimizer::adagrad) return {};
     return {MergePlan::Rule::adagrad, 2 * options_.rate, 1};

@@ -114,7 +114,7 @@ class Word2VecModel final : public Model {
                   const Runner& run) const override {
     auto text = std::make_shared<LoadedText>();
     const TextOptions how{text_.min_count, data.hold_out, text_.spelling};
-    uint64_t digest = read_cached(shape.cache, packed_from(data), run, text->corpus,
+    uint64_t digest = read_cached(shape.cache, cache_source_of_job(data), run, text->corpus,
                                   [&](Corpus& corpus, const Runner& r) {
                                     if (!data.memory)
                                       return read_text(listed_files(data.train), how, r, corpus);

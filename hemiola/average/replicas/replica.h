@@ -108,8 +108,8 @@ class ReplicaSet {
   // The membership has changed: the workers of this node keep their replicas and get new numbers.
   void move_to(Place place) { place_ = place; }
   // Whether this node has joined a running job and has not yet received the mean of the others.
-  bool knows_nothing() const { return knows_nothing_; }
-  void set_knows_nothing(bool nothing) { knows_nothing_ = nothing; }
+  bool lacks_model() const { return lacks_model_; }
+  void set_lacks_model(bool nothing) { lacks_model_ = nothing; }
 
   // Values that all workers know, from which difference coding starts: the initial values, or the
   // mean at the last membership change.
@@ -142,7 +142,7 @@ class ReplicaSet {
   std::vector<std::unique_ptr<Replica>> replicas_;
   std::vector<float> common_start_;  // kept only where a codec needs it
   std::vector<float> momentum_;
-  bool knows_nothing_ = false;
+  bool lacks_model_ = false;
   Arena<float> mean_;
 };
 

@@ -37,7 +37,7 @@ bool MeanAtStart::begin(Outbox& out) {
   const bool stays = keeps_mean() && !replicas_.place().leaves();
   std::fill(sum_.begin(), sum_.end(), 0.0f);
   double weight = 0;
-  if (!replicas_.knows_nothing()) {
+  if (!replicas_.lacks_model()) {
     each_replica([&](Replica& replica) {
       vec().add(sum_.data(), replica.values().data(), values());
       if (averages_momentum() && !replicas_.momentum().empty()) {
@@ -53,8 +53,8 @@ bool MeanAtStart::begin(Outbox& out) {
 }
 
 void MeanAtStart::give_to_replicas() {
-  const bool takes_mean = all_alike_ || replicas_.knows_nothing();
-  replicas_.set_knows_nothing(false);
+  const bool takes_mean = all_alike_ || replicas_.lacks_model();
+  replicas_.set_lacks_model(false);
   if (averages_momentum()) replicas_.set_momentum(std::span(sum_).subspan(values()));
   if (!takes_mean && !keeps_mean()) return;
   const double staying = keeps_mean() ? std::round(sum_.back() * reduction_.weight()) : 0;

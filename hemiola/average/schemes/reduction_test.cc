@@ -44,10 +44,10 @@ struct World {
       return (m.from.value == a && m.to.value == b) || (m.from.value == b && m.to.value == a);
     });
     Outbox out;
-    streams[a].link_again(NodeId{b}, out);
+    streams[a].resend_unacked(NodeId{b}, out);
     transmit(a, out);
     out.clear();
-    streams[b].link_again(NodeId{a}, out);
+    streams[b].resend_unacked(NodeId{a}, out);
     transmit(b, out);
   }
   void lose_a_link(Random& random) {

@@ -27,7 +27,7 @@ bool Restore::on(const Event& event, Outbox& out) {
   const auto* notice = std::get_if<Notice>(&event);
   if (notice && std::holds_alternative<Connected>(*notice)) meet(out);
   const auto* up = std::get_if<PeerUp>(&event);
-  if (up && up->again) streams_.link_again(up->peer, out);
+  if (up && up->again) streams_.resend_unacked(up->peer, out);
   const auto* arrived = std::get_if<MessageArrived>(&event);
   if (!arrived || arrived->envelope.kind < Kind::survivor) return false;
   const Envelope& envelope = arrived->envelope;

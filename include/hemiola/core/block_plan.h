@@ -55,7 +55,7 @@ struct BlockPlan {
   // the partitions are assigned to the nodes round-robin.
   std::vector<uint32_t> homes;
   // Such a partition moves to another node only for at least this many examples.
-  uint32_t least_to_move = 0;
+  uint32_t min_examples_to_move = 0;
 
   uint64_t examples() const {
     uint64_t sum = 0;

@@ -62,7 +62,7 @@ class LocalParameters : public Parameters {
         random_(seed) {}
 
   // From now on the samples depend only on `seed`.
-  void draw_anew(uint64_t seed) { random_ = Random(seed); }
+  void reseed(uint64_t seed) { random_ = Random(seed); }
 
   std::optional<Direct> direct(TableId table) override;
   void rows(TableId table, std::span<const Key> keys, Access access,

@@ -61,7 +61,7 @@ class BigBytes {
   void rest() const;
   // Turns off the operating system's read-ahead, which often loads megabytes around an accessed
   // byte. Call this before random access, and then call fetch() for each range.
-  void only_fetched() const;
+  void disable_read_ahead() const;
   // Starts loading these bytes from disk without waiting for them.
   void fetch(size_t begin, size_t end) const;
   // Returns false if a page in this range does not match its checksum.

@@ -49,7 +49,7 @@ class FileStore {
   [[nodiscard]] virtual int make_folder(const std::string& path) const = 0;
   [[nodiscard]] virtual int sync_folder(const std::string& path) const = 0;
   // Whether finished files are sent to another machine, whose folders this one cannot see.
-  virtual bool is_far() const { return false; }
+  virtual bool is_remote() const { return false; }
 };
 
 // The real disk.

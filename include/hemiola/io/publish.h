@@ -43,7 +43,7 @@ class Publisher {
 
 // Follows symbolic links in `path`. Use it for an output path that the user has typed, so that
 // publishing replaces the link's target and not the link.
-std::string behind_links(std::string path);
+std::string follow_links(std::string path);
 
 // The folder that contains `path`.
 std::string folder_of(const std::string& path);

@@ -55,7 +55,7 @@ std::optional<GoodCheckpoint> newest_good(
 
 // The checkpoints at `path`, which is a folder of checkpoints, a run's folder, or one checkpoint.
 // Throws Error if there is none.
-std::vector<CheckpointPlace> checkpoints_meant(const std::string& path);
+std::vector<CheckpointPlace> resolve_checkpoints(const std::string& path);
 std::optional<GoodCheckpoint> newest_good(
     std::vector<CheckpointPlace> places,
     const std::function<void(const std::string& why)>& refused);
@@ -76,6 +76,6 @@ void remove_old(const std::string& folder, uint32_t newest, uint32_t keep, const
 void remove_checkpoint(const std::string& checkpoint, const FileStore& store);
 // Frees disk space by removing the oldest checkpoint, but never the newest intact one. Returns the
 // removed path, or an empty string if there is none. REQUIRES: no checkpoint is being written.
-std::string spare_checkpoint(const std::string& folder);
+std::string remove_spare_checkpoint(const std::string& folder);
 
 }  // namespace hemiola

@@ -105,7 +105,6 @@ struct Manifest {
   bool averages = false;             // whether the files hold replicas instead of shards
   std::vector<StoredFile> replicas;  // by node
   StoredProgress progress_log;       // which work is done
-  uint64_t cut = 0;                  // hash of the block plan; set only if an epoch is partly done
   std::vector<EpochRecord> epochs;   // statistics of the finished epochs
 
   std::vector<StoredFile> files() const;  // all but manifest.json

@@ -1,0 +1,306 @@
+#include "cli/training_commands.h"
+
+#include <fmt/core.h>
+#include <signal.h>
+#include <unistd.h>
+
+#include <atomic>
+#include <chrono>
+#include <filesystem>
+#include <utility>
+
+#include "cli/calibration.h"
+#include "hemiola/core/text/failure_text.h"
+#include "hemiola/io/publish.h"
+#include "hemiola/storage/checkpoint_folder.h"
+#include "hemiola/storage/run_files.h"
+#include "job/job_text.h"
+#include "trainer/trainer.h"
+#include "tune/tune.h"
+
+namespace hemiola {
+namespace {
+
+constexpr double kGuessedNsPerExample = 100;
+
+// Set by a signal handler during `tune`.
+std::atomic<bool> search_interrupted = false;
+
+// No cleanup is needed, because files appear only when they are complete.
+void end_at_once(int) {
+  constexpr char kText[] = "\nhemiola: interrupted\n";
+  [[maybe_unused]] const auto written = ::write(STDERR_FILENO, kText, sizeof kText - 1);
+  ::_exit(exit_code(ErrorCode::interrupted));
+}
+
+void on_signals(void (*handler)(int)) {
+  for (const int signal : {SIGINT, SIGTERM, SIGHUP}) ::signal(signal, handler);
+}
+
+void print(const Config& config, const std::string& text) { EventStream(config.output).text(text); }
+
+void print_notices(const Job& job, const Config& config) {
+  EventStream events(config.output);
+  for (const std::string& notice : job.engine.notices()) events.log(Level::warning, notice);
+}
+
+void print_settings(const Job& job, const Config& config) {
+  print(config, "hemiola " HEMIOLA_VERSION "\n" + (config.output.verbose ? job.in_force : job.unusual));
+}
+
+std::string this_program() { return std::filesystem::read_symlink("/proc/self/exe"); }
+
+// A run that was stopped on request has reported that itself, so it is no failure to print.
+int exit_code_of(const std::function<void()>& training) {
+  try {
+    training();
+    return 0;
+  } catch (const Error& error) {
+    if (error.code() != ErrorCode::interrupted) throw;
+    return exit_code(error.code());
+  }
+}
+
+// Starts a process for each node, or trains in this one if the job needs no others.
+int train_on_own_nodes(const Job& job, const Config& config, LaunchOptions launching = {}) {
+  if (job.engine.nodes() == 1 && !job.engine.survives() && launching.hosts.empty() &&
+      launching.program.empty()) {
+    return exit_code_of([&] { run(config, training_program(job)); });
+  }
+  if (launching.program.empty()) launching.program = this_program();
+  return launch(config, launching);
+}
+
+// This process is one node of several that something else has started. The leader reports the run.
+int train_as_node(const Job& job, Config config, const LaunchPlace& place) {
+  config.frontend->place = place;
+  return exit_code_of([&] { run(config, training_program(job)); });
+}
+
+// Keeps the job that was guessed for a file of data in the run's folder, as job.toml.
+class GuessedJobFile {
+ public:
+  GuessedJobFile(const Job& job, const Config& config) : job_(job), config_(config) {}
+
+  // The nodes may yet refuse to resume, so an old job stays until the new one has saved something.
+  void on_folder(const std::string& folder, bool resumes) {
+    folder_ = folder;
+    waits_ = resumes && is_there(folder + "/job.toml");
+    if (waits_) checkpoints_before_ = checkpoints();
+    if (!waits_) write();
+  }
+
+  void after_run(bool succeeded) {
+    if (waits_ && (succeeded || checkpoints() != checkpoints_before_)) write();
+  }
+
+  // What somebody may want to do next with the model.
+  void print_next_steps(const FileJob& file) const {
+    std::string text;
+    if (!path_.empty()) text += fmt::format("job:     {}  repeats this run\n", path_);
+    if (job_.train.save && !file.question.empty() && !folder_.empty()) {
+      text += fmt::format("next:    hemiola predict {} {}\n", folder_, file.question);
+    }
+    print(config_, text);
+  }
+
+ private:
+  std::string checkpoints() const {
+    std::string paths;
+    for (const auto& place : checkpoints_in(folder_ + "/checkpoints")) paths += place.path;
+    return paths;
+  }
+
+  void write() {
+    const std::string path = folder_ + "/job.toml";
+    if (write_job_of_run(folder_, job_file_text(job_))) {
+      path_ = path;
+      return;
+    }
+    EventStream(config_.output)
+        .log(Level::warning, path + " is yours and stays, so the job of this run is not saved");
+  }
+
+  const Job& job_;
+  const Config& config_;
+  std::string folder_, path_, checkpoints_before_;
+  bool waits_ = false;
+};
+
+// The number of nodes decides which settings go together, so the launcher is asked first.
+std::optional<LaunchPlace> external_launcher(const JobText& text) {
+  const auto number = [&](const char* key) {
+    return static_cast<uint32_t>(std::strtoul(text.last(key).c_str(), nullptr, 10));
+  };
+  LaunchHints hints{.rendezvous = text.last("cluster.rendezvous"), .most = number("cluster.max_nodes")};
+  if (number("cluster.nodes") > 1) hints.size = number("cluster.nodes");
+  return find_place(environment(), hints);
+}
+
+// Joins a job whose membership etcd stores, whatever has started its other nodes.
+int join_by_hand(const Job& job, const Command& command) {
+  const std::string rendezvous = job.engine.text("cluster.rendezvous");
+  if (command.nodes.nodes.size() != 1 || rendezvous.empty()) {
+    throw Error(
+        "to join a job that another launcher has started, give the node's number with --node and "
+        "the address of node 0 with cluster.rendezvous");
+  }
+  const uint32_t node = command.nodes.nodes[0];
+  if (node >= job.engine.max_nodes()) {
+    throw Error(fmt::format("there is no node {} in a job of at most {} (cluster.max_nodes): they "
+                            "count from 0", node, job.engine.max_nodes()));
+  }
+  print(command.config, fmt::format("joins as node {}\n", node));
+  return train_as_node(job, config_for(job, command.config),
+      {.launcher = "hand", .rank = node, .size = job.engine.nodes(), .rendezvous = rendezvous, .later = true});
+}
+
+// In the current folder, like runs/. An existing file is not overwritten.
+std::string name_for_tuned(const Job& job) {
+  const std::string name = std::filesystem::path(job.engine.name()).filename().string() + ".tuned";
+  std::string path = name + ".toml";
+  for (int n = 2; is_there(path); ++n) path = fmt::format("{}-{}.toml", name, n);
+  return path;
+}
+
+}  // namespace
+
+int train_command(JobText text, const Command& command, const FileJob* file) {
+  const auto launched = external_launcher(text);
+  if (launched) text.set("cluster.nodes=" + std::to_string(launched->size));
+  const Job job = make_job(text);
+  Config config = config_for(job, command.config);
+  const bool is_first = !launched || (launched->rank == 0 && !launched->later);
+  if (is_first) print_notices(job, config);
+  if (!is_first) file = nullptr;
+  if (launched && launched->later) print(config, fmt::format("joins as node {}\n", launched->rank));
+
+  GuessedJobFile job_file(job, command.config);
+  const auto introduce = [&] {
+    if (file) print(config, file->said);
+    print_settings(job, config);
+    if (launched) print(config, fmt::format("{} has started {} nodes\n", launched->launcher, launched->size));
+  };
+  // With etcd the job may be running already, so this process may never choose a folder.
+  const bool may_join = launched && job.engine.in_etcd();
+  if (is_first && may_join) introduce();
+  config.frontend->on_folder = [&](const std::string& folder, bool resumes) {
+    if (file) job_file.on_folder(folder, resumes);
+    introduce();
+  };
+  int status = 0;
+  try {
+    status = launched ? train_as_node(job, config, *launched) : train_on_own_nodes(job, config, command.launching);
+  } catch (const std::exception&) {
+    job_file.after_run(false);
+    throw;
+  }
+  job_file.after_run(status == 0);
+  if (file && status == 0) job_file.print_next_steps(*file);
+  return status;
+}
+
+int sim_command(const JobText& text, const Command& command) {
+  const Job job = make_job(text);
+  Config config = config_for(job, command.config);
+  on_signals(end_at_once);
+  print_notices(job, config);
+  double& cost = config.simulation.ns_per_example;
+  if (cost == 0) cost = read_calibration(command.calibration, job).value_or(0);
+  const bool guesses = cost == 0;
+  if (guesses) cost = kGuessedNsPerExample;
+  config.frontend->on_folder = [&](const std::string&, bool) {
+    print_settings(job, config);
+    if (!guesses) return;
+    EventStream(config.output).log(Level::warning,
+        fmt::format("this machine was not calibrated for such jobs, so an example is taken to cost "
+                    "100 ns; `hemiola calibrate {}` measures it", command.job_file));
+  };
+  return exit_code_of([&] { simulate(config, training_program(job)); });
+}
+
+// A short real run, on two nodes if the job has several. It leaves nothing but what it measures.
+int calibrate_command(JobText text, const Command& command) {
+  const Job asked = make_job(text);
+  text.set(fmt::format("cluster.nodes={}", std::min(asked.engine.nodes(), 2U)));
+  text.set("cluster.workers=1");
+  text.set(fmt::format("train.epochs={}", asked.train.epochs == 1 ? 1 : 2));
+  text.set("train.evaluate_every=0");
+  text.set("train.save=false");
+  text.set("checkpoint.every=none");
+  const Job job = make_job(text);
+  const PrivateFolder folder;
+  Config config = config_for(job, command.config);
+  config.folder = folder.path() + "/run";
+  config.output.quiet = std::exchange(config.output.json, false) || config.output.quiet;
+  print_notices(job, config);
+  print_settings(job, config);
+  if (const int status = train_on_own_nodes(job, config); status != 0) return status;
+  const double ns = ns_per_example_of(config.folder + "/summary.json");
+  write_calibration(command.calibration, job, ns);
+  fmt::print("{}: {:.4g} ns per example, saved in {}\n", calibration_key(job), ns, command.calibration);
+  return 0;
+}
+
+// A signal ends the search, which then keeps the best settings so far.
+int tune_command(const JobText& text, const Command& command, const FileJob* file) {
+  const auto begun = std::chrono::steady_clock::now();
+  on_signals([](int) { search_interrupted = true; });
+  EventStream events(command.config.output);
+  print_notices(make_job(text), command.config);
+  if (file) events.text(file->said);
+  const auto passed = [&] {
+    const std::chrono::duration<double> taken = std::chrono::steady_clock::now() - begun;
+    return search_interrupted ? 1 : taken.count() / command.tuning_time.seconds();
+  };
+  const Tuned tuned = tune(text, passed, events);
+  const Job job = tuned_job(text, tuned);
+  const std::string path = name_for_tuned(job);
+  write_job_file(path, job);
+  events.text(fmt::format("{0}job:     {1}\nnext:    hemiola train {1}\n", result_text(tuned), path));
+  if (command.config.output.json) std::fputs(to_json(tuned, path).c_str(), stdout);
+  return search_interrupted ? exit_code(ErrorCode::interrupted) : 0;
+}
+
+int run_command(const Command& command) {
+  LaunchOptions launching = command.launching;
+  launching.program = this_program();
+  Config config = command.config;
+  config.name = std::filesystem::path(launching.command[0]).filename();
+  config.settings = command.overrides;
+  return launch(config, launching);
+}
+
+// The supervisor prints the reason of a failure, which the node has reported to it.
+int node_command() {
+  if (!has_supervisor()) throw Error("the launcher has sent no order");
+  JobText text;
+  for (const NamedSetting& s : launcher_settings()) text.add({s.key, s.text, false, s.where, ""});
+  const Job job = make_job(text);
+  try {
+    run(config_for(job), training_program(job));
+    return 0;
+  } catch (const std::exception& error) {
+    return exit_code(code_of(error));
+  }
+}
+
+int resize_command(const Command& command) {
+  std::optional<Job> job;
+  if (!command.job_file.empty()) job = make_job(job_of(command));
+  const std::string name = job ? job->engine.name() : command.job_name;
+  const std::string& out = command.config.folder;
+  const bool joins = command.verb == Verb::join;
+  const auto answer = ask_running_job(out.empty() ? "runs/" + name : out,
+      {joins ? ControlRequest::What::join : ControlRequest::What::leave, command.nodes.count, command.nodes.nodes});
+  if (!answer && joins && job && !job->engine.text("cluster.etcd").empty()) return join_by_hand(*job, command);
+  if (!answer) {
+    throw Error(fmt::format("no run {} is alive on this machine; name its folder with --out, or start "
+                            "and stop nodes with the launcher that has started it",
+                            out.empty() ? "of the job `" + name + "`" : "in " + out));
+  }
+  std::fputs(((answer->ok ? "" : "hemiola: ") + answer->text).c_str(), answer->ok ? stdout : stderr);
+  return answer->ok ? 0 : 1;
+}
+
+}  // namespace hemiola

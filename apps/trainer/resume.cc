@@ -1,0 +1,120 @@
+#include "trainer/resume.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <array>
+#include <filesystem>
+
+#include "hemiola/io/publish.h"
+#include "hemiola/io/untrusted.h"
+#include "hemiola/storage/checkpoint_folder.h"
+#include "hemiola/storage/names_file.h"
+#include "trainer/early_stopping.h"
+
+namespace hemiola {
+namespace {
+
+// True for settings that do not change what the job learns. The data's paths may differ too, because
+// the data are compared once they are read.
+bool may_differ(std::string_view key) {
+  constexpr std::array kSections = {"cluster.", "checkpoint.", "sync."};
+  constexpr std::array kKeys = {"job.name", "train.epochs", "train.evaluate_every",
+                                "train.evaluate_on", "train.save", "data.train",
+                                "data.valid", "data.test", "data.train_labels",
+                                "data.test_labels", "data.analogies", "data.similarity",
+                                "data.cache", "data.memory_mb", "model.l2",
+                                "data.vocab", "train.time"};
+  return std::ranges::any_of(kSections, [&](std::string_view s) { return key.starts_with(s); }) ||
+         std::ranges::find(kKeys, key) != kKeys.end();
+}
+
+[[noreturn]] void refuse_setting(const std::string& key, const std::string& then,
+                                 const std::string& now) {
+  throw Error(fmt::format("the checkpoint is of a run with {} = {}, but this job has {}; resume with "
+                          "the same, or start without --resume",
+                          key, then.empty() ? "\"\"" : then, now.empty() ? "\"\"" : now));
+}
+
+void require_same_choices(const Manifest& manifest, const Job& job, const LoadedTask& loaded) {
+  std::string needed;
+  for (const auto& [key, value] : loaded.chosen_settings) {
+    const auto then = manifest.settings.find(key);
+    if (then == manifest.settings.end() || then->second == "auto") continue;
+    if (!job.engine.same_value(key, then->second, value)) needed += " " + key + "=" + then->second;
+  }
+  if (needed.empty()) return;
+  throw Error(fmt::format("the checkpoint has other settings than those chosen for these data; "
+                          "resume with{}, or start without --resume",
+                          needed));
+}
+
+}  // namespace
+
+void require_fits(const Manifest& manifest, const Job& job) {
+  if (manifest.sequence == 0) {
+    if (manifest.model == job.model_name) return;
+    throw Error(fmt::format("the saved model is of kind {}, from which one of kind {} cannot start",
+                            manifest.model, job.model_name));
+  }
+  if (manifest.model != job.model_name) refuse_setting("model.kind", manifest.model, job.model_name);
+  // Before ranking had this setting, only its loss bpr had negatives.
+  if (manifest.model == "ranking" && !manifest.settings.contains("model.loss")) {
+    const std::string then = manifest.settings.contains("model.negatives") ? "bpr" : "squared";
+    const std::string now = job.engine.text("model.loss");
+    if (then != now) refuse_setting("model.loss", then, now);
+  }
+  for (const auto& [key, value] : job.engine.values()) {
+    const auto then = manifest.settings.find(key);
+    if (may_differ(key) || then == manifest.settings.end()) continue;
+    if (job.engine.same_value(key, then->second, value)) continue;
+    if (value == "auto" && job.model->chooses_from_data(key)) continue;
+    refuse_setting(key, then->second, value);
+  }
+}
+
+ResumeChoice choose_how_to_resume(const Manifest& checkpoint, bool other_data, const Job& job,
+                                  const LoadedTask& loaded, const TrainingPlan& plan) {
+  require_same_choices(checkpoint, job, loaded);
+  const bool complete = checkpoint.epoch() >= plan.epochs ||
+                        (plan.stops_early && early_stopping_of(checkpoint.epochs).learnt);
+  // Which epoch is best on other data is a new question.
+  ResumeChoice choice{.start_over = other_data && (complete || plan.stops_early)};
+  if (complete) {
+    choice.note = other_data ? "the run was complete, so its epochs begin again on these data"
+                             : "the run is complete; with a larger train.epochs it goes on";
+  }
+  return choice;
+}
+
+Learnt learnt_before(const std::string& checkpoint) {
+  if (checkpoint.empty()) return {};
+  std::string path = checkpoint;
+  if (!is_there(path)) {  // later ones have the same rows
+    const auto later = newest_good(folder_of(path), [](const std::string&) {});
+    if (!later) return {};
+    path = later->path;
+  }
+  const Manifest manifest = read_manifest(path);
+  Learnt learnt{.facts = manifest.facts, .settings = manifest.settings};
+  // Only a checkpoint in a run's folder has a model beside it.
+  const std::string checkpoints = folder_of(checkpoint);
+  const std::string model = folder_of(checkpoints) + "/model";
+  if (std::filesystem::path(checkpoints).filename() == "checkpoints" && !is_link(model)) {
+    learnt.model = model;
+  }
+  if (manifest.sequence == 0) learnt.model = path;
+  for (const StoredTable& table : manifest.tables) {
+    const Dictionary names = read_names(path, table);
+    Dictionary& things = learnt.names.emplace_back();
+    uint32_t row = 0;
+    for (const RowKind& kind : table.kinds) {
+      for (const uint32_t end = row + kind.rows; row < end && row < names.size(); ++row) {
+        if (!kind.name.empty()) things.add(names.name(row));
+      }
+    }
+  }
+  return learnt;
+}
+
+}  // namespace hemiola

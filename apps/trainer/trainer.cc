@@ -1,0 +1,231 @@
+#include "trainer/trainer.h"
+
+#include <fmt/core.h>
+#include <malloc.h>
+
+#include <algorithm>
+#include <chrono>
+#include <cmath>
+#include <memory>
+#include <sstream>
+
+#include "data/cache/remote_cache.h"
+#include "data/files/thread_runner.h"
+#include "hemiola/storage/run_folder.h"
+#include "trainer/early_stopping.h"
+#include "trainer/resume.h"
+
+namespace hemiola {
+namespace {
+
+// Where nobody has named a number of epochs: with and without data to stop early by.
+constexpr uint32_t kMaxEpochs = 300, kEpochsWithoutEvaluation = 10;
+
+// How the workers share what they learn, where the user has left that open, and what steps they take.
+std::string sharing_text(const Job& job, const Task& task, bool on_one_machine) {
+  const EngineSettings& engine = job.engine;
+  const std::string steps = task.step_scaling_note().empty() ? "" : task.step_scaling_note() + "\n";
+  if (engine.nodes() == 1 || engine.has_named("sync.scheme")) return steps;
+  const char* how = engine.rotates()    ? "rows travel to the node that works on them"
+                    : engine.merges()   ? "nodes merge what they have changed now and then"
+                    : engine.averages() ? "nodes take the mean of their models now and then"
+                                        : "nodes share rows in tables";
+  const std::string text = fmt::format("{}: {}\n{}", engine.scheme(), how, steps);
+  if (!on_one_machine) return text;
+  return text + fmt::format("all nodes are on this machine: one process would be faster, --nodes 1 "
+                            "--workers {}\n",
+                            engine.nodes() * engine.workers());
+}
+
+Evaluation evaluation_of(const Task& task) {
+  return {.parts = task.evaluation_parts(),
+          .sums = task.metric_sums(),
+          .evaluate = [&task](uint32_t part, Parameters& rows,
+                              std::span<double> sums) { task.evaluate(part, rows, sums); },
+          .metrics = [&task](std::span<const double> sums) { return task.metrics(sums); },
+          .partition_of = [&task](uint32_t part) { return task.partition_for(part); }};
+}
+
+Description description_of(const Job& job, const LoadedTask& loaded, const TrainerNotes& notes) {
+  const Task& task = *loaded.task;
+  const TrainingPlan plan = training_plan(job, loaded);
+  Description about{.kind = job.model_name,
+                    .settings = loaded.chosen_settings,
+                    .facts = task.facts(),
+                    .known = [&task](const auto& write) { task.known(write); },
+                    .data_digest = loaded.digest,
+                    .examples = task.plan(job.engine.nodes() * job.engine.workers()).examples(),
+                    .text = loaded.description + "\n" + sharing_text(job, task, notes.on_one_machine),
+                    .load_seconds = notes.load_seconds,
+                    .stops_early = plan.stops_early,
+                    .final_evaluation = evaluation_of(task)};
+  about.facts.insert(loaded.facts.begin(), loaded.facts.end());
+  about.evaluated_on = [&job, &loaded, plan](std::span<const EpochRecord> records) {
+    const bool test_data_decide = std::ranges::any_of(records, [](const EpochRecord& record) {
+      return !record.metrics.empty() && !deciding(record.metrics).name.starts_with("valid_");
+    });
+    return test_data_decide && plan.stops_early && !loaded.solves
+               ? evaluated_and_chosen_on(job, loaded, "the best epoch")
+               : loaded.evaluated_on;
+  };
+  about.on_resume = [&job, &loaded, plan](const Manifest& checkpoint, bool other_data) {
+    return choose_how_to_resume(checkpoint, other_data, job, loaded, plan);
+  };
+  return about;
+}
+
+void declare_task(Run& run, const LoadedTask& loaded) {
+  const Task& task = *loaded.task;
+  const auto kinds = task.row_kinds();
+  uint32_t number = 0;
+  for (TableSpec& spec : task.tables()) {
+    TableDetails details{.names = loaded.row_names(TableId{number})};
+    if (number < kinds.size()) details.kinds = kinds[number];
+    if (number++ == 0) details.partitions = task.partitions();
+    run.table(std::move(spec), std::move(details));
+  }
+  for (SamplerSpec& sampler : task.samplers()) run.sampler(std::move(sampler));
+  for (const Hook::When when : {Hook::When::start, Hook::When::epoch, Hook::When::save}) {
+    run.hook(when, task.hook_rounds(when),
+             [&task](const Hook& hook, Parameters& rows) { task.run_hook(hook, rows); });
+  }
+}
+
+// Fails the job if the loss is not a number, or if the run ends worse than it began and than a model
+// that only guesses. The latter reads all data, so only the leader checks it.
+void require_convergence(Run& run, const Task& task, bool last_epoch) {
+  const EpochRecord& now = run.history().back();
+  const double first = run.history().front().loss;
+  const bool useless = last_epoch && first > 0 && now.loss > 2 * first && run.is_leader() &&
+                       now.loss > 2 * task.baseline_loss();
+  if (std::isfinite(now.loss) && !useless) return;
+  throw Error(fmt::format("training diverged: the loss of epoch {} is {:f}, that of epoch 1 was {:f}; "
+                          "lower train.learning_rate, or take fewer workers",
+                          now.epoch, now.loss, first),
+              ErrorCode::diverged);
+}
+
+void warn_of_poor_result(Run& run, const Job& job, const Task& task, const TrainingPlan& plan) {
+  const auto history = run.history();
+  if (history.empty() || !run.is_leader()) return;
+  const uint32_t best = plan.stops_early ? early_stopping_of(history).best : 0;
+  const EpochRecord& kept = best > 0 ? history[best - 1] : history.back();
+  if (plan.stops_early && is_unsolved(kept)) {
+    run.events().log(Level::warning,
+                     fmt::format("the weights still move after {} epochs, so they are not the exact "
+                                 "solution; set train.epochs higher{}",
+                                 kept.epoch, run.workers() > 1 ? ", or take fewer workers" : ""));
+  }
+  const double guessing = kept.loss > 0 ? task.baseline_loss() : 0;
+  if (guessing == 0 || kept.loss < 0.99 * guessing) return;
+  const bool has_rate = !job.engine.text("train.learning_rate").empty();
+  run.events().log(
+      Level::warning,
+      fmt::format("the model has learnt nothing: its loss is {:.4g}, and guessing has {:.4g}; train "
+                  "longer{}",
+                  kept.loss, guessing, has_rate ? ", or try another train.learning_rate" : ""));
+}
+
+// A node's data. The thread that loads them shares the ownership, because it may outlive the run.
+struct NodeData {
+  Job job;
+  bool on_one_machine = false;
+  std::unique_ptr<RemoteCache> remote = nullptr;
+  LoadedTask loaded = {};
+  double seconds = 0;
+
+  void load(const Preparation& node) {
+    const auto begun = std::chrono::steady_clock::now();
+    on_one_machine = node.on_one_machine;
+    std::optional<ScopedActivity> loading;
+    if (node.first_node) loading.emplace(*node.events, ActivityStarted::Kind::loading, file_bytes());
+    if (node.files) {
+      remote = std::make_unique<RemoteCache>(node.files, job.data, [this, from = node.resumed_from] {
+        load_task(job, in_order, {.from_bytes = 0, .peers = remote.get()}, learnt_before(from));
+      });
+    }
+    const auto say = [events = node.events](const std::string& line) { events->text(line + "\n"); };
+    loaded = load_task(job, thread_runner(job.engine.workers()), {.say = say, .peers = remote.get()},
+                       learnt_before(node.resumed_from));
+    ::malloc_trim(0);  // what reading has freed would stay beside the tables
+    if (remote) remote->finish_loading();
+    seconds = std::chrono::duration<double>(std::chrono::steady_clock::now() - begun).count();
+  }
+
+  uint64_t file_bytes() const {
+    std::istringstream paths(job.data.train + "," + job.data.valid + "," + job.data.test);
+    uint64_t bytes = 0;
+    for (std::string path; std::getline(paths, path, ',');) bytes += size_of(path);
+    return bytes;
+  }
+};
+
+}  // namespace
+
+TrainingPlan training_plan(const Job& job, const LoadedTask& loaded) {
+  const TrainOptions& options = job.train;
+  const bool stops_early =
+      options.epochs == 0 && options.evaluate_every > 0 && (loaded.holds_out() || loaded.solves);
+  const uint32_t usual = stops_early ? kMaxEpochs : kEpochsWithoutEvaluation;
+  return {options.epochs > 0 ? options.epochs : usual, stops_early, options.evaluate_every};
+}
+
+Config config_for(const Job& job, Config config) {
+  config.saves_model = job.train.save;
+  config.frontend = Frontend{.settings = job.engine,
+                             .epochs = job.train.epochs,
+                             .check_resume = [job](const Manifest& from) { require_fits(from, job); }};
+  return config;
+}
+
+void train(Run& run, const Job& job, const LoadedTask& loaded, const TrainerNotes& notes) {
+  const Task& task = *loaded.task;
+  const TrainingPlan plan = training_plan(job, loaded);
+  declare_task(run, loaded);
+  Description description = description_of(job, loaded, notes);
+  // This reads all data, and a node takes it from its first worker only.
+  if (job.engine.merges() && run.id() % job.engine.workers() == 0) description.merge = task.merge_plan();
+  run.describe(std::move(description));
+
+  BlockPlan blocks = task.plan(run.planned_workers());
+  blocks.looks_ahead = task.looks_ahead();
+  const Evaluation evaluation = evaluation_of(task);
+  for (const uint32_t epoch : run.epochs(plan.epochs)) {
+    const Totals totals = run.for_each_block(blocks, [&](Block& block) {
+      const LossSum loss = task.train(block.work(), block.parameters());
+      run.add(loss.sum);
+      block.set_examples(loss.examples);
+      if (loaded.was_read) loaded.was_read(static_cast<uint64_t>(loss.examples));
+    });
+    run.log({{"loss", totals.examples > 0 ? totals[0] / totals.examples : 0}});
+    require_convergence(run, task, plan.is_last(epoch));
+    if (plan.evaluates(epoch)) run.log(run.evaluate(evaluation));
+    if (!plan.stops_early) continue;
+    const EarlyStopping progress = early_stopping_of(run.history());
+    if (progress.best == epoch + 1) run.save();
+    if (progress.learnt) break;
+  }
+  warn_of_poor_result(run, job, task, plan);
+}
+
+Program training_program(const Job& job) {
+  const auto data = std::make_shared<NodeData>(job);
+  return {.prepare = [data](const Preparation& node) { data->load(node); },
+          .work = [data](Run& run) {
+            train(run, data->job, data->loaded, {data->seconds, data->on_one_machine});
+          }};
+}
+
+std::string evaluated_and_chosen_on(const Job& job, const LoadedTask& loaded,
+                                    const std::string& chosen) {
+  constexpr std::string_view kHeldOut = "held-out";
+  const std::string fold = job.engine.text("data.test_fold");
+  const bool has_test_data = !job.data.test.empty() || (!fold.empty() && fold != "0");
+  std::string text = loaded.evaluated_on;
+  const size_t at = text.find(kHeldOut);
+  if (!has_test_data || at == text.npos) return text;
+  return fmt::format("{} (optimistic: they also chose {})", text.replace(at, kHeldOut.size(), "test"),
+                     chosen);
+}
+
+}  // namespace hemiola

@@ -1,0 +1,46 @@
+// Trains a built-in model. This is an ordinary program on the public API: it declares the tables of
+// a Task, and then trains, evaluates and stops early in a loop over Run::epochs().
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "hemiola/run.h"
+#include "job/job.h"
+
+namespace hemiola {
+
+// How long a job trains, and when it evaluates.
+struct TrainingPlan {
+  uint32_t epochs = 1;          // at most, if it stops early
+  bool stops_early = false;     // it ends when the model gets no better, and keeps the best one
+  uint32_t evaluate_every = 1;  // 0: only after the last epoch
+
+  // Epochs count from 0.
+  bool is_last(uint32_t epoch) const { return epoch + 1 == epochs; }
+  bool evaluates(uint32_t epoch) const {
+    return is_last(epoch) || (evaluate_every > 0 && (epoch + 1) % evaluate_every == 0);
+  }
+};
+TrainingPlan training_plan(const Job& job, const LoadedTask& loaded);
+
+// Adds what the engine must know of the job to `config`, which says where output goes.
+Config config_for(const Job& job, Config config = {});
+
+struct TrainerNotes {
+  double load_seconds = 0;
+  bool on_one_machine = false;  // all nodes are, so one process would be faster
+};
+
+// The work of one worker. `job` and `loaded` must live until the run has ended.
+void train(Run& run, const Job& job, const LoadedTask& loaded, const TrainerNotes& notes = {});
+
+// Reads the job's data, or fetches them from another node, and trains on them.
+Program training_program(const Job& job);
+
+// LoadedTask::evaluated_on for metrics that have also decided something, such as "the best epoch".
+// The user's test data are then no longer held out, and the text says so.
+std::string evaluated_and_chosen_on(const Job& job, const LoadedTask& loaded,
+                                    const std::string& chosen);
+
+}  // namespace hemiola
