@@ -6,8 +6,8 @@
 #include <algorithm>
 #include <filesystem>
 #include <iterator>
-#include <span>
 #include <set>
+#include <span>
 #include <sstream>
 #include <tuple>
 #include <utility>
@@ -43,7 +43,8 @@ void add_run_options(CLI::App& app, Command& command, Raw& raw) {
   app.add_option("--workers", raw.workers, "worker threads per node (cluster.workers)")
       ->type_name("W");
   app.add_option("--seed", raw.seed, "seed for all random choices (job.seed)")->type_name("S");
-  app.add_flag("--json", command.config.output.json, "print only the summary, as JSON, on standard output");
+  app.add_flag("--json", command.config.output.json,
+               "print only the summary, as JSON, on standard output");
   app.add_flag("-q,--quiet", command.config.output.quiet, "print only warnings and errors");
   app.add_flag("-v,--verbose", command.config.output.verbose, "also print the log of the nodes");
 }
@@ -259,13 +260,15 @@ void take_faults(Faults& faults, const Raw& raw) {
 void take_simulation(Simulation& world, const Raw& raw) {
   if (!raw.latency.empty()) world.latency = parse_duration(raw.latency, "--latency").seconds();
   if (!raw.jitter.empty()) world.jitter = parse_duration(raw.jitter, "--jitter").seconds();
-  if (!raw.bandwidth.empty()) world.bytes_per_second = parse_bandwidth(raw.bandwidth, "--bandwidth");
+  if (!raw.bandwidth.empty())
+    world.bytes_per_second = parse_bandwidth(raw.bandwidth, "--bandwidth");
   if (!raw.cost.empty()) world.ns_per_example = parse_nanoseconds(raw.cost, "--cost-per-example");
   std::set<uint32_t> slowed;
   for (const std::string& text : raw.slow_nodes) {
     constexpr uint32_t kMaxNodes = 1 << 20;
     const auto [node, times] = parse_slow_node(text, "--slow-node");
-    if (node >= kMaxNodes) throw Error(fmt::format("--slow-node names node {}, which no job has", node));
+    if (node >= kMaxNodes)
+      throw Error(fmt::format("--slow-node names node {}, which no job has", node));
     if (!slowed.insert(node).second) {
       throw Error(fmt::format("--slow-node names node {} twice; name it once", node));
     }

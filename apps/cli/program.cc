@@ -48,7 +48,8 @@ int job_command(const Command& command) {
   if (const auto& resume = command.config.resume; guessed && resume) {
     const std::string& out = command.config.folder;
     const std::string run = !resume->empty() && resume != kResumeIfAny ? *resume
-                            : !out.empty() ? out : "runs/" + guessed->text.last("job.name");
+                            : !out.empty()                             ? out
+                                           : "runs/" + guessed->text.last("job.name");
     keep_guesses(resolve_run(run, has_checkpoint) + "/job.toml", guessed->text);
   }
   const JobText text = guessed ? guessed->text : job_of(command);

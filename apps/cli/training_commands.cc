@@ -45,7 +45,8 @@ void print_notices(const Job& job, const Config& config) {
 }
 
 void print_settings(const Job& job, const Config& config) {
-  print(config, "hemiola " HEMIOLA_VERSION "\n" + (config.output.verbose ? job.in_force : job.unusual));
+  print(config,
+        "hemiola " HEMIOLA_VERSION "\n" + (config.output.verbose ? job.in_force : job.unusual));
 }
 
 std::string this_program() { return std::filesystem::read_symlink("/proc/self/exe"); }
@@ -132,7 +133,8 @@ std::optional<LaunchPlace> external_launcher(const JobText& text) {
   const auto number = [&](const char* key) {
     return static_cast<uint32_t>(std::strtoul(text.last(key).c_str(), nullptr, 10));
   };
-  LaunchHints hints{.rendezvous = text.last("cluster.rendezvous"), .most = number("cluster.max_nodes")};
+  LaunchHints hints{.rendezvous = text.last("cluster.rendezvous"),
+                    .most = number("cluster.max_nodes")};
   if (number("cluster.nodes") > 1) hints.size = number("cluster.nodes");
   return find_place(environment(), hints);
 }
@@ -147,12 +149,18 @@ int join_by_hand(const Job& job, const Command& command) {
   }
   const uint32_t node = command.nodes.nodes[0];
   if (node >= job.engine.max_nodes()) {
-    throw Error(fmt::format("there is no node {} in a job of at most {} (cluster.max_nodes): they "
-                            "count from 0", node, job.engine.max_nodes()));
+    throw Error(
+        fmt::format("there is no node {} in a job of at most {} (cluster.max_nodes): they "
+                    "count from 0",
+                    node, job.engine.max_nodes()));
   }
   print(command.config, fmt::format("joins as node {}\n", node));
   return train_as_node(job, config_for(job, command.config),
-      {.launcher = "hand", .rank = node, .size = job.engine.nodes(), .rendezvous = rendezvous, .later = true});
+                       {.launcher = "hand",
+                        .rank = node,
+                        .size = job.engine.nodes(),
+                        .rendezvous = rendezvous,
+                        .later = true});
 }
 
 // In the current folder, like runs/. An existing file is not overwritten.
@@ -179,7 +187,8 @@ int train_command(JobText text, const Command& command, const FileJob* file) {
   const auto introduce = [&] {
     if (file) print(config, file->said);
     print_settings(job, config);
-    if (launched) print(config, fmt::format("{} has started {} nodes\n", launched->launcher, launched->size));
+    if (launched)
+      print(config, fmt::format("{} has started {} nodes\n", launched->launcher, launched->size));
   };
   // With etcd the job may be running already, so this process may never choose a folder.
   const bool may_join = launched && job.engine.in_etcd();
@@ -190,7 +199,8 @@ int train_command(JobText text, const Command& command, const FileJob* file) {
   };
   int status = 0;
   try {
-    status = launched ? train_as_node(job, config, *launched) : train_on_own_nodes(job, config, command.launching);
+    status = launched ? train_as_node(job, config, *launched)
+                      : train_on_own_nodes(job, config, command.launching);
   } catch (const std::exception&) {
     job_file.after_run(false);
     throw;
@@ -212,9 +222,12 @@ int sim_command(const JobText& text, const Command& command) {
   config.frontend->on_folder = [&](const std::string&, bool) {
     print_settings(job, config);
     if (!guesses) return;
-    EventStream(config.output).log(Level::warning,
-        fmt::format("this machine was not calibrated for such jobs, so an example is taken to cost "
-                    "100 ns; `hemiola calibrate {}` measures it", command.job_file));
+    EventStream(config.output)
+        .log(Level::warning,
+             fmt::format(
+                 "this machine was not calibrated for such jobs, so an example is taken to cost "
+                 "100 ns; `hemiola calibrate {}` measures it",
+                 command.job_file));
   };
   return exit_code_of([&] { simulate(config, training_program(job)); });
 }
@@ -238,7 +251,8 @@ int calibrate_command(JobText text, const Command& command) {
   if (const int status = train_on_own_nodes(job, config); status != 0) return status;
   const double ns = ns_per_example_of(config.folder + "/summary.json");
   write_calibration(command.calibration, job, ns);
-  fmt::print("{}: {:.4g} ns per example, saved in {}\n", calibration_key(job), ns, command.calibration);
+  fmt::print("{}: {:.4g} ns per example, saved in {}\n", calibration_key(job), ns,
+             command.calibration);
   return 0;
 }
 
@@ -257,7 +271,8 @@ int tune_command(const JobText& text, const Command& command, const FileJob* fil
   const Job job = tuned_job(text, tuned);
   const std::string path = name_for_tuned(job);
   write_job_file(path, job);
-  events.text(fmt::format("{0}job:     {1}\nnext:    hemiola train {1}\n", result_text(tuned), path));
+  events.text(
+      fmt::format("{0}job:     {1}\nnext:    hemiola train {1}\n", result_text(tuned), path));
   if (command.config.output.json) std::fputs(to_json(tuned, path).c_str(), stdout);
   return search_interrupted ? exit_code(ErrorCode::interrupted) : 0;
 }
@@ -291,15 +306,20 @@ int resize_command(const Command& command) {
   const std::string name = job ? job->engine.name() : command.job_name;
   const std::string& out = command.config.folder;
   const bool joins = command.verb == Verb::join;
-  const auto answer = ask_running_job(out.empty() ? "runs/" + name : out,
-      {joins ? ControlRequest::What::join : ControlRequest::What::leave, command.nodes.count, command.nodes.nodes});
-  if (!answer && joins && job && !job->engine.text("cluster.etcd").empty()) return join_by_hand(*job, command);
+  const auto answer =
+      ask_running_job(out.empty() ? "runs/" + name : out,
+                      {joins ? ControlRequest::What::join : ControlRequest::What::leave,
+                       command.nodes.count, command.nodes.nodes});
+  if (!answer && joins && job && !job->engine.text("cluster.etcd").empty())
+    return join_by_hand(*job, command);
   if (!answer) {
-    throw Error(fmt::format("no run {} is alive on this machine; name its folder with --out, or start "
-                            "and stop nodes with the launcher that has started it",
-                            out.empty() ? "of the job `" + name + "`" : "in " + out));
+    throw Error(
+        fmt::format("no run {} is alive on this machine; name its folder with --out, or start "
+                    "and stop nodes with the launcher that has started it",
+                    out.empty() ? "of the job `" + name + "`" : "in " + out));
   }
-  std::fputs(((answer->ok ? "" : "hemiola: ") + answer->text).c_str(), answer->ok ? stdout : stderr);
+  std::fputs(((answer->ok ? "" : "hemiola: ") + answer->text).c_str(),
+             answer->ok ? stdout : stderr);
   return answer->ok ? 0 : 1;
 }
 

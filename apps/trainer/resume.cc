@@ -15,25 +15,26 @@
 namespace hemiola {
 namespace {
 
-// True for settings that do not change what the job learns. The data's paths may differ too, because
-// the data are compared once they are read.
+// True for settings that do not change what the job learns. The data's paths may differ too,
+// because the data are compared once they are read.
 bool may_differ(std::string_view key) {
   constexpr std::array kSections = {"cluster.", "checkpoint.", "sync."};
-  constexpr std::array kKeys = {"job.name", "train.epochs", "train.evaluate_every",
-                                "train.evaluate_on", "train.save", "data.train",
-                                "data.valid", "data.test", "data.train_labels",
-                                "data.test_labels", "data.analogies", "data.similarity",
-                                "data.cache", "data.memory_mb", "model.l2",
-                                "data.vocab", "train.time"};
+  constexpr std::array kKeys = {"job.name",          "train.epochs",   "train.evaluate_every",
+                                "train.evaluate_on", "train.save",     "data.train",
+                                "data.valid",        "data.test",      "data.train_labels",
+                                "data.test_labels",  "data.analogies", "data.similarity",
+                                "data.cache",        "data.memory_mb", "model.l2",
+                                "data.vocab",        "train.time"};
   return std::ranges::any_of(kSections, [&](std::string_view s) { return key.starts_with(s); }) ||
          std::ranges::find(kKeys, key) != kKeys.end();
 }
 
 [[noreturn]] void refuse_setting(const std::string& key, const std::string& then,
                                  const std::string& now) {
-  throw Error(fmt::format("the checkpoint is of a run with {} = {}, but this job has {}; resume with "
-                          "the same, or start without --resume",
-                          key, then.empty() ? "\"\"" : then, now.empty() ? "\"\"" : now));
+  throw Error(
+      fmt::format("the checkpoint is of a run with {} = {}, but this job has {}; resume with "
+                  "the same, or start without --resume",
+                  key, then.empty() ? "\"\"" : then, now.empty() ? "\"\"" : now));
 }
 
 void require_same_choices(const Manifest& manifest, const Job& job, const LoadedTask& loaded) {
@@ -44,9 +45,10 @@ void require_same_choices(const Manifest& manifest, const Job& job, const Loaded
     if (!job.engine.same_value(key, then->second, value)) needed += " " + key + "=" + then->second;
   }
   if (needed.empty()) return;
-  throw Error(fmt::format("the checkpoint has other settings than those chosen for these data; "
-                          "resume with{}, or start without --resume",
-                          needed));
+  throw Error(
+      fmt::format("the checkpoint has other settings than those chosen for these data; "
+                  "resume with{}, or start without --resume",
+                  needed));
 }
 
 }  // namespace
@@ -57,7 +59,8 @@ void require_fits(const Manifest& manifest, const Job& job) {
     throw Error(fmt::format("the saved model is of kind {}, from which one of kind {} cannot start",
                             manifest.model, job.model_name));
   }
-  if (manifest.model != job.model_name) refuse_setting("model.kind", manifest.model, job.model_name);
+  if (manifest.model != job.model_name)
+    refuse_setting("model.kind", manifest.model, job.model_name);
   // Before ranking had this setting, only its loss bpr had negatives.
   if (manifest.model == "ranking" && !manifest.settings.contains("model.loss")) {
     const std::string then = manifest.settings.contains("model.negatives") ? "bpr" : "squared";

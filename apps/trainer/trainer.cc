@@ -21,7 +21,8 @@ namespace {
 // Where nobody has named a number of epochs: with and without data to stop early by.
 constexpr uint32_t kMaxEpochs = 300, kEpochsWithoutEvaluation = 10;
 
-// How the workers share what they learn, where the user has left that open, and what steps they take.
+// How the workers share what they learn, where the user has left that open, and what steps they
+// take.
 std::string sharing_text(const Job& job, const Task& task, bool on_one_machine) {
   const EngineSettings& engine = job.engine;
   const std::string steps = task.step_scaling_note().empty() ? "" : task.step_scaling_note() + "\n";
@@ -32,9 +33,10 @@ std::string sharing_text(const Job& job, const Task& task, bool on_one_machine) 
                                         : "nodes share rows in tables";
   const std::string text = fmt::format("{}: {}\n{}", engine.scheme(), how, steps);
   if (!on_one_machine) return text;
-  return text + fmt::format("all nodes are on this machine: one process would be faster, --nodes 1 "
-                            "--workers {}\n",
-                            engine.nodes() * engine.workers());
+  return text + fmt::format(
+                    "all nodes are on this machine: one process would be faster, --nodes 1 "
+                    "--workers {}\n",
+                    engine.nodes() * engine.workers());
 }
 
 Evaluation evaluation_of(const Task& task) {
@@ -49,16 +51,17 @@ Evaluation evaluation_of(const Task& task) {
 Description description_of(const Job& job, const LoadedTask& loaded, const TrainerNotes& notes) {
   const Task& task = *loaded.task;
   const TrainingPlan plan = training_plan(job, loaded);
-  Description about{.kind = job.model_name,
-                    .settings = loaded.chosen_settings,
-                    .facts = task.facts(),
-                    .known = [&task](const auto& write) { task.known(write); },
-                    .data_digest = loaded.digest,
-                    .examples = task.plan(job.engine.nodes() * job.engine.workers()).examples(),
-                    .text = loaded.description + "\n" + sharing_text(job, task, notes.on_one_machine),
-                    .load_seconds = notes.load_seconds,
-                    .stops_early = plan.stops_early,
-                    .final_evaluation = evaluation_of(task)};
+  Description about{
+      .kind = job.model_name,
+      .settings = loaded.chosen_settings,
+      .facts = task.facts(),
+      .known = [&task](const auto& write) { task.known(write); },
+      .data_digest = loaded.digest,
+      .examples = task.plan(job.engine.nodes() * job.engine.workers()).examples(),
+      .text = loaded.description + "\n" + sharing_text(job, task, notes.on_one_machine),
+      .load_seconds = notes.load_seconds,
+      .stops_early = plan.stops_early,
+      .final_evaluation = evaluation_of(task)};
   about.facts.insert(loaded.facts.begin(), loaded.facts.end());
   about.evaluated_on = [&job, &loaded, plan](std::span<const EpochRecord> records) {
     const bool test_data_decide = std::ranges::any_of(records, [](const EpochRecord& record) {
@@ -91,18 +94,19 @@ void declare_task(Run& run, const LoadedTask& loaded) {
   }
 }
 
-// Fails the job if the loss is not a number, or if the run ends worse than it began and than a model
-// that only guesses. The latter reads all data, so only the leader checks it.
+// Fails the job if the loss is not a number, or if the run ends worse than it began and than a
+// model that only guesses. The latter reads all data, so only the leader checks it.
 void require_convergence(Run& run, const Task& task, bool last_epoch) {
   const EpochRecord& now = run.history().back();
   const double first = run.history().front().loss;
   const bool useless = last_epoch && first > 0 && now.loss > 2 * first && run.is_leader() &&
                        now.loss > 2 * task.baseline_loss();
   if (std::isfinite(now.loss) && !useless) return;
-  throw Error(fmt::format("training diverged: the loss of epoch {} is {:f}, that of epoch 1 was {:f}; "
-                          "lower train.learning_rate, or take fewer workers",
-                          now.epoch, now.loss, first),
-              ErrorCode::diverged);
+  throw Error(
+      fmt::format("training diverged: the loss of epoch {} is {:f}, that of epoch 1 was {:f}; "
+                  "lower train.learning_rate, or take fewer workers",
+                  now.epoch, now.loss, first),
+      ErrorCode::diverged);
 }
 
 void warn_of_poor_result(Run& run, const Job& job, const Task& task, const TrainingPlan& plan) {
@@ -111,19 +115,21 @@ void warn_of_poor_result(Run& run, const Job& job, const Task& task, const Train
   const uint32_t best = plan.stops_early ? early_stopping_of(history).best : 0;
   const EpochRecord& kept = best > 0 ? history[best - 1] : history.back();
   if (plan.stops_early && is_unsolved(kept)) {
-    run.events().log(Level::warning,
-                     fmt::format("the weights still move after {} epochs, so they are not the exact "
-                                 "solution; set train.epochs higher{}",
-                                 kept.epoch, run.workers() > 1 ? ", or take fewer workers" : ""));
+    run.events().log(
+        Level::warning,
+        fmt::format("the weights still move after {} epochs, so they are not the exact "
+                    "solution; set train.epochs higher{}",
+                    kept.epoch, run.workers() > 1 ? ", or take fewer workers" : ""));
   }
   const double guessing = kept.loss > 0 ? task.baseline_loss() : 0;
   if (guessing == 0 || kept.loss < 0.99 * guessing) return;
   const bool has_rate = !job.engine.text("train.learning_rate").empty();
   run.events().log(
       Level::warning,
-      fmt::format("the model has learnt nothing: its loss is {:.4g}, and guessing has {:.4g}; train "
-                  "longer{}",
-                  kept.loss, guessing, has_rate ? ", or try another train.learning_rate" : ""));
+      fmt::format(
+          "the model has learnt nothing: its loss is {:.4g}, and guessing has {:.4g}; train "
+          "longer{}",
+          kept.loss, guessing, has_rate ? ", or try another train.learning_rate" : ""));
 }
 
 // A node's data. The thread that loads them shares the ownership, because it may outlive the run.
@@ -138,15 +144,17 @@ struct NodeData {
     const auto begun = std::chrono::steady_clock::now();
     on_one_machine = node.on_one_machine;
     std::optional<ScopedActivity> loading;
-    if (node.first_node) loading.emplace(*node.events, ActivityStarted::Kind::loading, file_bytes());
+    if (node.first_node)
+      loading.emplace(*node.events, ActivityStarted::Kind::loading, file_bytes());
     if (node.files) {
-      remote = std::make_unique<RemoteCache>(node.files, job.data, [this, from = node.resumed_from] {
-        load_task(job, in_order, {.from_bytes = 0, .peers = remote.get()}, learnt_before(from));
-      });
+      remote =
+          std::make_unique<RemoteCache>(node.files, job.data, [this, from = node.resumed_from] {
+            load_task(job, in_order, {.from_bytes = 0, .peers = remote.get()}, learnt_before(from));
+          });
     }
     const auto say = [events = node.events](const std::string& line) { events->text(line + "\n"); };
-    loaded = load_task(job, thread_runner(job.engine.workers()), {.say = say, .peers = remote.get()},
-                       learnt_before(node.resumed_from));
+    loaded = load_task(job, thread_runner(job.engine.workers()),
+                       {.say = say, .peers = remote.get()}, learnt_before(node.resumed_from));
     ::malloc_trim(0);  // what reading has freed would stay beside the tables
     if (remote) remote->finish_loading();
     seconds = std::chrono::duration<double>(std::chrono::steady_clock::now() - begun).count();
@@ -172,9 +180,10 @@ TrainingPlan training_plan(const Job& job, const LoadedTask& loaded) {
 
 Config config_for(const Job& job, Config config) {
   config.saves_model = job.train.save;
-  config.frontend = Frontend{.settings = job.engine,
-                             .epochs = job.train.epochs,
-                             .check_resume = [job](const Manifest& from) { require_fits(from, job); }};
+  config.frontend =
+      Frontend{.settings = job.engine,
+               .epochs = job.train.epochs,
+               .check_resume = [job](const Manifest& from) { require_fits(from, job); }};
   return config;
 }
 
@@ -184,7 +193,8 @@ void train(Run& run, const Job& job, const LoadedTask& loaded, const TrainerNote
   declare_task(run, loaded);
   Description description = description_of(job, loaded, notes);
   // This reads all data, and a node takes it from its first worker only.
-  if (job.engine.merges() && run.id() % job.engine.workers() == 0) description.merge = task.merge_plan();
+  if (job.engine.merges() && run.id() % job.engine.workers() == 0)
+    description.merge = task.merge_plan();
   run.describe(std::move(description));
 
   BlockPlan blocks = task.plan(run.planned_workers());
@@ -211,9 +221,10 @@ void train(Run& run, const Job& job, const LoadedTask& loaded, const TrainerNote
 Program training_program(const Job& job) {
   const auto data = std::make_shared<NodeData>(job);
   return {.prepare = [data](const Preparation& node) { data->load(node); },
-          .work = [data](Run& run) {
-            train(run, data->job, data->loaded, {data->seconds, data->on_one_machine});
-          }};
+          .work =
+              [data](Run& run) {
+                train(run, data->job, data->loaded, {data->seconds, data->on_one_machine});
+              }};
 }
 
 std::string evaluated_and_chosen_on(const Job& job, const LoadedTask& loaded,
@@ -224,8 +235,8 @@ std::string evaluated_and_chosen_on(const Job& job, const LoadedTask& loaded,
   std::string text = loaded.evaluated_on;
   const size_t at = text.find(kHeldOut);
   if (!has_test_data || at == text.npos) return text;
-  return fmt::format("{} (optimistic: they also chose {})", text.replace(at, kHeldOut.size(), "test"),
-                     chosen);
+  return fmt::format("{} (optimistic: they also chose {})",
+                     text.replace(at, kHeldOut.size(), "test"), chosen);
 }
 
 }  // namespace hemiola

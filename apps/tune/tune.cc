@@ -13,10 +13,10 @@
 #include "hemiola/core/text/human.h"
 #include "hemiola/core/text/json.h"
 #include "hemiola/core/text/number_text.h"
-#include "trainer/trainer.h"
-#include "tune/run_trial.h"
 #include "job/catalogue.h"
 #include "trainer/early_stopping.h"
+#include "trainer/trainer.h"
+#include "tune/run_trial.h"
 #include "tune/search.h"
 
 namespace hemiola {

@@ -139,7 +139,7 @@ class Coordinator {
   std::optional<EarlyFailure> early_failure_;
 
   std::map<NodeId, DataFingerprint> ready_;  // the nodes that are ready, and their data
-  std::set<NodeId> need_leavers_;     // those that still fetch state from the leaving nodes
+  std::set<NodeId> need_leavers_;            // those that still fetch state from the leaving nodes
 
   std::string shutdown_reason_;  // why the job ends early; empty if it does not
   Bytes end_message_;

@@ -95,8 +95,8 @@ struct Heartbeat {
   std::string finish_waits_for;
   uint64_t instance = 0;
   bool shutting_down = false;  // the job is shutting down, so no more blocks are assigned
-  bool reads = false;     // the sender is still loading its data
-  Duration waited;        // the total time that a worker of the sender has waited for others
+  bool reads = false;          // the sender is still loading its data
+  Duration waited;             // the total time that a worker of the sender has waited for others
   LinkReport links;
   bool roll_call = false;  // asks the receiver for a heartbeat at once (roll_call.h)
   uint64_t answers = 0;    // the number of the heartbeat that asked for this one; 0: none did
@@ -206,7 +206,7 @@ struct ReducePart {
 struct ReduceSum {
   uint32_t round = 0;
   std::optional<uint32_t> closes;
-  PassTotals totals;      // of that pass; `reduced` is the sum, also if no pass ends
+  PassTotals totals;           // of that pass; `reduced` is the sum, also if no pass ends
   bool shutting_down = false;  // the job is shutting down, so no further pass may begin
 
   Bytes encode() const;

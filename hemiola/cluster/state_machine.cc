@@ -246,7 +246,8 @@ void ClusterStateMachine::on_call(ClusterCall& call, Instant now, Outbox& out) {
     out.complete(call);
   } else if (call.op == ClusterOp::next_block) {
     auto& next = static_cast<NextBlock&>(call);
-    if (next.fixed) return calls_.take_fixed_block(next, status_.leader_status().shutting_down, out);
+    if (next.fixed)
+      return calls_.take_fixed_block(next, status_.leader_status().shutting_down, out);
     calls_.request_blocks(next, now, out);
     if (!coordinates()) return;
     if (next.pauses) coordinator_->pause();

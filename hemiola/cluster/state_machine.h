@@ -8,9 +8,9 @@
 //          ^                              |
 //          +------ WorkersStopped <- StopWorkers <----+   (when the membership changes)
 //
-// Workers may post calls (calls.h) between JobStarted and StopWorkers or JobOver. Only Fail may come at
-// any time; a Fail from kNoWorker speaks for the whole node. JobOver is emitted once, and no call
-// is touched after it.
+// Workers may post calls (calls.h) between JobStarted and StopWorkers or JobOver. Only Fail may
+// come at any time; a Fail from kNoWorker speaks for the whole node. JobOver is emitted once, and
+// no call is touched after it.
 //
 // A node can join while it is still loading its data (ClusterOptions::reads). The first members
 // wait for each other's data, however long that takes. A running job admits a node only after its

@@ -35,7 +35,8 @@ bool is_retryable(const Failed& failed) {
   return !failed.of_worker() && failed.what != Failed::What::nonsense;
 }
 
-std::string judge_data(NodeId node, const DataFingerprint& there, NodeId self, const DataFingerprint& here) {
+std::string judge_data(NodeId node, const DataFingerprint& there, NodeId self,
+                       const DataFingerprint& here) {
   if (there.digest == 0 || here.digest == 0 || there.digest == here.digest) return "";
   const std::string text = name_of(node) + " has read other data than " + name_of(self) + ": ";
   if (there.examples == here.examples) {

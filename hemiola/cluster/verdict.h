@@ -33,7 +33,8 @@ Verdict judge_failure(const Failed& failed, NodeId from, NodeId judge);
 bool is_retryable(const Failed& failed);
 
 // Describes how the node's data differ from those of `self`; empty if no difference is known.
-std::string judge_data(NodeId node, const DataFingerprint& there, NodeId self, const DataFingerprint& here);
+std::string judge_data(NodeId node, const DataFingerprint& there, NodeId self,
+                       const DataFingerprint& here);
 
 // Some nodes have not joined in time: names them, and says how many are here.
 Verdict judge_absence(std::span<const NodeId> missing, const ClusterOptions& options);

@@ -28,7 +28,9 @@ TEST(Verdict, Each_failure_has_its_sentence) {
 
 TEST(Verdict, Other_data_are_told_by_their_digest) {
   const DataFingerprint here{7, 900}, none{};
-  const auto said = [&](DataFingerprint there) { return judge_data(NodeId{2}, there, NodeId{0}, here); };
+  const auto said = [&](DataFingerprint there) {
+    return judge_data(NodeId{2}, there, NodeId{0}, here);
+  };
   EXPECT_EQ(said(here), "");
   EXPECT_EQ(said(none), "");
   EXPECT_EQ(said({8, 890}),

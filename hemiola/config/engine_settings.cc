@@ -194,13 +194,16 @@ const std::vector<std::pair<std::string, std::string>>& EngineSettings::values()
   return config_->values;
 }
 
-bool EngineConfig::same_value(std::string_view key, const std::string& stored, const std::string& now) const {
+bool EngineConfig::same_value(std::string_view key, const std::string& stored,
+                              const std::string& now) const {
   if (stored == now || (stored == "auto" && !has_named(key))) return true;
   double a = 0, b = 0;
-  return parse_all(stored, a) && parse_all(now, b) && static_cast<float>(a) == static_cast<float>(b);
+  return parse_all(stored, a) && parse_all(now, b) &&
+         static_cast<float>(a) == static_cast<float>(b);
 }
 
-bool EngineSettings::same_value(std::string_view key, const std::string& stored, const std::string& now) const {
+bool EngineSettings::same_value(std::string_view key, const std::string& stored,
+                                const std::string& now) const {
   return config_->same_value(key, stored, now);
 }
 

@@ -3,7 +3,8 @@
 // Its second purpose is to hide membership changes from the state machines of shared state, which
 // are those of the tables and of the replicas:
 //
-// - They live for one generation. From StopWorkers on they get no more events, and on MembershipChanged
+// - They live for one generation. From StopWorkers on they get no more events, and on
+// MembershipChanged
 //   the `renew` callback replaces them.
 // - They know nodes by their position in the membership (core/membership.h), so that members are
 //   always 0 to n - 1. Links and the cluster's state machine use NodeIds, which stay the same while

@@ -86,7 +86,7 @@ struct Prepared {
   std::string error;
   uint64_t digest = 0;
   uint64_t examples = 0;
-  ErrorCode code = ErrorCode::invalid_input;   // of the error
+  ErrorCode code = ErrorCode::invalid_input;  // of the error
 };
 // The user or the system asks this node, or the whole job, to shut down gracefully.
 struct LeaveAsked {
@@ -116,11 +116,12 @@ struct StateFailed {
 //
 //   MembershipChanged, Connected, StateReady (for the tables and for the replicas), JobStarted
 //
-// When the membership changes, StopWorkers follows, and the sequence repeats for the new generation.
+// When the membership changes, StopWorkers follows, and the sequence repeats for the new
+// generation.
 //
-// On StopWorkers, the driver stops this node's workers: it discards their calls, and their waits throw
-// JobEnded. It then sends WorkersStopped. The state machines of the tables and replicas get no more events,
-// because the next generation replaces them (core/node_core.h).
+// On StopWorkers, the driver stops this node's workers: it discards their calls, and their waits
+// throw JobEnded. It then sends WorkersStopped. The state machines of the tables and replicas get
+// no more events, because the next generation replaces them (core/node_core.h).
 struct StopWorkers {};
 struct MembershipChanged {
   Membership membership;
@@ -171,10 +172,12 @@ struct JobOver {
   // If not ok: the specific cause, if one is known. Read it with code_of() in core/exit_status.h.
   ErrorCode code = ErrorCode::job_failed;
 };
-using Notice = std::variant<MembershipChanged, JobStarted, JobOver, StopWorkers, Connected, StateReady>;
+using Notice =
+    std::variant<MembershipChanged, JobStarted, JobOver, StopWorkers, Connected, StateReady>;
 
-using Event = std::variant<MessageArrived, TimerFired, CallPosted, PeerUp, PeerLost, Notice, WorkersStopped,
-                           MembershipStored, StoreLost, LeaveAsked, Prepared, StateFailed>;
+using Event =
+    std::variant<MessageArrived, TimerFired, CallPosted, PeerUp, PeerLost, Notice, WorkersStopped,
+                 MembershipStored, StoreLost, LeaveAsked, Prepared, StateFailed>;
 
 // The effects of handling an event. Each list is carried out in order. Drivers begin with `sends`,
 // so when a call completes, its messages are already on their way.

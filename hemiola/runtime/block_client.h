@@ -33,8 +33,8 @@ class BlockClient {
   struct Pass {
     uint32_t number = 0;
     std::shared_ptr<const BlockPlan> plan;
-    uint64_t seed = 0;   // of the order of the blocks
-    bool fixed = false;  // each worker always gets the same blocks
+    uint64_t seed = 0;           // of the order of the blocks
+    bool fixed = false;          // each worker always gets the same blocks
     size_t look_ahead = 0;       // how many blocks beyond the current one the worker wants to know
     bool always_early = false;   // sends the next request early even if blocks are long
     bool batches = true;         // may take several short blocks at once

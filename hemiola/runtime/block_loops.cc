@@ -24,9 +24,10 @@ void require_equal_replicas(WorkerGeneration& generation, uint32_t epoch) {
   all = generation.sum(std::move(all));
   const auto other = std::ranges::find_if(all, [&](double one) { return one != all[0]; });
   if (other == all.end()) return;
-  throw Error(fmt::format("after epoch {} the replicas of workers 0 and {} differ, although this "
-                          "scheme keeps them equal: this is a defect of the program or of a machine",
-                          epoch + 1, other - all.begin()));
+  throw Error(
+      fmt::format("after epoch {} the replicas of workers 0 and {} differ, although this "
+                  "scheme keeps them equal: this is a defect of the program or of a machine",
+                  epoch + 1, other - all.begin()));
 }
 
 }  // namespace
@@ -114,16 +115,18 @@ void BlockLoops::open_pass(WorkerGeneration& generation) {
   const uint32_t loop = evaluates && loops > 0 ? loops - 1 : loops;
   // With stamps a process that has just joined takes no blocks, which fixed shares do not allow.
   const bool unchanged = generation.log().history().counts().changes == 0;
-  generation.blocks.open(
-      {.number = position_.pass,
-       .plan = plan_for(generation),
-       .seed = mix(mix(config_.seed, loop), 2 * loop + (evaluates ? 1 : 0)),
-       .fixed = config_.sync.strict && (!stamps || unchanged),
-       .look_ahead = evaluates ? 0U : rotates ? 2U : plan_.looks_ahead ? 1U : 0U,
-       .always_early = evaluates || rotates,
-       .batches = !evaluates && !stamps,
-       .one_at_a_time = stamps},
-      finished_);
+  generation.blocks.open({.number = position_.pass,
+                          .plan = plan_for(generation),
+                          .seed = mix(mix(config_.seed, loop), 2 * loop + (evaluates ? 1 : 0)),
+                          .fixed = config_.sync.strict && (!stamps || unchanged),
+                          .look_ahead = evaluates           ? 0U
+                                        : rotates           ? 2U
+                                        : plan_.looks_ahead ? 1U
+                                                            : 0U,
+                          .always_early = evaluates || rotates,
+                          .batches = !evaluates && !stamps,
+                          .one_at_a_time = stamps},
+                         finished_);
   pass_opened_ = generation.port.now();
   if (evaluates) return;
   generation.model_is_evaluated = false;
@@ -266,9 +269,10 @@ void BlockLoops::end_loop(const PassTotals& totals) {
 void BlockLoops::open_examples(size_t count, size_t size) {
   const std::string arguments = fmt::format(" of {} examples in blocks of {}", count, size);
   if (size == 0 || size > UINT32_MAX || count / size >= kMaxBlocks) {
-    throw Error(fmt::format("blocks(){}: a block has 1 to {} examples, and a loop fewer than {} "
-                            "blocks",
-                            arguments, UINT32_MAX, kMaxBlocks));
+    throw Error(
+        fmt::format("blocks(){}: a block has 1 to {} examples, and a loop fewer than {} "
+                    "blocks",
+                    arguments, UINT32_MAX, kMaxBlocks));
   }
   operations_.run({"blocks()", arguments});
   example_count_ = count;

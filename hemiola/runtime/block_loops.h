@@ -2,9 +2,9 @@
 // progress log, which ends when every block of its plan is done.
 //
 // The two levels differ in what a change of the membership does to them. for_each_block() is one
-// long attempt, so it is aborted, and the scheduler assigns all unreported blocks again. The body of
-// blocks() runs between attempts and cannot be aborted. So at the start of a generation the workers
-// tell each other which blocks they still hold, and nobody does those a second time.
+// long attempt, so it is aborted, and the scheduler assigns all unreported blocks again. The body
+// of blocks() runs between attempts and cannot be aborted. So at the start of a generation the
+// workers tell each other which blocks they still hold, and nobody does those a second time.
 #pragma once
 
 #include <functional>

@@ -29,21 +29,26 @@ std::string counted(uint64_t n, const std::string& what) {
 ProgressLog log_of_version_2(const Manifest& manifest) {
   const double ended = manifest.epochs.empty() ? 0 : manifest.epochs.back().elapsed;
   const uint32_t epochs = manifest.epoch();
-  const LoopState state{.iteration = epochs, .counters = {.block_loops = epochs, .last_pass_ended = ended}};
-  ProgressLog log(epochs, ended, {}, {{0, epochs, encode_loop_state(state), encode_records(manifest.epochs)}});
+  const LoopState state{.iteration = epochs,
+                        .counters = {.block_loops = epochs, .last_pass_ended = ended}};
+  ProgressLog log(epochs, ended, {},
+                  {{0, epochs, encode_loop_state(state), encode_records(manifest.epochs)}});
   log.history() = manifest.progress_log->history();
   return log;
 }
 
 }  // namespace
 
-std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config, const Declarations& declared, const std::string& path) {
+std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
+                                               const Declarations& declared,
+                                               const std::string& path) {
   GoodCheckpoint good{path, read_manifest(path)};
   Manifest& manifest = good.manifest;
   const Description& description = declared.description();
   const bool is_checkpoint = manifest.sequence > 0;
   const bool other_data = manifest.has_other_data(description.data_digest, description.examples);
-  const ResumeChoice choice = description.on_resume ? description.on_resume(manifest, other_data) : ResumeChoice{};
+  const ResumeChoice choice =
+      description.on_resume ? description.on_resume(manifest, other_data) : ResumeChoice{};
   ResumePlan plan = resume_plan(manifest, config);
   if (is_checkpoint && manifest.version == 2) manifest.progress_log = log_of_version_2(manifest);
   if (other_data) manifest.progress_log->forget_done_blocks();
@@ -53,7 +58,10 @@ std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config, const
   }
   CheckpointReader checkpoint(std::move(good), declared.job_data());
   if (checkpoint.matches_few_rows()) {
-    throw Error(fmt::format("these data lack most of what the model has learnt ({}); train on the old and the new data together", checkpoint.changes()));
+    throw Error(
+        fmt::format("these data lack most of what the model has learnt ({}); train on the old and "
+                    "the new data together",
+                    checkpoint.changes()));
   }
   if (!checkpoint.same_rows() && plan.what == Resuming::all) plan.what = Resuming::replicas;
   std::string text = checkpoint.changes();
@@ -66,8 +74,8 @@ ResumePlan resume_plan(const Manifest& manifest, const EngineConfig& config) {
   const uint32_t nodes = config.cluster.nodes, workers = config.cluster.workers;
   std::string place = manifest.nodes == nodes
                           ? ""
-                          : counted(manifest.nodes, "node") + " wrote it, " + counted(nodes, "node") +
-                                (nodes == 1 ? " reads it" : " read it");
+                          : counted(manifest.nodes, "node") + " wrote it, " +
+                                counted(nodes, "node") + (nodes == 1 ? " reads it" : " read it");
   if (!config.sync.averages()) {
     if (manifest.averages) place = "the mean of its replicas becomes the tables' rows";
     return {Resuming::all, place};
@@ -120,7 +128,7 @@ void restore_tables(const CheckpointReader& checkpoint, TableSet& tables) {
 }
 
 void restore_replicas(const CheckpointReader& checkpoint, Resuming what, ReplicaSet& replicas,
-             AverageStateMachine& machine) {
+                      AverageStateMachine& machine) {
   const ReplicaLayout& layout = replicas.layout();
   const Place& place = replicas.place();
   for (uint32_t t = 0; t < layout.tables().size(); ++t) {
@@ -143,7 +151,7 @@ void restore_replicas(const CheckpointReader& checkpoint, Resuming what, Replica
       }
     }
   }
-  if (what == Resuming::replicas) replicas.set_carried(checkpoint.momentum());
+  if (what == Resuming::replicas) replicas.set_momentum(checkpoint.momentum());
   std::unique_ptr<StateFields> kept;
   if (what == Resuming::all) kept = checkpoint.kept(place.self.value);
   machine.resume(kept.get());

@@ -37,10 +37,13 @@ struct Resumed {
   const ProgressLog& log() const { return *checkpoint.manifest().progress_log; }
 };
 // Throws Error if the checkpoint does not fit the declarations.
-std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config, const Declarations& declared, const std::string& path);
+std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
+                                               const Declarations& declared,
+                                               const std::string& path);
 
 // Every node calls one of these, right after it has made its table or average state machine.
 void restore_tables(const CheckpointReader& checkpoint, TableSet& tables);
-void restore_replicas(const CheckpointReader& checkpoint, Resuming what, ReplicaSet& replicas, AverageStateMachine& machine);
+void restore_replicas(const CheckpointReader& checkpoint, Resuming what, ReplicaSet& replicas,
+                      AverageStateMachine& machine);
 
 }  // namespace hemiola::runtime

@@ -24,7 +24,8 @@ std::string initial_values_text(const DeclaredTable& table) {
     return fmt::format("values with hash {}", hash_bytes(std::as_bytes(std::span(*values))) >> 32);
   }
   if (init.kind == Initialiser::Kind::normal) return fmt::format("normal({})", init.b);
-  if (init.kind == Initialiser::Kind::uniform) return fmt::format("uniform({}, {})", init.a, init.b);
+  if (init.kind == Initialiser::Kind::uniform)
+    return fmt::format("uniform({}, {})", init.a, init.b);
   return fmt::format("{}", init.a);
 }
 
@@ -62,8 +63,8 @@ void require_exact_scheme(const std::string& name, const SyncOptions& sync) {
         name));
   }
   if (!sync.placement_of(name).adapts()) return;
-  throw Error(fmt::format("`{0}` is exact, so its rows must not move: set sync.placements.{0}=static",
-                          name));
+  throw Error(fmt::format(
+      "`{0}` is exact, so its rows must not move: set sync.placements.{0}=static", name));
 }
 
 }  // namespace
@@ -110,9 +111,10 @@ TableId Declarations::add(DeclaredTable table) {
   require_open("`" + spec.name + "`");
   // The name becomes a part of file names.
   if (spec.name.empty() || spec.name[0] == '.' || spec.name.find('/') != std::string::npos) {
-    throw Error(fmt::format("`{}` cannot name a table: it must be a file name without a slash or a "
-                            "leading dot",
-                            spec.name));
+    throw Error(
+        fmt::format("`{}` cannot name a table: it must be a file name without a slash or a "
+                    "leading dot",
+                    spec.name));
   }
   for (const DeclaredTable& other : tables_) {
     if (other.spec.name == spec.name) throw Error(fmt::format("`{}` is declared twice", spec.name));
@@ -195,9 +197,10 @@ std::vector<TableOptions> Declarations::table_options() const {
     options.coding = sync.coding;
     const bool partitioned = !table.details.partitions.empty();
     if (!partitioned && options.placement.rotates() && config_.cluster.nodes > 1) {
-      throw Error(fmt::format("under the scheme \"rotate\" every table needs partitions, but `{}` "
-                              "has none; give it some, or choose another scheme such as ssp(3)",
-                              table.spec.name));
+      throw Error(
+          fmt::format("under the scheme \"rotate\" every table needs partitions, but `{}` "
+                      "has none; give it some, or choose another scheme such as ssp(3)",
+                      table.spec.name));
     }
     if (!rotates() || !partitioned) {
       all.push_back(std::move(options));

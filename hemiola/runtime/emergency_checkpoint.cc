@@ -8,16 +8,16 @@
 #include "hemiola/cluster/block_scheduler.h"
 #include "hemiola/storage/rescue.h"
 #include "hemiola/table/state_machine.h"
-#include "hemiola/table/state_machine.h"
 
 namespace hemiola::runtime {
 namespace {
 
 // A row on its way between two nodes is still among the backups of the one that gave it.
 SurvivorRows remains_of(const TableSet& tables, const BackupStore* backups, bool backs_lost) {
-  SurvivorRows remains{std::vector<SurvivorRows::Table>(tables.in_model()), tables.any_due()        ? 0U
-                                                                  : backs_lost && backups ? 2U
-                                                                                          : 1U};
+  SurvivorRows remains{std::vector<SurvivorRows::Table>(tables.in_model()), tables.any_due() ? 0U
+                                                                            : backs_lost && backups
+                                                                                ? 2U
+                                                                                : 1U};
   for (TableId t{0}; t.value < tables.size(); ++t.value) {
     const Rows& rows = tables.rows(t);
     SurvivorRows::Table& table = remains.tables[tables.model_table_of(t).value];
@@ -40,7 +40,8 @@ SurvivorRows remains_of(const TableSet& tables, const BackupStore* backups, bool
 SurvivorRows remains_of(const ReplicaSet& replicas) {
   const ReplicaLayout& layout = replicas.layout();
   const float* own = replicas.of(replicas.place().first_worker()).rows();
-  SurvivorRows remains{std::vector<SurvivorRows::Table>(layout.tables().size()), replicas.place().nodes};
+  SurvivorRows remains{std::vector<SurvivorRows::Table>(layout.tables().size()),
+                       replicas.place().nodes};
   for (TableId t{0}; t.value < remains.tables.size(); ++t.value) {
     const TableSpec& spec = layout.tables()[t.value];
     SurvivorRows::Table& table = remains.tables[t.value];
@@ -76,7 +77,9 @@ void await_files(const std::vector<std::string>& files) {
 
 }  // namespace
 
-Background::Work emergency_checkpoint(Stranded stranded, NodeCore& core, const NodeGeneration& generation, const Declarations& declared, EventStream& events) {
+Background::Work emergency_checkpoint(Stranded stranded, NodeCore& core,
+                                      const NodeGeneration& generation,
+                                      const Declarations& declared, EventStream& events) {
   const JobData data = declared.job_data();
   const Place& place = generation.tables.place();
   const std::string folder = generation.checkpoints->folder();
@@ -95,17 +98,19 @@ Background::Work emergency_checkpoint(Stranded stranded, NodeCore& core, const N
   }
   const bool backs_lost = stranded.lost[(place.self.value + place.nodes - 1) % place.nodes];
   const auto* table = static_cast<TableStateMachine*>(core.machine(StateMachineId::table));
-  SurvivorRows remains = generation.replicas ? remains_of(*generation.replicas)
-                                   : remains_of(generation.tables, table->whole_backups(), backs_lost);
+  SurvivorRows remains = generation.replicas
+                             ? remains_of(*generation.replicas)
+                             : remains_of(generation.tables, table->whole_backups(), backs_lost);
   return [=, &events, remains = std::move(remains),
-          manifest = manifest_at(std::move(stranded.progress_log), generation, declared.description().examples)](const auto&) {
+          manifest = manifest_at(std::move(stranded.progress_log), generation,
+                                 declared.description().examples)](const auto&) {
     try {
       write_survivor_rows(own, remains);
       if (own != files[0]) return;
       await_files(files);
       events.log(Level::warning, "an emergency checkpoint of epoch " +
-                                       std::to_string(manifest.epoch()) + " is in " +
-                                       rescue(folder, files, manifest, data));
+                                     std::to_string(manifest.epoch()) + " is in " +
+                                     rescue(folder, files, manifest, data));
     } catch (const std::exception& error) {
       events.log(Level::warning, std::string("no emergency checkpoint: ") + error.what());
     }

@@ -109,7 +109,9 @@ class WorkerGeneration {
 
   // How this worker has spent its time, and with the earlier generations added.
   WorkerTotals spent();
-  WorkerTotals& earlier() { return node.earlier[port.worker().value - place().first_worker().value]; }
+  WorkerTotals& earlier() {
+    return node.earlier[port.worker().value - place().first_worker().value];
+  }
   Duration blocked() const { return state->stalled() + state->waited(); }
   double seconds_since_begin() { return (port.now() - began_).seconds(); }
 

@@ -29,7 +29,8 @@ Manifest manifest_of(const EngineConfig& config, const Description& description)
 }
 
 uint32_t planned_workers_of(const EngineConfig& config, const Flags& flags) {
-  return flags.resume ? flags.resume.planned_workers : config.cluster.nodes * config.cluster.workers;
+  return flags.resume ? flags.resume.planned_workers
+                      : config.cluster.nodes * config.cluster.workers;
 }
 
 Checkpoints::Log log_to(EventStream& events) {
@@ -51,7 +52,8 @@ Error error_of_outcome(const JobOver& over) {
   if (exit_code(code) != exit_status(over)) {
     code = exit_status(over) == kAgainStatus ? ErrorCode::unavailable : ErrorCode::job_failed;
   }
-  return Error(code == ErrorCode::interrupted ? "the job was stopped on request" : over.reason, code);
+  return Error(code == ErrorCode::interrupted ? "the job was stopped on request" : over.reason,
+               code);
 }
 
 Node::Node(const NodeSetup& setup, NodeId self, Driver driver)
@@ -75,9 +77,10 @@ void Node::require_equal_declarations() const {
   for (const auto& worker : workers_) {
     const std::string &first = declared().text(), &own = worker->declared.text();
     if (first != own) {
-      throw Error(fmt::format("one worker declares {}, another {}; all must declare the same, with "
-                              "equal initial values",
-                              first_different_line(first, own), first_different_line(own, first)));
+      throw Error(
+          fmt::format("one worker declares {}, another {}; all must declare the same, with "
+                      "equal initial values",
+                      first_different_line(first, own), first_different_line(own, first)));
     }
     worker->rows.claim_replica_memory(replicas);
   }
@@ -105,9 +108,10 @@ void Node::enter_folder() {
   if (flags.mark.empty() || driver_.simulated) return;
   folder_.emplace(RunFolder::join(flags.out, flags.mark));
   if (folder_->path() != flags.out && attachment_.sees_run_folder) {
-    setup_.events->log(Level::warning,
-                       fmt::format("another run on this machine is in {}, so this node writes into {}",
-                                   flags.out, folder_->path()));
+    setup_.events->log(
+        Level::warning,
+        fmt::format("another run on this machine is in {}, so this node writes into {}", flags.out,
+                    folder_->path()));
   }
   flags.out = folder_->path();
   link_checkpoints(config_, flags);
@@ -139,9 +143,9 @@ void Node::open_run(bool joins_later) {
   about.tables = stored_tables(data);
   const double elapsed = resumed_ ? resumed_->log().elapsed().seconds() : 0;
   const auto& store = attachment_.sending_store;
-  checkpoints_ = std::make_unique<Checkpoints>(std::move(options), std::move(about), std::move(data),
-                                               elapsed, log_to(*setup_.events),
-                                               store ? *store : disk());
+  checkpoints_ =
+      std::make_unique<Checkpoints>(std::move(options), std::move(about), std::move(data), elapsed,
+                                    log_to(*setup_.events), store ? *store : disk());
 }
 
 void Node::renew(NodeCore& core, ClusterStateMachine& cluster, const Membership& membership) {

@@ -20,7 +20,8 @@ struct NodeSetup {
 };
 
 // `from_launcher` override the settings of `config`. Throws Error.
-EngineSettings settings_of(const Config& config, const std::vector<NamedSetting>& from_launcher = {});
+EngineSettings settings_of(const Config& config,
+                           const std::vector<NamedSetting>& from_launcher = {});
 Flags flags_of(const Config& config);
 // For a process without a supervisor. Throws Error.
 NodeSetup setup_of(const Config& config, const std::vector<NamedSetting>& from_launcher = {});

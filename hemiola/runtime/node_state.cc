@@ -45,8 +45,9 @@ void NodeState::end_generation() {
 }
 
 void NodeState::renew(NodeCore& core, const Membership& membership, const Storage& storage) {
-  const Place place{NodeId{*membership.position_of(self_)}, static_cast<uint32_t>(membership.nodes()),
-                    config_.cluster.workers, static_cast<uint32_t>(membership.leaving.size())};
+  const Place place{NodeId{*membership.position_of(self_)},
+                    static_cast<uint32_t>(membership.nodes()), config_.cluster.workers,
+                    static_cast<uint32_t>(membership.leaving.size())};
   // Until workers have run, all nodes start from the same initial values or checkpoint.
   const bool first = !membership.begun;
   TableRestore restore;
@@ -74,8 +75,9 @@ void NodeState::renew(NodeCore& core, const Membership& membership, const Storag
     membership_ = membership;
     return leave(core, std::move(restore));
   }
-  auto rows = first || replicas_ ? std::make_unique<TableStateMachine>(*tables_)
-                                 : std::make_unique<TableStateMachine>(*tables_, std::move(restore));
+  auto rows = first || replicas_
+                  ? std::make_unique<TableStateMachine>(*tables_)
+                  : std::make_unique<TableStateMachine>(*tables_, std::move(restore));
   if (first && storage.resumed && !replicas_) {
     restore_tables(storage.resumed->checkpoint, *tables_);
     rows->rows_were_loaded();
@@ -100,7 +102,8 @@ void NodeState::make_replicas(NodeCore& core, const Membership& membership,
   replicas_->move_to(place);
   if (!first && untouched) replicas_->set_lacks_model(true);
   auto machine = std::make_unique<AverageStateMachine>(*replicas_, !first);
-  if (first && resumed) restore_replicas(resumed->checkpoint, resumed->plan.what, *replicas_, *machine);
+  if (first && resumed)
+    restore_replicas(resumed->checkpoint, resumed->plan.what, *replicas_, *machine);
   core.replace(StateMachineId::average, std::move(machine));
 }
 
@@ -111,7 +114,8 @@ void NodeState::leave(NodeCore& core, TableRestore restore) {
     core.replace(StateMachineId::table, std::make_unique<TableLeaver>(*tables_));
     core.replace(StateMachineId::average, std::make_unique<AverageLeaver>(*replicas_));
   } else {
-    core.replace(StateMachineId::table, std::make_unique<TableLeaver>(*tables_, std::move(restore)));
+    core.replace(StateMachineId::table,
+                 std::make_unique<TableLeaver>(*tables_, std::move(restore)));
   }
 }
 

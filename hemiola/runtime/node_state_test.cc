@@ -1,7 +1,6 @@
-#include "hemiola/train/node_life.h"
-
 #include <gtest/gtest.h>
 
+#include "hemiola/train/node_life.h"
 #include "hemiola/train/run_settings.h"
 #include "job/job_text.h"
 

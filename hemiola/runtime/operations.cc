@@ -132,9 +132,10 @@ void Operations::require_quiet_tables(const std::string& name) {
   if (!position_.after_zero_copy) {
     run({.name = name, .may_stop = false});
   } else if (position_.changed || position_.stepped) {
-    throw Error(fmt::format(
-        "worker {} has pushed or stepped between for_each_block() and {}; call barrier() after that",
-        worker_, name));
+    throw Error(
+        fmt::format("worker {} has pushed or stepped between for_each_block() and {}; call "
+                    "barrier() after that",
+                    worker_, name));
   }
 }
 

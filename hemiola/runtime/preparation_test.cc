@@ -1,11 +1,11 @@
-#include "hemiola/train/loading.h"
-
 #include <gtest/gtest.h>
 #include <unistd.h>
 
 #include <cstdlib>
 #include <future>
 #include <stdexcept>
+
+#include "hemiola/train/loading.h"
 
 namespace hemiola {
 namespace {

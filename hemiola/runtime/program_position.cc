@@ -30,7 +30,8 @@ std::string encode_loop_state(const LoopState& state) {
 
 LoopState decode_loop_state(const std::string& bytes) {
   Reader in(std::as_bytes(std::span(bytes)));
-  LoopState state{in.get<uint32_t>(), in.get<uint32_t>(), in.get<bool>(), in.get<ProgramCounters>()};
+  LoopState state{in.get<uint32_t>(), in.get<uint32_t>(), in.get<bool>(),
+                  in.get<ProgramCounters>()};
   for (auto left = in.get<uint32_t>(); left > 0 && in.ok(); --left) {
     const std::string name = in.get_text();
     state.variables[name] = in.get_text();

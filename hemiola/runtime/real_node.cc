@@ -51,9 +51,10 @@ void require_file_descriptors(const EngineConfig& config) {
     opened.push_back(std::move(next));
   }
   if (opened.size() == needed) return;
-  throw Error(fmt::format("a node of this job must open about {} sockets and files, which exceeds "
-                          "the limit; raise `ulimit -n`",
-                          needed));
+  throw Error(
+      fmt::format("a node of this job must open about {} sockets and files, which exceeds "
+                  "the limit; raise `ulimit -n`",
+                  needed));
 }
 
 // Where the membership is stored outside of the nodes; nullptr: the leader stores it.
@@ -144,9 +145,10 @@ void RealNode::find_place(const Config& config) {
   const EngineConfig& engine = setup_.engine();
   check_meeting(engine, launched.has_value());
   if (!launched && engine.most_nodes() > 1) {
-    throw Error(fmt::format("this job has {0} nodes, but no launcher has started it; run `hemiola "
-                            "run -n {0} PROGRAM`, or call simulate()",
-                            engine.most_nodes()));
+    throw Error(
+        fmt::format("this job has {0} nodes, but no launcher has started it; run `hemiola "
+                    "run -n {0} PROGRAM`, or call simulate()",
+                    engine.most_nodes()));
   }
   if (!launched || (launched->rank == 0 && !launched->later)) {
     // With etcd the job may be running already. Then this node joins it, and its choice is void.
@@ -203,12 +205,13 @@ void RealNode::connect() {
   core->await_prepared();
 
   require_file_descriptors(config);
-  net::NodeOptions options{.self = place_.self,
-                           .nodes = config.most_nodes(),
-                           .job = config.name,
-                           .secret = place_.secret,
-                           .tls = config.meeting.tls,
-                           .join_ms = static_cast<int>(config.cluster.join_timeout.seconds() * 1e3)};
+  net::NodeOptions options{
+      .self = place_.self,
+      .nodes = config.most_nodes(),
+      .job = config.name,
+      .secret = place_.secret,
+      .tls = config.meeting.tls,
+      .join_ms = static_cast<int>(config.cluster.join_timeout.seconds() * 1e3)};
   options.log = [this](Level level, std::string_view line) { setup_.events->log(level, line); };
   membership_store_ = membership_store_for(config, place_);
   if (membership_store_) {
@@ -286,9 +289,9 @@ void RealNode::end(const JobOver& over) {
 void RealNode::locate_run() {
   if (located_run_) return;
   const bool asks = is_there_from_start() && place_.self.value > 0 && !place_.host.empty();
-  located_run_ = asks ? ask_for_run(setup_.engine(), setup_.flags,
-                                    [this](Call& call) { driver_->call(call); })
-                      : RemoteRun{setup_.flags};
+  located_run_ =
+      asks ? ask_for_run(setup_.engine(), setup_.flags, [this](Call& call) { driver_->call(call); })
+           : RemoteRun{setup_.flags};
 }
 
 void RealNode::on_ready(const std::exception* failure) {
@@ -323,8 +326,9 @@ void RealNode::refuse(const std::exception& error) {
 
 Worker& RealNode::only_worker() {
   if (node_->workers().size() == 1) return *node_->workers()[0];
-  const Error error("join() gives one Run, but cluster.workers is above 1; use hemiola::run(), "
-                    "which calls a function in each worker");
+  const Error error(
+      "join() gives one Run, but cluster.workers is above 1; use hemiola::run(), "
+      "which calls a function in each worker");
   refuse(error);
   wait_until_over();
   throw error;
@@ -336,9 +340,9 @@ bool RealNode::prepare(const Program& program) {
     locate_run();
     if (!program.prepare) return true;
     // With etcd a node may hear only when it joins from what the run resumes.
-    const Preparation preparation{setup_.engine().in_etcd() ? "" : located_run_->flags.resume.path,
-                                  exchange_, setup_.events,
-                                  place_.self.value == 0 && !place_.comes_later, !is_alone() && place_.host.empty()};
+    const Preparation preparation{
+        setup_.engine().in_etcd() ? "" : located_run_->flags.resume.path, exchange_, setup_.events,
+        place_.self.value == 0 && !place_.comes_later, !is_alone() && place_.host.empty()};
     if (is_alone()) return program.prepare(preparation), true;
     return run_unless_stopped([work = program.prepare, preparation] { work(preparation); },
                               ended_.get_token());

@@ -11,8 +11,8 @@ namespace hemiola::runtime {
 
 void RestartableLoops::add_variable(const std::string& name, Variable variable) {
   if (loops_entered_ > 0) {
-    throw Error(fmt::format("state `{}` is registered too late: do it before epochs() and commit()",
-                            name));
+    throw Error(
+        fmt::format("state `{}` is registered too late: do it before epochs() and commit()", name));
   }
   if (!variables_.emplace(name, std::move(variable)).second) {
     throw Error(fmt::format("state `{}` is registered twice", name));
@@ -28,9 +28,10 @@ std::optional<LoopState> RestartableLoops::enter_loop(WorkerGeneration& generati
   for (const auto& [name, variable] : variables_) {
     const auto saved = state.variables.find(name);
     if (saved == state.variables.end()) {
-      throw Error(fmt::format("the checkpoint has no state `{}`; resume with the program that wrote "
-                              "it, or start from its saved model",
-                              name));
+      throw Error(
+          fmt::format("the checkpoint has no state `{}`; resume with the program that wrote "
+                      "it, or start from its saved model",
+                      name));
     }
     variable.load(saved->second);
   }
@@ -72,9 +73,10 @@ std::optional<int> RestartableLoops::first_epoch(int count) {
     // A resumed run may have another number of epochs. What followed the point is then void.
     if (state.left || (!restored->left && state.iteration < wanted)) return;
     if (generation.log().restart_points().contains(loops_entered_)) {
-      throw Error(fmt::format("the checkpoint was written after this loop of {} epochs had ended; "
-                              "resume with the same number, or start from the saved model",
-                              restored->count));
+      throw Error(
+          fmt::format("the checkpoint was written after this loop of {} epochs had ended; "
+                      "resume with the same number, or start from the saved model",
+                      restored->count));
     }
     position_.pass = generation.log().pass();
   });

@@ -45,7 +45,8 @@ void RowCopies::add_replica(const std::string& name, std::span<float> values) {
   const size_t count = (values.size() + length - 1) / length;
   std::vector<float> padded(count * length);
   std::ranges::copy(values, padded.begin());
-  Replica replica{declared_.add_table(name, {count, length, hemiola::values(std::move(padded))}), values};
+  Replica replica{declared_.add_table(name, {count, length, hemiola::values(std::move(padded))}),
+                  values};
   for (uint32_t k = 0; k < count; ++k) replica.keys.push_back(Key{k});
   replica.base.assign(values.begin(), values.end());
   replicas_.push_back(std::move(replica));
@@ -54,7 +55,10 @@ void RowCopies::add_replica(const std::string& name, std::span<float> values) {
 void RowCopies::claim_replica_memory(std::set<const float*>& claimed) const {
   for (const Replica& replica : replicas_) {
     if (claimed.insert(replica.values.data()).second) continue;
-    throw Error(fmt::format("replica `{}` is in memory that another has too; each worker needs its own, so make it inside the work", declared_.table(replica.table).spec.name));
+    throw Error(
+        fmt::format("replica `{}` is in memory that another has too; each worker needs its own, so "
+                    "make it inside the work",
+                    declared_.table(replica.table).spec.name));
   }
 }
 
@@ -63,9 +67,11 @@ Parameters& RowCopies::for_reading(WorkerGeneration& generation) const {
   return position_.changed ? generation.state->training() : generation.state->evaluation();
 }
 
-// Within an iteration a process that catches up may read, because only registered state outlives the iteration. In a resumed job all workers read the same.
+// Within an iteration a process that catches up may read, because only registered state outlives
+// the iteration. In a resumed job all workers read the same.
 void RowCopies::require_trustworthy_reads(WorkerGeneration& generation) const {
-  if (generation.catching_up() && !position_.in_restartable_loop && !generation.node.first_pass) withdraw_(generation);
+  if (generation.catching_up() && !position_.in_restartable_loop && !generation.node.first_pass)
+    withdraw_(generation);
 }
 
 void RowCopies::locate(Parameters& from, TableId table, std::span<const Key> keys, Access access) {
@@ -77,10 +83,15 @@ void RowCopies::locate(Parameters& from, TableId table, std::span<const Key> key
 }
 
 // Under "rotate" each row of the engine is a whole partition.
-void RowCopies::locate_in_partitions(Parameters& from, TableId table, std::span<const Key> keys, Access access) {
+void RowCopies::locate_in_partitions(Parameters& from, TableId table, std::span<const Key> keys,
+                                     Access access) {
   const DeclaredTable& declared = declared_.table(table);
-  if (!std::ranges::all_of(declared_.tables(), [](auto& t) { return t.details.partitions.size() == 1; })) {
-    throw Error(fmt::format("`{}` cannot be pulled or pushed, because the tables do not have one range of partitions each; use for_each_block()", declared.spec.name));
+  if (!std::ranges::all_of(declared_.tables(),
+                           [](auto& t) { return t.details.partitions.size() == 1; })) {
+    throw Error(
+        fmt::format("`{}` cannot be pulled or pushed, because the tables do not have one range of "
+                    "partitions each; use for_each_block()",
+                    declared.spec.name));
   }
   const uint32_t count = declared.details.partitions[0].count;
   std::vector<Key> partitions;
@@ -126,7 +137,7 @@ void RowCopies::find_distinct_keys(TableId table, const Keys& keys, Copies& into
 
 // The last row of a replica may be longer than what is left of `into`.
 void RowCopies::read(Parameters& from, TableId table, std::span<const Key> keys,
-                  std::span<float> into) {
+                     std::span<float> into) {
   const size_t length = declared_.table(table).length;
   locate(from, table, keys, Access::read);
   const std::span<float* const> all = rows_;
@@ -137,7 +148,8 @@ void RowCopies::read(Parameters& from, TableId table, std::span<const Key> keys,
   }
 }
 
-void RowCopies::push_edit(WorkerGeneration& generation, TableId table, const std::shared_ptr<Copies>& copies) {
+void RowCopies::push_edit(WorkerGeneration& generation, TableId table,
+                          const std::shared_ptr<Copies>& copies) {
   if (copies->base) add(generation, table, copies->keys, copies->values, copies->base);
   if (copies.use_count() == 1) copies->base = nullptr;
 }
@@ -151,7 +163,8 @@ void RowCopies::push_edits(WorkerGeneration& generation) {
 }
 
 // Pushes the edits that the program has just let go, so that its next read has them.
-std::shared_ptr<RowCopies::Copies> RowCopies::free_copies(WorkerGeneration& generation, TableId table) {
+std::shared_ptr<RowCopies::Copies> RowCopies::free_copies(WorkerGeneration& generation,
+                                                          TableId table) {
   copies_.resize(declared_.tables().size());
   auto& all = copies_[table.value];
   std::shared_ptr<Copies> found;
@@ -166,7 +179,8 @@ std::shared_ptr<RowCopies::Copies> RowCopies::free_copies(WorkerGeneration& gene
 template <class Float>
 RowsOf<Float> RowCopies::take(TableId table, const Keys& keys) {
   constexpr bool kEdits = !std::is_const_v<Float>;
-  const bool races = config_.most_nodes() == 1 && config_.sync.updates == SyncOptions::Updates::lockfree;
+  const bool races =
+      config_.most_nodes() == 1 && config_.sync.updates == SyncOptions::Updates::lockfree;
   const bool in_place = kEdits && !config_.sync.averages() && (is_alone() || races);
   const TableSpec& spec = declared_.table(table).spec;
   RowsOf<Float> taken;
@@ -216,7 +230,8 @@ std::vector<float> RowCopies::values(TableId table) {
   for (uint32_t k = 0; k < spec.rows;) {
     const auto into = std::span(all).subspan(size_t{k} * declared_.table(table).length);
     for (keys_.clear(); k < spec.rows && keys_.size() < at_once; ++k) keys_.push_back(Key{k});
-    slot_.until_done([&](WorkerGeneration& generation) { read(for_reading(generation), table, keys_, into); });
+    slot_.until_done(
+        [&](WorkerGeneration& generation) { read(for_reading(generation), table, keys_, into); });
   }
   return all;
 }
@@ -234,7 +249,7 @@ bool RowCopies::stamp(std::span<float> stamps) {
 }
 
 void RowCopies::add(WorkerGeneration& generation, TableId table, std::span<const Key> keys,
-                 std::span<const float> values, float* base, float factor) {
+                    std::span<const float> values, float* base, float factor) {
   if (generation.catching_up()) return;
   const TableSpec& spec = declared_.table(table).spec;
   const size_t length = declared_.table(table).length, stamps = spec.row_length - length;
@@ -270,13 +285,15 @@ void RowCopies::push(TableId table, const Keys& keys, std::span<const float> del
     throw Error("`" + spec.name + "` is exact, so push to it only in blocks() or in once()");
   }
   const auto checked = checked_keys(table, keys);
-  slot_.until_done([&](WorkerGeneration& generation) { add(generation, table, checked, deltas, nullptr); });
+  slot_.until_done(
+      [&](WorkerGeneration& generation) { add(generation, table, checked, deltas, nullptr); });
 }
 
 void RowCopies::prefetch(TableId table, const Keys& keys, uint32_t steps) {
   const auto checked = checked_keys(table, keys);
   slot_.try_once([&](WorkerGeneration& generation) {
-    if (!declared_.rotates()) generation.state->training().prefetch(table, checked, steps, steps + 1);
+    if (!declared_.rotates())
+      generation.state->training().prefetch(table, checked, steps, steps + 1);
   });
 }
 
@@ -305,9 +322,12 @@ void RowCopies::take_changes_for_step(WorkerGeneration& generation) {
 
 void RowCopies::take_replica(WorkerGeneration& generation, Replica& replica) {
   // Rows of kReplicaRow floats have no gaps between them.
-  const auto overwrite = [&](Parameters& rows) { std::ranges::copy(replica.values, rows.direct(replica.table)->base); };
+  const auto overwrite = [&](Parameters& rows) {
+    std::ranges::copy(replica.values, rows.direct(replica.table)->base);
+  };
   if (replica.shown) return overwrite(*replica.shown);
-  if (std::memcmp(replica.values.data(), replica.base.data(), replica.values.size_bytes()) == 0) return;
+  if (std::memcmp(replica.values.data(), replica.base.data(), replica.values.size_bytes()) == 0)
+    return;
   Parameters& training = generation.state->training();
   if (is_alone() && replica.ever_shown && training.direct(replica.table)) {
     // Adding the difference would round the values.
@@ -317,14 +337,16 @@ void RowCopies::take_replica(WorkerGeneration& generation, Replica& replica) {
   }
   // Tables add what workers change, but a replica is their mean.
   const uint32_t among = config_.sync.averages() ? 1 : generation.place().workers();
-  add(generation, replica.table, replica.keys, replica.values, replica.base.data(), 1 / static_cast<float>(among));
+  add(generation, replica.table, replica.keys, replica.values, replica.base.data(),
+      1 / static_cast<float>(among));
 }
 
 void RowCopies::show_replicas(WorkerGeneration& generation) {
   for (Replica& replica : replicas_) {
     if (!replica.taken) continue;
     read(for_reading(generation), replica.table, replica.keys, replica.values);
-    replica.shown = config_.sync.averages() && position_.changed ? &generation.state->training() : nullptr;
+    replica.shown =
+        config_.sync.averages() && position_.changed ? &generation.state->training() : nullptr;
     if (!replica.shown) std::ranges::copy(replica.values, replica.base.begin());
     replica.taken = false;
     replica.ever_shown = true;
@@ -333,7 +355,8 @@ void RowCopies::show_replicas(WorkerGeneration& generation) {
 
 void RowCopies::end_generation() {
   for (Replica& replica : replicas_) {
-    if (replica.shown) read(*std::exchange(replica.shown, nullptr), replica.table, replica.keys, replica.base);
+    if (replica.shown)
+      read(*std::exchange(replica.shown, nullptr), replica.table, replica.keys, replica.base);
   }
 }
 

@@ -83,7 +83,7 @@ class RowCopies {
     // in its own calls: while these are `shown`, they stand for `base`, which saves a copy.
     std::vector<float> base = {};
     Parameters* shown = nullptr;
-    bool taken = false;      // its changes are in the engine, and it was not shown since
+    bool taken = false;  // its changes are in the engine, and it was not shown since
     bool ever_shown = false;
   };
 
@@ -99,7 +99,8 @@ class RowCopies {
   template <class Float>
   RowsOf<Float> take(TableId table, const Keys& keys);
   std::shared_ptr<Copies> free_copies(WorkerGeneration& generation, TableId table);
-  void push_edit(WorkerGeneration& generation, TableId table, const std::shared_ptr<Copies>& copies);
+  void push_edit(WorkerGeneration& generation, TableId table,
+                 const std::shared_ptr<Copies>& copies);
   void read(Parameters& from, TableId table, std::span<const Key> keys, std::span<float> into);
   // Adds `values` times `factor`. With `base` it adds the difference, and sets base to `values`.
   void add(WorkerGeneration& generation, TableId table, std::span<const Key> keys,

@@ -64,7 +64,8 @@ void Run::replica(const std::string& name, std::span<float> values) {
 KeySampler Run::sampler(const Table& table, std::vector<float> weights) {
   const TableSpec& rows = worker_.declared.table(table.id()).spec;
   SamplerSpec spec{rows.name, table.id(), Key{0}, rows.rows};
-  if (!weights.empty()) spec.weights = std::make_shared<const std::vector<float>>(std::move(weights));
+  if (!weights.empty())
+    spec.weights = std::make_shared<const std::vector<float>>(std::move(weights));
   return sampler(std::move(spec));
 }
 KeySampler Run::sampler(SamplerSpec spec) {
@@ -88,9 +89,10 @@ void Run::state_in_place(const std::string& name, std::span<std::byte> bytes) {
   };
   state(name, save, [name, bytes](std::string_view saved) {
     if (saved.size() != bytes.size()) {
-      throw Error(fmt::format("state `{}` has {} bytes, but {} in the checkpoint; resume with the "
-                              "program that wrote it",
-                              name, bytes.size(), saved.size()));
+      throw Error(
+          fmt::format("state `{}` has {} bytes, but {} in the checkpoint; resume with the "
+                      "program that wrote it",
+                      name, bytes.size(), saved.size()));
     }
     std::memcpy(bytes.data(), saved.data(), bytes.size());
   });

@@ -22,9 +22,10 @@ std::string source_of_resume(const NodeSetup& setup, const std::string& named) {
   const std::string from =
       out.empty() ? resolve_run("runs/" + setup.settings.name(), has_checkpoint) : out;
   if (!checkpoints_in(from + "/checkpoints").empty()) return from;
-  throw Error(fmt::format("there is no checkpoint in {} to resume from; start without --resume, or "
-                          "name another run behind it",
-                          from));
+  throw Error(
+      fmt::format("there is no checkpoint in {} to resume from; start without --resume, or "
+                  "name another run behind it",
+                  from));
 }
 
 RunFolder begin_run(NodeSetup& setup, const std::optional<std::string>& resume,

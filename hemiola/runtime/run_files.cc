@@ -53,7 +53,8 @@ bool make_room_on_disk(WorkerGeneration& generation) {
   if (generation.any(report && report->free_reserve())) return true;
   const Checkpoints* checkpoints = generation.node.checkpoints;
   if (!checkpoints) return false;
-  const std::string gone = generation.is_leader() ? remove_spare_checkpoint(checkpoints->folder()) : "";
+  const std::string gone =
+      generation.is_leader() ? remove_spare_checkpoint(checkpoints->folder()) : "";
   if (!gone.empty()) warn(generation, "the disk is full, so " + gone + " is deleted to make room");
   return generation.any(!gone.empty());
 }
@@ -284,9 +285,9 @@ void RunFiles::conclude(WorkerGeneration& generation, Concluded how) {
   // Rows may have been lost since the last evaluation.
   const bool stale =
       !generation.model_is_evaluated && generation.log().history().counts().rows.lost() > 0;
-  const PartialEpoch beyond = early || stale
-                            ? progress_beyond_last_epoch(generation, saves && generation.node.saver)
-                            : PartialEpoch{};
+  const PartialEpoch beyond =
+      early || stale ? progress_beyond_last_epoch(generation, saves && generation.node.saver)
+                     : PartialEpoch{};
   RunTotals totals = totals_of_all_workers(generation);
   if (RunReport* report = generation.report()) {
     totals.ended_early = early;

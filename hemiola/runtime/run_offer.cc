@@ -6,10 +6,9 @@
 
 #include "hemiola/core/check.h"
 #include "hemiola/io/publish.h"
-#include "hemiola/storage/checkpoint_folder.h"
-#include "hemiola/storage/checkpoint_folder.h"
 #include "hemiola/launch/run_identity.h"
 #include "hemiola/runtime/run_choice.h"
+#include "hemiola/storage/checkpoint_folder.h"
 
 namespace hemiola::runtime {
 namespace {

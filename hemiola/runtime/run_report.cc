@@ -18,7 +18,8 @@ RunReport::RunReport(const NodeSetup& setup, const Flags& flags, const Declarati
     : setup_(setup), declared_(declared), flags_(flags), complete_(std::move(complete)) {
   const EngineConfig& config = setup.engine();
   summary_.job = config.name;
-  if (declared.description().kind != Description().kind) summary_.model = declared.description().kind;
+  if (declared.description().kind != Description().kind)
+    summary_.model = declared.description().kind;
   summary_.sync = sync_text(config.sync);
   summary_.world = simulated ? "sim" : "net";
   summary_.seed = config.seed;
@@ -26,7 +27,8 @@ RunReport::RunReport(const NodeSetup& setup, const Flags& flags, const Declarati
   summary_.workers = config.cluster.nodes * config.cluster.workers;
   summary_.load_seconds = declared.description().load_seconds;
   if (flags.resume) summary_.resumed = ResumedFrom{flags.resume.path, flags.resume.epoch};
-  for (const DeclaredTable& table : declared.tables()) summary_.table_names.push_back(table.spec.name);
+  for (const DeclaredTable& table : declared.tables())
+    summary_.table_names.push_back(table.spec.name);
   if (!setup.config.writes_files) return;
   metrics_.emplace(flags.out, continues);
   reserve_room();
@@ -145,9 +147,10 @@ std::string sync_text(const SyncOptions& sync) {
 
 void warn_of_unreached_throw(const NodeSetup& setup) {
   if (setup.flags.throwing_step == 0) return;
-  setup.events->log(Level::warning,
-                    fmt::format("--throw had no effect, because no worker of node {} reached step {}",
-                                setup.flags.throwing_node, setup.flags.throwing_step));
+  setup.events->log(
+      Level::warning,
+      fmt::format("--throw had no effect, because no worker of node {} reached step {}",
+                  setup.flags.throwing_node, setup.flags.throwing_step));
 }
 
 }  // namespace hemiola::runtime

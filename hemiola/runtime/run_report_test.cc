@@ -1,10 +1,9 @@
-#include "hemiola/train/report.h"
-
 #include <gtest/gtest.h>
 #include <unistd.h>
 
 #include <filesystem>
 
+#include "hemiola/train/report.h"
 #include "job/job_text.h"
 
 namespace hemiola {

@@ -13,8 +13,8 @@ namespace {
 
 class SharedTables final : public SharedState {
  public:
-  SharedTables(TableSet& tables, const Declarations& declared, WorkerPort& port, const StepCost& cost,
-               std::function<void(size_t)> after_step)
+  SharedTables(TableSet& tables, const Declarations& declared, WorkerPort& port,
+               const StepCost& cost, std::function<void(size_t)> after_step)
       : declared_(declared),
         worker_(port.worker()),
         clocks_unknown_(tables.ticks_unheard()),
@@ -59,7 +59,8 @@ class SharedTables final : public SharedState {
   std::vector<TableStats> stats() const override {
     std::vector<TableStats> all = client_.stats();
     // Nobody knows the clocks of the others.
-    for (TableStats& table : std::span(all).first(clocks_unknown_ ? all.size() : 0)) table.staleness = {};
+    for (TableStats& table : std::span(all).first(clocks_unknown_ ? all.size() : 0))
+      table.staleness = {};
     return all;
   }
   Duration waited() const override {
@@ -90,8 +91,8 @@ LocalTables tables_in(float* replica, const ReplicaLayout& layout) {
 // One worker's replica: each step ends with averaging.
 class ReplicaParameters final : public LocalParameters {
  public:
-  ReplicaParameters(LocalTables& tables, const Declarations& declared, uint64_t seed, WorkerPort& port,
-                    const StepCost& cost, std::function<void(size_t)> after_step)
+  ReplicaParameters(LocalTables& tables, const Declarations& declared, uint64_t seed,
+                    WorkerPort& port, const StepCost& cost, std::function<void(size_t)> after_step)
       : LocalParameters(tables, declared.samplers(), seed),
         port_(port),
         charges_(port, cost, std::move(after_step)) {}
@@ -133,8 +134,8 @@ class ReplicaParameters final : public LocalParameters {
 
 class SharedReplicas final : public SharedState {
  public:
-  SharedReplicas(ReplicaSet& replicas, TableSet& tables, const Declarations& declared, WorkerPort& port,
-                 const StepCost& cost, std::function<void(size_t)> after_step)
+  SharedReplicas(ReplicaSet& replicas, TableSet& tables, const Declarations& declared,
+                 WorkerPort& port, const StepCost& cost, std::function<void(size_t)> after_step)
       : replicas_(replicas),
         tables_(tables),
         port_(port),
@@ -201,9 +202,14 @@ class SharedReplicas final : public SharedState {
 
 }  // namespace
 
-std::unique_ptr<SharedState> make_shared_state(TableSet& tables, ReplicaSet* replicas, const Declarations& declared, WorkerPort& port, const StepCost& cost, std::function<void(size_t)> after_step) {
-  if (!replicas) return std::make_unique<SharedTables>(tables, declared, port, cost, std::move(after_step));
-  return std::make_unique<SharedReplicas>(*replicas, tables, declared, port, cost, std::move(after_step));
+std::unique_ptr<SharedState> make_shared_state(TableSet& tables, ReplicaSet* replicas,
+                                               const Declarations& declared, WorkerPort& port,
+                                               const StepCost& cost,
+                                               std::function<void(size_t)> after_step) {
+  if (!replicas)
+    return std::make_unique<SharedTables>(tables, declared, port, cost, std::move(after_step));
+  return std::make_unique<SharedReplicas>(*replicas, tables, declared, port, cost,
+                                          std::move(after_step));
 }
 
 }  // namespace hemiola::runtime

@@ -27,7 +27,8 @@ class SharedState {
  public:
   virtual ~SharedState() = default;
 
-  // The program trains on training(). evaluation() may be read between end_pass() and the next step.
+  // The program trains on training(). evaluation() may be read between end_pass() and the next
+  // step.
   virtual Parameters& training() = 0;
   virtual Parameters& evaluation() = 0;
 

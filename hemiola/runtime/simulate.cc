@@ -1,5 +1,5 @@
-// hemiola::simulate(): runs a program on modelled computers and a modelled network, in virtual time.
-// The program, the runtime and the protocols are the same as in a real run.
+// hemiola::simulate(): runs a program on modelled computers and a modelled network, in virtual
+// time. The program, the runtime and the protocols are the same as in a real run.
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -27,7 +27,8 @@ struct NodeFault {
 // In order of time. At equal times a restart comes first, so it needs an earlier kill.
 std::vector<NodeFault> node_faults(const Simulation& simulation, uint32_t nodes) {
   std::vector<NodeFault> faults;
-  for (const auto& [node, at] : simulation.restarts) faults.push_back({{seconds(at).ns}, node, false});
+  for (const auto& [node, at] : simulation.restarts)
+    faults.push_back({{seconds(at).ns}, node, false});
   for (const auto& [node, at] : simulation.kills) faults.push_back({{seconds(at).ns}, node, true});
   std::ranges::stable_sort(faults, {}, [](const NodeFault& fault) { return fault.at.ns; });
   std::vector<bool> alive(nodes, true);
@@ -138,7 +139,8 @@ class Simulator {
             .attachment = {.flags = setup_.flags, .comes_later = restarts}});
     // All nodes share this process's memory, so they could share a replica by mistake. That of a
     // killed process stays allocated, because its program is unwound only at the end.
-    for (const auto& worker : process.node().workers()) worker->rows.claim_replica_memory(replicas_);
+    for (const auto& worker : process.node().workers())
+      worker->rows.claim_replica_memory(replicas_);
     return {process.take_core(), [&process](WorkerPort& port) { process.serve(port); }};
   }
 
@@ -173,14 +175,16 @@ class Simulator {
     }
     for (const NodeFault& fault : faults_) {
       if (fault.at <= outcome.end) continue;
-      events.log(Level::warning,
-                 fmt::format("{} of node {} had no effect, because the job ended before, after {}us",
-                             fault.flag(), fault.node, outcome.end.ns / 1000));
+      events.log(
+          Level::warning,
+          fmt::format("{} of node {} had no effect, because the job ended before, after {}us",
+                      fault.flag(), fault.node, outcome.end.ns / 1000));
     }
     const bool stayed = !setup_.settings.survives() ||
                         world_->membership_in_store().has(NodeId{setup_.flags.throwing_node});
     if (outcome.over.ok && stayed) warn_of_unreached_throw(setup_);
-    if (setup_.settings.nodes() > 1) events.text(utilisation_text(*world_, outcome.end - Instant{}));
+    if (setup_.settings.nodes() > 1)
+      events.text(utilisation_text(*world_, outcome.end - Instant{}));
   }
 
   Result conclude(const sim::Outcome& outcome) {

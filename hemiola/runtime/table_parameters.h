@@ -1,4 +1,5 @@
-// The zero-copy level of the API under schemes with tables: Parameters on top of the worker's Client.
+// The zero-copy level of the API under schemes with tables: Parameters on top of the worker's
+// Client.
 #pragma once
 
 #include <algorithm>
@@ -6,8 +7,8 @@
 #include <functional>
 
 #include "hemiola/core/parameters.h"
-#include "hemiola/table/client.h"
 #include "hemiola/runtime/step_cost.h"
+#include "hemiola/table/client.h"
 
 namespace hemiola::runtime {
 

@@ -9,8 +9,8 @@
 //   4. When node 0 has found all partial manifests, it writes the full manifest, which completes
 //      the checkpoint. Only then does it remove older checkpoints.
 //
-// Every node must either see the folder or upload its files to it (FileStore::is_remote). Otherwise no
-// checkpoints are written and a warning is logged. A disk failure loses that one checkpoint and
+// Every node must either see the folder or upload its files to it (FileStore::is_remote). Otherwise
+// no checkpoints are written and a warning is logged. A disk failure loses that one checkpoint and
 // logs a warning, but training continues.
 #pragma once
 
@@ -58,9 +58,9 @@ class Checkpoints {
   struct Point {
     // With the finished blocks of the current pass. The first worker of a node calls it.
     std::function<ProgressLog()> log;
-    uint32_t epoch = 0;  // how many epochs are finished
-    double elapsed = 0;  // seconds since the run began
-    bool last = false;   // whether this is the run's final checkpoint
+    uint32_t epoch = 0;   // how many epochs are finished
+    double elapsed = 0;   // seconds since the run began
+    bool last = false;    // whether this is the run's final checkpoint
     bool forced = false;  // it is written even if none is due
     const TableSet& tables;
     ReplicaSet* replicas = nullptr;

@@ -63,7 +63,8 @@ TEST(RowMatch, Numbers_become_names_and_names_become_numbers) {
 }
 
 TEST(RowMatch, Other_data_have_no_row_in_common) {
-  EXPECT_TRUE(match(table_of({{"word", 1}}, {"a"}), table_of({{"word", 1}}, {"b"})).matches_no_rows());
+  EXPECT_TRUE(
+      match(table_of({{"word", 1}}, {"a"}), table_of({{"word", 1}}, {"b"})).matches_no_rows());
   EXPECT_FALSE(RowMatch().matches_no_rows());
   EXPECT_EQ(RowMatch().saved(7), 7U);
 }

@@ -307,7 +307,7 @@ std::vector<std::string> runs_in(const std::string& folder) {
 }
 
 std::string resolve_run(const std::string& name,
-                      const std::function<bool(const std::string&)>& fits) {
+                        const std::function<bool(const std::string&)>& fits) {
   std::string newest;
   for (const std::string& place : {std::string(kRuns) + "/" + name, name}) {
     for (const std::string& run : runs_in(place)) {

@@ -226,7 +226,7 @@ struct Preparation {
   std::string resumed_from;             // the folder of the checkpoint; empty: none, or not known
   std::shared_ptr<FileExchange> files;  // with the other nodes; nullptr: there are none
   std::shared_ptr<EventStream> events;
-  bool first_node = true;  // node 0 at the start of the job
+  bool first_node = true;       // node 0 at the start of the job
   bool on_one_machine = false;  // the job has several nodes, and all of them run on this machine
 };
 

@@ -140,7 +140,8 @@ void bind_models(nb::module_& m) {
   m.def("events_in_text",
         [](const std::string& text) { return events_in(detect_text_format(text)); });
   m.def("runs_in", runs_in);
-  m.def("resolve_run", [](const std::string& said) { return resolve_run(said, has_trained_model); });
+  m.def("resolve_run",
+        [](const std::string& said) { return resolve_run(said, has_trained_model); });
 }
 
 }  // namespace hemiola

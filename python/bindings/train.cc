@@ -37,14 +37,16 @@ class Training {
                    training_program(job));
     } catch (const std::exception& error) {
       const ErrorCode code = code_of(error);
-      if (code != ErrorCode::interrupted) EventStream(output).emit(RunFailed{code, exception_text(error)});
+      if (code != ErrorCode::interrupted)
+        EventStream(output).emit(RunFailed{code, exception_text(error)});
       status = exit_code(code);
     }
     ::malloc_trim(0);
     return status;
   }
 
-  // Asks the run to stop gracefully. Returns false if it has not begun, so there is nothing to save.
+  // Asks the run to stop gracefully. Returns false if it has not begun, so there is nothing to
+  // save.
   bool end() {
     stop_.request_stop();
     return has_started_;

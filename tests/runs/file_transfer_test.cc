@@ -1,4 +1,6 @@
 // File transfer between nodes: in the simulator over links that fail, and between real processes.
+#include "hemiola/transfer/file_transfer.h"
+
 #include <gtest/gtest.h>
 #include <signal.h>
 #include <sys/wait.h>
@@ -11,7 +13,6 @@
 #include "hemiola/io/temp_folder.h"
 #include "hemiola/net/toy.h"
 #include "hemiola/sim/toy_for_test.h"
-#include "hemiola/transfer/file_transfer.h"
 #include "hemiola/transfer/state_machine.h"
 
 namespace hemiola {

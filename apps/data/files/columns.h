@@ -59,8 +59,7 @@ Columns find_columns(std::string_view head, std::span<const ColumnRole> roles,
 
 // Returns the text after the byte order mark and the header, if there are any. `lines` is set to
 // the number of lines that were skipped.
-std::string_view skip_header(std::string_view file_begin, const Columns& columns,
-                                uint64_t& lines);
+std::string_view skip_header(std::string_view file_begin, const Columns& columns, uint64_t& lines);
 
 // Finds the separator that best splits the first lines into the wanted number of columns.
 RecordForm find_form(std::string_view head, size_t most_wanted, size_t least_wanted);

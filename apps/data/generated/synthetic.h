@@ -84,14 +84,15 @@ struct SyntheticRegression {
 };
 
 struct GeneratedExamples : SparseSplit {  // both with the same `features`
-  std::vector<float> weights;        // the planted ones
+  std::vector<float> weights;             // the planted ones
   double floor = 0;  // log-loss, or mean squared error, of the planted model on the test set
 };
 
 // Throw Error that names the invalid setting.
 GeneratedExamples make_logistic(const SyntheticLogistic& settings, const Runner& run = in_order);
 GeneratedExamples make_clicks(const SyntheticClicks& settings, const Runner& run = in_order);
-GeneratedExamples make_regression(const SyntheticRegression& settings, const Runner& run = in_order);
+GeneratedExamples make_regression(const SyntheticRegression& settings,
+                                  const Runner& run = in_order);
 
 // [data] of a job; the seed is the job's.
 void declare(Settings& s, SyntheticRatings& o);

@@ -109,7 +109,7 @@ class ReplicaSet {
   void move_to(Place place) { place_ = place; }
   // Whether this node has joined a running job and has not yet received the mean of the others.
   bool lacks_model() const { return lacks_model_; }
-  void set_lacks_model(bool nothing) { lacks_model_ = nothing; }
+  void set_lacks_model(bool lacks) { lacks_model_ = lacks; }
 
   // Values that all workers know, from which difference coding starts: the initial values, or the
   // mean at the last membership change.

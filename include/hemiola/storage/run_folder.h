@@ -72,7 +72,8 @@ std::vector<std::string> runs_in(const std::string& folder);
 // Resolves NAME, NAME/7 or a path, as typed by a user, to the folder of a run. If there are several
 // runs, it returns the newest for which `fits` is true, or else the newest of all. A job name takes
 // precedence over a path.
-std::string resolve_run(const std::string& name, const std::function<bool(const std::string&)>& fits);
+std::string resolve_run(const std::string& name,
+                        const std::function<bool(const std::string&)>& fits);
 bool has_model(const std::string& folder);
 // Whether the folder has a model that was trained for at least one epoch.
 bool has_trained_model(const std::string& folder);
