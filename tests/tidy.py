@@ -16,34 +16,40 @@ from pathlib import Path
 COLUMNS = 100
 FUNCTION_LINES = 70
 
-# Who may include whom: folders of hemiola/. Beside these, each may include itself.
-LAYERS = {
+# The folders that each folder may include, besides itself. A header in include/hemiola/FOLDER
+# belongs to that folder. Those directly in include/hemiola are the API, which all may see.
+ENGINE_LAYERS = {
     "core": ["kernels"],
     "kernels": ["core"],
     "codec": ["core", "kernels"],
+    "io": ["core"],
     "net": ["core"],
     "sim": ["core"],
     "cluster": ["core"],
-    "data": ["core", "kernels"],
-    "carry": ["core", "data"],
     "table": ["core", "kernels", "codec"],
     "average": ["core", "kernels", "codec"],
-    "report": ["core", "cluster", "average", "data"],
-    "storage": ["core", "kernels", "cluster", "table", "average", "data", "report"],
-    "models": ["core", "kernels", "data", "storage"],
-    "job": ["core", "codec", "cluster", "table", "average", "data", "storage", "report", "models",
-            "net"],
-    "train": ["core", "kernels", "codec", "cluster", "table", "average", "data", "carry", "report",
-              "storage", "models", "job"],
-    "tune": ["core", "report", "models", "job", "train"],
-    "launch": ["core", "cluster", "data", "net", "storage", "job", "train"],
-    "guest": ["core", "kernels", "cluster", "job", "train", "launch"],
-    "cli": ["core", "kernels", "net", "data", "storage", "models", "job", "report", "train",
-            "launch", "tune"],
+    "transfer": ["core", "io"],
+    "report": ["core", "io", "cluster", "average"],
+    "storage": ["core", "kernels", "io", "cluster", "table", "average", "report"],
+    "config": ["core", "codec", "net", "cluster", "table", "average", "storage"],
+    "launch": ["core", "io", "net", "cluster", "storage", "config"],
+    "runtime": ["core", "kernels", "io", "net", "sim", "cluster", "table", "average", "transfer",
+                "report", "storage", "config", "launch"],
+    "api": ["core", "storage"],
 }
-# The places that put the parts together: there train sees the drivers too.
-ASSEMBLY = re.compile(
-    r"hemiola/(cli/program\.cc|guest/run\w*\.cc|launch/\w+\.\w+|train/(simulate|run)\w*\.\w+)")
+# Applications may also include every public header, and no other header of the engine.
+APPLICATION_LAYERS = {
+    "data": [],
+    "models": ["data"],
+    "job": ["data", "models"],
+    "trainer": ["data", "models", "job"],
+    "tune": ["data", "models", "job", "trainer"],
+    "cli": ["data", "models", "job", "trainer", "tune"],
+}
+# Where `#include "..."` looks.
+INCLUDE_ROOTS = ("include/", "", "apps/")
+# The only files of the runtime that may know whether they run on sockets or in the simulator.
+DRIVERS = re.compile(r"hemiola/runtime/(real_node|simulate\w*|worker_slot)\.\w+")
 
 # Folders without clock, thread, socket, file or chance of their own.
 PURE = {"core", "cluster", "table", "average", "models"}
@@ -55,17 +61,19 @@ IMPURE_HEADERS = re.compile(
 # Calls that belong to one place: what, its pattern, the files that may, what others do instead.
 BANNED_CALLS = [
     ("a clock call", r"\b\w+_clock::now|\bclock_gettime\b|\bgettimeofday\b|\bstd::time\(",
-     r"hemiola/net/|hemiola/report/progress\.cc|" + ASSEMBLY.pattern,
+     r"hemiola/(net/|launch/|report/(event_stream|terminal_listener)|runtime/emergency_checkpoint)"
+     r"|apps/(cli/training_commands|trainer/trainer)\.cc",
      "take `now` as an argument or ask the WorkerPort"),
     ("a random device or generator of the library", r"\bstd::(random_device|mt19937\w*)|\bs?rand\(",
      r"hemiola/net/", "take a seed and use core/random.h"),
     ("a thread", r"\bstd::j?thread\b(?!::)|\bstd::async\b|\bpthread_create\b",
-     r"hemiola/(net/|guest/|carry/copies\.|train/(runner|loading)\.|storage/background\.)",
+     r"hemiola/(net/|runtime/(real_node|preparation)\.|storage/background\.|report/terminal_)"
+     r"|apps/data/files/thread_runner\.",
      "only net/ starts threads; post it to a Node"),
     ("a socket", r"(?<!\w)::socket\(|\bepoll_create1?\(",
      r"hemiola/net/", "only net/ opens sockets"),
     ("an environment variable", r"\b(secure_)?getenv\b|\bsetenv\b",
-     r"hemiola/(cli/program|launch/gang)\.cc", "read it in cli/program.cc and pass an option"),
+     r"apps/cli/program\.cc|hemiola/launch/", "read it in cli/program.cc and pass an option"),
 ]
 
 # Headers that cost much to compile: one source file of a folder each.
@@ -73,52 +81,87 @@ HEAVY = ["CLI/", "toml++/", "spdlog/"]
 
 # Sources without a header or test of their name (or of its first words), and why.
 EXCEPTIONS = {
-    "hemiola/average/replicas/options.cc": "settings: job/sync_test.cc",
-    "hemiola/transfer/calls.cc": "two messages that machine_test.cc sends",
     "apps/cli/program.cc": "the whole program: tests/cli/command_line_test.py",
+    "apps/cli/training_commands.cc": "whole commands: tests/cli",
     "apps/data/options.cc": "settings: job/job_test.cc",
-    "hemiola/config/scheme.cc": "one of the settings of job/sync_test.cc",
-    "apps/models/predictor.cc": "needs saved models: cli/predict_test.cc",
     "apps/models/list.cc": "what it lists is in job/job_test.cc",
     "apps/models/model.cc": "one function that job/load_vectors_test.cc uses",
-    "hemiola/average/schemes/gossip.cc": "needs a job around it: tests/averaging/average_gossip_test.cc",
-    "hemiola/average/groups/controller.cc": "needs its members: tests/averaging/average_groups_test.cc",
-    "hemiola/average/groups/member.cc": "needs its controller: tests/averaging/average_groups_test.cc",
-    "hemiola/average/groups/trade.cc": "a part of GroupController: tests/averaging/average_groups_test.cc",
-    "hemiola/average/groups/groups.cc": "needs a job around it: tests/averaging/average_groups_test.cc",
-    "hemiola/average/leaver.cc": "half of mean_at_start_test.cc",
-    "hemiola/average/state_machine.cc": "needs a job around it: tests/averaging/average_mean_test.cc",
-    "hemiola/average/schemes/merging.cc": "needs a job around it: tests/averaging/average_merge_test.cc",
-    "hemiola/train/epochs.cc": "a part of the worker: worker_test.cc",
-    "hemiola/average/schemes/mean_rounds.cc": "needs a job around it: tests/averaging/average_mean_test.cc",
-    "hemiola/average/schemes/pushsum.cc": "needs a job around it: tests/averaging/average_pushsum_test.cc",
-    "hemiola/average/replicas/strategy.cc": "needs a job around it: tests/averaging/average_mean_test.cc",
-    "hemiola/train/shared_state.cc": "needs a run around it: tests/runs/every_scheme_test.cc",
-    "hemiola/train/run_data.cc": "needs a run around it: far_folders_test.py",
-    "hemiola/train/checkpoint_run.cc": "needs a run around it: tests/faults/resume_test.py",
-    "hemiola/train/step_pace.cc": "a part of TableParameters: table_parameters_test.cc",
-    "hemiola/sim/worker.cc": "lives in a World only: world_test.cc",
+    "apps/models/predictor.cc": "needs saved models: cli/predict_test.cc",
     "apps/tune/tune.cc": "needs jobs that learn: tests/cli/tune_test.py",
+    "hemiola/average/groups/controller.cc":
+        "needs its members: tests/averaging/average_groups_test.cc",
+    "hemiola/average/groups/groups.cc":
+        "needs a job around it: tests/averaging/average_groups_test.cc",
+    "hemiola/average/groups/member.cc":
+        "needs its controller: tests/averaging/average_groups_test.cc",
+    "hemiola/average/groups/trade.cc":
+        "a part of GroupController: tests/averaging/average_groups_test.cc",
+    "hemiola/average/leaver.cc": "half of mean_at_start_test.cc",
+    "hemiola/average/replicas/options.cc": "settings: job/sync_test.cc",
+    "hemiola/average/replicas/strategy.cc":
+        "needs a job around it: tests/averaging/average_mean_test.cc",
+    "hemiola/average/schemes/gossip.cc":
+        "needs a job around it: tests/averaging/average_gossip_test.cc",
+    "hemiola/average/schemes/mean_rounds.cc":
+        "needs a job around it: tests/averaging/average_mean_test.cc",
+    "hemiola/average/schemes/merging.cc":
+        "needs a job around it: tests/averaging/average_merge_test.cc",
+    "hemiola/average/schemes/pushsum.cc":
+        "needs a job around it: tests/averaging/average_pushsum_test.cc",
+    "hemiola/average/state_machine.cc":
+        "needs a job around it: tests/averaging/average_mean_test.cc",
+    "hemiola/cluster/link_monitor.cc": "a part of the state machine: scenario_test.cc",
+    "hemiola/cluster/membership_planner.cc": "a part of the state machine: scenario_test.cc",
+    "hemiola/cluster/peer_connections.cc": "a part of the state machine: scenario_test.cc",
+    "hemiola/cluster/store_monitor.cc": "a part of the state machine: scenario_test.cc",
+    "hemiola/cluster/work_coordinator.cc": "a part of the state machine: scenario_test.cc",
+    "hemiola/cluster/worker_calls.cc": "a part of the state machine: scenario_test.cc",
+    "hemiola/config/scheme.cc": "one of the settings of job/sync_test.cc",
+    "hemiola/config/written_settings.cc": "engine_settings_test.cc",
+    "hemiola/core/error.cc": "exit_status_test.cc",
+    "hemiola/launch/job_result.cc": "a part of the supervisor: supervisor_test.cc",
+    "hemiola/launch/node_place.cc": "a part of the supervisor: supervisor_test.cc",
+    "hemiola/launch/node_process.cc": "a part of the supervisor: supervisor_test.cc",
+    "hemiola/launch/places.cc": "a part of the supervisor: supervisor_test.cc",
+    "hemiola/launch/private_folder.cc": "its header is launch.h",
+    "hemiola/launch/remote_wrapper.cc": "a part of the supervisor: supervisor_test.cc",
+    "hemiola/launch/run_identity.cc": "a part of the supervisor: supervisor_test.cc",
+    "hemiola/launch/store_process.cc": "a part of the supervisor: supervisor_test.cc",
+    "hemiola/report/event_stream.cc": "its header is events.h",
+    "hemiola/report/terminal_listener.cc": "in events.h and event_stream_test.cc",
+    "hemiola/runtime/simulate.cc": "its header is run.h",
+    "hemiola/sim/worker.cc": "lives in a World only: world_test.cc",
     "hemiola/table/survival/handover_state.cc": "what restore_test.cc takes out and puts in again",
+    "hemiola/transfer/calls.cc": "two messages that machine_test.cc sends",
 }
 # Catch blocks in pure folders, and why.
 CATCHES = {
     "hemiola/core/node_core.cc": "a value that is not finite is found deep inside a machine",
-    "hemiola/average/state_machine.cc": "a message that cannot be is dropped with a line, as others are",
+    "hemiola/average/state_machine.cc": "a malformed message is dropped with a log line",
     "hemiola/table/client.cc": "worker's side: its destructor waits for calls that may fail",
 }
 
 # Variables with static life, and why.
 STATICS = {
+    "apps/cli/training_commands.cc": "what a signal handler sees has no owner",
     "hemiola/core/memory/bytes.cc": "like malloc, it serves whoever makes a message",
-    "hemiola/guest/run.cc": "counts the jobs of a process whose main is not ours",
     "hemiola/net/socket.cc": "what a handler of fork() sees has no owner",
     "apps/models/list.cc": "the models of a program are as fixed as its code",
-    "apps/data/files/late_parts.cc": "what a signal handler sees has no owner",
 }
 
 CODE = (".h", ".cc")
 TEXT = CODE + (".py", ".sh", ".cmake", ".md", ".toml", ".txt", ".json", ".yml")
+
+
+def folder_of(path):
+    """The layer that a file belongs to; empty for tests, benches, examples and the like."""
+    found = re.match(r"(?:include/hemiola|hemiola|apps)/(\w+)/", path)
+    return found.group(1) if found else "api" if path.startswith("include/") else ""
+
+
+def included_file(name, files):
+    """The path that `#include "name"` means, or None."""
+    return next((root + name[1:-1] for root in INCLUDE_ROOTS if root + name[1:-1] in files), None)
 
 
 class File:
@@ -132,7 +175,7 @@ class File:
         self.is_cpp = self.suffix in CODE
         self.code = blank(self.text) if self.is_cpp else self.text
         self.code_lines = self.code.splitlines()
-        self.folder = path.split("/")[1] if path.startswith("hemiola/") and "/" in path[8:] else ""
+        self.folder = folder_of(path)
         self.is_test = self.is_cpp and ("_test." in path or "_fuzz." in path or "test_" in path
                                         or "_for_test" in path)
 
@@ -232,26 +275,39 @@ def function_length(files):
                                       f"names so that none passes {FUNCTION_LINES}")
 
 
+def layer_violation(f, target):
+    """Why the file `f` may not include the file at the path `target`; None if it may."""
+    folder, is_public = folder_of(target), target.startswith("include/")
+    if f.path.startswith("include/") and not is_public:
+        return f"a public header includes {target}, which is not installed"
+    if not f.path.startswith("apps/"):
+        if target.startswith("apps/"):
+            return f"the engine includes {target}; it must not know any application"
+        if folder in ("net", "sim") and f.folder == "runtime" and not f.is_test:
+            return None if DRIVERS.fullmatch(f.path) else f"only a driver may include {folder}"
+        allowed = ENGINE_LAYERS[f.folder] + ["api"]
+    elif target.startswith("apps/"):
+        allowed = APPLICATION_LAYERS[f.folder]
+    elif is_public or f.is_test:
+        return None
+    else:
+        return f"an application includes {target}; use the public headers in include/hemiola"
+    if folder in allowed + [f.folder]:
+        return None
+    return f"{f.folder} includes {folder}; it may only see {', '.join(allowed) or 'the API'}"
+
+
 def layers(files):
     for f in files.values():
         if not f.folder:
             continue
-        allowed = LAYERS.get(f.folder)
-        if allowed is None:
-            yield f.path, 1, f"folder {f.folder} is not in LAYERS of tests/tidy.py; give it a place"
+        if f.folder not in (APPLICATION_LAYERS if f.path.startswith("apps/") else ENGINE_LAYERS):
+            yield f.path, 1, f"folder {f.folder} is in no layer of tests/tidy.py; give it a place"
             continue
-        if ASSEMBLY.fullmatch(f.path):
-            allowed = allowed + ["net", "sim"]
         for number, name in f.includes():
-            found = re.match(r'"hemiola/(\w+)/', name)
-            if found and found.group(1) not in allowed + [f.folder]:
-                yield f.path, number, (f"{f.folder} includes {found.group(1)}; it may only see "
-                                       f"{', '.join(allowed) or 'nothing of ours'}")
-            if f.path == "apps/cli/main.cc":
-                if name != '"hemiola/hemiola.h"':
-                    yield f.path, number, "the program is a user like others; include hemiola.h"
-            elif name == '"hemiola/hemiola.h"':
-                yield f.path, number, "includes hemiola.h; that is for users, name the header"
+            target = included_file(name, files)
+            if target and (violation := layer_violation(f, target)):
+                yield f.path, number, violation
 
 
 def include_paths(files):
@@ -259,7 +315,7 @@ def include_paths(files):
         if not f.is_cpp:
             continue
         for number, name in f.includes():
-            if name.startswith('"') and name[1:-1] not in files:
+            if name.startswith('"') and not included_file(name, files):
                 yield f.path, number, f'{name} is no file of ours; write "hemiola/folder/file.h"'
         if f.suffix == ".h" and "#pragma once" not in f.text:
             yield f.path, 1, "no include guard; write #pragma once after the opening comment"
@@ -312,9 +368,12 @@ def named_after(stem, ending, files):
     folder, _, name = stem.rpartition("/")
     words = name.split("_")
     nouns = ["_".join(words[:n]) for n in range(len(words), 0, -1)]
-    if folder.count("/") > 1 or folder.endswith(("/codec", "/launch", "/guest")):
+    if folder == "hemiola/runtime" and ending == "_test.cc":
+        nouns.append("run")  # its parts are tested through the public API
+    if folder.count("/") > 1 or folder.endswith("/codec"):
         nouns.append(folder.rpartition("/")[2])  # models/kge/batch: kge
-    return any(f"{folder}/{noun}{ending}" in files for noun in nouns)
+    places = [folder, f"include/{folder}", "include/hemiola"]
+    return any(f"{place}/{noun}{ending}" in files for place in places for noun in nouns)
 
 
 def companions(files):
@@ -336,10 +395,10 @@ def companions(files):
 
 
 def unused_headers(files):
-    included = {name[1:-1] for f in files.values() if f.is_cpp for _, name in f.includes()
-                if name[1:-1] != f.path}
+    included = {included_file(name, files) for f in files.values() if f.is_cpp
+                for _, name in f.includes()}
     for f in files.values():
-        if f.suffix == ".h" and f.path not in included and f.path != "hemiola/hemiola.h":
+        if f.suffix == ".h" and f.path not in included and f.path != "include/hemiola/hemiola.h":
             yield f.path, 1, "nobody includes this header; use it or take it out"
 
 

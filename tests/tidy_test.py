@@ -29,18 +29,7 @@ BAD = {
         "bench/a.cc:3: a function of 72 lines"),
     "a long Python function": (
         "bench/a.py", "def f():\n" + "    x = 1\n" * 70, "bench/a.py:1: a function of 71 lines"),
-    "a look upstairs": (
-        "hemiola/net/a.h", GUARD + '#include "hemiola/table/client.h"\n',
-        "hemiola/net/a.h:2: net includes table"),
-    "a look from core": (
-        "hemiola/core/a.h", GUARD + '#include "hemiola/net/node.h"\n',
-        "hemiola/core/a.h:2: core includes net; it may only see kernels"),
-    "a driver outside the assembly": (
-        "hemiola/train/worker.h", GUARD + '#include "hemiola/net/node.h"\n',
-        "hemiola/train/worker.h:2: train includes net"),
-    "a folder without a place": ("hemiola/utils/a.h", GUARD, "utils is not in LAYERS"),
-    "the users' header inside": (
-        "hemiola/core/a.h", GUARD + '#include "hemiola/hemiola.h"\n', "that is for users"),
+    "a folder without a place": ("hemiola/utils/a.h", GUARD, "utils is in no layer"),
     "a relative include": (
         "hemiola/core/a.h", GUARD + '#include "types.h"\n', '"types.h" is no file of ours'),
     "no include guard": ("hemiola/core/a.h", "struct A;\n", "no include guard"),
@@ -54,13 +43,13 @@ BAD = {
     "a clock": (
         "hemiola/sim/a.h", GUARD + "auto t = std::chrono::steady_clock::now();\n", "a clock call"),
     "a random device": (
-        "hemiola/data/a.h", GUARD + "void f() { std::random_device d; }\n", "a random device"),
+        "apps/data/a.h", GUARD + "void f() { std::random_device d; }\n", "a random device"),
     "a thread outside net": (
-        "hemiola/data/a.h", GUARD + "void f() { std::thread t; }\n", "a thread"),
+        "apps/data/a.h", GUARD + "void f() { std::thread t; }\n", "a thread"),
     "a socket outside net": (
         "hemiola/sim/a.h", GUARD + "int f() { return ::socket(1, 2, 3); }\n", "a socket"),
     "the environment as configuration": (
-        "hemiola/train/a.h", GUARD + 'auto f() { return std::getenv("X"); }\n', "an environment"),
+        "apps/job/a.h", GUARD + 'auto f() { return std::getenv("X"); }\n', "an environment"),
     "new": ("bench/a.cc", "int* f() { return new int; }\n", "bench/a.cc:1: new or delete"),
     "delete": ("bench/a.cc", "void f(int* x) { delete x; }\n", "bench/a.cc:1: new or delete"),
     "a static variable": (
@@ -70,11 +59,11 @@ BAD = {
         "hemiola/net/a.h", GUARD + "thread_local int calls;\n", "a variable that nobody owns"),
     "a global variable": (
         "hemiola/net/a.h", GUARD + "std::vector<int> all;\n", "a variable that nobody owns"),
-    "a source without header": ("hemiola/data/a.cc", "", "hemiola/data/a.h and"),
-    "a source without test": ("hemiola/data/a.cc", "", "hemiola/data/a_test.cc missing"),
-    "an unused header": ("hemiola/data/a.h", GUARD, "nobody includes this header"),
+    "a source without header": ("apps/data/a.cc", "", "apps/data/a.h and"),
+    "a source without test": ("apps/data/a.cc", "", "apps/data/a_test.cc missing"),
+    "an unused header": ("apps/data/a.h", GUARD, "nobody includes this header"),
     "a costly header in a header": (
-        "hemiola/train/a.h", GUARD + "#include <toml++/toml.h>\n", "toml++/ here too"),
+        "apps/job/a.h", GUARD + "#include <toml++/toml.h>\n", "toml++/ here too"),
     "a leftover mark": ("bench/a.cc", "// TO" "DO: more\n", "bench/a.cc:1: a leftover mark"),
     "a path of one machine": ("docs/a.md", "See /ho" "me/me/x.\n", "docs/a.md:1: a path of one"),
     "talk": ("docs/a.md", "Done as req" "uested.\n", "docs/a.md:1: talk about the change"),
@@ -91,20 +80,39 @@ def test_a_rule_fires_on(what, tmp_path):
     assert any(expected in line for line in found), found
 
 
+# A file, the path of what it includes, and the complaint.
+FORBIDDEN_INCLUDES = [
+    ("hemiola/net/a.h", "hemiola/table/client.h", "net includes table"),
+    ("hemiola/core/a.h", "hemiola/net/node.h", "core includes net; it may only see kernels"),
+    ("hemiola/runtime/worker.h", "hemiola/net/node.h", "only a driver may include net"),
+    ("hemiola/runtime/a_test.cc", "apps/job/job.h", "the engine includes apps/job/job.h"),
+    ("include/hemiola/run.h", "hemiola/runtime/worker.h", "which is not installed"),
+    ("apps/models/mf/mf.cc", "hemiola/table/client.h", "use the public headers"),
+    ("apps/data/a.h", "apps/models/task.h", "data includes models"),
+]
+
+
+@pytest.mark.parametrize("path, target, expected", FORBIDDEN_INCLUDES)
+def test_the_layers_forbid(path, target, expected, tmp_path):
+    include = f'#include "{target.removeprefix("apps/")}"\n'
+    found = complaints(tmp_path, {path: GUARD + include, target: GUARD})
+    assert any(line.startswith(f"{path}:2: ") and expected in line for line in found), found
+
+
 def test_the_second_source_with_a_costly_header_is_named(tmp_path):
     found = complaints(tmp_path, {
-        "hemiola/train/a.cc": "#include <toml++/toml.h>\n",
-        "hemiola/train/b.cc": "#include <toml++/toml.h>\n",
+        "apps/job/a.cc": "#include <toml++/toml.h>\n",
+        "apps/job/b.cc": "#include <toml++/toml.h>\n",
     })
     assert [line for line in found if "toml++" in line] == [
-        "hemiola/train/b.cc:1: toml++/ here too; it costs seconds to compile: include it in one "
+        "apps/job/b.cc:1: toml++/ here too; it costs seconds to compile: include it in one "
         "source file and give that a plain interface"]
 
 
 def test_an_exception_that_is_none_any_more_is_named(tmp_path, monkeypatch):
-    monkeypatch.setattr(tidy, "EXCEPTIONS", {"hemiola/data/gone.cc": "a reason"})
+    monkeypatch.setattr(tidy, "EXCEPTIONS", {"apps/data/gone.cc": "a reason"})
     found = complaints(tmp_path, {"tests/tidy.py": ""})
-    assert any("hemiola/data/gone.cc is no exception any more" in line for line in found)
+    assert any("apps/data/gone.cc is no exception any more" in line for line in found)
 
 
 GOOD = {

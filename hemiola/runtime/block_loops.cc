@@ -44,9 +44,9 @@ void BlockLoops::begin_generation(WorkerGeneration& generation) {
   if (!std::exchange(has_had_generation_, true) && !generation.node.first_pass) {
     joined_in_pass_ = generation.log().pass();
   }
-  if (generation.node.first_pass || generation.was_concluded) return;
   if (kind_ != Kind::copying) in_hand_.reset();
   if (kind_ != Kind::copying || generation.catching_up()) finished_.clear();
+  if (generation.node.first_pass || generation.was_concluded) return;
   share_held_blocks(generation);
   if (!finished_.empty()) {
     const uint64_t point = generation.state->secure(false);
@@ -115,6 +115,7 @@ void BlockLoops::open_pass(WorkerGeneration& generation) {
   const uint32_t loop = evaluates && loops > 0 ? loops - 1 : loops;
   // With stamps a process that has just joined takes no blocks, which fixed shares do not allow.
   const bool unchanged = generation.log().history().counts().changes == 0;
+  const bool continues = generation.blocks.is_open(position_.pass);  // after a pause
   generation.blocks.open({.number = position_.pass,
                           .plan = plan_for(generation),
                           .seed = mix(mix(config_.seed, loop), 2 * loop + (evaluates ? 1 : 0)),
@@ -128,7 +129,7 @@ void BlockLoops::open_pass(WorkerGeneration& generation) {
                           .one_at_a_time = stamps},
                          finished_);
   pass_opened_ = generation.port.now();
-  if (evaluates) return;
+  if (evaluates || continues) return;
   generation.model_is_evaluated = false;
   generation.state->begin_pass(loop);
 }

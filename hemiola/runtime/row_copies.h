@@ -57,6 +57,8 @@ class RowCopies {
   void take_changes_for_step(WorkerGeneration& generation);
   // Writes the engine's values into the replicas whose changes were taken.
   void show_replicas(WorkerGeneration& generation);
+  // The program's function has returned, and the memory of its replicas may be gone.
+  void forget_replicas() { has_replica_memory_ = false; }
   // The engine's rows are about to be replaced: remembers what the replicas were last given.
   void end_generation();
 
@@ -118,6 +120,7 @@ class RowCopies {
   // By table. Those that the program has let go are used again.
   std::vector<std::vector<std::shared_ptr<Copies>>> copies_;
   std::vector<Replica> replicas_;
+  bool has_replica_memory_ = true;
   std::optional<uint64_t> block_;
   uint32_t pushed_in_block_ = 0;  // rows of exact tables
 

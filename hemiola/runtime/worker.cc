@@ -78,6 +78,7 @@ void Worker::run_program(const std::function<void(Run&)>& work) {
   try {
     Run run(*this);
     work(run);
+    rows.forget_replicas();
     if (!result) finish();
   } catch (const std::exception& error) {
     if (!slot.is_closed()) failure = std::current_exception();

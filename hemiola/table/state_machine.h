@@ -84,7 +84,7 @@ class TableStateMachine : public TableSurvivor {
   void worker_is_at(WorkerId worker, Clock clock, bool barrier);
   bool clocks_settled();
   void on_notice(const Notice& notice, Instant now, Outbox& out);
-  // machine_survival.cc
+  // state_machine_survival.cc
   bool take_survival(const Envelope& envelope, Outbox& out);
   void begin_work(Outbox& out);
   bool holds_back(const Envelope& envelope, Outbox& out);

@@ -29,12 +29,11 @@ class DrawnAtOnce final : public Sampler {
 std::unique_ptr<Sampler> make_sampler(const SamplingRule& rule, TableId table,
                                       const Distribution& distribution, uint64_t seed,
                                       SampledRows& rows) {
-  using Kind = SamplingRule::Kind;
-  if (rule.kind == Kind::pool) {
+  if (rule.kind == SamplingRule::Kind::pool) {
     return std::make_unique<PoolSampler>(rule, table, distribution, seed, rows);
   }
   if (rows.all_here(table)) return std::make_unique<DrawnAtOnce>(distribution, seed);
-  if (rule.kind == Kind::local) {
+  if (rule.kind == SamplingRule::Kind::local) {
     return std::make_unique<LocalSampler>(table, distribution, seed, rows);
   }
   return std::make_unique<AheadSampler>(rule, table, distribution, seed, rows);

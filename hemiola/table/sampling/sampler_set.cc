@@ -35,11 +35,11 @@ uint64_t SamplerSet::seed_of(uint32_t sampler, uint32_t pass) const {
 // A sampler that asks which rows are here cannot repeat its draws, and may have built a costly
 // index: it stays. Announcements hold their draws, so they outlive their sampler.
 void SamplerSet::begin_pass(uint32_t pass) {
-  using Kind = SamplingRule::Kind;
   const SamplingRule& rule = sampling_.rule;
   for (uint32_t i = 0; i < samplers_.size() && pass > 0; ++i) {
     const Sampling::Source& source = sampling_.sources[i];
-    const bool asks = rule.kind == Kind::local || rule.kind == Kind::postponed;
+    const bool asks =
+        rule.kind == SamplingRule::Kind::local || rule.kind == SamplingRule::Kind::postponed;
     if (asks && !rows_.all_here(source.table)) continue;
     samplers_[i] = make_sampler(rule, source.table, *source.distribution, seed_of(i, pass), rows_);
   }
