@@ -6,7 +6,7 @@ constexpr size_t kHidden = 64, kTrain = 64'000, kTest = 8'000;
 constexpr float kRate = 0.01f;
 
 // Returns whether the net is right about point `n`, and adds the gradient of its log loss.
-bool look_at(size_t n, std::span<const float> net, std::span<float> gradient) {
+bool classify(size_t n, std::span<const float> net, std::span<float> gradient) {
   hemiola::Random random(n);
   const float x = random.uniform(-1.5, 1.5), y = random.uniform(-1.5, 1.5);
   const bool black = (std::abs(x) < 0.5f) == (std::abs(y) < 0.5f);
@@ -26,33 +26,29 @@ bool look_at(size_t n, std::span<const float> net, std::span<float> gradient) {
 }
 
 int main(int, char** argv) try {
-  start(argv + 1, [](hemiola::Worker& w) {
+  start(argv + 1, [](hemiola::Run& run) {
     std::vector<float> net(4 * kHidden), gradient(net.size());
     hemiola::Random random(1);  // the same in all workers
     for (float& weight : net) weight = 0.5 * random.normal();
-    w.replica("net", net);
+    run.replica("net", net);
 
-    double seen = 0;
-    for (int epoch : w.epochs(8)) {
-      for (auto block : w.blocks(kTrain, 640)) {
+    for (int epoch : run.epochs(8)) {
+      for (auto block : run.blocks(kTrain, 640)) {
         for (size_t n : block) {
-          look_at(n, net, gradient);
+          classify(n, net, gradient);
           if (n % 32 < 31) continue;
           for (size_t i = 0; i < net.size(); ++i) {
             net[i] -= kRate / (1 + epoch) * std::exchange(gradient[i], 0);
           }
-          w.tick(32);
+          run.step(32);
         }
-        w.add(block.size());
       }
-      seen += w.total();
     }
 
-    w.once([&] {
-      double right = 0;
-      for (size_t n = kTrain; n < kTrain + kTest; ++n) right += look_at(n, net, gradient);
-      std::printf("accuracy %.4f after %.0f examples\n", right / kTest, seen);
-    });
+    for (auto block : run.blocks(kTest, 1'000)) {
+      for (size_t n : block) run.add(classify(kTrain + n, net, gradient));
+    }
+    run.log({{"accuracy", run.totals()[0] / kTest}});
   });
 } catch (const std::exception& error) {
   return complain(error);

@@ -1,4 +1,4 @@
-// What the examples share: their arguments, and a reader of ratings.
+// What two_towers.cc and dense.cc share: their arguments, and a reader of ratings.
 #pragma once
 
 #include <hemiola/hemiola.h>
@@ -10,28 +10,28 @@
 #include <fstream>
 #include <utility>
 
-// The arguments from `first` on are settings such as cluster.nodes=4. `sim` takes the simulator,
-// and `kill=0.5` kills node 1 there after half a second.
-inline void start(char** first, const std::function<void(hemiola::Worker&)>& work) {
-  hemiola::Options options{.listener = hemiola::terminal};
-  auto run = hemiola::run;
+// Calls `work` in every worker. The arguments from `first` on are settings such as
+// cluster.workers=2. `sim` selects the simulator, where `kill=0.5` kills node 1 after half a
+// second.
+inline void start(char** first, const std::function<void(hemiola::Run&)>& work) {
+  hemiola::Config config;
+  bool simulated = false;
   for (; *first; ++first) {
     const std::string word = *first;
     if (word == "sim") {
-      run = hemiola::simulate;
+      simulated = true;
     } else if (word.starts_with("kill=")) {
-      options.simulation.kills.push_back({.node = 1, .at = std::stod(word.substr(5))});
+      config.simulation.kills.push_back({.node = 1, .at = std::stod(word.substr(5))});
     } else {
-      options.settings.push_back(word);
+      config.settings.push_back(word);
     }
   }
-  const hemiola::Result result = run(options, work);
-  std::fprintf(stderr, "%.4f s, %u nodes lost\n", result.seconds, result.nodes_lost);
+  simulated ? hemiola::simulate(config, work) : hemiola::run(config, work);
 }
 
 inline int complain(const std::exception& error) {
   std::fprintf(stderr, "%s\n", error.what());
-  return 1;
+  return hemiola::exit_code(hemiola::code_of(error));
 }
 
 inline std::ifstream open_file(const char* path) {
@@ -66,11 +66,11 @@ struct Data {
       Ratings& to = ++number % 10 == 0 ? test : train;
       const char *at = line.data(), *end = at + line.size();
       for (auto* column : {&to.user, &to.item, &to.stars}) {
-        const auto [behind, error] = std::from_chars(at, end, column->emplace_back());
+        const auto [next, error] = std::from_chars(at, end, column->emplace_back());
         if (error != std::errc()) {
           throw hemiola::Error(path + (":" + std::to_string(number)) + ": expected three numbers");
         }
-        at = std::min(behind + 1, end);
+        at = std::min(next + 1, end);
       }
       users = std::max(users, to.user.back() + 1), items = std::max(items, to.item.back() + 1);
     }

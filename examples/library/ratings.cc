@@ -1,46 +1,91 @@
-// Matrix factorisation: a rating is the product of a user's row and an item's.
-#include "example.h"
+// Matrix factorisation by SGD, on a file with lines "user item stars" and numbers as ids.
+//   hemiola run -n 4 ./ratings FILE [EPOCHS]
+#include <hemiola/hemiola.h>
 
-constexpr size_t kLength = 64;
-constexpr float kMean = 3.6f, kRate = 0.02f, kKeep = 1 - kRate * 0.05f;
+#include <algorithm>
+#include <charconv>
+#include <fstream>
+
+constexpr int kDim = 64;
+constexpr float kMean = 3.6f, kRate = 0.02f, kDecay = 1 - kRate * 0.05f;
+
+struct Rating {
+  uint32_t user, item;  // positions in their partitions
+  float stars;
+};
+
+// The ratings, in one block for each pair of a partition of users and a partition of items.
+struct Data {
+  std::vector<std::vector<Rating>> train, test;
+  uint32_t users = 0, items = 0;
+};
+
+Data read(const std::string& path, uint32_t height, uint32_t width) {
+  std::ifstream file(path);
+  if (!file) throw hemiola::Error("cannot read " + path);
+  Data data;
+  data.train.resize(height * width), data.test.resize(height * width);
+  size_t lines = 0;
+  for (std::string line; std::getline(file, line);) {
+    const char *at = line.data(), *end = at + line.size();
+    const auto parse = [&](auto number) {
+      const auto [next, error] = std::from_chars(at, end, number);
+      if (error != std::errc()) throw hemiola::Error("expected three numbers, not: " + line);
+      at = std::min(next + 1, end);
+      return number;
+    };
+    const uint32_t user = parse(0U), item = parse(0U);
+    auto& blocks = ++lines % 10 == 0 ? data.test : data.train;
+    auto& block = blocks[user % height * width + item % width];
+    block.push_back({user / height, item / width, parse(0.0f)});
+    data.users = std::max(data.users, user + 1), data.items = std::max(data.items, item + 1);
+  }
+  hemiola::Random random(1);
+  for (auto& block : data.train) hemiola::shuffle(block, random);
+  return data;
+}
+
+// Returns the squared error of the prediction, and takes a step of SGD if `learns`.
+float visit(float* __restrict user, float* __restrict item, float stars, bool learns) {
+  float error = stars - kMean;
+  for (int k = 0; k < kDim; ++k) error -= user[k] * item[k];
+  if (!learns) return error * error;
+  for (int k = 0; k < kDim; ++k) {
+    const float u = user[k], v = item[k];
+    user[k] = kDecay * u + kRate * error * v;
+    item[k] = kDecay * v + kRate * error * u;
+  }
+  return error * error;
+}
 
 int main(int argc, char** argv) try {
-  if (argc < 2) throw hemiola::Error("usage: ratings FILE [sim] [key=value ...]");
-  const Data data(argv[1]);
-  const auto &train = data.train, &test = data.test;
+  if (argc < 2) throw hemiola::Error("usage: ratings FILE [EPOCHS]");
+  hemiola::Run run = hemiola::join({.scheme = "rotate"});
+  // With several partitions for each worker, it can train on one while the next is on its way.
+  const uint32_t height = 2 * std::max(run.workers(), 4), width = height * 3 / 2 + 1;
+  const Data data = read(argv[1], height, width);
+  const hemiola::Init init = hemiola::uniform(-0.1, 0.1);
+  auto users = run.table("users", {data.users, kDim, init, 0, height});
+  auto items = run.table("items", {data.items, kDim, init, 0, width});
 
-  start(argv + 2, [&](hemiola::Worker& w) {
-    auto users = w.table("users", {data.users, kLength, hemiola::normal(0.05)});
-    auto items = w.table("items", {data.items, kLength, hemiola::normal(0.05)});
-    double seen = 0;
-    for ([[maybe_unused]] int epoch : w.epochs(20)) {
-      // Together the workers have 10,000 ratings in hand, however many they are.
-      for (auto block : w.blocks(train.size(), 10'000 / w.workers())) {
-        auto p = users.edit(part(train.user, block)), q = items.edit(part(train.item, block));
-        for (size_t i = 0; i < block.size(); ++i) {
-          float *user = p[i].data(), *item = q[i].data();
-          const float step = kRate * (train.stars[block[i]] - kMean - dot({user, kLength}, q[i]));
-          for (size_t k = 0; k < kLength; ++k) {
-            const float u = user[k], v = item[k];
-            user[k] = kKeep * u + step * v;
-            item[k] = kKeep * v + step * u;
-          }
-        }
-        w.add(block.size());
-        w.tick();
-      }
-      seen += w.total();
-    }
-
-    for (auto block : w.blocks(test.size(), 10'000)) {
-      auto p = users.pull(part(test.user, block)), q = items.pull(part(test.item, block));
-      for (size_t i = 0; i < block.size(); ++i) {
-        w.add(std::pow(test.stars[block[i]] - kMean - dot(p[i], q[i]), 2));
-      }
-    }
-    const double rmse = std::sqrt(w.total() / test.size());
-    w.once([&] { std::printf("rmse %.4f after %.0f examples\n", rmse, seen); });
-  });
-} catch (const std::exception& error) {
-  return complain(error);
+  const auto mean_squared_error = [&](const std::vector<std::vector<Rating>>& blocks, bool learns) {
+    std::vector<uint32_t> sizes;
+    for (const auto& block : blocks) sizes.push_back(block.size());
+    const auto totals = run.for_each_block(run.grid(users, items, sizes), [&](auto& block) {
+      const hemiola::PartitionRows p = block.partition(users), q = block.partition(items);
+      double sum = 0;
+      for (Rating r : blocks[block.index()]) sum += visit(p[r.user], q[r.item], r.stars, learns);
+      run.add(sum);
+      run.step();
+    });
+    return totals[0] / totals.examples;
+  };
+  for ([[maybe_unused]] int epoch : run.epochs(argc > 2 ? std::atoi(argv[2]) : 20)) {
+    run.log({{"loss", mean_squared_error(data.train, true)}});
+  }
+  run.log({{"rmse", std::sqrt(mean_squared_error(data.test, false))}});
+  run.finish();
+} catch (const hemiola::Error& error) {
+  std::fprintf(stderr, "%s\n", error.what());
+  return hemiola::exit_code(error.code());
 }

@@ -5,7 +5,7 @@
 
 #include "example.h"
 
-constexpr size_t kLength = 32;
+constexpr size_t kDim = 32;
 constexpr float kRate = 0.05f, kGenreRate = 0.002f, kL2 = 0.01f;
 
 int main(int argc, char** argv) try {
@@ -22,14 +22,14 @@ int main(int argc, char** argv) try {
     }
   }
 
-  start(argv + 3, [&](hemiola::Worker& w) {
-    auto users = w.table("users", {data.users, kLength, hemiola::normal(0.1)});
-    auto items = w.table("items", {data.items, kLength, hemiola::normal(0.1)});
-    auto genres = w.table("genres", {numbers.size(), kLength});
+  start(argv + 3, [&](hemiola::Run& run) {
+    auto users = run.table("users", {data.users, kDim, hemiola::normal(0.1)});
+    auto items = run.table("items", {data.items, kDim, hemiola::normal(0.1)});
+    auto genres = run.table("genres", {numbers.size(), kDim});
 
-    // Adds up the pairs, and those in the right order.
+    // Returns the share of pairs that the model ranks in the right order.
     const auto pass = [&](const Data::Ratings& set, int epoch, bool learns) {
-      for (auto block : w.blocks(set.size(), 10'000 / w.workers())) {
+      for (auto block : run.blocks(set.size(), 10'000 / run.workers())) {
         hemiola::Random random(hemiola::mix(epoch, block[0]));
         std::vector<size_t> pairs;
         for (size_t e : block) pairs.insert(pairs.end(), {set.item[e], random.below(data.items)});
@@ -43,27 +43,24 @@ int main(int argc, char** argv) try {
               for (size_t genre : genres_of[pairs[j]]) use(g[genre], j % 2 ? -1 : 1, kGenreRate);
             }
           };
-          float gap[kLength] = {}, *user = p[i].data();
+          float gap[kDim] = {}, *user = p[i].data();
           each_row([&](auto row, float sign, float) {
-            for (size_t k = 0; k < kLength; ++k) gap[k] += sign * row[k];
+            for (size_t k = 0; k < kDim; ++k) gap[k] += sign * row[k];
           });
           const float wrong = 1 / (1 + std::exp(dot(gap, p[i])));
-          w.add(1), w.add(wrong < 0.5f, 1);
+          run.add(wrong < 0.5f);
           if (!learns) continue;
           each_row([&](auto x, float sign, float rate) {
-            for (size_t k = 0; k < kLength; ++k)
-              x[k] += rate * (sign * wrong * user[k] - kL2 * x[k]);
+            for (size_t k = 0; k < kDim; ++k) x[k] += rate * (sign * wrong * user[k] - kL2 * x[k]);
           });
-          for (size_t k = 0; k < kLength; ++k) user[k] += kRate * (wrong * gap[k] - kL2 * user[k]);
+          for (size_t k = 0; k < kDim; ++k) user[k] += kRate * (wrong * gap[k] - kL2 * user[k]);
         }
       }
-      return w.total();
+      return run.totals()[0] / run.totals().examples;
     };
 
-    double seen = 0;
-    for (int epoch : w.epochs(8)) seen += pass(data.train, epoch, true);
-    const double pairs = pass(data.test, -1, false);
-    w.once([&] { std::printf("auc %.4f after %.0f examples\n", w.total(1) / pairs, seen); });
+    for (int epoch : run.epochs(8)) run.log({{"train_auc", pass(data.train, epoch, true)}});
+    run.log({{"auc", pass(data.test, -1, false)}});
   });
 } catch (const std::exception& error) {
   return complain(error);
