@@ -9,10 +9,12 @@
 #include <string>
 #include <vector>
 
+#include "hemiola/config/sync.h"
+#include "hemiola/core/random.h"
 #include "hemiola/io/temp_folder.h"
-#include "hemiola/report/json_text.h"
-#include "hemiola/train/simulate.h"
+#include "hemiola/report/summary.h"
 #include "job/job_text.h"
+#include "tests/runs/small_jobs.h"
 
 namespace hemiola {
 namespace {
@@ -102,8 +104,8 @@ class EveryScheme : public testing::TestWithParam<std::string> {
     };
   }
 
-  std::map<std::string, double> run(const Model& model, const std::string& scheme,
-                                    const std::string& codec = "none") {
+  RunFinished run(const Model& model, const std::string& scheme,
+                  const std::string& codec = "none") {
     JobText text(model.settings);
     for (const std::string s : {"train.epochs=6", "train.save=false", "cluster.nodes=2",
                                 "cluster.workers=2", "sync.copies=1"}) {  // backups are not encoded
@@ -111,16 +113,8 @@ class EveryScheme : public testing::TestWithParam<std::string> {
     }
     text.set("sync.scheme=" + scheme);
     text.set("sync.compress=" + codec);
-    const Job job = make_job(text);
-    Flags flags;
-    flags.out = folder_.path("out");
-    flags.quiet = true;
-    flags.ns_per_example = 1000;
-    EventStream events(output_of(flags));
-    const JobOver over = simulate(job, flags, events);
-    EXPECT_TRUE(over.ok) << model.name << " under " << scheme << " with " << codec << ": "
-                         << over.reason;
-    return numbers_in_json(folder_.read("out/summary.json"), "summary.json");
+    SCOPED_TRACE(model.name + " under " + scheme + " with " + codec);
+    return test::simulate_job(make_job(text), 1000);
   }
 
  private:
@@ -129,8 +123,8 @@ class EveryScheme : public testing::TestWithParam<std::string> {
 
 TEST_P(EveryScheme, Every_model_learns) {
   for (const Model& model : models()) {
-    const auto numbers = run(model, GetParam());
-    const double first = numbers.at("epochs/0/loss"), last = numbers.at("final/loss");
+    const RunFinished result = run(model, GetParam());
+    const double first = result.summary->epochs.at(0).loss, last = result.loss;
     EXPECT_LT(last, 0.97 * first) << model.name;
     std::printf("%-9s %-16s loss %.4g -> %.4g\n", model.name.c_str(), GetParam().c_str(), first,
                 last);
@@ -179,11 +173,11 @@ TEST_P(EveryCodec, Every_model_learns_and_sends_less) {
           {"bpr", "model.dim=16"}};
       model.settings.push_back(larger.at(model.name));
       if (!parse_scheme(GetParam()).average) model.settings.push_back("sync.placement=static");
-      const double floats = run(model, GetParam()).at("bytes_sent");
+      const double floats = run(model, GetParam()).summary->totals.bytes_sent;
       for (const std::string& codec : packed.codecs) {
-        const auto numbers = run(model, GetParam(), codec);
-        const double first = numbers.at("epochs/0/loss"), last = numbers.at("final/loss");
-        const double share = numbers.at("bytes_sent") / floats;
+        const RunFinished result = run(model, GetParam(), codec);
+        const double first = result.summary->epochs.at(0).loss, last = result.loss;
+        const double share = result.summary->totals.bytes_sent / floats;
         EXPECT_LT(last, 0.97 * first) << model.name << " " << codec;
         EXPECT_LT(share, 0.95) << model.name << " " << codec;
         std::printf("%-9s %-12s loss %.4g -> %.4g, %.2f of the bytes\n", model.name.c_str(),

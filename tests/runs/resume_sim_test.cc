@@ -1,18 +1,18 @@
 // Simulated jobs that lose all nodes at any moment, and resume from their checkpoints.
 #include <gtest/gtest.h>
 
-#include <memory>
+#include <list>
 #include <optional>
 #include <vector>
 
-#include "hemiola/cluster/state_machine.h"
 #include "hemiola/core/random.h"
 #include "hemiola/io/temp_folder.h"
+#include "hemiola/runtime/run_choice.h"
+#include "hemiola/runtime/simulated_node.h"
 #include "hemiola/sim/world.h"
-#include "hemiola/train/checkpoint_run.h"
-#include "hemiola/train/node_life.h"
-#include "hemiola/train/run_settings.h"
+#include "hemiola/storage/checkpoint_folder.h"
 #include "job/job_text.h"
+#include "trainer/trainer.h"
 
 namespace hemiola {
 namespace {
@@ -22,9 +22,8 @@ using test::TempFolder;
 struct Trial {
   std::vector<std::string> settings;
   uint32_t epochs = 4;
-  uint64_t seed = 1;  // of the world; training does not depend on it
-  Instant deadline{seconds(1e6).ns};
-  std::optional<uint32_t> astray;  // this node does not see the checkpoint
+  double jitter = 1e-3;  // changes the order of messages, on which training must not depend
+  double power_cut_at = 0;
 };
 
 Job job_of(const Trial& trial) {
@@ -36,62 +35,28 @@ Job job_of(const Trial& trial) {
   return make_job(text);
 }
 
-ClusterOptions cluster_of(const Job& job, uint32_t node, const Resumed* resumed) {
-  ClusterOptions o;
-  o.self = NodeId{node};
-  o.nodes = job.engine.nodes();
-  o.workers = job.engine.workers();
-  o.address = "sim:" + std::to_string(node);
-  o.rendezvous = "sim:0";
-  if (resumed) o.progress_log = *resumed->checkpoint.manifest().progress_log;
-  return o;
+Config config_of(const Trial& trial, const Job& job, const std::string& folder) {
+  return config_for(job, {.folder = folder,
+                          .resume = kResumeIfAny,
+                          .output = {.quiet = true},
+                          .simulation = {.ns_per_example = 1e5,
+                                         .jitter = trial.jitter,
+                                         .power_cut_at = trial.power_cut_at,
+                                         .checkpoints = true}});
 }
 
-// Runs the job once, from its newest checkpoint if there is one. Returns how it ended, if it did.
-std::optional<JobOver> live(const Trial& trial, const std::string& folder) {
+// Runs the job once, from its newest checkpoint if there is one. Returns false if the power was cut
+// before it had finished, and throws after any other failure.
+bool live(const Trial& trial, const std::string& folder) {
   const Job job = job_of(trial);
-  EventStream events({.quiet = true});
-  Flags flags;
-  flags.quiet = true;
-  flags.out = folder;
-  if (!checkpoints_in(checkpoint_folder(job, flags)).empty()) {
-    try {
-      flags.resume = checkpoint_to_resume(job, flags, "", events);
-    } catch (const Error&) {
-      // It had ended before the first checkpoint was complete.
-    }
-  }
   const LoadedTask loaded = load_task(job, in_order);
-  RunSettings settings = run_settings(job, flags, loaded);
-  settings.cost.ns_per_example = 1e5;
-  const Sampling sampling = sampling_of(job, *loaded.task);
-
-  sim::WorldOptions options;
-  options.seed = trial.seed;
-  options.network.jitter = milliseconds(1);
-  options.deadline = trial.deadline;
-  const auto resumed = resumed_from(job, flags, loaded);
-  std::vector<std::unique_ptr<Checkpoints>> checkpoints;
-  std::vector<std::unique_ptr<NodeLife>> lives;
-  sim::World world(std::move(options));
-  for (uint32_t n = 0; n < job.engine.nodes(); ++n) {
-    checkpoints.push_back(checkpoints_for(job, flags, loaded, resumed.get(), events));
-    lives.push_back(std::make_unique<NodeLife>(job, loaded, settings, sampling, NodeId{n},
-                                               std::vector<CodecSpeed>()));
-    NodeLife& life = *lives.back();
-    if (trial.astray != n) life.resumed = resumed.get();
-    life.planned_workers = planned_workers(job, flags);
-    life.checkpoints = checkpoints.back().get();
-    auto core = std::make_unique<NodeCore>(NodeId{n});
-    ClusterOptions cluster = cluster_of(job, n, resumed.get());
-    cluster.state_machines = NodeLife::state_machines(job);
-    core->add(StateMachineId::cluster, std::make_unique<ClusterStateMachine>(cluster));
-    life.live_in(*core);
-    world.add_node(std::move(core), [&life](WorkerPort& port) { life.run(port); });
+  try {
+    simulate(config_of(trial, job, folder), [&](Run& run) { train(run, job, loaded); });
+  } catch (const Error& error) {
+    if (trial.power_cut_at == 0 || error.code() != ErrorCode::unavailable) throw;
+    return false;
   }
-  const sim::Outcome outcome = world.run();
-  for (const auto& c : checkpoints) c->finish(outcome.finished);
-  return outcome.finished ? std::optional(outcome.over) : std::nullopt;
+  return true;
 }
 
 // Everything in a run's last checkpoint: all rows, and all workers' replicas.
@@ -121,7 +86,7 @@ TEST(ResumeMerging, AdaGrads_sums_of_before_count_once_and_not_once_for_each_nod
   const TempFolder folder;
   const auto sums = [&](const std::string& name, uint32_t epochs) {
     const Trial trial{{"sync.strict=false", "sync.scheme=merge", "cluster.nodes=4"}, epochs};
-    EXPECT_TRUE(live(trial, folder.path(name))->ok);
+    EXPECT_TRUE(live(trial, folder.path(name)));
     const CheckpointReader reader(
         *newest_good(folder.path(name) + "/checkpoints", [](const std::string&) {}));
     std::vector<float> row(5);
@@ -141,7 +106,7 @@ class Resume : public testing::TestWithParam<std::vector<std::string>> {};
 TEST_P(Resume, Whenever_all_nodes_end_the_job_comes_to_the_same_bits) {
   const TempFolder folder;
   Trial calm{.settings = GetParam()};
-  ASSERT_TRUE(live(calm, folder.path("calm"))->ok);
+  ASSERT_TRUE(live(calm, folder.path("calm")));
   const auto wanted = state_of(calm, folder.path("calm"));
   uint32_t all_lives = 0;
   for (uint64_t seed = 1; seed <= 12; ++seed) {
@@ -149,14 +114,11 @@ TEST_P(Resume, Whenever_all_nodes_end_the_job_comes_to_the_same_bits) {
     Random chance(seed);
     uint32_t lives = 0;
     Trial trial = calm;
-    std::optional<JobOver> over;
-    while (!over) {
+    do {
       ASSERT_LT(++lives, 40U);
-      trial.seed = 100 * seed + lives;
-      trial.deadline = Instant{} + milliseconds(20 + static_cast<int64_t>(chance.below(200)));
-      over = live(trial, place);
-    }
-    ASSERT_TRUE(over->ok) << over->reason;
+      trial.jitter = chance.uniform(0.9e-3, 1.1e-3);
+      trial.power_cut_at = chance.uniform(0.02, 0.22);
+    } while (!live(trial, place));
     EXPECT_EQ(state_of(trial, place), wanted) << seed << ", after " << lives << " lives";
     all_lives += lives;
   }
@@ -186,7 +148,7 @@ TEST(Resuming, A_job_goes_on_with_fewer_and_with_more_nodes) {
     for (const uint32_t nodes : {4U, 3U, 6U}) {
       trial.settings.push_back("cluster.nodes=" + std::to_string(nodes));
       trial.epochs = epochs += 3;
-      ASSERT_TRUE(live(trial, folder.path("run"))->ok) << scheme << " " << nodes;
+      ASSERT_TRUE(live(trial, folder.path("run"))) << scheme << " " << nodes;
       const auto state = state_of(trial, folder.path("run"));
       EXPECT_FALSE(state.empty());
     }
@@ -206,14 +168,29 @@ TEST(Resuming, A_node_that_goes_on_from_elsewhere_ends_the_job_with_that_reason)
   const TempFolder folder;
   Trial trial{{"sync.scheme=bsp", "cluster.nodes=3"}};
   trial.epochs = 2;
-  ASSERT_TRUE(live(trial, folder.path("run"))->ok);
+  ASSERT_TRUE(live(trial, folder.path("run")));
   trial.epochs = 4;
-  trial.astray = 1;
-  const auto over = live(trial, folder.path("run"));
-  ASSERT_TRUE(over && !over->ok);
-  EXPECT_NE(over->reason.find("this one is at the end of epoch 0, another at that of epoch 2"),
-            std::string::npos)
-      << over->reason;
+  const Job job = job_of(trial);
+  const LoadedTask loaded = load_task(job, in_order);
+  runtime::NodeSetup setup = runtime::setup_of(config_of(trial, job, folder.path("run")));
+  const auto run_folder = runtime::choose_run(setup, /*simulated=*/true);
+  std::list<runtime::SimulatedNode> nodes;
+  sim::World world({.membership_store = true});
+  for (NodeId id{0}; id.value < 3; ++id.value) {
+    runtime::SimulatedNode::Options options{
+        .cluster = runtime::simulated_cluster(setup.engine(), id, id.value + 1),
+        .attachment = {.flags = setup.flags}};
+    if (id.value == 1) options.attachment.flags.resume = {};  // it does not see the checkpoint
+    auto& node = nodes.emplace_back(
+        setup, [&](hemiola::Run& run) { train(run, job, loaded); }, std::move(options));
+    world.add_node(node.take_core(), [&node](WorkerPort& port) { node.serve(port); });
+  }
+  const sim::Outcome outcome = world.run();
+  ASSERT_TRUE(outcome.finished && !outcome.over.ok);
+  EXPECT_NE(
+      outcome.over.reason.find("this one is at the end of epoch 0, another at that of epoch 2"),
+      std::string::npos)
+      << outcome.over.reason;
 }
 
 }  // namespace

@@ -3,15 +3,15 @@
 // docs/reference/steps.md explains how the steps are scaled.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <cmath>
 #include <map>
 #include <string>
 #include <vector>
 
+#include "hemiola/config/sync.h"
 #include "hemiola/core/random.h"
 #include "hemiola/io/temp_folder.h"
-#include "hemiola/report/json_text.h"
-#include "hemiola/train/simulate.h"
 #include "job/job_text.h"
 #include "tests/runs/small_jobs.h"
 #include "tests/support/seeds.h"
@@ -118,17 +118,10 @@ class SameLearning : public testing::TestWithParam<std::string> {
       text.set("sync.copies=1");
       text.set("cluster.nodes=" + std::to_string(nodes));
       if (nodes > 1) text.set("sync.scheme=" + GetParam());
-      const Job job = make_job(text);
-      Flags flags;
-      flags.out = folder_.path("out");
-      flags.quiet = true;
-      flags.ns_per_example = 5000;
-      EventStream events(output_of(flags));
-      const JobOver over = simulate(job, flags, events);
-      if (!over.ok) ADD_FAILURE() << learner.name << ": " << over.reason;
-      if (!over.ok) return 0;
-      const auto numbers = numbers_in_json(folder_.read("out/summary.json"), "summary.json");
-      sum += numbers.at("final/metrics/" + learner.metric);
+      const std::vector<Metric> metrics = test::simulate_job(make_job(text), 5000).metrics;
+      const auto metric = std::ranges::find(metrics, learner.metric, &Metric::name);
+      if (metric == metrics.end()) throw Error(learner.name + " has no " + learner.metric);
+      sum += metric->value;
       ++runs;
     }
     return sum / runs;

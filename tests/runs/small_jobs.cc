@@ -4,6 +4,7 @@
 #include <array>
 
 #include "hemiola/core/random.h"
+#include "trainer/trainer.h"
 
 namespace hemiola::test {
 namespace {
@@ -15,6 +16,20 @@ std::string number(uint32_t n) {
 }
 
 }  // namespace
+
+RunFinished simulate_job(const Job& job, double ns_per_example) {
+  RunFinished result;
+  const auto listener = [&](const RunEvent& event) {
+    if (const auto* finished = std::get_if<RunFinished>(&event)) result = *finished;
+  };
+  const LoadedTask loaded = load_task(job, in_order);
+  simulate(config_for(job, {.writes_files = false,
+                            .output = {.quiet = true},
+                            .listener = listener,
+                            .simulation = {.ns_per_example = ns_per_example}}),
+           [&](Run& run) { train(run, job, loaded); });
+  return result;
+}
 
 std::pair<std::string, std::string> graph(uint32_t entities, uint32_t relations, uint32_t answers) {
   std::vector<std::string> facts;

@@ -1,4 +1,4 @@
-// Generates small data sets that the models can learn within a test.
+// Generates small data sets that the models can learn within a test, and trains on them.
 #pragma once
 
 #include <cstdint>
@@ -6,7 +6,13 @@
 #include <utility>
 #include <vector>
 
+#include "hemiola/events.h"
+#include "job/job.h"
+
 namespace hemiola::test {
+
+// Trains a built-in model in the simulator, without output or files. Throws Error.
+RunFinished simulate_job(const Job& job, double ns_per_example);
 
 // Facts of a graph where each relation leads from an entity to `answers` others in a row, as
 // `e1 TAB r0 TAB e8`: those to learn, and a tenth to ask for.

@@ -67,6 +67,7 @@ TEST(Partitions, They_cost_no_healthy_node_and_no_row_that_a_majority_holds) {
   for (const uint64_t seed : todo) {
     const std::string again = replay(seed);
     Trial trial = partition_trial(seed);
+    draw_level(trial);
     trial.aloud = todo.size() == 1;
     const Outcome outcome = yard.run(trial);
     const std::string damage = needless_damage(trial, outcome);

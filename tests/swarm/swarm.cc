@@ -3,15 +3,17 @@
 #include <algorithm>
 #include <cstdio>
 #include <cstdlib>
+#include <list>
 #include <stdexcept>
 
 #include "hemiola/cluster/state_machine.h"
 #include "hemiola/core/random.h"
+#include "hemiola/runtime/simulated_node.h"
 #include "hemiola/sim/world.h"
-#include "hemiola/train/node_life.h"
-#include "hemiola/train/run_settings.h"
+#include "tests/swarm/swarm_copying.h"
 #include "tests/swarm/swarm_count.h"
 #include "tests/swarm/swarm_watch.h"
+#include "trainer/trainer.h"
 
 namespace hemiola::swarm {
 namespace {
@@ -29,15 +31,14 @@ constexpr Duration kUntilForgotten = seconds(8);  // at most, for the membership
 struct AllGone {};
 
 // One job, from start to end.
-class Run {
+class TrialRun {
  public:
-  Run(const Trial& trial, const Job& job, const LoadedTask& task)
+  TrialRun(const Trial& trial, const Job& job, const LoadedTask& task)
       : trial_(trial),
         job_(job),
         task_(task),
-        settings_(run_settings(job, flags(), task)),
-        sampling_(sampling_of(job, *task.task)),
-        watch_(trial.epochs, examples(job, task)),
+        watch_(trial.epochs, examples()),
+        setup_(runtime::setup_of(config())),
         chance_(mix(trial.seed, 0x737761726d)) {
     if (trial.counts()) ledger_ = std::make_unique<Ledger>();
   }
@@ -45,20 +46,16 @@ class Run {
   Outcome run();
 
  private:
-  static Flags flags() {
-    Flags flags;
-    flags.quiet = true;
-    return flags;
+  uint64_t examples() const {
+    if (trial_.copying) return kCopyingExamples;
+    return task_.task->plan(trial_.nodes * trial_.workers).examples();
   }
-  static uint64_t examples(const Job& job, const LoadedTask& task) {
-    uint64_t sum = 0;
-    for (const auto& b : task.task->plan(planned_workers(job, Flags())).blocks) sum += b.examples;
-    return sum;
-  }
+  Config config();
 
   using Body = std::pair<std::unique_ptr<NodeCore>, std::function<void(WorkerPort&)>>;
   Body born(NodeId node);
-  const LoadedTask& task_of(Life& life);
+  std::function<void(Run&)> program_of(Life& life);
+  bool trusts_rows(const Life& me) const;
   void look(const Life& me, Key row, const float* values);
   Ledger::Presence presence(const Life& who, const Life& me) const;
   bool is_calm() const;
@@ -80,13 +77,11 @@ class Run {
   const Trial& trial_;
   const Job& job_;
   const LoadedTask& task_;
-  RunSettings settings_;
-  const Sampling sampling_;
   Watch watch_;
+  const runtime::NodeSetup setup_;
   Random chance_;
   std::unique_ptr<Ledger> ledger_;  // if the job counts; then each process has its own task
-  std::vector<std::unique_ptr<LoadedTask>> counting_;
-  std::vector<std::unique_ptr<NodeLife>> lives_;  // of dead nodes too, until the world ends
+  std::list<runtime::SimulatedNode> processes_;  // of dead nodes too, until the world ends
   std::unique_ptr<sim::World> world_;
   std::vector<sim::Fault> kills_;  // and requests to leave, to come; the next one is last
   Instant last_fault_;             // all faults end before
@@ -101,59 +96,69 @@ class Run {
   Outcome outcome_;
 };
 
-ClusterOptions Run::cluster_options(const Life& life) const {
-  ClusterOptions o;
-  o.self = life.node;
-  o.nodes = trial_.nodes;
-  o.most_nodes = trial_.nodes + trial_.newcomers;
-  o.workers = trial_.workers;
-  o.address = "sim:" + std::to_string(life.node.value);
-  o.rendezvous = "sim:0";
-  o.instance = life.instance;
-  o.goes_on = true;
+Config TrialRun::config() {
+  const double ns_per_example = trial_.counts() ? kNsPerCounted : kNsPerPass / examples();
+  return config_for(job_, {.writes_files = false,
+                           .output = {.quiet = true, .log = nullptr},
+                           .listener = [this](const RunEvent& event) { watch_.on_event(event); },
+                           .faults = {.throwing_node = trial_.throwing_node,
+                                      .throwing_step = trial_.throwing_step},
+                           .simulation = {.ns_per_example = ns_per_example}});
+}
+
+ClusterOptions TrialRun::cluster_options(const Life& life) const {
+  ClusterOptions o = runtime::simulated_cluster(setup_.engine(), life.node, life.instance);
   o.allow_row_reset = true;  // the oracles decide whether a loss could have been avoided
-  o.on_silence = OnSilence::remove;
-  o.keeper = MembershipStorage::store;
   o.join_timeout = kJoinTimeout;
   o.sabotage = trial_.sabotage;
   return o;
 }
 
-Run::Body Run::born(NodeId node) {
+TrialRun::Body TrialRun::born(NodeId node) {
   Life& life = watch_.born(node);
-  lives_.push_back(std::make_unique<NodeLife>(job_, task_of(life), settings_, sampling_, node,
-                                              std::vector<CodecSpeed>()));
-  NodeLife& body = *lives_.back();
-  if (trial_.large()) body.large_bytes = 64;
-  body.listener = [this] { return &watch_; };
-  auto core = std::make_unique<NodeCore>(node);
-  ClusterOptions cluster = cluster_options(life);
-  cluster.state_machines = NodeLife::state_machines(job_);
-  core->add(StateMachineId::cluster, std::make_unique<ClusterStateMachine>(cluster));
+  runtime::SimulatedNode::Options options{
+      .cluster = cluster_options(life),
+      .leave = [this, node] { world_->inject(sim::leave(world_->now(), node)); },
+      .attachment = {.flags = setup_.flags, .comes_later = life.instance > trial_.nodes}};
+  if (trial_.large()) options.attachment.large_bytes = 64;
+  auto& process = processes_.emplace_back(setup_, program_of(life), std::move(options));
+  auto core = process.take_core();
   core->add(StateMachineId::link, watch_.ear(life));
-  body.live_in(*core);
-  return {std::move(core), [this, &body, &life](WorkerPort& port) {
-            watch_.run(port, life, [&body](WorkerPort& p) { body.run(p); });
+  return {std::move(core), [this, &process, &life](WorkerPort& port) {
+            // At the copying level a worker skips an assigned block that another one still holds,
+            // so there the program tells the watch which blocks it does.
+            if (trial_.copying) return process.serve(port);
+            watch_.run(port, life, [&process](WorkerPort& heard) { process.serve(heard); });
           }};
 }
 
-const LoadedTask& Run::task_of(Life& life) {
-  if (!ledger_) return task_;
-  CountHooks hooks{static_cast<uint32_t>(life.instance - 1), [this] { return world_->now(); },
-                   [this, &life](Key row, const float* values) { look(life, row, values); }};
-  counting_.push_back(std::make_unique<LoadedTask>(
-      LoadedTask{nullptr, count_task(ledger_.get(), std::move(hooks)), "", {}}));
-  return *counting_.back();
+std::function<void(Run&)> TrialRun::program_of(Life& life) {
+  const Process process{trial_, watch_, life};
+  if (!ledger_ && trial_.copying) return [process](Run& run) { learn_by_copying(run, process); };
+  if (!ledger_) return [this](Run& run) { train(run, job_, task_); };
+  const CountHooks hooks{static_cast<uint32_t>(life.instance - 1), [this] { return world_->now(); },
+                         [this, &life](Key row, const float* values) { look(life, row, values); },
+                         [this, &life] { return trusts_rows(life); }};
+  if (trial_.copying) {
+    return [=, this](Run& run) { count_by_copying(run, process, *ledger_, hooks); };
+  }
+  const auto task = std::make_shared<LoadedTask>(nullptr, count_task(ledger_.get(), hooks));
+  return [this, task](Run& run) { train(run, job_, *task); };
 }
 
-Ledger::Presence Run::presence(const Life& who, const Life& me) const {
+// The world also unwinds the programs of processes that are gone.
+bool TrialRun::trusts_rows(const Life& me) const {
+  return outcome_.rows_lost == 0 && !me.died && !me.over;
+}
+
+Ledger::Presence TrialRun::presence(const Life& who, const Life& me) const {
   if (who.died) return Ledger::Presence::gone;
   const bool here = !who.over && Watch::present(who, me.membership);
   return here ? Ledger::Presence::here : Ledger::Presence::unheard_of;
 }
 
-void Run::look(const Life& me, Key row, const float* values) {
-  if (outcome_.rows_lost > 0 || me.died || me.over) return;  // the world unwinds the dead too
+void TrialRun::look(const Life& me, Key row, const float* values) {
+  if (!trusts_rows(me)) return;
   for (const auto& who : watch_.lives()) {
     const auto cell = static_cast<uint32_t>(who->instance - 1);
     if (cell >= kCountedLives) break;
@@ -165,7 +170,7 @@ void Run::look(const Life& me, Key row, const float* values) {
 }
 
 // All members of the latest membership are working under it.
-bool Run::is_calm() const {
+bool TrialRun::is_calm() const {
   const Membership& membership = world_->membership_in_store();
   return std::all_of(membership.members.begin(), membership.members.end(), [&](const Member& m) {
     const Life& life = watch_.life(m.node);
@@ -175,7 +180,7 @@ bool Run::is_calm() const {
 }
 
 // Another living member of the latest membership has the job's state.
-bool Run::may_kill(NodeId victim) const {
+bool TrialRun::may_kill(NodeId victim) const {
   const Membership& membership = world_->membership_in_store();
   for (const Member& m : membership.members) {
     const Life& life = watch_.life(m.node);
@@ -186,7 +191,7 @@ bool Run::may_kill(NodeId victim) const {
 }
 
 // Another member stays.
-bool Run::may_leave(NodeId node) const {
+bool TrialRun::may_leave(NodeId node) const {
   for (const Member& m : world_->membership_in_store().members) {
     const Life& life = const_cast<Watch&>(watch_).life(m.node);
     if (m.node == node || life.instance != m.instance || life.asked_to_leave) continue;
@@ -195,7 +200,7 @@ bool Run::may_leave(NodeId node) const {
   return false;
 }
 
-bool Run::somebody_holds_on() const {
+bool TrialRun::somebody_holds_on() const {
   const Membership& membership = world_->membership_in_store();
   if (watch_.finished() || wipe_ == Wipe::all_dead) return true;
   if (membership.members.empty()) return !watch_.anyone_stays_away() || watch_.anyone_knows();
@@ -206,7 +211,7 @@ bool Run::somebody_holds_on() const {
   return false;
 }
 
-void Run::come_back(NodeId node) {
+void TrialRun::come_back(NodeId node) {
   if (trial_.back_after == Duration{}) return;
   const auto more = chance_.below(static_cast<uint64_t>(trial_.back_after.ns));
   const Duration pause = trial_.back_after + Duration{static_cast<int64_t>(more)};
@@ -216,7 +221,7 @@ void Run::come_back(NodeId node) {
 
 // The last node dies only after another process has started, which knows nothing of the job: a
 // world without living nodes would end.
-void Run::wipe_out() {
+void TrialRun::wipe_out() {
   const Instant now = world_->now();
   const auto die = [&](NodeId node) {
     ++outcome_.faults[sim::Fault::Kind::kill];
@@ -255,7 +260,7 @@ void Run::wipe_out() {
 // A new membership keeps at least half of the members that are running and have trained. Forged
 // resets look like crashes, so with them a minority may continue; partition_test.cc checks that it
 // does not where a majority can.
-void Run::require_quorum(const Membership& before, const Membership& after) {
+void TrialRun::require_quorum(const Membership& before, const Membership& after) {
   if (trial_.partition && trial_.partition->symptom == sim::Partition::Symptom::reset) return;
   size_t kept = 0, dropped = 0;
   for (const Member& m : before.members) {
@@ -275,7 +280,7 @@ void Run::require_quorum(const Membership& before, const Membership& after) {
 }
 
 // A first membership after others: all who could have stored the forgotten one again are gone.
-void Run::look_at_keeper() {
+void TrialRun::look_at_keeper() {
   const Membership& kept = world_->membership_in_store();
   if (kept.generation == kept_.generation) return;
   if (kept_.generation == Generation{0} && kept.generation == Generation{1}) watch_.begin_anew();
@@ -286,7 +291,7 @@ void Run::look_at_keeper() {
 }
 
 // The membership is changing: causes a fault at the worst moment.
-void Run::ambush() {
+void TrialRun::ambush() {
   if (ambushes_left_ == 0 || !chance_.chance(0.3)) return;
   --ambushes_left_;
   const auto draw = [&](int64_t most) {
@@ -310,7 +315,7 @@ void Run::ambush() {
 }
 
 // Measures what the nodes remember in case another one dies.
-void Run::measure() {
+void TrialRun::measure() {
   TableStateMachine::Remembered& most = outcome_.remembered;
   for (NodeId n{0}; n.value < world_->nodes(); ++n.value) {
     if (!world_->alive(n)) continue;
@@ -324,7 +329,7 @@ void Run::measure() {
   }
 }
 
-void Run::note_rings() {
+void TrialRun::note_rings() {
   const Membership& membership = world_->membership_in_store();
   const auto whole = [&](const Member& m) {
     const StateMachine* table = world_->core(m.node).machine(StateMachineId::table);
@@ -340,7 +345,7 @@ void Run::note_rings() {
 }
 
 // A node that has left in order excuses no loss. Small tables have two copies while workers run.
-void Run::judge_death() {
+void TrialRun::judge_death() {
   outcome_.deaths_in_moves += rings_.size() > 1;
   for (const auto& [epoch, ring] : rings_) {
     const auto dead = [&, &members = ring.members](size_t rank) {
@@ -351,7 +356,7 @@ void Run::judge_death() {
   }
 }
 
-void Run::after_event() {
+void TrialRun::after_event() {
   if (ledger_) note_rings();
   if (ledger_ && ++events_ % kMeasureEvery == 0) measure();
   if (!watch_.wrong().empty()) throw std::runtime_error(watch_.wrong());
@@ -381,8 +386,8 @@ void Run::after_event() {
 }
 
 // Returns the faults that the world causes by itself. Kills and requests to leave depend on who is
-// left, so Run causes them.
-std::vector<sim::Fault> Run::draw_up() {
+// left, so TrialRun causes them.
+std::vector<sim::Fault> TrialRun::draw_up() {
   std::vector<sim::Fault> faults;
   for (const sim::Fault& fault : trial_.faults) {
     last_fault_ = std::max(last_fault_, fault.at + fault.span);
@@ -407,11 +412,8 @@ std::vector<sim::Fault> Run::draw_up() {
   return faults;
 }
 
-Outcome Run::run() {
-  settings_.throwing_node = trial_.throwing_node;
-  settings_.cost.throws_at = trial_.throwing_step;
+Outcome TrialRun::run() {
   if (trial_.throwing_step > 0) watch_.expect_throws_of(NodeId{trial_.throwing_node});
-  settings_.cost.ns_per_example = ledger_ ? kNsPerCounted : kNsPerPass / examples(job_, task_);
   sim::WorldOptions in_world;
   in_world.seed = trial_.seed;
   in_world.membership_store = true;
@@ -466,6 +468,7 @@ Outcome Run::run() {
   outcome_.views = watch_.views();
   if (trial_.traced) std::fputs(world_->trace().text().c_str(), stderr);
   world_.reset();
+  processes_.clear();
   return outcome_;
 }
 
@@ -474,12 +477,13 @@ Outcome Run::run() {
 Yard::Entry& Yard::entry(const Trial& t) {
   std::string key =
       t.model + "|" + t.scheme + "|" + t.placement + "|" + t.compress + "|" + t.topology;
-  for (const uint32_t n : {t.copies, t.nodes, t.workers, t.epochs}) key += "|" + std::to_string(n);
+  for (const uint32_t n : {t.copies, t.nodes, t.newcomers, t.workers, t.epochs})
+    key += "|" + std::to_string(n);
   Entry& entry = entries_[key];
   if (!entry.task) {
     entry.job = job_of(t);
     entry.task =
-        t.counts()
+        t.counts() || t.copying
             ? std::make_unique<LoadedTask>(LoadedTask{nullptr, count_task(nullptr, {}), "", {}})
             : std::make_unique<LoadedTask>(load_task(entry.job, in_order));
   }
@@ -488,7 +492,7 @@ Yard::Entry& Yard::entry(const Trial& t) {
 
 Outcome Yard::run(const Trial& trial) {
   Entry& e = entry(trial);
-  return Run(trial, e.job, *e.task).run();
+  return TrialRun(trial, e.job, *e.task).run();
 }
 
 double Yard::calm_loss(const Trial& trial) {

@@ -1,6 +1,7 @@
 // Simulates whole jobs whose nodes die, return, freeze and lose their connections. A seed
 // determines the scheme, the number of nodes, and what goes wrong when. Each job is checked for
-// what must hold in every run (swarm_watch.h).
+// what must hold in every run (swarm_watch.h). Its processes run programs on the public API: the
+// trainer of the built-in models at the zero-copy level, or those of swarm_copying.h.
 #pragma once
 
 #include <cstdint>
@@ -11,7 +12,6 @@
 
 #include "hemiola/sim/faults.h"
 #include "hemiola/table/state_machine.h"
-#include "hemiola/train/state_options.h"
 #include "job/job.h"
 #include "tests/swarm/swarm_trial.h"
 

@@ -51,6 +51,8 @@ struct CountHooks {
   std::function<Instant()> now;
   // Compares a row with the ledger.
   std::function<void(Key, const float* row)> look;
+  // False once rows were lost, or this process is no longer part of the job.
+  std::function<bool()> trusts_rows;
 };
 
 // REQUIRES: its arguments outlive it. Without a ledger only its shape may be used.

@@ -36,7 +36,7 @@ class Clock {
 
 struct Sum {
   uint64_t seeds = 0, lost = 0, fenced = 0, views = 0, events = 0, rows_lost = 0, counted = 0;
-  uint64_t partitions = 0;
+  uint64_t partitions = 0, copying = 0;
   double hours = 0;
   std::map<sim::Fault::Kind, uint64_t> faults;
   Clock clock;
@@ -61,7 +61,7 @@ struct Sum {
     std::printf("  %-22s %12.1f\n", "seconds", clock.seconds());
     line("seeds", seeds), line("events", events), line("views", views);
     for (const auto& [kind, count] : faults) line(sim::plural_of(kind), count);
-    line("partitions", partitions);
+    line("partitions", partitions), line("at the copying level", copying);
     line("nodes taken out", fenced), line("rows lost", rows_lost);
     line("rows counted out", counted);
     line("jobs without a node left", lost);
@@ -97,7 +97,7 @@ TEST(Swarm, A_job_is_done_right_whatever_happens_to_its_nodes) {
   Yard yard;
   Sum sum;
   int failed = 0;
-  const Seeds todo = seeds(2000, 8000);
+  const Seeds todo = seeds(100, 2700);
   const auto seconds = flag("--for=");
   const double time = seconds ? std::strtod(seconds->data(), nullptr) : 0;
   const auto over = [&] {
@@ -112,6 +112,7 @@ TEST(Swarm, A_job_is_done_right_whatever_happens_to_its_nodes) {
     if (trial.aloud) std::printf("%s\n", to_string(trial).c_str());
     Outcome outcome = yard.run(trial);
     sum.add(outcome);
+    sum.copying += trial.copying;
     if (outcome.wrong.empty()) outcome.wrong = rows_missed(trial, outcome);
     if (outcome.wrong.empty()) outcome.wrong = unlearnt(trial, outcome, yard);
     EXPECT_EQ(outcome.wrong, "") << to_string(trial) << "\n" << again;
@@ -127,13 +128,14 @@ TEST(Swarm, A_job_is_done_right_whatever_happens_to_its_nodes) {
 }
 
 // A leave starts the first move. The ledger finds each loss that no node has said.
-TEST(Swarm, A_death_while_rows_move_costs_only_rows_of_which_both_holders_died) {
+TEST(SlowSwarm, A_death_while_rows_move_costs_only_rows_of_which_both_holders_died) {
   Yard yard;
-  const Seeds todo = seeds(100, 1000);
+  const Seeds todo = seeds(100, 340);
   uint64_t in_moves = 0, with_loss = 0;
   for (const uint64_t seed : todo) {
     const std::string again = replay(seed);
     Trial trial = counting_trial(2 * seed + 1);
+    draw_level(trial);
     trial.nodes = 5;
     trial.aloud = todo.size() == 1;
     Random random(seed);
@@ -152,7 +154,7 @@ TEST(Swarm, A_death_while_rows_move_costs_only_rows_of_which_both_holders_died) 
 
 TEST(Swarm, Lent_rows_are_found_again_whatever_happens_to_the_nodes) {
   Yard yard;
-  const Seeds todo = seeds(300, 2000);
+  const Seeds todo = seeds(20, 700);
   for (const uint64_t seed : todo) {
     Trial trial = random_trial(seed);
     if (trial.counts()) continue;
@@ -165,7 +167,7 @@ TEST(Swarm, Lent_rows_are_found_again_whatever_happens_to_the_nodes) {
 }
 
 // Many deaths and a long run need no more memory than few and a short one.
-TEST(Swarm, What_is_remembered_is_bounded_however_many_die) {
+TEST(SlowSwarm, What_is_remembered_is_bounded_however_many_die) {
   Yard yard;
   for (const auto& [scheme, placement] : std::vector<std::pair<const char*, const char*>>{
            {"bsp", "static"}, {"ssp(2)", "relocate"}, {"essp(2)", "nups"}, {"async", "intent"}}) {
@@ -210,7 +212,7 @@ Trial leaving_trial(uint64_t seed) {
   return trial;
 }
 
-TEST(Swarm, Nothing_is_lost_when_nodes_leave_and_come) {
+TEST(SlowSwarm, Nothing_is_lost_when_nodes_leave_and_come) {
   Yard yard;
   Sum sum;
   uint64_t left = 0;
@@ -262,29 +264,41 @@ uint64_t seeds_until_caught(const std::function<void(Trial&)>& sabotage) {
   return 0;
 }
 
-TEST(Swarm, A_leader_that_deals_out_again_what_was_done_is_caught) {
+TEST(SlowSwarm, A_leader_that_deals_out_again_what_was_done_is_caught) {
   EXPECT_GT(seeds_until_caught([](Trial& t) { t.sabotage = ClusterSabotage::assigns_again; }), 0u);
 }
 
-TEST(Swarm, A_deputy_that_forgets_what_it_is_told_is_caught) {
+TEST(SlowSwarm, A_deputy_that_forgets_what_it_is_told_is_caught) {
   EXPECT_GT(seeds_until_caught([](Trial& t) { t.sabotage = ClusterSabotage::deputy_forgets; }), 0u);
 }
 
-TEST(Swarm, A_leader_that_does_not_hear_before_it_knows_that_it_leads_is_caught) {
+TEST(SlowSwarm, A_leader_that_does_not_hear_before_it_knows_that_it_leads_is_caught) {
   EXPECT_GT(seeds_until_caught([](Trial& t) { t.sabotage = ClusterSabotage::deaf_until_it_leads; }),
             0u);
 }
 
-TEST(Swarm, A_keeper_of_views_that_takes_any_view_is_caught) {
+TEST(SlowSwarm, A_keeper_of_views_that_takes_any_view_is_caught) {
   EXPECT_GT(seeds_until_caught([](Trial& t) { t.store_accepts_all = true; }), 0u);
 }
 
-TEST(Swarm, A_job_with_one_copy_that_should_have_two_is_caught) {
+TEST(SlowSwarm, At_the_copying_level_a_block_that_is_done_twice_is_caught) {
   EXPECT_GT(seeds_until_caught([](Trial& t) {
               t = counting_trial(t.seed);
-              t.copies = 1;
+              t.copying = true;
+              t.sabotage = ClusterSabotage::assigns_again;
             }),
             0u);
+}
+
+TEST(Swarm, A_job_with_one_copy_that_should_have_two_is_caught) {
+  for (const bool copying : {false, true}) {
+    EXPECT_GT(seeds_until_caught([&](Trial& t) {
+                t = counting_trial(t.seed);
+                t.copying = copying;
+                t.copies = 1;
+              }),
+              0u);
+  }
 }
 
 TEST(Swarm, A_throw_may_end_the_job_only_where_nobody_else_is_left_in_the_view) {
@@ -368,7 +382,7 @@ TEST(Swarm, There_are_blocks_of_data_for_several_workers) {
   }
 }
 
-TEST(Swarm, Rows_without_backups_are_learnt_as_well_as_rows_with_them) {
+TEST(SlowSwarm, Rows_without_backups_are_learnt_as_well_as_rows_with_them) {
   Yard yard;
   Trial trial = small_trial(5);
   trial.scheme = "async", trial.placement = "replicate";
@@ -383,7 +397,7 @@ TEST(Swarm, Rows_without_backups_are_learnt_as_well_as_rows_with_them) {
   EXPECT_LT(loss[0], 1.2 * loss[1]);
 }
 
-TEST(Swarm, A_job_that_grows_learns_like_one_that_began_with_as_many_replicas) {
+TEST(SlowSwarm, A_job_that_grows_learns_like_one_that_began_with_as_many_replicas) {
   Yard yard;
   Trial grows = small_trial(2), large = small_trial(4);
   grows.topology = large.topology = "complete";

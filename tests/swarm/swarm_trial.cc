@@ -118,6 +118,7 @@ void Trial::be_calm() {
 
 void Trial::rotate() {
   model = "mf";
+  copying = false;
   if (averages() || scheme == "bsp strict") scheme = "async", copies = 2;
   placement = "rotate";
   topology.clear();
@@ -126,6 +127,12 @@ void Trial::rotate() {
 
 bool Trial::averages() const {
   return std::find(std::begin(kTables), std::end(kTables), scheme) == std::end(kTables);
+}
+
+void draw_level(Trial& trial) {
+  if (trial.placement == "rotate") return;
+  trial.copying = Random(mix(trial.seed, 0x6c6576656c)).chance(trial.counts() ? 0.5 : 0.25);
+  if (trial.copying && !trial.counts()) trial.model = "regression";
 }
 
 Trial counting_trial(uint64_t seed) {
@@ -161,7 +168,11 @@ Trial partition_trial(uint64_t seed) {
 }
 
 Trial random_trial(uint64_t seed) {
-  if (seed % 5 == 0) return counting_trial(seed);
+  if (seed % 5 == 0) {
+    Trial trial = counting_trial(seed);
+    draw_level(trial);
+    return trial;
+  }
   Random random(mix(seed, 0x747269616c));
   Trial trial;
   trial.seed = seed;
@@ -175,11 +186,12 @@ Trial random_trial(uint64_t seed) {
   draw_throws(trial);
   draw_rotation(trial);
   draw_partition(trial);
+  draw_level(trial);
   return trial;
 }
 
 std::string to_string(const Trial& t) {
-  std::string text = t.model + " under " + t.scheme;
+  std::string text = t.model + (t.copying ? " by copying" : "") + " under " + t.scheme;
   if (!t.averages()) text += ", " + t.placement + ", copies " + std::to_string(t.copies);
   if (!t.averages() && t.large()) text += ", large";
   if (!t.topology.empty()) text += ", " + t.topology;
@@ -226,6 +238,7 @@ Job job_of(const Trial& trial) {
   set("train.epochs=" + std::to_string(trial.epochs));
   set("train.save=false");
   set("cluster.nodes=" + std::to_string(trial.nodes));
+  set("cluster.max_nodes=" + std::to_string(trial.nodes + trial.newcomers));
   set("cluster.workers=" + std::to_string(trial.workers));
   set("sync.scheme=" + trial.scheme);
   set("sync.compress=" + trial.compress);

@@ -17,7 +17,8 @@ namespace hemiola::swarm {
 
 struct Trial {
   uint64_t seed = 1;
-  std::string model = "mf";  // or "linear", "counts" (swarm_count.h)
+  std::string model = "mf";  // or "linear", "counts" (swarm_count.h), "regression"
+  bool copying = false;      // the level of the API; only for "counts", and always for "regression"
   std::string scheme = "bsp";
   std::string placement = "static";  // for tables
   std::string topology;              // for averages; empty: depends on the scheme
@@ -53,9 +54,12 @@ struct Trial {
   // Its tables count as large, so their rows move behind the training, in many slices.
   bool large() const { return seed % 2 == 1; }
   bool counts() const { return model == "counts"; }
+  bool has_exact_table() const { return copying && counts() && placement == "static"; }
   bool averages() const;  // its scheme uses replicas, not tables
 };
 
+// Moves some trials to the copying level, and changes none of their other choices.
+void draw_level(Trial& trial);
 // One in five trials counts.
 Trial random_trial(uint64_t seed);
 // A counting trial with two copies of each row. Nodes die one after the other, each when the job

@@ -2,7 +2,7 @@
 
 #include <cmath>
 
-#include "hemiola/cluster/verdict.h"
+#include "hemiola/report/summary.h"
 
 namespace hemiola::swarm {
 namespace {
@@ -116,7 +116,7 @@ void Watch::heard(Life& life, const Notice& notice) {
   } else if (const auto* over = std::get_if<JobOver>(&notice)) {
     life.over = true;
     life.fenced = over->fenced;
-    const bool given_up = over->reason.find(kModelIsLost) != std::string::npos;
+    const bool given_up = over->code == ErrorCode::state_lost;
     const bool threw = over->reason.find("throws, as --throw asks") != std::string::npos;
     if ((given_up && !anyone_has_worked(life.membership)) ||
         (threw && !over->alone && !anyone_works())) {
@@ -176,6 +176,16 @@ void Watch::block_given(const Life& life, uint32_t pass, uint32_t block) {
             " was given to " + name(life) + " though " + name(*by) + " had done it");
 }
 
+void Watch::block_begun(const Life& life, uint32_t epoch, uint32_t block) {
+  block_given(life, epoch, block);
+  block_told(life, epoch, {.block = block});
+}
+
+void Watch::on_event(const RunEvent& event) {
+  if (const auto* done = std::get_if<EpochFinished>(&event)) epoch(done->record);
+  if (const auto* result = std::get_if<RunFinished>(&event)) finished(*result);
+}
+
 void Watch::epoch(const EpochRecord& record) {
   const std::string which = "epoch " + std::to_string(record.epoch);
   if (record.samples != examples_) {
@@ -190,20 +200,22 @@ void Watch::epoch(const EpochRecord& record) {
   if (record.epoch == epochs_) loss_ = record.loss;
 }
 
-void Watch::done_before(const std::vector<EpochRecord>& records) {
-  for (const EpochRecord& record : records) epoch(record);
-}
-
-void Watch::finished(const RunTotals& totals, double) {
+void Watch::finished(const RunFinished& result) {
   finished_ = true;
-  early_ = totals.ended_early;
+  early_ = result.ended_early;
+  uint32_t expected = 0;
+  for (const EpochRecord& record : result.summary->epochs) {
+    if (record.epoch != ++expected)
+      say_wrong("the summary lacks epoch " + std::to_string(expected));
+    epoch(record);
+  }
   if (early_) {
     for (const auto& [node, life] : now_) {
       if (life->asked_to_leave && !life->left) return;
     }
   }
-  if (totals.samples != epochs_ * examples_) {
-    say_wrong("the job counted " + std::to_string(totals.samples) + " examples of " +
+  if (result.samples != epochs_ * examples_) {
+    say_wrong("the job counted " + std::to_string(result.samples) + " examples of " +
               std::to_string(epochs_ * examples_));
   }
 }

@@ -16,7 +16,7 @@
 #include "hemiola/core/membership.h"
 #include "hemiola/core/state_machine.h"
 #include "hemiola/core/worker_port.h"
-#include "hemiola/train/worker.h"
+#include "hemiola/events.h"
 
 namespace hemiola::swarm {
 
@@ -34,7 +34,7 @@ struct Life {
   bool left = false;
 };
 
-class Watch : public RunListener {
+class Watch {
  public:
   Watch(uint32_t epochs, uint64_t examples) : epochs_(epochs), examples_(examples) {}
 
@@ -76,14 +76,14 @@ class Watch : public RunListener {
   void block_told(const Life& life, uint32_t pass, const BlockDone& done);
   void block_given(const Life& life, uint32_t pass, uint32_t block);
 
-  bool wants_live() override { return false; }
-  void live(const LiveState&) override {}
-  void epoch(const EpochRecord& record) override;
-  void done_before(const std::vector<EpochRecord>& records) override;
-  void finished(const RunTotals& totals, double seconds) override;
-  void saved(const std::string&, uint64_t) override {}
+  // At the copying level a block is never aborted, so it counts as done once a program begins it.
+  void block_begun(const Life& life, uint32_t epoch, uint32_t block);
+  // The listener of all processes.
+  void on_event(const RunEvent& event);
 
  private:
+  void epoch(const EpochRecord& record);
+  void finished(const RunFinished& result);
   bool anyone_has_worked(const Membership& membership) const;
   bool anyone_works() const;
   const uint32_t epochs_;

@@ -1,0 +1,136 @@
+#include "tests/swarm/swarm_copying.h"
+
+#include <fmt/core.h>
+
+#include <array>
+#include <optional>
+
+#include "hemiola/core/random.h"
+
+namespace hemiola::swarm {
+namespace {
+
+constexpr uint32_t kBlockSize = 32, kStepSize = 8;
+constexpr uint32_t kBlocksOfAnEpoch = kCopyingExamples / kBlockSize;
+constexpr uint32_t kKeysOfAStep = 5;
+constexpr uint32_t kFeatures = 60;
+constexpr float kLearningRate = 0.05F;
+
+// `train` gets the epoch and the first example of a step, and returns the sum of its losses.
+// `at_rest` is called after the blocks of each epoch, while no worker pushes.
+void run_epochs(Run& run, const Process& process, const std::function<double(int, size_t)>& train,
+                const std::function<void(int)>& at_rest) {
+  // A registered variable must live until finish(), so this function calls that too.
+  uint64_t examples = 0;
+  run.state("examples", examples);
+  for (const int epoch : run.epochs(static_cast<int>(process.trial.epochs))) {
+    if (examples != uint64_t{kCopyingExamples} * epoch) {
+      process.watch.say_wrong(fmt::format("epoch {} began with the state {}", epoch, examples));
+    }
+    for (const Examples block : run.blocks(kCopyingExamples, kBlockSize)) {
+      const auto number = static_cast<uint32_t>(block[0] / kBlockSize);
+      process.watch.block_begun(process.life, epoch, number);
+      run.add(number, 1);
+      for (size_t i = 0; i < block.size(); i += kStepSize) {
+        run.add(train(epoch, block[i]));
+        run.step(kStepSize);
+      }
+    }
+    const Totals totals = run.totals();
+    if (totals[1] != kBlocksOfAnEpoch * (kBlocksOfAnEpoch - 1) / 2) {
+      process.watch.say_wrong(fmt::format("the blocks of epoch {} add up to {}", epoch, totals[1]));
+    }
+    examples += static_cast<uint64_t>(totals.examples);
+    run.log({{"loss", totals[0] / totals.examples}});
+    at_rest(epoch);
+  }
+  run.finish();
+}
+
+std::array<uint32_t, kKeysOfAStep> draw_keys(uint64_t seed, uint32_t rows) {
+  Random random(seed);
+  std::array<uint32_t, kKeysOfAStep> keys;
+  for (uint32_t& key : keys) key = static_cast<uint32_t>(random.below(rows));
+  return keys;
+}
+
+// The rows of the exact table after so many epochs.
+std::vector<float> exact_counts(float epochs) {
+  std::vector<float> counts(kCountedRows);
+  for (size_t first = 0; first < kCopyingExamples; first += kStepSize) {
+    for (const uint32_t key : draw_keys(mix(first), kCountedRows)) counts[key] += epochs;
+  }
+  return counts;
+}
+
+// The true weights are 1 and -1 in turn, and so is the noise.
+float label_of(size_t example, std::span<const uint32_t> features) {
+  float label = example % 2 == 0 ? 1 : -1;
+  for (const uint32_t feature : features) label += feature % 2 == 0 ? 1 : -1;
+  return label;
+}
+
+}  // namespace
+
+void count_by_copying(Run& run, const Process& process, Ledger& ledger, const CountHooks& hooks) {
+  const Table counts = run.table("counts", {.rows = kCountedRows, .dim = kCountedLives});
+  std::optional<Table> exact;
+  if (process.trial.has_exact_table()) {
+    exact = run.table("exact", {.rows = kCountedRows, .exact = true});
+  }
+  std::vector<float> deltas(kKeysOfAStep * kCountedLives);
+  const bool has_cell = hooks.life < kCountedLives;
+  for (size_t i = 0; has_cell && i < kKeysOfAStep; ++i) deltas[i * kCountedLives + hooks.life] = 1;
+
+  const auto count = [&](int epoch, size_t first) {
+    const auto keys = draw_keys(mix(first, epoch, hooks.life), kCountedRows);
+    counts.pull(keys);
+    counts.push(keys, deltas);
+    for (size_t i = 0; has_cell && i < keys.size(); ++i) {
+      ledger.added(hooks.life, Key{keys[i]}, hooks.now());
+    }
+    if (exact) exact->push(draw_keys(mix(first), kCountedRows), {1, 1, 1, 1, 1});
+    return 0.0;
+  };
+  run_epochs(run, process, count, [&](int epoch) {
+    const std::vector<float> rows = counts.values();
+    for (Key k{0}; k.value < kCountedRows; ++k.value) hooks.look(k, &rows[k.value * kCountedLives]);
+    if (exact && exact->values() != exact_counts(epoch + 1) && hooks.trusts_rows()) {
+      process.watch.say_wrong(fmt::format("the exact table is wrong after epoch {}", epoch));
+    }
+  });
+}
+
+void learn_by_copying(Run& run, const Process& process) {
+  std::vector<float> replica(kFeatures);
+  std::optional<Table> table;
+  if (process.trial.averages()) {
+    run.replica("weights", replica);
+  } else {
+    table = run.table("weights", {.rows = kFeatures});
+  }
+  run.describe({.examples = kCopyingExamples});
+
+  const auto learn = [&](int, size_t first) {
+    double loss = 0;
+    for (size_t example = first; example < first + kStepSize; ++example) {
+      const auto features = draw_keys(mix(example), kFeatures);
+      float error = label_of(example, features);
+      const Pulled rows = table ? table->pull(features) : Pulled();
+      for (size_t i = 0; i < features.size(); ++i) {
+        error -= table ? rows[i][0] : replica[features[i]];
+      }
+      loss += error * error;
+      const float delta = kLearningRate * error;
+      if (table) {
+        table->push(features, std::vector(features.size(), delta));
+      } else {
+        for (const uint32_t feature : features) replica[feature] += delta;
+      }
+    }
+    return loss;
+  };
+  run_epochs(run, process, learn, [](int) {});
+}
+
+}  // namespace hemiola::swarm
