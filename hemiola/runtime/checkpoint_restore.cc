@@ -37,6 +37,23 @@ ProgressLog log_of_version_2(const Manifest& manifest) {
   return log;
 }
 
+// The stamps of an exact table (row_copies.h) lose their meaning if the job has another number of
+// workers, or if its blocks are no longer those of the checkpoint. Gives such tables in `data` the
+// row length of the checkpoint, and returns Resumed::without_stamps.
+std::vector<uint32_t> drop_stamps(const Manifest& manifest, const Declarations& declared,
+                                  bool other_blocks, JobData& data) {
+  std::vector<uint32_t> lengths(data.tables.size());
+  for (uint32_t t = 0; t < std::min(lengths.size(), manifest.tables.size()); ++t) {
+    const DeclaredTable& table = declared.table(TableId{t});
+    const uint32_t stored = manifest.tables[t].row_length();
+    if (!table.exact || stored < table.length || (stored - table.length) % 2 != 0) continue;
+    if (stored == table.spec.row_length && !other_blocks) continue;
+    data.tables[t].spec.row_length = stored;
+    lengths[t] = table.length;
+  }
+  return lengths;
+}
+
 }  // namespace
 
 std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
@@ -56,7 +73,10 @@ std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
     manifest.progress_log->start_over();
     manifest.epochs.clear();
   }
-  CheckpointReader checkpoint(std::move(good), declared.job_data());
+  JobData data = declared.job_data();
+  const bool other_blocks = other_data || choice.start_over || !is_checkpoint;
+  const auto without_stamps = drop_stamps(manifest, declared, other_blocks, data);
+  CheckpointReader checkpoint(std::move(good), data);
   if (checkpoint.matches_few_rows()) {
     throw Error(
         fmt::format("these data lack most of what the model has learnt ({}); train on the old and "
@@ -67,7 +87,8 @@ std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
   std::string text = checkpoint.changes();
   if (text.empty() && other_data && is_checkpoint) text = "other data, but no new rows";
   if (!text.empty()) text = "resumes with " + text + (choice.note.empty() ? "" : "; ");
-  return std::make_unique<const Resumed>(std::move(checkpoint), plan, text + choice.note);
+  return std::make_unique<const Resumed>(std::move(checkpoint), plan, text + choice.note,
+                                         without_stamps);
 }
 
 ResumePlan resume_plan(const Manifest& manifest, const EngineConfig& config) {
@@ -102,14 +123,19 @@ ResumePlan resume_plan(const Manifest& manifest, const EngineConfig& config) {
   return {Resuming::all, ""};
 }
 
-void restore_tables(const CheckpointReader& checkpoint, TableSet& tables) {
+void restore_tables(const CheckpointReader& checkpoint, TableSet& tables,
+                    std::span<const uint32_t> without_stamps) {
   const NodeId self = tables.place().self;
   for (uint32_t t = 0; t < tables.size(); ++t) {
     const Rows& rows = tables.rows(TableId{t});
     const uint32_t length = rows.row_length();
+    const TableId table = tables.model_table_of(TableId{t});
+    const uint32_t kept = without_stamps.empty() ? 0 : without_stamps[table.value];
+    std::vector<float> stored(checkpoint.manifest().tables[table.value].row_length());
     const auto fill = [&](Key key, float* row) {
       rows.options().each_in(key, row, [&](Key k, std::span<float> one) {
-        checkpoint.row(tables.model_table_of(TableId{t}), k, one);
+        checkpoint.row(table, k, kept > 0 ? std::span(stored) : one);
+        std::copy_n(stored.begin(), kept, one.begin());
       });
     };
     if (!rows.adapts()) {

@@ -6,7 +6,9 @@
 #pragma once
 
 #include <memory>
+#include <span>
 #include <string>
+#include <vector>
 
 #include "hemiola/average/state_machine.h"
 #include "hemiola/cluster/progress_log.h"
@@ -33,6 +35,8 @@ struct Resumed {
   CheckpointReader checkpoint;
   ResumePlan plan;
   std::string text;  // for people: what has changed in the data, and what follows; may be empty
+  // By table: if not 0, only so many floats of a row are restored, and its stamps start as zeros.
+  std::vector<uint32_t> without_stamps = {};
 
   const ProgressLog& log() const { return *checkpoint.manifest().progress_log; }
 };
@@ -42,7 +46,8 @@ std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
                                                const std::string& path);
 
 // Every node calls one of these, right after it has made its table or average state machine.
-void restore_tables(const CheckpointReader& checkpoint, TableSet& tables);
+void restore_tables(const CheckpointReader& checkpoint, TableSet& tables,
+                    std::span<const uint32_t> without_stamps = {});
 void restore_replicas(const CheckpointReader& checkpoint, Resuming what, ReplicaSet& replicas,
                       AverageStateMachine& machine);
 

@@ -4,9 +4,9 @@
 
 #include <filesystem>
 
+#include "hemiola/runtime/node_setup.h"
 #include "hemiola/storage/checkpoint_for_test.h"
 #include "hemiola/table/state_machine.h"
-#include "job/job_text.h"
 
 namespace hemiola::runtime {
 namespace {
@@ -15,18 +15,6 @@ using test::TempFolder;
 
 GoodCheckpoint newest(const std::string& folder) {
   return *newest_good(folder, [](const std::string&) {});
-}
-
-Job job_of(const std::vector<std::string>& overrides) { return make_job(JobText(overrides)); }
-
-Manifest manifest_of(const Job& job) {
-  Manifest m;
-  m.model = job.model_name;
-  m.averages = job.sync.averages();
-  m.nodes = job.cluster.nodes;
-  m.workers = job.cluster.workers;
-  for (const auto& [key, value] : job.values) m.settings[key] = value;
-  return m;
 }
 
 TEST(CheckpointRestore, What_n_nodes_wrote_any_number_of_nodes_read) {
@@ -40,7 +28,7 @@ TEST(CheckpointRestore, What_n_nodes_wrote_any_number_of_nodes_read) {
       uint32_t rows_read = 0;
       for (uint32_t n = 0; n < readers; ++n) {
         const auto set = test_tables(CheckpointedJob::shapes(), n, readers);
-        restore(checkpoint, *set);
+        restore_tables(checkpoint, *set);
         for (uint32_t t = 0; t < set->size(); ++t) {
           set->rows(TableId{t}).for_each_owned([&](Key key, const float* row) {
             ++rows_read;
@@ -96,7 +84,7 @@ TEST(CheckpointRestore, Rows_that_had_moved_are_found_and_copies_hold_what_their
     for (uint32_t n = 0; n < 3; ++n) {
       const auto set = moving(n, 3, placement);
       const TableStateMachine machine(*set);
-      restore(checkpoint, *set);
+      restore_tables(checkpoint, *set);
       const Rows& rows = set->rows(TableId{0});
       uint32_t owned = 0, copies = 0;
       rows.for_each_owned([&](Key key, const float* row) {
@@ -104,11 +92,11 @@ TEST(CheckpointRestore, Rows_that_had_moved_are_found_and_copies_hold_what_their
         EXPECT_EQ(row[2], static_cast<float>(key.value));
       });
       for (uint32_t k = 0; rows.adapts() && k < 50; ++k) {
-        const auto found = rows.backup_store().look(Key{k});
+        const auto found = rows.row_slots().look(Key{k});
         if (found.slot == Copies::kNone || found.owned) continue;
         ++copies;
-        EXPECT_EQ(rows.backup_store().value(found.slot)[1], static_cast<float>(k));
-        EXPECT_EQ(rows.backup_store().base(found.slot)[1], static_cast<float>(k));
+        EXPECT_EQ(rows.row_slots().value(found.slot)[1], static_cast<float>(k));
+        EXPECT_EQ(rows.row_slots().base(found.slot)[1], static_cast<float>(k));
       }
       uint32_t homes = 0;
       rows.partition().each_of(NodeId{n}, [&](Key) { ++homes; });
@@ -135,33 +123,8 @@ TEST(CheckpointRestore, A_row_that_is_there_twice_is_refused) {
       std::string::npos);
 }
 
-TEST(CheckpointRestore, Another_model_is_refused_and_the_setting_is_named) {
-  const Manifest m = manifest_of(job_of({"model.factors=8", "train.learning_rate=0.1"}));
-  require_fits(m, job_of({"model.factors=8", "train.learning_rate=0.1"}));
-  EXPECT_EQ(refusal_of([&] {
-              require_fits(m, job_of({"model.factors=8", "train.learning_rate=0.2"}));
-            }),
-            "the checkpoint is of a run with train.learning_rate = 0.1, but this job has 0.2; "
-            "resume with "
-            "the same, or start without --resume");
-  EXPECT_NE(refusal_of([&] {
-              require_fits(m, job_of({"train.learning_rate=0.1"}));
-            }).find("model.factors"),
-            std::string::npos);
-  EXPECT_NE(refusal_of([&] {
-              require_fits(m, job_of({"data.generator=clicks", "model.kind=linear"}));
-            }).find("model.kind = mf"),
-            std::string::npos);
-}
-
-TEST(CheckpointRestore, Where_and_how_long_a_job_runs_may_differ) {
-  const Manifest m = manifest_of(job_of({}));
-  require_fits(m, job_of({"cluster.nodes=4", "cluster.workers=2", "train.epochs=50",
-                          "train.evaluate_every=5", "job.name=other", "sync.scheme=ssp(2)"}));
-}
-
 TEST(CheckpointRestore, Other_data_are_told_when_they_are_read) {
-  Manifest m = manifest_of(job_of({}));
+  Manifest m;
   m.sequence = 1;
   m.tables = {{"users", 5, 4, 4, {}, {}, {}}};
   const auto said = [&](uint32_t rows, uint32_t floats) {
@@ -183,7 +146,11 @@ TEST(CheckpointRestore, Other_data_are_told_when_they_are_read) {
 
 TEST(CheckpointRestore, What_is_taken_over_is_said_with_the_reason) {
   const auto plan = [](const std::vector<std::string>& then, const std::vector<std::string>& now) {
-    return resume_plan(manifest_of(job_of(then)), job_of(now));
+    const EngineSettings writer = settings_of({.settings = then});
+    Manifest manifest{
+        .nodes = writer.nodes(), .workers = writer.workers(), .averages = writer.averages()};
+    for (const auto& [key, value] : writer.values()) manifest.settings[key] = value;
+    return resume_plan(manifest, settings_of({.settings = now}).config());
   };
   const std::string all = "sync.scheme=allreduce";
   EXPECT_EQ(plan({}, {}).text, "");

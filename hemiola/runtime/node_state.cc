@@ -79,7 +79,7 @@ void NodeState::renew(NodeCore& core, const Membership& membership, const Storag
                   ? std::make_unique<TableStateMachine>(*tables_)
                   : std::make_unique<TableStateMachine>(*tables_, std::move(restore));
   if (first && storage.resumed && !replicas_) {
-    restore_tables(storage.resumed->checkpoint, *tables_);
+    restore_tables(storage.resumed->checkpoint, *tables_, storage.resumed->without_stamps);
     rows->rows_were_loaded();
   }
   core.replace(StateMachineId::table, std::move(rows));

@@ -1,10 +1,10 @@
+#include "hemiola/runtime/node_state.h"
+
 #include <gtest/gtest.h>
 
-#include "hemiola/train/node_life.h"
-#include "hemiola/train/run_settings.h"
-#include "job/job_text.h"
+#include "hemiola/runtime/node_setup.h"
 
-namespace hemiola {
+namespace hemiola::runtime {
 namespace {
 
 class TellsMemberships : public StateMachine {
@@ -18,18 +18,16 @@ class TellsMemberships : public StateMachine {
 // have one owner, and its initial value.
 void expect_initial_rows(const std::string& placement,
                          const std::vector<std::vector<uint32_t>>& memberships) {
-  JobText text({"data.examples=800", "data.users=30", "data.items=20", "cluster.nodes=3",
-                "cluster.workers=1", "sync.scheme=bsp", "train.save=false"});
-  text.set("sync.placement=" + placement);
-  const Job job = make_job(text);
-  const LoadedTask loaded = load_task(job, in_order);
-  const TableSpec spec = loaded.task->tables()[0];
+  const EngineSettings settings =
+      settings_of({.nodes = 3, .scheme = "bsp", .settings = {"sync.placement=" + placement}});
+  Declarations declared(settings.config());
+  const TableSpec spec = declared.table(declared.add_table("t", {50, 8, normal(1)})).spec;
   std::vector<int> owners(spec.rows);
   for (const uint32_t self : memberships.back()) {
-    NodeLife life(job, loaded, run_settings(job, {}, loaded), {}, NodeId{self}, {});
+    NodeState state(settings.config(), declared, NodeId{self});
     NodeCore core(NodeId{self});
     core.add(StateMachineId::cluster, std::make_unique<TellsMemberships>());
-    life.live_in(core);
+    core.on_renew([&](const Membership& now) { state.renew(core, now, {}); });
     Outbox out;
     for (const auto& nodes : memberships) {
       Membership membership{Generation{core.generation().value + 1}, {}};
@@ -37,7 +35,7 @@ void expect_initial_rows(const std::string& placement,
       core.on(MembershipStored{membership}, {}, out);
     }
     for (uint32_t k = 0; k < spec.rows; ++k) {
-      const float* row = life.share()->tables.rows(TableId{0}).if_owned(Key{k});
+      const float* row = state.generation()->tables.rows(TableId{0}).if_owned(Key{k});
       if (row == nullptr) continue;
       ++owners[k];
       std::vector<float> initial(spec.row_length);
@@ -48,16 +46,16 @@ void expect_initial_rows(const std::string& placement,
   EXPECT_EQ(owners, std::vector(spec.rows, 1)) << placement;
 }
 
-TEST(NodeLife, Rows_have_their_initial_values_when_a_node_is_lost_before_the_start) {
+TEST(NodeState, Rows_have_their_initial_values_when_a_node_is_lost_before_the_start) {
   for (const char* placement : {"static", "relocate"}) {
     expect_initial_rows(placement, {{0, 1, 2}, {0, 2}});
     expect_initial_rows(placement, {{0, 1, 2}, {1}});
   }
 }
 
-TEST(NodeLife, Nodes_agree_on_homes_when_a_spare_node_is_among_the_first) {
+TEST(NodeState, Nodes_agree_on_homes_when_a_spare_node_is_among_the_first) {
   for (const char* placement : {"static", "relocate"}) expect_initial_rows(placement, {{0, 1, 3}});
 }
 
 }  // namespace
-}  // namespace hemiola
+}  // namespace hemiola::runtime

@@ -52,7 +52,7 @@ std::optional<PassTotals> Operations::recorded(WorkerGeneration& generation,
       rows_.take_changes(generation);
       return advance(*totals);
     }
-    advance(*totals);
+    position_.counters.blocks_before += static_cast<uint64_t>(advance(*totals).reduced.at(0));
   }
   if (generation.was_concluded) conclude(generation, generation.node.concluded);
   return std::nullopt;
@@ -85,7 +85,11 @@ std::optional<PassTotals> Operations::close(WorkerGeneration& generation, std::s
 }
 
 void Operations::discard_pass(WorkerGeneration& generation) {
-  close(generation, kDiscardedPass, {});
+  // The numbers of its blocks are in the stamps of exact tables, so they are not used again.
+  const double numbers = generation.is_leader() ? generation.log().done().rbegin()->first + 1.0 : 0;
+  if (const auto totals = close(generation, kDiscardedPass, {numbers})) {
+    position_.counters.blocks_before += static_cast<uint64_t>(totals->reduced[0]);
+  }
 }
 
 std::vector<double> Operations::run(const Call& call) {

@@ -52,6 +52,7 @@ class Operations {
   std::optional<PassTotals> close(WorkerGeneration& generation, std::string_view name,
                                   std::vector<double> values, std::vector<BlockDone> done = {});
   // Closes the current pass as one that recorded() skips, so that its finished blocks do not count.
+  // REQUIRES: it had finished blocks when the generation began.
   void discard_pass(WorkerGeneration& generation);
 
   // Writes the results of the run and waits for the end of the job. It always throws JobEnded.

@@ -1,45 +1,31 @@
+#include "hemiola/runtime/preparation.h"
+
 #include <gtest/gtest.h>
 #include <unistd.h>
 
 #include <cstdlib>
-#include <future>
 #include <stdexcept>
 
-#include "hemiola/train/loading.h"
-
-namespace hemiola {
+namespace hemiola::runtime {
 namespace {
 
-// What the thread said in the end.
-std::string outcome(const std::function<void()>& load, const std::function<void()>& done) {
-  std::promise<std::string> said;
-  Loading loading([] {}, load,
-                  [&] {
-                    done();
-                    said.set_value("done");
-                  },
-                  [&](const std::string& error) { said.set_value(error); });
-  return said.get_future().get();
+TEST(Preparation, It_returns_or_throws_as_the_work_does) {
+  const std::stop_source never;
+  bool done = false;
+  EXPECT_TRUE(run_unless_stopped([&] { done = true; }, never.get_token()));
+  EXPECT_TRUE(done);
+  const auto fail = [] { throw std::out_of_range("a broken line"); };
+  EXPECT_THROW(run_unless_stopped(fail, never.get_token()), std::out_of_range);
 }
 
-TEST(Loading, Says_how_it_ended) {
-  const auto nothing = [] {};
-  const auto fail = [] { throw std::runtime_error("a broken line"); };
-  EXPECT_EQ(outcome(nothing, nothing), "done");
-  EXPECT_EQ(outcome(fail, nothing), "a broken line");
-  EXPECT_EQ(outcome(nothing, fail), "a broken line");
-}
-
-TEST(Loading, The_process_may_end_while_it_loads) {
+TEST(Preparation, The_process_may_end_while_it_runs) {
   const auto leave = [] {
-    {
-      Loading loading([] {}, [] { ::pause(); }, [] {}, [](const std::string&) {});
-      ::usleep(10'000);  // so that it has begun
-    }
-    std::exit(7);
+    std::stop_source stop;
+    const auto endless = [stop]() mutable { stop.request_stop(), ::pause(); };
+    std::exit(run_unless_stopped(endless, stop.get_token()) ? 1 : 7);
   };
   EXPECT_EXIT(leave(), testing::ExitedWithCode(7), "");
 }
 
 }  // namespace
-}  // namespace hemiola
+}  // namespace hemiola::runtime

@@ -148,6 +148,18 @@ void RowCopies::read(Parameters& from, TableId table, std::span<const Key> keys,
   }
 }
 
+// The mean of the replicas has no optimizer state, so that comes from this worker's own replica.
+void RowCopies::read_for_program(WorkerGeneration& generation, TableId table,
+                                 std::span<const Key> keys, std::span<float> into) {
+  read(for_reading(generation), table, keys, into);
+  const size_t length = declared_.table(table).length, dim = declared_.table(table).spec.values();
+  if (!config_.sync.averages() || position_.changed || dim == length) return;
+  locate(generation.state->training(), table, keys, Access::read);
+  for (size_t i = 0; i < keys.size(); ++i) {
+    std::copy(rows_[i] + dim, rows_[i] + length, &into[i * length + dim]);
+  }
+}
+
 void RowCopies::push_edit(WorkerGeneration& generation, TableId table,
                           const std::shared_ptr<Copies>& copies) {
   if (copies->base) add(generation, table, copies->keys, copies->values, copies->base);
@@ -202,7 +214,7 @@ RowsOf<Float> RowCopies::take(TableId table, const Keys& keys) {
       memory.resize(std::max(memory.size(), (kEdits ? 2 : 1) * floats + kLine));
       const size_t ahead = -reinterpret_cast<uintptr_t>(memory.data()) / sizeof(float) % kLine;
       copies->values = {&memory[ahead], floats};
-      read(for_reading(generation), table, copies->keys, copies->values);
+      read_for_program(generation, table, copies->keys, copies->values);
       if (kEdits) std::ranges::copy(copies->values, copies->base = &memory[ahead + floats]);
       taken.values_ = copies->values.data();
     }
@@ -231,7 +243,7 @@ std::vector<float> RowCopies::values(TableId table) {
     const auto into = std::span(all).subspan(size_t{k} * declared_.table(table).length);
     for (keys_.clear(); k < spec.rows && keys_.size() < at_once; ++k) keys_.push_back(Key{k});
     slot_.until_done(
-        [&](WorkerGeneration& generation) { read(for_reading(generation), table, keys_, into); });
+        [&](WorkerGeneration& generation) { read_for_program(generation, table, keys_, into); });
   }
   return all;
 }

@@ -104,6 +104,8 @@ class RowCopies {
   void push_edit(WorkerGeneration& generation, TableId table,
                  const std::shared_ptr<Copies>& copies);
   void read(Parameters& from, TableId table, std::span<const Key> keys, std::span<float> into);
+  void read_for_program(WorkerGeneration& generation, TableId table, std::span<const Key> keys,
+                        std::span<float> into);
   // Adds `values` times `factor`. With `base` it adds the difference, and sets base to `values`.
   void add(WorkerGeneration& generation, TableId table, std::span<const Key> keys,
            std::span<const float> values, float* base, float factor = 1);

@@ -1,4 +1,4 @@
-#include "hemiola/train/run_choice.h"
+#include "hemiola/runtime/run_choice.h"
 
 #include <gtest/gtest.h>
 
@@ -6,16 +6,16 @@
 
 #include "hemiola/core/check.h"
 #include "hemiola/io/temp_folder.h"
-#include "hemiola/train/checkpoint_run.h"
-#include "job/job_text.h"
+#include "hemiola/launch/run_identity.h"
 
-namespace hemiola {
+namespace hemiola::runtime {
 namespace {
 
 namespace fs = std::filesystem;
 
 TEST(RunChoice, A_node_that_joins_writes_where_it_is_told_unless_it_was_given_a_folder) {
-  const Job job = make_job({});
+  const EngineSettings settings = settings_of({});
+  const EngineConfig& job = settings.config();
   Flags first;
   first.out = "runs/a/7";
   first.mark = "0a1b2c3d";
@@ -40,7 +40,7 @@ TEST(RunChoice, A_run_that_cannot_begin_is_refused_by_all_nodes_for_the_same_rea
   Flags first, flags;
   first.refusal = "there is a run already";
   try {
-    join_run(make_job({}), run_text(first), flags);
+    join_run(settings_of({}).config(), run_text(first), flags);
     FAIL();
   } catch (const Error& error) {
     EXPECT_STREQ(error.what(), "there is a run already");
@@ -56,11 +56,10 @@ class BeginRun : public testing::Test {
   // The folder in which a run goes on or begins; it gets a result.
   std::string begin(const std::optional<std::string>& resume = std::nullopt,
                     const std::string& out = "") {
-    Progress progress({.quiet = true});
-    Flags flags;
-    flags.out = out;
-    const RunFolder run = begin_run(make_job({"job.name=a"}), resume, flags, progress);
-    EXPECT_EQ(flags.out, run.path());
+    NodeSetup setup =
+        setup_of({.name = "a", .folder = out, .resume = resume, .output = {.quiet = true}});
+    const RunFolder run = choose_run(setup).value();
+    EXPECT_EQ(setup.flags.out, run.path());
     std::ofstream(run.path() + "/metrics.jsonl") << "{}\n";
     return run.path();
   }
@@ -79,17 +78,14 @@ TEST_F(BeginRun, A_run_has_a_number_or_the_folder_that_was_named) {
 }
 
 TEST_F(BeginRun, Where_checkpoints_are_elsewhere_each_run_has_a_folder_there) {
-  Progress progress({.quiet = true});
-  const Job job = make_job({"job.name=a", "checkpoint.dir=all"});
-  Flags one, two;
-  const RunFolder first = begin_run(job, std::nullopt, one, progress);
-  const RunFolder second = begin_run(job, std::nullopt, two, progress);
-  link_checkpoints(job, one);
-  link_checkpoints(job, two);
+  NodeSetup one = setup_of({.name = "a", .settings = {"checkpoint.dir=all"}}), two = one;
+  const RunFolder first = choose_run(one).value(), second = choose_run(two).value();
+  link_checkpoints(one.engine(), one.flags);
+  link_checkpoints(two.engine(), two.flags);
   const fs::path place = fs::read_symlink("runs/a/1/checkpoints");
   EXPECT_EQ(place, fs::absolute("all/a-" + first.mark()));
   EXPECT_NE(place, fs::read_symlink("runs/a/2/checkpoints"));
 }
 
 }  // namespace
-}  // namespace hemiola
+}  // namespace hemiola::runtime

@@ -1,40 +1,148 @@
+#include "hemiola/runtime/run_report.h"
+
 #include <gtest/gtest.h>
-#include <unistd.h>
 
-#include <filesystem>
+#include <deque>
 
-#include "hemiola/train/report.h"
-#include "job/job_text.h"
+#include "hemiola/runtime/programs_for_test.h"
+#include "hemiola/runtime/simulated_node.h"
+#include "hemiola/sim/world.h"
 
-namespace hemiola {
+namespace hemiola::runtime {
 namespace {
 
-TEST(Report, The_scheme_is_told_with_what_differs_from_it) {
-  EXPECT_EQ(sync_text(make_job({"sync.scheme=essp(3)"})), "essp(3)");
-  EXPECT_EQ(sync_text(make_job({"sync.scheme=essp(3)", "sync.tables.items=bsp"})),
-            "essp(3) items=bsp");
+TEST(RunReport, The_scheme_is_described_with_what_differs_from_it) {
+  const auto text = [](std::vector<std::string> settings) {
+    return sync_text(settings_of({.scheme = "essp(3)", .settings = settings}).config().sync);
+  };
+  EXPECT_EQ(text({}), "essp(3)");
+  EXPECT_EQ(text({"sync.tables.items=bsp"}), "essp(3) items=bsp");
 }
 
-TEST(Report, Its_files_stand_when_it_is_published) {
-  const Job job = make_job({"data.examples=100"});
-  const LoadedTask loaded = load_task(job, in_order);
-  Flags flags;
-  flags.out = testing::TempDir() + "/hemiola_report_test" + std::to_string(getpid());
-  flags.quiet = true;
-  std::filesystem::remove_all(flags.out);
-  Progress progress(progress_options(flags));
-  Report report(job, loaded, flags, "net", 0, progress);
-  report.epoch({1, 1, 1, 0.5, 90, {{"rmse", 1}}});
-  EXPECT_GT(std::filesystem::file_size(flags.out + "/metrics.jsonl"), 0u);
-  EXPECT_FALSE(std::filesystem::exists(flags.out + "/summary.json"));
-  report.finished({}, 1);
+TEST(RunReport, The_summary_appears_when_it_is_published) {
+  const test::TempFolder folder;
+  const NodeSetup setup = setup_of(in_folder(folder));
+  const Declarations declared(setup.engine());
+  const auto nothing = [](Summary&) {};
+  RunReport report(setup, setup.flags, declared, false, false, nothing);
+  const std::vector<EpochRecord> records = {{1, 1, 1, 0.5, 90, {{"rmse", 1}}}};
+  report.add_records(records, true, 1);
+  EXPECT_NE(folder.read("run/metrics.jsonl"), "");
+  EXPECT_FALSE(folder.has("run/summary.json"));
+  report.finished(records, {}, 1, 0);
   report.publish();
-  EXPECT_TRUE(std::filesystem::exists(flags.out + "/summary.json"));
+  EXPECT_TRUE(folder.has("run/summary.json"));
   EXPECT_TRUE(report.has_result());
-  const Report successor(job, loaded, flags, "net", 0, progress);
+  const RunReport successor(setup, setup.flags, declared, false, true, nothing);
   EXPECT_FALSE(report.has_result());
-  std::filesystem::remove_all(flags.out);
+}
+
+// Node 0 freezes for `span`, beginning `delay` after it has started on its draft of the summary.
+void expect_one_result(Duration delay, Duration span) {
+  const test::TempFolder folder;
+  Config config = in_folder(folder, {.nodes = 3, .saves_model = false});
+  config.simulation.checkpoints = false;
+  std::function<void()> on_result;
+  config.listener = [&](const RunEvent& event) {
+    if (std::holds_alternative<RunFinished>(event)) on_result();
+  };
+  std::vector<RunFinished> results;
+  collect(config, results);
+  const NodeSetup setup = setup_of(config);
+  std::deque<SimulatedNode> nodes;
+  sim::World world({.membership_store = true});
+  bool has_frozen = false, reported_before = false;
+  Instant frozen_at;
+  on_result = [&] { reported_before = reported_before || world.now() <= frozen_at; };
+  const auto freeze = [&] {
+    if (std::exchange(has_frozen, true)) return;
+    frozen_at = world.now() + delay;
+    world.inject(sim::freeze(frozen_at, NodeId{0}, span));
+  };
+  for (NodeId id{0}; id.value < 3; ++id.value) {
+    SimulatedNode& node = nodes.emplace_back(
+        setup, [](Run& run) { run.barrier(); },
+        SimulatedNode::Options{.cluster = simulated_cluster(setup.engine(), id, id.value + 1),
+                               .attachment = {.flags = setup.flags, .before_summary = freeze}});
+    world.add_node(node.take_core(), [&node](WorkerPort& port) { node.serve(port); });
+  }
+  ASSERT_TRUE(world.run().finished);
+  // The others cannot know whether a leader has reported just before it fell silent.
+  ASSERT_TRUE(results.size() == 1 || (results.size() == 2 && reported_before)) << results.size();
+  EXPECT_EQ(folder.read("run/summary.json"), to_json(*results.back().summary));
+}
+
+TEST(RunReport, A_leader_that_freezes_over_the_summary_leaves_the_result_to_the_next) {
+  for (int ms = 100; ms < 5000; ms += 400) {
+    for (int us = 0; us <= 300; us += 50) {
+      SCOPED_TRACE(testing::Message() << "for " << ms << " ms after " << us << " us");
+      expect_one_result(microseconds(us), milliseconds(ms));
+    }
+  }
+}
+
+TEST(RunReport, Each_epoch_is_reported_once_with_what_was_logged) {
+  const test::TempFolder folder;
+  Config config = in_folder(folder, {.nodes = 2, .workers = 2});
+  std::vector<RunStarted> started;
+  std::vector<EpochFinished> epochs;
+  std::vector<RunFinished> finished;
+  collect(config, started), collect(config, epochs), collect(config, finished);
+  const Result result = simulate(config, [](hemiola::Run& run) {
+    const Table table = run.table("t", {.rows = 10});
+    for (const int epoch : run.epochs(5)) {
+      for (const Examples block : run.blocks(10, 2)) table.push(block, {1, 1});
+      run.log({{"loss", 1.0 + epoch}, {"auc", 0}});
+      run.log({{"auc", 0.25 * epoch}});
+      EXPECT_EQ(run.history().size(), epoch + 1u);
+      if (epoch == 2) break;
+    }
+    run.log({{"test_auc", 0.75}});
+  });
+  EXPECT_EQ(result.folder, config.folder);
+  EXPECT_TRUE(result.took_part);
+  ASSERT_EQ(started.size(), 1u);
+  EXPECT_EQ(started[0].workers, 4u);
+  ASSERT_EQ(epochs.size(), 3u);
+  for (uint32_t i = 0; i < 3; ++i) {
+    EXPECT_EQ(epochs[i].epochs, 5u);
+    EXPECT_EQ(epochs[i].record.epoch, i + 1);
+    EXPECT_EQ(epochs[i].record.loss, i + 1);
+    EXPECT_EQ(epochs[i].record.samples, 10u);
+    EXPECT_EQ(epochs[i].record.metrics.at(0).value, 0.25 * i);
+  }
+  EXPECT_EQ(std::ranges::count(folder.read("run/metrics.jsonl"), '\n'), 3);
+  ASSERT_EQ(finished.size(), 1u);
+  EXPECT_FALSE(finished[0].ended_early);
+  EXPECT_EQ(finished[0].loss, 3);
+  EXPECT_EQ(finished[0].metrics.at(1).value, 0.75);
+}
+
+TEST(RunReport, Without_epochs_each_log_is_one_record_whichever_node_fails) {
+  for_each_kill({"ssp(3)"}, seeds_each(), 1, [](Config config) {
+    std::vector<EpochFinished> epochs;
+    std::vector<NodesChanged> changes;
+    std::vector<RunFinished> finished;
+    collect(config, epochs), collect(config, changes), collect(config, finished);
+    simulate(config, [](hemiola::Run& run) {
+      int i = 0;
+      for (run.state("i", i); i < 20; ++i) {
+        run.commit();
+        run.step(100 / run.workers());
+        run.barrier();
+        run.log({{"loss", 1.0 + i}});
+      }
+    });
+    ASSERT_EQ(finished.size(), 1u);
+    const auto& records = finished[0].summary->epochs;
+    ASSERT_EQ(records.size(), 20u);
+    for (uint32_t i = 0; i < 20; ++i) EXPECT_EQ(records[i].loss, i + 1);
+    for (size_t i = 1; i < epochs.size(); ++i)
+      EXPECT_LT(epochs[i - 1].record.epoch, epochs[i].record.epoch);
+    ASSERT_FALSE(changes.empty());
+    EXPECT_EQ(changes.back().nodes_lost, 1u);
+  });
 }
 
 }  // namespace
-}  // namespace hemiola
+}  // namespace hemiola::runtime

@@ -3,6 +3,26 @@
 #include <utility>
 
 namespace hemiola::runtime {
+namespace {
+
+// The simulator can only ask single nodes to leave. Once Config::stop is requested, such a request
+// is meant for the whole job.
+class StoppableCluster final : public ClusterStateMachine {
+ public:
+  StoppableCluster(const ClusterOptions& options, std::stop_token stop)
+      : ClusterStateMachine(options), stop_(std::move(stop)) {}
+
+  void on(Event& event, Instant now, Outbox& out) override {
+    auto* asked = std::get_if<LeaveAsked>(&event);
+    if (asked && stop_.stop_requested()) asked->whole_job = true;
+    ClusterStateMachine::on(event, now, out);
+  }
+
+ private:
+  const std::stop_token stop_;
+};
+
+}  // namespace
 
 ClusterOptions simulated_cluster(const EngineConfig& config, NodeId self, uint64_t instance) {
   ClusterOptions options = cluster_options(config, self, instance);
@@ -28,7 +48,7 @@ SimulatedNode::SimulatedNode(const NodeSetup& setup, std::function<void(Run&)> w
       if (worker->failure) std::rethrow_exception(worker->failure);
     }
     options.cluster.job_summary += node_.declared().text();
-    auto cluster = std::make_unique<ClusterStateMachine>(options.cluster);
+    auto cluster = std::make_unique<StoppableCluster>(options.cluster, setup.config.stop);
     node_.attach(*core_, *cluster, std::move(options.attachment));
     core_->add(StateMachineId::cluster, std::move(cluster));
   } catch (...) {

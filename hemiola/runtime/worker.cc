@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <iostream>
 #include <utility>
@@ -156,7 +157,8 @@ void Worker::checkpoint() {
 }
 
 void Worker::save() {
-  const auto epoch = static_cast<uint32_t>(position.records.size());
+  // A model from before the first record counts as that of epoch 1, because 0 means none.
+  const auto epoch = static_cast<uint32_t>(std::max<size_t>(position.records.size(), 1));
   if (setup.config.saves_model) {
     operations.run(
         {.name = "save()",

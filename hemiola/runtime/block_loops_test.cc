@@ -1,0 +1,188 @@
+// The zero-copy level: for_each_block() over a grid of two tables, evaluate() and hooks.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+
+#include "hemiola/runtime/programs_for_test.h"
+
+namespace hemiola::runtime {
+namespace {
+
+// Block (i, j) adds 1 to the rows of partition i of the users and partition j of the items. The
+// second float of each row is its key, which shows whether a pointer leads to the right row.
+struct GridCounting {
+  static constexpr uint32_t kUsers = 43, kItems = 17, kDown = 8, kAcross = 5;
+
+  static Table declare(Run& run, const std::string& name, uint32_t rows, uint32_t partitions) {
+    std::vector<float> start(2 * rows);
+    for (uint32_t key = 0; key < rows; ++key) start[2 * key + 1] = static_cast<float>(key);
+    return run.table(name,
+                     {.rows = rows, .dim = 2, .init = values(start), .partitions = partitions});
+  }
+
+  static void count(const PartitionRows& rows, uint32_t partition, uint32_t of, uint32_t all) {
+    for (uint32_t key = partition; key < all; key += of) {
+      EXPECT_EQ(rows[key / of][1], key);
+      rows[key / of][0] += 1;
+    }
+  }
+
+  void operator()(Run& run) {
+    const Table users = declare(run, "users", kUsers, kDown);
+    const Table items = declare(run, "items", kItems, kAcross);
+    const BlockPlan plan = run.grid(users, items, std::vector<uint32_t>(kDown * kAcross, 10));
+    for (const int epoch : run.epochs(epochs)) {
+      const Totals totals = run.for_each_block(plan, [&](Block& block) {
+        EXPECT_EQ(block.work().epoch, static_cast<uint32_t>(epoch));
+        const PartitionRows down = block.partition(users), across = block.partition(items);
+        count(down, block.index() / kAcross, kDown, kUsers);
+        count(across, block.index() % kAcross, kAcross, kItems);
+        run.add(block.index());
+        run.step();
+      });
+      EXPECT_EQ(totals.examples, 400);
+      EXPECT_EQ(totals[0], 39 * 40 / 2);
+      const Evaluation parts{
+          .parts = kDown,
+          .evaluate = [](uint32_t part, Parameters&, auto sums) { sums[0] += part; },
+          .metrics =
+              [](auto sums) {
+                return std::vector<Metric>{{"parts", sums[0]}};
+              },
+          .partition_of = [](uint32_t part) { return Key{part}; }};
+      EXPECT_EQ(run.evaluate(parts).at(0).value, 7 * 8 / 2);
+      if (after_epoch) after_epoch(run, epoch);
+    }
+    run.once([&] { user_rows = users.values(), item_rows = items.values(); });
+  }
+
+  static std::vector<float> rows_with(uint32_t count, uint32_t rows) {
+    std::vector<float> all;
+    for (uint32_t key = 0; key < rows; ++key)
+      all.push_back(static_cast<float>(count)), all.push_back(static_cast<float>(key));
+    return all;
+  }
+  void expect_exact() const {
+    EXPECT_EQ(user_rows, rows_with(epochs * kAcross, kUsers));
+    EXPECT_EQ(item_rows, rows_with(epochs * kDown, kItems));
+  }
+
+  int epochs = 3;
+  std::function<void(Run&, int epoch)> after_epoch = {};
+  std::vector<float> user_rows = {}, item_rows = {};
+};
+
+const std::vector<Config> kGridJobs = {{},
+                                       {.workers = 3},
+                                       {.scheme = "rotate"},
+                                       {.nodes = 3, .scheme = "rotate"},
+                                       {.nodes = 2, .workers = 2, .scheme = "rotate"},
+                                       {.nodes = 3, .scheme = "ssp(2)"}};
+
+std::string name_of(const Config& job) {
+  return job.scheme + " on " + std::to_string(job.nodes) + " x " + std::to_string(job.workers);
+}
+
+TEST(BlockLoops, Each_block_of_a_grid_changes_its_two_partitions_once) {
+  for (const Config& job : kGridJobs) {
+    SCOPED_TRACE(name_of(job));
+    GridCounting grid;
+    simulate(silent(job), std::ref(grid));
+    grid.expect_exact();
+  }
+}
+
+TEST(BlockLoops, No_block_of_a_grid_is_lost_with_a_node) {
+  for_each_kill({"rotate", "ssp(3)", "bsp"}, seeds_each(), 0.5, [](const Config& config) {
+    GridCounting grid;
+    EXPECT_EQ(simulate(config, std::ref(grid)).nodes_lost, 1u);
+    ASSERT_EQ(grid.user_rows.size(), 2 * grid.kUsers);
+    for (uint32_t key = 0; key < grid.kUsers; ++key)
+      EXPECT_GE(grid.user_rows[2 * key], 3 * grid.kAcross);
+    for (uint32_t key = 0; key < grid.kItems; ++key)
+      EXPECT_GE(grid.item_rows[2 * key], 3 * grid.kDown);
+  });
+}
+
+TEST(BlockLoops, Both_tables_of_a_grid_are_saved_and_resumed_under_another_scheme) {
+  for (size_t i = 0; i < kGridJobs.size(); ++i) {
+    const Config &first = kGridJobs[i], &second = kGridJobs[(i + 1) % kGridJobs.size()];
+    SCOPED_TRACE(name_of(first) + ", then " + name_of(second));
+    const test::TempFolder folder;
+    GridCounting grid{.after_epoch = [](hemiola::Run& run, int epoch) {
+      if (epoch == 0) run.save();
+      if (epoch == 1) run.checkpoint(), throw Error("enough");
+    }};
+    expect_error("enough", [&] { simulate(in_folder(folder, first), std::ref(grid)); });
+    EXPECT_EQ(saved_values(folder, "users"), grid.rows_with(grid.kAcross, grid.kUsers));
+    EXPECT_EQ(saved_values(folder, "items"), grid.rows_with(grid.kDown, grid.kItems));
+    grid.after_epoch = [](hemiola::Run& run, int epoch) {
+      EXPECT_GE(epoch, 1);
+      epoch == 1 ? run.checkpoint() : run.save();
+    };
+    simulate(resuming(in_folder(folder, second)), std::ref(grid));
+    grid.expect_exact();
+    EXPECT_EQ(saved_values(folder, "users"), grid.user_rows);
+    EXPECT_EQ(saved_values(folder, "items"), grid.item_rows);
+  }
+}
+
+TEST(BlockLoops, Rows_of_rotating_partitions_can_be_pulled_and_pushed) {
+  for (const Config& job : kGridJobs) {
+    SCOPED_TRACE(name_of(job));
+    simulate(silent(job), [](hemiola::Run& run) {
+      const Table users = GridCounting::declare(run, "users", 40, 8);
+      const Table items = GridCounting::declare(run, "items", 10, 3);
+      for (const Examples block : run.blocks(400, 4)) {
+        for (const size_t example : block) {
+          const size_t user = example % 40, item = example / 40;
+          items.prefetch({item});
+          EXPECT_EQ(items.pull({size_t{0}, item})[1][1], item);
+          users.push({user}, {1, 0});
+          items.edit({item})[0][0] += 1;
+        }
+      }
+      EXPECT_EQ(users.values(), GridCounting::rows_with(10, 40));
+      EXPECT_EQ(items.values(), GridCounting::rows_with(40, 10));
+    });
+  }
+}
+
+TEST(BlockLoops, Hooks_run_at_the_start_after_each_loop_and_before_saving) {
+  const test::TempFolder folder;
+  std::vector<std::string> calls(4);
+  simulate(in_folder(folder, {.nodes = 2, .workers = 2}), [&](hemiola::Run& run) {
+    const Table table = run.table("t", {.rows = 4});
+    const auto note = [&](char letter) {
+      return [&, letter](const Hook& hook, Parameters&) {
+        calls.at(hook.worker) += {letter, static_cast<char>('0' + hook.round)};
+      };
+    };
+    run.hook(Hook::When::start, 1, note('s'));
+    run.hook(Hook::When::epoch, 2, note('e'));
+    run.hook(Hook::When::save, 1, [table](const Hook& hook, Parameters& rows) {
+      const Key key{hook.worker};
+      float* row = nullptr;
+      rows.rows(table.id(), {&key, 1}, Access::write, {&row, 1});
+      *row = static_cast<float>(hook.workers + hook.worker);
+    });
+    const BlockPlan plan{std::vector<BlockSpec>(9, {1})};
+    for ([[maybe_unused]] const int epoch : run.epochs(2))
+      run.for_each_block(plan, [&](Block&) { run.step(); });
+  });
+  EXPECT_EQ(calls, std::vector<std::string>(4, "s0e0e1e0e1"));
+  EXPECT_EQ(saved_values(folder, "t"), (std::vector<float>{4, 5, 6, 7}));
+}
+
+TEST(BlockLoops, The_start_hook_runs_again_after_a_failure) {
+  int starts = 0;
+  const Simulation kill{.ns_per_example = 1e7, .kills = {{2, 0.3}}};
+  simulate(silent({.nodes = 3, .simulation = kill}), [&](hemiola::Run& run) {
+    run.hook(Hook::When::start, 1, [&](const Hook&, Parameters&) { ++starts; });
+    run.for_each_block({std::vector<BlockSpec>(300, {1})}, [&](Block&) { run.step(); });
+  });
+  EXPECT_EQ(starts, 3 + 2);
+}
+
+}  // namespace
+}  // namespace hemiola::runtime

@@ -1,0 +1,150 @@
+// How a replacement process finds its place in epochs() and in loops with commit().
+#include <gtest/gtest.h>
+
+#include <algorithm>
+
+#include "hemiola/cluster/progress_log.h"
+#include "hemiola/runtime/programs_for_test.h"
+#include "hemiola/storage/checkpoint_folder.h"
+
+namespace hemiola::runtime {
+namespace {
+
+// Follows the iterations of all workers. Each iteration has a collective operation.
+struct Iterations {
+  // `trail` is a hash of all results so far, which every worker must have alike.
+  void begin(int iteration, uint64_t trail, int& previous) {
+    EXPECT_EQ(trails.emplace(iteration, trail).first->second, trail) << "iteration " << iteration;
+    // The others may be in the next iteration, whose restart point has not been recorded yet.
+    EXPECT_GE(iteration + 1, trails.rbegin()->first) << "an earlier iteration is replayed";
+    jumps += iteration > previous + 1;
+    previous = iteration;
+  }
+
+  std::map<int, uint64_t> trails;
+  int jumps = 0;
+};
+
+// Takes about 0.1 s in a job of with_a_kill(), and returns what only the job can know.
+uint64_t compute_together(Run& run) {
+  run.step(100 / run.workers());
+  return static_cast<uint64_t>(run.sum(1.0 + run.id()));
+}
+
+TEST(RestartableLoops, A_replacement_continues_two_loops_of_epochs_from_registered_state) {
+  int jumps = 0;
+  for_each_kill({"ssp(3)", "bsp", "allreduce"}, seeds_each(), 1, [&](const Config& config) {
+    Iterations seen;
+    simulate(config, [&](hemiola::Run& run) {
+      uint64_t trail = 0;
+      std::string text;
+      int previous = -1;
+      run.state("trail", trail);
+      run.state(
+          "text", [&] { return text; }, [&](std::string_view saved) { text = saved; });
+      const uint64_t before = compute_together(run);
+      for (const int epoch : run.epochs(100)) {
+        seen.begin(epoch, mix(trail, before), previous);
+        trail = mix(trail, compute_together(run));
+        text += 'a';
+        if (epoch == 5) break;
+      }
+      const uint64_t between = compute_together(run);
+      for (const int epoch : run.epochs(12)) {
+        seen.begin(6 + epoch, mix(trail, before, between), previous);
+        trail = mix(trail, compute_together(run));
+        text += 'b';
+      }
+      seen.begin(18, mix(trail, compute_together(run)), previous);
+      EXPECT_EQ(text, "aaaaaabbbbbbbbbbbb");
+      EXPECT_EQ(run.history().size(), 18u);
+    });
+    jumps += seen.jumps;
+  });
+  EXPECT_GT(jumps, 0);
+}
+
+TEST(RestartableLoops, A_replacement_continues_a_loop_with_commit_and_the_epochs_after_it) {
+  int jumps = 0;
+  for_each_kill({"ssp(3)", "async", "local(4)"}, seeds_each(), 1, [&](const Config& config) {
+    Iterations seen;
+    simulate(config, [&](hemiola::Run& run) {
+      struct {
+        uint64_t trail = 0;
+        int64_t i = 0;
+      } state;
+      int previous = -1;
+      run.state("state", state);
+      const uint64_t before = compute_together(run);
+      for (; state.i < 8; ++state.i) {
+        run.commit();
+        // A replacement always passes through the last iteration of such a loop.
+        if (state.i < 7) seen.begin(static_cast<int>(state.i), mix(state.trail, before), previous);
+        state.trail = mix(state.trail, compute_together(run));
+      }
+      for (const int epoch : run.epochs(10)) {
+        seen.begin(7 + epoch, mix(state.trail, before), previous);
+        state.trail = mix(state.trail, compute_together(run));
+      }
+    });
+    EXPECT_EQ(seen.trails.size(), 17u);
+    jumps += seen.jumps;
+  });
+  EXPECT_GT(jumps, 0);
+}
+
+TEST(RestartableLoops, A_loop_with_its_own_clock_keeps_the_pushes_of_surviving_nodes) {
+  for_each_kill({"ssp(2)", "bsp", "async"}, seeds_each(), 0.5, [](const Config& config) {
+    const auto killed = static_cast<int>(config.simulation.kills[0].node);
+    simulate(config, [&](hemiola::Run& run) {
+      const Table clocks = run.table("clocks", {.rows = static_cast<uint64_t>(run.workers())});
+      const bool survives = run.id() / config.workers != killed;
+      int clock = 0;
+      for (run.state("clock", clock); clock < 100; ++clock) {
+        run.commit();
+        const float own = clocks.pull({run.id()})[0][0];
+        EXPECT_TRUE(!survives || own == static_cast<float>(clock)) << own << " at " << clock;
+        clocks.push({run.id()}, {1});
+        run.step(32 / run.workers());
+        if (clock % 10 == 9) run.barrier();
+      }
+      const std::vector<float> all = clocks.values();
+      for (int id = 0; id < run.workers(); ++id) {
+        EXPECT_TRUE(id / config.workers == killed || all[id] == 100) << all[id];
+      }
+    });
+  });
+}
+
+TEST(RestartableLoops, The_log_and_the_checkpoints_do_not_grow_with_the_iterations) {
+  const auto manifest_bytes = [](int iterations) {
+    const test::TempFolder folder;
+    simulate(in_folder(folder, {.nodes = 2}), [&](hemiola::Run& run) {
+      int i = 0;
+      for (run.state("i", i); i < iterations; ++i) run.commit(), run.sum(1);
+      run.checkpoint();
+    });
+    const std::string newest = checkpoints_in(folder.path("run/checkpoints")).at(0).path;
+    EXPECT_LE(read_manifest(newest).progress_log->totals().size(), 3u);
+    return std::filesystem::file_size(newest + "/manifest.json");
+  };
+  EXPECT_LT(manifest_bytes(10'000), manifest_bytes(10) + 100);
+}
+
+TEST(RestartableLoops, Misuse_gets_a_sentence) {
+  const auto refused = [](const std::string& words, void (*work)(hemiola::Run&)) {
+    expect_error(words, [&] { simulate(silent({.nodes = 2}), work); });
+  };
+  static int variable = 0;
+  refused("twice", [](hemiola::Run& run) { run.state("a", variable), run.state("a", variable); });
+  refused("too late", [](hemiola::Run& run) { run.commit(), run.state("a", variable); });
+  refused("nested", [](hemiola::Run& run) {
+    for (const int epoch : run.epochs(2)) run.epochs(epoch).begin();
+  });
+  refused("commits itself", [](hemiola::Run& run) {
+    for ([[maybe_unused]] const int epoch : run.epochs(2)) run.commit();
+  });
+}
+
+}  // namespace
+}  // namespace hemiola::runtime

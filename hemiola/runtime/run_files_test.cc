@@ -1,0 +1,229 @@
+// Checkpoints, resuming and the saved model of a user's program.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <set>
+
+#include "hemiola/runtime/programs_for_test.h"
+
+namespace hemiola::runtime {
+namespace {
+
+TEST(RunFiles, A_resumed_run_does_not_repeat_the_pushes_before_its_checkpoint) {
+  for (const auto& [then, now] : {std::pair(1, 1), {3, 3}, {3, 2}, {1, 2}}) {
+    const test::TempFolder folder;
+    int fails_in = 5, first = -1;
+    const auto work = [&](hemiola::Run& run) {
+      const Table table = run.table("t", {.rows = 3, .state_dim = 1});
+      const auto push = [&](int key) {
+        if (run.id() == 0) table.push({key}, {1, 2});
+      };
+      push(0);
+      int i = 0;
+      for (run.state("i", i); i < 10; ++i) {
+        run.commit();
+        if (first < 0) first = i;
+        push(1);
+        if (i % 4 == 0) run.checkpoint();
+        push(2);
+        if (i == fails_in) run.barrier(), throw Error("enough");
+      }
+      run.barrier();
+      EXPECT_EQ(table.values(), (std::vector<float>{1, 2, 10, 20, 10, 20}));
+    };
+    expect_error("enough", [&] { simulate(in_folder(folder, {.nodes = then}), work); });
+    fails_in = first = -1;
+    simulate(resuming(in_folder(folder, {.nodes = now})), work);
+    EXPECT_EQ(first, 4);
+    EXPECT_EQ(saved_values(folder, "t"), (std::vector<float>{1, 10, 10}));
+  }
+}
+
+TEST(RunFiles, Replicas_are_part_of_checkpoints_and_of_the_model) {
+  for (const Config& job : std::vector<Config>{{},
+                                               {.workers = 2},
+                                               {.scheme = "allreduce"},
+                                               {.nodes = 2, .scheme = "bsp"},
+                                               {.nodes = 2, .scheme = "allreduce"},
+                                               {.nodes = 4, .scheme = "local(2)"}}) {
+    SCOPED_TRACE(job.scheme + " on " + std::to_string(job.nodes));
+    const test::TempFolder folder;
+    bool fails = true;
+    const auto work = [&](hemiola::Run& run) {
+      std::vector<float> x(300, 1);
+      run.replica("x", x);
+      for (const int epoch : run.epochs(4)) {
+        for (float& value : x) value += 8;
+        run.step();
+        if (epoch == 1) run.checkpoint();
+        if (epoch == 2 && fails) throw Error("enough");
+      }
+      EXPECT_EQ(x, std::vector<float>(300, 33));
+    };
+    expect_error("enough", [&] { simulate(in_folder(folder, job), work); });
+    fails = false;
+    simulate(resuming(in_folder(folder, job)), work);
+    EXPECT_EQ(saved_values(folder, "x").at(299), 33);
+  }
+}
+
+TEST(RunFiles, A_finished_run_resumes_with_more_equally_many_or_fewer_epochs) {
+  const test::TempFolder folder;
+  Config config = in_folder(folder, {.nodes = 2});
+  std::vector<RunFinished> finished;
+  std::vector<EpochFinished> reported;
+  collect(config, finished), collect(config, reported);
+  const auto trained_with = [&](int epochs) {
+    std::set<int> trained;
+    Counting counting{.epochs = epochs, .after_step = [&](auto&, int e) { trained.insert(e); }};
+    simulate(config, std::ref(counting));
+    config = resuming(config);
+    counting.epochs = static_cast<int>(finished.back().epochs);
+    counting.expect_exact();
+    EXPECT_EQ(saved_values(folder, "exact"), counting.exact);
+    return trained;
+  };
+  EXPECT_EQ(trained_with(2), (std::set{0, 1}));
+  EXPECT_EQ(trained_with(4), (std::set{2, 3}));
+  EXPECT_EQ(trained_with(4), std::set<int>());
+  EXPECT_EQ(trained_with(3), std::set<int>());
+  EXPECT_EQ(trained_with(5), std::set{4});
+  EXPECT_EQ(finished.back().epochs, 5u);
+  EXPECT_EQ(reported.size(), 5u);
+  EXPECT_EQ(std::ranges::count(folder.read("run/metrics.jsonl"), '\n'), 5);
+}
+
+// Stops a Counting job after so many steps. An epoch has 200.
+void stop_counting(Config config, int steps) {
+  std::stop_source stop;
+  std::vector<RunFinished> finished;
+  collect(config, finished);
+  config.stop = stop.get_token();
+  config.simulation.ns_per_example = 1e6;
+  const Counting counting{.after_step = [&](Run&, int) {
+    if (--steps == 0) stop.request_stop();
+  }};
+  expect_error(ErrorCode::interrupted, [&] { simulate(config, counting); });
+  ASSERT_EQ(finished.size(), 1u);
+  EXPECT_TRUE(finished[0].ended_early);
+}
+
+TEST(RunFiles, A_run_that_is_stopped_anywhere_resumes_without_losing_or_repeating_a_push) {
+  for (const int steps : {1, 77, 199, 200, 201, 333, 400, 560}) {
+    for (const int nodes : {1, 3}) {
+      SCOPED_TRACE(testing::Message() << steps << " steps, " << nodes << " nodes");
+      const test::TempFolder folder;
+      stop_counting(in_folder(folder, {.nodes = nodes}), steps);
+      Counting counting;
+      simulate(resuming(in_folder(folder, {.nodes = nodes})), std::ref(counting));
+      counting.expect_exact();
+      EXPECT_EQ(counting.plain, counting.exact);
+    }
+  }
+}
+
+TEST(RunFiles, An_exact_table_resumes_on_another_number_of_nodes) {
+  for (const auto& [then, now] : {std::pair(1, 3), {3, 1}, {3, 2}, {2, 4}}) {
+    SCOPED_TRACE(testing::Message() << then << " nodes, then " << now);
+    const test::TempFolder folder;
+    stop_counting(in_folder(folder, {.nodes = then}), 300);
+    Counting counting;
+    simulate(resuming(in_folder(folder, {.nodes = now})), std::ref(counting));
+    counting.expect_exact();
+  }
+}
+
+TEST(RunFiles, Blocks_that_are_repeated_on_other_data_count_again_in_an_exact_table) {
+  const test::TempFolder folder;
+  Counting counting{.epochs = 1};
+  const auto on_data = [&](uint64_t digest) {
+    return [&, digest](hemiola::Run& run) {
+      run.describe({.data_digest = digest,
+                    .on_resume = [](auto&, bool other_data) { return ResumeChoice{other_data}; }});
+      counting(run);
+    };
+  };
+  simulate(in_folder(folder, {.nodes = 2}), on_data(1));
+  simulate(resuming(in_folder(folder, {.nodes = 2})), on_data(2));
+  EXPECT_EQ(counting.exact, std::vector<float>(Counting::kRows, 16));
+}
+
+TEST(RunFiles, With_other_blocks_the_unfinished_epoch_begins_again) {
+  for (const size_t block_size : {4, 20}) {
+    const test::TempFolder folder;
+    const Config config = in_folder(folder, {.nodes = 3});
+    stop_counting(config, 300);
+    int steps = 0;
+    Counting counting{.block_size = block_size, .after_step = [&](auto&, int) { ++steps; }};
+    simulate(resuming(config), std::ref(counting));
+    EXPECT_EQ(steps, 400);
+    EXPECT_EQ(counting.total, 3 * Counting::kExamples);
+    EXPECT_GE(std::ranges::min(counting.plain), 24);
+    EXPECT_EQ(counting.exact, counting.plain);
+  }
+}
+
+TEST(RunFiles, A_run_that_is_stopped_in_an_epoch_resumes_with_fewer_epochs) {
+  const test::TempFolder folder;
+  const Config config = in_folder(folder, {.nodes = 2});
+  stop_counting(config, 300);
+  Counting counting{.epochs = 1, .after_step = [](auto&, int) { ADD_FAILURE(); }};
+  simulate(resuming(config), std::ref(counting));
+  EXPECT_EQ(counting.total, Counting::kExamples);
+}
+
+TEST(RunFiles, A_cancelled_simulation_saves_nothing) {
+  const test::TempFolder folder;
+  std::stop_source cancel;
+  const Counting counting{.after_step = [&](auto&, int) { cancel.request_stop(); }};
+  const Config config = in_folder(folder, {.nodes = 2, .cancel = cancel.get_token()});
+  expect_error(ErrorCode::job_failed, [&] { simulate(config, counting); });
+  EXPECT_FALSE(folder.has("run/summary.json") || folder.has("run/model") ||
+               folder.has("run/checkpoints"));
+}
+
+TEST(RunFiles, A_checkpoint_of_a_program_with_other_state_is_refused) {
+  const test::TempFolder folder;
+  const auto with = [](const std::string& name, auto initial) {
+    return [=](hemiola::Run& run) {
+      auto variable = initial;
+      run.state(name, variable);
+      for ([[maybe_unused]] const int epoch : run.epochs(1)) ++variable;
+    };
+  };
+  simulate(in_folder(folder), with("a", 0));
+  expect_error("no state `b`", [&] { simulate(resuming(in_folder(folder)), with("b", 0)); });
+  expect_error("8 bytes", [&] { simulate(resuming(in_folder(folder)), with("a", 0.0)); });
+}
+
+TEST(RunFiles, Finish_keeps_the_model_of_the_last_save_whichever_node_fails) {
+  for_each_kill({"ssp(3)"}, seeds_each(), 0.5, [](const Config& job) {
+    const test::TempFolder folder;
+    Config config = in_folder(folder, job);
+    config.simulation.checkpoints = false;
+    simulate(config, [](hemiola::Run& run) {
+      const Table table = run.table("t", {.rows = 9, .exact = true});
+      for (const int epoch : run.epochs(4)) {
+        for (const Examples block : run.blocks(360, 40)) table.push({block[0] / 40}, {1});
+        if (epoch < 2) run.save();
+      }
+    });
+    EXPECT_EQ(saved_values(folder, "t"), std::vector<float>(9, 2));
+  });
+}
+
+TEST(RunFiles, Finish_keeps_a_model_that_was_saved_outside_of_epochs) {
+  for (const int nodes : {1, 2}) {
+    const test::TempFolder folder;
+    simulate(in_folder(folder, {.nodes = nodes}), [](hemiola::Run& run) {
+      const Table table = run.table("t", {.rows = 1});
+      table.push({0}, {1});
+      run.save();
+      table.push({0}, {10});
+    });
+    EXPECT_EQ(saved_values(folder, "t").at(0), nodes);
+  }
+}
+
+}  // namespace
+}  // namespace hemiola::runtime

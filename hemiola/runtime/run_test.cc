@@ -1,0 +1,334 @@
+// Tables, replicas and samplers of a user's program, in the simulator.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <cmath>
+#include <numeric>
+
+#include "hemiola/core/random.h"
+#include "hemiola/runtime/programs_for_test.h"
+
+namespace hemiola::runtime {
+namespace {
+
+TEST(UserProgram, An_exact_table_has_each_push_once_whichever_node_fails) {
+  uint64_t seed = 0, twice_if_plain = 0;
+  for (const char* scheme : {"ssp(3)", "bsp", "bsp strict", "essp(2)", "async"}) {
+    for (uint64_t i = 0; i < seeds_each(); ++i) {
+      SCOPED_TRACE(std::string(scheme) + ", seed " + std::to_string(++seed));
+      Counting counting;
+      EXPECT_EQ(simulate(with_a_kill(seed, scheme), std::ref(counting)).nodes_lost, 1U);
+      counting.expect_exact();
+      twice_if_plain += counting.plain != counting.exact;
+    }
+  }
+  EXPECT_GT(twice_if_plain, 0U) << "the control: without stamps some pushes count twice";
+}
+
+TEST(UserProgram, Pushes_of_surviving_nodes_count_once_wherever_rows_are) {
+  uint64_t seed = 1000;
+  for (const std::string placement : {"static", "relocate", "replicate", "nups", "intent"}) {
+    for (uint64_t i = 0; i < seeds_each() / 2; ++i) {
+      SCOPED_TRACE(placement + ", seed " + std::to_string(++seed));
+      Config config = with_a_kill(seed, "ssp(3)");
+      config.settings = {"sync.placement=" + placement};
+      std::vector<float> pushed(16 * 20), found;
+      std::vector<int> times(1200);
+      simulate(config, [&](hemiola::Run& run) {
+        const Table table = run.table("t", {.rows = pushed.size()});
+        for (const Examples block : run.blocks(times.size(), 20)) {
+          for (const size_t e : block) {
+            const auto key = static_cast<int64_t>(mix(e) % pushed.size());
+            table.prefetch({key}, 0);
+            if (static_cast<uint32_t>(run.id() / config.workers) !=
+                config.simulation.kills[0].node) {
+              e % 2 ? table.push({key}, {1}) : void(table.edit({key})[0][0] += 1);
+              ++pushed[key], ++times[e];
+            }
+            if (e % 5 == 4) run.step(5);
+          }
+        }
+        run.once([&] { found = table.values(); });
+      });
+      EXPECT_EQ(found, pushed);
+      EXPECT_EQ(std::ranges::max(times), 1);
+    }
+  }
+}
+
+TEST(UserProgram, Replicas_learn_and_agree_under_every_scheme_with_a_failure) {
+  uint64_t seed = 2000;
+  for (const char* scheme : {"allreduce", "local(4)", "outer(2)", "gossip", "pushsum", "consensus",
+                             "backup_workers", "groups(2, 2)", "bsp", "ssp(3)"}) {
+    for (uint64_t i = 0; i < seeds_each() / 4; ++i) {
+      SCOPED_TRACE(std::string(scheme) + ", seed " + std::to_string(++seed));
+      Config config = with_a_kill(seed, scheme);
+      config.workers = 1;
+      simulate(config, [&](hemiola::Run& run) {
+        std::vector<float> x(300, 5);
+        run.replica("x", x);
+        for ([[maybe_unused]] const int epoch : run.epochs(3)) {
+          for (const Examples block : run.blocks(400, 2)) {
+            for (float& value : x) value -= 0.1f * (value - (block[0] % 4 ? 0.9f : 1.1f));
+          }
+        }
+        const auto sums = run.sum({1, x[299]});
+        EXPECT_EQ(sums[1], sums[0] * x[299]);
+        EXPECT_NEAR(x[299], 1, 0.3);
+      });
+    }
+  }
+}
+
+TEST(UserProgram, Equal_configurations_give_equal_runs) {
+  const auto time = [](uint64_t seed) {
+    Config config = with_a_kill(3, "ssp(1)");
+    config.seed = seed;
+    return simulate(config, Counting()).seconds;
+  };
+  EXPECT_EQ(time(1), time(1));
+  EXPECT_NE(time(1), time(2));
+}
+
+TEST(UserProgram, A_replacement_gets_the_recorded_sums_and_repeats_nothing) {
+  int starts = 0, actions = 0;
+  const Config config =
+      silent({.nodes = 3,
+              .simulation = {.ns_per_example = 1e7, .kills = {{0, 0.5}}, .restarts = {{0, 0.6}}}});
+  simulate(config, [&](hemiola::Run& run) {
+    const Table table = run.table("t", {.rows = 1});
+    table.push({0}, {1});
+    EXPECT_EQ(run.sum(++starts), 1 + 2 + 3);
+    run.once([&] { ++actions; });
+    for (const Examples block : run.blocks(300, 7)) run.add(static_cast<double>(block.size()));
+    EXPECT_EQ(run.totals()[0], 300);
+    EXPECT_EQ(table.values()[0], 3);
+  });
+  EXPECT_EQ(starts, 4);
+  EXPECT_EQ(actions, 1);
+}
+
+TEST(UserProgram,
+     A_replacement_that_would_catch_up_with_later_values_leaves_the_job_to_the_others) {
+  std::vector<LogMessage> messages;
+  Config config =
+      silent({.nodes = 3,
+              .simulation = {.ns_per_example = 1e7, .kills = {{1, 0.5}}, .restarts = {{1, 0.6}}}});
+  collect(config, messages);
+  simulate(config, [&](hemiola::Run& run) {
+    const Table table = run.table("t", {.rows = 1, .init = constant(1), .exact = true});
+    const float first = table.pull({0})[0][0];
+    for ([[maybe_unused]] const Examples block : run.blocks(300, 1)) table.push({0}, {first});
+    EXPECT_EQ(table.values()[0], 301);
+  });
+  std::string heard;
+  for (const LogMessage& message : messages) heard += message.text;
+  EXPECT_NE(heard.find("node 1 cannot catch up"), heard.npos);
+}
+
+TEST(UserProgram, What_once_pushes_to_an_exact_table_counts_once_if_its_worker_fails) {
+  int actions = 0;
+  simulate(silent({.nodes = 3, .simulation = {.ns_per_example = 1e7, .kills = {{0, 0.5}}}}),
+           [&](hemiola::Run& run) {
+             const Table table = run.table("t", {.rows = 9, .exact = true});
+             run.once([&] {
+               ++actions;
+               for (int i = 0; i < 90; ++i) table.push({i % 9}, {1}), run.step();
+             });
+             EXPECT_EQ(table.values(), std::vector<float>(9, 10));
+           });
+  EXPECT_EQ(actions, 2);
+}
+
+TEST(UserProgram, Rows_start_as_given_and_edits_count_once_in_place_and_in_copies) {
+  // Few keys of many rows are hashed.
+  for (const auto& size : {std::pair(1, 3U), {2, 3}, {2, 5000}}) {
+    simulate(silent({.nodes = size.first}), [&](hemiola::Run& run) {
+      std::vector<float> start(2 * size.second);
+      std::iota(start.begin(), start.end(), 0.0f);
+      const Table table = run.table("t", {size.second, 2, values(start)});
+      const Edited rows = table.edit({2, 0, 2});
+      EXPECT_EQ(rows[2][0], 4);
+      rows[0][1] += 10;
+      run.step();
+      rows[2][1] += 100;
+      for (int i = 0; i < 3; ++i) table.edit({1})[0][run.id()] *= 2;
+      EXPECT_EQ(table.pull({}).size(), 0U);
+      run.barrier();
+      for (int id = 0; id < run.workers(); ++id) start[5] += 110, start[2 + id] *= 8;
+      EXPECT_EQ(table.values(), start);
+    });
+  }
+}
+
+TEST(UserProgram, A_loop_that_only_reads_sees_the_mean_throughout) {
+  simulate(silent({.nodes = 4, .scheme = "gossip"}), [&](hemiola::Run& run) {
+    const Table table = run.table("t", {.rows = 1});
+    table.push({0}, {run.id() == 0 ? 8.0f : 0.0f});
+    for (const Examples block : run.blocks(40, 1)) EXPECT_EQ(table.pull({0})[0][0], 2) << block[0];
+  });
+}
+
+// Node 2 computes a NaN in the middle of the work.
+TEST(UserProgram, A_value_that_is_not_finite_reaches_no_other_node_and_the_error_names_its_node) {
+  const std::vector<std::vector<std::string>> ways = {{"bsp"},
+                                                      {"bsp strict"},
+                                                      {"essp(2)"},
+                                                      {"async", "sync.compress=quantise(4)"},
+                                                      {"async", "sync.placement=relocate"},
+                                                      {"ssp(2)", "sync.placement=replicate"},
+                                                      {"ssp(2)", "sync.placement=intent"},
+                                                      {"ssp(2)", "sync.copies=1"},
+                                                      {"allreduce"},
+                                                      {"allreduce", "sync.compress=topk(0.2)"},
+                                                      {"local(4)"},
+                                                      {"outer(2)"},
+                                                      {"gossip"},
+                                                      {"pushsum"},
+                                                      {"consensus"},
+                                                      {"backup_workers"},
+                                                      {"groups(2, 2)"}};
+  for (const auto& way : ways) {
+    for (int64_t bad_row = 0; bad_row < 8; ++bad_row) {  // rows of every node
+      SCOPED_TRACE(way.front() + " " + way.back() + ", row " + std::to_string(bad_row));
+      const Config config =
+          silent({.nodes = 4, .scheme = way[0], .settings = {way.begin() + 1, way.end()}});
+      expect_error("node 2: training diverged", [&] {
+        simulate(config, [&](hemiola::Run& run) {
+          const Table table = run.table("t", {.rows = 8, .dim = 3});
+          for (int step = 0; step < 40; ++step) {
+            table.prefetch({step % 8}, 0);
+            table.push({step % 8}, {1, 1, run.id() == 2 && step == 8 + bad_row ? NAN : 1.0f});
+            run.step();
+            const auto seen = table.values();
+            const bool finite = std::ranges::all_of(seen, [](float v) { return std::isfinite(v); });
+            EXPECT_TRUE(finite || run.id() == 2);
+          }
+        });
+      });
+    }
+  }
+}
+
+TEST(UserProgram, A_job_on_one_node_fails_too_if_its_model_is_not_finite) {
+  for (const int workers : {1, 2}) {
+    expect_error(ErrorCode::diverged, [&] {
+      simulate(silent({.workers = workers}), [](hemiola::Run& run) {
+        std::vector<float> replica(300);
+        run.replica("r", replica);
+        for ([[maybe_unused]] const Examples block : run.blocks(9, 1)) replica[299] = NAN;
+      });
+    });
+    expect_error(ErrorCode::diverged, [&] {
+      simulate(silent({.workers = workers}),
+               [](hemiola::Run& run) { run.table("t", {4}).push({3}, {INFINITY}); });
+    });
+  }
+}
+
+TEST(UserProgram, A_mistake_gets_a_sentence_and_nobody_hangs) {
+  std::vector<float> common(3);
+  const auto all = [](hemiola::Run& run, size_t n) {
+    for ([[maybe_unused]] const Examples block : run.blocks(n, 1)) run.step();
+  };
+  const std::vector<std::pair<std::string, std::function<void(hemiola::Run&)>>> mistakes = {
+      {"operation 1 is ", [](hemiola::Run& run) { run.id() ? run.barrier() : void(run.sum(1)); }},
+      {"operation 1 is ", [&](hemiola::Run& run) { run.id() ? all(run, 9) : void(); }},
+      {"operation 1 is blocks(", [&](hemiola::Run& run) { all(run, 9 + run.id()); }},
+      {"no `break`", [](hemiola::Run& run) { run.blocks(9, 1).begin(); }},
+      {"too late", [](hemiola::Run& run) { run.barrier(), run.table("t", {1}); }},
+      {"has no row -1", [](hemiola::Run& run) { run.table("t", {4}).pull({-1}); }},
+      {"each row needs 2",
+       [](hemiola::Run& run) {
+         run.table("t", {4, 2}).push({0}, {1});
+       }},
+      {"has 0 rows", [](hemiola::Run& run) { run.table("t", {}); }},
+      {"5 rows of 1", [](hemiola::Run& run) { run.table("t", {4U + (run.id() > 0)}); }},
+      {"each worker needs its own", [&](hemiola::Run& run) { run.replica("r", common); }}};
+  for (const char* scheme : {"bsp", "allreduce"}) {
+    for (const auto& [sentence, mistake] : mistakes) {
+      expect_error(sentence,
+                   [&, work = mistake] { simulate(silent({.nodes = 3, .scheme = scheme}), work); });
+    }
+  }
+  expect_error("did you mean",
+               [] { simulate(silent({.settings = {"sync.schem=bsp"}}), Counting()); });
+  expect_error("is exact", [] { simulate(silent({.nodes = 2, .scheme = "gossip"}), Counting()); });
+  const Simulation two_at_once{.ns_per_example = 4e6, .kills = {{1, 0.5}, {2, 0.5}}};
+  expect_error("rows were lost",
+               [&] { simulate(silent({.nodes = 4, .simulation = two_at_once}), Counting()); });
+}
+
+TEST(UserProgram, Optimizer_state_starts_as_zeros_behind_the_parameters) {
+  for (const int nodes : {1, 3}) {
+    simulate(silent({.nodes = nodes}), [&](hemiola::Run& run) {
+      const Table given = run.table("given", {2, 2, values({1, 2, 3, 4}), 1});
+      const Table equal = run.table("equal", {.rows = 1, .init = constant(7), .state_dim = 2});
+      EXPECT_EQ(given.values(), (std::vector<float>{1, 2, 0, 3, 4, 0}));
+      EXPECT_EQ(equal.values(), (std::vector<float>{7, 0, 0}));
+      run.barrier();
+      given.push({1}, {0, 0, 1});
+      run.barrier();
+      EXPECT_EQ(given.pull({1})[0][2], nodes);
+    });
+  }
+}
+
+TEST(UserProgram, Replicas_do_not_average_optimizer_state) {
+  simulate(silent({.nodes = 2, .scheme = "allreduce"}), [&](hemiola::Run& run) {
+    const Table table = run.table("t", {.rows = 1, .state_dim = 1});
+    const auto own = static_cast<float>(2 + 2 * run.id());
+    table.push({0}, {own, own});
+    run.step();
+    EXPECT_EQ(table.values(), (std::vector<float>{3, own}));
+    run.barrier();
+    EXPECT_EQ(table.values(), (std::vector<float>{3, own}));
+    table.edit({0})[0][1] *= 2;
+    EXPECT_EQ(table.values(), (std::vector<float>{3, 2 * own}));
+  });
+}
+
+TEST(UserProgram, Samplers_draw_rows_by_their_weights_across_a_failure) {
+  for_each_kill({"ssp(3)", "local(4)"}, seeds_each() / 4, 0.5, [](const Config& config) {
+    std::vector<double> weighted(4), even(4);
+    simulate(config, [&](hemiola::Run& run) {
+      const Table table = run.table("t", {.rows = 4});
+      const KeySampler by_weight = run.sampler(table, {1, 0, 3, 0}), any = run.sampler(table);
+      for ([[maybe_unused]] const Examples block : run.blocks(1200, 12)) {
+        for (const int64_t key : by_weight.draw(100)) ++weighted.at(key);
+        for (const int64_t key : any.draw(100)) ++even.at(key);
+        EXPECT_TRUE(any.draw(0).empty());
+      }
+    });
+    EXPECT_EQ(weighted[1] + weighted[3], 0);
+    EXPECT_NEAR(weighted[2] / weighted[0], 3, 0.4);
+    EXPECT_LT(std::ranges::max(even) / std::ranges::min(even), 1.2);
+  });
+}
+
+TEST(UserProgram, Merge_learns_from_all_nodes_and_needs_the_size_of_an_epoch) {
+  const auto program = [](uint64_t examples) {
+    return [examples](hemiola::Run& run) {
+      const Table table = run.table("t", {.rows = 20, .dim = 2, .init = constant(5)});
+      run.describe({.examples = examples});
+      for ([[maybe_unused]] const int epoch : run.epochs(3)) {
+        for (const Examples block : run.blocks(400, 4)) {
+          for (const size_t example : block) {
+            const size_t key = example % 20;
+            for (float& value : table.edit({key})[0]) value -= 0.6f * (value - 1);
+          }
+        }
+      }
+      const std::vector<float> all = table.values();
+      for (const float value : all) EXPECT_NEAR(value, 1, 0.3);
+      const auto sums = run.sum({1, all[7]});
+      EXPECT_EQ(sums[1], sums[0] * all[7]);
+    };
+  };
+  for_each_kill({"merge"}, seeds_each(), 0,
+                [&](const Config& config) { simulate(config, program(400)); });
+  expect_error("describe", [&] { simulate(silent({.nodes = 2, .scheme = "merge"}), program(0)); });
+}
+
+}  // namespace
+}  // namespace hemiola::runtime
