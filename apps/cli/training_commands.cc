@@ -248,6 +248,7 @@ int calibrate_command(JobText text, const Command& command) {
   config.output.quiet = std::exchange(config.output.json, false) || config.output.quiet;
   print_notices(job, config);
   print_settings(job, config);
+  config.output.quiet = true;  // the run's result would name a folder that is about to be removed
   if (const int status = train_on_own_nodes(job, config); status != 0) return status;
   const double ns = ns_per_example_of(config.folder + "/summary.json");
   write_calibration(command.calibration, job, ns);

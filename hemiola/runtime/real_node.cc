@@ -264,6 +264,9 @@ void RealNode::run_loop() {
     warn_of_unreached_throw(setup_);
   }
   over = node_->outcome(std::move(over));
+  // The program gets no exception that would say this.
+  if (job_finished(over) && over.left && !supervisor_)
+    setup_.events->log(Level::warning, over.reason);
   if (membership_store_ && over.ok && !over.left) {
     membership_store_->job_over(place_.self, job_finished(over));
   }
