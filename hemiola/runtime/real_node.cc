@@ -231,12 +231,15 @@ void RealNode::connect() {
   if (is_there_from_start() && place_.self.value == 0 && !setup_.flags.out.empty()) {
     offer_.emplace(setup_.flags);
   }
-  driver_->beside([this, ask] {
-    const FilePlaces data = [this](const std::string& name) { return exchange_->locate(name); };
-    FileServer(ask, offer_ ? offer_->with_run_files(data) : data, [this](const std::string& name) {
-      return sending_store_->place(name);
-    }).serve();
-  });
+}
+
+// Answers other nodes' requests for data and for the run's files, and stores the files they send.
+void RealNode::serve_files() {
+  const Ask ask = [this](Call& call) { driver_->call(call); };
+  const FilePlaces data = [this](const std::string& name) { return exchange_->locate(name); };
+  FileServer(ask, offer_ ? offer_->with_run_files(data) : data, [this](const std::string& name) {
+    return sending_store_->place(name);
+  }).serve();
 }
 
 void RealNode::start_loop() {
@@ -252,6 +255,7 @@ void RealNode::run_loop() {
   try {
     const std::stop_callback stop(setup_.config.stop, [&] { driver_->tell(LeaveAsked{true}); });
     const std::stop_callback cancel(setup_.config.cancel, [&] { driver_->stop("cancelled"); });
+    if (!is_alone()) driver_->beside([this] { serve_files(); });
     over = driver_->run();
   } catch (const std::exception& error) {
     over = {.reason = exception_text(error), .code = code_of(error)};
@@ -359,10 +363,14 @@ Result RealNode::run(const Program& program) {
   const auto& workers = node_->workers();
   if (prepare(program)) {
     std::vector<std::jthread> threads;
-    for (size_t w = 1; w < workers.size(); ++w) {
-      threads.emplace_back([&, w] { workers[w]->run_program(program.work); });
+    try {
+      for (size_t w = 1; w < workers.size(); ++w) {
+        threads.emplace_back([&, w] { workers[w]->run_program(program.work); });
+      }
+      workers[0]->run_program(program.work);
+    } catch (const std::system_error& no_thread) {
+      workers[0]->fail(no_thread);
     }
-    workers[0]->run_program(program.work);
   }
   wait_until_over();
   for (const auto& worker : workers) rethrow_unless_error(worker->failure);

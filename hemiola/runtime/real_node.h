@@ -52,6 +52,7 @@ class RealNode {
   void take_order(const Config& config);
   void take_signals();
   void connect();
+  void serve_files();
   void start_loop();
   void run_loop();
   void locate_run();
