@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <sys/socket.h>
 
+#include <atomic>
 #include <cstdlib>
 #include <memory>
 
@@ -59,7 +60,14 @@ const std::vector<NamedSetting>& launcher_settings() {
 
 SupervisorLink* SupervisorLink::of_this_process() {
   SupervisorLink* link = cached_link();
-  if (link) send_on_control(link->fd(), &kJoinedMessage, 1);
+  if (!link) return nullptr;
+  static std::atomic_flag has_joined;
+  if (has_joined.test_and_set()) {
+    throw Error(
+        "this process has already joined the job that it was started for; start each job with a "
+        "`hemiola run` of its own");
+  }
+  send_on_control(link->fd(), &kJoinedMessage, 1);
   return link;
 }
 

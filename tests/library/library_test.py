@@ -1,81 +1,146 @@
-"""The installed library: the examples and the tutorial are built against it, and run."""
+"""The installed package: the examples, the tutorial and two built-in models are compiled against it
+alone, and run as real processes."""
 
+import json
 import os
 import pathlib
 import random
 import re
+import shlex
 import shutil
 import signal
 import subprocess
-import time
 
 import pytest
-from conftest import ROOT, Hemiola, free_port
+from conftest import EVENTS, ROOT, Hemiola, children, end, free_port, wait_until
 
+EXAMPLES = ROOT / "examples/library"
 PAGE = (ROOT / "docs/guides/own-programs.md").read_text()
-SNIPPETS = re.findall(r"(?s)```cpp\n(.*?)```", PAGE)
 PROJECT = re.search(r"(?s)```cmake\n(.*?)```", PAGE)[1]
 
+
+def without_indentation(text):
+    return re.sub(r"(?m)^ +", "", text)
+
+
+# The page's code is either quoted from an example, or becomes a part of TUTORIAL.
+EXAMPLE_TEXT = without_indentation("".join(path.read_text() for path in EXAMPLES.glob("*.cc")))
+SNIPPETS = [snippet for snippet in re.findall(r"(?s)```cpp\n(.*?)```", PAGE)
+            if without_indentation(snippet) not in EXAMPLE_TEXT]
+
 TUTORIAL = """#include <hemiola/hemiola.h>
+const size_t n_users = 101, n_items = 97;
+std::vector<int> user, item;
+std::vector<float> stars;
+{0}
 int main(int argc, char** argv) {{
-  const size_t n_users = 101, n_items = 97;
-  std::vector<int> user, item;
-  std::vector<float> stars, learnt;
   for (int n = 0; n < 20000; ++n) {{
     user.push_back(n % n_users), item.push_back(n % n_items);
     stars.push_back(user[n] % 2 == item[n] % 2 ? 4.5 : 2.5);
   }}
-  const auto work = [&](hemiola::Worker& w) {{ {4} {1} {2} }};
-  {3} {5}
-  return learnt.size() != n_items * 16 || result.nodes_lost != 1;
+  {1} {2} {3}
+  return losses.size() != 10 || result.nodes_lost != 1;
 }}"""
 
-# Two jobs that count. The first process of node argv[1] kills itself in job argv[2].
-TWO_JOBS = """#include <hemiola/hemiola.h>
+# probe WHAT NODE [SETTING...] counts to 1000 in an exact table. In the middle of its second block,
+# the first process of NODE does WHAT. The others do not end a block before that, unless NODE is -1.
+PROBE = """#include <hemiola/hemiola.h>
+#include <unistd.h>
 #include <csignal>
-int main(int, char** argv) {
-  const char* restarts = getenv("HEMIOLA_RESTARTS");
-  for (int job : {0, 1}) {
-    hemiola::run({.settings = {argv + 3, argv + 5}}, [&](hemiola::Worker& w) {
-      auto t = w.table("t", {.rows = 20, .exact = true});
-      int pushes = 0;
-      for (auto block : w.blocks(1000, 10)) {
-        for (size_t n : block) {
-          t.push({n % 20}, {1}), w.tick(), usleep(1000);
-          if (++pushes == 105 && w.id() == atoi(argv[1]) && job == atoi(argv[2]))
-            if (*restarts == '0') raise(SIGKILL);
-        }
+#include <fstream>
+int main(int argc, char** argv) try {
+  const std::string what = argv[1];
+  const int node = atoi(argv[2]);
+  const auto work = [&](hemiola::Run& run) {
+    auto table = run.table("table", {.rows = 20, .exact = true});
+    int pushes = 0;
+    for (auto block : run.blocks(1000, 10)) {
+      for (size_t n : block) {
+        table.push({n % 20}, {1}), run.step();
+        if (++pushes != 15 || run.id() != node || access("done", F_OK) == 0) continue;
+        std::ofstream("done");
+        if (what == "kill") raise(SIGKILL);
+        if (what == "exit") _exit(7);
+        if (what == "error") throw hemiola::Error("mine", hemiola::ErrorCode::diverged);
+        if (what.ends_with("exception")) throw std::runtime_error("mine");
       }
-      w.once([&] { puts(t.values() == std::vector<float>(20, 50) ? "right" : "wrong"); });
-    });
-  }
+      while (node >= 0 && pushes > 200 && access("done", F_OK) != 0) usleep(1000);
+    }
+    run.once([&] { puts(table.values() == std::vector<float>(20, 50) ? "right" : "wrong"); });
+  };
+  const hemiola::Config config{.settings = {argv + 3, argv + argc}, .output = {.quiet = true}};
+  if (!what.starts_with("join")) return hemiola::run(config, work), what == "fail_later" ? 9 : 0;
+  hemiola::Run run = hemiola::join(config);
+  work(run);
+  if (what != "join_without_finish") run.finish();
+  if (what == "join_twice") hemiola::join(config).finish();
+} catch (const std::exception& error) {
+  puts(std::string(to_string(hemiola::code_of(error))).c_str());
+  return hemiola::exit_code(hemiola::code_of(error));
 }"""
-PLAIN = ["job.seed=1", "job.seed=1"]
+
+# Replaces the command line for the built-in models: its arguments are the settings of a job.
+TRAINER = """#include "job/job_text.h"
+#include "trainer/trainer.h"
+int main(int argc, char** argv) {
+  const std::vector<std::string> settings(argv + 1, argv + argc);
+  const hemiola::Job job = hemiola::make_job(hemiola::JobText(settings));
+  hemiola::run(hemiola::config_for(job), hemiola::training_program(job));
+}"""
+
+# Parsing the API is most of the time that a small program takes to compile.
+SHARED_HEADER = """
+target_precompile_headers(count PRIVATE <hemiola/hemiola.h>)
+foreach(name ratings stream two_towers dense mine probe)
+  target_precompile_headers(${name} REUSE_FROM count)
+endforeach()
+"""
+
+SSH = """#!/bin/sh
+while [ "${1#-}" != "$1" ]; do shift; done
+echo "$1" >> hosts
+shift
+exec sh -c "$*"
+"""
 
 
 def call(*words, **more):
-    done = subprocess.run(list(map(str, words)), text=True, capture_output=True, timeout=600,
+    done = subprocess.run(list(map(str, words)), text=True, capture_output=True, timeout=1200,
                           **more)
     assert done.returncode == 0, done.stdout + done.stderr
-    return done.stdout + done.stderr
+    return done.stdout
 
 
 @pytest.fixture(scope="module")
-def built(request, tmp_path_factory):
-    folder = tmp_path_factory.mktemp("library")
+def prefix(request, tmp_path_factory):
+    """The installed package, after it was moved to another place."""
+    folder = tmp_path_factory.mktemp("package")
     build = pathlib.Path(request.config.getoption("--program")).parent
     call("cmake", "--install", build, "--component", "library", "--prefix", folder / "first")
-    (folder / "first").rename(folder / "moved")
-    source = shutil.copytree(ROOT / "examples/library", folder / "source")
-    for name, text in {"mine": TUTORIAL.format(*SNIPPETS), "two_jobs": TWO_JOBS}.items():
-        (source / f"{name}.cc").write_text(text)
-        with open(source / "CMakeLists.txt", "a") as project:
+    return (folder / "first").rename(folder / "moved")
+
+
+def build_project(source, prefix, optimisation):
+    call("cmake", "-GNinja", "-B", "build", f"-DCMAKE_PREFIX_PATH={prefix}",
+         "-DCMAKE_BUILD_TYPE=Release", f"-DCMAKE_CXX_FLAGS_RELEASE={optimisation}", cwd=source)
+    call("cmake", "--build", "build", "-j1", cwd=source)
+    return source / "build"
+
+
+@pytest.fixture(scope="module")
+def built(prefix, tmp_path_factory):
+    """A folder with the examples, the tutorial's code, the probe, and data for them."""
+    source = shutil.copytree(EXAMPLES, tmp_path_factory.mktemp("examples") / "source")
+    assert len(SNIPPETS) == 4
+    with open(source / "CMakeLists.txt", "a") as project:
+        for name, text in {"mine": TUTORIAL.format(*SNIPPETS), "probe": PROBE}.items():
+            (source / f"{name}.cc").write_text(text)
             project.write(PROJECT.replace("mine", name))
-    call("cmake", "-GNinja", "-S", source, "-B", folder, f"-DCMAKE_PREFIX_PATH={folder}/moved")
-    call("cmake", "--build", folder, "-j1")
+        project.write(SHARED_HEADER)
+    folder = build_project(source, prefix, "-O1 -ftree-vectorize")
     # Users like the items of their own genre, and mostly rate those.
     draw = random.Random(1)
-    with open(folder / "r.tsv", "w") as ratings:
+    with open(folder / "ratings.tsv", "w") as ratings:
         for user in range(1000):
             for _ in range(100):
                 item = draw.randrange(100) * 4 + (user + (draw.random() < 0.3)) % 4
@@ -84,106 +149,127 @@ def built(request, tmp_path_factory):
     return folder
 
 
-def test_the_tutorial_runs_as_written(built):
-    assert SNIPPETS[0] == (ROOT / "examples/library/count.cc").read_text()
-    assert call(built / "count") == "20000 squares end in 6\n"
-    assert "curl" not in call("ldd", built / "count")
-    losses = re.findall(r"epoch 9: loss (\S+)", call(built / "mine"))
-    assert len(losses) == 2 and all(float(loss) < 0.1 for loss in losses)
+@pytest.fixture
+def here(prefix, built, tmp_path):
+    """The installed `hemiola`, in a folder with links to the programs and their data."""
+    for name in "count ratings stream two_towers dense mine probe ratings.tsv movies".split():
+        (tmp_path / name).symlink_to(built / name)
+    return Hemiola(str(prefix / "bin/hemiola"), tmp_path)
 
 
-@pytest.mark.parametrize("words, good, examples", [
-    (["./ratings", "r.tsv"], lambda rmse: rmse < 0.4, 20 * 90_000),
-    (["./two_towers", "r.tsv", "movies"], lambda auc: auc > 0.75, 8 * 90_000),
-    (["./dense"], lambda accuracy: accuracy > 0.9, 8 * 64_000)], ids=["mf", "towers", "net"])
-@pytest.mark.parametrize("scheme", ["shared", "ssp(3)", "gossip"])
-def test_an_example_learns_also_when_a_node_dies_half_way(built, words, good, examples, scheme):
-    def learn(*settings):
-        said = call(*words, f"sync.scheme={scheme}", *settings, cwd=built)
-        quality, seen = re.search(r"(\S+) after (\d+) examples", said).groups()
-        assert good(float(quality)) and int(seen) == examples, said
-        return map(float, re.search(r"(\S+) s, (\d+) nodes lost", said).groups())
+@pytest.fixture
+def start(here):
+    """Starts `hemiola run` in the background, with events and the run folder `out`."""
+    started = []
 
-    learn("cluster.workers=2" if scheme == "shared" else "cluster.nodes=3")
-    if scheme != "shared":
-        seconds, _ = learn("sim", "cluster.nodes=8")
-        _, lost = learn("sim", "cluster.nodes=8", f"kill={seconds / 2}")
-        assert lost == 1
+    def start_job(*words):
+        started.append(here.start("run", EVENTS, "--out=out", *words, stdout=subprocess.DEVNULL))
+        wait_until(lambda: here.events("epoch_finished"), of=started[-1:])
+        return started[-1]
+
+    yield start_job
+    for process in started:
+        end(process)
 
 
-def test_the_loop_learns_real_ratings(built):
-    packed = ROOT.parent / "shared/data/ml-1m/ratings.tsv.zst"
-    if not packed.exists():
-        pytest.skip("../shared/data/ml-1m is not here")
-    call("zstd", "-qd", packed, "-o", built / "ml.tsv")
-    for settings in [], ["sim", "cluster.nodes=8", "kill=0.25"]:
-        said = call("./ratings", "ml.tsv", *settings, cwd=built)
-        assert float(re.search(r"rmse (\S+) after 18003660 ", said)[1]) < 0.875
+def run(here, command):
+    """Runs a line of the shell that must succeed, and returns its output."""
+    path = f"{pathlib.Path(here.program).parent}:{os.environ['PATH']}"
+    return call(*shlex.split(command), cwd=here.folder, env=here.environment({"PATH": path}))
 
 
-@pytest.mark.parametrize("node, job", [(0, 0), (2, 0), (0, 1), (1, 1)])
-def test_our_launcher_replaces_any_node(built, node, job):
-    said = call(built / "moved/bin/hemiola", "run", "-n", 4, built / "two_jobs", node, job, *PLAIN)
-    assert said == ("right\nright\n"
-                    f"hemiola: node {node} ended with signal 9 (Killed); started again\n")
+def process_of(job, rank):
+    return next(pid for pid in children(job.pid) if f"RANK={rank}".encode() in
+                pathlib.Path(f"/proc/{pid}/environ").read_bytes().split(b"\0"))
 
 
-@pytest.mark.parametrize("rank, size", [
-    ("RANK", "WORLD_SIZE"), ("SLURM_PROCID", "SLURM_NTASKS"), ("JOB_COMPLETION_INDEX", "UNUSED"),
-    ("OMPI_COMM_WORLD_RANK", "OMPI_COMM_WORLD_SIZE")])
-def test_it_takes_its_place_under_other_launchers(built, rank, size):
-    at = f"cluster.rendezvous=tcp:127.0.0.1:{free_port()}"
-    nodes = [subprocess.Popen([built / "two_jobs", "9", "9", at, "cluster.nodes=3"], text=True,
-                              env={rank: str(n), size: "3"}, stdout=subprocess.PIPE)
-             for n in range(3)]
-    assert [node.communicate(timeout=120)[0] for node in nodes] == ["right\nright\n", "", ""]
-    assert [node.returncode for node in nodes] == [0, 0, 0]
+def wait_for_nodes(here, job, **totals):
+    """Waits for a membership with these totals, and then for an epoch that ends under it."""
+    def has_trained():
+        later = here.events()
+        while later and not (later[0]["event"] == "nodes_changed" and
+                             totals.items() <= later[0].items()):
+            later.pop(0)
+        return any(event["event"] == "epoch_finished" for event in later)
+
+    wait_until(has_trained, of=[job])
 
 
-def test_a_node_waits_while_another_job_has_the_address(built):
-    at = f"cluster.rendezvous=tcp:127.0.0.1:{free_port()}"
-
-    def start(rank, name):
-        return subprocess.Popen([built / "two_jobs", "9", "9", at, f"job.name={name}"],
-                                env={"RANK": str(rank), "WORLD_SIZE": "2"})
-
-    last, early = start(0, "last"), start(1, "next")
-    time.sleep(1)
-    last.kill(), last.wait()
-    assert [start(0, "next").wait(120), early.wait(120)] == [0, 0]
+def interrupt(job):
+    job.send_signal(signal.SIGINT)
+    errors = job.communicate(timeout=120)[1]
+    assert job.returncode == 130, errors
 
 
-def test_our_launcher_starts_any_command_line(hemiola):
-    done = hemiola.run("run", "-n", "2", "sh", "-c", "echo $RANK/$WORLD_SIZE $0 $1", "-n", "train")
-    assert sorted(done.stdout.splitlines()) == ["0/2 -n train", "1/2 -n train"]
-    done = hemiola.run("run", "-n", "3", "sh", "-c", "[ $RANK = 1 ] && exit 7; sleep 1000")
-    assert (done.returncode, done.stderr) == (7, "hemiola: node 1 ended with exit code 7\n")
-    assert "cannot start ./none" in hemiola.run("run", "-n", "2", "./none").stderr
-    assert "hemiola train" in hemiola.refused("run", hemiola.job, "--hosts=a", status=2)
-    assert "2 nodes" in hemiola.run("run", "-n", "2", hemiola.program, "train", hemiola.job).stdout
-    waiting = hemiola.start("run", "-n", "2", "sh", "-c", "echo; sleep 1000")
-    waiting.stdout.readline()
-    os.kill(waiting.pid, signal.SIGTERM)
-    waiting.communicate(timeout=30)
-    assert waiting.returncode == 143
+def check_epochs(summary, count, samples):
+    assert [(e["epoch"], e["samples"]) for e in summary["epochs"]] == [
+        (epoch + 1, samples) for epoch in range(count)]
 
 
-@pytest.mark.parametrize("how", ["sync.scheme=bsp", "sync.placement=intent", "sync.scheme=gossip",
-                                 "sync.scheme=merge", "sync.placement=relocate"])
-def test_a_model_of_ones_own_has_the_command_line(built, tmp_path, how):
-    mine = Hemiola(built / "own_model", tmp_path)
-    draw = random.Random(1)
-    pairs = [(draw.randrange(200), draw.randrange(200)) for _ in range(20000)]
-    mine.job = mine.write("job.csv", "user,item,rating\n" + "".join(
-        f"u{u},i{i},{1 + u % 3 + i % 3}\n" for u, i in pairs))
-    words = ["model.kind=biases", how, "--nodes=2"]
-    mine.train(*words, "train.epochs=2")
-    assert "epoch 3/12" in mine.train(*words, "train.epochs=12", "--resume").stdout
-    said = call(mine.program, "predict", "job", "--user=u2", "--item=i2", cwd=tmp_path)
-    assert float(said.split()[-2]) == pytest.approx(5, abs=0.1)
-    call(mine.program, "export", "job", "--to=npy", cwd=tmp_path)
-    assert "result:  biases" in call(mine.program, "sim", mine.job, *words, "train.epochs=2",
-                                     cwd=tmp_path)
+# ---- The package
+
+def test_the_package_has_the_program_the_public_headers_and_the_engine(prefix):
+    def headers(folder):
+        return {path.relative_to(folder) for path in folder.rglob("*") if path.is_file()}
+
+    assert headers(prefix / "include") == headers(ROOT / "include")
+    assert {path.stem.removeprefix("libhemiola_") for path in prefix.rglob("*.a")} == {
+        path.parent.name for path in ROOT.glob("hemiola/*/folder.cmake")}
+    assert "0.2." in call(prefix / "bin/hemiola", "--version")
+
+
+def test_the_installed_headers_need_no_others(prefix):
+    include = prefix / "include"
+    unit = "".join(f"#include <{path.relative_to(include)}>\n"
+                   for path in sorted(include.rglob("*.h")))
+    call("c++", "-std=c++20", "-fsyntax-only", "-DHEMIOLA_SIMD=baseline", f"-I{include}", "-xc++",
+         "-", input=unit)
+
+
+def test_mf_and_kge_build_against_the_package_alone(prefix, tmp_path):
+    apps = shutil.copytree(ROOT / "apps", tmp_path / "apps")
+    models = apps / "models/list.h"
+    models.write_text(re.sub(r"(?m)(#define HEMIOLA_MODELS\(model\))(.*\\\n)*.*",
+                             r"\1 model(mf) model(kge)", models.read_text()))
+
+    def unit(name, *patterns):
+        (tmp_path / name).write_text("".join(
+            f'#include "{path}"\n' for pattern in patterns for path in sorted(apps.glob(pattern))
+            if not path.name.endswith(("_test.cc", "simd.cc"))))
+
+    unit("data.cc", "data/*.cc", *(f"data/{folder}/*.cc" for folder in (
+        "cache", "files", "generated", "graphs", "ratings")))
+    unit("models.cc", "models/*.cc", "models/mf/*.cc", "models/ranking/plain.cc")
+    unit("trainer.cc", "models/kge/*.cc", "job/job.cc", "job/job_text.cc", "trainer/*.cc")
+    with open(tmp_path / "trainer.cc", "a") as trainer:
+        trainer.write(TRAINER)
+    (tmp_path / "CMakeLists.txt").write_text(PROJECT.replace(
+        "mine.cc", "data.cc models.cc trainer.cc") + """
+        include_directories(apps)
+        target_link_libraries(mine PRIVATE z bz2 zstd -Wl,--gc-sections)
+        set(sets baseline)
+        if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64")
+          set(sets baseline avx2 avx512)
+          set(avx2 -mavx2 -mfma)
+          set(avx512 -mavx512f -mavx512vl ${avx2})
+        endif()
+        foreach(set ${sets})
+          add_library(${set} OBJECT apps/models/mf/simd.cc apps/models/kge/simd.cc
+                      apps/models/ranking/simd.cc)
+          target_compile_options(${set} PRIVATE -DHEMIOLA_SIMD=${set} ${${set}})
+          target_link_libraries(${set} PRIVATE hemiola::hemiola)
+          target_link_libraries(mine PRIVATE ${set})
+        endforeach()
+        """)
+    program = build_project(tmp_path, prefix, "-O0 -ffunction-sections") / "mine"
+    (tmp_path / "triples.tsv").write_text("".join(
+        f"e{n}\tplus{step}\te{(n + step) % 200}\n" for n in range(200) for step in range(1, 9)))
+    for model, *data in (("mf", "data.kind=synthetic", "data.examples=20000"),
+                         ("kge", "data.kind=triples", "data.train=triples.tsv")):
+        call(program, f"job.name={model}", f"model.kind={model}", "model.dim=8", "train.epochs=3",
+             *data, cwd=tmp_path)
+        epochs = json.loads((tmp_path / f"runs/{model}/1/summary.json").read_text())["epochs"]
+        assert len(epochs) == 3 and epochs[2]["loss"] < epochs[0]["loss"]
 
 
 @pytest.mark.parametrize("way", [
@@ -192,11 +278,223 @@ def test_a_model_of_ones_own_has_the_command_line(built, tmp_path, how):
     "FetchContent_MakeAvailable(hemiola)"], ids=["subdirectory", "fetched"])
 def test_it_is_part_of_another_project(tmp_path, way):
     """Compiles the program and one folder of ours; all of them would take minutes."""
-    (tmp_path / "mine.cc").write_text(SNIPPETS[0])
+    shutil.copy(EXAMPLES / "count.cc", tmp_path / "mine.cc")
     (tmp_path / "CMakeLists.txt").write_text(re.sub(r"find_package.*", way, PROJECT))
     call("cmake", "-GNinja", "-B", "build", cwd=tmp_path)
     call("ninja", "CMakeFiles/mine.dir/mine.cc.o", "hemiola_kernels_baseline",
          cwd=tmp_path / "build")
     commands = call("ninja", "-t", "commands", cwd=tmp_path / "build")
-    assert re.search(r"-o mine .*libhemiola_guest", commands) and "_test" not in commands
+    assert re.search(r"-o mine .*libhemiola_runtime", commands) and "_test" not in commands
     assert re.search(r"-O2 .*hemiola_table", commands)
+
+
+# ---- The tutorial and the examples
+
+def test_the_commands_of_the_tutorial_run_as_written(here):
+    commands = "".join(re.findall(r"(?s)```sh\n(.*?)```", PAGE)).splitlines()
+    printed = [run(here, command) for command in commands]
+    assert printed[:2] == ["20000 squares end in 6\n"] * 2
+    assert "curl" not in call("ldd", here.folder / "count")
+    resumed = here.summary("runs/ratings")
+    check_epochs(resumed, 6, 90_000)
+    assert (resumed["nodes"], resumed["resumed"]["epoch"]) == (2, 3)
+    assert here.summary("runs/dense")["workers"] == 4
+    kinds = [event["event"] for event in here.events()]
+    assert [kinds.count(kind) for kind in ("run_started", "epoch_finished", "run_finished")] == [
+        1, 100, 1]
+    assert here.summary("runs/stream")["final"]["loss"] < 0.3
+
+
+def test_the_code_of_the_tutorial_learns(here):
+    run(here, "./mine")
+    for folder in "1", "sim/1", "2":
+        summary = here.summary(f"runs/mine/{folder}")
+        check_epochs(summary, 10, 20_000)
+        assert summary["final"]["loss"] < 0.1
+
+
+@pytest.mark.parametrize("program, metric, bound, examples", [
+    ("./two_towers ratings.tsv movies", "auc", 0.75, 90_000), ("./dense", "accuracy", 0.9, 64_000)],
+    ids=["towers", "net"])
+@pytest.mark.parametrize("scheme", ["shared", "ssp(3)", "gossip"])
+def test_an_example_learns_also_when_a_node_fails_half_way(here, program, metric, bound, examples,
+                                                           scheme):
+    def learn(launcher, settings):
+        run(here, f"{launcher} {program} sync.scheme={scheme} {settings}")
+        summary = here.summary("runs/" + program.split()[0] + "/sim" * ("sim" in settings))
+        assert summary["final"]["metrics"][metric] > bound
+        check_epochs(summary, 8, examples)
+        return summary
+
+    if scheme == "shared":
+        learn("", "cluster.workers=2")
+        return
+    learn("hemiola run -n 3", "")
+    seconds = learn("", "sim cluster.nodes=8")["seconds"]
+    assert learn("", f"sim cluster.nodes=8 kill={seconds / 2}")["survived"]["nodes_lost"] == 1
+
+
+def test_the_matrix_factorisation_is_short_and_self_contained():
+    text = (EXAMPLES / "ratings.cc").read_text()
+    assert len(text.splitlines()) <= 100 and '#include "' not in text
+
+
+@pytest.mark.parametrize("launcher", ["", "hemiola run -n 4", "hemiola run -n 2 sync.scheme=ssp(3)"],
+                         ids=["alone", "rotate", "ssp"])
+def test_the_matrix_factorisation_learns(here, launcher):
+    run(here, f"{launcher} ./ratings ratings.tsv")
+    summary = here.summary("runs/ratings")
+    check_epochs(summary, 20, 90_000)
+    assert summary["final"]["metrics"]["rmse"] < 0.4
+
+
+def test_the_matrix_factorisation_learns_real_ratings(here):
+    compressed = ROOT.parent / "shared/data/ml-1m/ratings.tsv.zst"
+    if not compressed.exists():
+        pytest.skip("../shared/data/ml-1m is not here")
+    call("zstd", "-qd", compressed, "-o", here.folder / "ml.tsv")
+    for launcher in "", "hemiola run -n 4":
+        run(here, f"{launcher} ./ratings ml.tsv")
+        summary = here.summary("runs/ratings")
+        check_epochs(summary, 20, 900_183)
+        assert summary["final"]["metrics"]["rmse"] < 0.875
+
+
+# ---- Failures, stopping and resizing. These jobs run until they are interrupted.
+
+@pytest.mark.parametrize("rank", [0, 2], ids=["leader", "follower"])
+def test_the_matrix_factorisation_survives_a_kill_and_resumes_after_ctrl_c(here, start, rank):
+    job = start("-n", "4", "./ratings", "ratings.tsv", "1000000")
+    os.kill(process_of(job, rank), signal.SIGKILL)
+    wait_for_nodes(here, job, nodes=4, nodes_lost=1)
+    interrupt(job)
+    [stopped] = here.events("run_finished")
+    assert stopped["ended_early"] and stopped["nodes_lost"] == 1
+    epochs = stopped["epochs"] + 20
+    run(here, f"hemiola run -n 3 --out=out --resume ./ratings ratings.tsv {epochs}")
+    summary = here.summary("out")
+    assert summary["resumed"]["epoch"] == stopped["epochs"] and summary["final"]["metrics"]["rmse"] < 0.4
+    check_epochs(summary, epochs, 90_000)
+
+
+@pytest.mark.parametrize("rank", [0, 2], ids=["leader", "follower"])
+def test_a_loop_with_its_own_clock_survives_a_kill_and_resumes_after_ctrl_c(here, start, rank):
+    job = start("-n", "3", "./stream", "1000000")
+    os.kill(process_of(job, rank), signal.SIGKILL)
+    wait_for_nodes(here, job, nodes=3, nodes_lost=1)
+    interrupt(job)
+    rounds = here.events("run_finished")[0]["epochs"] + 5
+    run(here, f"hemiola run -n 2 --out=out --resume ./stream {rounds}")
+    summary = here.summary("out")
+    assert summary["resumed"]
+    assert [e["metrics"]["rounds"] for e in summary["epochs"]] == list(range(1, rounds + 1))
+
+
+def test_ctrl_c_stops_a_program_that_has_no_launcher(here):
+    job = subprocess.Popen(["./ratings", "ratings.tsv", "1000000"], cwd=here.folder,
+                           env=here.environment(), stdout=subprocess.DEVNULL)
+    try:
+        wait_until(lambda: here.epochs_done("runs/ratings") > 0, of=[job])
+        interrupt(job)
+    finally:
+        end(job)
+    epochs = len(here.summary("runs/ratings")["epochs"])
+    run(here, f"hemiola run -n 1 --resume ./ratings ratings.tsv {epochs + 1}")
+    assert here.summary("runs/ratings")["resumed"]["epoch"] == epochs
+
+
+@pytest.mark.parametrize("program", [["./ratings", "ratings.tsv"], ["./stream"]],
+                         ids=["epochs", "commit"])
+def test_nodes_join_and_leave_on_request(here, start, program):
+    job = start("-n", "2", "--max-nodes", "8", *program, "1000000")
+    run(here, "hemiola join --out out")
+    wait_for_nodes(here, job, nodes=3, nodes_joined=1)
+    run(here, "hemiola leave --out out")
+    wait_for_nodes(here, job, nodes=2, nodes_left=1, nodes_lost=0)
+    interrupt(job)
+
+
+@pytest.mark.parametrize("what", ["kill", "exception"])
+@pytest.mark.parametrize("node", [0, 2])
+def test_a_count_is_exact_when_a_node_fails_in_a_block(here, what, node):
+    printed = run(here, f"hemiola run -n 4 {EVENTS} ./probe {what} {node}").split()
+    assert printed.count("right") == 1 and "wrong" not in printed
+    assert [event["nodes_lost"] for event in here.events("run_finished")] == [1]
+
+
+@pytest.mark.parametrize("what, node, status, code", [
+    ("error", 1, 1, "diverged"), ("join_exception", 1, 1, "job_failed"),
+    ("join_without_finish", -1, 1, "invalid_input"), ("exit", 1, 7, "job_failed"),
+    ("fail_later", -1, 9, "job_failed")])
+def test_a_failure_of_the_program_ends_the_job(here, what, node, status, code):
+    done = here.run("run", "-n", "3", EVENTS, "./probe", what, str(node))
+    assert (done.returncode, here.failure_codes()) == (status, {code}), done.stderr
+
+
+def test_a_launched_process_takes_part_in_only_one_job(here):
+    done = here.run("run", "-n", "2", "./probe", "join_twice", "-1")
+    assert done.returncode == 1 and set(done.stdout.split()) == {"right", "invalid_input"}
+
+
+def test_missing_data_fail_the_job(here):
+    for launcher in [], [here.program, "run", "-n", "3"]:
+        done = subprocess.run([*launcher, "./ratings", "absent.tsv"], cwd=here.folder, text=True,
+                              env=here.environment(), capture_output=True, timeout=120)
+        assert done.returncode == 1 and "absent.tsv" in done.stderr, done.stderr
+
+
+# ---- Launchers
+
+def test_hosts_are_reached_over_ssh_and_a_killed_node_is_replaced(here):
+    pathlib.Path(here.write("ssh", SSH)).chmod(0o755)
+    assert run(here, "hemiola run --hosts localhost,127.0.0.1 -n 3 --ssh ./ssh "
+               "./probe kill 1") == "right\n"
+    hosts = sorted((here.folder / "hosts").read_text().split())
+    assert hosts == ["127.0.0.1", "127.0.0.1", "localhost", "localhost"]
+
+
+@pytest.mark.parametrize("rank, size", [
+    ("RANK", "WORLD_SIZE"), ("SLURM_PROCID", "SLURM_NTASKS"), ("JOB_COMPLETION_INDEX", "UNUSED"),
+    ("OMPI_COMM_WORLD_RANK", "OMPI_COMM_WORLD_SIZE")])
+def test_it_takes_its_place_under_other_launchers(here, rank, size):
+    at = f"cluster.rendezvous=tcp:127.0.0.1:{free_port()}"
+    nodes = [subprocess.Popen(["./probe", "join", "-1", at, "cluster.nodes=3"], cwd=here.folder,
+                              env={rank: str(n), size: "3"}, text=True, stdout=subprocess.PIPE)
+             for n in range(3)]
+    assert [node.communicate(timeout=120)[0] for node in nodes] == ["right\n", "", ""]
+    assert [node.returncode for node in nodes] == [0, 0, 0]
+    assert here.summary("runs/probe")["nodes"] == 3
+
+
+def test_a_node_of_another_job_is_refused_and_does_no_harm(here):
+    at = f"cluster.rendezvous=tcp:127.0.0.1:{free_port()}"
+
+    def start_node(rank, name):
+        return subprocess.Popen(["./probe", "join", "-1", at, f"job.name={name}"], cwd=here.folder,
+                                env={"RANK": str(rank), "WORLD_SIZE": "2"}, text=True,
+                                stdout=subprocess.PIPE)
+
+    first = start_node(0, "ours")
+    try:
+        assert start_node(1, "theirs").communicate(timeout=120)[0] == "other_job\n"
+        assert start_node(1, "ours").wait(120) == 0
+        assert first.communicate(timeout=120)[0] == "right\n"
+    finally:
+        end(first)
+
+
+def test_our_launcher_starts_any_command_line(hemiola):
+    done = hemiola.run("run", "-n", "2", "sh", "-c", "echo $RANK/$WORLD_SIZE $0 $1", "-n", "train")
+    assert sorted(done.stdout.splitlines()) == ["0/2 -n train", "1/2 -n train"]
+    done = hemiola.run("run", "-n", "3", "sh", "-c", "[ $RANK = 1 ] && exit 7; sleep 1000")
+    assert done.returncode == 7 and "node 1" in done.stderr
+    done = hemiola.run("run", "-n", "2", "./none")
+    assert done.returncode != 0 and "./none" in done.stderr
+    assert "hemiola train" in hemiola.refused("run", hemiola.job, "--hosts=a", status=2)
+    done = hemiola.run("run", "-n", "2", EVENTS, hemiola.program, "train", hemiola.job)
+    assert done.returncode == 0 and [e["nodes"] for e in hemiola.events("run_started")] == [2]
+    waiting = hemiola.start("run", "-n", "2", "sh", "-c", "echo; sleep 1000")
+    waiting.stdout.readline()
+    os.kill(waiting.pid, signal.SIGTERM)
+    waiting.communicate(timeout=30)
+    assert waiting.returncode == 143
