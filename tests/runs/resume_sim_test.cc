@@ -38,7 +38,7 @@ Job job_of(const Trial& trial) {
 Config config_of(const Trial& trial, const Job& job, const std::string& folder) {
   return config_for(job, {.folder = folder,
                           .resume = kResumeIfAny,
-                          .output = {.quiet = true},
+                          .output = {.quiet = true, .log = nullptr},
                           .simulation = {.ns_per_example = 1e5,
                                          .jitter = trial.jitter,
                                          .power_cut_at = trial.power_cut_at,

@@ -136,7 +136,9 @@ std::function<void(Run&)> TrialRun::program_of(Life& life) {
   const Process process{trial_, watch_, life};
   if (!ledger_ && trial_.copying) return [process](Run& run) { learn_by_copying(run, process); };
   if (!ledger_) return [this](Run& run) { train(run, job_, task_); };
-  const CountHooks hooks{static_cast<uint32_t>(life.instance - 1), [this] { return world_->now(); },
+  // A program may take a last step while the world is destroyed.
+  const auto now = [this] { return world_ ? world_->now() : Instant{}; };
+  const CountHooks hooks{static_cast<uint32_t>(life.instance - 1), now,
                          [this, &life](Key row, const float* values) { look(life, row, values); },
                          [this, &life] { return trusts_rows(life); }};
   if (trial_.copying) {

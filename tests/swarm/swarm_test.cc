@@ -1,6 +1,7 @@
 // Seeds x everything: whole jobs whose nodes die and return (tests/swarm/swarm.h).
 //
 //   swarm_test --for=SECONDS          as many seeds as the time allows; 0: without end
+//   swarm_test --copying              runs all random jobs at the copying level of the API
 //   swarm_test --trace                with --seeds=1: prints every event to standard error
 #include "tests/swarm/swarm.h"
 
@@ -106,7 +107,8 @@ TEST(Swarm, A_job_is_done_right_whatever_happens_to_its_nodes) {
   };
   while (!over()) {
     Trial trial = random_trial(todo.front() + sum.seeds);
-    const std::string again = replay(trial.seed);
+    if (flag("--copying")) trial.use_copying_level();
+    const std::string again = replay(trial.seed) + (trial.copying ? " --copying" : "");
     trial.aloud = todo.size() == 1;
     trial.traced = flag("--trace").has_value();
     if (trial.aloud) std::printf("%s\n", to_string(trial).c_str());
@@ -223,6 +225,7 @@ TEST(SlowSwarm, Nothing_is_lost_when_nodes_leave_and_come) {
     trial.aloud = todo.size() == 1;
     const Outcome outcome = yard.run(trial);
     sum.add(outcome);
+    sum.copying += trial.copying;
     left += outcome.left;
     SCOPED_TRACE(to_string(trial) + "\n" + again);
     EXPECT_EQ(outcome.wrong, "");

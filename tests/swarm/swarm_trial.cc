@@ -116,6 +116,12 @@ void Trial::be_calm() {
   throwing_step = 0;
 }
 
+void Trial::use_copying_level() {
+  if (placement == "rotate") return;
+  copying = true;
+  if (!counts()) model = "regression";
+}
+
 void Trial::rotate() {
   model = "mf";
   copying = false;
@@ -130,9 +136,8 @@ bool Trial::averages() const {
 }
 
 void draw_level(Trial& trial) {
-  if (trial.placement == "rotate") return;
-  trial.copying = Random(mix(trial.seed, 0x6c6576656c)).chance(trial.counts() ? 0.5 : 0.25);
-  if (trial.copying && !trial.counts()) trial.model = "regression";
+  Random random(mix(trial.seed, 0x6c6576656c));
+  if (random.chance(trial.counts() ? 0.5 : 0.25)) trial.use_copying_level();
 }
 
 Trial counting_trial(uint64_t seed) {

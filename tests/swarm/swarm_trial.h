@@ -49,6 +49,8 @@ struct Trial {
 
   // Removes all faults.
   void be_calm();
+  // Runs a program of the copying level, unless the trial rotates.
+  void use_copying_level();
   void rotate();  // has the placement of that name
 
   // Its tables count as large, so their rows move behind the training, in many slices.
