@@ -238,9 +238,9 @@ def test_mf_and_kge_build_against_the_package_alone(prefix, tmp_path):
             if not path.name.endswith(("_test.cc", "simd.cc"))))
 
     unit("data.cc", "data/*.cc", *(f"data/{folder}/*.cc" for folder in (
-        "cache", "files", "generated", "graphs", "ratings")))
+        "cache", "files", "generated", "graphs", "ratings")), "data/detection/column*.cc")
     unit("models.cc", "models/*.cc", "models/mf/*.cc", "models/ranking/plain.cc")
-    unit("trainer.cc", "models/kge/*.cc", "job/job.cc", "job/job_text.cc", "trainer/*.cc")
+    unit("trainer.cc", "models/kge/*.cc", "job/job*.cc", "job/catalogue.cc", "trainer/*.cc")
     with open(tmp_path / "trainer.cc", "a") as trainer:
         trainer.write(TRAINER)
     (tmp_path / "CMakeLists.txt").write_text(PROJECT.replace(
