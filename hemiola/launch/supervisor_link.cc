@@ -3,9 +3,9 @@
 #include <fcntl.h>
 #include <sys/socket.h>
 
-#include <atomic>
 #include <cstdlib>
 #include <memory>
+#include <utility>
 
 #include "hemiola/core/text/number_text.h"
 #include "hemiola/launch/node_outcome.h"
@@ -61,8 +61,7 @@ const std::vector<NamedSetting>& launcher_settings() {
 SupervisorLink* SupervisorLink::of_this_process() {
   SupervisorLink* link = cached_link();
   if (!link) return nullptr;
-  static std::atomic_flag has_joined;
-  if (has_joined.test_and_set()) {
+  if (std::exchange(link->has_joined_, true)) {
     throw Error(
         "this process has already joined the job that it was started for; start each job with a "
         "`hemiola run` of its own");

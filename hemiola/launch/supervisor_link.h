@@ -22,7 +22,8 @@ namespace hemiola {
 class SupervisorLink {
  public:
   // Returns nullptr if no supervisor has started this process. Throws Error if the order cannot be
-  // read, for example because an earlier program of the same script has taken it.
+  // read, for example because an earlier program of the same script has taken it, and on a second
+  // call, because a process takes part in only one job.
   //
   // The call tells the supervisor that this process joins the job. From then until report(), the
   // supervisor sends requests on fd() instead of passing signals on, and it treats an exit as a
@@ -43,6 +44,7 @@ class SupervisorLink {
   void report(const std::exception& error);
 
  private:
+  bool has_joined_ = false;
   const int fd_;
   const NodeOrder order_;
 };

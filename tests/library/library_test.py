@@ -339,7 +339,8 @@ def test_the_matrix_factorisation_is_short_and_self_contained():
     assert len(text.splitlines()) <= 100 and '#include "' not in text
 
 
-@pytest.mark.parametrize("launcher", ["", "hemiola run -n 4", "hemiola run -n 2 sync.scheme=ssp(3)"],
+@pytest.mark.parametrize("launcher", ["", "hemiola run -n 4",
+                                      "hemiola run -n 2 sync.scheme=ssp(3)"],
                          ids=["alone", "rotate", "ssp"])
 def test_the_matrix_factorisation_learns(here, launcher):
     run(here, f"{launcher} ./ratings ratings.tsv")
@@ -373,7 +374,8 @@ def test_the_matrix_factorisation_survives_a_kill_and_resumes_after_ctrl_c(here,
     epochs = stopped["epochs"] + 20
     run(here, f"hemiola run -n 3 --out=out --resume ./ratings ratings.tsv {epochs}")
     summary = here.summary("out")
-    assert summary["resumed"]["epoch"] == stopped["epochs"] and summary["final"]["metrics"]["rmse"] < 0.4
+    assert summary["resumed"]["epoch"] == stopped["epochs"]
+    assert summary["final"]["metrics"]["rmse"] < 0.4
     check_epochs(summary, epochs, 90_000)
 
 
