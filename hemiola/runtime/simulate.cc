@@ -59,6 +59,7 @@ sim::WorldOptions world_options(const NodeSetup& setup) {
   }
   sim::WorldOptions options;
   options.seed = setup.settings.seed();
+  options.hashes_messages = false;
   options.membership_store = setup.settings.survives();
   options.network.latency = seconds(wanted.latency);
   options.network.jitter = seconds(wanted.jitter);

@@ -49,6 +49,9 @@ struct WorldOptions {
 
   size_t stack_bytes = 256 << 10;  // of each worker
   bool record_trace = false;       // also keep the trace as text, a line for each event
+  // Whether the trace's hash covers the contents of messages. With large messages that takes up to
+  // a tenth of the time.
+  bool hashes_messages = true;
 
   // Simulates a membership store outside of the nodes. Each node hears from it when it starts.
   bool membership_store = false;

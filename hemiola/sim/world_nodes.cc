@@ -97,7 +97,9 @@ void World::note(const Record& record) {
   trace_.note(uint64_t{record.node.value} << 32 | uint64_t{record.peer.value});
   trace_.note(what << 48 | uint64_t{static_cast<uint16_t>(record.kind)} << 32 | record.body.size());
   if (record.what == What::timer) trace_.note(record.tag);
-  if (record.what == What::message) trace_.note(hash_of(record.body.span()));
+  if (record.what == What::message && options_.hashes_messages) {
+    trace_.note(hash_of(record.body.span()));
+  }
   if (!trace_.recording()) return;
   static constexpr const char* kNames[] = {"message", "timer",  "call",       "up",   "lost",
                                            "parted",  "stored", "store lost", "leave"};

@@ -418,6 +418,7 @@ Outcome TrialRun::run() {
   if (trial_.throwing_step > 0) watch_.expect_throws_of(NodeId{trial_.throwing_node});
   sim::WorldOptions in_world;
   in_world.seed = trial_.seed;
+  in_world.hashes_messages = false;
   in_world.membership_store = true;
   in_world.store_takes_all = trial_.store_accepts_all;
   in_world.reborn = [this](NodeId node) { return born(node); };

@@ -76,7 +76,7 @@ void count_by_copying(Run& run, const Process& process, Ledger& ledger, const Co
   const Table counts = run.table("counts", {.rows = kCountedRows, .dim = kCountedLives});
   std::optional<Table> exact;
   if (process.trial.has_exact_table()) {
-    exact = run.table("exact", {.rows = kCountedRows, .exact = true});
+    exact = run.table("exact", {.rows = kCountedRows, .exact = !process.trial.omits_exact});
   }
   std::vector<float> deltas(kKeysOfAStep * kCountedLives);
   const bool has_cell = hooks.life < kCountedLives;

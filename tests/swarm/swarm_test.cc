@@ -293,6 +293,15 @@ TEST(SlowSwarm, At_the_copying_level_a_block_that_is_done_twice_is_caught) {
             0u);
 }
 
+TEST(SlowSwarm, A_table_that_should_be_exact_and_is_not_is_caught) {
+  EXPECT_GT(seeds_until_caught([](Trial& t) {
+              t = counting_trial(t.seed);
+              t.placement = "static";
+              t.copying = t.omits_exact = true;
+            }),
+            0u);
+}
+
 TEST(Swarm, A_job_with_one_copy_that_should_have_two_is_caught) {
   for (const bool copying : {false, true}) {
     EXPECT_GT(seeds_until_caught([&](Trial& t) {

@@ -44,8 +44,9 @@ struct Trial {
   Duration patience = seconds(90);   // after the last fault the job must end within this time
   ClusterSabotage sabotage = ClusterSabotage::none;
   bool store_accepts_all = false;  // a deliberate defect: the membership store accepts every change
-  bool aloud = false;              // prints the nodes' log to standard output
-  bool traced = false;             // prints each event to standard error
+  bool omits_exact = false;  // a deliberate defect: the exact table is declared as a plain one
+  bool aloud = false;        // prints the nodes' log to standard output
+  bool traced = false;       // prints each event to standard error
 
   // Removes all faults.
   void be_calm();
