@@ -100,8 +100,12 @@ std::vector<double> Operations::run(const Call& call) {
     if (!totals) {
       synchronise(generation, call.name + call.arguments);
       if (call.work) call.work(generation);
+      const double previous_end = position_.counters.last_pass_ended;
       totals = close(generation, call.name, call.values);
-      if (call.may_stop) heed_stop(generation);
+      if (call.may_stop) {
+        heed_stop(generation);
+        files_.checkpoint_after_operation(generation, previous_end);
+      }
     }
     rows_.show_replicas(generation);
   });

@@ -31,7 +31,7 @@ class Operations {
 
   // A whole operation: synchronises the tables, runs `work` on all workers, and returns the sums of
   // `values`. `arguments` must be equal in all workers. may_stop: if the job was asked to stop, it
-  // ends after this operation.
+  // ends after this operation, and a checkpoint that is due is written there.
   struct Call {
     std::string name;
     std::string arguments = {};

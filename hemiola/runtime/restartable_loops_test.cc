@@ -116,6 +116,25 @@ TEST(RestartableLoops, A_loop_with_its_own_clock_keeps_the_pushes_of_surviving_n
   });
 }
 
+TEST(RestartableLoops, A_replacement_continues_with_the_replica_of_the_others) {
+  for_each_kill({"allreduce", "local(4)", "bsp"}, seeds_each() / 2, 1, [](const Config& config) {
+    simulate(config, [](hemiola::Run& run) {
+      std::vector<float> x(3);
+      run.replica("x", x);
+      int i = 0;
+      for (run.state("i", i); i < 20; ++i) {
+        run.commit();
+        x[0] += 1;
+        compute_together(run);
+      }
+      const double own = x[0];
+      const auto sums = run.sum({1, own});
+      EXPECT_EQ(sums[1], sums[0] * x[0]);
+      EXPECT_NEAR(x[0], 20, 1.01);  // an interrupted iteration may count in part
+    });
+  });
+}
+
 TEST(RestartableLoops, The_log_and_the_checkpoints_do_not_grow_with_the_iterations) {
   const auto manifest_bytes = [](int iterations) {
     const test::TempFolder folder;

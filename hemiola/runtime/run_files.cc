@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <cmath>
 #include <utility>
 
 #include "hemiola/cluster/why.h"
@@ -166,6 +167,16 @@ void RunFiles::checkpoint_after_epoch(WorkerGeneration& generation, bool last) {
   point.last = last;
   write_checkpoint(generation, point);
   generation.has_final_checkpoint = last;
+}
+
+// Finding out whether a checkpoint is due costs a sum, so this asks only a few times per interval.
+void RunFiles::checkpoint_after_operation(WorkerGeneration& generation, double previous_end) {
+  const double slice = config_.checkpoint.every.seconds / 16;
+  if (!generation.node.checkpoints || position_.epoch || slice == 0) return;
+  if (std::floor(position_.counters.last_pass_ended / slice) == std::floor(previous_end / slice)) {
+    return;
+  }
+  write_checkpoint(generation, checkpoint_point(generation, false));
 }
 
 void RunFiles::checkpoint_now(WorkerGeneration& generation) {

@@ -38,6 +38,8 @@ class RunFiles {
   // These write a checkpoint if one is due.
   void checkpoint_within_pass(WorkerGeneration& generation);
   void checkpoint_after_epoch(WorkerGeneration& generation, bool last);
+  // For programs without epochs. The pass before the one just closed ended at `previous_end`.
+  void checkpoint_after_operation(WorkerGeneration& generation, double previous_end);
   // Returns when the checkpoint is on disk, or has failed.
   void checkpoint_now(WorkerGeneration& generation);
 

@@ -39,6 +39,37 @@ TEST(RunFiles, A_resumed_run_does_not_repeat_the_pushes_before_its_checkpoint) {
   }
 }
 
+TEST(RunFiles, A_loop_without_epochs_resumes_from_a_periodic_checkpoint_or_from_a_stop) {
+  for (const bool stops : {false, true}) {
+    const test::TempFolder folder;
+    std::stop_source stop;
+    Config config = in_folder(
+        folder, {.nodes = 2, .settings = {"checkpoint.every=1 s"}, .stop = stop.get_token()});
+    config.simulation.ns_per_example = 1e8;
+    int first = -1;
+    const auto work = [&](hemiola::Run& run) {
+      const Table table = run.table("t", {.rows = 1});
+      int i = 0;
+      for (run.state("i", i); i < 30; ++i) {
+        run.commit();
+        if (first < 0) first = i;
+        table.push({0}, {1});
+        run.step();
+        run.barrier();
+        if (i != 25 || config.resume) continue;
+        stops ? stop.request_stop() : throw Error("enough");
+      }
+    };
+    expect_error(stops ? ErrorCode::interrupted : ErrorCode::invalid_input,
+                 [&] { simulate(config, work); });
+    first = -1;
+    config.stop = {};
+    simulate(config = resuming(config), work);
+    EXPECT_GE(first, stops ? 25 : 9);
+    EXPECT_EQ(saved_values(folder, "t").at(0), 60);
+  }
+}
+
 TEST(RunFiles, Replicas_are_part_of_checkpoints_and_of_the_model) {
   for (const Config& job : std::vector<Config>{{},
                                                {.workers = 2},
@@ -120,6 +151,18 @@ TEST(RunFiles, A_run_that_is_stopped_anywhere_resumes_without_losing_or_repeatin
       EXPECT_EQ(counting.plain, counting.exact);
     }
   }
+}
+
+TEST(RunFiles, A_resumed_run_survives_a_failure) {
+  for_each_kill({"ssp(3)"}, seeds_each() / 2, 1, [](const Config& job) {
+    const test::TempFolder folder;
+    stop_counting(in_folder(folder, {.nodes = job.nodes, .workers = job.workers}), 100);
+    Config config = resuming(in_folder(folder, job));
+    config.simulation.checkpoints = false;
+    Counting counting{.epochs = 4};
+    simulate(config, std::ref(counting));
+    counting.expect_exact();
+  });
 }
 
 TEST(RunFiles, An_exact_table_resumes_on_another_number_of_nodes) {
