@@ -1,5 +1,6 @@
-// `hemiola predict`: asks a saved model for similar rows, analogies, missing ends of facts, or
-// ratings.
+// `hemiola predict`: answers queries with a saved model. Depending on the model, it finds similar
+// words or items, solves word analogies, completes a knowledge graph triple of which two parts are
+// given, predicts ratings, or recommends items. PredictOptions lists all queries.
 #pragma once
 
 #include <istream>

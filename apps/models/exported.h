@@ -6,9 +6,13 @@
 
 namespace hemiola {
 
-// Returns the values of a table. A linear model subtracts a mean while it trains: that of the
-// labels under the squared loss, and those of the features under the softmax loss. Other programs
-// do not know that, so the means are folded into the bias here.
+// Returns the values of a table. They are unchanged except for a linear model, whose last row is
+// the bias.
+//
+// A linear model is trained on centred data: under the squared loss the mean label is subtracted
+// from the labels, and under the softmax loss some features have their mean subtracted. Other
+// programs expect to compute weights * features + bias from the raw data, so the means are folded
+// into the bias here.
 inline Matrix exported_values(const ModelReader& model, const StoredTable& table) {
   Matrix values = model.values(table);
   const uint32_t bias = values.rows - 1;
@@ -16,6 +20,7 @@ inline Matrix exported_values(const ModelReader& model, const StoredTable& table
   const auto& settings = model.manifest().settings;
   const auto loss = settings.find("model.loss");
   if (loss == settings.end() || loss->second != "softmax") {
+    // The mean label is saved with the model as "mean"; it is 0 if the labels were not centred.
     values.row(bias)[0] += static_cast<float>(fact_or(model, "mean", 0));
   } else {
     const std::vector<float> centre = SoftmaxForm::parse(model.known(), bias).centre;

@@ -1,5 +1,6 @@
-// The status that nodes share in their heartbeats: which of them are still loading their data, how
-// long their workers have waited for others, and the leader's account of the job as a whole.
+// The status that nodes share in their heartbeats: which of them are still loading their data, and
+// how long their workers have waited for others. The leader's heartbeats add the *leader status*:
+// how long the job has run, what it is waiting for, and whether it is shutting down.
 #pragma once
 
 #include <map>
@@ -15,7 +16,7 @@ class NodeStatus {
  public:
   // `options` must outlive this.
   explicit NodeStatus(const ClusterOptions& options) : options_(options) {
-    set_loading(options.self, options.reads);
+    set_loading(options.self, options.reads);  // `reads`: the node starts by loading its data
   }
 
   // The nodes that are still loading their data, possibly including this one.
@@ -44,7 +45,8 @@ class NodeStatus {
   }
 
   uint64_t next_heartbeat_number() const { return heartbeats_ + 1; }
-  // The next heartbeat of this node, without a link report.
+  // The next heartbeat of this node. It leaves Heartbeat::links, the report on the state of this
+  // node's connections, empty for the caller to fill in.
   Heartbeat next_heartbeat(bool with_leader_status) {
     Heartbeat heartbeat = with_leader_status ? leader_status_ : Heartbeat{};
     heartbeat.links.clear();

@@ -3,18 +3,20 @@
 // The nodes of a job handle a lost node among themselves, but somebody has to start a replacement,
 // restart the job if all nodes are lost, and make sure that no process outlives it. The supervisor
 // does that. It takes no part in training. It starts one process per node (node_process.h), sends
-// each its order (node_order.h), and then waits in a single-threaded loop for reports, exits,
-// signals and the user's requests to add or remove nodes (control_socket.h).
+// each a message with the job's settings and its place in the job (node_order.h), and then waits in
+// a single-threaded loop for reports, exits, signals and the user's requests to add or remove nodes
+// (control_socket.h).
 //
 // When a process ends, the supervisor acts on how it has ended:
 //
-//   the job is done or stopped     waits for the others, and kills those that are not members
-//   it has left on request         nothing
-//   it was killed or removed       starts a replacement, unless the node keeps failing at once
-//   it could not join later, or
-//   only its worker has failed     lets the job continue without it
-//   it was the last member         restarts all nodes from the newest checkpoint
-//   any other failure              gives the others a moment to report, then kills them
+//   - The job is done or stopped: it waits for the others, and kills those that are not members.
+//   - The node has left on request: it does nothing.
+//   - The process was killed, or the other nodes have removed it from the membership: it starts a
+//     replacement, unless several processes of this node in a row have failed soon after starting.
+//   - The process was started to join the running job and has failed, or one of its workers has
+//     thrown an exception that concerns only this node: it lets the job continue without the node.
+//   - The process was the last member: it restarts all nodes from the newest checkpoint.
+//   - Any other failure: it gives the others a moment to report, and then kills them.
 //
 // The first SIGINT, SIGTERM, SIGHUP or SIGUSR1 asks the nodes to shut down gracefully; a second one
 // kills them. Every decision rests on typed outcomes, exit statuses and the stored membership, and
@@ -29,8 +31,9 @@
 
 namespace hemiola {
 
-// Finds the newest usable checkpoint of the run. If there is none, it returns an empty result or
-// throws Error.
+// Finds the newest usable checkpoint of the run; the supervisor calls it before it restarts all
+// nodes. If there is none, it may either return an empty result or throw Error. In both cases the
+// job restarts from where its previous start began.
 using FindCheckpoint = std::function<ResumeFlags()>;
 
 // Runs the job with config.cluster.nodes processes and returns its exit code, after printing the

@@ -1,5 +1,8 @@
-// TLS 1.3 on a connection that is already authenticated, with a pre-shared key or with certificates
-// on both sides.
+// Encrypts a connection between two nodes with TLS 1.3.
+//
+// TLS starts after Hemiola's own handshake (handshake.h), in which both nodes have proved that they
+// know the job's secret. By default it uses a pre-shared key that this handshake derives from the
+// secret. Alternatively, both sides present certificates.
 #pragma once
 
 #include <array>
@@ -23,8 +26,10 @@ struct TlsSettings {
   };
   Use use = Use::automatic;
 
-  // PEM files: all three or none. With them each side shows its certificate and accepts those that
-  // `ca` has signed. Without them the key is derived from the job's secret.
+  // Paths of PEM files: this node's certificate, its private key, and the certificate authority.
+  // Set all three or none. With them, each side presents `cert` and accepts a peer whose
+  // certificate `ca` has signed. Without them, TLS uses a pre-shared key (SessionKey) that is
+  // derived from the job's secret.
   std::string cert;
   std::string key;
   std::string ca;

@@ -4,6 +4,9 @@
 // several at once, and sends its next request while it still works. A finished block is reported
 // with a later request, as soon as its updates are on two nodes; until then the leader would assign
 // it again after a failure.
+//
+// A *pass* is here one loop over blocks, as an entry of the job's progress log (operations.h). A
+// *generation* is the time between two changes of the membership (generation.h).
 #pragma once
 
 #include <deque>
@@ -20,7 +23,7 @@
 
 namespace hemiola::runtime {
 
-// A block that is finished, and that the leader is not known to have heard of.
+// A block that this worker has finished, and whose report the leader has not confirmed yet.
 struct FinishedBlock {
   BlockDone block;
   uint64_t safe_point = 0;  // from SharedState::secure()
@@ -50,21 +53,23 @@ class BlockClient {
   // `finished` must outlive the pass. The caller appends to it, and this class removes from it.
   void open(Pass pass, FinishedBlocks& finished);
   bool is_open(uint32_t pass) const { return finished_ && pass_.number == pass; }
-  // The next block, with an epoch of 0. Nothing: the scheduler has no more for this worker.
+  // The next block, or nullopt if the scheduler has no more for this worker. The caller fills in
+  // Work::epoch.
   std::optional<Work> next();
   // Sends a request without waiting for its answer.
   void request();
   // Adapts the size of requests to a block that took `took`, of which it computed for `busy`.
-  // merges: the node's workers share one replica.
+  // `merges` says that the node's workers share one replica, as under the scheme "merge".
   void adapt(Duration took, Duration busy, bool has_examples, const Place& place, bool merges);
-  // Waits until all finished blocks are safe, and returns them for closing the pass.
+  // Waits until the updates of all finished blocks are backed up, and returns these blocks for
+  // closing the pass.
   std::vector<BlockDone> all_finished();
 
   // The scheduler has withheld a block from this worker since the last call.
   bool take_was_refused() { return std::exchange(was_refused_, false); }
 
-  // Blocks that workers had in hand when the generation began. They report these themselves, so
-  // whoever is assigned one of them in `held_pass` skips it.
+  // Blocks that workers were working on, or had not reported, when the generation began. They
+  // report these themselves, so whoever is assigned one of them in the pass `held_pass` skips it.
   std::set<uint32_t> held;
   uint32_t held_pass = 0;
   // On the leader: the next request makes the scheduler pause the pass for a checkpoint.

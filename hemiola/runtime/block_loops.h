@@ -1,10 +1,18 @@
-// The loops over blocks: blocks(), for_each_block() and evaluate(). Each is one pass of the
-// progress log, which ends when every block of its plan is done.
+// Implements the loops over blocks: Run::blocks(), for_each_block() and evaluate(). In such a loop
+// each worker asks the leader's scheduler for blocks until every block of the BlockPlan is done.
+// The whole loop is one *pass*, that is, one entry of the job's progress log (operations.h).
 //
-// The two levels differ in what a change of the membership does to them. for_each_block() is one
-// long attempt, so it is aborted, and the scheduler assigns all unreported blocks again. The body
-// of blocks() runs between attempts and cannot be aborted. So at the start of a generation the
-// workers tell each other which blocks they still hold, and nobody does those a second time.
+// A change of the membership begins a new *generation* (generation.h) and aborts the *attempt*, the
+// call into the engine, that a worker is in (worker_slot.h). What that means for a loop depends on
+// which of the API's two levels of access it uses:
+//
+// At the zero-copy level, for_each_block() and evaluate(), the program holds pointers into the
+// engine. The whole loop is therefore one long attempt. It is aborted, and the scheduler assigns
+// all blocks again that were not reported as done.
+//
+// At the copying level, blocks(), the loop's body works on copies of rows. It runs between attempts
+// and cannot be aborted. So at the start of a generation the workers tell each other which blocks
+// they are still working on or have not reported yet, and nobody does those a second time.
 #pragma once
 
 #include <functional>
@@ -17,8 +25,9 @@
 
 namespace hemiola::runtime {
 
-// Thread safety: belongs to the program's side of one worker, except for begin_generation(). What
-// both sides use changes only within attempts.
+// Thread safety: the thread of the user's program makes all calls except begin_generation(), which
+// the engine's thread for this worker makes. They need no lock, because the program changes the
+// fields that both use only within attempts, and no attempt runs during begin_generation().
 class BlockLoops {
  public:
   BlockLoops(const EngineConfig& config, const Declarations& declared, WorkerSlot& slot,
@@ -31,10 +40,12 @@ class BlockLoops {
         operations_(operations),
         files_(files) {}
 
-  // All workers of the job call it before their programs get the generation.
+  // Every worker of the job calls it at the start of a generation, before its program may make an
+  // attempt in it. This is where the workers tell each other which blocks they hold.
   void begin_generation(WorkerGeneration& generation);
 
-  // The copying level. next_examples() ends the block in hand, and returns nothing at the end.
+  // The copying level. next_examples() finishes the current block and returns the next one, or
+  // nullopt when the loop is over.
   void open_examples(size_t count, size_t size);
   std::optional<Examples> next_examples();
 

@@ -19,8 +19,8 @@ namespace hemiola::runtime {
 // How much of the checkpoint is restored.
 enum class Resuming : uint8_t {
   all,       // the state of every worker
-  replicas,  // under averages: the replicas and the momentum, without what else the scheme stores
-  model,     // under averages: every replica starts from the mean
+  replicas,  // averaging schemes: the replicas and the momentum, but no other state
+  model,     // averaging schemes: every replica starts from the mean
 };
 struct ResumePlan {
   Resuming what = Resuming::all;
@@ -41,7 +41,8 @@ std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
                                                const Declarations& declared,
                                                const std::string& path);
 
-// Every node calls one of these, right after it has made its table or average state machine.
+// Every node calls one of these, right after it has made the state machine of its tables or, under
+// an averaging scheme, of its replicas.
 void restore_tables(const CheckpointReader& checkpoint, TableSet& tables);
 void restore_replicas(const CheckpointReader& checkpoint, Resuming what, ReplicaSet& replicas,
                       AverageStateMachine& machine);

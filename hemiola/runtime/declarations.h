@@ -42,8 +42,9 @@ class Declarations {
   uint32_t add_sampler(SamplerSpec spec);
   void add_hook(DeclaredHook hook);
   void describe(Description description);
+  // Throws Error, which names `what`, after close().
   void require_open(const std::string& what) const;
-  // The program has made its first call that needs the job.
+  // Ends the declarations, because the program has made its first call that needs the job.
   void close();
 
   const std::vector<DeclaredTable>& tables() const { return tables_; }

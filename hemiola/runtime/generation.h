@@ -1,10 +1,13 @@
-// What a node and its workers have during one generation, the time between two changes of the
-// membership.
+// What a node and its workers have during one *generation*, the time between two changes of the
+// membership. The membership changes when a node fails, leaves or joins.
 //
 // The protocols have no code for missing nodes. Instead, a change of the membership aborts every
 // pending call with JobEnded and replaces the node's tables and state machines. Everything that
 // points into them is collected here, and is built anew for the next generation. What must outlive
 // a generation is in ProgramPosition.
+//
+// A *pass* is one collective operation, as an entry of the job's progress log (operations.h).
+// *Closing* it records the operation's result there.
 #pragma once
 
 #include <atomic>
@@ -39,8 +42,8 @@ struct NodeCounters {
   double cpu_seconds = 0;
 };
 
-// The complete records of a node's first worker, for an emergency checkpoint, which another thread
-// writes.
+// A copy of the records of complete epochs, as the node's first worker has them. An emergency
+// checkpoint reads it from another thread.
 class RecordArchive {
  public:
   // `records` are all that are complete at the start of `pass`.
@@ -66,7 +69,8 @@ struct NodeGeneration {
   Checkpoints* checkpoints = nullptr;  // set on all nodes or on none
   RecordArchive* archive = nullptr;    // set with `checkpoints`
 
-  // Set until the job has begun: this node's tables are those of the start of this pass.
+  // Set only until the job has begun: the pass at which it starts, which is 0 unless it resumes
+  // from a checkpoint. This node's tables have the values of that moment.
   std::optional<uint32_t> first_pass = {};
   uint32_t first_epoch = 0;                  // the same as a number of complete epochs
   Concluded concluded = Concluded::not_yet;  // written by the node's first worker
@@ -74,13 +78,14 @@ struct NodeGeneration {
   std::atomic<uint64_t> examples_done{0};    // by this node's workers
 };
 
-// One worker's connection to the job. Thread safety: belongs to whoever holds its WorkerSlot.
+// One worker's connection to the job. Thread safety: used by one thread at a time, which its
+// WorkerSlot ensures (worker_slot.h).
 class WorkerGeneration {
  public:
   WorkerGeneration(WorkerPort& worker_port, NodeGeneration& its_node, const Declarations& declared,
                    const ProgramPosition& position);
 
-  // Fetches the job's progress log and meets all other workers.
+  // Fetches the job's progress log and waits for all other workers.
   void begin();
 
   const Place& place() const { return node.tables.place(); }
@@ -95,7 +100,8 @@ class WorkerGeneration {
   std::pair<ProgressLog, Duration> current_log();
   double job_seconds() { return begin_.elapsed.seconds() + (port.now() - began_).seconds(); }
 
-  // The sum over all workers, which is not recorded: a new generation knows nothing of it.
+  // The sum over all workers. It is not recorded in the progress log, so a new generation knows
+  // nothing of it.
   std::vector<double> sum(std::vector<double> values);
   bool any(bool own) { return sum({own ? 1.0 : 0.0})[0] > 0; }
   Checkpoints::Sum sum_function() {
@@ -107,7 +113,7 @@ class WorkerGeneration {
   // The job was asked to stop. All workers learn this from the same sum.
   bool stopping() const { return reduce_.shutting_down; }
 
-  // How this worker has spent its time, and with the earlier generations added.
+  // How this worker has spent its time: spent() in this generation, and earlier() in those before.
   WorkerTotals spent();
   WorkerTotals& earlier() {
     return node.earlier[port.worker().value - place().first_worker().value];

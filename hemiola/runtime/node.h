@@ -1,4 +1,5 @@
-// The node builder: one node of a job, whichever driver runs it.
+// One node of a job: the part that is the same on real sockets and in the simulator. What differs
+// is the *driver*, which provides the node's event loop, threads and network.
 //
 // A Node owns the workers, the state that they train (node_state.h), and the node's part of the run
 // on disk. A driver (real_node.h, simulated_node.h) uses it in four steps:
@@ -8,6 +9,8 @@
 //   2. It calls attach(), after which the node makes its state machines for every membership.
 //   3. It runs serve() in each of its own workers, in every generation.
 //   4. When the job is over it calls conclude() and close().
+//
+// A *generation* is the time between two changes of the membership (generation.h).
 #pragma once
 
 #include <atomic>
@@ -43,10 +46,10 @@ class Node {
     std::function<NodeCounters()> counters;
   };
 
-  // How this node takes part in the run.
+  // How this node takes part in the run; the argument of attach().
   struct Attachment {
     Flags flags;               // which run this is; the first membership may say otherwise
-    bool comes_later = false;  // the job has begun
+    bool comes_later = false;  // this node joins a job that has already begun
     // Sends files to the leader's machine. nullptr: all nodes are on this machine.
     std::shared_ptr<SendingStore> sending_store = nullptr;
     bool sees_run_folder = true;
@@ -63,6 +66,7 @@ class Node {
   // Throws Error, for example if the checkpoint does not fit the declarations.
   void attach(NodeCore& core, ClusterStateMachine& cluster, Attachment attachment);
 
+  // Runs the engine's side of one worker (worker_slot.h) until the generation ends.
   void serve(WorkerPort& port);
   // The node is cut off from the others and from the membership store: saves what it has.
   void write_emergency_checkpoint(Stranded stranded, NodeCore& core);

@@ -23,7 +23,8 @@ struct NodeSetup {
 EngineSettings settings_of(const Config& config,
                            const std::vector<NamedSetting>& from_launcher = {});
 Flags flags_of(const Config& config);
-// For a process without a supervisor. Throws Error.
+// For a process that Hemiola's supervisor has not started, and that therefore gets no settings from
+// it. Throws Error.
 NodeSetup setup_of(const Config& config, const std::vector<NamedSetting>& from_launcher = {});
 
 // The settings that must be equal on all nodes, as lines "key = value".

@@ -1,8 +1,9 @@
 // A node's tables and replicas, and their state machines, across changes of the membership.
 //
-// In each generation the node gets new tables and new state machines. This class takes from the old
-// ones what must survive, gives it to the new ones, and builds the NodeGeneration for the workers.
-// Before the job has begun it fills the tables with initial values or from a checkpoint instead.
+// Each change of the membership begins a new *generation* (generation.h), in which the node gets
+// new tables and new state machines. This class takes from the old ones what must survive, gives it
+// to the new ones, and builds the NodeGeneration for the workers. Before the job has begun it fills
+// the tables with initial values or from a checkpoint instead.
 #pragma once
 
 #include <functional>
@@ -27,7 +28,8 @@ class NodeState {
   };
 
   // The arguments must outlive it. It makes the tables for the first membership at once, assuming
-  // that the node's rank will be its number. `large_bytes`: as in TableOptions.
+  // that the node's rank (its position among the members) will be `self`. `large_bytes`: as in
+  // TableOptions.
   NodeState(const EngineConfig& config, const Declarations& declared, NodeId self,
             size_t large_bytes = TableOptions{}.large_bytes);
 

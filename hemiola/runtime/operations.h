@@ -1,12 +1,19 @@
-// Makes collective operations survive changes of the membership.
+// Makes collective operations, the calls that all workers make together such as sum() and
+// barrier(), survive changes of the membership.
 //
-// An operation ends by closing one pass of the progress log, which is atomic: after a failure the
-// pass is either closed on all nodes or on none. A worker whose attempt was aborted therefore looks
-// into the next generation's log. If the pass is there, it takes the recorded result; if not, all
-// workers repeat the operation. A new process catches up in the same way.
+// Every node has a copy of the job's progress log (cluster/progress_log.h), a numbered list with
+// one entry for each collective operation. Such an entry is called a *pass*, whether or not the
+// operation goes over the data. An operation ends by *closing* its pass: the workers add up their
+// values, and the sums are recorded in the log. That is atomic, so after a failure the pass is
+// either closed on all nodes or on none.
 //
-// The result of each pass starts with a hash of the operation's name, by which workers notice that
-// they are not running the same program.
+// A change of the membership aborts the worker's current *attempt* at the operation
+// (worker_slot.h), and begins a new *generation* (generation.h). The worker then looks into the log
+// again. If the pass is closed, it takes the recorded result; if not, all workers repeat the
+// operation. A new process catches up in the same way.
+//
+// The result of each pass also contains a hash of the operation's name, by which workers notice
+// that they are not running the same program.
 #pragma once
 
 #include <functional>
@@ -22,16 +29,18 @@
 
 namespace hemiola::runtime {
 
-// Thread safety: belongs to the program's side of one worker.
+// Thread safety: belongs to the program's side of one worker, the thread that runs the user's
+// program.
 class Operations {
  public:
   Operations(uint32_t worker, WorkerSlot& slot, ProgramPosition& position, RowCopies& rows,
              RunFiles& files)
       : worker_(worker), slot_(slot), position_(position), rows_(rows), files_(files) {}
 
-  // A whole operation: synchronises the tables, runs `work` on all workers, and returns the sums of
-  // `values`. `arguments` must be equal in all workers. may_stop: if the job was asked to stop, it
-  // ends after this operation.
+  // The arguments of run(), which performs a whole operation: it synchronises the tables, runs
+  // `work` on all workers, and returns the sums of their `values`. `name` and `arguments` must be
+  // equal in all workers. If `may_stop` is set and the job was asked to stop, it ends after this
+  // operation.
   struct Call {
     std::string name;
     std::string arguments = {};
@@ -41,30 +50,42 @@ class Operations {
   };
   std::vector<double> run(const Call& call);
 
-  // The parts of an operation, for those that have blocks. The totals that they return are without
-  // the hash of the name, and the position has moved past the pass.
+  // The separate stages of an operation. The loops over blocks (block_loops.h) use them in place of
+  // run(), because they process blocks in between.
+  //
+  // When one of these returns totals, the operation is complete: ProgramPosition::pass has been
+  // advanced to the next one, and the hash of the name has been removed from the totals.
 
   // The result of the operation if the job has completed it already.
   std::optional<PassTotals> recorded(WorkerGeneration& generation, std::string_view name);
-  // Meets all workers, and makes every push so far visible and safe. Returns whether there was any.
+  // Waits for all workers. Then every push so far is visible to all of them, and has reached its
+  // backup if rows have backups. Returns whether any worker has changed a row since the last
+  // operation. `call` names the operation, and must be equal in all workers.
   bool synchronise(WorkerGeneration& generation, const std::string& call);
-  // Nothing: the pass stays open, as in WorkerGeneration::close_pass().
+  // Closes the current pass, and returns its totals with the sums of all workers' `values`. `done`
+  // are this worker's finished blocks that it has not reported yet. Returns nullopt if the pass
+  // stays open, because the scheduler has withheld blocks to pause for a checkpoint or to stop the
+  // job.
   std::optional<PassTotals> close(WorkerGeneration& generation, std::string_view name,
                                   std::vector<double> values, std::vector<BlockDone> done = {});
   // Closes the current pass as one that recorded() skips, so that its finished blocks do not count.
   void discard_pass(WorkerGeneration& generation);
 
-  // Writes the results of the run and waits for the end of the job. It always throws JobEnded.
+  // Writes the results of the run and waits for the end of the job. It always throws JobEnded, to
+  // end the attempt.
   [[noreturn]] void conclude(WorkerGeneration& generation, Concluded how);
   // Calls conclude() if the job was asked to stop.
   void heed_stop(WorkerGeneration& generation);
 
   // Throws Error if the program is inside a loop over blocks.
   void require_outside_blocks(std::string_view name) const;
-  // For what may follow an operation of the zero-copy level without a barrier; adds one otherwise.
+  // Makes sure that no updates are outstanding before `name`, which is an evaluation or the end of
+  // an epoch. Normally it runs a barrier for that. If the previous operation was for_each_block()
+  // or evaluate(), the tables are up to date already, so it skips the barrier, and throws Error if
+  // this worker has pushed or stepped since.
   void require_quiet_tables(const std::string& name);
 
-  bool inside_blocks = false;
+  bool inside_blocks = false;  // the program is inside a loop over blocks
 
  private:
   PassTotals advance(PassTotals totals);

@@ -1,4 +1,5 @@
-// Runs Program::prepare beside a node that is already connected.
+// Runs Program::prepare, in which a program reads its data, while the node is already connected to
+// the others.
 //
 // Reading data can take minutes and cannot be interrupted. If the job fails or is stopped
 // meanwhile, the process should still end at once, so the reading thread is left behind.

@@ -1,10 +1,11 @@
 // How far a worker has come in the user's program. This outlives changes of the membership.
 //
-// Every collective operation is one pass of the cluster's progress log, which records its result on
-// all nodes. So a worker's position is mainly the number of its next pass. A new process would have
-// to replay all passes to get there. To bound that, each iteration of epochs() or commit() makes a
-// restart point: a snapshot of this struct and of the user's registered variables. Restart points
-// cost no message, because they travel with the next pass that is closed.
+// Every collective operation is one entry, called a *pass*, in the job's progress log, which
+// records its result on all nodes (operations.h). So a worker's position is mainly the number of
+// its next pass. A new process would have to replay all passes to get there. To bound that, each
+// iteration of epochs() or commit() makes a *restart point*: a snapshot of ProgramCounters and of
+// the user's registered variables. Restart points cost no message, because they travel with the
+// result of the next pass.
 #pragma once
 
 #include <cstdint>
@@ -44,8 +45,9 @@ struct ProgramPosition {
 
   // Since the last collective operation this worker has changed a row, or has taken a step.
   bool changed = false, stepped = false;
-  // The last collective operation was of the zero-copy level. The program has then promised to do
-  // nothing outside of blocks, so what follows needs no barrier of its own.
+  // The last collective operation was for_each_block() or evaluate(), which leave the tables up to
+  // date. The program must not push or step after them, so an evaluation or the end of the epoch
+  // needs no barrier of its own (Operations::require_quiet_tables).
   bool after_zero_copy = false;
 
   std::span<const EpochRecord> complete_records() const {

@@ -4,6 +4,9 @@
 // nodes at once, so that they get its heartbeats while the program still reads its data. The node's
 // event loop runs in a thread of its own. A process that is alone starts that thread only when its
 // program has made its declarations, and opens no socket.
+//
+// The part that it shares with simulated nodes is Node (node.h). The *driver*, net::Node, provides
+// the event loop, the sockets and the workers' threads.
 #pragma once
 
 #include <signal.h>
@@ -44,7 +47,7 @@ class RealNode {
   Worker& only_worker();
   // For hemiola::run().
   Result run(const Program& program);
-  // Returns when the job is over for this node, and gives the signals back to the program.
+  // Returns when the job is over for this node, and restores the program's own handling of signals.
   void wait_until_over();
 
  private:

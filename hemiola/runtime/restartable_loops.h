@@ -1,10 +1,11 @@
-// The loops from which a process can continue: epochs(), and a loop of the user's that calls
-// commit(). This class makes their restart points, restores them (program_position.h), and keeps
-// the record of each epoch.
+// The loops from which a replacement or resumed process can continue: epochs(), and a loop of the
+// user's that calls commit(). Each iteration makes a *restart point*, a snapshot of the program's
+// registered variables and position (program_position.h). This class makes and restores them, and
+// keeps the record of each epoch.
 //
-// The loops of a program are numbered in the order in which it enters them. The progress log has
-// the latest restart point of each, so a new process skips every loop that is over and enters the
-// current one at its latest iteration.
+// The loops of a program are numbered in the order in which it enters them. The job's progress log
+// (cluster/progress_log.h) has the latest restart point of each, so a new process skips every loop
+// that is over and enters the current one at its latest iteration.
 #pragma once
 
 #include <functional>
@@ -18,7 +19,7 @@
 
 namespace hemiola::runtime {
 
-// Thread safety: belongs to the program's side of one worker.
+// Thread safety: belongs to the thread that runs one worker's program (worker_slot.h).
 class RestartableLoops {
  public:
   struct Variable {

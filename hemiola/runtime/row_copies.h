@@ -1,13 +1,20 @@
-// The copying level of the API: moves values between the program's memory and the engine's rows,
-// for one worker's tables and replicas.
+// Implements Table::pull(), push() and edit(), and Run::replica(), for one worker. These form the
+// *copying level* of the API, because they copy values between the program's memory and the
+// engine's rows.
 //
 // Where nodes may come or go, the program never gets a pointer into the engine, so rows may move
 // while it computes. A push first gets all its rows, which may wait, and then adds to them, which
 // does not. So a change of the membership finds it either done or not begun.
 //
-// A row of an exact table ends with a *stamp* for each worker: the last block in which that worker
-// pushed to the row, and how many rows that block had pushed by then. Value and stamp travel
-// together, so whoever repeats a block sees in each row which of its pushes are already there.
+// A row of an exact table (TableShape::exact) ends with a *stamp* for each worker: the last block
+// in which that worker pushed to the row, and how many rows that block had pushed by then. Value
+// and stamp travel together, so whoever repeats a block sees in each row which of its pushes are
+// already there.
+//
+// A replica is exchanged in two stages: the program's changes are *taken* into the engine's rows,
+// and the engine's values are later *shown*, that is, written into the program's memory.
+//
+// A *generation* is the time between two changes of the membership (generation.h).
 #pragma once
 
 #include <functional>
@@ -23,11 +30,12 @@
 
 namespace hemiola::runtime {
 
-// Thread safety: the program's side of one worker. end_generation() is for the engine's side.
+// Thread safety: belongs to the thread that runs one worker's program. Only end_generation() is
+// called by the engine's thread for that worker (worker_slot.h).
 class RowCopies {
  public:
-  // `withdraw` is called, and must throw, when a process that catches up reads values which it
-  // cannot trust.
+  // A replacement process catches up by running the program from the top, and may then read newer
+  // values than the original did. `withdraw` is called in that case, and must throw.
   RowCopies(const EngineConfig& config, uint32_t worker, Declarations& declared, WorkerSlot& slot,
             ProgramPosition& position, WorkerSlot::Attempt withdraw)
       : config_(config),
@@ -81,8 +89,9 @@ class RowCopies {
     TableId table;
     std::span<float> values;
     std::vector<Key> keys = {};
-    // What `values` was last given. Under averages a worker has rows of its own, which change only
-    // in its own calls: while these are `shown`, they stand for `base`, which saves a copy.
+    // The values that were last shown, from which the program's changes are computed. Under
+    // averaging schemes a worker has rows of its own in the engine, which change only in its own
+    // calls. While `shown` points to those, they serve as `base`, which saves a copy.
     std::vector<float> base = {};
     Parameters* shown = nullptr;
     bool taken = false;  // its changes are in the engine, and it was not shown since

@@ -3,6 +3,10 @@
 //
 // The job ends only when all nodes know that the results are there. So if the leader fails before
 // that, the next leader writes them; and if a node fails after that, nobody touches them again.
+//
+// A *pass* is one collective operation, as an entry of the job's progress log (operations.h). Here
+// it is usually a loop over blocks. A *generation* is the time between two changes of the
+// membership (generation.h).
 #pragma once
 
 #include <functional>
@@ -25,15 +29,16 @@ double examples_done_in(const ProgressLog& log);
 // its node. All workers call it.
 std::vector<uint32_t> local_parts(WorkerGeneration& generation, const Evaluation& evaluation);
 
-// Thread safety: belongs to the program's side of one worker.
+// Thread safety: belongs to the thread that runs one worker's program (worker_slot.h).
 class RunFiles {
  public:
   RunFiles(const EngineConfig& config, const Declarations& declared,
            const ProgramPosition& position)
       : config_(config), declared_(declared), position_(position) {}
 
-  // Runs that must be equal bit by bit can resume only between passes. For them this keeps the
-  // present state in memory, and a checkpoint within the pass that begins now writes that copy.
+  // Runs that must be reproducible bit by bit (sync.strict) can resume only between passes. For
+  // them this keeps the present state in memory, and a checkpoint within the pass that begins now
+  // writes that copy.
   void take_snapshot(WorkerGeneration& generation);
   // These write a checkpoint if one is due.
   void checkpoint_within_pass(WorkerGeneration& generation);

@@ -18,7 +18,8 @@ class RunOffer {
   RunOffer(const RunOffer&) = delete;
   RunOffer& operator=(const RunOffer&) = delete;
 
-  // Adds the offered files to those that `others` finds.
+  // Returns a lookup of files for other nodes that finds the offered files as well as those that
+  // `others` finds.
   FilePlaces with_run_files(FilePlaces others) const;
 
  private:

@@ -26,11 +26,14 @@ class RunReport {
 
   EventStream& events() const { return *setup_.events; }
 
+  // Called at the start of the job and after each change of the membership (generation.h).
   void begin_generation(const WorkerGeneration& generation);
   void progress(const LiveState& state) { events().emit(Progress{state}); }
-  // `records` are all so far, of which it skips those that it has. announce_last: emits the last.
+  // `records` are those of all epochs so far; it skips the ones that it has already. With
+  // `announce_last` it emits an event for the last. `planned` is the planned number of epochs.
   void add_records(std::span<const EpochRecord> records, bool announce_last, uint32_t planned);
-  // This node begins to write about so many bytes of the model; 0: it has ended.
+  // This node begins to write about so many bytes of the model. A call with 0 says that the writing
+  // has ended.
   void saving(uint64_t bytes);
   // The model is on disk. `epoch`: that of Run::save(), or 0.
   void saved(const std::string& folder, uint64_t bytes, uint32_t epoch);

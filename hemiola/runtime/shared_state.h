@@ -3,6 +3,9 @@
 // A scheme either keeps each row in a table that is spread over the nodes, or gives each worker a
 // whole replica and averages the replicas. This interface hides the difference from the rest of the
 // runtime.
+//
+// A *generation* is the time between two changes of the membership (generation.h). A *pass* is one
+// loop over blocks or another collective operation (operations.h).
 #pragma once
 
 #include <functional>
@@ -36,7 +39,8 @@ class SharedState {
   virtual void barrier() = 0;
   // All workers call it. Hooks run only under schemes with tables.
   virtual void run_hooks(Hook::When) {}
-  // Makes the samples depend on this number, and not on how earlier passes went.
+  // Seeds the samplers with this number, so that their draws do not depend on how earlier passes
+  // went.
   virtual void begin_pass(uint32_t number) = 0;
   // Called when this worker has no work left in the pass. Returns when no worker has any;
   // evaluation() then contains everything that was learnt.
@@ -62,7 +66,7 @@ class SharedState {
   virtual Duration stalled() const = 0;   // in the stalls that StepCost asks for
 
   // How far the replicas were from their mean at the last end_pass(): this worker's squared
-  // distance from it, and the mean's squared length. Zeros under tables.
+  // distance from it, and the mean's squared length. Zeros under schemes with tables.
   struct Spread {
     double distance2 = 0, mean2 = 0;
   };
@@ -70,7 +74,7 @@ class SharedState {
   // A hash of this worker's replica at the last end_pass(), under schemes that keep all replicas
   // equal bit by bit.
   virtual std::optional<uint64_t> fingerprint() const { return {}; }
-  // Under averages: how many changes by others each step of this worker has missed.
+  // Averaging schemes: how many changes by others each step of this worker has missed.
   virtual DelayHistogram delays() const { return {}; }
   // The rounds of averaging that ended on this node, counted by the reason why they ended.
   virtual std::map<std::string, uint64_t> rounds() const { return {}; }

@@ -27,7 +27,8 @@ class SimulatedNode {
   // REQUIRES: the World is destroyed, or has ended.
   ~SimulatedNode();
 
-  // The two halves of a node for World::add_node().
+  // What World::add_node() needs: the node's state machines, and the function that each of its
+  // workers runs.
   std::unique_ptr<NodeCore> take_core() { return std::move(core_); }
   void serve(WorkerPort& port) { node_.serve(port); }
 

@@ -1,5 +1,5 @@
-// For tests: a job of one node and one worker, which runs in the calling thread without a driver.
-// post() returns when the call is answered.
+// For tests: a job of one node and one worker, which runs in the calling thread, with neither
+// sockets nor the simulator. post() returns when the call is answered.
 #pragma once
 
 #include <memory>

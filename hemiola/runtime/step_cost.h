@@ -1,5 +1,5 @@
 // What a step costs besides the program's own work: virtual time in the simulator, and the stalls
-// and exceptions that Faults ask for.
+// and exceptions that Config::faults injects.
 #pragma once
 
 #include <functional>

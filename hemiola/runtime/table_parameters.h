@@ -1,5 +1,6 @@
-// The zero-copy level of the API under schemes with tables: Parameters on top of the worker's
-// Client.
+// Implements Parameters, the interface that gives pointers to the engine's rows (the *zero-copy
+// level* of the API), for schemes that keep rows in tables. It forwards to the worker's Client of
+// the distributed table.
 #pragma once
 
 #include <algorithm>

@@ -1,5 +1,6 @@
-// The cluster machine of a real node, with what only real runs need: it names the node that stalls,
-// and calls for an emergency checkpoint.
+// The cluster state machine of a real node, with two additions that the simulator does not need: it
+// reports a straggler that makes the other nodes wait, and it asks for an emergency checkpoint
+// (emergency_checkpoint.h) when the node is cut off from the job.
 #pragma once
 
 #include <atomic>
@@ -25,7 +26,7 @@ class WatchedCluster final : public ClusterStateMachine {
   // In a worker's thread: runs `worker` on a port that measures how long it waits.
   void run(WorkerPort& port, const std::function<void(WorkerPort&)>& worker);
 
-  std::function<void(Stranded)> stranded;  // the loop calls it
+  std::function<void(Stranded)> stranded;  // the event loop calls it when the node is cut off
   std::atomic<bool> names_stalls{true};
 
  private:

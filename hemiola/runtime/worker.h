@@ -1,5 +1,9 @@
 // One worker of a node: everything behind a Run. It puts together the parts that implement the
-// public calls, and connects them to the driver's worker of each generation.
+// public calls.
+//
+// A worker has two sides, which worker_slot.h explains. The *program's side* is the thread that
+// runs the user's program. The *engine's side* is a thread that is started anew in each
+// *generation*, that is, after each change of the membership.
 #pragma once
 
 #include <exception>
@@ -21,8 +25,8 @@ struct WorkerHost {
   std::function<void()> leave;  // asks for this node to leave the job gracefully
 };
 
-// Throws `failure` if it is set and is not an Error. The job's own outcome stands for an Error,
-// because it also names the node.
+// Throws `failure` if it is set and is not an Error. For an Error the caller reports the job's own
+// outcome instead, because that also names the node.
 void rethrow_unless_error(const std::exception_ptr& failure);
 
 class Worker {
@@ -40,7 +44,8 @@ class Worker {
   void once(const std::function<void()>& action);
   void checkpoint();
   void save();
-  // Runs `query` with the generation.
+  // Calls `query` with the current WorkerGeneration and returns its result. It is repeated if the
+  // generation ends meanwhile.
   template <class Query>
   auto ask(const Query& query) {
     decltype(query(std::declval<WorkerGeneration&>())) answer{};
@@ -48,7 +53,7 @@ class Worker {
     return answer;
   }
 
-  // The engine's side: what the driver's worker runs in each generation.
+  // The engine's side. Returns when the generation has ended.
   void serve(WorkerPort& port, NodeGeneration& node);
 
   // After run_program(): set if the program has finished, or has thrown an exception of its own.

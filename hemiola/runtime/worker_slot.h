@@ -1,13 +1,24 @@
-// Where the user's program meets the engine.
+// Connects the user's program, which runs once from start to end, to the engine, which starts anew
+// whenever a node fails, leaves or joins.
 //
-// The drivers start a node's workers anew in every generation, but a user's program cannot be
-// started again. So the driver's worker only puts its WorkerGeneration into this slot and waits.
-// The program borrows it for one attempt at a time. If the generation ends during an attempt, the
-// attempt is aborted by JobEnded and repeated in the next generation. Between attempts the program
-// holds nothing of the engine, so the membership can change while it computes.
+// The time between two such changes of the membership is a *generation* (generation.h). The
+// *driver* is what runs a node's event loop and its threads: net::Node on real sockets, or the
+// simulator. In every generation it starts a new thread for each worker, but a user's program
+// cannot be started again. So a worker has two sides:
 //
-// On real nodes the two sides are threads. In the simulator the program is a fiber that runs inside
-// the fiber of the driver's worker, so there is no thread and no lock.
+//   the engine's side    the driver's thread, which lasts for one generation
+//   the program's side   the thread that runs the user's program, for the whole job
+//
+// The engine's side only puts its WorkerGeneration, the worker's connection to the job, into this
+// slot and waits. The program's side borrows it for one *attempt* at a time. An attempt is a call
+// of a function that needs the engine, for example to pull some rows. If the generation ends
+// meanwhile, the attempt is aborted and can be repeated in the next generation. The exception that
+// aborts it is JobEnded, which despite its name is also thrown when only the generation ends.
+// Between attempts the program holds nothing of the engine, so the membership can change while it
+// computes.
+//
+// On real nodes the two sides are threads. In the simulator they are fibers (coroutines with their
+// own stacks), and the engine's side resumes the program's, so there is no thread and no lock.
 #pragma once
 
 #include <atomic>
@@ -31,30 +42,33 @@ class WorkerSlot {
  public:
   using Attempt = std::function<void(WorkerGeneration&)>;
 
-  // `before_first_attempt` is called by the program's side.
+  // The program's side calls `before_first_attempt` once, when the program first needs the job.
   explicit WorkerSlot(std::function<void()> before_first_attempt);
   ~WorkerSlot();
 
   // The program's side.
 
   // Waits for a generation and makes one attempt. Returns false if the generation ended during it.
-  // Throws the error of close(). Inside another attempt it just calls `attempt`.
+  // Once the job is over, it throws the Error that was given to close(). If it is called from
+  // within an attempt, it just calls `attempt`, and an abort ends the outer attempt too.
   bool try_once(const Attempt& attempt);
   // Repeats the attempt in each generation until it completes.
   void until_done(const Attempt& attempt) {
     while (!try_once(attempt)) {
     }
   }
-  bool was_used() const { return used_; }
+  bool was_used() const { return used_; }  // the program has begun its first attempt
   bool is_closed() const { return is_closed_; }
 
   // The engine's side.
 
   // For the simulator: runs `program` in a fiber until its first attempt.
   void start_simulated(std::function<void()> program);
-  // Returns when the generation has ended and the program no longer uses it.
+  // Lets the program use `generation`. Returns when the generation has ended and the program no
+  // longer uses it.
   void offer(WorkerGeneration& generation);
-  // The job is over. A simulated program runs to its end within this call.
+  // The job is over, so all further attempts throw `why`. A simulated program runs to its end
+  // within this call.
   void close(const Error& why);
 
  private:
@@ -65,7 +79,9 @@ class WorkerSlot {
   WorkerGeneration* in_use_ = nullptr;  // during an attempt
   std::unique_ptr<sim::Fiber> fiber_;
 
-  std::mutex mutex_;  // a real program holds it during an attempt
+  // On real nodes the program's side holds it during an attempt, so offer() can wait for the end of
+  // the attempt by locking it. The simulator does not need it.
+  std::mutex mutex_;
   std::condition_variable changed_;
   std::atomic<WorkerGeneration*> offered_ = nullptr;
   std::optional<Error> closed_;

@@ -36,8 +36,9 @@ struct Totals {
   double operator[](size_t which) const { return which < sums.size() ? sums[which] : 0; }
 };
 
-// The rows of one partition of a table, in the engine's own memory. rows[i] is the row with the key
-// i * partitions + partition. They are valid until the next step.
+// The rows of one partition of a table (TableShape::partitions), in the engine's own memory.
+// rows[i] is the row with the key i * (number of partitions) + (number of this partition). The
+// pointers are valid until the next step.
 class PartitionRows {
  public:
   float* operator[](size_t i) const { return base_ ? base_ + i * stride_ : scattered_[i]; }
@@ -55,10 +56,10 @@ class Block {
  public:
   // Its position in BlockPlan::blocks.
   uint32_t index() const { return work_.block; }
-  // Also the epoch, and the blocks that this worker will get next.
+  // More about this block: its epoch, and the blocks that this worker will get next.
   const Work& work() const { return work_; }
 
-  // Pointers to any rows, prefetching and sampling.
+  // Gives pointers to the rows of any table, and prefetches and samples rows.
   Parameters& parameters() const { return parameters_; }
   // For a plan from Run::grid(): this block's partition of one of the two tables, for writing.
   PartitionRows partition(const Table& table) const;
@@ -82,8 +83,10 @@ class Block {
 struct Evaluation {
   uint32_t parts = 1;
   size_t sums = 1;  // how many numbers a part gives
-  // Reads rows and adds to `sums`, which start as zeros. It must not change a row.
+  // Evaluates one part: reads rows and adds to `sums`, which start as zeros. It must not change a
+  // row.
   std::function<void(uint32_t part, Parameters& rows, std::span<double> sums)> evaluate;
+  // Computes the metrics from the sums over all parts.
   std::function<std::vector<Metric>(std::span<const double> sums)> metrics;
   // Optional, for the scheme "rotate": the partition of the first table that a part reads. The part
   // then runs on the node that has this partition.

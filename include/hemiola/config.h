@@ -39,22 +39,24 @@ struct Simulation {
   double ns_per_example = 100;  // the computing time that Run::step() charges
   double latency = 50e-6;
   double jitter = 10e-6;
-  double bytes_per_second = 1.25e9;  // of each node, in each direction
-  std::vector<double> speeds = {};   // by node; 0.5 is half as fast
-  double spread = 0;                 // 0.1: a step takes up to 10 % more or less time
-  std::vector<NodeAt> kills = {};
+  double bytes_per_second = 1.25e9;   // of each node, in each direction
+  std::vector<double> speeds = {};    // by node; 0.5 is half as fast
+  double spread = 0;                  // 0.1: a step takes up to 10 % more or less time
+  std::vector<NodeAt> kills = {};     // these nodes fail at these times
   std::vector<NodeAt> restarts = {};  // of nodes that were killed before
   double power_cut_at = 0;            // all nodes fail at this time; 0: never
-  // Checkpoints are written by real threads, so a simulation with them is not reproducible unless
-  // sync.strict is set.
+  // Whether the simulated job writes checkpoints. Real threads write them, so such a simulation is
+  // not reproducible unless sync.strict is set.
   bool checkpoints = false;
 };
 
 // For an application that has job files or a command line of its own, as `hemiola train` does.
 struct Frontend {
-  // Complete settings. They replace the fields of Config from `name` to `settings`.
+  // All settings of the engine, already parsed. The fields of Config from `name` to `settings` are
+  // then not used.
   EngineSettings settings;
-  // This process's place, if an external launcher has started it; see find_place().
+  // Which node of the job this process is and where it meets the others, if an external launcher
+  // such as Slurm has started it; see find_place() in launch.h.
   std::optional<LaunchPlace> place = {};
   uint32_t epochs = 0;  // planned epochs, for messages; 0: unknown
   // Throws Error if the job must not start from this checkpoint or saved model.
@@ -66,7 +68,7 @@ struct Frontend {
 struct Config {
   std::string name = {};    // of the job; the default is the name of the program
   int nodes = 1;            // in simulate(); a real job has as many as its launcher starts
-  int workers = 1;          // threads in each node; more than one needs run() or simulate()
+  int workers = 1;          // threads in each node; join() allows only one
   std::string scheme = {};  // the default is "shared" on one node and "ssp(3)" on more
   uint64_t seed = 1;        // of initial values and of the order of blocks
   // "key=value" for any setting of job.*, sync.*, cluster.* and checkpoint.* that `hemiola options
@@ -74,10 +76,12 @@ struct Config {
   std::vector<std::string> settings = {};
 
   // The run's folder, which gets summary.json, metrics.jsonl, checkpoints/ and model/. The default
-  // is runs/NAME/N with the next free number. Under `hemiola run` its --out and --resume decide.
+  // is runs/NAME/N with the next free number. Under `hemiola run`, that command's --out and
+  // --resume take the place of this field and the next.
   std::string folder = {};
-  // A run, a checkpoint or a saved model to continue from. An empty string means the newest run of
-  // this job; see also kResumeIfAny.
+  // The folder of a run, a checkpoint or a saved model to continue from. If it is unset, the job
+  // starts from the beginning. An empty string means the newest run of this job; see also
+  // kResumeIfAny.
   std::optional<std::string> resume = {};
   bool writes_files = true;  // false: the run has no folder at all
   bool saves_model = true;   // whether Run::finish() saves the tables

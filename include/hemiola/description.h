@@ -25,30 +25,36 @@ struct ResumeChoice {
 };
 
 struct Description {
-  // These are stored in the manifests of checkpoints and of the model.
+  // The next three are stored in the manifest, the file that describes a checkpoint or a saved
+  // model.
   std::string kind = "user program";
   std::map<std::string, std::string> settings = {};  // in addition to those of the job
-  std::map<std::string, double> facts = {};          // numbers that users of the model need
-  // Writes the text of known.txt beside the model, piece by piece.
+  std::map<std::string, double> facts = {};          // needed to use the model, such as a mean
+  // Produces known.txt, a file of the program's own format that is saved with the model, such as
+  // the items that each user has seen. It calls `write` with one part of the text after the other.
   std::function<void(const std::function<void(std::string_view)>& write)> known = {};
 
   // A hash of the training data. Nodes with different hashes refuse to train together, and a
   // resumed run knows from it whether the data have changed.
   uint64_t data_digest = 0;
-  // Examples in an epoch. The scheme "merge" needs it to spread its rounds over the epoch.
+  // The number of examples in an epoch. The scheme "merge" needs it to spread its rounds of merging
+  // the nodes' replicas over the epoch.
   uint64_t examples = 0;
+  // How often that scheme merges which rows, and how it weights their changes.
   MergePlan merge = {};
 
   // For people: `text` is printed when the run starts, and the rest goes into the summary.
   std::string text = {};
-  double load_seconds = 0;
+  double load_seconds = 0;  // spent on reading the data
+  // Says in words on which data the metrics of these epochs were computed.
   std::function<std::string(std::span<const EpochRecord>)> evaluated_on = {};
   // The number of epochs is only an upper limit, so progress is shown without it.
   bool stops_early = false;
 
   // If a run is stopped between two evaluations, this evaluates the model that it saves.
   std::optional<Evaluation> final_evaluation = {};
-  // Called once on every node that resumes. It may throw Error to refuse the checkpoint.
+  // Called once on every node that resumes. `other_data` says that the training data differ from
+  // those of the checkpoint. It may throw Error to refuse the checkpoint.
   std::function<ResumeChoice(const Manifest& checkpoint, bool other_data)> on_resume = {};
 };
 

@@ -9,25 +9,29 @@
 //     for (Examples block : run.blocks(examples, 10'000)) {
 //       Pulled rows = items.pull(keys_of(block));
 //       items.push(keys_of(block), gradient(rows));
+//       run.add(loss(rows));  // summed over all blocks into totals()[0]
 //       run.step();
 //     }
 //     run.log({{"loss", run.totals()[0] / examples}});
 //   }
 //   run.finish();
 //
-// There are two levels of access to the tables. Table::pull() and push() copy rows, and are never
-// aborted. for_each_block() gives pointers into the engine's memory; in return a block is aborted
-// and repeated if the membership changes while it runs.
+// There are two levels of access to the tables. At the *copying level*, Table::pull() and push()
+// copy rows, and are never aborted. At the *zero-copy level*, for_each_block() gives pointers into
+// the engine's memory. In return, a block is aborted and repeated if the membership changes while
+// it runs, that is, if a node fails, leaves or joins.
 //
 // *Collective operations* are the loops over blocks, evaluate(), sum(), barrier(), once(),
 // checkpoint(), save() and finish(). All workers must call them in the same order, and after each
 // of them all workers see the same values in the tables.
 //
 // A process that replaces a failed one, or resumes from a checkpoint, starts the program from the
-// top. When it reaches epochs() or commit(), the variables registered with state() are restored,
-// and it jumps to the current iteration. Collective operations that the job has already completed
-// return their recorded results at once, and pushes before them are ignored. So everything that
-// must outlive an iteration belongs in a table, a replica or state().
+// top and catches up with the job. When it reaches epochs() or commit(), the variables registered
+// with state() are restored, and it jumps to the current iteration. Collective operations that the
+// job has already completed return their recorded results at once. Pushes that the program makes on
+// its way to such an operation are ignored, because the tables contain them already. Other
+// variables are not restored, so everything that must outlive an iteration belongs in a table, a
+// replica or state().
 //
 // Thread safety: a Run belongs to one thread. Calls throw Error when the job has ended.
 #pragma once
@@ -116,9 +120,20 @@ class Run {
   // Draws the rows of a table in proportion to `weights`, or uniformly if there are none.
   KeySampler sampler(const Table& table, std::vector<float> weights = {});
   KeySampler sampler(SamplerSpec spec);
-  // Maintenance on the tables at moments when nobody trains; see Hook. `action` may be called from
-  // another thread, and only under schemes that keep rows in tables.
+  // Registers maintenance on the tables, which runs at the moments that `when` selects, while
+  // nobody trains. Each time, every worker calls `action` once per round, for `rounds` rounds. A
+  // barrier follows each round, so a round sees what all workers have written in the one before.
+  // For example, a topic model rebuilds its counts, which a failure may have left half updated:
+  //
+  //   run.hook(Hook::When::start, 2, [](const Hook& hook, Parameters& rows) {
+  //     if (hook.round == 0) clear_counts(rows, hook.worker, hook.workers);
+  //     if (hook.round == 1) count_again(rows, hook.worker, hook.workers);
+  //   });
+  //
+  // `action` may be called from another thread than the program's, and must be safe to repeat.
+  // Hooks do not run under the schemes that average replicas.
   void hook(Hook::When when, uint32_t rounds, std::function<void(const Hook&, Parameters&)> action);
+  // Tells the engine about the model and the data; see Description.
   void describe(Description description);
 
   // Registers a variable that outlives an iteration of epochs() or commit(). It must have the same
@@ -138,10 +153,14 @@ class Run {
   // collective operation: it reports the epoch, and writes a checkpoint if one is due. All workers
   // may leave the loop together with `break`.
   Loop<int> epochs(int count);
-  // For a loop with its own counter instead of epochs(): call this first in every iteration. It
-  // records the registered state, sends no message, and lets the job forget earlier iterations.
-  // Its first call in a replacement or resumed process restores that state instead, as it was in
-  // the last iteration with a collective operation.
+  // Makes a loop that does not use epochs() restartable. Register its counter with state(), and
+  // call this first in every iteration. It takes a snapshot of the registered variables and sends
+  // no message: the snapshot reaches the other nodes with the next collective operation, and the
+  // job can then forget the results of earlier iterations.
+  //
+  // In a replacement or resumed process, the first call overwrites the registered variables with
+  // the job's latest snapshot. The loop thus continues at the start of the last iteration in which
+  // the job has completed a collective operation.
   void commit();
 
   // Loops over blocks.
@@ -149,25 +168,37 @@ class Run {
   // This worker's share of the examples 0 to count - 1, in blocks of `size`. Faster workers get
   // more blocks. The loop ends when all blocks are done; it must not be left earlier.
   Loop<Examples> blocks(size_t count, size_t size);
-  // Calls `body` for this worker's share of the plan's blocks, with zero-copy access to the rows.
-  // A change of the membership aborts `body` with an exception, which it must let pass; blocks that
-  // were not safely done by then are repeated. Pushing outside of a block between this call and
-  // evaluate() or the end of the epoch requires a barrier().
+  // Calls `body` for this worker's share of the plan's blocks, with zero-copy access to the rows. A
+  // change of the membership aborts `body` with an exception, which it must let pass. Every block
+  // whose updates were not yet safe from a node's failure is then repeated, possibly by another
+  // worker.
+  //
+  // To save time, an evaluate() or an end of the epoch that directly follows this call does not
+  // synchronise the tables again. If the program pushes or steps in between, it must therefore call
+  // barrier() afterwards, or they throw Error.
   Totals for_each_block(const BlockPlan& plan, const std::function<void(Block&)>& body);
-  // A plan for data in which every example touches one row of each of two partitioned tables, such
-  // as ratings. Block i * (partitions of `columns`) + j has the examples of partition i of `rows`
-  // and partition j of `columns`; `examples` has their numbers. Blocks that run at the same time
-  // then share no rows. `rows` must be the first table and should be the larger one, because under
-  // the scheme "rotate" its partitions stay in place while those of `columns` move.
+  // A plan for data in which every example touches one row of each of two partitioned tables, as a
+  // rating touches a user and an item. `rows` and `columns` must be the first and the second table
+  // that the program has declared, both with TableShape::partitions.
+  //
+  // The plan has one block for each pair of partitions. If `columns` has P partitions, the block
+  // with the index b = i * P + j stands for the examples that touch partition i of `rows` and
+  // partition j of `columns`, and examples[b] says how many there are. The scheduler avoids running
+  // two blocks of the same partition at once, so that workers do not update the same parameters.
+  // `rows` should be the larger table, because under the scheme "rotate" its partitions stay in
+  // place while those of `columns` move between the nodes.
   BlockPlan grid(const Table& rows, const Table& columns, std::span<const uint32_t> examples) const;
-  // Inside a block: adds to one of the loop's sums, such as the loss.
+  // Inside a block: adds `value` to the loop's sum number `which`, for example to the loss. After
+  // the loop, totals()[which] has that sum over the blocks of all workers.
   void add(double value, size_t which = 0);
   // The totals of the last loop over blocks.
   const Totals& totals() const;
 
-  // Ends an update over so many examples; 0 means those of the block. This advances the worker's
-  // clock, by which the scheme bounds staleness and averages replicas, so it may wait for others. A
-  // block of blocks() in which it was not called gets one step at its end.
+  // Ends a step, which is one update of the model such as a mini-batch. `examples` is the number of
+  // examples in it; 0 stands for all examples of the current block. This advances the worker's
+  // clock (its count of steps), by which the scheme bounds staleness and decides when to average
+  // replicas, so it may wait for other workers. A block of blocks() in which the program does not
+  // call it gets one step at its end.
   void step(size_t examples = 0);
 
   // Other collective operations.
@@ -199,14 +230,19 @@ class Run {
   // For messages of the program, which then reach the same listeners as the engine's.
   EventStream& events();
 
-  // The workers on all nodes that the job was started with, and this worker's number among them. A
-  // process that replaces a failed one gets its numbers.
+  // The number of workers on all nodes that this run was launched with. It does not change when
+  // nodes fail, leave or join.
   int workers() const;
+  // This worker's number in the job, from 0. A process that replaces a failed one takes over the
+  // numbers of that one's workers.
   int id() const;
-  // The workers of the job when it was first started, before any resume. Data that are cut for this
-  // number are cut in the same way each time.
+  // What workers() was at the very first start of the job. The two differ only in a run that
+  // resumes from a checkpoint with another number of workers: a job that began with 8 and resumes
+  // with 4 has workers() == 4 and planned_workers() == 8. If the size of your blocks depends on the
+  // number of workers, use this one, so that a resumed run has the same blocks as its checkpoint.
   int planned_workers();
-  // Whether this worker currently reports for the job. That changes when its node fails.
+  // Whether this is the first worker of the leader, the node that currently coordinates the job and
+  // reports for it. When that node fails, another one takes over.
   bool is_leader();
 
  private:
@@ -221,7 +257,8 @@ class Run {
 // returns at once and connects in the background, so the program can read its data meanwhile.
 Run join(const Config& config = {});
 
-// What Program::prepare can use. It may keep all of it.
+// The argument of Program::prepare, which may copy these fields and keep using the copies after it
+// has returned.
 struct Preparation {
   std::string resumed_from;             // the folder of the checkpoint; empty: none, or not known
   std::shared_ptr<FileExchange> files;  // with the other nodes; nullptr: there are none
@@ -240,11 +277,18 @@ struct Program {
 // Joins like join(), calls `work` in each of this node's workers, and finishes the run. If `work`
 // throws Error, the job fails on all nodes. After another exception only this node leaves, if the
 // others can continue. Either exception is thrown again here.
+//
+// If `work` returns without having called finish(), the run is finished after its local variables
+// are gone. The engine then no longer reads the memory of replicas, so changes to them since the
+// last collective operation are dropped, unless a step has already passed them on. Everything that
+// hooks and the Description refer to must in that case outlive `work`. Calling finish() at the end
+// of `work` avoids both.
 Result run(const Config& config, const std::function<void(Run&)>& work);
 Result run(const Config& config, const Program& program);
 
 // The same with all nodes in this process, on simulated computers and in virtual time. Equal
-// configurations give equal runs. Only one worker runs at a time.
+// configurations give equal runs. Only one worker runs at a time. What run() says about a `work`
+// that does not call finish() applies here too.
 Result simulate(const Config& config, const std::function<void(Run&)>& work);
 Result simulate(const Config& config, const Program& program);
 

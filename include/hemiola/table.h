@@ -7,8 +7,10 @@
 //   Pulled rows = items.pull(keys);    // copies of the rows
 //   items.push(keys, deltas);          // adds to the rows
 //
-// This is the copying level of the API. Its calls are never aborted: when the membership changes
-// they wait, and then continue. The zero-copy level is Run::for_each_block().
+// This is the copying level of the API: the program works on copies of rows. Its calls are never
+// aborted. When a node fails, leaves or joins, they wait for the new membership and then continue.
+// The alternative is the zero-copy level, Run::for_each_block(), which gives pointers to the
+// engine's own rows.
 #pragma once
 
 #include <concepts>
@@ -45,22 +47,24 @@ struct TableShape {
   uint64_t dim = 1;  // parameters in a row
   Init init = {};
   // Further floats at the end of each row for the optimizer, such as AdaGrad's sums. They start as
-  // zeros and are part of checkpoints, but replicas do not average them.
+  // zeros and are part of checkpoints, but schemes that average replicas do not average them.
   uint64_t state_dim = 0;
-  // Splits the table for a grid of blocks (Run::grid): row r is row r / partitions of partition
-  // r % partitions. Under the scheme "rotate" whole partitions move between nodes. 0: no grid.
+  // The number of partitions, for a grid of blocks (Run::grid); 0: no grid. Row r belongs to
+  // partition r % partitions, and has the index r / partitions in it. Under the scheme "rotate"
+  // whole partitions move between nodes.
   uint32_t partitions = 0;
-  // For counts. When a node fails in the middle of a block, some of its pushes may have arrived,
-  // and the block is repeated. An exact table skips the pushes that it already has. This requires
-  // that a block pushes the same keys in the same order each time, and costs two floats in each row
-  // for each worker of the job.
+  // Makes every push count exactly once, as tables of counts need. When a node fails in the middle
+  // of a block, some of its pushes may have arrived, and the block is repeated. An exact table
+  // skips the pushes that it already has. This requires that a block pushes the same keys in the
+  // same order each time, and costs two floats in each row for each worker of the job.
   bool exact = false;
 };
 
-// What a table that is declared by a TableSpec can have in addition.
+// Optional details for the overload of Run::table() that takes a TableSpec.
 struct TableDetails {
-  // What the rows stand for. With these a checkpoint can be resumed on data that have more rows, or
-  // the same rows in another order. The function must stay valid until the run has ended.
+  // What the rows stand for: ranges of rows of one kind, such as users and items, and a function
+  // that gives each row's name. With these a checkpoint can be resumed on data that have more rows,
+  // or the same rows in another order. `names` must stay valid until the run has ended.
   std::vector<RowKind> kinds = {};
   RowNames names = {};
   // Ranges of rows and their partitions, for the scheme "rotate".

@@ -1,7 +1,8 @@
 // Splits delimited text, such as CSV and TSV, into records and columns.
 //
-// If the form allows quotes, a column may be quoted as in RFC 4180. It may then contain separators
-// and line breaks, and "" stands for one quote. A quote anywhere else is an ordinary character.
+// A RecordForm says which separator a file uses and whether it has quotes. If it has, a column may
+// be quoted as in RFC 4180. It may then contain separators and line breaks, and "" stands for one
+// quote. A quote anywhere else is an ordinary character.
 //
 // In files separated by `;`, numbers may have a decimal comma, so `3,5` is read as `3.5`.
 #pragma once
@@ -17,7 +18,9 @@
 namespace hemiola {
 
 struct RecordForm {
-  char separator = ' ';  // one of tab , ; | or ' ' for a run of blanks, or ':' for "::"
+  // A tab, ',', ';' or '|' separates columns as itself. Two values are special: ' ' stands for any
+  // run of blanks, and ':' for the two characters "::".
+  char separator = ' ';
   bool quotes = false;
 
   bool operator==(const RecordForm&) const = default;

@@ -5,8 +5,11 @@
 // the feature "age 20" and 0.7 of "age 30". The model thus learns a piecewise linear function,
 // which is robust to long tails and missing values. Values beyond the last knot are clamped. A
 // neural network takes numbers unchanged. A date becomes up to four numbers: the day, the month,
-// the day of the week and the hour. Any other value is categorical (a "word") and gets a feature of
-// its own, and free text gets one feature per word.
+// the day of the week and the hour.
+//
+// Any other column is categorical, and each distinct value gets a feature of its own (one-hot
+// encoding). The code calls such a value a "word" (Kind::word), even if it is "New York". A column
+// of free text (Kind::text) is instead split into its words, with one feature for each.
 #pragma once
 
 #include <cstdint>
@@ -57,20 +60,25 @@ struct TableColumn {
 };
 
 struct TablePlan {
-  Columns file;  // form, heading and count
+  // The file's separator and quoting, the line of its header, and its number of columns.
+  Columns file;
   std::vector<TableColumn> columns;
-  size_t label = 0;
+  size_t label = 0;           // the index of the label in `columns`
   size_t lines = 0;           // how many lines were examined
-  size_t classes = 0;         // distinct labels if they are words or only two numbers, else 0
+  size_t classes = 0;         // distinct labels if categorical or only two numbers, else 0
   bool lines_repeat = false;  // most lines occur more than once
-  uint32_t numbers = 0;       // features of all scales; words come behind them
-  std::string left_out;       // "id, name"
+  // The number of features that encode numbers and dates. They are numbered from 0, and the
+  // features of categorical values and text follow them.
+  uint32_t numbers = 0;
+  // The names of the columns that are not used, for messages: "id, name".
+  std::string left_out;
 
-  // A description such as "price of 8 columns".
+  // Says for people what is predicted from what, such as "price from the other 8 columns".
   std::string text() const;
 };
 
-// What data.columns may name, beside a list of columns to ignore.
+// The roles that the setting data.columns can give to a column of a table; the only one is "label".
+// The setting also accepts the key kIgnored, with a list of columns to leave out.
 std::span<const ColumnRole> table_roles();
 constexpr const char* kIgnored = "ignore";
 

@@ -3,20 +3,22 @@
 //
 // Waiting for all workers is slow when some straggle, so workers form groups of about M, and a
 // group averages as soon as S of its members are ready. See Yan, Shao: Asynchronous Distributed
-// Data Parallelism for Machine Learning (LearningSys 2015); the blocks of a round are as in US
-// patent 11,373,116, claim 1. Each worker is a GroupMember, and the first worker of each group also
-// runs its GroupController.
+// Data Parallelism for Machine Learning (LearningSys 2015). Each worker is a GroupMember, and the
+// first worker of each group also runs its GroupController.
 //
 // A round within a group (`fuse`). Members report to the controller when they are ready, and it
-// announces who takes part. Each participant owns one block of the values. It receives that block
-// from the others, averages it, and returns to each of them the delta from what it sent to the
-// mean. When all have all deltas, they add them to their values and continue. The values of a late
-// member are not touched.
+// announces who takes part. The model's values are cut into one slice per participant, as in US
+// patent 11,373,116, claim 1. The code calls a slice a *block*; it is unrelated to blocks of
+// training data. Each participant owns one block. The others send it their values of that block, it
+// computes the mean, and it returns to each sender a delta: the mean minus what that sender sent.
+// When every participant has the deltas of all blocks, they add them to their values and continue.
+// The values of a late member are not touched.
 //
-// An exchange between two groups (`trade`), for which nobody waits. The owners of the blocks of the
-// two groups' last means exchange the parts that overlap. Each sends its own group the delta to the
-// mean of both groups, weighted by their sizes. Either all members of both groups apply it, or
-// none.
+// An exchange between two groups (`trade`), for which nobody waits. Each group's latest mean is
+// still spread over the owners of its blocks, and the two groups may have cut it differently. So
+// each owner exchanges values with those owners in the other group whose blocks overlap its own. It
+// computes the mean of both groups, weighted by their sizes, and sends the members of its own group
+// the delta from their group's mean to that. Either all members of both groups apply it, or none.
 //
 // The deltas of a round or a trade add up to zero over the workers that apply them, whatever else
 // has changed the values meanwhile. The mean over all workers is therefore preserved.
@@ -42,10 +44,12 @@ class GroupRounds final : public Strategy {
   explicit GroupRounds(ReplicaGroup& replica_group);
 
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
+  // A worker *rests* when it has no steps left in this pass over the data (strategy.h).
   void rested(WorkerId worker, Instant now, Outbox& out) override;
   void all_rest() override { ++pass_; }
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
   void on_timer(uint64_t tag, Instant now, Outbox& out) override;
+  // Whether nothing that this resting worker or its group has begun is still in flight.
   bool settled(WorkerId worker) const override { return local_worker(worker).member.settled(); }
   std::string waits_for(WorkerId worker) const override;
 
@@ -82,7 +86,8 @@ class GroupRounds final : public Strategy {
   GroupPlan read_plan(const GroupMessage& message) const;
   void enter(LocalWorker& s, GroupPlan plan, Instant now, Outbox& out);
 
-  const std::unique_ptr<LinkBasis> basis_;  // with a codec
+  // The codec and its buffers, if values are sent compressed; otherwise nullptr.
+  const std::unique_ptr<LinkBasis> basis_;
   GroupSender sender_;
   std::vector<LocalWorker> workers_;  // of the local workers
   std::optional<GroupSpeeds> speeds_;

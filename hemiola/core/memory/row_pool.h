@@ -9,11 +9,15 @@
 
 namespace hemiola {
 
-// Whether a row is large enough to get its own memory pages and its own message.
+// Whether a row of so many floats is long (16 KB or more). The memory of a long row is returned to
+// the kernel when it is freed, and the table sends it in a message of its own instead of batching
+// it with other rows.
 inline bool is_long(size_t floats) { return floats * sizeof(float) >= 16 << 10; }
 
 class RowPool {
  public:
+  // Reserves address space for `most` slots of `stride` floats each. Only slots that are used take
+  // memory. The caller must not hold more than `most` slots at a time.
   RowPool(size_t most, size_t stride) : stride_(stride), rows_(most * stride) {}
 
   size_t stride() const { return stride_; }
