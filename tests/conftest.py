@@ -161,7 +161,7 @@ def children(pid):
 
 
 def nodes_of(pid):
-    """Of its children, the nodes of the job; the keeper of views is none."""
+    """Of its children, the nodes of the job; the membership store is not one."""
     found = []
     for child in children(pid):
         try:

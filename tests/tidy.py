@@ -146,7 +146,6 @@ STATICS = {
     "apps/cli/training_commands.cc": "what a signal handler sees has no owner",
     "hemiola/core/memory/bytes.cc": "like malloc, it serves whoever makes a message",
     "hemiola/net/socket.cc": "what a handler of fork() sees has no owner",
-    "apps/models/list.cc": "the models of a program are as fixed as its code",
 }
 
 CODE = (".h", ".cc")

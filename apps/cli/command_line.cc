@@ -469,7 +469,7 @@ std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv
       ->type_name("NAME/7");
   calibrate->add_option("--calibration", command.calibration, "the file to write")
       ->type_name("FILE");
-  serve_membership->add_option("path", command.views)->required();
+  serve_membership->add_option("path", command.store_socket)->required();
   if (argc == 1) return Stop{2, app.help()};
   if (const auto unknown = unknown_command(argv[1])) return Stop{2, *unknown};
   try {

@@ -63,7 +63,7 @@ struct Command {
   PredictOptions predicting;
   InspectOptions inspecting;
   RunsOptions listing;
-  std::string views;  // for Verb::serve_membership: the path of the socket
+  std::string store_socket;  // for Verb::serve_membership: the path of the socket
 };
 
 // The program should print `text` and exit, because the user asked for help or the version, or made

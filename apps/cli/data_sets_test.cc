@@ -13,7 +13,7 @@
 namespace hemiola {
 namespace {
 
-TEST(DataSets, An_unknown_name_is_told_with_the_nearest) {
+TEST(DataSets, An_unknown_name_is_reported_with_the_nearest) {
   const auto error = [](const std::string& name) {
     try {
       make_data_set({.name = name, .out = "none"});

@@ -12,7 +12,7 @@ namespace {
 
 using test::TempFolder;
 
-TEST(Inspect, Every_checkpoint_is_told_with_its_files_and_whether_it_is_whole) {
+TEST(Inspect, Every_checkpoint_is_reported_with_its_files_and_whether_it_is_whole) {
   const TempFolder folder;
   CheckpointedJob job(folder.path("run/checkpoints"), 2);
   job.whole_epoch();

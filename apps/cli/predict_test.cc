@@ -147,7 +147,7 @@ TEST_F(Predict, Users_and_items_are_asked_for_by_their_ids) {
   EXPECT_EQ(refused({.user = "anne"}), "no user anne in the training data; near it are `user ann`");
 }
 
-TEST_F(Predict, A_file_is_scored_to_the_output_and_its_quality_is_told_beside_it) {
+TEST_F(Predict, A_file_is_scored_to_the_output_and_its_quality_is_reported_beside_it) {
   save("mf", {{"factors", {{1}, {0}, {3}}, {}}},
        {{"users", 2}, {"items", 1}, {"factors", 1}, {"biases", 0}, {"mean", 3}});
   const std::string file = folder.write("new.csv", "0,0,5\n1,0,3\n1,7,3\n");
@@ -283,7 +283,7 @@ TEST_F(PredictLinks, Facts_that_are_known_are_left_out_when_asked_for) {
   EXPECT_EQ(refused(near), "--new goes with --head, --relation and --tail only");
 }
 
-TEST_F(PredictLinks, A_name_that_is_not_there_is_told) {
+TEST_F(PredictLinks, A_name_that_is_not_there_is_reported) {
   save_links("distmult", 1, true);
   EXPECT_EQ(refused({.head = "e44", .relation = "r1"}),
             "no row of table `entities` is called `e44`; near it are `e4`");
@@ -293,7 +293,7 @@ TEST_F(PredictLinks, A_name_that_is_not_there_is_told) {
             "name the relation itself");
 }
 
-TEST_F(PredictLinks, A_manifest_that_does_not_fit_its_tables_is_told) {
+TEST_F(PredictLinks, A_manifest_that_does_not_fit_its_tables_is_reported) {
   save_links("distmult", 1, false);
   const std::string path = folder.path("run/model/manifest.json");
   const std::string good = first_version(folder.read("run/model/manifest.json"));
@@ -314,7 +314,7 @@ TEST_F(PredictLinks, A_manifest_that_does_not_fit_its_tables_is_told) {
                                                      "; its tables are `entities`, `others`");
 }
 
-TEST_F(Predict, Questions_that_make_no_sense_are_told) {
+TEST_F(Predict, Questions_that_make_no_sense_are_reported) {
   save_words();
   EXPECT_EQ(refused({}).substr(0, 40), "say what to predict: --near NAME, --anal");
   EXPECT_EQ(refused({.near = "east", .analogy = "a b c"}),

@@ -76,7 +76,7 @@ int carry_out(Command& command) {
     case Verb::remote_wrapper:
       return run_remote_wrapper(command.launching.command);
     case Verb::serve_membership:
-      serve_membership_store(command.views);
+      serve_membership_store(command.store_socket);
     case Verb::options:
       return print_text(settings_help(command.model, command.all_options));
     case Verb::data:

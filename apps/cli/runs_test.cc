@@ -67,7 +67,7 @@ TEST_F(Runs, One_is_deleted_when_it_is_named_in_full) {
   EXPECT_EQ(said({{"a/latest"}}), "deleted runs/a/2: 11 B\n");
 }
 
-TEST_F(Runs, Packed_data_are_listed_and_can_be_deleted) {
+TEST_F(Runs, Cached_data_are_listed_and_can_be_deleted) {
   fs::create_directories("runs/.packed/x");
   folder_.write("runs/.packed/x/a", "123");
   EXPECT_EQ(said(), ".packed  3 B  cached copies of data, rebuilt when needed\n");

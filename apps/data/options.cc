@@ -41,7 +41,8 @@ void declare(Settings& s, DataOptions& o) {
          {"images", From::images}},
         "what the data are; else what model.kind learns from");
   s.add("data.train", o.train,
-        "file to train on, plain or packed (.gz, .zst, .bz2); or several, separated by commas, a "
+        "file to train on, plain or compressed (.gz, .zst, .bz2); or several, separated by commas, "
+        "a "
         "folder, or a pattern")
       .only("data.kind=ratings|libsvm|table|triples|text|bow|images")
       .path(true);
@@ -66,11 +67,11 @@ void declare(Settings& s, DataOptions& o) {
   s.add("data.skip_bad", o.skip_bad, "skip and count lines that cannot be read")
       .only("data.kind=ratings|triples|table|libsvm");
   s.add(
-       "data.cache", o.packed,
-       "folder for packed copies of files over 64 MB, which later runs need not parse; empty: none")
+       "data.cache", o.cache,
+       "folder for cached copies of files over 64 MB, which later runs need not parse; empty: none")
       .only("data.kind=ratings|libsvm|table|triples|text|bow|images");
   s.add("data.memory_mb", o.memory_mb,
-        "most memory for packed copies in each node; 0: as much as the system has to spare")
+        "most memory for cached copies in each node; 0: as much as the system has to spare")
       .only("data.kind=ratings|libsvm|table|triples|text");
   s.add("data.generator", o.generator,
         {{"ratings", Generator::ratings},

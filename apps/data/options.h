@@ -27,9 +27,9 @@ struct DataOptions {
   ColumnNames columns;                 // of files with columns
   std::shared_ptr<MemoryData> memory;  // if set, it is used instead of the file `train`
   bool skip_bad = false;
-  double hold_out = 0.1;  // the fraction held out for testing if there is no test file
-  std::string packed = "runs/.packed";  // the folder of data caches; empty disables caching
-  uint32_t memory_mb = 0;               // limit on the resident part of caches; 0 for no limit
+  double hold_out = 0.1;               // the fraction held out for testing if there is no test file
+  std::string cache = "runs/.packed";  // the folder of data caches; empty disables caching
+  uint32_t memory_mb = 0;              // limit on the resident part of caches; 0 for no limit
 };
 
 void declare(Settings& s, DataOptions& o);

@@ -79,7 +79,7 @@ TEST_F(FileJobTest, Overrides_count_and_say_how_to_read) {
   }
 }
 
-TEST_F(FileJobTest, A_run_that_goes_on_keeps_what_was_guessed_but_not_what_is_named) {
+TEST_F(FileJobTest, A_run_that_continues_keeps_what_was_guessed_but_not_what_is_named) {
   const std::string run = folder_.write("job.toml", "[model]\nkind = \"mf\"\ndim = 9\n");
   FileJob job = job_for(ratings_);
   EXPECT_NE(make_job(job.text).engine.text("model.dim"), "9");

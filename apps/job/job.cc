@@ -192,7 +192,7 @@ std::string data_settings(const Job& job) {
 }
 
 LoadedTask load_task(const Job& job, const Runner& run, CacheOptions cache, Learnt learnt) try {
-  cache.folder = job.data.packed;
+  cache.folder = job.data.cache;
   // Nodes on the same machine share one cache file, so caching already pays for smaller inputs.
   if (job.engine.nodes() > 1) cache.from_bytes = std::min(cache.from_bytes, uint64_t{4} << 20);
   cache.settings = data_settings(job);

@@ -101,7 +101,7 @@ TEST(JobText, A_wrong_type_is_named_with_its_line) {
       "says which");
 }
 
-TEST(JobText, Broken_TOML_is_told_with_its_line) {
+TEST(JobText, Broken_TOML_is_reported_with_its_line) {
   EXPECT_EQ(error_in("[train]\nepochs = \n").substr(0, 27), "job.toml:2 is not TOML: Err");
 }
 

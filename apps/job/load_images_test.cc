@@ -76,7 +76,7 @@ TEST_F(LoadImages, A_job_that_names_no_images_takes_fashion_mnist) {
   EXPECT_EQ(job_.data.test, fashion_mnist_test());
 }
 
-TEST_F(LoadImages, What_does_not_fit_is_told_before_training) {
+TEST_F(LoadImages, What_does_not_fit_is_reported_before_training) {
   EXPECT_EQ(error({"model.hidden=256;128"}),
             "`model.hidden` is \"256;128\", but must be numbers from 1 to 65536 by commas, such as "
             "\"256, 128\"");
@@ -109,7 +109,7 @@ TEST_F(LoadImages, Optimisers_with_a_momentum_of_their_own_need_replicas) {
   }
 }
 
-TEST_F(LoadImages, A_missing_file_is_told_with_where_to_get_it) {
+TEST_F(LoadImages, A_missing_file_is_reported_with_where_to_get_it) {
   const std::string missing = "cannot open /no/such-images-idx3: No such file or directory";
   EXPECT_EQ(error({"data.test=/no/such-images-idx3"}), missing);
   EXPECT_EQ(error({"data.test=/no/such-images-idx3", "data.source=https://images.org"}),

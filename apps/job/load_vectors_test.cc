@@ -113,7 +113,7 @@ TEST(LoadVectors, Who_resumes_measures_ratings_by_the_same_scale) {
   EXPECT_LT(scale({}).first, 10);
 }
 
-TEST(LoadVectors, A_broken_line_is_told_with_its_file) {
+TEST(LoadVectors, A_broken_line_is_reported_with_its_file) {
   auto overrides = triples();
   overrides.push_back("data.valid=" + file("bad", "a\tlikes\tb\nx\n"));
   try {

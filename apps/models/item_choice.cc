@@ -6,7 +6,7 @@
 namespace hemiola {
 namespace {
 
-constexpr uint64_t kMostPairs = 200'000;
+constexpr uint64_t kMaxPairs = 200'000;
 
 // The weight of an item's popularity, relative to the choices of similar users.
 constexpr float kPopularityWeight = 0.01F;
@@ -14,7 +14,7 @@ constexpr float kPopularityWeight = 0.01F;
 }  // namespace
 
 ItemChoice::ItemChoice(const KnownItems& known, uint32_t items) : popularity_(items) {
-  const auto apart = static_cast<uint32_t>(1 + known.pairs() / kMostPairs);
+  const auto apart = static_cast<uint32_t>(1 + known.pairs() / kMaxPairs);
   for (uint32_t user = 0; user < known.users(); user += apart) {
     const auto begin = static_cast<uint32_t>(items_.size());
     for (const uint32_t item : known.of(user)) {

@@ -1,34 +1,27 @@
 #include "models/list.h"
 
-#include "hemiola/core/check.h"
-
 namespace hemiola {
 namespace {
 
-#define HEMIOLA_KIND(name) {#name, name##_model},
+struct ModelKind {
+  const char* name;
+  std::unique_ptr<Model> (*make)();
+};
 
-std::vector<ModelKind>& model_kinds() {
-  static std::vector<ModelKind> kinds = {HEMIOLA_MODELS(HEMIOLA_KIND)};
-  return kinds;
-}
+#define HEMIOLA_KIND(name) {#name, name##_model},
+constexpr ModelKind kModelKinds[] = {HEMIOLA_MODELS(HEMIOLA_KIND)};
+#undef HEMIOLA_KIND
 
 }  // namespace
 
-void add_model(const ModelKind& kind) {
-  if (make_model(kind.name)) {
-    throw Error("there is a model \"" + kind.name + "\" already; give yours another name");
-  }
-  model_kinds().push_back(kind);
-}
-
 std::vector<std::string> model_names() {
   std::vector<std::string> names;
-  for (const ModelKind& kind : model_kinds()) names.push_back(kind.name);
+  for (const ModelKind& kind : kModelKinds) names.push_back(kind.name);
   return names;
 }
 
 std::unique_ptr<Model> make_model(const std::string& name) {
-  for (const ModelKind& kind : model_kinds()) {
+  for (const ModelKind& kind : kModelKinds) {
     if (kind.name == name) return kind.make();
   }
   return nullptr;

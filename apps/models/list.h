@@ -19,19 +19,6 @@ namespace hemiola {
 HEMIOLA_MODELS(HEMIOLA_MAKER)
 #undef HEMIOLA_MAKER
 
-// A model that a user's program adds to the built-in ones. A job chooses it with model.kind =
-// `name`.
-struct ModelKind {
-  std::string name;
-  std::unique_ptr<Model> (*make)();
-};
-template <class M>
-ModelKind model(std::string name) {
-  return {std::move(name), []() -> std::unique_ptr<Model> { return std::make_unique<M>(); }};
-}
-// REQUIRES: no job was made yet, and no other thread runs. Throws Error if the name is taken.
-void add_model(const ModelKind& kind);
-
 std::vector<std::string> model_names();
 // Returns nullptr if there is no such model.
 std::unique_ptr<Model> make_model(const std::string& name);

@@ -27,7 +27,7 @@ struct Labelled {
   std::unique_ptr<RowLabels> labels;
 };
 
-TEST(ModelLabels, A_name_is_found_and_a_missing_one_is_told_with_those_near_it) {
+TEST(ModelLabels, A_name_is_found_and_a_missing_one_is_reported_with_those_near_it) {
   Labelled names(
       "word2vec",
       {"words", rows(7), {"cat", "dog.n.01", "dog.n.02", "dogs", "Paris", "a b", "don"}});

@@ -9,7 +9,7 @@ namespace hemiola {
 namespace {
 
 // With a smaller batch, a core spends most of its time reading the weights.
-constexpr uint32_t kLeastBatch = 16;
+constexpr uint32_t kMinBatch = 16;
 
 // A worker sees the updates of others only between its steps, so with fewer steps in an epoch it
 // would train on very stale rows.
@@ -31,7 +31,7 @@ float first_squares(const Parallelism& parallelism) {
 
 StepScaling step_scaling_for_means(const Parallelism& parallelism, uint32_t batch, bool adaptive) {
   if (!parallelism.averages || !parallelism.scales) return {batch};
-  const uint32_t share = std::max(std::min(batch, kLeastBatch), batch / parallelism.workers);
+  const uint32_t share = std::max(std::min(batch, kMinBatch), batch / parallelism.workers);
   // If the workers' batches add up to more than the one that was set, there are fewer updates, so
   // each must be larger.
   const auto more =
@@ -44,7 +44,7 @@ StepScaling step_scaling_for_rows(const Parallelism& parallelism, uint32_t batch
   if (parallelism.workers == 1 || !parallelism.scales) return {batch};
   const uint64_t few = examples / parallelism.workers / kStepsInEpoch;
   const auto share =
-      static_cast<uint32_t>(std::clamp<uint64_t>(few, std::min(batch, kLeastBatch), batch));
+      static_cast<uint32_t>(std::clamp<uint64_t>(few, std::min(batch, kMinBatch), batch));
   if (!grows(parallelism) || (parallelism.merges && adagrad)) return {share};
   // AdaGrad's sums are averaged too, which already gives a factor of sqrt(workers).
   const auto workers = static_cast<float>(parallelism.workers);

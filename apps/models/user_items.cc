@@ -14,7 +14,7 @@ namespace hemiola {
 namespace {
 
 constexpr size_t kPairsInPart = 1 << 16;
-constexpr size_t kMostScores = 1 << 23;  // for all users whose items are ranked together
+constexpr size_t kMaxScores = 1 << 23;  // for all users whose items are ranked together
 
 // The weight of the predicted rating in the ranking: a rating that is better by one standard
 // deviation counts as much as this increase in the log probability that the item is chosen.
@@ -156,7 +156,7 @@ std::vector<std::vector<Answer>> UserItems::recommend(std::span<const std::strin
   const std::vector<uint32_t> left_out = items_left_out(filter);
   std::vector<float> no_factors(factors());  // the row of an unknown user
   const size_t items = rows_.rows - users_;
-  const size_t at_once = std::min(names.size(), std::clamp<size_t>(kMostScores / items, 1, 24));
+  const size_t at_once = std::min(names.size(), std::clamp<size_t>(kMaxScores / items, 1, 24));
   std::vector<float> scores(at_once * items);
   std::vector<std::vector<Answer>> all;
   while (all.size() < names.size()) {

@@ -47,7 +47,7 @@ TEST_F(RatingAnswers, What_similar_people_took_may_come_before_what_is_rated_hig
   EXPECT_EQ(ask({.user = "0"}, {"0"}), "item 1=3 item 3=12 item 2=3 ");
 }
 
-TEST_F(RatingAnswers, A_number_that_never_occurred_is_told) {
+TEST_F(RatingAnswers, A_number_that_never_occurred_is_reported) {
   EXPECT_EQ(refusal_of([&] { ask({.user = "1"}, {"1"}); }), "no user 1 in the training data");
   EXPECT_EQ(refusal_of([&] { ask({.user = "9"}, {"9"}); }), "no user 9 in the training data");
   EXPECT_EQ(refusal_of([&] {

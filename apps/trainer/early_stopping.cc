@@ -8,10 +8,10 @@
 namespace hemiola {
 namespace {
 
-constexpr uint32_t kPatience = 3, kMostPatience = 30;  // epochs
-constexpr uint64_t kExamples = 30'000;                 // and on so many examples
-constexpr uint32_t kLooks = 2;                         // evaluations, where not every epoch has one
-constexpr double kMuch = 1e-3;                         // as a part of the error
+constexpr uint32_t kPatience = 3, kMaxPatience = 30;  // epochs
+constexpr uint64_t kExamples = 30'000;                // and on so many examples
+constexpr uint32_t kLooks = 2;                        // evaluations, where not every epoch has one
+constexpr double kMuch = 1e-3;                        // as a part of the error
 constexpr double kSolved = 1e-10;
 
 const Metric* to_gain(const EpochRecord& epoch) {
@@ -63,7 +63,7 @@ EarlyStopping early_stopping_of(std::span<const EpochRecord> epochs) {
       looks = 0;
     }
     const uint64_t small = kExamples / std::max<uint64_t>(e.samples, 1);
-    const auto patience = std::clamp<uint64_t>(small, kPatience, kMostPatience);
+    const auto patience = std::clamp<uint64_t>(small, kPatience, kMaxPatience);
     standing.learnt = looks >= kLooks && e.epoch - better_at >= patience;
   }
   return standing;

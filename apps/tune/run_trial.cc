@@ -8,7 +8,7 @@
 
 namespace hemiola {
 
-TrialRun run_trial(const Job& job, const LoadedTask& loaded, const GoesOn& goes_on,
+TrialRun run_trial(const Job& job, const LoadedTask& loaded, const ShouldContinue& should_continue,
                    EventStream& events) {
   TrialRun trial;
   std::stop_source cancel;
@@ -21,7 +21,7 @@ TrialRun run_trial(const Job& job, const LoadedTask& loaded, const GoesOn& goes_
     } else {
       return;
     }
-    if (!goes_on(trial.epochs)) cancel.request_stop();
+    if (!should_continue(trial.epochs)) cancel.request_stop();
   };
   try {
     run(config_for(job, {.writes_files = false,

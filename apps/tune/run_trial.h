@@ -21,10 +21,10 @@ struct TrialRun {
 
 // Gets the epochs so far, after each of them and several times a second. The trial ends when it
 // returns false.
-using GoesOn = std::function<bool(std::span<const EpochRecord>)>;
+using ShouldContinue = std::function<bool(std::span<const EpochRecord>)>;
 
 // `events` gets only Progress events. REQUIRES: the job has one node.
-TrialRun run_trial(const Job& job, const LoadedTask& loaded, const GoesOn& goes_on,
+TrialRun run_trial(const Job& job, const LoadedTask& loaded, const ShouldContinue& should_continue,
                    EventStream& events);
 
 }  // namespace hemiola

@@ -8,7 +8,7 @@
 namespace hemiola {
 namespace {
 
-TrialRun run(std::initializer_list<std::string> settings, const GoesOn& goes_on) {
+TrialRun run(std::initializer_list<std::string> settings, const ShouldContinue& should_continue) {
   JobText text(settings);
   for (const char* s :
        {"data.examples=20000", "data.users=200", "data.items=100", "train.save=false"}) {
@@ -16,7 +16,7 @@ TrialRun run(std::initializer_list<std::string> settings, const GoesOn& goes_on)
   }
   const Job job = make_job(text);
   EventStream progress({.quiet = true});
-  return run_trial(job, load_task(job, in_order), goes_on, progress);
+  return run_trial(job, load_task(job, in_order), should_continue, progress);
 }
 
 TEST(RunTrial, It_tells_how_well_the_job_learns) {

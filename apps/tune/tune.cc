@@ -86,7 +86,7 @@ class Trials {
         continue;
       }
       ranges_.push_back(range);
-      const double value = std::strtod(job.engine.text(range.key).c_str(), nullptr);
+      const double value = leading_number<double>(job.engine.text(range.key));
       const double at = std::log(value / range.low) / std::log(range.high / range.low);
       start_.push_back(value > 0 ? std::clamp(at, 0.0, 1.0) : 0.5);
     }

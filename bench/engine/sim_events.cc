@@ -20,8 +20,8 @@ constexpr uint32_t kWindow = 8;  // calls of a worker in flight
 constexpr int kRounds = 3000;
 constexpr uint64_t kBareEvents = 4'000'000;
 
-struct Ask : Call {
-  Ask() : Call(StateMachineId::table) {}
+struct Request : Call {
+  Request() : Call(StateMachineId::table) {}
   NodeId to;
 };
 
@@ -32,7 +32,7 @@ class Predictor : public StateMachine {
     if (auto* posted = std::get_if<CallPosted>(&event)) {
       Writer writer(8);
       writer.put(asked_.size());
-      asked_.push_back(static_cast<Ask*>(posted->call));
+      asked_.push_back(static_cast<Request*>(posted->call));
       out.send(asked_.back()->to, Kind::ask, std::move(writer).take());
     } else if (auto* arrived = std::get_if<MessageArrived>(&event)) {
       Envelope& envelope = arrived->envelope;
@@ -45,12 +45,12 @@ class Predictor : public StateMachine {
   }
 
  private:
-  std::vector<Ask*> asked_;
+  std::vector<Request*> asked_;
 };
 
 void ask_all(WorkerPort& port) {
-  std::vector<std::unique_ptr<Ask>> window(kWindow);
-  for (auto& call : window) call = std::make_unique<Ask>();
+  std::vector<std::unique_ptr<Request>> window(kWindow);
+  for (auto& call : window) call = std::make_unique<Request>();
   for (int round = 0; round < kRounds; ++round) {
     for (uint32_t i = 0; i < kWindow; ++i) {
       window[i]->done = 0;
@@ -64,14 +64,14 @@ void ask_all(WorkerPort& port) {
 double simulated_rate() {
   sim::WorldOptions options;
   sim::World world(options);
-  Membership view{Generation{1}, {}};
+  Membership membership{Generation{1}, {}};
   for (uint32_t n = 0; n < kNodes; ++n) {
     auto core = std::make_unique<NodeCore>(NodeId{n});
     core->add(StateMachineId::table, std::make_unique<Predictor>());
     world.add_node(std::move(core), ask_all);
-    view.members.push_back({NodeId{n}, "", 1, WorkerId{n}});
+    membership.members.push_back({NodeId{n}, "", 1, WorkerId{n}});
   }
-  world.start_without_cluster(view);
+  world.start_without_cluster(membership);
   const double start = bench::wall_seconds();
   const sim::Outcome outcome = world.run();
   return static_cast<double>(outcome.events) / (bench::wall_seconds() - start);

@@ -146,7 +146,7 @@ def main():
                   f"{calm['final']['metrics'][job.metric]:.4g}")
             print(f"  {len(killed)} nodes killed: {chaos_seconds:.1f} s, {job.metric} "
                   f"{chaos['final']['metrics'][job.metric]:.4g}, "
-                  f"{chaos['view_changes']} changes of the view, in which all stood still for "
+                  f"{chaos['view_changes']} membership changes, in which all stood still for "
                   f"{survived['seconds_paused']:.1f} s, {survived['longest_pause']:.2f} s at most; "
                   f"{survived['blocks_again']} blocks done again, "
                   f"{survived['rows_lost']} rows lost")

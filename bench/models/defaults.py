@@ -36,7 +36,7 @@ SETS = {
 
 
 def lines_of(pattern):
-    """The lines of a packed file. Those of Vowpal Wabbit become libsvm's."""
+    """The lines of a compressed file. Those of Vowpal Wabbit become libsvm's."""
     found = subprocess.run(f"zstd -dcf {pattern}", shell=True, capture_output=True, text=True,
                            check=True)
     return [line.replace("|f ", "") for line in found.stdout.splitlines(keepends=True)]

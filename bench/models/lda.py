@@ -36,8 +36,8 @@ def result(name, value, budget):
 
 def split_nips(data):
     """Writes both parts as docword files. Returns their tokens, and the number of words."""
-    packed = data / "nips/docword.nips.txt.zst"
-    lines = subprocess.check_output(["zstd", "-dc", packed]).splitlines()
+    compressed = data / "nips/docword.nips.txt.zst"
+    lines = subprocess.check_output(["zstd", "-dc", compressed]).splitlines()
     bags, words = [[] for _ in range(int(lines[0]))], int(lines[1])
     for line in lines[3:]:
         document, word, count = map(int, line.split())
@@ -150,8 +150,8 @@ def on_cores(topics, nodes):
 def cores(data, topics):
     if len(os.sched_getaffinity(0)) < 2:
         sys.exit("this needs two cores")
-    packed = (data / "20news/docword.20news.txt.xz").read_bytes()
-    pathlib.Path("20news").write_bytes(lzma.decompress(packed))
+    compressed = (data / "20news/docword.20news.txt.xz").read_bytes()
+    pathlib.Path("20news").write_bytes(lzma.decompress(compressed))
     pathlib.Path("secret").touch(0o600)
     pathlib.Path("secret").write_text(secrets.token_hex())
     gain = statistics.median(on_cores(topics, 1) / on_cores(topics, 2) for _ in range(3))

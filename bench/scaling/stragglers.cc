@@ -88,7 +88,7 @@ double simulated_seconds(const Case& c) {
   options.network.latency = microseconds(20);
   sim::World world(options);
   std::vector<std::unique_ptr<TableSet>> sets;
-  Membership view{Generation{1}, {}};
+  Membership membership{Generation{1}, {}};
   double seconds = 0;
   for (uint32_t n = 0; n < 2; ++n) {
     const Place place{NodeId{n}, 2, 1};
@@ -98,9 +98,9 @@ double simulated_seconds(const Case& c) {
     core->add(StateMachineId::table, std::make_unique<TableStateMachine>(tables));
     world.add_node(std::move(core),
                    [&](WorkerPort& port) { seconds = work(port, tables, c.work_ms); });
-    view.members.push_back({NodeId{n}, "", 1, WorkerId{n}});
+    membership.members.push_back({NodeId{n}, "", 1, WorkerId{n}});
   }
-  world.start_without_cluster(view);
+  world.start_without_cluster(membership);
   world.run();
   return seconds;
 }

@@ -1,4 +1,4 @@
-# A run of four nodes as an indexed Job, whose view an etcd keeps: any pod may die, and the one that
+# A run of four nodes as an indexed Job, with its membership in etcd: any pod may fail, and the one that
 # takes its place joins again. kubectl apply -f examples/launch/kubernetes.yaml
 #
 # More nodes and fewer while it runs (up to --max-nodes; those that go hand over what they have):

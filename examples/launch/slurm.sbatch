@@ -6,9 +6,9 @@
 #SBATCH --output=hemiola-%j.log
 #SBATCH --time=1-00:00:00
 # A minute before the time is up, and with `scancel --signal=TERM`, all tasks are asked to leave: the
-# run ends in order, with summary and model as they stand.
+# run shuts down gracefully, with summary and model as they stand.
 #SBATCH --signal=TERM@60
-# A machine or a task that dies must not take the others with it: they go on without it.
+# A machine or a task that fails must not take the others with it: they go on without it.
 #SBATCH --no-kill
 
 exec srun --no-kill --kill-on-bad-exit=0 hemiola train "$@"

@@ -26,10 +26,10 @@ std::shared_ptr<const BlockPlan> loose(uint32_t blocks) {
   return plan;
 }
 
-using Deal = std::function<std::optional<uint32_t>(WorkerId, uint32_t pass)>;
+using Assign = std::function<std::optional<uint32_t>(WorkerId, uint32_t pass)>;
 
 // Workers of random speed work through the passes. Returns the first violation, or "".
-std::string play(const Deal& deal, uint32_t blocks, uint32_t workers, uint32_t passes,
+std::string play(const Assign& assign, uint32_t blocks, uint32_t workers, uint32_t passes,
                  uint64_t seed) {
   Random random(seed);
   Invariants invariants;
@@ -38,7 +38,7 @@ std::string play(const Deal& deal, uint32_t blocks, uint32_t workers, uint32_t p
     const WorkerId worker{static_cast<uint32_t>(random.below(workers))};
     uint32_t& p = pass[worker.value];
     if (p == passes) continue;
-    const auto block = deal(worker, p);
+    const auto block = assign(worker, p);
     if (!block) {
       left -= ++p == passes;
       continue;
@@ -47,9 +47,9 @@ std::string play(const Deal& deal, uint32_t blocks, uint32_t workers, uint32_t p
     if (!broken.empty()) return broken;
   }
   for (uint32_t p = 0; p < passes; ++p) {
-    const auto dealt = invariants.dealt().find(p);
-    const size_t count = dealt == invariants.dealt().end() ? 0 : dealt->second.size();
-    if (count != blocks) return "pass " + std::to_string(p) + " dealt " + std::to_string(count);
+    const auto assigned = invariants.assigned().find(p);
+    const size_t count = assigned == invariants.assigned().end() ? 0 : assigned->second.size();
+    if (count != blocks) return "pass " + std::to_string(p) + " assigned " + std::to_string(count);
   }
   return "";
 }
@@ -57,14 +57,14 @@ std::string play(const Deal& deal, uint32_t blocks, uint32_t workers, uint32_t p
 TEST(BlockScheduler, A_worker_gets_several_blocks_at_once_but_the_last_ones_singly) {
   for (const auto& plan : {loose(400), grid(20, 20)}) {
     BlockScheduler scheduler(plan, 2, 1);
-    std::multiset<uint32_t> dealt;
+    std::multiset<uint32_t> assigned;
     for (uint32_t turn = 0; scheduler.any_left(0); ++turn) {
       const auto blocks = scheduler.several(WorkerId{turn % 2}, 0, 1, 0, 5);
-      EXPECT_GE(blocks.size(), dealt.size() < 300 ? 5U : 0U);
-      EXPECT_LE(blocks.size(), dealt.size() < 394 ? 5U : 1U);
-      dealt.insert(blocks.begin(), blocks.end());
+      EXPECT_GE(blocks.size(), assigned.size() < 300 ? 5U : 0U);
+      EXPECT_LE(blocks.size(), assigned.size() < 394 ? 5U : 1U);
+      assigned.insert(blocks.begin(), blocks.end());
     }
-    for (uint32_t b = 0; b < 400; ++b) EXPECT_EQ(dealt.count(b), 1U);
+    for (uint32_t b = 0; b < 400; ++b) EXPECT_EQ(assigned.count(b), 1U);
   }
 }
 
@@ -76,34 +76,36 @@ TEST(BlockScheduler, Each_block_is_given_once_per_pass_whatever_the_schedule) {
                                          : loose(static_cast<uint32_t>(random.below(40)));
     const auto workers = static_cast<uint32_t>(1 + random.below(6));
     BlockScheduler scheduler(plan, workers, 1 + static_cast<uint32_t>(seed % 3));
-    const Deal deal = [&](WorkerId w, uint32_t p) { return scheduler.next(w, p, mix(seed, p)); };
-    EXPECT_EQ(play(deal, static_cast<uint32_t>(plan->blocks.size()), workers, 3, seed), "")
+    const Assign assign = [&](WorkerId w, uint32_t p) {
+      return scheduler.next(w, p, mix(seed, p));
+    };
+    EXPECT_EQ(play(assign, static_cast<uint32_t>(plan->blocks.size()), workers, 3, seed), "")
         << "seed " << seed;
   }
 }
 
-TEST(BlockScheduler, A_dealer_that_gives_a_block_twice_is_caught) {
+TEST(BlockScheduler, A_scheduler_that_gives_a_block_twice_is_caught) {
   const auto plan = grid(3, 3);
   BlockScheduler scheduler(plan, 2, 1);
   Random random(1);
   std::optional<uint32_t> last;
-  const Deal deal = [&](WorkerId w, uint32_t p) {
+  const Assign assign = [&](WorkerId w, uint32_t p) {
     if (last && random.chance(0.1)) return last;
     const auto block = scheduler.next(w, p, 1);
     if (block) last = block;
     return block;
   };
-  EXPECT_NE(play(deal, 9, 2, 3, 1), "");
+  EXPECT_NE(play(assign, 9, 2, 3, 1), "");
 }
 
-TEST(BlockScheduler, A_dealer_that_forgets_a_block_is_caught) {
+TEST(BlockScheduler, A_scheduler_that_forgets_a_block_is_caught) {
   BlockScheduler scheduler(grid(3, 3), 2, 2);
   int count = 0;
-  const Deal deal = [&](WorkerId w, uint32_t p) {
+  const Assign assign = [&](WorkerId w, uint32_t p) {
     const auto block = scheduler.next(w, p, 1);
     return ++count == 5 ? scheduler.next(w, p, 1) : block;
   };
-  EXPECT_NE(play(deal, 9, 2, 3, 1), "");
+  EXPECT_NE(play(assign, 9, 2, 3, 1), "");
 }
 
 TEST(BlockScheduler, Workers_on_a_larger_grid_rarely_share_a_row_or_column) {
@@ -148,12 +150,12 @@ TEST(BlockScheduler, Blocks_without_groups_go_in_shuffled_order_that_depends_on_
 TEST(BlockScheduler, No_more_workers_get_blocks_of_a_grid_than_it_has_columns) {
   for (uint64_t seed = 1; seed <= 20; ++seed) {
     BlockScheduler scheduler(grid(32, 5), 32, 1 + seed % 2);
-    const auto deal = [&](WorkerId worker, uint32_t pass) {
+    const auto assign = [&](WorkerId worker, uint32_t pass) {
       const auto block = scheduler.next(worker, pass, mix(seed, pass));
       EXPECT_TRUE(!block || worker.value < 5);
       return block;
     };
-    EXPECT_EQ(play(deal, 32 * 5, 32, 6, seed), "");
+    EXPECT_EQ(play(assign, 32 * 5, 32, 6, seed), "");
   }
 }
 
@@ -171,7 +173,7 @@ TEST(BlockScheduler, Blocks_stay_with_their_node_unless_that_is_slow) {
   EXPECT_FALSE(scheduler.any_left(2));
 }
 
-TEST(BlockScheduler, Blocks_of_a_plan_in_order_are_dealt_and_shared_out_in_order) {
+TEST(BlockScheduler, Blocks_of_a_plan_in_order_are_assigned_and_shared_out_in_order) {
   BlockPlan plan = *loose(50);
   plan.in_order = true;
   BlockScheduler scheduler(std::make_shared<const BlockPlan>(plan), 2, 2);

@@ -235,7 +235,7 @@ void Coordinator::on_tick(Instant now, Outbox& out, const std::set<NodeId>& load
   if (phase_ == Phase::running && limit.seconds > 0 && shutdown_reason_.empty() &&
       (elapsed(now) - work_.log().history().resumed_at).seconds() >= limit.seconds) {
     out.say(Level::warning,
-            "the time is up (train.time = \"" + limit.name() + "\"): ending in order");
+            "the time is up (train.time = \"" + limit.name() + "\"): shutting down gracefully");
     shut_down_gracefully("ended early: its time was up", out);
   }
   const bool leavers_may_go = !membership_.leaving.empty() && need_leavers_.empty();

@@ -19,7 +19,7 @@ class CoordinatorTest : public testing::Test {
     coordinator_.begin(now_);
   }
 
-  // Its answers, one text per message: "1: start". A view is in force at once.
+  // Its answers, one text per message: "1: start". A membership is in force at once.
   std::vector<std::string> take() {
     std::vector<std::string> all;
     std::optional<Membership> membership;
@@ -66,7 +66,7 @@ TEST_F(CoordinatorTest, A_second_process_of_one_rank_is_refused_by_its_instance)
                               "tcp:x2:1 was first, the one at tcp:x3:1 is refused"});
 }
 
-TEST_F(CoordinatorTest, Who_joins_after_the_view_came_too_late) {
+TEST_F(CoordinatorTest, Who_joins_after_the_membership_came_too_late) {
   run();
   EXPECT_EQ(join(1, 3), Lines{"1: end refused: node 1 came too late: the job has started without "
                               "that process"});
@@ -74,7 +74,7 @@ TEST_F(CoordinatorTest, Who_joins_after_the_view_came_too_late) {
 
 TEST_F(CoordinatorTest, The_start_waits_for_the_last_to_be_ready) {
   join(0, 1);
-  EXPECT_EQ(join(1, 2).size(), 2u);  // the view, to both
+  EXPECT_EQ(join(1, 2).size(), 2u);  // the membership, to both
   EXPECT_EQ(tell(1, Kind::ready, Ready{}.encode()), Lines{});
   EXPECT_EQ(tell(1, Kind::ready, Ready{}.encode()), Lines{});
   EXPECT_EQ(tell(0, Kind::ready, Ready{}.encode()), (Lines{"0: start", "1: start"}));
@@ -129,7 +129,7 @@ TEST_F(CoordinatorTest, The_host_ends_after_a_second_when_another_does_not_answe
   EXPECT_EQ(take(), Lines{"0: end failed: node 0, worker 0: x"});
 }
 
-// With a membership store the answer to the first view may come after the end.
+// With a membership store the answer to the first membership may come after the end.
 TEST_F(CoordinatorTest, Who_has_ended_the_job_does_not_lead_it_again) {
   run();
   tell(0, Kind::failed, Failed{Failed::What::worker, 0, "x"}.encode());
@@ -204,7 +204,7 @@ class GoingOn : public CoordinatorTest {
   }
 };
 
-TEST_F(GoingOn, A_node_whose_link_came_back_stays_but_all_start_again_under_a_new_view) {
+TEST_F(GoingOn, A_node_whose_link_came_back_stays_but_all_start_again_under_a_new_membership) {
   start();
   lose(1);  // the membership store does not answer yet
   coordinator_.exclude({}, now_, out_);
@@ -300,7 +300,7 @@ TEST_F(GoingOn, A_process_that_waits_to_come_in_may_be_followed_by_another) {
   EXPECT_EQ(accept(), "0.10 1.11 2.21");
 }
 
-TEST_F(GoingOn, All_are_here_and_only_the_keeper_is_missing_which_is_not_the_end) {
+TEST_F(GoingOn, All_are_here_and_only_the_store_is_missing_which_is_not_the_end) {
   for (int i = 0; i < 100; ++i) wait(seconds(1));
   EXPECT_FALSE(ended());
   EXPECT_EQ(accept(), "0.10 1.11 2.12");

@@ -45,7 +45,7 @@ std::optional<FailureDetector::Finding> watch(FailureDetector& detector, double 
   return std::nullopt;
 }
 
-TEST(FailureDetector, Where_the_job_goes_on_the_limit_follows_what_is_usual) {
+TEST(FailureDetector, Where_the_job_continues_the_limit_follows_what_is_usual) {
   ClusterOptions o;
   o.on_silence = OnSilence::remove;
   const auto limit = [&](Duration longest) {

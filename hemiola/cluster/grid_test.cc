@@ -46,7 +46,7 @@ Moves play(uint32_t users, uint32_t items, const std::vector<double>& speeds, in
     moves = {.blocks = std::vector<size_t>(nodes)};
     auto left = grid.begin(all, static_cast<uint64_t>(pass));
     busy.assign(nodes, 0);
-    for (size_t dealt = 0; dealt < all.size();) {
+    for (size_t assigned = 0; assigned < all.size();) {
       const auto n =
           static_cast<uint32_t>(std::min_element(busy.begin(), busy.end()) - busy.begin());
       busy[n] += 1 / speeds[n];
@@ -61,7 +61,7 @@ Moves play(uint32_t users, uint32_t items, const std::vector<double>& speeds, in
       const BlockSpec& block = plan.blocks[own.back()];
       moves.users += std::exchange(at[block.row_group], n) != n;
       moves.items += std::exchange(at[block.column_group], n) != n;
-      ++moves.blocks[n], ++dealt;
+      ++moves.blocks[n], ++assigned;
       for (uint32_t other = 0; other < nodes; ++other) {
         moves.shared +=
             other != n && std::any_of(hand[other].begin(), hand[other].end(), [&](uint32_t b) {

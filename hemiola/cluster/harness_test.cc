@@ -17,9 +17,9 @@ std::string text(const std::vector<double>& values) {
   return all;
 }
 
-// The workers of each node: "epoch 1: 0 1 | 2 | 3 4".
+// The workers of each node: "generation 1: 0 1 | 2 | 3 4".
 std::string text(const Membership& membership) {
-  std::string all = "epoch " + std::to_string(membership.generation.value) + ":";
+  std::string all = "generation " + std::to_string(membership.generation.value) + ":";
   for (const Member& m : membership.members) {
     if (m.node.value > 0) all += " |";
     for (uint32_t w = 0; w < m.workers; ++w) all += " " + std::to_string(m.first_worker.value + w);
@@ -43,7 +43,7 @@ std::string describe(Kind kind, const Bytes& body) {
       return "join " + number(m.workers) + " workers at " + m.address;
     }
     case Kind::membership:
-      return "view " + text(decode_membership(body).value());
+      return "membership " + text(decode_membership(body).value());
     case Kind::ready:
       return "ready";
     case Kind::start:
@@ -118,18 +118,19 @@ void Harness::note(const std::string& line) {
 }
 
 std::string Invariants::viewed(NodeId node, const Membership& membership) {
-  viewers_.insert(node);
+  informed_.insert(node);
   const Bytes bytes = encode_membership(membership);
-  const auto [at, first] = views_.emplace(membership.generation, bytes);
+  const auto [at, first] = memberships_.emplace(membership.generation, bytes);
   const bool same = at->second.size() == bytes.size() &&
                     std::equal(bytes.data(), bytes.data() + bytes.size(), at->second.data());
-  return same ? "" : "two different views of one epoch";
+  return same ? "" : "two different memberships of one generation";
 }
 
 std::string Invariants::started(NodeId node, size_t links) {
-  if (views_.size() != 1) return "a start with " + std::to_string(views_.size()) + " views";
-  const size_t nodes = decode_membership(views_.begin()->second)->nodes();
-  if (viewers_.size() != nodes) return "a start before all have the view";
+  if (memberships_.size() != 1)
+    return "a start with " + std::to_string(memberships_.size()) + " memberships";
+  const size_t nodes = decode_membership(memberships_.begin()->second)->nodes();
+  if (informed_.size() != nodes) return "a start before all have the membership";
   if (links + 1 != nodes) return name_of(node) + " starts without connections to all";
   return "";
 }
@@ -224,7 +225,7 @@ void Harness::told(uint32_t node, const Notice& notice) {
   Node& n = nodes_[node];
   const std::string who = number(node) + " ";
   if (const auto* membership = std::get_if<MembershipChanged>(&notice)) {
-    note(who + "has the view " + text(membership->membership));
+    note(who + "has the membership " + text(membership->membership));
     check(invariants_.viewed(NodeId{node}, membership->membership));
   } else if (std::get_if<JobStarted>(&notice)) {
     n.started = true;

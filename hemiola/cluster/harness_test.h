@@ -1,5 +1,5 @@
-// A tiny world for tests of the cluster machine: nodes in memory, connections that keep order, and
-// a clock that the test moves. It logs what happens and checks the invariants.
+// A tiny world for tests of the cluster state machine: nodes in memory, connections that keep
+// order, and a clock that the test moves. It logs what happens and checks the invariants.
 #pragma once
 
 #include <deque>
@@ -29,11 +29,11 @@ class Invariants {
   std::string given(WorkerId worker, uint32_t pass, uint32_t block);
   std::string summed(uint32_t round, const std::vector<double>& sum);
 
-  const std::map<uint32_t, std::set<uint32_t>>& dealt() const { return assigned_; }
+  const std::map<uint32_t, std::set<uint32_t>>& assigned() const { return assigned_; }
 
  private:
-  std::map<Generation, Bytes> views_;  // as encoded
-  std::set<NodeId> viewers_;
+  std::map<Generation, Bytes> memberships_;  // as encoded
+  std::set<NodeId> informed_;
   std::set<NodeId> ended_;
   std::map<uint32_t, std::set<uint32_t>> assigned_;  // pass → blocks
   std::map<uint32_t, std::vector<double>> sums_;

@@ -40,7 +40,7 @@ TEST_F(MemberLinksTest, A_peer_that_does_not_hear_this_node_says_so_and_no_echo_
   EXPECT_EQ(link(1).worst(), Reception::good);
 }
 
-TEST_F(MemberLinksTest, A_new_connection_does_not_end_a_loss_and_a_new_view_keeps_its_cause) {
+TEST_F(MemberLinksTest, A_new_connection_does_not_end_a_loss_and_a_new_membership_keeps_its_cause) {
   links_.lose(NodeId{1}, Cause::closed, "closed", {});
   links_.lose(NodeId{1}, Cause::silent, "silent", {});
   links_.connected(NodeId{1});

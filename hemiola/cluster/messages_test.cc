@@ -103,7 +103,7 @@ TEST(ClusterMessages, Each_comes_back_as_it_was) {
   EXPECT_EQ(decode_membership(all[1].second)->members[1].address, "tcp:b:1");
   const char* expected[] = {
       "join 3 workers at tcp:b:1",
-      "view epoch 1: 0 1 | 2 3 4",
+      "membership generation 1: 0 1 | 2 3 4",
       "ready",
       "start",
       "heartbeat 4 [x] [] [worker 1]",

@@ -58,7 +58,7 @@ void validate(const ClusterOptions& o) {
 void declare(Settings& s, ClusterOptions& o) {
   const char* const survives = "cluster.on_loss=continue";
   s.add("train.time", o.time_limit, parse_time_limit,
-        "train so long, then end in order; --resume goes on: none, N s, N min, N h");
+        "train this long, then shut down; --resume continues: none, N s, N min, N h");
   s.add("cluster.nodes", o.nodes, "nodes (processes)").from(1, 4096);
   s.add("cluster.workers", o.workers, "worker threads per node").from(1, 1024);
   s.add("cluster.join_timeout_s", o.join_timeout, "the job ends when a node has not joined by then")

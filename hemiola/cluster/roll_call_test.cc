@@ -93,7 +93,7 @@ TEST_F(RollCallTest, A_node_that_hears_nobody_removes_nobody) {
   EXPECT_TRUE(is_in_minority(membership_, links_, links_.report(membership_, now_)));
 }
 
-TEST_F(RollCallTest, The_last_of_a_crashed_majority_goes_on_after_others_had_time_to_propose) {
+TEST_F(RollCallTest, The_last_of_a_crashed_majority_continues_after_others_had_time_to_propose) {
   for (const uint32_t node : {1, 2, 3}) lose(node, Cause::closed);
   EXPECT_FALSE(is_in_minority(membership_, links_, links_.report(membership_, now_)));
   EXPECT_EQ(result(), "undecided");

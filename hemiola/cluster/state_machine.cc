@@ -7,7 +7,7 @@
 namespace hemiola {
 namespace {
 
-constexpr size_t kMostFutureMessages = 10'000;
+constexpr size_t kMaxFutureMessages = 10'000;
 
 bool is_for_coordinator(Kind kind) {
   return kind == Kind::join || kind == Kind::ready || kind == Kind::failed ||
@@ -292,7 +292,7 @@ std::map<NodeId, Duration> ClusterStateMachine::waited() const {
 void ClusterStateMachine::on_message(const Envelope& message, Instant now, Outbox& out) {
   if (is_bound_to_membership(message.kind) && message.generation != membership_.generation) {
     if (message.generation > membership_.generation &&
-        future_messages_.size() < kMostFutureMessages) {
+        future_messages_.size() < kMaxFutureMessages) {
       future_messages_.push_back(message);
     } else {
       out.say(Level::debug,

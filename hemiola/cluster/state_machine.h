@@ -51,7 +51,7 @@ namespace hemiola {
 
 // The job is blocked: members have failed and cannot be removed, because the membership store does
 // not answer or because fewer than half of the members can be reached.
-struct Stranded {
+struct BlockedJob {
   Membership membership;     // under which the workers run
   std::vector<bool> lost;    // by rank
   ProgressLog progress_log;  // as it was when the job became blocked, a few seconds ago
@@ -67,7 +67,7 @@ class ClusterStateMachine : public StateMachine {
   // The following may be called from the node's event loop, between two events.
 
   // Returns a value once for each time that the job becomes blocked.
-  std::optional<Stranded> take_stranded() { return std::exchange(stranded_, std::nullopt); }
+  std::optional<BlockedJob> take_blocked_job() { return std::exchange(blocked_job_, std::nullopt); }
   // Sets how long a worker of this node has waited for others so far. Heartbeats carry the value.
   void set_waited(Duration own) { status_.set_waited(options_.self, own); }
   // These values for all members. Empty unless this node is the leader and the workers are running.
@@ -104,7 +104,7 @@ class ClusterStateMachine : public StateMachine {
   // Failed members cannot be removed.
   struct Blocked {
     Instant since;
-    std::optional<ProgressLog> log;  // as it was then, until it is handed out in Stranded
+    std::optional<ProgressLog> log;  // as it was then, until it is handed out in BlockedJob
   };
 
   // Events, timers and heartbeats: state_machine.cc.
@@ -190,7 +190,7 @@ class ClusterStateMachine : public StateMachine {
   std::map<std::pair<NodeId, Kind>, Envelope> deferred_requests_;
 
   std::optional<Blocked> blocked_;
-  std::optional<Stranded> stranded_;
+  std::optional<BlockedJob> blocked_job_;
   std::optional<LeaveAsked> leave_request_;
   std::optional<PendingFailure> load_failure_;      // not yet reported, for lack of a connection
   std::optional<PendingFailure> reported_failure_;  // awaits the leader's answer

@@ -12,7 +12,7 @@ namespace hemiola {
 namespace {
 
 // By then all nodes have noticed that the job cannot continue.
-constexpr Duration kUntilStranded = seconds(3);
+constexpr Duration kUntilBlocked = seconds(3);
 // For a node that has received SIGTERM. Schedulers usually allow 30 seconds.
 constexpr Duration kPatienceWhenPreempted = seconds(15);
 
@@ -146,17 +146,17 @@ void ClusterStateMachine::wait_while_blocked(Instant now, Outbox& out) {
     blocked_->log->history().resumed_at = status_.elapsed(now);
   }
   const Duration waited = now - blocked_->since;
-  if (waited < kUntilStranded) return;
+  if (waited < kUntilBlocked) return;
   if (auto log = std::exchange(blocked_->log, std::nullopt)) {
     out.say(coordinates() || link_monitor_.holds_roll_call() ? Level::warning : Level::info,
             why + ": the job pauses, and waits up to " + text_of(options_.patience) +
                 " (cluster.patience_s)");
     if (phase_ != Phase::running) return;
-    stranded_ = {membership_, {}, std::move(*log)};
+    blocked_job_ = {membership_, {}, std::move(*log)};
     for (const Member& m : membership_.members) {
       const bool reachable = connections_.is_connected(m.node) && !failed_peers.contains(m.node);
       const bool removed = coordinates() && coordinator_->has_removed(m.node);
-      stranded_->lost.push_back(m.node != options_.self && (removed || !reachable));
+      blocked_job_->lost.push_back(m.node != options_.self && (removed || !reachable));
     }
   } else if (waited >= options_.patience || (leave_request_ && leave_request_->whole_job)) {
     end_with({.reason = kCutOff + why, .early = true, .code = ErrorCode::cut_off}, out);

@@ -1,4 +1,4 @@
-// What a node does about views, those of the membership store and of its peers.
+// What a node does about memberships, those of the membership store and of its peers.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -33,7 +33,7 @@ class InTheMembership : public testing::Test {
     options.instance = 10 + self;
     options.goes_on = true;
     options.on_silence = OnSilence::remove;
-    options.keeper = keeper_;
+    options.keeper = storage_;
     options.run = "runs/x/8";
     options.reads = reads_;
     machine_ = std::make_unique<ClusterStateMachine>(options);
@@ -92,7 +92,7 @@ class InTheMembership : public testing::Test {
       on(TimerFired{StateMachineId::cluster, 1});
     }
   }
-  // Nodes and instances of the view that is proposed: "0.10 1.11".
+  // Nodes and instances of the membership that is proposed: "0.10 1.11".
   std::string wanted() const {
     std::string text;
     if (out_.proposals.empty()) return text;
@@ -105,7 +105,7 @@ class InTheMembership : public testing::Test {
 
   std::unique_ptr<ClusterStateMachine> machine_;
   bool reads_ = false;  // its data, when it begins
-  MembershipStorage keeper_ = MembershipStorage::store;
+  MembershipStorage storage_ = MembershipStorage::store;
   Generation generation_;         // of the peers
   std::vector<uint32_t> missed_;  // by the peers, as their heartbeats say
   Instant now_;
@@ -135,7 +135,7 @@ TEST_F(InTheMembership, Who_cannot_connect_to_another_tells_the_leader_so_and_wa
   for (const Notice& notice : out_.notices) EXPECT_FALSE(std::holds_alternative<JobOver>(notice));
 }
 
-TEST_F(InTheMembership, A_leader_goes_on_without_those_to_whom_there_never_was_a_connection) {
+TEST_F(InTheMembership, A_leader_continues_without_those_to_whom_there_never_was_a_connection) {
   be(0);
   on(PeerUp{NodeId{1}});
   wait(seconds(9), {1});
@@ -245,8 +245,8 @@ TEST_F(InTheMembership, A_node_that_is_preempted_does_not_wait_long_for_a_quorum
   EXPECT_EQ(exit_status(*end_of(out_)), kAgainStatus);
 }
 
-TEST_F(InTheMembership, A_leader_that_keeps_the_view_ends_when_it_hears_of_less_than_half) {
-  keeper_ = MembershipStorage::leader;
+TEST_F(InTheMembership, A_leader_that_keeps_the_membership_ends_when_it_hears_of_less_than_half) {
+  storage_ = MembershipStorage::leader;
   be(0);
   link({1, 2});
   wait(seconds(3), {});
@@ -266,7 +266,7 @@ TEST_F(InTheMembership, A_member_that_is_replaced_within_one_change_is_dialled_a
   EXPECT_EQ(out_.dials.back().address, "tcp:b:2");
 }
 
-TEST_F(InTheMembership, The_time_in_which_a_node_was_frozen_is_not_time_without_the_keeper) {
+TEST_F(InTheMembership, The_time_in_which_a_node_was_frozen_is_not_time_without_the_store) {
   be(1);
   on(PeerUp{NodeId{0}});
   on(PeerUp{NodeId{2}});
@@ -284,12 +284,12 @@ TEST_F(InTheMembership, The_time_in_which_a_node_was_frozen_is_not_time_without_
   EXPECT_TRUE(over());
 }
 
-TEST_F(InTheMembership, When_the_view_of_dead_processes_is_forgotten_the_job_begins_anew) {
+TEST_F(InTheMembership, When_the_membership_of_dead_processes_is_forgotten_the_job_begins_anew) {
   be(0, Generation{7}, 90);  // of other processes, one of which was node 0
   wait(seconds(11), {});
   EXPECT_TRUE(said("to drop the earlier process of node 0"));
   EXPECT_TRUE(out_.proposals.empty());
-  ask_in(1, 11);  // it has heard before this node that the view is lost
+  ask_in(1, 11);  // it has heard before this node that the membership is lost
   on(MembershipStored{Membership{}});
   wait(seconds(2), {});
   on(MembershipStored{three(Generation{1007}, 90)});  // some of them are alive
@@ -338,7 +338,7 @@ TEST_F(InTheMembership, What_somebody_asked_for_who_is_gone_is_forgotten) {
 }
 
 TEST_F(InTheMembership,
-       A_keeper_that_has_lost_the_view_is_told_it_again_and_one_of_another_job_is_not) {
+       A_store_that_has_lost_the_membership_is_told_it_again_and_one_of_another_job_is_not) {
   be(0, Generation{1});
   link({1, 2});
   for (uint32_t n = 0; n < 3; ++n) say(n, Kind::ready, Ready{}.encode());
@@ -357,8 +357,9 @@ TEST_F(InTheMembership,
   EXPECT_EQ(out_.proposals.size(), 2u);
 }
 
-// The keeper forgets twice, and meanwhile the job has gone on under what the first one told.
-TEST_F(InTheMembership, No_two_nodes_tell_the_keeper_a_view_again_with_epochs_that_may_meet) {
+// The store forgets twice, and meanwhile the job has gone on under what the first one told.
+TEST_F(InTheMembership,
+       No_two_nodes_tell_the_store_a_membership_again_with_generations_that_may_meet) {
   std::vector<uint32_t> told;
   for (const uint32_t self : {1u, 0u}) {
     out_ = {};
@@ -373,7 +374,7 @@ TEST_F(InTheMembership, No_two_nodes_tell_the_keeper_a_view_again_with_epochs_th
   for (size_t i = 1; i < told.size(); ++i) EXPECT_GE(told[i] - told[i - 1], 1000u);
 }
 
-TEST_F(InTheMembership, Where_the_leader_is_gone_too_whoever_knows_the_view_tells_the_keeper) {
+TEST_F(InTheMembership, Where_the_leader_is_gone_too_whoever_knows_the_membership_tells_the_store) {
   be(1);
   link({0, 2});
   on(MembershipStored{Membership{}});
@@ -397,7 +398,7 @@ TEST_F(InTheMembership, Where_the_job_has_begun_anew_who_is_of_the_one_before_is
   EXPECT_TRUE(fenced());
 }
 
-TEST_F(InTheMembership, Who_slept_through_the_end_of_the_job_ends_and_tells_the_keeper_nothing) {
+TEST_F(InTheMembership, Who_slept_through_the_end_of_the_job_ends_and_tells_the_store_nothing) {
   for (const uint32_t self : {0u, 2u, 3u}) {  // the last one waits to join
     for (const bool finished : {true, false}) {
       out_ = {};
@@ -425,7 +426,7 @@ TEST_F(InTheMembership, Where_a_job_has_ended_well_another_one_may_begin) {
   EXPECT_EQ(end_of(out_), nullptr);
 }
 
-TEST_F(InTheMembership, Where_another_run_has_the_keeper_a_job_goes_on_until_somebody_is_missed) {
+TEST_F(InTheMembership, Where_another_run_has_the_store_a_job_continues_until_somebody_is_missed) {
   be(0, Generation{7});
   link({1, 2});
   on(MembershipStored{three(Generation{2}, 50)});
@@ -489,7 +490,7 @@ TEST_F(InTheMembership,
   EXPECT_EQ(end_of(out_)->reason, "node 2, worker 2: boom");
 }
 
-TEST_F(InTheMembership, A_leader_goes_on_without_a_node_whose_worker_failed_alone) {
+TEST_F(InTheMembership, A_leader_continues_without_a_node_whose_worker_failed_alone) {
   be(0);
   link({1, 2});
   say(2, Kind::failed, Failed{Failed::What::alone, 7, "boom"}.encode());  // there is no node 7

@@ -52,7 +52,7 @@ TEST(ClusterStateMachine, A_call_before_the_start_is_answered_with_an_error) {
             "the job has not started: workers call after JobStarted");
 }
 
-TEST(ClusterStateMachine, Messages_of_an_epoch_that_is_over_change_nothing) {
+TEST(ClusterStateMachine, Messages_of_an_generation_that_is_over_change_nothing) {
   NodeCore core(NodeId{0});
   core.add(StateMachineId::cluster, std::make_unique<ClusterStateMachine>(ClusterOptions{}));
   Outbox out;

@@ -13,7 +13,7 @@ namespace {
 
 // The search is exponential in the number of nodes to remove. Its first candidate is the greedy
 // choice, so stopping early still gives a valid one.
-constexpr int kMostCandidates = 1024;
+constexpr int kMaxCandidates = 1024;
 
 using NodeSet = std::set<NodeId>;
 
@@ -80,7 +80,7 @@ class CoverSearch {
 
   // Either the node with the most failed links goes, or all the nodes that it has lost go.
   void search(const NodeSet& removed) {
-    if (candidates_ >= kMostCandidates) return;
+    if (candidates_ >= kMaxCandidates) return;
     std::map<NodeId, NodeSet> lost;
     for (const auto& [a, b] : failed_) {
       if (removed.contains(a) || removed.contains(b)) continue;

@@ -11,7 +11,7 @@ namespace {
 
 using Pairs = std::vector<std::pair<uint32_t, uint32_t>>;
 
-Membership view_of(uint32_t nodes) {
+Membership membership_of(uint32_t nodes) {
   Membership membership{Generation{1}, {}};
   for (uint32_t n = 0; n < nodes; ++n)
     membership.members.push_back({NodeId{n}, "", 1, WorkerId{n}, n});
@@ -31,7 +31,7 @@ Connectivity seen_by_node_0(uint32_t nodes, const Pairs& failed) {
 }
 
 std::string removed(uint32_t nodes, const Connectivity& known) {
-  const Survivors survivors = choose_survivors(view_of(nodes), known);
+  const Survivors survivors = choose_survivors(membership_of(nodes), known);
   std::string text = survivors.has_quorum() ? "" : "no quorum ";
   for (const NodeId node : survivors.removed) text += std::to_string(node.value);
   return text;
@@ -78,8 +78,8 @@ TEST(Survivors, A_closed_connection_is_no_proof_of_an_end_while_others_reach_the
   EXPECT_EQ(removed(4, known), "0");
 }
 
-TEST(Survivors, Leaving_nodes_go_on_if_the_member_that_was_to_take_over_is_silent) {
-  Membership membership = view_of(2);
+TEST(Survivors, Leaving_nodes_continue_if_the_member_that_was_to_take_over_is_silent) {
+  Membership membership = membership_of(2);
   membership.leaving = {membership.members[0]};
   membership.members.erase(membership.members.begin());
   EXPECT_TRUE(choose_survivors(membership, seen_by_node_0(2, {{0, 1}})).has_quorum());
@@ -88,7 +88,7 @@ TEST(Survivors, Leaving_nodes_go_on_if_the_member_that_was_to_take_over_is_silen
 TEST(Survivors, The_search_ends_soon_however_many_links_have_failed) {
   Pairs failed;
   for (uint32_t n = 1; n < 200; n += 4) failed.emplace_back(n, n + 1);
-  const Survivors survivors = choose_survivors(view_of(256), seen_by_node_0(256, failed));
+  const Survivors survivors = choose_survivors(membership_of(256), seen_by_node_0(256, failed));
   EXPECT_EQ(survivors.removed.size(), failed.size());
 }
 

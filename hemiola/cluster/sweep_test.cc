@@ -1,5 +1,5 @@
-// Whole jobs under random schedules: which message comes next, who is slow, who dies. Each seed is
-// one job; with HEMIOLA_CLUSTER_SEED=n in the environment the test replays one and prints it.
+// Whole jobs under random schedules: which message comes next, who is slow, who crashes. Each seed
+// is one job; with HEMIOLA_CLUSTER_SEED=n in the environment the test replays one and prints it.
 #include <gtest/gtest.h>
 
 #include <cstdlib>
@@ -131,7 +131,7 @@ bool failed(Job& job, uint64_t seed) {
   return testing::Test::HasFailure();
 }
 
-TEST(ClusterSweep, Every_schedule_deals_each_block_once_and_ends_well) {
+TEST(ClusterSweep, Every_schedule_assigns_each_block_once_and_ends_well) {
   for (uint64_t seed : seeds(1500)) {
     Job job(seed);
     play(job, [](Job&) {});
@@ -139,16 +139,16 @@ TEST(ClusterSweep, Every_schedule_deals_each_block_once_and_ends_well) {
       EXPECT_TRUE(job.harness.over(n) && job.harness.over(n)->ok);
     }
     for (uint32_t pass = 0; pass < kPasses; ++pass) {
-      const auto dealt = job.harness.invariants().dealt().find(pass);
-      ASSERT_NE(dealt, job.harness.invariants().dealt().end());
-      EXPECT_EQ(dealt->second.size(), job.plan->blocks.size());
+      const auto assigned = job.harness.invariants().assigned().find(pass);
+      ASSERT_NE(assigned, job.harness.invariants().assigned().end());
+      EXPECT_EQ(assigned->second.size(), job.plan->blocks.size());
     }
     if (failed(job, seed)) return;
   }
 }
 
-TEST(ClusterSweep, A_node_that_dies_at_any_moment_after_the_start_ends_all_with_one_reason) {
-  size_t died = 0;
+TEST(ClusterSweep, A_node_that_fails_at_any_moment_after_the_start_ends_all_with_one_reason) {
+  size_t crashed = 0;
   for (uint64_t seed : seeds(1500)) {
     Job job(seed);
     const auto nodes = job.harness.nodes();
@@ -159,7 +159,7 @@ TEST(ClusterSweep, A_node_that_dies_at_any_moment_after_the_start_ends_all_with_
     const Disturb kill = [&](Job& j) {
       if (gone || !j.harness.started(victim) || j.harness.over(victim) || left-- > 0) return;
       gone = victim;
-      ++died;
+      ++crashed;
       j.harness.lose(victim, "connection reset");
     };
     play(job, kill, gone);
@@ -174,7 +174,7 @@ TEST(ClusterSweep, A_node_that_dies_at_any_moment_after_the_start_ends_all_with_
     }
     if (failed(job, seed)) return;
   }
-  EXPECT_TRUE(died > 500 || std::getenv("HEMIOLA_CLUSTER_SEED")) << died;
+  EXPECT_TRUE(crashed > 500 || std::getenv("HEMIOLA_CLUSTER_SEED")) << crashed;
 }
 
 TEST(ClusterSweep, A_worker_that_fails_at_any_moment_is_named_on_all_nodes) {
@@ -235,7 +235,7 @@ TEST(ClusterSweep, Control_a_block_that_is_given_twice_is_caught) {
             10u);
 }
 
-TEST(ClusterSweep, Control_two_views_of_one_epoch_are_caught) {
+TEST(ClusterSweep, Control_two_memberships_of_one_generation_are_caught) {
   EXPECT_GT(caught([](Envelope& e) {
               if (e.kind != Kind::membership) return;
               Membership membership = decode_membership(e.body).value();

@@ -14,7 +14,7 @@ namespace {
 constexpr Duration kShortestReportedWait = seconds(1);
 // A scheduler is kept between passes, because it remembers which rows each node had. A program
 // whose plan differs in every pass must not accumulate schedulers, though.
-constexpr size_t kMostSchedulers = 16;
+constexpr size_t kMaxSchedulers = 16;
 
 }  // namespace
 
@@ -73,7 +73,7 @@ std::string WorkCoordinator::on_plan(uint32_t pass, std::shared_ptr<const BlockP
                           log_at_start_);
   std::erase(recent_plans_, hash);
   recent_plans_.push_back(hash);
-  if (recent_plans_.size() > kMostSchedulers) {
+  if (recent_plans_.size() > kMaxSchedulers) {
     schedulers_.erase(recent_plans_.front());
     recent_plans_.pop_front();
   }

@@ -152,7 +152,7 @@ TEST(ErrorFeedback, Signs_with_feedback_descend_along_every_coordinate) {
   }
 }
 
-TEST(ErrorFeedback, What_a_checkpoint_held_goes_on_with_the_same_messages) {
+TEST(ErrorFeedback, What_a_checkpoint_held_continues_with_the_same_messages) {
   for (const char* text : {"topk(0.1)", "lowrank(2)", "sign"}) {
     Sender whole(text), resumed(text);
     for (uint64_t step = 0; step < 10; ++step) whole.send(normal_vector(600, step));

@@ -30,7 +30,7 @@ int step_exponent(float largest, int most) {
 // The levels -most .. most are stored as 0 .. 2 * most.
 template <uint32_t kBits>
 void put_levels(const float* x, uint32_t n, unsigned char* to) {
-  constexpr int kMost = (1 << (kBits - 1)) - 1;
+  constexpr int kMax = (1 << (kBits - 1)) - 1;
   constexpr uint32_t kPerByte = 8 / kBits;
   float largest = 0, sum = 0;
   for (uint32_t i = 0; i < n; ++i) largest = std::max(largest, std::fabs(x[i]));
@@ -40,7 +40,7 @@ void put_levels(const float* x, uint32_t n, unsigned char* to) {
     if (sum != 0) *to = kNotFinite;
     return;
   }
-  const int exponent = std::clamp(step_exponent(largest, kMost), 1 - kZero, kZero);
+  const int exponent = std::clamp(step_exponent(largest, kMax), 1 - kZero, kZero);
   *to++ = static_cast<unsigned char>(exponent + kZero);
   const float per_step = std::ldexp(1.0f, -exponent);
   const auto put = [&](uint32_t byte, uint32_t levels) {
@@ -49,7 +49,7 @@ void put_levels(const float* x, uint32_t n, unsigned char* to) {
       const float value = x[byte * kPerByte + i];
       // Rounds to nearest, with ties away from zero.
       const auto steps = static_cast<int>(std::copysign(0.5f, value) + value * per_step);
-      bits |= static_cast<uint32_t>(std::clamp(steps, -kMost, kMost) + kMost) << (i * kBits);
+      bits |= static_cast<uint32_t>(std::clamp(steps, -kMax, kMax) + kMax) << (i * kBits);
     }
     to[byte] = static_cast<unsigned char>(bits);
   };
@@ -60,13 +60,13 @@ void put_levels(const float* x, uint32_t n, unsigned char* to) {
 
 template <uint32_t kBits>
 void get_levels(const unsigned char* from, uint32_t n, float* x) {
-  constexpr int kMost = (1 << (kBits - 1)) - 1;
+  constexpr int kMax = (1 << (kBits - 1)) - 1;
   constexpr uint32_t kPerByte = 8 / kBits, kMask = (1u << kBits) - 1;
   const int byte = *from++;
   const float step = byte == kNotFinite ? NAN : byte == 0 ? 0 : std::ldexp(1.0f, byte - kZero);
   for (uint32_t i = 0; i < n; ++i) {
     const uint32_t level = from[i / kPerByte] >> (i % kPerByte * kBits) & kMask;
-    x[i] = step * static_cast<float>(static_cast<int>(level) - kMost);
+    x[i] = step * static_cast<float>(static_cast<int>(level) - kMax);
   }
 }
 

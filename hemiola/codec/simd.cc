@@ -259,12 +259,12 @@ HEMIOLA_INLINE double total(const float* sums) {
 template <unsigned B>
 void quantise_to(const float* x, size_t n, size_t bucket, uint64_t key, unsigned char* steps,
                  unsigned char* codes) {
-  constexpr float kMost = (1 << (B - 1)) - 1;
+  constexpr float kMax = (1 << (B - 1)) - 1;
   for (size_t i = 0; i < n; i += bucket) {
     const size_t here = smaller(bucket, n - i);
-    const float step = step_of(largest_in(x + i, here), kMost);
+    const float step = step_of(largest_in(x + i, here), kMax);
     __builtin_memcpy(steps + i / bucket * sizeof(float), &step, sizeof(float));
-    const LevelCode code{kMost, step > 0 ? 1 / step : 0.0f, static_cast<unsigned>(key),
+    const LevelCode code{kMax, step > 0 ? 1 / step : 0.0f, static_cast<unsigned>(key),
                          static_cast<unsigned>(key >> 32)};
     pack_bucket<B>(x + i, here, static_cast<unsigned>(i), code, codes + i * B / 8);
   }

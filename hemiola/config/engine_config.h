@@ -20,7 +20,7 @@
 namespace hemiola {
 
 // How the processes of a job reach each other.
-struct MeetingOptions {
+struct ConnectionOptions {
   bool tcp = false;        // also between nodes on one machine, instead of Unix sockets
   std::string rendezvous;  // tcp:HOST:PORT, where node 0 of a launched job listens
   std::string secret_file;
@@ -35,7 +35,7 @@ struct EngineConfig {
   uint64_t seed = 1;
   SyncOptions sync;
   ClusterOptions cluster{.goes_on = true};
-  MeetingOptions meeting;
+  ConnectionOptions connections;
   CheckpointOptions checkpoint;
 
   // The settings that the user has written. This list and the next include the application's.
@@ -59,7 +59,7 @@ struct EngineConfig {
   // Whether the job continues when it loses nodes.
   bool survives() const { return cluster.goes_on && most_nodes() > 1; }
   // Whether etcd stores the membership instead of the launcher.
-  bool in_etcd() const { return survives() && !meeting.etcd.endpoints.empty(); }
+  bool in_etcd() const { return survives() && !connections.etcd.endpoints.empty(); }
 };
 
 }  // namespace hemiola

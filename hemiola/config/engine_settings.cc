@@ -34,7 +34,7 @@ void declare_etcd(Settings& s, net::EtcdAccess& o) {
   s.add("cluster.etcd_key", o.key, "the client certificate's private key (PEM)").path();
 }
 
-void declare_connections(Settings& s, MeetingOptions& o) {
+void declare_connections(Settings& s, ConnectionOptions& o) {
   s.add("cluster.transport", o.tcp, {{"unix", false}, {"tcp", true}},
         "kind of sockets between nodes on the same machine");
   s.add("cluster.rendezvous", o.rendezvous,
@@ -136,7 +136,7 @@ void EngineSettings::declare(Settings& all) {
       .from(0, 9e18);
   hemiola::declare(all, c.sync);
   hemiola::declare(all, c.cluster);
-  declare_connections(all, c.meeting);
+  declare_connections(all, c.connections);
   hemiola::declare(all, c.checkpoint);
 }
 
@@ -153,7 +153,7 @@ void EngineSettings::complete(const Workload& workload) {
                                     .nodes = nodes(),
                                     .may_lose = survives(),
                                     .asks_for_tables = asks_for_tables(named(), workload)});
-  refuse_tls_without_etcd(config_->meeting.etcd);
+  refuse_tls_without_etcd(config_->connections.etcd);
 }
 
 void EngineSettings::record_values(Settings& all) {

@@ -166,7 +166,7 @@ TEST_F(NodeCoreTest, While_workers_part_shared_state_gets_no_events_and_then_new
   EXPECT_EQ(log_.back(), "next table notice at 9");
 }
 
-TEST_F(NodeCoreTest, Shared_state_hears_of_no_node_outside_of_the_view) {
+TEST_F(NodeCoreTest, Shared_state_hears_of_no_node_outside_of_the_membership) {
   cluster_->script = [](Event& event, Outbox& out) {
     if (std::holds_alternative<TimerFired>(event)) {
       out.tell(MembershipChanged{
@@ -210,7 +210,7 @@ TEST_F(NodeCoreTest, The_clusters_own_messages_pass_in_every_epoch) {
   EXPECT_EQ(log_, (Log{"cluster message at 9"}));
 }
 
-TEST_F(NodeCoreTest, A_new_view_counts_for_what_is_sent_in_the_same_event) {
+TEST_F(NodeCoreTest, A_new_membership_counts_for_what_is_sent_in_the_same_event) {
   cluster_->script = [](Event& event, Outbox& out) {
     if (!std::holds_alternative<TimerFired>(event)) return;
     out.send(kSelf, Kind::ask, {});
@@ -221,7 +221,7 @@ TEST_F(NodeCoreTest, A_new_view_counts_for_what_is_sent_in_the_same_event) {
   EXPECT_EQ(log_.back(), "table message at 9");
 }
 
-TEST_F(NodeCoreTest, While_it_reads_its_data_shared_state_misses_nothing_of_the_newest_view) {
+TEST_F(NodeCoreTest, While_it_reads_its_data_shared_state_misses_nothing_of_the_newest_membership) {
   core_.replace(StateMachineId::table, nullptr);
   core_.await_prepared();
   std::vector<uint32_t> made;

@@ -64,7 +64,7 @@ TEST(BigArray, A_copy_and_what_was_moved_from_are_arrays_of_their_own) {
   EXPECT_EQ(moved, (BigArray<char>{'a', 'b'}));
 }
 
-TEST(BigArray, A_file_of_another_size_and_a_folder_that_is_not_there_are_told) {
+TEST(BigArray, A_file_of_another_size_and_a_folder_that_is_not_there_are_reported) {
   const test::TempFolder folder;
   folder.write("a", "12345");
   EXPECT_THROW(BigBytes::mapped(folder.path("a"), 4), DiskError);

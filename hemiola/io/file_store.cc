@@ -18,7 +18,7 @@
 namespace hemiola {
 namespace {
 
-constexpr size_t kMostAtOnce = 1 << 30;
+constexpr size_t kMaxAtOnce = 1 << 30;
 
 class DiskFile final : public FileStore::File {
  public:
@@ -31,7 +31,7 @@ class DiskFile final : public FileStore::File {
 
   int write(std::span<const std::byte> bytes) override {
     while (!bytes.empty()) {
-      const ssize_t n = ::write(fd_, bytes.data(), std::min(bytes.size(), kMostAtOnce));
+      const ssize_t n = ::write(fd_, bytes.data(), std::min(bytes.size(), kMaxAtOnce));
       if (n < 0 && errno == EINTR) continue;
       if (n <= 0) return n < 0 ? errno : ENOSPC;
       bytes = bytes.subspan(static_cast<size_t>(n));

@@ -111,7 +111,7 @@ TEST(FileStore, A_name_that_was_not_synced_may_be_lost) {
   EXPECT_TRUE(lost && stayed);
 }
 
-TEST(FileStore, Every_call_that_fails_is_told_and_leaves_the_old_file) {
+TEST(FileStore, Every_call_that_fails_is_reported_and_leaves_the_old_file) {
   for (uint64_t at = 0; at < 5; ++at) {
     const TempFolder folder;
     const std::string path = folder.path("file");

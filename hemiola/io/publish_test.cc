@@ -85,7 +85,7 @@ TEST(PublishTest, A_place_that_cannot_be_written_is_named) {
             "cannot create " + path + ": No such file or directory");
 }
 
-TEST(PublishTest, A_full_disk_is_told_and_leaves_nothing) {
+TEST(PublishTest, A_full_disk_is_reported_and_leaves_nothing) {
   const test::TempFolder folder;
   const std::string path = folder.path("file");
   rlimit before{};

@@ -19,9 +19,9 @@ Environment environment() {
   return all;
 }
 
-void check_meeting(const EngineConfig& config, bool launched) {
-  const std::string& at = config.meeting.rendezvous;
-  if (!config.meeting.secret_file.empty()) secret_in(config.meeting.secret_file);
+void check_connection_options(const EngineConfig& config, bool launched) {
+  const std::string& at = config.connections.rendezvous;
+  if (!config.connections.secret_file.empty()) secret_in(config.connections.secret_file);
   if (at.empty()) return;
   if (!at.starts_with("tcp:") || net::Address::parse(at).port == 0) {
     throw Error("`cluster.rendezvous` is " + at + " and must be tcp:HOST:PORT");
@@ -42,8 +42,8 @@ NodePlace external_place(const LaunchPlace& launched, const EngineConfig& config
   const net::Address rendezvous = net::Address::parse(launched.rendezvous);
   const net::SocketAddress at = net::resolve(rendezvous).front();
   const bool local = at.is_local();
-  if (!config.meeting.secret_file.empty()) {
-    place.secret = secret_in(config.meeting.secret_file);
+  if (!config.connections.secret_file.empty()) {
+    place.secret = secret_in(config.connections.secret_file);
   } else if (local) {
     place.secret = secret_of_user();
   } else {

@@ -15,7 +15,7 @@ namespace hemiola {
 
 // Throws Error if `cluster.rendezvous` or `cluster.secret_file` is invalid, even if this run would
 // not use it. `launched` is true if a launcher or --hosts has determined the set of nodes.
-void check_meeting(const EngineConfig& config, bool launched);
+void check_connection_options(const EngineConfig& config, bool launched);
 
 // The secret is read from `cluster.secret_file`. Without that setting, all nodes must be on one
 // machine, where they use the secret of their user (secret.h). Throws Error.

@@ -44,10 +44,10 @@ TEST(LaunchExternal, Several_machines_need_a_secret) {
 }
 
 TEST(LaunchExternal, What_cannot_be_right_is_refused_also_where_it_is_not_needed) {
-  const auto error = [](const MeetingOptions& meeting, bool launched) {
+  const auto error = [](const ConnectionOptions& connections, bool launched) {
     EngineConfig config;
-    config.meeting = meeting;
-    return error_of([&] { check_meeting(config, launched); });
+    config.connections = connections;
+    return error_of([&] { check_connection_options(config, launched); });
   };
   EXPECT_NE(error({.secret_file = "/no/such/file"}, false).find("/no/such/file"),
             std::string::npos);

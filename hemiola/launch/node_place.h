@@ -18,7 +18,7 @@ struct NodePlace {
   std::string host;          // the name under which others reach it; empty: as in `listen`
   std::string rendezvous;    // where node 0 listens
   std::string secret;        // known only to the nodes of this job
-  std::string views;         // socket of the supervisor's membership store; empty: there is none
+  std::string store_socket;  // socket of the supervisor's membership store; empty: there is none
   bool comes_later = false;  // it joins a job that has already begun
   uint64_t instance = 0;     // distinguishes successive processes of one node; 0: not assigned
 };

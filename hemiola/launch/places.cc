@@ -47,16 +47,16 @@ LaunchPlaces::LaunchPlaces(const EngineConfig& config, const Flags& flags,
   const std::vector<std::string>& hosts = options.hosts;
   NodePlace& place = common_.place;
   place.secret = random_secret();
-  if (config.in_etcd()) net::check_etcd_access(config.meeting.etcd);  // we read etcd too
+  if (config.in_etcd()) net::check_etcd_access(config.connections.etcd);  // we read etcd too
   if (hosts.empty()) {
     place.rendezvous = by_tcp() ? free_loopback_address() : "unix:" + folder() + "/node0";
-    if (config.survives() && !config.in_etcd()) place.views = folder() + "/views";
+    if (config.survives() && !config.in_etcd()) place.store_socket = folder() + "/store";
   } else {
     for (const std::string& name : hosts) {
       const net::Address address = net::Address::parse("tcp:" + name + ":1");
       hosts_are_local_ = hosts_are_local_ && net::resolve(address).front().is_local();
     }
-    place.rendezvous = config.meeting.rendezvous;
+    place.rendezvous = config.connections.rendezvous;
     if (place.rendezvous.empty()) {
       place.rendezvous = fmt::format("tcp:{}:{}", hosts[0], random_port());
     }

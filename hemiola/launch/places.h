@@ -27,7 +27,7 @@ class LaunchPlaces {
   // A private folder for sockets.
   const std::string& folder() const { return folder_.path(); }
   // Where the supervisor's membership store listens; empty if the job does not use one.
-  const std::string& store_socket() const { return common_.place.views; }
+  const std::string& store_socket() const { return common_.place.store_socket; }
   bool user_program() const { return common_.user_program; }
 
   // What that store or etcd holds, with generation 0 if the nodes have not met yet. Returns nothing
@@ -43,7 +43,7 @@ class LaunchPlaces {
 
  private:
   const std::string& host(uint32_t node) const;
-  bool by_tcp() const { return !options_.hosts.empty() || config_.meeting.tcp; }
+  bool by_tcp() const { return !options_.hosts.empty() || config_.connections.tcp; }
   std::string next_unix_address(uint32_t node);
   void add_rank_variables(NodeOrder& order, uint32_t restarts) const;
 

@@ -211,7 +211,7 @@ LaunchPlace numbers_of(const Launcher& launcher, const VariableReader& in,
     place.local_rank = in.number(name);
     break;
   }
-  place.later = !launcher.size && place.rank >= place.size && place.rank < hints.most;
+  place.later = !launcher.size && place.rank >= place.size && place.rank < hints.max_nodes;
   if (place.rank >= place.size && !place.later) {
     in.fail(
         fmt::format("rank {} does not exist among {}: ranks count from 0", place.rank, place.size));
@@ -274,7 +274,7 @@ std::optional<LaunchPlace> find_place(const Environment& environment, const Laun
   place.rendezvous = chosen->rendezvous(in, place, hints);
   // Prefer the loopback address, because the host's name may resolve to an address that other
   // machines can reach, and that would require a secret file.
-  if (hints.most <= place.size && all_on_this_machine(*chosen, in, place.size)) {
+  if (hints.max_nodes <= place.size && all_on_this_machine(*chosen, in, place.size)) {
     place.rendezvous = "tcp:127.0.0.1" + place.rendezvous.substr(place.rendezvous.rfind(':'));
   }
   return place;

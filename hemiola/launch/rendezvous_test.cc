@@ -85,7 +85,7 @@ TEST(Rendezvous, Each_launcher_tells_the_place) {
        "torchrun: 1 of 2, local 1, tcp:127.0.0.1:29501"},
       {"others may come from elsewhere",
        with(kTorch, {{"LOCAL_WORLD_SIZE", "2"}}),
-       {.most = 3},
+       {.max_nodes = 3},
        "torchrun: 1 of 2, local 1, tcp:gpu1:29501"},
       {"pmi by srun",
        with(kSlurm, {{"PMI_RANK", "3"}, {"PMI_SIZE", "4"}}),
@@ -103,7 +103,7 @@ TEST(Rendezvous, Each_launcher_tells_the_place) {
        "Kubernetes: 2 of 3, local 0, tcp:train-0.train:29400"},
       {"kubernetes, scaled up",
        {{"JOB_COMPLETION_INDEX", "4"}},
-       {.size = 3, .rendezvous = "tcp:train-0.train:29400", .most = 5},
+       {.size = 3, .rendezvous = "tcp:train-0.train:29400", .max_nodes = 5},
        "Kubernetes: 4 of 3, local 0, tcp:train-0.train:29400, later"},
       {"address by hand", kSlurm, {.rendezvous = "tcp:x:1"}, "Slurm: 3 of 4, local 1, tcp:x:1"},
   });

@@ -146,7 +146,7 @@ TEST_F(Supervise, Exit_0_in_the_middle_of_the_job_is_a_failure) {
   EXPECT_EQ(run_program("send joined"), 1);
 }
 
-TEST_F(Supervise, A_program_may_go_on_after_the_job_and_may_still_fail) {
+TEST_F(Supervise, A_program_may_continue_after_the_job_and_may_still_fail) {
   EXPECT_EQ(run_program("send done; [ $RANK = 0 ] || { sleep 3; touch late; }"), 0);
   EXPECT_TRUE(folder_.has("late"));
   EXPECT_EQ(run_program("send done; exit $((RANK * 7))"), 7);

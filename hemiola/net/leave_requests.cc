@@ -20,7 +20,7 @@ namespace {
 
 constexpr int kInterrupted = 130;
 
-void say(std::string_view text) {
+void print(std::string_view text) {
   [[maybe_unused]] const auto written = ::write(STDERR_FILENO, text.data(), text.size());
 }
 
@@ -46,14 +46,14 @@ LeaveRequests::~LeaveRequests() {
   thread_.join();
 }
 
-void LeaveRequests::tell(std::function<void(LeaveAsked)> to) {
+void LeaveRequests::set_handler(std::function<void(LeaveAsked)> to) {
   const std::lock_guard lock(mutex_);
   listener_ = std::move(to);
   if (const auto asked = std::exchange(waiting_, std::nullopt)) listener_(*asked);
 }
 
 void LeaveRequests::finish() {
-  tell([](const LeaveAsked&) {});
+  set_handler([](const LeaveAsked&) {});
   // Over ssh there is no way back to the launcher.
   if (control_ > STDIN_FILENO) ::send(control_, &kFinishing, 1, MSG_NOSIGNAL);
 }
@@ -85,7 +85,7 @@ void LeaveRequests::read_commands(bool& open) {
 void LeaveRequests::signalled(int signal) {
   const auto is = times_.heard(SignalTimes::Clock::now());
   if (is == SignalTimes::Is::second && from_ == From::user) {
-    say("\nhemiola: interrupted\n");
+    print("\nhemiola: interrupted\n");
     ::_exit(kInterrupted);
   }
   if (is == SignalTimes::Is::same && from_ == From::user) return;
@@ -100,11 +100,12 @@ bool LeaveRequests::asked(bool whole_job, bool may_wait) {
     return false;
   }
   if (!listener_) {
-    say("\nhemiola: interrupted\n");
+    print("\nhemiola: interrupted\n");
     ::_exit(kInterrupted);
   }
   if (from_ == From::user) {
-    say("\nhemiola: shutting down gracefully and keeping what is done; a second signal ends it "
+    print(
+        "\nhemiola: shutting down gracefully and keeping what is done; a second signal ends it "
         "now\n");
   }
   listener_({whole_job, may_wait});

@@ -58,7 +58,7 @@ class LeaveRequests {
 
   // Sets the listener. While there is none, a user's signal ends the process at once, because there
   // is nothing to shut down yet, and a launcher's request is kept for the listener.
-  void tell(std::function<void(LeaveAsked)> to);
+  void set_handler(std::function<void(LeaveAsked)> to);
   bool asked(bool whole_job, bool may_wait = false);  // false: it waits for the listener
   // Call this when the node has seen the end of its job. The process is then shutting down anyway,
   // so later requests are ignored and the launcher is told to wait for it.

@@ -17,7 +17,7 @@ using From = LeaveRequests::From;
 int told_after(From from, int signal) {
   LeaveRequests requests(from);
   auto told = std::make_shared<std::promise<bool>>();
-  requests.tell([told](LeaveAsked asked) { told->set_value(asked.whole_job); });
+  requests.set_handler([told](LeaveAsked asked) { told->set_value(asked.whole_job); });
   ::kill(::getpid(), signal);
   auto word = told->get_future();
   if (word.wait_for(std::chrono::seconds(20)) != std::future_status::ready) return 3;
@@ -62,7 +62,7 @@ TEST_F(LeaveRequestsTest, What_a_launcher_asks_early_is_told_later) {
     LeaveRequests requests(From::launcher);
     ::kill(::getpid(), SIGTERM);
     ::usleep(100'000);
-    requests.tell([](LeaveAsked asked) { ::_exit(asked.whole_job ? 2 : 1); });
+    requests.set_handler([](LeaveAsked asked) { ::_exit(asked.whole_job ? 2 : 1); });
     ::sleep(20);
     ::_exit(0);
   };
@@ -82,7 +82,7 @@ TEST_F(LeaveRequestsTest, A_second_signal_of_a_user_ends_the_process) {
   const auto twice = [] {
     LeaveRequests requests(From::user);
     std::promise<void> told;
-    requests.tell([&told](LeaveAsked) { told.set_value(); });
+    requests.set_handler([&told](LeaveAsked) { told.set_value(); });
     ::kill(::getpid(), SIGINT);
     told.get_future().wait();
     ::sleep(1);

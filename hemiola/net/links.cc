@@ -115,7 +115,7 @@ void Links::accept_all(Instant now) {
     if (!fd) {
       if (errno == EINTR || errno == ECONNABORTED) continue;
       if (errno == EAGAIN) return;
-      sink_.say(Level::warning, "cannot accept a connection: " + system_text(errno));
+      sink_.log(Level::warning, "cannot accept a connection: " + system_text(errno));
       return want_tick(now + milliseconds(100));
     }
     if (strangers_ >= options_.max_strangers) continue;  // closed; a peer will try again
@@ -285,7 +285,7 @@ void Links::send(NodeId to, Kind kind, Generation generation, Bytes body, Stream
   if (!peer.up) {
     const bool may_connect = (peer.dialling || peer.connection) && !leaving_;
     if (!may_connect || peer.waiting_bytes + body.size() > options_.high_water_bytes) {
-      return sink_.say(Level::debug, "dropped a message to " + node_text(to) + ": no link");
+      return sink_.log(Level::debug, "dropped a message to " + node_text(to) + ": no link");
     }
     peer.waiting_bytes += body.size() + kHeaderBytes;
     backlog_ += body.size() + kHeaderBytes;
@@ -450,7 +450,7 @@ void Links::stranger_failed(const Connection& connection) {
   if (++strangers_refused_ > kLoggedInFull && strangers_refused_ % 1000 != 0) return;
   // Normal when a job ends.
   const Level level = leaving_ || connection.gone ? Level::info : Level::warning;
-  sink_.say(level, "refused a connection from " + connection.where + ": " + connection.why);
+  sink_.log(level, "refused a connection from " + connection.where + ": " + connection.why);
 }
 
 void Links::lost(PeerLost loss) {

@@ -42,7 +42,7 @@ class LinkSink {
   virtual void message(Envelope&& envelope) = 0;
   virtual void peer_up(NodeId peer, bool again) = 0;
   virtual void peer_lost(PeerLost loss) = 0;
-  virtual void say(Level level, std::string text) = 0;
+  virtual void log(Level level, std::string text) = 0;
 };
 
 struct LinkStats {

@@ -235,7 +235,7 @@ void Node::carry_out() {
     if (options_.propose) options_.propose(std::move(proposal));
   }
   for (Call* call : out_.completions) complete(*call);
-  for (auto& line : out_.lines) say(line.level, std::move(line.text));
+  for (auto& line : out_.lines) log(line.level, std::move(line.text));
   for (const auto& notice : out_.notices) on_notice(notice);
 }
 
@@ -322,7 +322,7 @@ void Node::job_over(JobOver how) {
 void Node::message(Envelope&& envelope) { handle(MessageArrived{std::move(envelope)}); }
 void Node::peer_up(NodeId peer, bool again) { handle(PeerUp{peer, again}); }
 void Node::peer_lost(PeerLost loss) { handle(std::move(loss)); }
-void Node::say(Level level, std::string text) {
+void Node::log(Level level, std::string text) {
   if (options_.log) options_.log(level, text);
 }
 

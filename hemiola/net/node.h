@@ -53,7 +53,8 @@ struct NodeOptions {
 
   // Called by the thread that runs the loop, so it must not block. Empty: no log.
   std::function<void(Level, std::string_view)> log;
-  // Sends a proposal to the membership store, which answers through Node::tell. Must not block.
+  // Sends a proposal to the membership store, which answers through Node::post_event. Must not
+  // block.
   std::function<void(Outbox::Proposal)> propose;
 };
 
@@ -87,7 +88,7 @@ class Node final : private LinkSink {
 
   // Gives the node an event from outside, such as MembershipStored. From any thread, also before
   // run().
-  void tell(Event event);
+  void post_event(Event event);
 
   // Like WorkerPort::call, for threads that are not workers. The call is not interrupted by a
   // membership change. Throws Error if the call fails, and JobEnded if the job ends first.
@@ -114,7 +115,7 @@ class Node final : private LinkSink {
   void message(Envelope&& envelope) override;
   void peer_up(NodeId peer, bool again) override;
   void peer_lost(PeerLost loss) override;
-  void say(Level level, std::string text) override;
+  void log(Level level, std::string text) override;
 
   // These require the loop lock.
   void handle(Event event);

@@ -6,7 +6,7 @@
 
 namespace hemiola::net {
 
-void Node::tell(Event event) {
+void Node::post_event(Event event) {
   {
     const std::lock_guard lock(mutex_);
     external_events_.push_back(std::move(event));
@@ -29,7 +29,7 @@ void Node::call(Call& call) {
   call.worker = kNoWorker;
   call.error.clear();
   call.done = 0;
-  tell(CallPosted{&call});
+  post_event(CallPosted{&call});
   std::unique_lock lock(mutex_);
   over_changed_.wait(lock, [&] { return call.is_done() || over_; });
   if (!call.is_done()) throw JobEnded(result_.reason);

@@ -12,12 +12,12 @@ namespace hemiola::net {
 
 class SpinPolicy {
  public:
-  // Ask this before each wait.
-  bool should_spin() { return failures_ < kMostFailures || ++skipped_ % kRetryEvery == 0; }
+  // Call this before each wait.
+  bool should_spin() { return failures_ < kMaxFailures || ++skipped_ % kRetryEvery == 0; }
   void tried(bool succeeded) { failures_ = succeeded ? 0 : failures_ + 1; }
 
  private:
-  static constexpr uint32_t kMostFailures = 4;
+  static constexpr uint32_t kMaxFailures = 4;
   static constexpr uint32_t kRetryEvery = 32;
 
   uint32_t failures_ = 0;  // in a row

@@ -32,7 +32,7 @@ TEST(JsonText, Every_key_of_the_format_is_there) {
   EXPECT_NE(text.find("\"staleness\":{\"mean\":3.0,\"max\":3"), std::string::npos) << text;
 }
 
-TEST(JsonText, Rows_are_told_for_the_job_and_for_each_table) {
+TEST(JsonText, Rows_are_reported_for_the_job_and_for_each_table) {
   Summary s = summary_for_test();
   s.totals.tables.tables[0].missed_rows = 3;
   s.totals.tables.tables[0].moved_rows = 2;
@@ -44,7 +44,7 @@ TEST(JsonText, Rows_are_told_for_the_job_and_for_each_table) {
   }
 }
 
-TEST(JsonText, What_a_run_has_survived_is_told_when_there_was_something) {
+TEST(JsonText, What_a_run_has_survived_is_reported_when_there_was_something) {
   Summary s = summary_for_test();
   EXPECT_EQ(to_json(s).find("survived"), std::string::npos);
   s.totals.history = {.changes = 2, .lost = 1, .left = 0, .joined = 1, .paused = 0.5};

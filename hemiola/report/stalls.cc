@@ -10,7 +10,7 @@
 
 namespace hemiola {
 
-std::optional<std::string> StragglerDetector::look(const Waited& waited, Instant now) {
+std::optional<std::string> StragglerDetector::observe(const Waited& waited, Instant now) {
   constexpr Duration kShort = seconds(2), kLong = seconds(10);
   const auto follows = [](const auto& then, const auto& is) {
     return then.first == is.first && then.second <= is.second;

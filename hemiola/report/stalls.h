@@ -21,7 +21,7 @@ class StragglerDetector {
 
   // Call this a few times a second. It returns a message if there is a straggler, but names the
   // same node at most once a minute.
-  std::optional<std::string> look(const Waited& waited, Instant now);
+  std::optional<std::string> observe(const Waited& waited, Instant now);
 
  private:
   struct Sample {

@@ -16,7 +16,7 @@ std::string said_of(const std::vector<double>& shares) {
     for (uint32_t n = 0; n < shares.size(); ++n) {
       waited[NodeId{n}] = seconds(shares[n] * std::max(second, 0));
     }
-    const auto line = stalls.look(waited, Instant{} + seconds(20 + second));
+    const auto line = stalls.observe(waited, Instant{} + seconds(20 + second));
     if (line) said += std::to_string(second) + ": " + *line;
   }
   return said;

@@ -81,7 +81,7 @@ TEST(Summary, A_folder_that_cannot_be_made_is_an_error_that_names_it) {
   }
 }
 
-TEST(WorkerTotals, What_was_under_an_earlier_view_counts_but_not_for_whom_it_was_waited) {
+TEST(WorkerTotals, What_was_under_an_earlier_membership_counts_but_not_for_whom_it_was_waited) {
   WorkerTotals now, earlier;
   now.tables.tables.resize(1);
   earlier.tables.tables.resize(1);

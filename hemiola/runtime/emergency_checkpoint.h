@@ -15,7 +15,7 @@ namespace hemiola::runtime {
 // Copies this node's rows now, in the node's event loop, and returns the work of writing them.
 // `generation` is the node's state under its last membership (generation.h). REQUIRES:
 // generation.checkpoints is set.
-Background::Work emergency_checkpoint(Stranded stranded, NodeCore& core,
+Background::Work emergency_checkpoint(BlockedJob blocked, NodeCore& core,
                                       const NodeGeneration& generation,
                                       const Declarations& declared, EventStream& events);
 

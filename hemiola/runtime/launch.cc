@@ -9,7 +9,7 @@ namespace hemiola {
 
 int launch(const Config& config, const LaunchOptions& options) {
   runtime::NodeSetup setup = runtime::setup_of(config);
-  check_meeting(setup.engine(), !options.hosts.empty());
+  check_connection_options(setup.engine(), !options.hosts.empty());
   const std::optional<RunFolder> folder = runtime::choose_run(setup);
   if (folder) runtime::announce_folder(setup);
   return supervise(setup.engine(), setup.flags, options, [&] {

@@ -220,9 +220,9 @@ void Node::serve(WorkerPort& port) {
   workers_[local]->serve(port, generation);
 }
 
-void Node::write_emergency_checkpoint(Stranded stranded, NodeCore& core) {
+void Node::write_emergency_checkpoint(BlockedJob blocked, NodeCore& core) {
   if (!checkpoints_ || !state_->generation()) return;
-  emergency_writer_.post(emergency_checkpoint(std::move(stranded), core, *state_->generation(),
+  emergency_writer_.post(emergency_checkpoint(std::move(blocked), core, *state_->generation(),
                                               declared(), *setup_.events));
 }
 

@@ -69,7 +69,7 @@ class Node {
   // Runs the engine's side of one worker (worker_slot.h) until the generation ends.
   void serve(WorkerPort& port);
   // The node is cut off from the others and from the membership store: saves what it has.
-  void write_emergency_checkpoint(Stranded stranded, NodeCore& core);
+  void write_emergency_checkpoint(BlockedJob blocked, NodeCore& core);
 
   // Combines the end that the cluster has reported with what this node knows of the run's results.
   // Once these are on disk, no later failure makes the run fail.

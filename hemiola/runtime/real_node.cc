@@ -60,7 +60,7 @@ void require_file_descriptors(const EngineConfig& config) {
 // Where the membership is stored outside of the nodes; nullptr: the leader stores it.
 std::unique_ptr<net::MembershipStore> membership_store_for(const EngineConfig& config,
                                                            const NodePlace& place) {
-  if (!place.views.empty()) return net::membership_service_at(place.views);
+  if (!place.store_socket.empty()) return net::membership_service_at(place.store_socket);
   if (!config.in_etcd()) return nullptr;
   const net::EtcdPlace etcd = etcd_place(config, place);
   auto store = net::membership_in_etcd(etcd);
@@ -89,7 +89,7 @@ RealNode::RealNode(const Config& config) : cpu_before_(process_cpu_seconds()) {
     supervisor_ ? take_order(config) : find_place(config);
     node_.emplace(setup_, place_.self,
                   Node::Driver{.ready = [this](const std::exception* error) { on_ready(error); },
-                               .leave = [this] { driver_->tell(LeaveAsked{}); },
+                               .leave = [this] { driver_->post_event(LeaveAsked{}); },
                                .counters =
                                    [this] {
                                      const net::NodeStats& stats = driver_->stats();
@@ -135,7 +135,8 @@ void RealNode::find_place(const Config& config) {
   if (!config.frontend) {
     const EngineSettings written = settings_of(config);
     const EngineConfig& engine = written.config();
-    LaunchHints hints{.rendezvous = engine.meeting.rendezvous, .most = engine.cluster.most_nodes};
+    LaunchHints hints{.rendezvous = engine.connections.rendezvous,
+                      .max_nodes = engine.cluster.most_nodes};
     if (engine.cluster.nodes > 1) hints.size = engine.cluster.nodes;
     launched = hemiola::find_place(environment(), hints);
   }
@@ -143,7 +144,7 @@ void RealNode::find_place(const Config& config) {
   if (launched) from_launcher = {{"cluster.nodes", std::to_string(launched->size), "the launcher"}};
   setup_ = setup_of(config, from_launcher);
   const EngineConfig& engine = setup_.engine();
-  check_meeting(engine, launched.has_value());
+  check_connection_options(engine, launched.has_value());
   if (!launched && engine.most_nodes() > 1) {
     throw Error(
         fmt::format("this job has {0} nodes, but no launcher has started it; run `hemiola "
@@ -188,7 +189,7 @@ void RealNode::connect() {
   cluster.address = public_address(place_, listener);
   cluster.rendezvous = place_.self.value == 0 ? cluster.address : place_.rendezvous;
   cluster.job_summary = agreement_text(config);
-  const bool has_store = !place_.views.empty() || config.in_etcd();
+  const bool has_store = !place_.store_socket.empty() || config.in_etcd();
   cluster.keeper = has_store ? MembershipStorage::store : MembershipStorage::leader;
   cluster.reads = true;
   cluster.run = run_text(setup_.flags);
@@ -197,8 +198,8 @@ void RealNode::connect() {
   core_ = core.get();
   auto watched = std::make_unique<WatchedCluster>(cluster, *setup_.events);
   cluster_ = watched.get();
-  cluster_->stranded = [this](Stranded stranded) {
-    node_->write_emergency_checkpoint(std::move(stranded), *core_);
+  cluster_->on_blocked = [this](BlockedJob blocked) {
+    node_->write_emergency_checkpoint(std::move(blocked), *core_);
   };
   core->add(StateMachineId::cluster, std::move(watched));
   core->add(StateMachineId::files, std::make_unique<FileStateMachine>(cluster.instance));
@@ -210,7 +211,7 @@ void RealNode::connect() {
       .nodes = config.most_nodes(),
       .job = config.name,
       .secret = place_.secret,
-      .tls = config.meeting.tls,
+      .tls = config.connections.tls,
       .join_ms = static_cast<int>(config.cluster.join_timeout.seconds() * 1e3)};
   options.log = [this](Level level, std::string_view line) { setup_.events->log(level, line); };
   membership_store_ = membership_store_for(config, place_);
@@ -224,33 +225,35 @@ void RealNode::connect() {
       });
   if (is_alone()) return;
 
-  const Ask ask = [this](Call& call) { driver_->call(call); };
-  sending_store_ = std::make_shared<SendingStore>(ask, place_.self, cluster.instance);
-  exchange_ = std::make_shared<NodeFileExchange>(ask, place_.self, config.most_nodes(),
+  const Ask run_call = [this](Call& call) { driver_->call(call); };
+  sending_store_ = std::make_shared<SendingStore>(run_call, place_.self, cluster.instance);
+  exchange_ = std::make_shared<NodeFileExchange>(run_call, place_.self, config.most_nodes(),
                                                  !is_there_from_start());
   if (is_there_from_start() && place_.self.value == 0 && !setup_.flags.out.empty()) {
     offer_.emplace(setup_.flags);
   }
-  driver_->beside([this, ask] {
+  driver_->beside([this, run_call] {
     const FilePlaces data = [this](const std::string& name) { return exchange_->locate(name); };
-    FileServer(ask, offer_ ? offer_->with_run_files(data) : data, [this](const std::string& name) {
-      return sending_store_->place(name);
-    }).serve();
+    FileServer(run_call, offer_ ? offer_->with_run_files(data) : data,
+               [this](const std::string& name) { return sending_store_->place(name); })
+        .serve();
   });
 }
 
 void RealNode::start_loop() {
   if (membership_store_) {
-    membership_store_->start([this](Event event) { driver_->tell(std::move(event)); });
+    membership_store_->start([this](Event event) { driver_->post_event(std::move(event)); });
   }
-  if (leave_requests_) leave_requests_->tell([this](LeaveAsked asked) { driver_->tell(asked); });
+  if (leave_requests_)
+    leave_requests_->set_handler([this](LeaveAsked asked) { driver_->post_event(asked); });
   loop_ = std::thread([this] { run_loop(); });
 }
 
 void RealNode::run_loop() {
   JobOver over;
   try {
-    const std::stop_callback stop(setup_.config.stop, [&] { driver_->tell(LeaveAsked{true}); });
+    const std::stop_callback stop(setup_.config.stop,
+                                  [&] { driver_->post_event(LeaveAsked{true}); });
     const std::stop_callback cancel(setup_.config.cancel, [&] { driver_->stop("cancelled"); });
     over = driver_->run();
   } catch (const std::exception& error) {
@@ -305,10 +308,11 @@ void RealNode::on_ready(const std::exception* failure) {
                    .comes_later = place_.comes_later,
                    .sending_store = place_.host.empty() ? nullptr : sending_store_,
                    .sees_run_folder = located_run_->sees_folder,
-                   .before_summary = [this] { cluster_->names_stalls = false; }});
+                   .before_summary = [this] { cluster_->reports_stragglers = false; }});
     const Description& description = node_->declared().description();
-    driver_->tell(Prepared{"", mix(description.data_digest, hash_bytes(node_->declared().text())),
-                           description.examples});
+    driver_->post_event(Prepared{"",
+                                 mix(description.data_digest, hash_bytes(node_->declared().text())),
+                                 description.examples});
     if (is_alone()) start_loop();
   } catch (const std::exception& error) {
     refuse(error);
@@ -318,7 +322,7 @@ void RealNode::on_ready(const std::exception* failure) {
 // This node cannot take part. The others hear why, unless there are none.
 void RealNode::refuse(const std::exception& error) {
   if (!is_alone()) {
-    return driver_->tell(Prepared{.error = exception_text(error), .code = code_of(error)});
+    return driver_->post_event(Prepared{.error = exception_text(error), .code = code_of(error)});
   }
   const std::lock_guard lock(mutex_);
   end({.reason = exception_text(error), .code = code_of(error)});

@@ -15,7 +15,7 @@ namespace hemiola::runtime {
 namespace {
 
 constexpr size_t kReplicaRow = 256;
-constexpr uint32_t kStamps = 1 << 22;  // floats add and subtract such numbers exactly
+constexpr uint32_t kStamps = 1 << 22;  // float arithmetic is exact in this range
 constexpr size_t kRecentCopies = 16;
 constexpr size_t kLine = 16;  // floats in a cache line
 constexpr size_t kAhead = 4;
@@ -62,13 +62,15 @@ void RowCopies::claim_replica_memory(std::set<const float*>& claimed) const {
   }
 }
 
-// Under averages a worker that has changed nothing reads the mean, and otherwise its own replica.
+// Under averaging schemes a worker reads the mean until it changes something, and its own replica
+// from then on.
 Parameters& RowCopies::for_reading(WorkerGeneration& generation) const {
   return position_.changed ? generation.state->training() : generation.state->evaluation();
 }
 
-// Within an iteration a process that catches up may read, because only registered state outlives
-// the iteration. In a resumed job all workers read the same.
+// A process that is catching up would read newer values than the others did at the same point of
+// the program, so it withdraws from the job. There are two exceptions. Inside a restartable loop
+// only registered state outlives the iteration, and in a resumed job all workers read the same.
 void RowCopies::require_trustworthy_reads(WorkerGeneration& generation) const {
   if (generation.catching_up() && !position_.in_restartable_loop && !generation.node.first_pass)
     withdraw_(generation);
@@ -126,7 +128,7 @@ void RowCopies::find_distinct_keys(TableId table, const Keys& keys, Copies& into
     const Key key{static_cast<uint32_t>(all[i])};
     size_t at = hashes ? mix(key.value) & mask : key.value;
     while (hashes && found[at] != 0 && each[found[at] - 1] != key) at = (at + 1) & mask;
-    // Without a branch, which could not be predicted.
+    // This avoids a branch, because the processor could not predict it.
     const uint32_t before = found[at], first = before == 0;
     each[different] = key;
     different += first;
@@ -162,7 +164,8 @@ void RowCopies::push_edits(WorkerGeneration& generation) {
   }
 }
 
-// Pushes the edits that the program has just let go, so that its next read has them.
+// Returns a buffer that the program no longer uses. Edits that the program has just released are
+// pushed first, so that its next read includes them.
 std::shared_ptr<RowCopies::Copies> RowCopies::free_copies(WorkerGeneration& generation,
                                                           TableId table) {
   copies_.resize(declared_.tables().size());
@@ -236,7 +239,8 @@ std::vector<float> RowCopies::values(TableId table) {
   return all;
 }
 
-// Returns false if the row has this push already.
+// Records the current push in the row's stamps. Returns false if the row already contains it,
+// which happens when a block is repeated after a failure.
 bool RowCopies::stamp(std::span<float> stamps) {
   const auto number = static_cast<float>(*block_ + 1);
   const auto nth = static_cast<float>(++pushed_in_block_);
@@ -331,12 +335,12 @@ void RowCopies::take_replica(WorkerGeneration& generation, Replica& replica) {
     return;
   Parameters& training = generation.state->training();
   if (is_alone() && replica.ever_shown && training.direct(replica.table)) {
-    // Adding the difference would round the values.
+    // The values are overwritten, because adding the difference would round them.
     require_finite(replica.values);
     position_.changed = true;
     return overwrite(training);
   }
-  // Tables add what workers change, but a replica is their mean.
+  // Tables sum the changes of all workers, whereas a replica must get their mean.
   const uint32_t among = config_.sync.averages() ? 1 : generation.place().workers();
   add(generation, replica.table, replica.keys, replica.values, replica.base.data(),
       1 / static_cast<float>(among));

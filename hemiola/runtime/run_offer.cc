@@ -13,13 +13,15 @@
 namespace hemiola::runtime {
 namespace {
 
+// The file in which node 0 describes the run. Other nodes fetch it through the file transfer.
 constexpr const char* kOffer = ".offer";
 
 bool is_below(const std::string& name, const std::string& folder) {
   return name.starts_with(folder + "/");
 }
 
-// Throws Error if the name leads out of the folder again. REQUIRES: is_below().
+// Returns the path of `name`. Throws Error if it escapes from the folder, for example through "..".
+// REQUIRES: is_below(name, folder).
 std::string place_below(const std::string& name, const std::string& folder) {
   return files_in(folder)(name.substr(folder.size() + 1));
 }
@@ -47,8 +49,8 @@ FilePlaces RunOffer::with_run_files(FilePlaces others) const {
   };
 }
 
-RemoteRun ask_for_run(const EngineConfig& config, const Flags& flags, const Ask& ask) {
-  const FileTransfer transfer(ask, NodeId{0});
+RemoteRun ask_for_run(const EngineConfig& config, const Flags& flags, const Ask& run_call) {
+  const FileTransfer transfer(run_call, NodeId{0});
   RemoteRun run{flags};
   std::string text;
   try {
@@ -59,9 +61,11 @@ RemoteRun ask_for_run(const EngineConfig& config, const Flags& flags, const Ask&
   join_run(config, text, run.flags);
   Flags told;
   read_run(text, told);
+  // If the same offer can be read locally, this node shares the run folder with node 0.
   if (text_in(told.out + "/" + kOffer) == text) return run;
   run.sees_folder = false;
   if (!told.resume) return run;
+  // Without a shared folder, the checkpoint to resume from must be downloaded.
   const std::string folder = "runs/.packed/received/" + told.mark + "-" +
                              std::filesystem::path(told.resume.path).filename().string();
   std::filesystem::create_directories(folder);

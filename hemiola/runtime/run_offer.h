@@ -31,6 +31,6 @@ struct RemoteRun {
   bool sees_folder = true;  // the run's folder is the same as on node 0
 };
 // Asks node 0. If that is another process by now, which offers nothing, `flags` stay as they are.
-RemoteRun ask_for_run(const EngineConfig& config, const Flags& flags, const Ask& ask);
+RemoteRun ask_for_run(const EngineConfig& config, const Flags& flags, const Ask& run_call);
 
 }  // namespace hemiola::runtime

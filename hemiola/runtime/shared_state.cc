@@ -58,7 +58,7 @@ class SharedTables final : public SharedState {
 
   std::vector<TableStats> stats() const override {
     std::vector<TableStats> all = client_.stats();
-    // Nobody knows the clocks of the others.
+    // Staleness cannot be measured when the other workers' clocks are unknown.
     for (TableStats& table : std::span(all).first(clocks_unknown_ ? all.size() : 0))
       table.staleness = {};
     return all;
@@ -75,7 +75,7 @@ class SharedTables final : public SharedState {
   const Declarations& declared_;
   const WorkerId worker_;
   const bool clocks_unknown_;
-  bool gathered_ = false;  // since the last pass
+  bool gathered_ = false;  // whether the model was gathered since the last pass
   Client client_;
   TableParameters params_;
 };
@@ -88,7 +88,7 @@ LocalTables tables_in(float* replica, const ReplicaLayout& layout) {
   return {layout.tables(), rows};
 }
 
-// One worker's replica: each step ends with averaging.
+// One worker's replica of the model. The end of each step is reported to the averaging scheme.
 class ReplicaParameters final : public LocalParameters {
  public:
   ReplicaParameters(LocalTables& tables, const Declarations& declared, uint64_t seed,
@@ -120,10 +120,11 @@ class ReplicaParameters final : public LocalParameters {
   Duration stalled() const { return charges_.stalled(); }
 
  private:
-  // A call costs 2 us. So where nodes merge, one call reports several short steps.
+  // A call to the event loop costs about 2 us, so under "merge" several short steps are reported in
+  // one call.
   static constexpr Duration kShortStep = microseconds(200);
 
-  uint64_t unreported_ = 0;  // examples
+  uint64_t unreported_ = 0;  // examples processed since the last report
   Instant last_report_;
   WorkerPort& port_;
   StepCharges charges_;

@@ -1,5 +1,7 @@
-// What a step costs besides the program's own work: virtual time in the simulator, and the stalls
-// and exceptions that Config::faults injects.
+// Artificial costs and faults that are added to each training step.
+//
+// Computation takes no virtual time in the simulator, so each step is charged a fixed time per
+// example. Fault injection can also make steps stall at random, or make one of them throw.
 #pragma once
 
 #include <functional>
@@ -14,9 +16,11 @@ struct StepCost {
   double stall_chance = 0;    // probability that a step stalls, in real and simulated runs
   Duration stall{};
   uint64_t seed = 0;       // for the stalls; each worker draws its own
-  uint64_t throws_at = 0;  // this step of a worker throws an exception, counted from 1; 0: none
+  uint64_t throws_at = 0;  // the step that throws an exception, counted from 1; 0: none
 };
 
+// Applies a StepCost to the steps of one worker.
+//
 // Thread safety: belongs to one worker.
 class StepCharges {
  public:
@@ -29,6 +33,7 @@ class StepCharges {
 
   void step(size_t examples);
 
+  // The total time spent in injected stalls.
   Duration stalled() const { return stalled_; }
 
  private:

@@ -32,24 +32,24 @@ void WatchedCluster::run(WorkerPort& port, const std::function<void(WorkerPort&)
 }
 
 void WatchedCluster::on(Event& event, Instant now, Outbox& out) {
-  if (std::holds_alternative<TimerFired>(event)) look(now);
+  if (std::holds_alternative<TimerFired>(event)) sample_waits(now);
   ClusterStateMachine::on(event, now, out);
-  if (auto is = take_stranded(); is && stranded) stranded(std::move(*is));
+  if (auto blocked = take_blocked_job(); blocked && on_blocked) on_blocked(std::move(*blocked));
 }
 
-void WatchedCluster::look(Instant now) {
+void WatchedCluster::sample_waits(Instant now) {
   int64_t sum = 0;
   for (const Wait& wait : waits_) {
     const int64_t twice = wait.twice;
     sum += (twice >> 1) + (twice & 1) * now.ns;
   }
-  const Duration mean = std::max(seen_, Duration{sum / std::ssize(waits_)});
-  // A timer that is late shows that this process stood still. That was no waiting for others.
-  if (now - looked_ < beat_ + beat_) counted_ = counted_ + (mean - seen_);
-  seen_ = mean, looked_ = now;
+  const Duration mean = std::max(last_mean_, Duration{sum / std::ssize(waits_)});
+  // A late timer means that this process was suspended, which must not count as waiting for others.
+  if (now - last_sample_ < heartbeat_ + heartbeat_) counted_ = counted_ + (mean - last_mean_);
+  last_mean_ = mean, last_sample_ = now;
   set_waited(counted_);
-  if (!names_stalls) return;
-  if (const auto line = stalls_.look(waited(), now)) events_.text(*line + "\n");
+  if (!reports_stragglers) return;
+  if (const auto line = stragglers_.observe(waited(), now)) events_.text(*line + "\n");
 }
 
 }  // namespace hemiola::runtime

@@ -1,6 +1,8 @@
-// The cluster state machine of a real node, with two additions that the simulator does not need: it
-// reports a straggler that makes the other nodes wait, and it asks for an emergency checkpoint
-// (emergency_checkpoint.h) when the node is cut off from the job.
+// Extends the cluster state machine with two things that only real runs need.
+//
+// It measures how long this node's workers wait for other nodes. Heartbeats distribute these times,
+// and the node for which the others keep waiting is reported as a straggler. It also calls
+// `on_blocked` when the job cannot continue, so that the node can write an emergency checkpoint.
 #pragma once
 
 #include <atomic>
@@ -18,33 +20,35 @@ class WatchedCluster final : public ClusterStateMachine {
  public:
   WatchedCluster(const ClusterOptions& options, EventStream& events)
       : ClusterStateMachine(options),
-        beat_(options.heartbeat),
+        heartbeat_(options.heartbeat),
         events_(events),
         waits_(options.workers) {}
 
   void on(Event& event, Instant now, Outbox& out) override;
-  // In a worker's thread: runs `worker` on a port that measures how long it waits.
+  // Runs `worker` on a port that measures how long it waits. Call it in the worker's thread.
   void run(WorkerPort& port, const std::function<void(WorkerPort&)>& worker);
 
-  std::function<void(Stranded)> stranded;  // the event loop calls it when the node is cut off
-  std::atomic<bool> names_stalls{true};
+  std::function<void(BlockedJob)> on_blocked;  // called in the event loop's thread
+  std::atomic<bool> reports_stragglers{true};
 
  private:
-  // One number, so that the loop reads it whole: twice the nanoseconds that a worker has waited.
-  // While it waits the number is odd, and the time at which that began is subtracted.
+  // A worker's total waiting time, encoded in one number so that the event loop can read it
+  // atomically. Between waits it is 2 * total nanoseconds. During a wait it is
+  // 2 * (total - start of the wait) + 1, so a reader that finds it odd adds the current time.
   struct alignas(64) Wait {
     std::atomic<int64_t> twice{0};
   };
   class Port;
 
-  void look(Instant now);
+  void sample_waits(Instant now);
 
-  const Duration beat_;
+  const Duration heartbeat_;
   EventStream& events_;
   std::vector<Wait> waits_;  // by worker
-  Instant looked_;
-  Duration seen_, counted_;  // of the mean wait
-  StragglerDetector stalls_;
+  Instant last_sample_;
+  Duration last_mean_;  // the mean waiting time of the workers at the last sample
+  Duration counted_;    // the same, without the periods in which this process was suspended
+  StragglerDetector stragglers_;
 };
 
 }  // namespace hemiola::runtime

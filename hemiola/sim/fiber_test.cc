@@ -12,7 +12,7 @@ namespace {
 
 constexpr size_t kStack = 64 << 10;
 
-TEST(Fiber, Runs_until_it_yields_and_goes_on_where_it_left) {
+TEST(Fiber, Runs_until_it_yields_and_continues_where_it_left) {
   std::string story;
   Fiber* inside = nullptr;
   Fiber fiber(kStack, [&] {

@@ -65,7 +65,7 @@ class Echo : public StateMachine {
   std::vector<Instant> link_times;
 };
 
-inline Membership view_of(uint32_t nodes, uint32_t workers_each) {
+inline Membership membership_of(uint32_t nodes, uint32_t workers_each) {
   Membership membership{Generation{1}, {}};
   for (uint32_t n = 0; n < nodes; ++n) {
     membership.members.push_back({NodeId{n}, "", workers_each, WorkerId{n * workers_each}});
@@ -85,7 +85,7 @@ struct Toy {
       core->add(StateMachineId::table, std::move(echo));
       world.add_node(std::move(core), main);
     }
-    world.start_without_cluster(view_of(nodes, workers_each));
+    world.start_without_cluster(membership_of(nodes, workers_each));
   }
 
   World world;

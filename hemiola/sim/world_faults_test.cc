@@ -153,7 +153,7 @@ TEST(WorldFaults, A_frozen_node_handles_what_piled_up_when_it_wakes) {
   EXPECT_EQ(toy.echoes[0]->links, (Texts{"up"}));
 }
 
-TEST(WorldFaults, Work_goes_on_after_the_ice_and_sleep_goes_on_within_it) {
+TEST(WorldFaults, Work_continues_after_the_ice_and_sleep_continues_within_it) {
   WorldOptions options = exact_options();
   options.faults = {freeze(Instant{1'000'000}, kA, milliseconds(10)),
                     freeze(Instant{12'000'000}, kA, milliseconds(1))};
@@ -189,7 +189,7 @@ TEST(WorldFaults, A_node_frozen_for_ever_is_named_and_a_thaw_wakes_it) {
   EXPECT_GT(woken.world.now().ns, 7'000'000);
 }
 
-TEST(WorldFaults, A_killed_node_is_lost_to_its_peers_and_its_worker_does_not_go_on) {
+TEST(WorldFaults, A_killed_node_is_lost_to_its_peers_and_its_worker_does_not_continue) {
   for (uint64_t seed = 0; seed < 10; ++seed) {
     WorldOptions options = exact_options();
     options.seed = seed;

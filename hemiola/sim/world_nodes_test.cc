@@ -56,7 +56,7 @@ class ToyCluster : public StateMachine {
 
  private:
   void start(Outbox& out) {
-    out.tell(MembershipChanged{view_of(nodes_, 2)});
+    out.tell(MembershipChanged{membership_of(nodes_, 2)});
     out.notices.emplace_back(JobStarted{});
   }
   void end(Instant now, Outbox& out) {
@@ -254,7 +254,7 @@ TEST(WorldNodes, When_the_job_is_over_all_workers_are_released_with_its_reason) 
   EXPECT_EQ(released, (Texts{"0 went on", "as planned", "as planned", "as planned"}));
 }
 
-TEST(WorldNodes, A_node_whose_job_goes_on_learns_after_a_while_that_its_peer_has_left) {
+TEST(WorldNodes, A_node_whose_job_continues_learns_after_a_while_that_its_peer_has_left) {
   Job job(
       exact_options(), 2,
       [](WorkerPort& port) {

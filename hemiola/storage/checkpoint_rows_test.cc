@@ -97,7 +97,7 @@ TEST_F(CheckpointRowsTest, Ancestors_are_recognised_after_their_passes_are_forgo
   EXPECT_EQ(rows({6}).open(6).find("ckpt-000004"), std::string::npos);
 }
 
-TEST_F(CheckpointRowsTest, Before_a_run_has_written_one_there_is_the_one_that_it_goes_on_from) {
+TEST_F(CheckpointRowsTest, Before_a_run_has_written_one_there_is_the_one_that_it_continues_from) {
   CheckpointRows source = rows({}, folder_.path("c/ckpt-000002"));
   EXPECT_EQ(source.newest(), 0U);
   EXPECT_EQ(source.open(0), "the checkpoint of epoch 2 (" + folder_.path("c/ckpt-000002") + ")");

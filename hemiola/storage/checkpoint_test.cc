@@ -108,7 +108,7 @@ TEST(Checkpoint, Where_a_node_has_a_folder_of_its_own_none_is_written_and_a_line
   EXPECT_EQ(job.checkpoints[0]->totals().left_out, 2U);
 }
 
-TEST(Checkpoint, Training_goes_on_while_a_slow_disk_writes) {
+TEST(Checkpoint, Training_continues_while_a_slow_disk_writes) {
   using std::chrono::steady_clock;
   const TempFolder folder;
   const FaultyDisk slow({.slow = std::chrono::milliseconds(40)});
@@ -223,7 +223,7 @@ TEST_P(Crash, Every_call_that_fails_costs_a_warning_and_no_more) {
 
 INSTANTIATE_TEST_SUITE_P(Nodes, Crash, testing::Values(1U, 3U));
 
-TEST(Checkpoint, One_that_is_damaged_is_told_in_a_line_and_the_one_before_it_is_taken) {
+TEST(Checkpoint, One_that_is_damaged_is_reported_in_a_line_and_the_one_before_it_is_taken) {
   const TempFolder folder;
   const std::string place = folder.path("c");
   CheckpointedJob job(place, 2);

@@ -207,7 +207,7 @@ constexpr uint32_t kWithoutChecksum = 1;  // this version was only of models
 constexpr std::string_view kChecksum = ",\n  \"checksum\": ";
 constexpr std::string_view kEnd = "\n}\n";
 // The upper limits of cluster.nodes and cluster.workers.
-constexpr uint32_t kMostNodes = 4096, kMostWorkers = 1024;
+constexpr uint32_t kMaxNodes = 4096, kMaxWorkers = 1024;
 
 struct Head {
   std::string format;
@@ -228,8 +228,8 @@ bool has_right_checksum(std::string_view text) {
 void check(const Manifest& m, bool part, const JsonReader& f) {
   std::set<std::string> names;
   if (m.tables.empty()) f.fail("it has no tables");
-  if (m.nodes == 0 || m.workers == 0 || m.planned_workers == 0 || m.nodes > kMostNodes ||
-      m.workers > kMostWorkers || m.planned_workers > kMostNodes * kMostWorkers) {
+  if (m.nodes == 0 || m.workers == 0 || m.planned_workers == 0 || m.nodes > kMaxNodes ||
+      m.workers > kMaxWorkers || m.planned_workers > kMaxNodes * kMaxWorkers) {
     f.fail("it describes no run");
   }
   if (m.averages && !part && m.replicas.size() != m.nodes) {

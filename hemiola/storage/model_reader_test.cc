@@ -9,7 +9,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-TEST(ModelReading, A_model_that_is_not_there_is_told) {
+TEST(ModelReading, A_model_that_is_not_there_is_reported) {
   const test::TempFolder folder;
   EXPECT_EQ(refusal_of([&] { ModelReader(folder.path("none")); }),
             "there is no folder " + folder.path("none"));
@@ -20,7 +20,7 @@ TEST(ModelReading, A_model_that_is_not_there_is_told) {
                 "when it ends, unless train.save is false)");
 }
 
-TEST(ModelReading, A_table_that_is_not_there_is_told_with_those_that_are) {
+TEST(ModelReading, A_table_that_is_not_there_is_reported_with_those_that_are) {
   const test::TempFolder folder;
   save_model(folder.path("model"), example_manifest(), example_model());
   const ModelReader model(folder.path(""));

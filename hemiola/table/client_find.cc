@@ -48,17 +48,17 @@ bool Client::locate(TableId table, std::span<const Key> keys, Access access,
   TableStats& stats = stats_[table.value];
   const Clock need = needed(rows.options());
   const Clock round = slowest_round();
-  const auto membership = rows.copies(port_.worker()).view();
+  const auto view = rows.copies(port_.worker()).slot_view();
   // Only backups and kept copies need to know that a row has changed at home.
   const bool watched = tables_.copies() > 1 || rows.options().staleness.fetches_ahead();
   uint64_t owned = 0, kept = 0, missed = 0;
   for (size_t i = 0; i < keys.size(); ++i) {
-    if (i + 16 < keys.size()) __builtin_prefetch(&membership.slots[keys[i + 16].value]);
-    const uint32_t entry = membership.entry(keys[i]);
+    if (i + 16 < keys.size()) __builtin_prefetch(&view.slots[keys[i + 16].value]);
+    const uint32_t entry = view.entry(keys[i]);
     if (Copies::lasts(entry) && (round >= need || Copies::is_owned(entry))) {
       owned += Copies::is_owned(entry);
       kept += !Copies::is_owned(entry);
-      out[i] = membership.row(entry);
+      out[i] = view.row(entry);
     } else if (rows.at_home(keys[i])) {
       ++owned;
       out[i] = rows.owned(keys[i]);

@@ -1,5 +1,5 @@
-// The table machines of a few nodes through generations: messages wait until the test lets them
-// through.
+// The table state machines of a few nodes through generations: messages wait until the test lets
+// them through.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -179,7 +179,7 @@ class GenerationsTest : public testing::Test {
     return rows.if_owned(Key{key});
   }
   float* copy(uint32_t node, uint32_t key) {
-    const Copies& copies = sets_[node]->rows(kTable).view(0);
+    const Copies& copies = sets_[node]->rows(kTable).copy_set(0);
     const uint32_t slot = copies.find(Key{key});
     return slot == Copies::kNone ? nullptr : copies.value(slot);
   }

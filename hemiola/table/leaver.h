@@ -1,5 +1,6 @@
-// The table machine of a node that leaves: it hands over its rows and its updates of others' rows,
-// as all nodes do when a generation begins (table/survival/restore.h), but owns nothing afterwards.
+// The table state machine of a node that leaves: it hands over its rows and its updates of others'
+// rows, as all nodes do when a generation begins (table/survival/restore.h), but owns nothing
+// afterwards.
 #pragma once
 
 #include <optional>

@@ -85,7 +85,7 @@ TEST_F(LeaverTest, A_change_that_breaks_its_leaving_off_loses_nothing) {
   }
 }
 
-TEST_F(LeaverTest, If_it_dies_meanwhile_its_rows_come_from_their_backups) {
+TEST_F(LeaverTest, If_it_fails_meanwhile_its_rows_come_from_their_backups) {
   start({.nodes = 3, .copies = 2});
   for (uint32_t key = 0; key < 12; ++key) push((key + 1) % 3, {Key{key}}, 2);
   settle();

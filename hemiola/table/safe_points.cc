@@ -42,7 +42,7 @@ std::string SafePoints::why() const {
   if (points_.empty()) return "they are by now";
   const Point& point = points_.front();
   if (settled_ == safe_) return "some updates are not in their rows yet";
-  if (queued_ == safe_) return "the nodes still hand pieces over";
+  if (queued_ == safe_) return "the nodes still hand partitions over";
   if (backups_.sweeps() < point.sweep) {
     return "node " + std::to_string(backups_.kept_by().value) + " has not stored its backups yet";
   }

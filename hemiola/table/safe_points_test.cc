@@ -25,9 +25,9 @@ class SafePointsTest : public GenerationsTest {
       if (chance.below(4) == 0) fire();
     }
   }
-  // Node 0 dies; `died` counts the trials in which its point was safe. Returns in how many of them
-  // its changes are lost.
-  int lost_in(const Job& job, int& died) {
+  // Node 0 crashes; `crashed` counts the trials in which its point was safe. Returns in how many of
+  // them its changes are lost.
+  int lost_in(const Job& job, int& crashed) {
     int lost = 0;
     for (uint64_t seed = 0; seed < 200; ++seed) {
       Random chance(seed);
@@ -40,7 +40,7 @@ class SafePointsTest : public GenerationsTest {
       const uint64_t point = change_rows();
       let_some(chance, static_cast<int>(chance.below(120)));
       if (!is_safe(0, point)) continue;
-      ++died;
+      ++crashed;
       change_and_start({1, 2});
       lost += value(1) == 1 && value(2) == 1 && value(3) == 1 ? 0 : 1;
     }
@@ -84,7 +84,7 @@ TEST_F(SafePointsTest, Points_of_a_node_become_safe_in_their_order) {
   EXPECT_TRUE(is_safe(0, second));
 }
 
-TEST_F(SafePointsTest, One_sweep_makes_all_earlier_points_safe_while_the_row_goes_on_changing) {
+TEST_F(SafePointsTest, One_sweep_makes_all_earlier_points_safe_while_the_row_continues_changing) {
   for (const char* placement : {"static", "rotate"}) {
     start({.nodes = 2, .copies = 2, .placement = placement});
     uint64_t last = 0;
@@ -109,7 +109,7 @@ TEST_F(SafePointsTest, Strict_updates_are_not_safe_before_their_clock_is_complet
   EXPECT_TRUE(is_safe(0, point));
 }
 
-TEST_F(SafePointsTest, A_worker_that_waits_for_its_changes_goes_on_when_they_are_safe) {
+TEST_F(SafePointsTest, A_worker_that_waits_for_its_changes_continues_when_they_are_safe) {
   start({.nodes = 2, .copies = 2, .pace = seconds(3600)});
   *owned(0, 2) += 1;
   auto& call = make_call<SecureCall>(0);
@@ -124,17 +124,17 @@ TEST_F(SafePointsTest, A_worker_that_waits_for_its_changes_goes_on_when_they_are
 
 TEST_F(SafePointsTest, What_is_safe_outlives_the_node_wherever_its_rows_are) {
   for (const char* placement : {"static", "relocate", "intent", "nups", "rotate"}) {
-    int died = 0;
+    int crashed = 0;
     const Job job{.nodes = 3, .copies = 2, .placement = placement};
-    EXPECT_EQ(lost_in(job, died), 0) << placement;
-    EXPECT_GT(died, 20) << placement;
+    EXPECT_EQ(lost_in(job, crashed), 0) << placement;
+    EXPECT_GT(crashed, 20) << placement;
   }
 }
 
 TEST_F(SafePointsTest, Backups_without_rows_are_caught) {
-  int died = 0;
+  int crashed = 0;
   const Job job{.nodes = 3, .copies = 2, .sabotage = Sabotage::backup_skipped};
-  EXPECT_GT(lost_in(job, died), 20);
+  EXPECT_GT(lost_in(job, crashed), 20);
 }
 
 }  // namespace

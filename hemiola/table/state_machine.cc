@@ -187,7 +187,7 @@ void TableStateMachine::clocks_moved(Outbox& out) {
       const bool dropped = std::exchange(told_low_, mark.low) != mark.low;
       const bool heard = dropped || !tables_.ticks_unheard() || own.clock == kClockNever;
       for (uint32_t n = 0; heard && n < tables_.place().nodes; ++n) {
-        if (NodeId{n} != self) tell(streams_, NodeId{n}, Kind::mark, out, mark);
+        if (NodeId{n} != self) send_in_stream(streams_, NodeId{n}, Kind::mark, out, mark);
       }
     }
     const bool passed = board_.pass_barrier();

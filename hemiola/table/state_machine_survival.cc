@@ -1,4 +1,4 @@
-// The table machine at the begin and the end of a generation, and its backups in between.
+// The table state machine at the begin and the end of a generation, and its backups in between.
 #include "hemiola/core/check.h"
 #include "hemiola/table/state_machine.h"
 

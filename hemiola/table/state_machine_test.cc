@@ -7,7 +7,7 @@
 namespace hemiola {
 namespace {
 
-// One table machine, node 0 of two; the test plays the other node.
+// One table state machine, node 0 of two; the test plays the other node.
 class TableStateMachineTest : public testing::Test {
  protected:
   void start(const char* scheme, uint32_t workers = 1) {

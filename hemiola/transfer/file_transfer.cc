@@ -60,7 +60,7 @@ FileAnswer FileTransfer::ask(FileRequest request, bool patient) const {
   call.to = server_;
   call.patient = patient;
   call.request = std::move(request);
-  ask_(call);
+  run_call_(call);
   if (!call.answer.error.empty()) {
     throw Error(fmt::format("node {}: {}", server_.value, call.answer.error));
   }
@@ -106,12 +106,12 @@ void FileServer::serve() {
   try {
     for (;;) {
       NextFileRequest next;
-      ask_(next);
+      run_call_(next);
       AnswerFile reply;
       reply.to = next.from;
       reply.id = next.id;
       reply.answer = answer(next.from, next.request);
-      if (next.request.what != What::gone) ask_(reply);
+      if (next.request.what != What::gone) run_call_(reply);
     }
   } catch (const JobEnded&) {
     uploads_.clear();

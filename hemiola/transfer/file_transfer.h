@@ -2,8 +2,8 @@
 // connections. A node runs a FileServer, and other nodes use a FileTransfer to download files from
 // it or upload files to it. A file appears complete or not at all, whichever node fails meanwhile.
 //
-//   FileServer(ask, files_in("/data")).serve();              // in a thread of node 0
-//   FileTransfer(ask, NodeId{0}).fetch("a.bin", "/tmp/a");  // in a thread of another node
+//   FileServer(run_call, files_in("/data")).serve();              // in a thread of node 0
+//   FileTransfer(run_call, NodeId{0}).fetch("a.bin", "/tmp/a");  // in a thread of another node
 //
 // All methods block, so call them from background threads (Node::call), never from the event loop.
 #pragma once
@@ -29,8 +29,8 @@ inline constexpr uint32_t kFileChunk = 1 << 20;
 class FileTransfer {
  public:
   // `server`: the node that serves, or kAnyNode.
-  FileTransfer(Ask ask, NodeId server, const FileStore& store = disk())
-      : ask_(std::move(ask)), server_(server), store_(store) {}
+  FileTransfer(Ask run_call, NodeId server, const FileStore& store = disk())
+      : run_call_(std::move(run_call)), server_(server), store_(store) {}
 
   // Both throw Error if a disk fails or the other node leaves the job, and JobEnded if the job
   // ends.
@@ -44,7 +44,7 @@ class FileTransfer {
  private:
   FileAnswer ask(FileRequest request, bool patient = true) const;
 
-  const Ask ask_;
+  const Ask run_call_;
   const NodeId server_;
   const FileStore& store_;
 };
@@ -59,8 +59,12 @@ class FileServer {
  public:
   // `fetched` locates the files that other nodes download, and `sent` the files that they upload.
   // If `sent` is empty, uploads are refused.
-  FileServer(Ask ask, FilePlaces fetched, FilePlaces sent = {}, const FileStore& store = disk())
-      : ask_(std::move(ask)), fetched_(std::move(fetched)), sent_(std::move(sent)), store_(store) {}
+  FileServer(Ask run_call, FilePlaces fetched, FilePlaces sent = {},
+             const FileStore& store = disk())
+      : run_call_(std::move(run_call)),
+        fetched_(std::move(fetched)),
+        sent_(std::move(sent)),
+        store_(store) {}
 
   // Answers requests until the job ends.
   void serve();
@@ -77,7 +81,7 @@ class FileServer {
   void write(const Key& key, const FileRequest& request);
   void commit(const Key& key);
 
-  const Ask ask_;
+  const Ask run_call_;
   const FilePlaces fetched_;
   const FilePlaces sent_;
   const FileStore& store_;

@@ -19,8 +19,9 @@ constexpr size_t kAttemptsPerPeer = 2;
 
 }  // namespace
 
-NodeFileExchange::NodeFileExchange(Ask ask, NodeId self, uint32_t max_nodes, bool may_join_late)
-    : ask_(std::move(ask)) {
+NodeFileExchange::NodeFileExchange(Ask run_call, NodeId self, uint32_t max_nodes,
+                                   bool may_join_late)
+    : run_call_(std::move(run_call)) {
   if (may_join_late) peers_.push_back(kAnyNode);
   for (uint32_t rank = 0; rank < max_nodes; ++rank) {
     if (rank != self.value) peers_.push_back(NodeId{rank});
@@ -93,13 +94,13 @@ void NodeFileExchange::download(const std::string& name,
 
 void NodeFileExchange::call_node(Call& call) {
   const std::shared_lock lock(node_mutex_);
-  if (!ask_) throw JobEnded("the job is over");
-  ask_(call);
+  if (!run_call_) throw JobEnded("the job is over");
+  run_call_(call);
 }
 
 void NodeFileExchange::close() {
   const std::lock_guard lock(node_mutex_);
-  ask_ = nullptr;
+  run_call_ = nullptr;
 }
 
 }  // namespace hemiola

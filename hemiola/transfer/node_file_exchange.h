@@ -24,7 +24,7 @@ class NodeFileExchange final : public FileExchange {
  public:
   // `max_nodes` bounds the ranks of the job. Set `may_join_late` if the job may be running already,
   // in which case this node is at first connected to only one peer, whose rank it does not know.
-  NodeFileExchange(Ask ask, NodeId self, uint32_t max_nodes, bool may_join_late);
+  NodeFileExchange(Ask run_call, NodeId self, uint32_t max_nodes, bool may_join_late);
 
   void offer(Locator locator) override;
   void fetch(const std::string& name, const std::string& path) override;
@@ -45,7 +45,7 @@ class NodeFileExchange final : public FileExchange {
   std::atomic<size_t> last_sender_{0};  // index into peers_
 
   std::shared_mutex node_mutex_;  // held while the node is in use
-  Ask ask_;                       // empty after close(); guarded by node_mutex_
+  Ask run_call_;                  // empty after close(); guarded by node_mutex_
 
   std::mutex locator_mutex_;        // held while the locator runs
   std::optional<Locator> locator_;  // unset until offer() is called; guarded by locator_mutex_

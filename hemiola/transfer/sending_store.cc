@@ -67,7 +67,7 @@ int SendingStore::create(const std::string& path, std::unique_ptr<File>& file) c
 int SendingStore::rename(const std::string& from, const std::string& to) const {
   if (!is_remote()) return disk().rename(from, to);
   std::unique_lock lock(mutex_);
-  const FileTransfer transfer(ask_, leader_.node);
+  const FileTransfer transfer(run_call_, leader_.node);
   std::string name;
   for (const auto& [begin, folder] : folders_) {
     if (!name.empty() || !to.starts_with(folder + "/")) continue;

@@ -21,8 +21,8 @@ namespace hemiola {
 
 class SendingStore final : public FileStore {
  public:
-  SendingStore(Ask ask, NodeId self, uint64_t instance)
-      : ask_(std::move(ask)), self_{.node = self, .instance = instance} {}
+  SendingStore(Ask run_call, NodeId self, uint64_t instance)
+      : run_call_(std::move(run_call)), self_{.node = self, .instance = instance} {}
   // Removes the marker file, and the folders that uploads have left empty.
   ~SendingStore() override;
 
@@ -44,7 +44,7 @@ class SendingStore final : public FileStore {
  private:
   std::string marker_of(const Member& member) const;
 
-  const Ask ask_;
+  const Ask run_call_;
   const Member self_;
   mutable std::mutex mutex_;
   Member leader_ = self_;

@@ -12,12 +12,12 @@ TEST(SendingStore, A_file_goes_to_whoever_leads_or_stays_here_if_that_node_is_go
   const test::TempFolder here, there;
   SendingStore leader({}, NodeId{2}, 22), neighbour({}, NodeId{3}, 33);
   FileServer server({}, {}, [&](const std::string& name) { return leader.place(name); });
-  const Ask ask = [&](Call& call) {
+  const Ask run_call = [&](Call& call) {
     auto& asked = static_cast<AskFile&>(call);
     if (asked.to != NodeId{2}) throw Error("gone");
     asked.answer = server.answer(NodeId{1}, asked.request);
   };
-  SendingStore store(ask, NodeId{1}, 11);
+  SendingStore store(run_call, NodeId{1}, 11);
   std::filesystem::create_directory(here.path("a"));
   leader.enter(there.path("b"), there.path("safe"));
   for (SendingStore* one : {&store, &neighbour}) one->enter(here.path("a"), here.path("a/safe"));

@@ -106,7 +106,7 @@ struct LaunchHints {
   std::optional<uint32_t> size;  // cluster.nodes
   std::string rendezvous;        // cluster.rendezvous, which overrides the launcher's address
   uint16_t port = 29400;         // used if neither the launcher nor a job id determines a port
-  uint32_t most = 0;             // cluster.max_nodes: ranks below it may join later
+  uint32_t max_nodes = 0;        // cluster.max_nodes: ranks below it may join later
 };
 
 // Recognises Slurm's srun, Open MPI's mpirun, PMI (MPICH, Intel MPI), torchrun, Kubeflow, SkyPilot

@@ -53,7 +53,7 @@ nb::bytes moved(const ParsedOrder& parsed, const Texts& place, const Texts& sett
   for (const auto& [key, text] : settings) order.settings.push_back({key, text, "Ray"});
   order.place.listen = place.at("listen"), order.place.host = place.at("host");
   order.place.rendezvous = place.at("rendezvous"), order.flags.out = place.at("out");
-  if (!order.place.views.empty()) order.place.views = place.at("views");
+  if (!order.place.store_socket.empty()) order.place.store_socket = place.at("store_socket");
   order.flags.events_file.clear();  // it is a file of the driver's machine
   if (order.flags.resume) order.flags.resume.path = place.at("resume");
   const Bytes bytes = encode(order);
@@ -67,7 +67,7 @@ void bind_launch(nb::module_& m) {
   nb::class_<ParsedOrder>(m, "Order")
       .def_prop_ro("node", [](Order o) { return o.place.self.value; })
       .def_prop_ro("later", [](Order o) { return o.place.comes_later; })
-      .def_prop_ro("views", [](Order o) { return o.place.views; })
+      .def_prop_ro("store_socket", [](Order o) { return o.place.store_socket; })
       .def_prop_ro("attempt", [](Order o) { return o.place.rendezvous; })
       .def_prop_ro("out", [](Order o) { return o.flags.out; })
       .def_prop_ro("resume", [](Order o) { return o.flags.resume.path; })

@@ -119,7 +119,7 @@ void fold_file_in(const ModelReader& model, const std::string& path, const std::
 void bind_models(nb::module_& m) {
   const nb::call_guard<nb::gil_scoped_release> unlocked;
   nb::class_<Matrix>(m, "_Matrix");
-  nb::class_<Predictor>(m, "Answerer")
+  nb::class_<Predictor>(m, "Predictor")
       .def("answer", answer)
       .def("recommend", recommend, nb::arg(), nb::arg(), nb::arg().none(), nb::arg());
   nb::class_<ModelReader>(m, "Model")
@@ -129,7 +129,7 @@ void bind_models(nb::module_& m) {
       .def("values", values)
       .def("exported", exported)
       .def("labels", labels)
-      .def("answerer", predictor, nb::keep_alive<0, 1>())
+      .def("predictor", predictor, nb::keep_alive<0, 1>())
       .def("score", score, nb::arg("path"), nb::arg("threads"),
            nb::arg("known_facts") = std::vector<std::string>(), unlocked)
       .def("fold_in", fold_file_in, unlocked);

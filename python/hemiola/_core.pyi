@@ -39,7 +39,7 @@ class Training:
     def end(self) -> bool:
         """Asks the run to stop gracefully. Returns False if training has not begun yet."""
 
-class Answerer:
+class Predictor:
     def answer(self, names: Sequence[bytes], top: int, /) -> list[tuple[str, float]]: ...
     def recommend(self, users: Sequence[bytes], top: int, candidates: Sequence[bytes] | None,
                   excluded: Sequence[bytes], /) -> list[list[tuple[str, float]]]: ...
@@ -51,14 +51,14 @@ class Model:
     def values(self, table: str, /) -> np.ndarray: ...
     def exported(self, table: str, /) -> np.ndarray: ...
     def labels(self, table: str, /) -> list[str]: ...
-    def answerer(self, given: str, only_new: bool, /) -> Answerer:
+    def predictor(self, given: str, only_new: bool, /) -> Predictor:
         """`given`: user, head, tail or near, as in `hemiola predict`."""
     def score(self, path: str, threads: int,
               known_facts: Sequence[str] = ...) -> tuple[str, dict[str, float], str]:
         """The lines of `hemiola predict --input`, the quality, and what is wrong with that."""
     def fold_in(self, path: str, folder: str, columns: dict[str, str], /) -> None: ...
 
-def scores_of_pairs(users: Answerer, columns: Sequence[Any], spell: list, before: int,
+def scores_of_pairs(users: Predictor, columns: Sequence[Any], spell: list, before: int,
                     /) -> list[float]: ...
 def places_by_name(names: Sequence[str], triples: bool, /) -> list[int | None]:
     """Of user, item and rating, or of head, relation and tail."""
@@ -79,7 +79,7 @@ class Order:
     node: int
     later: bool
     attempt: str  # the same for all nodes until the whole job is restarted
-    views: str
+    store_socket: str
     out: str
     resume: str
     def setting(self, key: str, /) -> str: ...

@@ -9,7 +9,6 @@ import contextlib
 import dataclasses
 import functools
 import json
-import locale
 import os
 import re
 import shutil
@@ -154,11 +153,10 @@ class Estimator:
     def _needs_file(self):
         """Whether the data must be written to a file and trained on in a separate process.
 
-        That is so for several nodes, for settings about files, and in a locale with a decimal
-        comma, which would change how the C library reads and writes numbers in this process.
+        That is so for several nodes and for settings about files.
         """
         keys = set(self.settings or {}) - {"data.hold_out", "data.min_count", "cluster.workers"}
-        return (self.nodes != 1 or locale.localeconv()["decimal_point"] != "."
+        return (self.nodes != 1
                 or any(key.startswith(("data.", "cluster.", "model.kind")) for key in keys))
 
     def _train(self, source, defaults, about, run=None):
@@ -283,7 +281,7 @@ class Estimator:
         for name in list(vars(self)):
             if isinstance(getattr(type(self), name, None), functools.cached_property):
                 delattr(self, name)
-        self._run, self._answerers = run, {}
+        self._run, self._predictors = run, {}
 
     @functools.cached_property
     def _about(self):
@@ -300,14 +298,14 @@ class Estimator:
             return [Ids(**ids) for ids in self._about["ids"]]
         return [Ids(all(map(is_number, names)), of_file=True) for names in self._names]
 
-    def _answerer(self, given, only_new=False):
-        reader, answerers = self.run_._reader, self._answerers
-        if (given, only_new) not in answerers:
-            answerers[given, only_new] = reader.answerer(given, only_new)
-        return answerers[given, only_new]
+    def _predictor(self, given, only_new=False):
+        reader, predictors = self.run_._reader, self._predictors
+        if (given, only_new) not in predictors:
+            predictors[given, only_new] = reader.predictor(given, only_new)
+        return predictors[given, only_new]
 
     def _ask(self, given, names, n, only_new=False):
-        return self._answerer(given, only_new).answer(names, how_many(n))
+        return self._predictor(given, only_new).answer(names, how_many(n))
 
     def _columns_of_file(self, columns):
         """Python counts columns from 0, the program from 1."""

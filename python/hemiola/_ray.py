@@ -97,7 +97,7 @@ class Node:
         self.machine, host, port = ray.get(placed)
         settings = send_inputs(self.actor, order) | {"cluster.workers": str(workers)}
         if order.names("data.cache") and order.setting("data.cache"):
-            settings["data.cache"] = "packed"
+            settings["data.cache"] = "cache"
         if shared := order.setting("checkpoint.dir"):
             settings["checkpoint.dir"] = os.path.abspath(shared)
         else:
@@ -106,8 +106,8 @@ class Node:
                 ray.get(self.actor.link.remote(f"run/checkpoints/{last.name}/.there", "", ()))
         self.address = f"tcp:{host}:{port}"
         self.wait(lambda: self.broker.rendezvous(order))
-        place = {"listen": f"tcp:0.0.0.0:{port}", "host": host, "out": "run", "views": "views",
-                 "resume": "resume", "rendezvous": self.broker.rendezvous(order)}
+        place = {"listen": f"tcp:0.0.0.0:{port}", "host": host, "out": "run", "resume": "resume",
+                 "store_socket": "membership", "rendezvous": self.broker.rendezvous(order)}
         stores = self.broker.stores_for(order)
         ray.get(self.actor.start.remote(order.moved(place, settings), stores))
         self.running = True
@@ -230,15 +230,15 @@ class Broker:
         """The membership stores of this attempt, started on machines known to have Hemiola."""
         def write_for_supervisor(membership):
             with contextlib.suppress(OSError):
-                Path(f"{order.views}.draft").write_bytes(membership)
-                os.replace(f"{order.views}.draft", f"{order.views}.view")
+                Path(f"{order.store_socket}.draft").write_bytes(membership)
+                os.replace(f"{order.store_socket}.draft", f"{order.store_socket}.view")
 
         def store_on(machine):
             near = NodeAffinitySchedulingStrategy(machine, soft=True)
             return HemiolaMembershipStore.options(scheduling_strategy=near).remote(
                 f"{self.name}/{len(self.stores)}")
         with self.lock:
-            if order.views and order.attempt not in self.stores:
+            if order.store_socket and order.attempt not in self.stores:
                 machines = list({node.machine for node in self.nodes if node.machine})
                 self.stores[order.attempt] = stores = [store_on(m) for m in machines[:2]]
                 ray.get([store.newer.remote(-1) for store in stores])

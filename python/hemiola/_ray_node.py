@@ -87,7 +87,7 @@ class HemiolaNode:
 
     def start(self, order, stores):
         self.control, theirs = socket.socketpair()
-        listener = socket.create_server("views", family=socket.AF_UNIX)
+        listener = socket.create_server("membership", family=socket.AF_UNIX)
         in_thread(self._serve_membership, listener, stores)
         self.port.close()
         self.send_control(len(order).to_bytes(4, "little"))  # the node expects the size to be there

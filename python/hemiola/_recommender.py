@@ -189,7 +189,7 @@ class Recommender(Estimator):
         """
         if not is_many(users):
             return self.recommend([users], n, candidates=candidates, exclude=exclude)[0]
-        model, names = self._answerer("user"), [self._ids[0].spell(u) for u in as_list(users)]
+        model, names = self._predictor("user"), [self._ids[0].spell(u) for u in as_list(users)]
         allowed, excluded = self._item_lists(candidates), self._item_lists(exclude)
         # Ctrl-C and other threads get their turn between two parts.
         step = 1 if isinstance(candidates, Mapping) or isinstance(exclude, Mapping) else 96
@@ -234,7 +234,7 @@ class Recommender(Estimator):
         """The rating or score for each row of user and item; the baseline if one is unknown."""
         if is_text_file(pairs):
             return self._scored(pairs, self._ids)[0]
-        model, spell = self._answerer("user"), [ids.spell for ids in self._ids]
+        model, spell = self._predictor("user"), [ids.spell for ids in self._ids]
         scores = array.array("d")
         for part in chosen(pairs, self._ROLES, self._ids, None, self._about.get("columns"))[1]:
             scores.extend(scores_of_pairs(model, part[:2], spell, len(scores)))

@@ -52,7 +52,7 @@ def test_data_and_model_travel_where_no_disk_is_shared(monkeypatch):
     wait_until(lambda: ray.available_resources().get("CPU") == 5)
 
 
-def test_a_run_goes_on_from_its_checkpoint():
+def test_a_run_continues_from_its_checkpoint():
     ratings().to_csv("r.csv", index=False)
     command("train", "r.csv", "train.epochs=2")
     command("train", "r.csv", "train.epochs=4", "--resume", "--on=ray", "--nodes=2")
@@ -122,7 +122,7 @@ class Counting:
         wait_until(lambda: not folder.exists() and self.checkpoint() != last, 20)
 
 
-def test_actors_and_raylets_die_or_are_preempted_and_nothing_is_lost(cluster):
+def test_actors_and_raylets_fail_or_are_preempted_and_nothing_is_lost(cluster):
     ray.init(ignore_reinit_error=True)
     job = Counting(cluster)
     try:

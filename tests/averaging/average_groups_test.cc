@@ -381,7 +381,7 @@ TEST(AverageGroups, Equally_fast_workers_come_together) {
 }
 
 // Only with this option; and the missing worker loses nothing.
-TEST(AverageGroups, With_patience_a_round_goes_on_without_who_is_silent) {
+TEST(AverageGroups, With_patience_a_round_continues_without_who_is_silent) {
   for (const double patience : {0.0, 0.02}) {
     Trial trial = plain_trial("groups(4, 4)", 4);
     trial.options.group_patience_seconds = patience;

@@ -163,7 +163,7 @@ def test_missing_job_file(hemiola):
 
 
 @pytest.mark.parametrize("nodes", ["1", "4"])
-def test_missing_data_file_is_told_once(hemiola, nodes):
+def test_missing_data_file_is_reported_once(hemiola, nodes):
     job = hemiola.write("a.toml", '[data]\nkind = "ratings"\ntrain = "none.tsv"\n')
     said = hemiola.refused("train", job, "--nodes", nodes, "--quiet")
     assert "none.tsv" in said and "No such file" in said
@@ -213,7 +213,7 @@ def test_table_that_is_not_there(hemiola):
 
 
 @pytest.mark.parametrize("nodes", ["1", "4"])
-def test_divergence_is_told_with_the_remedy(hemiola, nodes):
+def test_divergence_is_reported_with_the_remedy(hemiola, nodes):
     said = hemiola.refused("train", hemiola.job, "train.optimizer=sgd", "train.learning_rate=1e6",
                            "--nodes", nodes, "--quiet")
     assert "rate" in said

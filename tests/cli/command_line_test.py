@@ -374,7 +374,7 @@ def test_nodes_do_not_outlive_a_launcher_that_is_killed(hemiola):
 
 
 @pytest.mark.slow
-def test_a_frozen_node_is_waited_for_by_name_and_the_job_goes_on_when_it_wakes(hemiola):
+def test_a_frozen_node_is_waited_for_by_name_and_the_job_continues_when_it_wakes(hemiola):
     run = hemiola.start("train", hemiola.job, "--nodes", "3", "train.epochs=300", "--quiet",
                         "sync.scheme=bsp", "cluster.on_loss=end", stdin=subprocess.DEVNULL)
     frozen = None

@@ -119,7 +119,7 @@ def test_a_pipe_is_refused_because_data_are_read_more_than_once(hemiola):
     assert "pipe is a pipe, but data are read more than once" in hemiola.refused("train", "pipe")
 
 
-def test_a_file_that_nothing_learns_from_is_told_in_one_sentence(hemiola):
+def test_a_file_that_nothing_learns_from_is_reported_in_one_sentence(hemiola):
     hemiola.write("sizes", "3430\n6906\n353160\n")
     assert hemiola.refused("train", "sizes").startswith("sizes holds neither ratings, triples, ")
     assert "No such file" in hemiola.refused("train", "none.csv")

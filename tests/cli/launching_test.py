@@ -431,7 +431,7 @@ def test_pods_of_the_manifest_fail_restart_and_change_in_number(hemiola):
         etcd.stop()
 
 
-def test_a_leader_that_slept_through_the_end_of_the_job_does_not_go_on_alone(hemiola):
+def test_a_leader_that_slept_through_the_end_of_the_job_does_not_continue_alone(hemiola):
     needs("etcd", package="etcd-server")
     etcd = Etcd(hemiola.folder)
     port = free_port()

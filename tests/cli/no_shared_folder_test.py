@@ -116,7 +116,7 @@ def test_each_kind_of_data_reaches_nodes_without_them(apart, kind, model):
     assert apart.received(0) and apart.received(2)
 
 
-def test_the_run_goes_on_when_the_only_node_that_sees_the_data_fails(hemiola, apart):
+def test_the_run_continues_when_the_only_node_that_sees_the_data_fails(hemiola, apart):
     apart.give_data(2, users=30_000)  # several chunks
     nodes = apart.start("train.epochs=12", "checkpoint.every=1 epoch", "train.save=false",
                         "--stall-chance=1", "--stall=5ms")

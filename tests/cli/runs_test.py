@@ -117,7 +117,7 @@ def test_a_machine_that_has_another_run_of_that_number_keeps_it(hemiola):
 
 
 @pytest.mark.quick
-def test_a_folder_that_has_a_run_is_refused_unless_that_run_goes_on(hemiola):
+def test_a_folder_that_has_a_run_is_refused_unless_that_run_continues(hemiola):
     hemiola.train("--out", "mine", "--quiet")
     before = content(hemiola.folder / "mine")
     occupied = ("there is a run in mine already: continue it with `train --resume`, or name "

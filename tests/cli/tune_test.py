@@ -46,7 +46,7 @@ def test_the_job_file_that_is_written_learns_as_well_as_promised(hemiola):
     assert hemiola.summary("runs/books")["final"]["metrics"]["rmse"] == pytest.approx(promised)
 
 
-def test_each_better_trial_has_a_line_and_the_last_ones_say_how_to_go_on(hemiola):
+def test_each_better_trial_has_a_line_and_the_last_ones_say_how_to_continue(hemiola):
     own = hemiola.write("small.toml", (hemiola.folder / "job.toml").read_text())
     for name in ["small.tuned.toml", "small.tuned-2.toml"]:
         done = hemiola.run("tune", own, "--time", "2s")

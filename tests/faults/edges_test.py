@@ -164,7 +164,7 @@ def test_a_long_epoch_has_checkpoints_within_it(hemiola):
 
 @pytest.mark.parametrize("scheme",
                          ["rotate", "merge", "allreduce", "gossip", "backup_workers", "bsp"])
-def test_an_epoch_goes_on_after_each_checkpoint_within_it(hemiola, scheme):
+def test_an_epoch_continues_after_each_checkpoint_within_it(hemiola, scheme):
     hemiola.train("train.batch_size=64", "--nodes=3", "train.epochs=1", "checkpoint.every=0.01 s",
                   f"sync.scheme={scheme}", *PACE)
     summary = hemiola.summary()

@@ -71,7 +71,7 @@ def etcd_of_three(hemiola):
     etcd.stop()
 
 
-def test_training_goes_on_while_members_of_etcd_fail_and_nodes_too(hemiola, etcd):
+def test_training_continues_while_members_of_etcd_fail_and_nodes_too(hemiola, etcd):
     (hemiola.folder / "count.toml").touch()
     run = hemiola.start("train", "count.toml", *JOB, "cluster.etcd=" + ",".join(etcd.urls),
                         f"train.epochs={EPOCHS}", "--quiet")
@@ -105,14 +105,14 @@ def test_training_goes_on_while_members_of_etcd_fail_and_nodes_too(hemiola, etcd
         end(run)
 
 
-def test_an_etcd_that_is_not_there_is_told_before_the_run(hemiola):
+def test_an_etcd_that_is_not_there_is_reported_before_the_run(hemiola):
     said = hemiola.refused("train", hemiola.job, "--nodes", "2", "cluster.etcd=http://127.0.0.1:9",
                            "cluster.join_timeout_s=1", status=75)
     assert "should hold the membership (`cluster.etcd`), does not answer" in said
     assert " ms" not in said, "nodes would give different reasons"
 
 
-def stranded(hemiola, etcd, victim, *words):
+def blocked_job(hemiola, etcd, victim, *words):
     """A run that has lost etcd and a node, and has written its emergency checkpoint."""
     run = hemiola.start("train", hemiola.job, *words, "cluster.etcd=" + ",".join(etcd.urls),
                         "--quiet")
@@ -130,7 +130,7 @@ def stranded(hemiola, etcd, victim, *words):
 @pytest.mark.parametrize("victim, placement", [(0, "static"), (1, "relocate")])
 def test_survivors_write_a_checkpoint_and_wait_for_etcd(hemiola, etcd, victim, placement):
     words = [*JOB, "train.epochs=10", f"sync.placement={placement}"]
-    run = stranded(hemiola, etcd, victim, *words)
+    run = blocked_job(hemiola, etcd, victim, *words)
     try:
         hemiola.train(*words, "--resume", "runs/job/1/checkpoints/ckpt-000001", "--out", "rescued")
         assert hemiola.summary("rescued")["resumed"]["epoch"] >= 4
@@ -148,7 +148,7 @@ def test_survivors_write_a_checkpoint_and_wait_for_etcd(hemiola, etcd, victim, p
 @pytest.mark.parametrize("scheme", ["rotate", "merge", "allreduce"])
 def test_if_etcd_stays_away_another_try_has_what_was_learnt(hemiola, etcd, scheme):
     words = ["--nodes=3", f"sync.scheme={scheme}", "train.epochs=12", "train.batch_size=64"]
-    run = stranded(hemiola, etcd, 2, *words, *PACE, "cluster.patience_s=5")
+    run = blocked_job(hemiola, etcd, 2, *words, *PACE, "cluster.patience_s=5")
     try:
         said = run.communicate(timeout=60)[1]
         assert run.returncode == 75, said
@@ -178,9 +178,9 @@ def test_a_stranger_who_writes_the_membership_does_not_end_the_job(hemiola, etcd
                         "train.epochs=12", "--quiet")
     try:
         wait_until(lambda: hemiola.epochs_done() >= 1, of=[run])
-        (key, first_view), = etcd.entries().items()
+        (key, first_membership), = etcd.entries().items()
         job_is_over = struct.pack("<IIIBI", 1000, 0, 0, 0, 0)
-        for forged in (job_is_over, first_view):
+        for forged in (job_is_over, first_membership):
             etcd.call("put", key=key, value=forged)
             wait_until(lambda value=forged: etcd.entries()[key] != value, of=[run])
         said = run.communicate(timeout=120)[1]

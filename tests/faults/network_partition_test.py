@@ -126,7 +126,7 @@ class Cluster:
             end(node)
 
 
-def test_who_is_cut_from_the_leader_ends_and_says_so_and_the_others_go_on(hemiola, network):
+def test_who_is_cut_from_the_leader_ends_and_says_so_and_the_others_continue(hemiola, network):
     cluster = Cluster(hemiola, "train.epochs=40")
     try:
         cluster.await_epochs(5)
@@ -159,7 +159,7 @@ def test_a_leader_that_is_cut_off_alone_does_not_train_on_what_it_has(hemiola, n
 
 @pytest.mark.parametrize("cut", [lambda: set_link(0, "down"), lambda: deafen(0, 1, 2)],
                          ids=["link", "firewall"])
-def test_with_etcd_the_side_that_has_it_goes_on_whoever_led(hemiola, etcd_at_1, cut):
+def test_with_etcd_the_side_that_has_it_continues_whoever_led(hemiola, etcd_at_1, cut):
     cluster = Cluster(hemiola, f"cluster.etcd={etcd_at_1}", "train.epochs=36",
                       "cluster.patience_s=10")
     try:

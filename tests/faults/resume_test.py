@@ -80,7 +80,7 @@ def test_what_was_learnt_until_an_interrupt_is_what_a_resumed_run_begins_with(he
         assert len(saved["epochs"]) == epochs
 
 
-def test_a_run_that_is_interrupted_in_its_first_epoch_goes_on(hemiola):
+def test_a_run_that_is_interrupted_in_its_first_epoch_continues(hemiola):
     run = hemiola.start("train", hemiola.job, "--quiet", "train.epochs=2",
                         "--stall-chance=1", "--stall=1s", "data.examples=2000000")
     wait_until(lambda: (hemiola.run_in() / "metrics.jsonl").exists(), of=[run])
@@ -140,8 +140,8 @@ def test_what_is_drawn_is_the_same_after_resuming(hemiola, model, scheme):
 # names that it was learnt for.
 GROWN = {
     "bsp": (["cluster.nodes=2", "sync.scheme=bsp"], []),
-    "from pieces to rows": (["cluster.nodes=3", "sync.scheme=ssp(2)"], ["sync.placement=static"]),
-    "from rows to pieces": (["cluster.nodes=2", "sync.scheme=ssp(2)", "sync.placement=static"],
+    "from partitions to rows": (["cluster.nodes=3", "sync.scheme=ssp(2)"], ["sync.placement=static"]),
+    "from rows to partitions": (["cluster.nodes=2", "sync.scheme=ssp(2)", "sync.placement=static"],
                             ["cluster.nodes=3", "sync.placement=auto"]),
     "fewer nodes, rows move": (["cluster.nodes=3", "sync.scheme=essp(2)", "sync.placement=intent"],
                                ["cluster.nodes=2"]),
@@ -269,7 +269,7 @@ def good_epoch(hemiola):
 
 
 def kill_all(run):
-    """Whoever dies first must not be started again."""
+    """Whoever fails first must not be started again."""
     processes = [run.pid, *children(run.pid)]
     for pid in processes:
         try:
@@ -404,7 +404,7 @@ def test_damaged_checkpoints_are_named_and_the_one_before_them_is_used(hemiola):
         "train", hemiola.job, *words, "--resume").stderr
 
 
-def test_a_run_goes_on_with_fewer_nodes_and_then_with_more(hemiola):
+def test_a_run_continues_with_fewer_nodes_and_then_with_more(hemiola):
     for scheme in [["sync.scheme=bsp", "sync.strict=true"], ["sync.scheme=allreduce"]]:
         words = ["checkpoint.every=1 epoch", *scheme, "--out", scheme[0]]
         hemiola.train("--nodes", "4", "train.epochs=3", *words)

@@ -37,7 +37,7 @@ def undisturbed_run(hemiola):
 
 
 @pytest.mark.parametrize("scheme", SCHEMES, ids=lambda s: s[0].removeprefix("sync.scheme="))
-def test_a_run_goes_on_when_any_node_is_killed_and_takes_it_in_again(hemiola, undisturbed, scheme):
+def test_a_run_continues_when_any_node_is_killed_and_takes_it_back(hemiola, undisturbed, scheme):
     run = hemiola.start("train", hemiola.job, *SLOW, *scheme)
     try:
         for victim in (0, 2):  # the one that leads, and another
@@ -100,12 +100,12 @@ def test_a_frozen_node_is_left_behind_and_told_so_when_it_wakes(hemiola, undistu
         end(run)
 
 
-def test_the_run_goes_on_without_the_membership_store_and_with_the_next_one(hemiola, undisturbed):
+def test_the_run_continues_without_the_membership_store_and_with_the_next_one(hemiola, undisturbed):
     run = hemiola.start("train", hemiola.job, *SLOW, "sync.scheme=essp(2)")
     try:
         wait_until(lambda: hemiola.epochs_done() >= 2)
-        keeper = [p for p in children(run.pid) if p not in nodes_of(run.pid)]
-        os.kill(keeper[0], signal.SIGKILL)
+        store = [p for p in children(run.pid) if p not in nodes_of(run.pid)]
+        os.kill(store[0], signal.SIGKILL)
         wait_until(lambda: hemiola.epochs_done() >= 5)
         os.kill(nodes_of(run.pid)[1], signal.SIGKILL)
         said, _ = finish(hemiola, run, undisturbed)
@@ -169,7 +169,7 @@ def hemiola_nodes(hemiola, verb, *words):
 
 
 @pytest.mark.parametrize("scheme", SCHEMES, ids=lambda s: s[0].removeprefix("sync.scheme="))
-def test_a_run_goes_on_while_nodes_leave_and_others_come(hemiola, undisturbed, scheme):
+def test_a_run_continues_while_nodes_leave_and_others_come(hemiola, undisturbed, scheme):
     run = hemiola.start("train", hemiola.job, *SLOW[2:], "--nodes=4", "--max-nodes=6", *scheme,
                         "sync.copies=1")
     try:
@@ -330,14 +330,14 @@ def role_of(pid):
         words = pathlib.Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")
     except OSError:
         return None
-    return "node" if b"node" in words else "keeper" if b"membership-store" in words else None
+    return "node" if b"node" in words else "store" if b"membership-store" in words else None
 
 
 def peaks_of(hemiola, epochs, kills):
     """By role, over all processes that there ever were; nodes are killed in turn."""
     out = f"peaks-{kills}"
     run = hemiola.start("train", hemiola.job, *BIG, f"train.epochs={epochs}", "--out", out)
-    peaks = {"launcher": 0, "keeper": 0, "node": 0}
+    peaks = {"launcher": 0, "store": 0, "node": 0}
     killed = 0
     try:
         while run.poll() is None:
@@ -363,10 +363,10 @@ def test_no_process_takes_more_memory_the_more_nodes_fail(hemiola):
     # During a membership change a node holds its old rows, its new rows, and those in transit.
     assert storm["node"] < 2.2 * calm["node"] + 32, (calm, storm)
     assert storm["launcher"] < 1.2 * calm["launcher"] + 2, (calm, storm)
-    assert storm["keeper"] < 1.2 * calm["keeper"] + 2, (calm, storm)
+    assert storm["store"] < 1.2 * calm["store"] + 2, (calm, storm)
 
 
-def kill_while_lending(hemiola, epochs, *settings):
+def kill_while_rotating(hemiola, epochs, *settings):
     """Kills a node after so many epochs. Returns what the run has said."""
     run = hemiola.start("train", hemiola.job, "--nodes=3", "--workers=1", "sync.scheme=rotate",
                         "train.epochs=100000", "train.evaluate_every=1", *settings)
@@ -382,13 +382,13 @@ def kill_while_lending(hemiola, epochs, *settings):
 
 
 def test_a_failure_while_rotated_rows_are_measured_takes_no_other_node_with_it(hemiola):
-    said = kill_while_lending(hemiola, 10, "data.examples=1000000", "data.test_share=0.9",
+    said = kill_while_rotating(hemiola, 10, "data.examples=1000000", "data.test_share=0.9",
                               "data.users=5000", "data.items=2000")
     assert hemiola.summary()["survived"]["nodes_lost"] == 1, said
 
 
 def test_rotated_rows_of_a_failed_node_keep_what_they_have_learnt(hemiola):
-    kill_while_lending(hemiola, 60, "data.examples=50000", "data.users=1000", "data.items=500")
+    kill_while_rotating(hemiola, 60, "data.examples=50000", "data.users=1000", "data.items=500")
     losses = [epoch["loss"] for epoch in hemiola.summary()["epochs"]]
     assert max(losses[59:]) < losses[50]
 

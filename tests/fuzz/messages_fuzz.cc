@@ -34,7 +34,7 @@ void join(const Bytes& body) {
   if (message && message->version == kWireVersion) round_trip<Join>(body);
 }
 
-void view(const Bytes& body) {
+void membership(const Bytes& body) {
   const auto read = decode_membership(body);
   if (read) HEMIOLA_CHECK(std::ranges::equal(encode_membership(*read).span(), body.span()));
 }

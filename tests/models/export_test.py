@@ -58,7 +58,7 @@ def test_what_is_not_to_be_saved_is_not(hemiola):
         "there is no saved model in runs/job/1: ")
 
 
-def test_a_run_that_goes_on_with_fewer_nodes_leaves_no_shards_of_before(hemiola):
+def test_a_run_that_continues_with_fewer_nodes_leaves_no_shards_of_before(hemiola):
     hemiola.train("--nodes", "3")
     (hemiola.run_in() / "model/mine.txt").write_text("kept")
     hemiola.train("--nodes", "2", "train.epochs=5", "--resume")
@@ -67,7 +67,7 @@ def test_a_run_that_goes_on_with_fewer_nodes_leaves_no_shards_of_before(hemiola)
 
 
 @pytest.mark.parametrize("nodes", ["1", "2"])
-def test_a_model_that_cannot_be_saved_is_told_and_the_result_is_kept(hemiola, nodes):
+def test_a_model_that_cannot_be_saved_is_reported_and_the_result_is_kept(hemiola, nodes):
     (hemiola.folder / "out").mkdir()
     hemiola.write("out/model", "in the way")
     done = hemiola.run("train", hemiola.job, "--nodes", nodes, "--out", "out")

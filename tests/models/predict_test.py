@@ -87,7 +87,7 @@ def test_the_saved_model_is_the_one_that_was_measured(hemiola):
     assert rmse == pytest.approx(hemiola.summary()["final"]["metrics"]["rmse"], rel=1e-5)
 
 
-def test_ratings_and_rows_alike_are_told(trained):
+def test_ratings_and_rows_alike_are_reported(trained):
     rows = model_rows(trained.folder / "runs/job/1/model")
     manifest = json.loads((trained.folder / "runs/job/1/model/manifest.json").read_text())
 
@@ -248,7 +248,7 @@ def test_exports_of_named_rows_carry_the_names(nations):
     assert [line.split(" ")[0] for line in lines[1:]] == names.splitlines()
 
 
-def test_a_name_that_is_not_there_is_told_with_what_is_near(nations):
+def test_a_name_that_is_not_there_is_reported_with_what_is_near(nations):
     for typed in ["usb", "USA"]:
         assert nations.refused("predict", "runs/job", "--near", typed) == (
             f"no row of table `entities` is called `{typed}`; near it are `usa`")
@@ -394,7 +394,7 @@ def test_what_has_no_rating_yet_is_scored_too(hemiola):
         "new.csv:2: expected `film,reviewer`, found `film 3`")
 
 
-def test_labels_that_the_model_does_not_have_are_told(hemiola):
+def test_labels_that_the_model_does_not_have_are_reported(hemiola):
     lines = [f"{n % 2} 1:{n % 2} 2:{n % 7}" for n in range(1000)]
     hemiola.write("train.svm", "\n".join(lines) + "\n")
     hemiola.write("new.svm", "\n".join(f"{1 + n % 2}{line[1:]}" for n, line in enumerate(lines)))

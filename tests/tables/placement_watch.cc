@@ -8,8 +8,8 @@ namespace {
 uint32_t held(const Rows& rows) {
   uint32_t copies = 0;
   for (uint32_t k = 0; k < rows.options().spec.rows; ++k) {
-    for (uint32_t v = 0; v < rows.views() && !rows.owns(Key{k}); ++v) {
-      copies += rows.view(v).find(Key{k}) != Copies::kNone ? 1 : 0;
+    for (uint32_t v = 0; v < rows.copy_sets() && !rows.owns(Key{k}); ++v) {
+      copies += rows.copy_set(v).find(Key{k}) != Copies::kNone ? 1 : 0;
     }
   }
   return copies;

@@ -298,12 +298,12 @@ void SimulatedCluster::count_remembered(const std::vector<TableStateMachine*>& m
 }
 
 // The node's last updates may be lost.
-void SimulatedCluster::count_out(uint32_t name, Instant died) {
+void SimulatedCluster::count_out(uint32_t name, Instant failed_at) {
   for (uint32_t w = 0; w < scenario_.workers_per_node; ++w) {
     for (uint32_t k = 0; k < scenario_.rows; ++k) {
       Count& count = this->count(name * scenario_.workers_per_node + w, Key{k});
       const auto old = std::count_if(count.when.begin(), count.when.end(),
-                                     [&](Instant at) { return at + scenario_.lag < died; });
+                                     [&](Instant at) { return at + scenario_.lag < failed_at; });
       count.may_lack = std::max(count.may_lack, count.added - old);
     }
   }
@@ -321,8 +321,8 @@ void SimulatedCluster::count_lost_rows(const std::vector<TableStateMachine*>& ma
   }
 }
 
-// Decides which updates of each survivor must be there from now on, and takes its salvage. Updates
-// of failed nodes may be lost.
+// Decides which updates of each survivor must be there from now on, and takes its handover state.
+// Updates of failed nodes may be lost.
 void SimulatedCluster::settle(sim::World& world, const std::vector<TableStateMachine*>& machines) {
   const uint32_t each = scenario_.workers_per_node;
   std::vector<ClusterNode> left;

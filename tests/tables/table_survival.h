@@ -111,7 +111,7 @@ class SimulatedCluster {
   uint32_t rank_of(uint32_t name) const;
   void count_remembered(const std::vector<TableStateMachine*>& machines, sim::World& world,
                         TableStateMachine::Remembered& most) const;
-  void count_out(uint32_t name, Instant died);
+  void count_out(uint32_t name, Instant failed_at);
   void count_lost_rows(const std::vector<TableStateMachine*>& machines, sim::World& world);
   void settle(sim::World& world, const std::vector<TableStateMachine*>& machines);
 

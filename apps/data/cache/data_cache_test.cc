@@ -65,7 +65,7 @@ class Packed : public testing::Test {
 
   const test::TempFolder folder_;
   std::string source_;
-  CacheOptions options_{.folder = folder_.path("packed"), .settings = "", .from_bytes = 0};
+  CacheOptions options_{.folder = folder_.path("cached"), .settings = "", .from_bytes = 0};
   int parsed_ = 0;
 };
 
@@ -116,8 +116,8 @@ TEST_F(Packed, What_was_read_leaves_the_memory_at_the_limit) {
 }
 
 TEST_F(Packed, A_small_file_is_parsed_each_time_and_has_the_same_digest) {
-  Set packed, plain;
-  const uint64_t digest = read(packed);
+  Set cached, plain;
+  const uint64_t digest = read(cached);
   options_.from_bytes = 100;
   EXPECT_EQ(read(plain), digest);
   expect_all(plain);

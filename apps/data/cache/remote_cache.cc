@@ -77,7 +77,7 @@ bool sees_files(const DataOptions& data) {
 RemoteCache::RemoteCache(std::shared_ptr<FileExchange> exchange, const DataOptions& data,
                          std::function<void()> build_cache)
     : exchange_(std::move(exchange)),
-      reads_files_(data.packed.empty() || sees_files(data)),
+      reads_files_(data.cache.empty() || sees_files(data)),
       build_cache_(std::move(build_cache)) {
   exchange_->offer([this](const std::string& name) { return locate(name); });
 }

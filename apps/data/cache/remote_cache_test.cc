@@ -58,12 +58,12 @@ struct CachingNode {
   static DataOptions options_in(const test::TempFolder& folder) {
     DataOptions options;
     options.train = folder.path("source");
-    options.packed = folder.path("cache");
+    options.cache = folder.path("cache");
     return options;
   }
 
   uint64_t read(RemoteSet& into, uint64_t from_bytes) {
-    const CacheOptions options{.folder = data.packed, .from_bytes = from_bytes, .peers = &remote};
+    const CacheOptions options{.folder = data.cache, .from_bytes = from_bytes, .peers = &remote};
     return read_cached(options, cache_source_of_job(data), in_order, into,
                        [this](RemoteSet& parsed, const Runner&) {
                          parsed.text = text_in(data.train);

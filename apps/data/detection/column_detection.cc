@@ -59,8 +59,8 @@ DetectedColumn::DetectedColumn(const Records& records, size_t place) : lines_(re
 }
 
 bool DetectedColumn::are_classes() const {
-  constexpr size_t kMost = 20, kLinesOfEach = 5;
-  return lines_ >= kManyLines && counts_.size() > 1 && counts_.size() <= kMost &&
+  constexpr size_t kMax = 20, kLinesOfEach = 5;
+  return lines_ >= kManyLines && counts_.size() > 1 && counts_.size() <= kMax &&
          lines_ >= kLinesOfEach * counts_.size();
 }
 

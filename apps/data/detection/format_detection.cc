@@ -24,7 +24,7 @@ namespace {
 using Holds = DetectedFormat::Holds;
 
 constexpr size_t kLookedAt = 2000;
-constexpr size_t kMostLabels = 2;
+constexpr size_t kMaxLabels = 2;
 
 Records records_of(std::string_view head, const RecordForm& form) {
   Records records;
@@ -63,7 +63,7 @@ bool has_two_labels(const Records& records) {
   for (const std::vector<std::string>& r : records)
     labels.insert(r[0].starts_with('+') ? r[0].substr(1) : r[0]);
   const std::set<std::string> classes = {"-1", "0", "1", "2"};
-  return labels.size() <= kMostLabels &&
+  return labels.size() <= kMaxLabels &&
          std::includes(classes.begin(), classes.end(), labels.begin(), labels.end());
 }
 
@@ -131,7 +131,7 @@ class FirstLines {
       : records_(std::move(records)), ratings_(ratings), triples_(triples), has_label_(has_label) {
     const bool heading = ratings.heading > 0 || triples.heading > 0;
     if (heading && !records_.empty()) records_.erase(records_.begin());
-    for (size_t c = 0; c < std::min(ratings.count, kMostWithoutNames); ++c) {
+    for (size_t c = 0; c < std::min(ratings.count, kMaxWithoutNames); ++c) {
       columns_.emplace_back(records_, c);
     }
   }
@@ -142,7 +142,7 @@ class FirstLines {
     if (ratings_.by_name) return rated();
     const bool ids = columns_[0].are_ids() && columns_[1].are_ids();
     if (count == 2) return pairs(ids);
-    if (count > kMostWithoutNames || !ids || has_label_) return found(Holds::table, ratings_);
+    if (count > kMaxWithoutNames || !ids || has_label_) return found(Holds::table, ratings_);
     if (begins_with_time()) return behind_time();
     if (ends_in_class() || has_amounts()) return found(Holds::table, ratings_);
     // A header that does not mention users, above numeric columns, indicates a table:
@@ -185,7 +185,7 @@ class FirstLines {
 
  private:
   // A user, an item, a rating, a time, a fold.
-  static constexpr size_t kMostWithoutNames = 5;
+  static constexpr size_t kMaxWithoutNames = 5;
 
   bool is_called_rating() const {
     return ratings_.places[2] != Columns::kNone &&
@@ -294,7 +294,7 @@ class FirstLines {
 
 // Whether all ratings in a large prefix of the files are equal.
 bool is_always_the_same(const std::vector<std::string>& files, const Columns& columns) {
-  constexpr size_t kMostBytes = 256 << 20;
+  constexpr size_t kMaxBytes = 256 << 20;
   const size_t place = columns.places[2];
   std::optional<float> always;
   size_t bytes = 0;
@@ -302,7 +302,7 @@ bool is_always_the_same(const std::vector<std::string>& files, const Columns& co
     Chunks file(path);
     file.cut_at_records(columns.form);
     TextBuffer chunk;
-    while (bytes < kMostBytes && file.next(chunk)) {
+    while (bytes < kMaxBytes && file.next(chunk)) {
       bytes += chunk.size();
       RecordReader reader(chunk.text(), columns.form);
       while (next_record(reader)) {

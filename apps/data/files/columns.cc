@@ -51,13 +51,13 @@ bool has_decimal_commas(std::string_view head) {
 // Whether the first record looks like a header: none of its values recurs below it, although in
 // some column nearly all other values recur or are numbers.
 bool stands_apart(std::string_view head, const RecordForm& form) {
-  constexpr size_t kLeast = 20, kMost = 1000;
+  constexpr size_t kMin = 20, kMax = 1000;
   std::vector<std::string> first;
   std::vector<std::map<std::string, size_t, std::less<>>> counts;
   std::vector<size_t> numbers;
   size_t below = 0;
   RecordReader reader(head, form);
-  while (below < kMost && next_record(reader)) {
+  while (below < kMax && next_record(reader)) {
     const auto columns = reader.columns();
     if (first.empty()) {
       first.assign(columns.begin(), columns.end());
@@ -70,7 +70,7 @@ bool stands_apart(std::string_view head, const RecordForm& form) {
       numbers[c] += is_number(columns[c]) ? 1 : 0;
     }
   }
-  if (below < kLeast) return false;
+  if (below < kMin) return false;
   bool unlike = false;
   for (size_t c = 0; c < first.size(); ++c) {
     const bool word = first[c].find_first_of("0123456789") == std::string::npos;
@@ -187,13 +187,13 @@ class Finder {
 }  // namespace
 
 // Blanks also occur inside names, so they are tried last as a separator.
-RecordForm find_form(std::string_view head, size_t most_wanted, size_t least_wanted) {
+RecordForm find_form(std::string_view head, size_t max_wanted, size_t least_wanted) {
   const bool no_comma = has_decimal_commas(head);
   RecordForm best;
   double most = 0;
   size_t records = 0;
   for (const std::string_view separators : {"\t:,;|", " "}) {
-    for (size_t wanted = most_wanted; wanted >= least_wanted; --wanted) {
+    for (size_t wanted = max_wanted; wanted >= least_wanted; --wanted) {
       for (const char separator : separators) {
         if (separator == ',' && no_comma) continue;
         const RecordForm form = form_with(separator, head);

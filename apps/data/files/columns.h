@@ -62,7 +62,7 @@ Columns find_columns(std::string_view head, std::span<const ColumnRole> roles,
 std::string_view skip_header(std::string_view file_begin, const Columns& columns, uint64_t& lines);
 
 // Finds the separator that best splits the first lines into the wanted number of columns.
-RecordForm find_form(std::string_view head, size_t most_wanted, size_t least_wanted);
+RecordForm find_form(std::string_view head, size_t max_wanted, size_t least_wanted);
 
 // Normalises a column name, so that "User-ID" becomes "user".
 std::string plain_word(std::string_view name);

@@ -83,10 +83,10 @@ TEST(LinesTest, The_first_broken_line_is_named_by_its_number_in_the_file) {
   }
 }
 
-TEST(LinesTest, What_cannot_be_read_is_told_after_the_lines_before_it) {
+TEST(LinesTest, What_cannot_be_read_is_reported_after_the_lines_before_it) {
   const test::TempFolder folder;
-  const std::string packed = test::gzip(numbered_lines(12'345));
-  const std::string path = folder.write("lines.gz", packed.substr(0, packed.size() - 9));
+  const std::string compressed = test::gzip(numbered_lines(12'345));
+  const std::string path = folder.write("lines.gz", compressed.substr(0, compressed.size() - 9));
   Chunks chunks(path, 10'000);
   size_t seen = 0;
   EXPECT_EQ(error_of([&] {

@@ -228,7 +228,7 @@ void refuse_unknown_packing(const std::string& path, std::string_view head) {
   if (begins("PK\x03\x04")) tool = "zip (unpack it with `unzip`)";
   if (begins("\x04\x22\x4D\x18")) tool = "lz4 (unpack it with `lz4 -d`)";
   if (tool) {
-    throw Error(path + " is packed with " + tool +
+    throw Error(path + " is compressed with " + tool +
                 "; plain text, .gz, .zst and .bz2 are read as they are");
   }
 }

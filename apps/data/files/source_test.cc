@@ -38,7 +38,7 @@ class DataCacheTest : public testing::TestWithParam<const char*> {
   test::TempFolder folder_;
 };
 
-TEST_P(DataCacheTest, A_packed_file_is_read_as_its_text_whatever_its_name) {
+TEST_P(DataCacheTest, A_compressed_file_is_read_as_its_text_whatever_its_name) {
   const std::string text = long_text();
   const std::string path = folder_.write("ratings.txt", pack(text));
   EXPECT_TRUE(slurp(path) == text);
@@ -50,11 +50,11 @@ TEST_P(DataCacheTest, Streams_one_after_the_other_are_one_file) {
   EXPECT_EQ(slurp(folder_.write("none", pack("") + pack("two\n"))), "two\n");
 }
 
-TEST_P(DataCacheTest, An_empty_text_packed_is_empty) {
+TEST_P(DataCacheTest, An_empty_text_compressed_is_empty) {
   EXPECT_EQ(slurp(folder_.write("empty", pack(""))), "");
 }
 
-TEST_P(DataCacheTest, A_file_cut_off_anywhere_is_told) {
+TEST_P(DataCacheTest, A_file_cut_off_anywhere_is_reported) {
   const std::string whole = pack(long_text().substr(0, 20'000));
   const size_t step = whole.size() / 97;
   for (size_t size = 8; size < whole.size(); size += step) {
@@ -65,7 +65,7 @@ TEST_P(DataCacheTest, A_file_cut_off_anywhere_is_told) {
   EXPECT_EQ(error_of([&] { slurp(path); }), path + " ends in the middle of the compressed data");
 }
 
-TEST_P(DataCacheTest, A_flipped_bit_is_told) {
+TEST_P(DataCacheTest, A_flipped_bit_is_reported) {
   std::string whole = pack(long_text().substr(0, 200'000));
   whole[whole.size() / 2] = static_cast<char>(whole[whole.size() / 2] ^ 0x10);
   const std::string path = folder_.write("bent", whole);
@@ -75,7 +75,7 @@ TEST_P(DataCacheTest, A_flipped_bit_is_told) {
   EXPECT_TRUE(error.starts_with(path + " is damaged: ") || error.find(" ends in") < 999) << error;
 }
 
-TEST_P(DataCacheTest, Rubbish_behind_the_packed_data_is_told) {
+TEST_P(DataCacheTest, Rubbish_behind_the_compressed_data_is_reported) {
   const std::string path = folder_.write("tail", pack("one\n") + "rubbish that is not packed");
   EXPECT_TRUE(error_of([&] { slurp(path); }).starts_with(path + " is damaged: "));
 }
@@ -102,7 +102,7 @@ TEST(SourceTest, A_pipe_is_read_too) {
   writer.join();
 }
 
-TEST(SourceTest, A_missing_file_and_a_directory_are_told) {
+TEST(SourceTest, A_missing_file_and_a_directory_are_reported) {
   const test::TempFolder folder;
   const std::string missing = folder.path("missing");
   EXPECT_EQ(error_of([&] { open_source(missing); }),
@@ -131,9 +131,10 @@ TEST(SourceTest, A_packing_that_is_not_known_is_named) {
   const std::string xz = folder.write("a.xz", std::string("\xFD"
                                                           "7zXZ\0\0",
                                                           7));
-  EXPECT_EQ(error_of([&] { open_source(xz); }),
-            xz + " is packed with xz (unpack it with `xz -d`); plain text, .gz, .zst and .bz2 are "
-                 "read as they are");
+  EXPECT_EQ(
+      error_of([&] { open_source(xz); }),
+      xz + " is compressed with xz (unpack it with `xz -d`); plain text, .gz, .zst and .bz2 are "
+           "read as they are");
 }
 
 }  // namespace

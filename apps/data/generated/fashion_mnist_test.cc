@@ -9,7 +9,7 @@
 namespace hemiola {
 namespace {
 
-TEST(FashionMnist, What_is_missing_is_told_with_what_brings_it) {
+TEST(FashionMnist, What_is_missing_is_reported_with_what_brings_it) {
   EXPECT_EQ(test::error_of([] { require_fashion_mnist("/no/such/images"); }),
             "Fashion-MNIST is not on this machine (/no/such/images is missing); `apt-get install "
             "dataset-fashion-mnist` brings it");

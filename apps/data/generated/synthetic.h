@@ -101,7 +101,7 @@ void declare(Settings& s, SyntheticClicks& o);
 void declare(Settings& s, SyntheticRegression& o);
 
 // Describes the best achievable result, as in "; the planted model's rmse is 0.75".
-std::string floor_text(const char* measure, double floor);
+std::string floor_text(const char* metric, double floor);
 
 // The sizes of the fields of make_clicks; they add up to `features`.
 std::vector<uint32_t> field_sizes(uint32_t fields, uint32_t features);

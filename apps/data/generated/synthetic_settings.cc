@@ -71,8 +71,8 @@ void declare(Settings& s, SyntheticRegression& o) {
   made.add("data.noise", o.noise, "standard deviation of the noise").from(0, 1e6);
 }
 
-std::string floor_text(const char* measure, double floor) {
-  return fmt::format("; the planted model's {} is {:.4g}", measure, floor);
+std::string floor_text(const char* metric, double floor) {
+  return fmt::format("; the planted model's {} is {:.4g}", metric, floor);
 }
 
 }  // namespace hemiola

@@ -18,10 +18,10 @@ struct Part {
 };
 constexpr std::array<Part, 4> kParts = {{{'n', "noun"}, {'v', "verb"}, {'a', "adj"}, {'r', "adv"}}};
 
-constexpr uint64_t kMostOffset = 99'999'999;
+constexpr uint64_t kMaxOffset = 99'999'999;
 
 uint64_t place_key(char file, uint64_t offset) {
-  return static_cast<uint64_t>(file) * (kMostOffset + 1) + offset;
+  return static_cast<uint64_t>(file) * (kMaxOffset + 1) + offset;
 }
 
 // The columns of a line, with single blanks between them. `bad` if one is missing or no number.
@@ -42,7 +42,7 @@ class WordnetColumns {
     uint64_t value = 0;
     const char* end = column.data() + column.size();
     const auto [at, error] = std::from_chars(column.data(), end, value, base);
-    bad_ = bad_ || error != std::errc() || at != end || value > kMostOffset;
+    bad_ = bad_ || error != std::errc() || at != end || value > kMaxOffset;
     return value;
   }
 

@@ -44,7 +44,7 @@ TEST(WordnetFiles, A_pointer_leads_into_the_file_that_it_names) {
   EXPECT_EQ(files.pointers[5], (WordnetPointer{2, 1, {'@', 'i'}}));
 }
 
-TEST(WordnetFiles, What_is_missing_is_told_with_the_package_that_brings_it) {
+TEST(WordnetFiles, What_is_missing_is_reported_with_the_package_that_brings_it) {
   const SmallWordnet small;
   std::filesystem::remove(small.folder() + "/index.verb");
   EXPECT_EQ(error_of([&] { read_wordnet_files(small.folder()); }),
@@ -52,7 +52,7 @@ TEST(WordnetFiles, What_is_missing_is_told_with_the_package_that_brings_it) {
                 "/index.verb is missing); `apt-get install wordnet-base` brings it");
 }
 
-TEST(WordnetFiles, A_broken_line_is_told_with_file_and_number) {
+TEST(WordnetFiles, A_broken_line_is_reported_with_file_and_number) {
   const SmallWordnet small;
   for (const char* line :
        {"00000900 03 n 01 cow", "x 03 n 01 cow 0 000 | gives milk", "00000900", "00000900 03",
@@ -73,7 +73,7 @@ TEST(WordnetFiles, A_broken_line_is_told_with_file_and_number) {
   }
 }
 
-TEST(WordnetFiles, A_pointer_into_nothing_is_told) {
+TEST(WordnetFiles, A_pointer_into_nothing_is_reported) {
   const SmallWordnet small;
   small.write("data.adv", "00000100 02 r 01 well 0 001 ! 00000999 r 0000 | so\n");
   small.write("index.adv", "well r 1 0 1 0 00000100\n");

@@ -133,9 +133,9 @@ void read_triples(const std::string& train, const std::string& valid, const std:
 void hold_out(TripleData& data, double share) {
   // Evaluation ranks each test triple against all entities, so their number is limited. As a graph
   // grows, the held-out fraction shrinks, and old triples in it were also held out before.
-  constexpr double kMost = 5000;
+  constexpr double kMax = 5000;
   Triples& all = data.train;
-  share = std::min(share, kMost / static_cast<double>(std::max<size_t>(1, all.size())));
+  share = std::min(share, kMax / static_cast<double>(std::max<size_t>(1, all.size())));
   const auto entities = hashes_of(data.entities), relations = hashes_of(data.relations);
   std::vector<uint32_t> entity_uses(data.entities.size()), relation_uses(data.relations.size());
   for (size_t i = 0; i < all.size(); ++i) {

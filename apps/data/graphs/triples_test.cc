@@ -106,7 +106,7 @@ TEST(Triples, A_byte_order_mark_is_no_part_of_a_name) {
   EXPECT_EQ(data.entities.name(0), "a");
 }
 
-TEST(Triples, A_broken_line_is_told_with_file_and_number) {
+TEST(Triples, A_broken_line_is_reported_with_file_and_number) {
   TempFolder folder;
   const std::string good = folder.write("good", "a\tr\tb\n");
   for (const char* line :
@@ -119,7 +119,7 @@ TEST(Triples, A_broken_line_is_told_with_file_and_number) {
   }
 }
 
-TEST(Triples, A_file_without_triples_is_told) {
+TEST(Triples, A_file_without_triples_is_reported) {
   TempFolder folder;
   EXPECT_EQ(error_of([&] { read_triples(folder.write("e", ""), "", ""); }),
             folder.path("e") + " is empty");
@@ -155,8 +155,8 @@ TEST(Triples, Threads_and_packing_change_nothing) {
     ASSERT_EQ(fact(plain, plain.train, i), "entity_" + std::to_string(h) + " relation_" +
                                                std::to_string(r) + " entity_" + std::to_string(t));
   }
-  for (const std::string& packed : {test::gzip(text), test::zstd(text), test::bzip2(text)}) {
-    const TripleData other = read_triples(folder.write("b", packed), "", "", test::on_threads);
+  for (const std::string& compressed : {test::gzip(text), test::zstd(text), test::bzip2(text)}) {
+    const TripleData other = read_triples(folder.write("b", compressed), "", "", test::on_threads);
     ASSERT_EQ(other.train, plain.train);
     ASSERT_EQ(other.entities.size(), plain.entities.size());
     for (uint32_t id = 0; id < plain.entities.size(); id += 97) {

@@ -13,7 +13,7 @@ namespace hemiola {
 namespace {
 
 constexpr uint32_t kImages = 0x803, kLabels = 0x801;  // bytes in three dimensions, and in one
-constexpr uint32_t kMostPixels = 1 << 24;
+constexpr uint32_t kMaxPixels = 1 << 24;
 constexpr size_t kPiece = 4 << 20;
 
 std::string magic_text(uint32_t magic) { return fmt::format("{:08x}", magic); }
@@ -87,7 +87,7 @@ Images read_idx(const std::string& images, const std::string& labels) {
   set.width = image_file.number();
   set.channels = 1;
   const uint64_t pixels = uint64_t{set.height} * set.width;
-  if (count == 0 || pixels == 0 || pixels > kMostPixels) {
+  if (count == 0 || pixels == 0 || pixels > kMaxPixels) {
     throw Error(fmt::format("{} says that it has {} images of {} x {} pixels, which cannot be",
                             images, count, set.height, set.width));
   }

@@ -34,9 +34,11 @@ class IdxTest : public testing::Test {
   const test::TempFolder folder_;
 };
 
-TEST_F(IdxTest, Images_are_read_with_their_labels_plain_and_packed) {
-  for (const bool packed : {false, true}) {
-    const auto kept = [&](const std::string& bytes) { return packed ? test::gzip(bytes) : bytes; };
+TEST_F(IdxTest, Images_are_read_with_their_labels_plain_and_compressed) {
+  for (const bool compressed : {false, true}) {
+    const auto kept = [&](const std::string& bytes) {
+      return compressed ? test::gzip(bytes) : bytes;
+    };
     const Images set =
         read_idx(folder_.write("i", kept(images_file())), folder_.write("l", kept(labels_file())));
     EXPECT_EQ(set.height, 2u);
@@ -79,8 +81,8 @@ TEST_F(IdxTest, A_file_that_is_cut_off_says_after_how_many) {
             "images ends in its header, so it is no IDX file of images");
   EXPECT_EQ(error("", labels_file()), "images ends in its header, so it is no IDX file of images");
   EXPECT_EQ(error(images, labels_file().substr(0, 9)), "labels ends after 1 of 2 labels");
-  const std::string packed = test::gzip(images);
-  EXPECT_EQ(error(packed.substr(0, packed.size() - 9), labels_file()),
+  const std::string compressed = test::gzip(images);
+  EXPECT_EQ(error(compressed.substr(0, compressed.size() - 9), labels_file()),
             "images ends in the middle of the compressed data");
 }
 

@@ -29,7 +29,7 @@ RatingsSplit settled(MemoryData& memory) {
 // and an outlier so large that its squared error would dominate the loss.
 void require_plausible(const Ratings& ratings) {
   constexpr size_t kSampleSize = 10'000;
-  constexpr float kMostTimesTypical = 1000;
+  constexpr float kMaxTimesTypical = 1000;
   std::vector<float> sizes;  // of a sample of the ratings that are not 0
   for (size_t i = 0; i < ratings.size(); i += 1 + ratings.size() / kSampleSize) {
     if (ratings.value[i] != 0) sizes.push_back(std::abs(ratings.value[i]));
@@ -42,7 +42,7 @@ void require_plausible(const Ratings& ratings) {
   }
   const float typical = sizes[(sizes.size() - 1) * 99 / 100];
   for (size_t i = 0; i < ratings.size(); ++i) {
-    if (std::abs(ratings.value[i]) / kMostTimesTypical <= typical) continue;
+    if (std::abs(ratings.value[i]) / kMaxTimesTypical <= typical) continue;
     throw Error(
         fmt::format("rating number {} is {}, but nearly all others are at most {} in size; correct "
                     "or remove it, or take the logarithm of counts",
@@ -77,7 +77,7 @@ void check(const RatingsSource& o, const DataOptions& data) {
 }
 
 SourcedRatings load_ratings(const RatingsSource& from, const DataOptions& data, uint64_t seed,
-                            const CacheOptions& packed, const Dictionary& before,
+                            const CacheOptions& cache_options, const Dictionary& before,
                             const Runner& run) {
   SourcedRatings loaded;
   std::string more;
@@ -85,7 +85,7 @@ SourcedRatings load_ratings(const RatingsSource& from, const DataOptions& data, 
     RatingsOptions options = from.file;
     options.columns = data.columns;
     options.skip_bad = data.skip_bad;
-    loaded.digest = read_cached(packed, cache_source_of_job(data), run, loaded.split,
+    loaded.digest = read_cached(cache_options, cache_source_of_job(data), run, loaded.split,
                                 [&](RatingsSplit& into, const Runner& r) {
                                   if (data.memory) {
                                     into = settled(*data.memory);

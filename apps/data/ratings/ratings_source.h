@@ -38,7 +38,7 @@ struct SourcedRatings {
 // `before` holds the row names of an earlier model, in the format of row_names(). Users and items
 // that occur only there get the last numbers. Throws Error, naming the file and the line.
 SourcedRatings load_ratings(const RatingsSource& from, const DataOptions& data, uint64_t seed,
-                            const CacheOptions& packed, const Dictionary& before,
+                            const CacheOptions& cache_options, const Dictionary& before,
                             const Runner& run);
 
 // Names the rows of a table that holds all users and then all items, as in "user ann" and "item

@@ -255,7 +255,7 @@ TEST_F(RatingsTest, A_share_is_held_out_the_same_each_time) {
   EXPECT_EQ(held(), held());
 }
 
-TEST_F(RatingsTest, A_rating_that_is_not_finite_is_told) {
+TEST_F(RatingsTest, A_rating_that_is_not_finite_is_reported) {
   for (const std::string value : {"nan", "NaN", "-nan", "inf", "-INF", "infinity", "1e39", "-1e400",
                                   "9999999999999999999999999999999999999999999"}) {
     EXPECT_EQ(error("1 2 " + value + "\n"),
@@ -263,17 +263,17 @@ TEST_F(RatingsTest, A_rating_that_is_not_finite_is_told) {
   }
 }
 
-TEST_F(RatingsTest, A_file_without_ratings_is_told) {
+TEST_F(RatingsTest, A_file_without_ratings_is_reported) {
   EXPECT_EQ(error(""), "FILE is empty");
   EXPECT_EQ(error("# nothing\n\n"), "FILE holds no ratings");
 }
 
-TEST_F(RatingsTest, Binary_rubbish_is_told_in_printable_letters) {
+TEST_F(RatingsTest, Binary_rubbish_is_reported_in_printable_letters) {
   EXPECT_EQ(error(std::string("\x00\x01\xfe\n", 4)),
             "FILE:1: expected `user item rating`, found `\\x00\\x01\\xfe`");
 }
 
-TEST_F(RatingsTest, Wrong_folds_are_told) {
+TEST_F(RatingsTest, Wrong_folds_are_reported) {
   const RatingsOptions options{.fold_column = 4, .test_fold = 9};
   EXPECT_EQ(error("1 2 3 2\n1 2 3 1\n1 2 3 2\n", options),
             "no line of FILE has fold 9 in column 4, so there is nothing to test on; "
@@ -288,14 +288,14 @@ TEST_F(RatingsTest, Wrong_folds_are_told) {
             "data.fold_column = 2 is the column of the items; folds need a column of their own");
 }
 
-TEST_F(RatingsTest, Options_that_cannot_be_are_told) {
+TEST_F(RatingsTest, Options_that_cannot_be_are_reported) {
   EXPECT_EQ(error_of([] { read_both("a", "b", {.fold_column = 4}); }),
             "a test file and fold_column = 4 exclude each other; leave one of them out");
 }
 
-TEST_F(RatingsTest, A_cut_off_gz_is_told) {
-  const std::string packed = test::gzip("1 2 3\n4 5 6\n");
-  const std::string path = folder_.write("ratings.gz", packed.substr(0, packed.size() - 5));
+TEST_F(RatingsTest, A_cut_off_gz_is_reported) {
+  const std::string compressed = test::gzip("1 2 3\n4 5 6\n");
+  const std::string path = folder_.write("ratings.gz", compressed.substr(0, compressed.size() - 5));
   EXPECT_EQ(error_of([&] { read_ratings(path); }),
             path + " ends in the middle of the compressed data");
 }

@@ -60,7 +60,7 @@ ExampleRows::ExampleRows(const ExampleArrays& arrays, const std::string& name)
 }
 
 void ExampleRows::count_dense() {
-  std::vector<size_t> used(most_entries(0));
+  std::vector<size_t> used(max_entries(0));
   keeps_zeros_.assign(used.size(), true);
   for (size_t row = 0; row < rows(); ++row) {
     for_entries(row, [&](uint32_t feature, float x) { used[feature] += x != 0; });

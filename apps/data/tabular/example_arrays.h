@@ -46,7 +46,7 @@ class ExampleRows {
   uint32_t features() const { return features_; }
   std::span<const float> labels() const { return arrays_.label; }
   std::span<const float> weights() const { return arrays_.weight; }
-  size_t most_entries(size_t row) const { return offset_[row + 1] - offset_[row]; }
+  size_t max_entries(size_t row) const { return offset_[row + 1] - offset_[row]; }
 
   // Calls take(feature, value) for each entry of a row. In a dense matrix, zeros are skipped except
   // in columns that have few of them.

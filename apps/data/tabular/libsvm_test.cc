@@ -58,7 +58,7 @@ TEST_F(LibsvmTest, Indices_in_any_order_come_out_ascending) {
   EXPECT_EQ(read("+1 4:1 1:.5\n-1 9:-2\n"), mixed_);
 }
 
-TEST_F(LibsvmTest, An_index_that_occurs_twice_is_told) {
+TEST_F(LibsvmTest, An_index_that_occurs_twice_is_reported) {
   EXPECT_EQ(error("1 2:1\n1 5:1 5:2\n"), "FILE:2: index 5 occurs twice in one line");
   EXPECT_EQ(error("1 2:1\n1 5:1 4:1 5:1\n"), "FILE:2: index 5 occurs twice in one line");
 }
@@ -91,7 +91,7 @@ TEST_F(LibsvmTest, A_test_file_is_read_with_the_classes_of_its_training_file) {
             "line 1");
 }
 
-TEST_F(LibsvmTest, Labels_that_are_no_classes_are_told) {
+TEST_F(LibsvmTest, Labels_that_are_no_classes_are_reported) {
   const std::string want =
       " is not a class: two classes are wanted, written -1 and 1, 0 and 1, "
       "or 1 and 2";
@@ -130,7 +130,7 @@ TEST_F(LibsvmTest, Wrong_lines_are_skipped_and_counted_if_told_so) {
   EXPECT_EQ(split.skipped.first, path + ":2: expected `index:value`, found `x`");
 }
 
-TEST_F(LibsvmTest, Indices_out_of_range_are_told) {
+TEST_F(LibsvmTest, Indices_out_of_range_are_reported) {
   for (const std::string index : {"-3", "4294967295", "99999999999999999999999"}) {
     EXPECT_EQ(error("1 1:1\n1 " + index + ":1\n"),
               "FILE:2: index " + index + " is out of range: indices go from 1 to 4294967294");
@@ -139,7 +139,7 @@ TEST_F(LibsvmTest, Indices_out_of_range_are_told) {
             "FILE:1: index 8 is out of range: indices go from 1 to 7");
 }
 
-TEST_F(LibsvmTest, Numbers_that_are_not_finite_are_told) {
+TEST_F(LibsvmTest, Numbers_that_are_not_finite_are_reported) {
   for (const std::string value : {"nan", "-inf", "1e39", "1e999"}) {
     EXPECT_EQ(error("1 5:" + value + " 7:1\n"),
               "FILE:1: the value of `5:" + value + "` is not a finite number that fits a float");
@@ -148,7 +148,7 @@ TEST_F(LibsvmTest, Numbers_that_are_not_finite_are_told) {
   }
 }
 
-TEST_F(LibsvmTest, A_file_without_examples_is_told) {
+TEST_F(LibsvmTest, A_file_without_examples_is_reported) {
   EXPECT_EQ(error("1 1:1\n", {.max_index = UINT32_MAX}), "max_index can be at most 4294967294");
   EXPECT_EQ(error(""), "FILE is empty");
   EXPECT_EQ(error("# nothing\n\n"), "FILE holds no examples");

@@ -13,6 +13,7 @@
 #include "data/tabular/table_part.h"
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/human.h"
+#include "hemiola/core/text/number_text.h"
 
 namespace hemiola {
 namespace {
@@ -172,12 +173,12 @@ class TableReader {
         continue;
       }
       class_of_.push_back(static_cast<float>(classes_.add(name)));
-      if (classes_.size() <= (net() ? kMostClasses : 2)) continue;
+      if (classes_.size() <= (net() ? kMaxClasses : 2)) continue;
       if (net()) {
         throw Error(
             fmt::format("column `{}` of {} has more than {} different values, which are too many "
                         "classes; model.kind=linear learns numbers",
-                        label_.name, path, kMostClasses));
+                        label_.name, path, kMaxClasses));
       }
       throw_line_error(
           path, part.before,
@@ -249,17 +250,17 @@ class TableReader {
 
   // Each feature is an input of the net, so rare words of texts are left out.
   void keep_common_words() {
-    constexpr size_t kMostWords = 5000;
+    constexpr size_t kMaxWords = 5000;
     std::vector<uint32_t> uses(all_.names.size()), words;
     for (const uint32_t feature : all_.train.index) ++uses[feature];
     for (uint32_t f = plan_.numbers; f < uses.size(); ++f) {
       if (is_of(Kind::text, all_.names.name(f), ':')) words.push_back(f);
     }
-    if (words.size() <= kMostWords) return;
+    if (words.size() <= kMaxWords) return;
     std::stable_sort(words.begin(), words.end(),
                      [&](uint32_t a, uint32_t b) { return uses[a] > uses[b]; });
     std::vector<bool> kept(uses.size(), true);
-    for (size_t i = kMostWords; i < words.size(); ++i) kept[words[i]] = false;
+    for (size_t i = kMaxWords; i < words.size(); ++i) kept[words[i]] = false;
     keep_features(kept, all_);
   }
 
@@ -271,7 +272,8 @@ class TableReader {
     const bool numbers = std::all_of(order.begin(), order.end(),
                                      [&](uint32_t c) { return is_number(classes_.name(c)); });
     std::sort(order.begin(), order.end(), [&](uint32_t a, uint32_t b) {
-      return numbers ? std::stod(name(a)) < std::stod(name(b)) : name(a) < name(b);
+      return numbers ? leading_number<double>(name(a)) < leading_number<double>(name(b))
+                     : name(a) < name(b);
     });
     std::vector<std::string> names;
     std::vector<float> place(order.size());
@@ -288,7 +290,8 @@ class TableReader {
   // Makes -1 and +1 of the classes. +1 is the larger number or the later word: `1`, `yes`, `true`.
   std::string name_classes(ExamplesForm& form) {
     const auto before = [](const std::string& a, const std::string& b) {
-      if (is_number(a) && is_number(b)) return std::stod(a) < std::stod(b);
+      if (is_number(a) && is_number(b))
+        return leading_number<double>(a) < leading_number<double>(b);
       return a != "+" && (b == "+" || a < b);
     };
     std::string &negative = form.negative, &positive = form.positive;

@@ -66,7 +66,7 @@ class TableParser {
 
   void add_numbers(std::string_view text, const TableColumn& column) {
     if (column.scales.empty()) return;
-    float values[TableColumn::kMostScales];
+    float values[TableColumn::kMaxScales];
     const bool there = column.read(text, values);
     for (size_t i = 0; i < column.scales.size(); ++i) {
       const Scale& scale = column.scales[i];

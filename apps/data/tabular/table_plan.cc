@@ -72,7 +72,7 @@ struct ColumnSample {
   bool can_be_label(TableUse use) const {
     if (words.size() == 2 || (is_number() && words.size() > 1)) return true;
     // Class labels recur, whereas names do not.
-    return use == TableUse::net && words.size() > 2 && words.size() <= kMostClasses &&
+    return use == TableUse::net && words.size() > 2 && words.size() <= kMaxClasses &&
            2 * words.size() <= filled;
   }
   // Whether nearly every line has a different value.
@@ -86,17 +86,17 @@ struct ColumnSample {
 
 // `sorted` holds the values of the sampled lines, and `lines` counts all lines.
 std::vector<float> knots_for(const std::vector<float>& sorted, size_t lines) {
-  constexpr size_t kMostPieces = 64, kLeastInPiece = 700, kOften = 20;
+  constexpr size_t kMaxIntervals = 64, kMinInInterval = 700, kOften = 20;
   std::vector<float> values;
   for (const float v : sorted) {
     if (values.empty() || v > values.back()) values.push_back(v);
-    if (values.size() > kMostPieces) break;
+    if (values.size() > kMaxIntervals) break;
   }
-  if (values.size() <= kMostPieces && kOften * values.size() <= lines) return values;
-  const size_t pieces = std::clamp<size_t>(lines / kLeastInPiece, 4, kMostPieces);
+  if (values.size() <= kMaxIntervals && kOften * values.size() <= lines) return values;
+  const size_t intervals = std::clamp<size_t>(lines / kMinInInterval, 4, kMaxIntervals);
   std::vector<float> knots;
-  for (size_t p = 0; p <= pieces; ++p) {
-    const float knot = sorted[p * (sorted.size() - 1) / pieces];
+  for (size_t p = 0; p <= intervals; ++p) {
+    const float knot = sorted[p * (sorted.size() - 1) / intervals];
     if (knots.empty() || knot > knots.back()) knots.push_back(knot);
   }
   return knots;
@@ -131,7 +131,7 @@ bool has_names(const TableRows& rows) {
 
 std::string label_text(TableUse use) {
   return std::string("a label is a number or one of ") +
-         (use == TableUse::net ? fmt::format("up to {}", kMostClasses) : "two") + " words";
+         (use == TableUse::net ? fmt::format("up to {}", kMaxClasses) : "two") + " words";
 }
 
 size_t find_label(const std::vector<ColumnSample>& samples, const std::vector<std::string>& names,
@@ -190,7 +190,7 @@ void add_scale(TableColumn& column, const char* part, std::vector<float> numbers
   if (use == TableUse::linear) scale.knots = knots_for(numbers, lines);
 }
 
-constexpr const char* kDateParts[TableColumn::kMostScales] = {"", " month", " weekday", " hour"};
+constexpr const char* kDateParts[TableColumn::kMaxScales] = {"", " month", " weekday", " hour"};
 
 void take_date(const Date& date, float* values) {
   values[0] = static_cast<float>(date.day), values[1] = static_cast<float>(date.month);
@@ -198,10 +198,10 @@ void take_date(const Date& date, float* values) {
 }
 
 void set_dates(TableColumn& column, const std::vector<Date>& dates, size_t lines, TableUse use) {
-  std::vector<float> numbers[TableColumn::kMostScales];
+  std::vector<float> numbers[TableColumn::kMaxScales];
   bool has_time = false;
   for (const Date& date : dates) {
-    float values[TableColumn::kMostScales];
+    float values[TableColumn::kMaxScales];
     take_date(date, values);
     for (size_t i = 0; i < std::size(values); ++i) numbers[i].push_back(values[i]);
     has_time = has_time || date.has_time;
@@ -377,7 +377,7 @@ TablePlan planned_before(const ExamplesForm& form, const Dictionary& features, T
     const bool is_date = column.kind == TableColumn::Kind::date;
     const bool is_number =
         column.kind == TableColumn::Kind::number || column.kind == TableColumn::Kind::code;
-    for (size_t part = 0; part < (is_date     ? TableColumn::kMostScales
+    for (size_t part = 0; part < (is_date     ? TableColumn::kMaxScales
                                   : is_number ? 1U
                                               : 0U);
          ++part) {

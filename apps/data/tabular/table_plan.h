@@ -25,10 +25,10 @@
 namespace hemiola {
 
 // The kind of model that the table is encoded for. A neural network (`net`) distinguishes up to
-// kMostClasses classes, and a linear model two. `plain` is a linear model with a single weight per
+// kMaxClasses classes, and a linear model two. `plain` is a linear model with a single weight per
 // numeric column, without knots or codes.
 enum class TableUse : uint8_t { linear, net, plain };
-constexpr size_t kMostClasses = 256;
+constexpr size_t kMaxClasses = 256;
 
 // The encoding of one numeric quantity as features.
 struct Scale {
@@ -45,7 +45,7 @@ struct Scale {
 struct TableColumn {
   // A `code` is a number that is also treated as a category, such as the number of a shop.
   enum class Kind : uint8_t { label, left_out, number, code, date, word, text };
-  static constexpr size_t kMostScales = 4;
+  static constexpr size_t kMaxScales = 4;
 
   std::string name;  // from the header, or else the column number from 1
   Kind kind = Kind::word;

@@ -177,7 +177,7 @@ TEST_F(TableTest, A_net_takes_the_most_common_words_of_texts) {
   EXPECT_EQ(table.train.offset[6000] - table.train.offset[5999], 4u);
 }
 
-TEST_F(TableTest, A_run_that_goes_on_reads_numbers_as_before) {
+TEST_F(TableTest, A_run_that_continues_reads_numbers_as_before) {
   std::string text = "n,shop,y\n";
   const auto line = [](int i) {
     return std::to_string(i * 7919 % 10'007) + ".5," + std::to_string(i % 90) + "," +
@@ -304,7 +304,7 @@ TEST_F(TableTest, The_same_examples_are_held_out_wherever_they_stand) {
   EXPECT_NEAR(static_cast<double>(held_out("2,v,1.5\n")), 300, 60);
 }
 
-TEST_F(TableTest, Words_that_training_did_not_have_are_told) {
+TEST_F(TableTest, Words_that_training_did_not_have_are_reported) {
   NamedExamples table = read("code,y\n7,1.5\n8,2.5\nx,3.5\n", "", {.classify = false});
   NamedExamples file;
   file.names = table.names, file.form = table.form;

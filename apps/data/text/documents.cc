@@ -16,7 +16,7 @@ namespace {
 
 enum class BagForm : uint8_t { docword, libsvm, text };
 
-constexpr uint32_t kMostBagWords = 1 << 26;
+constexpr uint32_t kMaxBagWords = 1 << 26;
 
 // Both functions remove what they return from the front of the text.
 std::string_view cut_line(std::string_view& text) {
@@ -151,7 +151,7 @@ class BagFiles {
   uint64_t length() const { return documents.tokens.size() - documents.begin.back(); }
 
   void admit(uint64_t word, const CountedLines& lines) {
-    if (word > kMostBagWords) lines.expected(fmt::format("at most {} words", kMostBagWords));
+    if (word > kMaxBagWords) lines.expected(fmt::format("at most {} words", kMaxBagWords));
     end = std::max(end, static_cast<uint32_t>(word + 1));
   }
 

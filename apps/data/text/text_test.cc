@@ -55,8 +55,8 @@ TEST(Text, A_file_without_a_line_end_reads_the_same_in_any_packing_and_with_any_
   for (const uint64_t count : plain.counts) sum += count;
   EXPECT_EQ(sum, plain.tokens.size());
   EXPECT_TRUE(std::is_sorted(plain.counts.begin(), plain.counts.end(), std::greater<>()));
-  for (const auto& packed : {test::gzip(text), test::zstd(text), test::bzip2(text)}) {
-    const Corpus other = read(folder.write("packed", packed), 5, test::on_threads);
+  for (const auto& compressed : {test::gzip(text), test::zstd(text), test::bzip2(text)}) {
+    const Corpus other = read(folder.write("compressed", compressed), 5, test::on_threads);
     EXPECT_EQ(other.tokens, plain.tokens);
     EXPECT_EQ(other.counts, plain.counts);
     EXPECT_EQ(other.words_read, plain.words_read);

@@ -15,7 +15,7 @@
 namespace hemiola {
 namespace {
 
-constexpr uint32_t kMostInputs = 65'536;
+constexpr uint32_t kMaxInputs = 65'536;
 
 // The labels of sparse examples are numbers.
 void name_classes(const std::string& path, DenseTable& into) {
@@ -23,11 +23,11 @@ void name_classes(const std::string& path, DenseTable& into) {
   for (const SparseExamples* set : {&into.train, &into.test}) {
     for (const float label : set->label) {
       labels.insert(label);
-      if (labels.size() <= kMostClasses) continue;
+      if (labels.size() <= kMaxClasses) continue;
       throw Error(
           fmt::format("{} has more than {} different labels, which are too many classes; "
                       "model.kind=linear with model.loss=squared learns numbers",
-                      path, kMostClasses));
+                      path, kMaxClasses));
     }
   }
   for (const float label : labels) into.classes.add(number_text(label));
@@ -58,10 +58,10 @@ void read_dense_table(const DataOptions& data, const LibsvmOptions& libsvm, cons
     read_libsvm(data.train, data.test, options, run, into);
     name_classes(data.train, into);
   }
-  if (into.train.features > kMostInputs) {
+  if (into.train.features > kMaxInputs) {
     throw Error(fmt::format(
         "{} has {} features, but a net has at most {} inputs; model.kind=linear takes any number",
-        data.train, into.train.features, kMostInputs));
+        data.train, into.train.features, kMaxInputs));
   }
   for (const float c : into.train.label) into.train_class.push_back(static_cast<uint8_t>(c));
   for (const float c : into.test.label) into.test_class.push_back(static_cast<uint8_t>(c));

@@ -74,7 +74,7 @@ float init_scale(const KgeOptions& o) {
 }
 
 // With a smaller batch, scoring the negatives costs more than it gains.
-constexpr uint32_t kLeastShare = 64;
+constexpr uint32_t kMinShare = 64;
 
 KgeOptions with_defaults(KgeOptions o, size_t triples, std::string& scaling_text) {
   if (o.rate == 0) o.rate = o.usual_rate();
@@ -85,7 +85,7 @@ KgeOptions with_defaults(KgeOptions o, size_t triples, std::string& scaling_text
     // The negatives of a step touch rows all over the table, so replicas divide the batch among
     // themselves, as for a dense model.
     if (o.parallelism.merges && adagrad) {
-      const uint32_t share = std::max(kLeastShare, o.batch / o.parallelism.workers);
+      const uint32_t share = std::max(kMinShare, o.batch / o.parallelism.workers);
       own.batch = o.parallelism.scales ? std::min(o.batch, share) : o.batch;
     } else if (o.parallelism.averages) {
       own = step_scaling_for_means(o.parallelism, o.batch, adagrad);

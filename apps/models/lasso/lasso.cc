@@ -11,12 +11,12 @@ namespace hemiola {
 namespace {
 
 constexpr TableId kWeights{0};
-constexpr uint32_t kLeastBatch = 256, kBlocksOfWorker = 2;
+constexpr uint32_t kMinBatch = 256, kBlocksOfWorker = 2;
 constexpr double kPathFactor = 3, kLongestPath = 12;
 // A step sweeps over its non-zero weights until a sweep gains only this share of what the first one
 // did.
 constexpr double kSettled = 1e-3;
-constexpr int kMostSweeps = 50;
+constexpr int kMaxSweeps = 50;
 
 enum Sum : size_t { kSquaredErrors, kNonzeros, kObjective, kGain, kSums };
 
@@ -71,7 +71,7 @@ LassoTask::LassoTask(const NamedExamples& data, FeatureColumns columns, const La
   for (const double c : columns_.with_label) l1_for_none_ = std::max(l1_for_none_, std::abs(c));
   if (options_.l1 == 0) options_.l1 = l1_for_none_ / 100;
   const uint32_t blocks = options.workers == 1 ? 1 : kBlocksOfWorker * options.workers;
-  if (options.batch == 0) options_.batch = std::max(kLeastBatch, columns_.features() / blocks + 1);
+  if (options.batch == 0) options_.batch = std::max(kMinBatch, columns_.features() / blocks + 1);
   blocks_ = feature_blocks(columns_, options_.batch);
   for (uint32_t j = 0; j <= columns_.features(); ++j) keys_.push_back(Key{j});
 }
@@ -131,7 +131,7 @@ void LassoTask::descend(Fit& fit, std::span<const Key> block, double l1,
                         std::span<float> weights) const {
   const double caution = options_.rate > 0 ? 1 / options_.rate : fit.caution;
   double first_gain = 0;
-  for (int sweep = 0; sweep < kMostSweeps; ++sweep) {
+  for (int sweep = 0; sweep < kMaxSweeps; ++sweep) {
     double gain = 0;
     for (size_t i = 0; i < block.size(); ++i) {
       if (sweep > 0 && weights[i] == 0) continue;

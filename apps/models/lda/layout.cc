@@ -66,11 +66,11 @@ LdaLayout::LdaLayout(const Documents& documents, const Dictionary& words, uint32
       words_(words.size()),
       order_(words.size()) {
   for (const uint32_t w : documents.tokens) {
-    if (++words_[w].tokens <= kMostOfWord) continue;
+    if (++words_[w].tokens <= kMaxPerWord) continue;
     throw Error(
         fmt::format("the word {} occurs more than {} times, which lda cannot count exactly; take "
                     "it out, from text with data.drop_common",
-                    shown(words.name(w)), kMostOfWord));
+                    shown(words.name(w)), kMaxPerWord));
   }
   std::iota(order_.begin(), order_.end(), 0U);
   Random random(1);

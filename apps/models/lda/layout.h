@@ -42,8 +42,8 @@ class TopicDigits {
 class LdaLayout {
  public:
   static constexpr TableId kWords{0}, kPriors{1}, kTotals{2}, kRare{3}, kTokens{4};
-  static constexpr uint32_t kMostTopics = 32'768;
-  static constexpr uint32_t kMostOfWord = 1 << 24;  // tokens
+  static constexpr uint32_t kMaxTopics = 32'768;
+  static constexpr uint32_t kMaxPerWord = 1 << 24;  // tokens
   static constexpr uint32_t kTokenRow = 1024;       // floats
   // Each row of `totals` counts the blocks that begin within one range of this many tokens.
   static constexpr uint64_t kTotalled = 1 << 22;

@@ -39,12 +39,12 @@ class LdaModel final : public Model {
     s.add("data.drop_common", reading_.drop_common,
           "so many of the commonest words of a text are dropped")
         .only(bow);
-    s.add("model.topics", options_.topics, "number of topics").from(1, LdaLayout::kMostTopics);
+    s.add("model.topics", options_.topics, "number of topics").from(1, LdaLayout::kMaxTopics);
     s.add("model.alpha", options_.alpha, "prior of a topic in a document; else learnt for each")
-        .from(1e-6, LdaPriors::kMost)
+        .from(1e-6, LdaPriors::kMax)
         .automatic();
     s.add("model.beta", options_.beta, "prior of a word in a topic; else learnt")
-        .from(1e-6, LdaPriors::kMost)
+        .from(1e-6, LdaPriors::kMax)
         .automatic();
     declare_batch(s, options_.batch);
     declare_lookahead(s, options_.lookahead);

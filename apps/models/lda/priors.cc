@@ -50,7 +50,7 @@ LdaPriors better_priors(LdaPriors priors, std::span<const float> evidence,
   // Too small a sample would shrink the prior of every topic that it happens to lack.
   if (seen < tokens / 2 || of_documents <= 0) return priors;
   const auto scale = [](float& prior, double by) {
-    prior = std::clamp(static_cast<float>(prior * by), LdaPriors::kLeast, LdaPriors::kMost);
+    prior = std::clamp(static_cast<float>(prior * by), LdaPriors::kMin, LdaPriors::kMax);
   };
   double of_topics = 0;
   for (size_t k = 0; k < topics; ++k) {

@@ -10,7 +10,7 @@
 namespace hemiola {
 
 struct LdaPriors {
-  static constexpr float kLeast = 1e-6F, kMost = 1e3F;
+  static constexpr float kMin = 1e-6F, kMax = 1e3F;
 
   std::vector<float> alpha;  // by topic
   float beta = 0;

@@ -37,7 +37,7 @@ void LdaSampler::set_totals(std::span<const double> totals) {
   totals_.assign(totals.begin(), totals.end());
   for (size_t k = 0; k < count_; ++k)
     per_token_[k] = 1 / (static_cast<float>(totals[k]) + all_beta_);
-  most_per_token_ = std::ranges::max(per_token_);
+  max_per_token_ = std::ranges::max(per_token_);
 }
 
 void LdaSampler::set_word(std::span<const float> counts) {
@@ -65,7 +65,7 @@ inline void LdaSampler::count(float* document, uint32_t topic, float by) {
   word_[topic] += by;
   totals_[topic] += by;
   per_token_[topic] = 1 / (static_cast<float>(totals_[topic]) + all_beta_);
-  if (by < 0) most_per_token_ = std::max(most_per_token_, per_token_[topic]);
+  if (by < 0) max_per_token_ = std::max(max_per_token_, per_token_[topic]);
 }
 
 void LdaSampler::weigh_all() {
@@ -133,10 +133,10 @@ inline uint32_t LdaSampler::draw_sparse(LdaToken token) {
   const float length = static_cast<float>(others_in(token.document)) + alpha_through_.back();
   for (int tried = 0; tried < kTries; ++tried) {
     const size_t entry =
-        kernels_.draw(masses, counts_of(token), length * beta_ * most_per_token_, uniform());
+        kernels_.draw(masses, counts_of(token), length * beta_ * max_per_token_, uniform());
     if (entry < listed_) return list_[entry];
     const uint32_t topic = propose(token);
-    if (uniform() * most_per_token_ < per_token_[topic]) return topic;
+    if (uniform() * max_per_token_ < per_token_[topic]) return topic;
   }
   weigh_all();
   return draw_dense(counts_of(token), topics_[token.place]);

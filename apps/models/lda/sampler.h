@@ -82,7 +82,7 @@ class LdaSampler {
   std::vector<double> totals_;
   std::vector<float> alpha_, alpha_through_, word_, weight_, scratch_;
   std::vector<float> per_token_;  // 1 / (total + words * beta)
-  float most_per_token_ = 0;      // none of them is larger
+  float max_per_token_ = 0;       // none of them is larger
 
   // The topics of the word. Weights behind the last entry are 0.
   uint32_t listed_ = 0;

@@ -122,8 +122,8 @@ ScoredFile sparse_scores(LinearLoss loss, LibsvmOptions options, const ModelRead
   const ScoreRequest wanted = with_gaps(request, *skipped.gaps);
   const LinearScorer scorer(loss, model, wanted.json);
   const ExamplesForm form(model.known());
-  const float negative = std::strtof(form.negative.c_str(), nullptr),
-              positive = std::strtof(form.positive.c_str(), nullptr);
+  const float negative = leading_number<float>(form.negative),
+              positive = leading_number<float>(form.positive);
   const auto numbers = named_features(model.names(model.table("weights")), options.first_index);
   const auto weight = [&](uint32_t feature) {
     if (!numbers.empty()) {

@@ -191,7 +191,7 @@ void SoftmaxTask::for_probabilities(const ExampleRows& set, std::span<const uint
   std::vector<Entry> room;
   std::vector<float> scores(form_.classes.size());
   for (const uint32_t e : examples) {
-    room.resize(std::max(room.size(), set.most_entries(e) + centred_.size() + 1));
+    room.resize(std::max(room.size(), set.max_entries(e) + centred_.size() + 1));
     Entry* end = room.data();
     float first = 0;  // the score in the first column
     each_entry(e, [&](uint32_t f, float x) {

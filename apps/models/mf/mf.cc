@@ -39,7 +39,7 @@ void check(const MfOptions& o) {
 
 // With few groups, a block has enough work. With many, each worker finds a free block, progress is
 // visible, and the rows of two groups fit into a core's cache.
-uint32_t most_groups(const MfData& data, const MfOptions& o) {
+uint32_t max_groups(const MfData& data, const MfOptions& o) {
   if (o.groups > 0) return o.groups;
   const double row_bytes = 4.0 * (o.factors + 2);
   const double rows = static_cast<double>(data.users) + data.items;
@@ -119,7 +119,7 @@ bool items_stay(const MfData& data, const MfOptions& options) {
 }
 
 std::pair<uint32_t, uint32_t> groups_for(const MfData& data, const MfOptions& options) {
-  const uint32_t groups = most_groups(data, options);
+  const uint32_t groups = max_groups(data, options);
   auto [users, items] = options.parallelism.rotating_nodes > 1 ? partitions_for(data, options)
                                                                : std::pair(groups, groups);
   if (items_stay(data, options)) std::swap(users, items);

@@ -8,6 +8,7 @@
 
 #include "hemiola/core/check.h"
 #include "hemiola/core/random.h"
+#include "hemiola/core/text/number_text.h"
 #include "hemiola/io/publish.h"
 #include "hemiola/io/safetensors.h"
 #include "hemiola/kernels/vec.h"
@@ -122,7 +123,11 @@ class GrownModel {
   float setting(const std::string& key) const {
     const auto& all = model_.manifest().settings;
     if (!all.contains(key)) manifest_contradicts(model_, "`" + key + "` is missing");
-    return std::stof(all.at(key));
+    float value = 0;
+    if (!parse_all(all.at(key), value)) {
+      manifest_contradicts(model_, "`" + key + "` is not a number");
+    }
+    return value;
   }
 
   void take_old() {

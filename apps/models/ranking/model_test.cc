@@ -35,7 +35,7 @@ TEST_F(RankingAnswers, The_best_items_come_without_those_that_the_user_clicked) 
   EXPECT_EQ(ask({.user = "0"}, {"0"}), (Answers{{"item 0", 3}, {"item 1", 2}}));
 }
 
-TEST_F(RankingAnswers, Who_clicked_nothing_is_told) {
+TEST_F(RankingAnswers, Who_clicked_nothing_is_reported) {
   EXPECT_EQ(refusal_of([&] { ask({.user = "1"}, {"1"}); }), "no user 1 in the training data");
 }
 

@@ -18,7 +18,7 @@ namespace {
 constexpr uint32_t kUsersInPart = 256;
 // The number of users to evaluate. Each is scored against all items, so with many items fewer users
 // are taken.
-uint32_t most_evaluated(uint32_t items) {
+uint32_t max_evaluated(uint32_t items) {
   return static_cast<uint32_t>(std::clamp(2e8 / (items + 1.0), 1000.0, 10'000.0));
 }
 constexpr uint32_t kFirstOnes = 10;
@@ -91,7 +91,7 @@ RankingTask::RankingTask(Clicks clicks, std::optional<Clicks> tested, const Rank
   blocks_ = static_cast<uint32_t>(std::min({size_t{users_}, clicks_.size(), blocks}));
   const ShuffledOrder order(users_, options.seed, 0);
   // How training clicks rank only shows that something was learnt, so few users are enough.
-  const uint32_t most = test_ ? most_evaluated(items_) : kUsersInPart;
+  const uint32_t most = test_ ? max_evaluated(items_) : kUsersInPart;
   for (uint32_t i = 0; i < users_ && evaluated_users_.size() < most; ++i) {
     const auto user = static_cast<uint32_t>(order[i]);
     if (!test().of(user).empty()) evaluated_users_.push_back(user);

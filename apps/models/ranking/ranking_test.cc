@@ -57,7 +57,7 @@ TEST(Ranking, What_is_known_are_the_items_of_each_user) {
   EXPECT_EQ(text, "0: 1 3\n2: 2\n");
 }
 
-TEST(Ranking, What_cannot_be_is_told) {
+TEST(Ranking, What_cannot_be_is_reported) {
   const RatingsSplit low{{{0}, {0}, {3}, 1, 2}, {}};
   EXPECT_EQ(test::error_of([&] { ranking_of(low, {.min_rating = 4}); }),
             "ranking: there are no clicks to train on; lower model.min_rating");

@@ -6,7 +6,7 @@
 namespace hemiola {
 namespace {
 
-constexpr uint64_t kMost = 100'000, kInPart = 5'000;
+constexpr uint64_t kMax = 100'000, kInPart = 5'000;
 
 }  // namespace
 
@@ -20,7 +20,7 @@ HeldOutText::HeldOutText(Word2VecWindows windows, const SamplerSpec& negatives, 
       kernels_(kernels) {}
 
 uint32_t HeldOutText::parts() const {
-  return static_cast<uint32_t>((std::min(windows_.size(), kMost) + kInPart - 1) / kInPart);
+  return static_cast<uint32_t>((std::min(windows_.size(), kMax) + kInPart - 1) / kInPart);
 }
 
 void HeldOutText::evaluate(uint32_t part, Parameters& params, std::span<double> sums) const {

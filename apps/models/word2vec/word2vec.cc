@@ -135,11 +135,11 @@ std::vector<SamplerSpec> Word2VecTask::samplers() const {
 
 MergePlan Word2VecTask::merge_plan() const {
   constexpr float kUses = 2;
-  constexpr uint64_t kLeastRounds = 32;  // with fewer, the most common words oscillate
+  constexpr uint64_t kMinRounds = 32;  // with fewer, the most common words oscillate
   const std::vector<float> times = merges_for(uses_, kUses);
   return {.rule = MergePlan::Rule::short_sum,
           .examples = std::min(uint64_t{8} * options_.batch,
-                               windows_.size() / options_.parallelism.workers / kLeastRounds),
+                               windows_.size() / options_.parallelism.workers / kMinRounds),
           .times = {times, times}};
 }
 

@@ -72,8 +72,8 @@ const Named* find(std::string_view word) {
 }
 
 bool read_count(std::string_view text, uint32_t& value) {
-  constexpr uint32_t kMost = 1'000'000;
-  return parse_all(text, value) && value > 0 && value <= kMost;
+  constexpr uint32_t kMax = 1'000'000;
+  return parse_all(text, value) && value > 0 && value <= kMax;
 }
 
 bool read_arguments(const std::vector<std::string_view>& arguments, AverageRule& rule) {

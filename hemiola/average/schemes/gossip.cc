@@ -9,7 +9,7 @@ namespace hemiola {
 namespace {
 
 constexpr uint64_t kPartnerDraws = 0x9055;
-constexpr uint32_t kMostDoublings = 4;  // after busy answers, ask again within 2^4 steps
+constexpr uint32_t kMaxDoublings = 4;  // after busy answers, ask again within 2^4 steps
 
 }  // namespace
 
@@ -102,7 +102,7 @@ void Gossip::on_busy(Member& m) {
   m.was_busy = std::exchange(m.asked, std::nullopt);
   m.sent = {};
   m.due =
-      1 + static_cast<uint32_t>(m.draws.below(1u << std::min(m.busy_in_a_row++, kMostDoublings)));
+      1 + static_cast<uint32_t>(m.draws.below(1u << std::min(m.busy_in_a_row++, kMaxDoublings)));
   count_reason("the partner was busy: another is asked");
 }
 

@@ -10,7 +10,7 @@
 namespace hemiola {
 namespace {
 
-// A view of some nodes with two workers each; the last `leaving` of them leave.
+// A membership of some nodes with two workers each; the last `leaving` of them leave.
 class MeanAtStartTest : public testing::Test {
  protected:
   void make(const char* rule, uint32_t nodes, uint32_t leaving) {
@@ -102,7 +102,7 @@ TEST_F(MeanAtStartTest, Replicas_that_are_all_alike_become_the_mean_of_all) {
   for (uint32_t n = 0; n < 2; ++n) EXPECT_FLOAT_EQ(values(n, 0)[3], 10.5);
 }
 
-TEST_F(MeanAtStartTest, Momentum_goes_on_and_is_the_same_on_all_nodes_also_on_one_that_comes) {
+TEST_F(MeanAtStartTest, Momentum_continues_and_is_the_same_on_all_nodes_also_on_one_that_comes) {
   make("outer(2)", 3, 1);
   sets_[1]->set_lacks_model(true);
   for (const uint32_t n : {0u, 2u, 3u}) sets_[n]->set_momentum(std::vector<float>(6, 4.0f));

@@ -18,7 +18,7 @@ namespace {
 constexpr size_t kChunk = 32 << 10, kSlice = 2 << 10;  // floats
 constexpr uint32_t kAhead = 2;                         // chunks in flight to each node
 constexpr size_t kHalf = 2;                            // bytes of a bf16
-constexpr double kLeastWeight = 1e-6;  // if no node has done anything, all count alike
+constexpr double kMinWeight = 1e-6;  // if no node has done anything, all count alike
 
 const CodecKernels& halves() { return kernels_for<CodecKernels>(); }
 
@@ -180,7 +180,7 @@ Bytes Merging::message_of(const ChunkHead& head, F&& write_slice) {
 
 void Merging::send_part(uint32_t chunk, Outbox& out) {
   const ChunkHead head{
-      .round = round_, .chunk = chunk, .weight = static_cast<double>(done_) + kLeastWeight};
+      .round = round_, .chunk = chunk, .weight = static_cast<double>(done_) + kMinWeight};
   Bytes body = message_of(head, [&](const Slice& slice, unsigned char* to) {
     halves().changes_to_bf16(rows_of(slice), to);
   });

@@ -50,7 +50,7 @@ struct One {
     for (const auto& send : out.sends) kinds.push_back(send.kind);
     return kinds;
   }
-  bool goes_on() const { return out.completions.size() == 1; }
+  bool continues() const { return out.completions.size() == 1; }
   float value() { return set.of(WorkerId{0}).values()[0]; }
 };
 
@@ -62,9 +62,9 @@ TEST(NeighbourRounds, A_round_of_backup_is_done_and_close_and_mix) {
   EXPECT_EQ(one.sent(), Kinds{Kind::done});
   one.hears(Kind::done, 0);
   EXPECT_EQ(one.sent(), (Kinds{Kind::close, Kind::mix}));
-  EXPECT_FALSE(one.goes_on());
+  EXPECT_FALSE(one.continues());
   one.hears(Kind::mix, 0, {2, 0});
-  EXPECT_TRUE(one.goes_on());
+  EXPECT_TRUE(one.continues());
   EXPECT_EQ(one.value(), 5);
 }
 
@@ -85,7 +85,7 @@ TEST(NeighbourRounds, A_round_of_consensus_is_one_mix_each) {
   EXPECT_TRUE(one.out.sends.empty());
   one.ends_step(8);
   EXPECT_EQ(one.sent(), Kinds{Kind::mix});
-  EXPECT_TRUE(one.goes_on());
+  EXPECT_TRUE(one.continues());
   EXPECT_EQ(one.value(), 5);
 }
 
@@ -97,7 +97,7 @@ TEST(NeighbourRounds, A_message_that_cannot_be_changes_nothing_and_leaves_a_line
     one.hears(kind, round, std::move(floats), from);
     EXPECT_EQ(one.out.lines.size(), 1u) << static_cast<int>(kind) << " " << round;
     EXPECT_TRUE(one.out.sends.empty());
-    EXPECT_FALSE(one.goes_on());
+    EXPECT_FALSE(one.continues());
   };
   refused(Kind::mix, 0, {2, 0});     // before its `done`
   refused(Kind::mix, 0, {2, 0, 1});  // of another model
@@ -110,7 +110,7 @@ TEST(NeighbourRounds, A_message_that_cannot_be_changes_nothing_and_leaves_a_line
   one.hears(Kind::done, 0);
   refused(Kind::skip, 0);  // it has said `done`
   one.hears(Kind::mix, 0, {2, 0});
-  EXPECT_TRUE(one.goes_on());
+  EXPECT_TRUE(one.continues());
   EXPECT_EQ(one.value(), 5);
 }
 

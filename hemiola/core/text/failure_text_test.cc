@@ -12,7 +12,7 @@ namespace {
 
 std::system_error system_error(int error) { return {error, std::generic_category()}; }
 
-TEST(FailureText, An_exhausted_resource_is_told_with_the_limit_to_raise) {
+TEST(FailureText, An_exhausted_resource_is_reported_with_the_limit_to_raise) {
   constexpr size_t kMissing = std::string::npos;
   EXPECT_NE(errno_text(EMFILE).find("ulimit -n"), kMissing);
   EXPECT_NE(exception_text(system_error(EMFILE)).find("ulimit -n"), kMissing);

@@ -14,7 +14,7 @@ namespace {
 
 // A member without a majority is slow to say so, and another member may have one.
 constexpr long kAnswerMs = 2000;
-constexpr size_t kMostBytes = size_t{16} << 20;
+constexpr size_t kMaxBytes = size_t{16} << 20;
 
 std::string base64(const std::string& plain) {
   std::string text(4 * ((plain.size() + 2) / 3) + 1, '\0');
@@ -123,7 +123,7 @@ class EtcdClient::Http {
  private:
   static size_t take(const char* data, size_t size, size_t count, void* body) {
     auto& text = *static_cast<std::string*>(body);
-    if (text.size() + size * count > kMostBytes) return 0;
+    if (text.size() + size * count > kMaxBytes) return 0;
     text.append(data, size * count);
     return size * count;
   }

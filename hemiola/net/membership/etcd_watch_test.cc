@@ -80,7 +80,7 @@ TEST_F(SlowWatchTest, When_the_member_that_tells_is_killed_another_one_does) {
   EXPECT_TRUE(wakes(watch, [&] { write(etcd, "k"); }));
 }
 
-TEST_F(SlowWatchTest, Without_any_member_it_waits_as_long_as_it_is_told_and_can_be_woken) {
+TEST_F(SlowWatchTest, Without_any_member_it_waits_as_long_as_it_is_reported_and_can_be_woken) {
   EtcdWatch watch({"http://127.0.0.1:1,http://127.0.0.1:2"}, "k");
   const auto begin = steady_clock::now();
   watch.wait(milliseconds(500));

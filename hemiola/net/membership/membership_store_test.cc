@@ -24,7 +24,7 @@ class MembershipStoreTest : public testing::Test {
     std::filesystem::remove_all(folder_);
   }
 
-  std::string path() const { return folder_ + "/views"; }
+  std::string path() const { return folder_ + "/memberships"; }
 
   void start_service() {
     service_ = ::fork();
@@ -40,7 +40,7 @@ class MembershipStoreTest : public testing::Test {
   }
 
  private:
-  std::string folder_ = "/tmp/hemiola-views-XXXXXX";
+  std::string folder_ = "/tmp/hemiola-memberships-XXXXXX";
   pid_t service_ = 0;
 };
 
@@ -49,7 +49,7 @@ struct Listener {
     store->start([this](Event event) {
       const std::lock_guard lock(mutex);
       if (const auto* stored = std::get_if<MembershipStored>(&event))
-        views.push_back(stored->membership);
+        memberships.push_back(stored->membership);
       if (std::holds_alternative<StoreLost>(event)) ++lost;
       changed.notify_all();
     });
@@ -62,56 +62,58 @@ struct Listener {
   }
   std::pair<int, size_t> counts() {
     const std::lock_guard lock(mutex);
-    return {lost, views.size()};
+    return {lost, memberships.size()};
   }
   Membership last() {
     const std::lock_guard lock(mutex);
-    return views.back();
+    return memberships.back();
   }
   bool await_generation(uint32_t generation) {
     return await([=](const Listener& l) {
-      return !l.views.empty() && l.views.back().generation == Generation{generation};
+      return !l.memberships.empty() && l.memberships.back().generation == Generation{generation};
     });
   }
 
   std::mutex mutex;
   std::condition_variable changed;
-  std::vector<Membership> views;
+  std::vector<Membership> memberships;
   int lost = 0;
   std::unique_ptr<MembershipStore> store;
 };
 
-Membership view_named(uint32_t generation, uint32_t node) {
+Membership membership_named(uint32_t generation, uint32_t node) {
   return {Generation{generation}, {{NodeId{node}, "unix:/x", 1, WorkerId{0}, 5}}};
 }
 
-TEST_F(MembershipStoreTest, Of_two_who_want_to_follow_the_same_view_one_wins_and_both_hear_who) {
+TEST_F(MembershipStoreTest,
+       Of_two_who_want_to_follow_the_same_membership_one_wins_and_both_hear_who) {
   start_service();
   Listener a(path()), b(path());
   ASSERT_TRUE(a.await_generation(0));
   ASSERT_TRUE(b.await_generation(0));
-  a.store->propose({Generation{0}, view_named(1, 1)});
-  b.store->propose({Generation{0}, view_named(1, 2)});
+  a.store->propose({Generation{0}, membership_named(1, 1)});
+  b.store->propose({Generation{0}, membership_named(1, 2)});
   ASSERT_TRUE(a.await_generation(1));
   ASSERT_TRUE(b.await_generation(1));
   EXPECT_EQ(a.last().members[0].node, b.last().members[0].node);
 }
 
-TEST_F(MembershipStoreTest, A_service_that_is_killed_and_started_again_still_knows_the_view) {
+TEST_F(MembershipStoreTest, A_service_that_is_killed_and_started_again_still_knows_the_membership) {
   start_service();
   Listener a(path());
   ASSERT_TRUE(a.await_generation(0));
-  a.store->propose({Generation{0}, view_named(1, 1)});
+  a.store->propose({Generation{0}, membership_named(1, 1)});
   ASSERT_TRUE(a.await_generation(1));
   const auto [lost_before, heard_before] = a.counts();
   kill_service();
   ASSERT_TRUE(a.await([before = lost_before](const Listener& l) { return l.lost > before; }));
   start_service();
-  ASSERT_TRUE(
-      a.await([before = heard_before](const Listener& l) { return l.views.size() > before; }));
+  ASSERT_TRUE(a.await(
+      [before = heard_before](const Listener& l) { return l.memberships.size() > before; }));
   EXPECT_EQ(a.last().generation, Generation{1});
-  a.store->propose({Generation{0}, view_named(1, 9)});  // from a node that was suspended meanwhile
-  a.store->propose({Generation{1}, view_named(2, 1)});
+  a.store->propose(
+      {Generation{0}, membership_named(1, 9)});  // from a node that was suspended meanwhile
+  a.store->propose({Generation{1}, membership_named(2, 1)});
   ASSERT_TRUE(a.await_generation(2));
   EXPECT_EQ(a.last().members[0].node, NodeId{1});
 }

@@ -12,7 +12,7 @@ namespace hemiola::net {
 namespace {
 
 constexpr int kPatienceSeconds = 2;
-constexpr size_t kMostTextBytes = 64 << 10;
+constexpr size_t kMaxTextBytes = 64 << 10;
 
 void be_patient(int fd) {
   const timeval patience{kPatienceSeconds, 0};
@@ -34,7 +34,7 @@ void send_text(int fd, const std::string& text) {
 std::string read_text(int fd) {
   std::string text;
   char some[4096];
-  while (text.size() < kMostTextBytes) {
+  while (text.size() < kMaxTextBytes) {
     const ssize_t n = ::recv(fd, some, sizeof some, 0);
     if (n < 0 && errno == EINTR) continue;
     if (n <= 0) break;

@@ -276,7 +276,7 @@ bool Keeper::on_change(NodeId from, const Bytes& body, Outbox& out) {
   }
   if (in == 0) return all;
   if (head.origin == place_.self) return settle_as_told(head.batch, in, out) && all;
-  tell(streams_, head.origin, Kind::settled, out, SettledBody{{}, head.batch, in});
+  send_in_stream(streams_, head.origin, Kind::settled, out, SettledBody{{}, head.batch, in});
   return all;
 }
 
@@ -444,7 +444,7 @@ void Keeper::send_round(NodeId to, Outbox& out) {
   if (last) peer.rounds.push_back(*last);
   if (peer.told.complete == complete_ && peer.told.low == journal_.low()) return;
   peer.told = {{}, complete_, journal_.low()};
-  tell(streams_, to, Kind::round, out, peer.told);
+  send_in_stream(streams_, to, Kind::round, out, peer.told);
 }
 
 bool Keeper::on_renew(NodeId from, Reader& reader, Outbox& out) {

@@ -25,7 +25,7 @@ Keeper::Keeper(TableSet& tables, Streams& streams, Backups& backups, bool initia
       at_barrier_(place_.workers_per_node) {
   for (Peer& peer : peers_) peer.pending.resize(tables.size());
   for (uint32_t t = 0; t < tables.size(); ++t) {
-    for (uint32_t v = 0; v < tables.rows(TableId{t}).views(); ++v) {
+    for (uint32_t v = 0; v < tables.rows(TableId{t}).copy_sets(); ++v) {
       set_up(TableId{t + v * tables.size()}, initial);
     }
   }
@@ -39,7 +39,7 @@ void Keeper::set_up(TableId table, bool initial) {
   const uint32_t keys = rows.partition().rows();
   const StalenessRule rule = rows.options().staleness;
   book.rows = &rows;
-  book.backup_store = &rows.view(table.value / tables_.size());
+  book.backup_store = &rows.copy_set(table.value / tables_.size());
   book.fixed = !rows.adapts();
   book.strict = rule.strict;
   book.flags = Arena<uint8_t>(keys, book.fixed);
@@ -244,12 +244,13 @@ void Keeper::tell_heat(TableId table, Outbox& out) {
   Book& book = books_[table.value];
   auto by_home = book.heat->report(book.rows->partition());
   book.heat->take(std::exchange(by_home[place_.self.value], {}));
-  tell_each(streams_, Kind::heat, out, TableHead{{}, table}, by_home);
+  send_to_each(streams_, Kind::heat, out, TableHead{{}, table}, by_home);
   const Heat::Verdict verdict = book.heat->decide();
   if (verdict.hot.empty() && verdict.cold.empty()) return;
   for (uint32_t n = 0; n < place_.nodes; ++n) {
     if (NodeId{n} == place_.self) continue;
-    tell(streams_, NodeId{n}, Kind::hot, out, TableHead{{}, table}, verdict.hot, verdict.cold);
+    send_in_stream(streams_, NodeId{n}, Kind::hot, out, TableHead{{}, table}, verdict.hot,
+                   verdict.cold);
   }
   apply_heat(table, verdict, out);
 }

@@ -1,5 +1,5 @@
-// The table machines of a few nodes, with a line of messages between each two: the test delivers
-// them one by one, in any order of the lines.
+// The table state machines of a few nodes, with a line of messages between each two: the test
+// delivers them one by one, in any order of the lines.
 #pragma once
 
 #include <gtest/gtest.h>

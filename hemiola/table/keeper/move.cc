@@ -64,7 +64,7 @@ void Keeper::tell_homes(const Book& book, const Giving& giving, Outbox& out) {
     if (home == place_.self || home == giving.to) continue;
     by_home[home.value].push_back({key, book.moves[key.value], giving.to});
   }
-  tell_each(streams_, Kind::located, out, TableHead{{}, giving.table}, by_home);
+  send_to_each(streams_, Kind::located, out, TableHead{{}, giving.table}, by_home);
 }
 
 void Keeper::give_away(TableId table, std::span<const std::pair<NodeId, Key>> rows, Outbox& out) {
@@ -124,7 +124,7 @@ bool Keeper::on_give(NodeId from, const Bytes& body, Outbox& out) {
     take_units(head, record, std::move(units), from);
   }
   if (!taken.empty()) {
-    tell(streams_, from, Kind::taken, out, TableHead{{}, head.table}, taken);
+    send_in_stream(streams_, from, Kind::taken, out, TableHead{{}, head.table}, taken);
     tables_.moves(head.table).moved.fetch_add(taken.size(), std::memory_order_relaxed);
   }
   recheck(out);
@@ -356,7 +356,7 @@ void Keeper::release(Leaving leaving, Outbox& out) {
     return true;
   });
   batch.send(out);
-  tell_each(streams_, Kind::leave, out, TableHead{{}, leaving.table}, left);
+  send_to_each(streams_, Kind::leave, out, TableHead{{}, leaving.table}, left);
   if (!leaving.keys.empty()) asked_.push_back(std::move(leaving));
 }
 

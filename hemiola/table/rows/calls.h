@@ -1,4 +1,4 @@
-// What a worker asks of its node's table machine. Filled by table/client, answered by
+// What a worker asks of its node's table state machine. Filled by table/client, answered by
 // table/machine.
 #pragma once
 
@@ -73,8 +73,8 @@ struct BarrierCall : TableCall {
   std::vector<DirtyKeys> dirty;
 };
 
-// Makes all that this node has changed so far, `dirty` included, survive its death. Out: `point`, a
-// growing number; the changes are on two nodes once TableSet::safe_point has reached it. Done at
+// Makes all that this node has changed so far, `dirty` included, survive its failure. Out: `point`,
+// a growing number; the changes are on two nodes once TableSet::safe_point has reached it. Done at
 // once, or with `wait` only then.
 struct SecureCall : TableCall {
   SecureCall() : TableCall(TableOp::secure) {}

@@ -10,7 +10,7 @@ namespace {
 
 constexpr double kSmoothing = 0.1;
 constexpr int32_t kAheadAtFirst = 16;
-constexpr int32_t kAheadMost = 1 << 20;
+constexpr int32_t kMaxAhead = 1 << 20;
 
 void smooth(double& mean, double value) {
   mean = mean == 0 ? value : mean + kSmoothing * (value - mean);
@@ -81,7 +81,7 @@ void Intents::stand(TableId table, Key key, bool wanted) {
 int32_t Intents::ahead(WorkerId worker) const {
   const Worker& w = workers_[worker.value - place_.first_worker().value];
   if (w.ns_per_tick == 0 || round_trip_ns_ == 0) return kAheadAtFirst;
-  const double ticks = std::min<double>(round_trip_ns_ / w.ns_per_tick, kAheadMost);
+  const double ticks = std::min<double>(round_trip_ns_ / w.ns_per_tick, kMaxAhead);
   return poisson_quantile(2 * ticks);
 }
 

@@ -1,5 +1,5 @@
-// The table machine's messages. Each begins with a StreamHead and is taken in exactly once, in
-// order on each pair of nodes (core/streams.h).
+// The table state machine's messages. Each begins with a StreamHead and is taken in exactly once,
+// in order on each pair of nodes (core/streams.h).
 //
 //   mark     all -> all         my updates of clocks below `clock` are before this, or settled
 //   ask      any -> owner       send me these rows: for one read, or because my workers want them
@@ -144,16 +144,16 @@ Writer written(const Head& head, const std::vector<T>&... lists) {
 
 // Sends that, and returns the message's number.
 template <class... T>
-uint32_t tell(Streams& streams, NodeId to, Kind kind, Outbox& out, const T&... parts) {
+uint32_t send_in_stream(Streams& streams, NodeId to, Kind kind, Outbox& out, const T&... parts) {
   return streams.send(to, kind, written(parts...), out);
 }
 
 // Sends each node its list, unless that is empty.
 template <Packed Head, class T>
-void tell_each(Streams& streams, Kind kind, Outbox& out, const Head& head,
-               const std::vector<std::vector<T>>& by_node) {
+void send_to_each(Streams& streams, Kind kind, Outbox& out, const Head& head,
+                  const std::vector<std::vector<T>>& by_node) {
   for (uint32_t n = 0; n < by_node.size(); ++n) {
-    if (!by_node[n].empty()) tell(streams, NodeId{n}, kind, out, head, by_node[n]);
+    if (!by_node[n].empty()) send_in_stream(streams, NodeId{n}, kind, out, head, by_node[n]);
   }
 }
 

@@ -16,7 +16,7 @@ std::vector<uint32_t> rows_by_node(const Partition& partition) {
   return rows;
 }
 
-TEST(Partition, The_first_rows_are_dealt_one_by_one_and_all_nodes_get_as_many) {
+TEST(Partition, The_first_rows_are_assigned_one_by_one_and_all_nodes_get_as_many) {
   for (const uint32_t nodes : {1U, 2U, 3U, 4U, 64U}) {
     const Partition partition(kRows, nodes, kStride);
     for (uint32_t k = 0; k < 1000; ++k) EXPECT_EQ(partition.owner(Key{k}).value, k % nodes);
@@ -59,11 +59,11 @@ Change change(const std::vector<uint32_t>& before, const std::vector<uint32_t>& 
 TEST(Partition, Only_the_rows_of_nodes_that_come_or_go_change_hands) {
   EXPECT_EQ(change({0, 1, 2, 3}, {0, 1, 2, 3}).moved, 0U);
   EXPECT_EQ(change({0, 1, 2, 3}, {3, 1, 0, 2}).moved, 0U) << "ranks do not matter";
-  const Change death = change({0, 1, 2, 3}, {0, 2, 3});
-  EXPECT_NEAR(death.moved, kRows / 4, kRows / 400);
-  EXPECT_LT(death.largest, 1.1);
+  const Change crash = change({0, 1, 2, 3}, {0, 2, 3});
+  EXPECT_NEAR(crash.moved, kRows / 4, kRows / 400);
+  EXPECT_LT(crash.largest, 1.1);
   const Change back = change({0, 2, 3}, {0, 2, 3, 1});
-  EXPECT_EQ(back.moved, death.moved);
+  EXPECT_EQ(back.moved, crash.moved);
   const Change more = change({0, 1, 2, 3}, {0, 1, 2, 3, 4});
   EXPECT_NEAR(more.moved, kRows / 5, kRows / 20);
   EXPECT_LT(more.largest, 1.2);

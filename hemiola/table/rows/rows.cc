@@ -22,7 +22,7 @@ uint32_t Copies::make(Key key) {
     return slot;
   }
   const uint32_t slot = rows_.take();
-  HEMIOLA_CHECK(slot + 1 < kMostRows);
+  HEMIOLA_CHECK(slot + 1 < kMaxRows);
   notes_[slot].key = key;
   return slot;
 }
@@ -104,7 +104,7 @@ bool is_latched(const TableOptions& options, const Place& place) {
   return options.exact && (place.nodes > 1 || place.workers_per_node > 1);
 }
 
-uint32_t view_count(const TableOptions& options, const Place& place) {
+uint32_t copy_set_count(const TableOptions& options, const Place& place) {
   if (is_direct(options, place)) return 0;
   return options.staleness.strict ? place.workers_per_node : 1;
 }
@@ -119,9 +119,9 @@ void validate(const TableOptions& options) {
                 "`: bsp strict needs placement static, since it adds "
                 "updates in an order that is fixed by who owns a row; use bsp, or static");
   }
-  if (spec.rows >= Copies::kMostRows && options.placement.adapts()) {
+  if (spec.rows >= Copies::kMaxRows && options.placement.adapts()) {
     throw Error("table `" + spec.name + "` has too many rows for placement " +
-                options.placement.name() + ": at most " + std::to_string(Copies::kMostRows - 1) +
+                options.placement.name() + ": at most " + std::to_string(Copies::kMaxRows - 1) +
                 "; use static");
   }
   if (spec.rows > UINT32_MAX - 2) {
@@ -147,7 +147,7 @@ Rows::Rows(TableOptions options, const Place& place, const Homes& homes, const R
   const TableSpec& spec = options_.spec;
   const bool shares = homes.begun && before && before->adapts_ == adapts_ && !place.leaves();
   memory_ = shares ? before->memory_ : std::make_shared<Memory>();
-  if (shares && adapts_) views_ = before->views_;
+  if (shares && adapts_) copy_sets_ = before->copy_sets_;
   if (!adapts_ && memory_->rows.size() == 0) {
     memory_->rows = Arena<float>(size_t{spec.rows} * stride_, place.nodes > 1);
   }
@@ -155,9 +155,9 @@ Rows::Rows(TableOptions options, const Place& place, const Homes& homes, const R
   if (!adapts_ && !homes.begun && !starts_as_zeros(options_.model())) {
     partition_.each_of(self_, [&](Key key) { options_.initialise(key, owned(key)); });
   }
-  while (views_.size() < view_count(options_, place)) {
+  while (copy_sets_.size() < copy_set_count(options_, place)) {
     const bool long_rows = 1024 * sizeof(float) * spec.row_length >= options_.large_bytes;
-    views_.push_back(std::make_shared<Copies>(spec.rows, spec.row_length, long_rows));
+    copy_sets_.push_back(std::make_shared<Copies>(spec.rows, spec.row_length, long_rows));
   }
   if (!adapts_ || homes.begun) return;
   partition_.each_of(self_, [&](Key key) {

@@ -42,7 +42,7 @@ class Copies {
 
  public:
   static constexpr uint32_t kNone = UINT32_MAX;
-  static constexpr uint32_t kMostRows = (uint32_t{1} << 29) - 1;
+  static constexpr uint32_t kMaxRows = (uint32_t{1} << 29) - 1;
 
   // long_rows: see set_base().
   Copies(uint32_t keys, uint32_t row_length, bool long_rows = false);
@@ -67,14 +67,14 @@ class Copies {
   // For loops over many keys: the caller keeps the pointers in registers and reads entries itself.
   static bool is_owned(uint32_t entry) { return (entry & kOwned) != 0; }
   static bool lasts(uint32_t entry) { return (entry & (kOwned | kKept)) != 0; }
-  struct Membership {
+  struct SlotView {
     const std::atomic<uint32_t>* slots;
     float* rows;
     size_t stride;
     uint32_t entry(Key key) const { return slots[key.value].load(std::memory_order_acquire); }
     float* row(uint32_t entry) const { return rows + ((entry & kSlot) - 1) * stride; }
   };
-  Membership view() const { return {slots_.data(), rows_.row(0), rows_.stride()}; }
+  SlotView slot_view() const { return {slots_.data(), rows_.row(0), rows_.stride()}; }
   // The row is owned or kept. One bit per key, so that many look-ups stay in the nearest cache.
   bool lasts(Key key) const {
     const uint64_t word = lasting_[key.value / 64].load(std::memory_order_acquire);
@@ -184,12 +184,12 @@ class Rows {
 
   // If the table adapts, this may change at any time; else it depends on the key only.
   bool owns(Key key) const {
-    return adapts_ ? views_[0]->owns(key) : partition_.owner(key) == self_;
+    return adapts_ ? copy_sets_[0]->owns(key) : partition_.owner(key) == self_;
   }
   // The placement is not static and there are other nodes.
   bool adapts() const { return adapts_; }
   // The slots of a table that adapts, for owned rows and copies alike.
-  Copies& row_slots() const { return *views_[0]; }
+  Copies& row_slots() const { return *copy_sets_[0]; }
   // The row if this node owns it and it is not due, else nullptr.
   float* if_owned(Key key) const {
     if (!adapts_) return owns(key) && !due(key) ? owned(key) : nullptr;
@@ -213,7 +213,7 @@ class Rows {
     dues_.store(due ? dues_ + 1 : dues_ - 1, std::memory_order_release);
   }
   // The generation has ended. The row_slots() of a table that adapts live on.
-  void free_copies() { views_.resize(adapts_ ? 1 : 0); }
+  void free_copies() { copy_sets_.resize(adapts_ ? 1 : 0); }
   bool shares_memory_with(const Rows& other) const { return memory_ == other.memory_; }
   // This node owned these neighbours, and no longer does.
   void release(Key first, uint32_t count) const {
@@ -238,10 +238,10 @@ class Rows {
 
   // The copies that a local worker reads; strict tables have a set for each worker.
   Copies& copies(WorkerId worker) const {
-    return *views_[options_.staleness.strict ? worker.value - first_worker_.value : 0];
+    return *copy_sets_[options_.staleness.strict ? worker.value - first_worker_.value : 0];
   }
-  uint32_t views() const { return static_cast<uint32_t>(views_.size()); }
-  Copies& view(uint32_t index) const { return *views_[index]; }
+  uint32_t copy_sets() const { return static_cast<uint32_t>(copy_sets_.size()); }
+  Copies& copy_set(uint32_t index) const { return *copy_sets_[index]; }
 
   Latches& latches() const { return *latches_; }
 
@@ -249,8 +249,8 @@ class Rows {
   template <class F>
   void for_each_copy(F&& f) const {
     for (uint32_t k = 0; !direct_ && k < partition_.rows(); ++k) {
-      const bool here = view(0).find_unlinked(Key{k}) != Copies::kNone;
-      if (here && !view(0).owns(Key{k})) f(Key{k});
+      const bool here = copy_set(0).find_unlinked(Key{k}) != Copies::kNone;
+      if (here && !copy_set(0).owns(Key{k})) f(Key{k});
     }
   }
 
@@ -279,7 +279,7 @@ class Rows {
     Arena<uint64_t> changed;  // a bit per row
   };
   std::shared_ptr<Memory> memory_;
-  std::vector<std::shared_ptr<Copies>> views_;
+  std::vector<std::shared_ptr<Copies>> copy_sets_;
   std::unique_ptr<Latches> latches_;
 };
 

@@ -51,7 +51,7 @@ TEST(Rows, Normal_initial_values_have_the_mean_and_deviation_asked_for) {
 TEST(Rows, One_node_needs_no_copies_and_one_writer_no_latches) {
   const Rows rows(table(10, 4), {NodeId{0}, 1, 1});
   EXPECT_TRUE(rows.direct());
-  EXPECT_EQ(rows.views(), 0u);
+  EXPECT_EQ(rows.copy_sets(), 0u);
   EXPECT_FALSE(rows.latches().needed());
   EXPECT_TRUE(Rows(table(10, 4), {NodeId{0}, 1, 2}).latches().needed());
   TableOptions lock_free = table(10, 4);

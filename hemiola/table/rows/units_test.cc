@@ -48,7 +48,7 @@ TEST(UnitLogTest, A_row_that_went_away_and_came_back_starts_anew) {
   EXPECT_EQ(batches(log, 0), (std::vector<uint32_t>{2}));
 }
 
-TEST(UnitLogTest, A_gift_is_forgotten_once_it_was_told) {
+TEST(UnitLogTest, A_migration_is_forgotten_once_it_was_told) {
   UnitLog log(2);
   log.add(Key{0}, {NodeId{0}, 5}, true);
   log.prune({100});

@@ -194,7 +194,7 @@ void Backups::send_round(Outbox& out) {
   flush();
   send_gone(out);
   const BackupEndBody end{{}, sweep_->left == 0};
-  Round round{tell(streams_, kept_by(), Kind::backup_end, out, end), {}, std::move(sent)};
+  Round round{send_in_stream(streams_, kept_by(), Kind::backup_end, out, end), {}, std::move(sent)};
   if (sweep_->left == 0) {
     round.covers = std::move(sweep_->ends);
     sweep_.reset();
@@ -205,7 +205,7 @@ void Backups::send_round(Outbox& out) {
 void Backups::send_gone(Outbox& out) {
   for (const TableId table : std::exchange(gone_, {})) {
     const auto records = std::exchange(gone_records_[table.value], {});
-    tell(streams_, kept_by(), Kind::backup_gone, out, TableHead{{}, table}, records);
+    send_in_stream(streams_, kept_by(), Kind::backup_gone, out, TableHead{{}, table}, records);
   }
 }
 
@@ -244,11 +244,11 @@ void Backups::report(const std::vector<uint64_t>& covers, Outbox& out) {
     std::vector<std::vector<GoneRecord>> migrations(safe.size());
     report_units(*logs_[t], reported_[t], covers[t], safe, migrations);
     reported_[t] = covers[t];
-    tell_each(streams_, Kind::safe_migration, out, TableHead{{}, TableId{t}}, migrations);
+    send_to_each(streams_, Kind::safe_migration, out, TableHead{{}, TableId{t}}, migrations);
   }
   const auto own = std::exchange(safe[tables_.place().self.value], {});
   own_safe_.insert(own_safe_.end(), own.begin(), own.end());
-  tell_each(streams_, Kind::safe, out, StreamHead{}, safe);
+  send_to_each(streams_, Kind::safe, out, StreamHead{}, safe);
 }
 
 bool Backups::on_backup(const Bytes& message) {

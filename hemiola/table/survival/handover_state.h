@@ -33,7 +33,7 @@ struct TableHandoverState {
 // The rows among it; none if the node is new.
 std::span<const std::unique_ptr<Rows>> tables_of(const TableHandoverState& handover_state);
 
-// A table machine from whose state the next generation starts.
+// A table state machine from whose state the next generation starts.
 class TableSurvivor : public StateMachine {
  public:
   // Returns that state. The workers are parked and their calls dropped; neither this machine nor
@@ -56,7 +56,7 @@ class RowSource {
   virtual void close() {}
 };
 
-// From what a table machine resumes.
+// From what a table state machine resumes.
 struct TableRestore {
   TableHandoverState handover_state;  // empty: this node is new
   // By rank in the last membership, in which the handover state was made: the rank in the new one;

@@ -135,7 +135,7 @@ void Restore::move_slices(Outbox& out) {
 
 void Restore::open(Slice& slice, Outbox& out) {
   const Rows& rows = tables_.rows(slice.table);
-  const bool renews = backups_->on() && (!same_keeper_ || rows.adapts());
+  const bool renews = backups_->on() && (!same_backup_node_ || rows.adapts());
   std::vector<Key> due;
   for (Key key{slice.begin}; key.value < slice.end; ++key.value) {
     if (rows.due(key)) {

@@ -179,7 +179,7 @@ class Restore {
   std::vector<Past> pasts_;         // the latest first
   bool behind_ = false;             // slices move behind the training
   bool inherits_ = false;           // a node whose backups are here is no member any more
-  bool same_keeper_ = true;         // the next node has the backups of rows that stay
+  bool same_backup_node_ = true;    // the next node has the backups of rows that stay
   bool added_ = false;              // step 2 is over
   bool begun_ = false;
   Undo undo_;

@@ -49,7 +49,7 @@ void Restore::choose() {
     least = std::min(least, std::ranges::min(pasts_.back().covers));
   }
   for (const auto& generation : from_.handover_state.generations) {
-    same_keeper_ &= backups_ && generation->kept_by == backups_->kept_by();
+    same_backup_node_ &= backups_ && generation->kept_by == backups_->kept_by();
     const auto past = std::ranges::find(pasts_, generation->number, &Past::number);
     inherits_ |= past != pasts_.end() && past->covers[generation->backed().value] < Cover::itself;
   }

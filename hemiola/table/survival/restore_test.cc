@@ -99,7 +99,7 @@ TEST_F(RestoreTest, Rows_of_the_dead_come_from_their_backups) {
   EXPECT_EQ(recovered().initial, 0u) << "a row that nobody changed is not lost";
 }
 
-TEST_F(RestoreTest, Rows_that_were_loaded_have_backups_before_anybody_goes_on) {
+TEST_F(RestoreTest, Rows_that_were_loaded_have_backups_before_anybody_continues) {
   for (const char* placement : {"static", "relocate"}) {
     load({.nodes = 3, .copies = 2, .placement = placement});
     EXPECT_EQ(ready_[0] + ready_[1] + ready_[2], 0);
@@ -180,7 +180,7 @@ TEST_F(RestoreTest, A_newcomer_gets_its_rows_and_one_node_alone_has_all) {
   }
 }
 
-TEST_F(RestoreTest, Rows_are_in_two_places_again_soon_after_a_death) {
+TEST_F(RestoreTest, Rows_are_in_two_places_again_soon_after_a_failure) {
   start({.nodes = 3, .copies = 2});
   push(0, {Key{1}});
   settle();
@@ -221,16 +221,16 @@ TEST_F(RestoreTest, A_generation_that_ended_before_it_began_is_made_again_from_t
     push(0, {Key{1}, Key{2}});
     settle();
     push(0, {Key{1}, Key{3}});
-    change({0, 2, 3});  // node 1 has died
+    change({0, 2, 3});  // node 1 has crashed
     for (int i = 0; i < steps; ++i) let(i % 3, (i + 1) % 3) || let((i + 1) % 3, i % 3);
-    change_and_start({0, 1}, 1);  // the third node dies meanwhile, and a new one joins
+    change_and_start({0, 1}, 1);  // the third node crashes meanwhile, and a new one joins
     EXPECT_EQ(value(1), 2) << steps;
     EXPECT_EQ(value(2), 1) << steps;
     EXPECT_EQ(value(3), 1) << steps;
   }
 }
 
-TEST_F(RestoreTest, The_pause_of_a_death_a_join_or_a_leave_does_not_grow_with_the_rows) {
+TEST_F(RestoreTest, The_pause_of_a_failure_a_join_or_a_leave_does_not_grow_with_the_rows) {
   for (const char* placement : {"static", "relocate"}) {
     for (const int what : {0, 1, 2, 3, 4}) {
       std::vector<size_t> bytes;
@@ -275,7 +275,7 @@ TEST_F(RestoreTest, A_row_that_had_moved_keeps_its_owner_and_its_place) {
   EXPECT_EQ(value(6), 116);
 }
 
-TEST_F(RestoreTest, Rows_whose_new_node_dies_during_the_move_come_from_their_old_one) {
+TEST_F(RestoreTest, Rows_whose_new_node_fails_during_the_move_come_from_their_old_one) {
   start_large("static", 100, 1);
   change({0, 1, 2, 3}, 1);
   pause();
@@ -284,7 +284,7 @@ TEST_F(RestoreTest, Rows_whose_new_node_dies_during_the_move_come_from_their_old
   EXPECT_GT(recovered().from_checkpoint, 0u) << "the newcomer may have changed them";
 }
 
-// Node 0 stays and pushes. The others die, leave and join while rows still move.
+// Node 0 stays and pushes. The others crash, leave and join while rows still move.
 TEST_F(RestoreTest, No_row_goes_back_unless_the_nodes_say_so) {
   uint32_t with_loss = 0;
   for (uint64_t seed = 1; seed <= 200; ++seed) {
@@ -293,11 +293,11 @@ TEST_F(RestoreTest, No_row_goes_back_unless_the_nodes_say_so) {
     start_large(seed % 2 ? "static" : "relocate", 60, seed % 5 ? 2 : 1);
     std::vector<float> sums(60);
     std::iota(sums.begin(), sums.end(), 0.0F);
-    uint64_t lost = 0, deaths = 0, wrong = 0;
+    uint64_t lost = 0, crashes = 0, wrong = 0;
     for (int changes = 0; changes < 4; ++changes) {
       std::vector<uint32_t> stay{0}, leave;
       for (uint32_t n = 1; n < parties(); ++n) {
-        if (random.chance(0.15) && ++deaths) continue;
+        if (random.chance(0.15) && ++crashes) continue;
         (n >= machines_.size() || random.chance(0.15) ? leave : stay).push_back(n);
       }
       change(stay, below(2), nullptr, leave);
@@ -314,7 +314,7 @@ TEST_F(RestoreTest, No_row_goes_back_unless_the_nodes_say_so) {
     settle();
     for (uint32_t k = 0; k < 60; ++k) wrong += value(k) != sums[k];
     ASSERT_LE(wrong, lost) << seed;
-    ASSERT_TRUE(lost == 0 || deaths >= job_.copies) << seed;
+    ASSERT_TRUE(lost == 0 || crashes >= job_.copies) << seed;
     with_loss += lost != 0;
   }
   EXPECT_GT(with_loss, 10u);
@@ -362,7 +362,7 @@ TEST_F(RestoreTest, A_row_is_remembered_until_its_new_owner_has_a_backup_of_it) 
   while (let(0, 1)) {
   }
   ASSERT_NE(owned(1, 0), nullptr);
-  change_and_start({0, 2});  // node 1 dies, and its row with it
+  change_and_start({0, 2});  // node 1 crashes, and its row with it
   EXPECT_EQ(value(0), 1);
 }
 

@@ -24,4 +24,13 @@ bool parse_all(std::string_view text, T& value) {
   return at == end && error == std::errc();
 }
 
+// The number at the start of the text, which may have a plus sign, or 0 if there is none.
+template <class T>
+T leading_number(std::string_view text) {
+  if (text.starts_with('+')) text.remove_prefix(1);
+  T value = 0;
+  std::from_chars(text.data(), text.data() + text.size(), value);
+  return value;
+}
+
 }  // namespace hemiola

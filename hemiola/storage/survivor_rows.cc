@@ -1,4 +1,4 @@
-#include "hemiola/storage/rescue.h"
+#include "hemiola/storage/survivor_rows.h"
 
 #include <fmt/core.h>
 
@@ -86,7 +86,7 @@ void write_survivor_rows(const std::string& path, const SurvivorRows& remains) {
     tensors.push_back({fmt::format("rows.{}", t), DType::f32, {table.rows.size()}});
   }
   make_folders(folder_of(path), disk());
-  SafetensorsWriter file(path, tensors, {{"speaks_for", std::to_string(remains.speaks_for)}});
+  SafetensorsWriter file(path, tensors, {{"speaks_for", std::to_string(remains.nodes_covered)}});
   for (const SurvivorRows::Table& table : remains.tables) {
     file.write(std::span(table.keys));
     file.write(std::span(table.freshness));
@@ -95,8 +95,8 @@ void write_survivor_rows(const std::string& path, const SurvivorRows& remains) {
   file.commit();
 }
 
-std::string rescue(const std::string& folder, const std::vector<std::string>& files,
-                   Manifest manifest, const JobData& data) {
+std::string merge_survivor_rows(const std::string& folder, const std::vector<std::string>& files,
+                                Manifest manifest, const JobData& data) {
   std::deque<SafetensorsFile> remains;
   uint64_t nodes = 0;
   for (const std::string& file : files) {

@@ -23,7 +23,7 @@ struct SurvivorRows {
     void add(Key key, uint32_t fresh, std::span<const float> row);
   };
   std::vector<Table> tables;
-  uint32_t speaks_for = 1;  // the number of nodes whose updates are all contained here
+  uint32_t nodes_covered = 1;  // the number of nodes whose updates are all contained here
 };
 
 // Throws Error.
@@ -33,7 +33,7 @@ void write_survivor_rows(const std::string& path, const SurvivorRows& remains);
 // sequence number of `manifest` are filled in here. Rows that no survivor holds get their initial
 // values. Throws Error if the files do not cover all manifest.nodes, or if the folder already has a
 // checkpoint of a later pass.
-std::string rescue(const std::string& folder, const std::vector<std::string>& files,
-                   Manifest manifest, const JobData& data);
+std::string merge_survivor_rows(const std::string& folder, const std::vector<std::string>& files,
+                                Manifest manifest, const JobData& data);
 
 }  // namespace hemiola

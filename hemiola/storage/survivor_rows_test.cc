@@ -1,4 +1,4 @@
-#include "hemiola/storage/rescue.h"
+#include "hemiola/storage/survivor_rows.h"
 
 #include <gtest/gtest.h>
 
@@ -10,8 +10,8 @@ namespace hemiola {
 namespace {
 
 // Two survivors, one of which has the backups of a third node.
-struct Rescue : testing::Test {
-  Rescue() {
+struct MergeSurvivorRows : testing::Test {
+  MergeSurvivorRows() {
     for (uint32_t n = 0; n < 2; ++n) {
       SurvivorRows remains{{{}}, 1 + n};
       const std::vector<float> row = {1.0F + n, 10.0F + n};
@@ -22,7 +22,7 @@ struct Rescue : testing::Test {
     manifest.tables = stored_tables(data);
     manifest.nodes = 3;
   }
-  std::string run() { return rescue(folder.path(""), files, manifest, data); }
+  std::string run() { return merge_survivor_rows(folder.path(""), files, manifest, data); }
 
   const test::TempFolder folder;
   const JobData data{{{{"t", 3, 2, 1, {}}, {}, {}}}};
@@ -30,7 +30,7 @@ struct Rescue : testing::Test {
   Manifest manifest;
 };
 
-TEST_F(Rescue, Each_row_is_the_freshest_that_anybody_holds_or_else_the_initial_one) {
+TEST_F(MergeSurvivorRows, Each_row_is_the_freshest_that_anybody_holds_or_else_the_initial_one) {
   run();
   const CheckpointReader reader(*newest_good(folder.path(""), [](auto& why) { FAIL() << why; }));
   std::vector<float> rows(6, -1);
@@ -38,13 +38,13 @@ TEST_F(Rescue, Each_row_is_the_freshest_that_anybody_holds_or_else_the_initial_o
   EXPECT_EQ(rows, (std::vector<float>{1, 10, 0, 0, 2, 11}));
 }
 
-TEST_F(Rescue, There_is_no_checkpoint_if_rows_were_only_on_lost_nodes) {
+TEST_F(MergeSurvivorRows, There_is_no_checkpoint_if_rows_were_only_on_lost_nodes) {
   manifest.nodes = 4;
   EXPECT_THROW(run(), Error);
   EXPECT_TRUE(checkpoints_in(folder.path("")).empty());
 }
 
-TEST_F(Rescue, A_side_that_was_left_behind_does_not_hide_the_checkpoint_of_the_others) {
+TEST_F(MergeSurvivorRows, A_side_that_was_left_behind_does_not_hide_the_checkpoint_of_the_others) {
   manifest.progress_log->close(0, PassTotals{});
   run();
   manifest.progress_log = ProgressLog();
