@@ -134,7 +134,7 @@ std::optional<LaunchPlace> external_launcher(const JobText& text) {
     return static_cast<uint32_t>(std::strtoul(text.last(key).c_str(), nullptr, 10));
   };
   LaunchHints hints{.rendezvous = text.last("cluster.rendezvous"),
-                    .most = number("cluster.max_nodes")};
+                    .max_nodes = number("cluster.max_nodes")};
   if (number("cluster.nodes") > 1) hints.size = number("cluster.nodes");
   return find_place(environment(), hints);
 }

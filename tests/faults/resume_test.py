@@ -140,8 +140,8 @@ def test_what_is_drawn_is_the_same_after_resuming(hemiola, model, scheme):
 # names that it was learnt for.
 GROWN = {
     "bsp": (["cluster.nodes=2", "sync.scheme=bsp"], []),
-    "from partitions to rows": (["cluster.nodes=3", "sync.scheme=ssp(2)"], ["sync.placement=static"]),
-    "from rows to partitions": (["cluster.nodes=2", "sync.scheme=ssp(2)", "sync.placement=static"],
+    "rotate to static": (["cluster.nodes=3", "sync.scheme=ssp(2)"], ["sync.placement=static"]),
+    "static to rotate": (["cluster.nodes=2", "sync.scheme=ssp(2)", "sync.placement=static"],
                             ["cluster.nodes=3", "sync.placement=auto"]),
     "fewer nodes, rows move": (["cluster.nodes=3", "sync.scheme=essp(2)", "sync.placement=intent"],
                                ["cluster.nodes=2"]),

@@ -66,7 +66,7 @@ void Keeper::ask(TableId table, std::span<const Key> keys, bool want, Clock need
       timed_since_ = now_;
     }
   }
-  tell_each(streams_, Kind::ask, out, AskHead{{}, table, place_.self, needed, want, 0}, by_node);
+  send_to_each(streams_, Kind::ask, out, AskHead{{}, table, place_.self, needed, want, 0}, by_node);
 }
 
 void Keeper::fetch(FetchCall& call, Outbox& out) {
@@ -204,7 +204,7 @@ void Keeper::answer(const AskHead& head, std::span<const Key> keys, Outbox& out)
   send_rows(giving, out);
   AskHead on = head;
   ++on.hops;
-  tell_each(streams_, Kind::ask, out, on, elsewhere);
+  send_to_each(streams_, Kind::ask, out, on, elsewhere);
   if (!late.empty()) parked_.push_back({head, std::move(late)});
 }
 
