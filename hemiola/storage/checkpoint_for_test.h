@@ -18,9 +18,9 @@
 namespace hemiola {
 
 // Adds up vectors over `members` threads, as the cluster does over workers.
-class Reducer {
+class ThreadAllReduce {
  public:
-  explicit Reducer(size_t members) : members_(members) {}
+  explicit ThreadAllReduce(size_t members) : members_(members) {}
 
   std::vector<double> sum(std::vector<double> own) {
     std::unique_lock lock(mutex_);
@@ -114,7 +114,7 @@ struct CheckpointedJob {
         });
       }
     }
-    Reducer reducer(sets.size());
+    ThreadAllReduce all_reduce(sets.size());
     std::vector<std::thread> threads;
     for (uint32_t n = 0; n < sets.size(); ++n) {
       threads.emplace_back([&, n] {
@@ -126,7 +126,7 @@ struct CheckpointedJob {
                                  .tables = *sets[n],
                                  .examples = 10,
                                  .epochs = [&] { return std::vector<EpochRecord>(now); }};
-        checkpoints[n]->at(point, port, [&](auto own) { return reducer.sum(std::move(own)); });
+        checkpoints[n]->at(point, port, [&](auto own) { return all_reduce.sum(std::move(own)); });
       });
     }
     for (std::thread& thread : threads) thread.join();

@@ -59,7 +59,7 @@ nb::list pairs_of(const std::vector<Answer>& answers) {
   return all;
 }
 
-// Both hold Python's lock: an Predictor is for one thread at a time.
+// Both hold Python's lock: a Predictor is for one thread at a time.
 nb::list answer(Predictor& asked, const std::vector<nb::bytes>& names, uint32_t top) {
   return pairs_of(asked.answer(texts_of(names), top));
 }

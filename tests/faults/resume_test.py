@@ -142,7 +142,7 @@ GROWN = {
     "bsp": (["cluster.nodes=2", "sync.scheme=bsp"], []),
     "rotate to static": (["cluster.nodes=3", "sync.scheme=ssp(2)"], ["sync.placement=static"]),
     "static to rotate": (["cluster.nodes=2", "sync.scheme=ssp(2)", "sync.placement=static"],
-                            ["cluster.nodes=3", "sync.placement=auto"]),
+                         ["cluster.nodes=3", "sync.placement=auto"]),
     "fewer nodes, rows move": (["cluster.nodes=3", "sync.scheme=essp(2)", "sync.placement=intent"],
                                ["cluster.nodes=2"]),
     "allreduce": (["cluster.nodes=2", "sync.scheme=allreduce"], []),

@@ -30,9 +30,9 @@ struct Set {
   }
 };
 
-class Packed : public testing::Test {
+class Cached : public testing::Test {
  protected:
-  Packed() { source_ = folder_.write("source.txt", "1"); }
+  Cached() { source_ = folder_.write("source.txt", "1"); }
 
   uint64_t read(Set& set) {
     return read_cached(options_, cache_source_of_files({source_}), in_order, set,
@@ -69,7 +69,7 @@ class Packed : public testing::Test {
   int parsed_ = 0;
 };
 
-TEST_F(Packed, The_second_run_maps_what_the_first_one_has_parsed) {
+TEST_F(Cached, The_second_run_maps_what_the_first_one_has_parsed) {
   uint64_t digests[2];
   for (uint64_t& digest : digests) {
     Set set;
@@ -97,7 +97,7 @@ size_t resident(const BigArray<uint32_t>& array) {
   return count;
 }
 
-TEST_F(Packed, What_was_read_leaves_the_memory_at_the_limit) {
+TEST_F(Cached, What_was_read_leaves_the_memory_at_the_limit) {
   options_.memory = 200'000;
   Set set;
   read(set);
@@ -115,7 +115,7 @@ TEST_F(Packed, What_was_read_leaves_the_memory_at_the_limit) {
   EXPECT_EQ(sum, 0U);
 }
 
-TEST_F(Packed, A_small_file_is_parsed_each_time_and_has_the_same_digest) {
+TEST_F(Cached, A_small_file_is_parsed_each_time_and_has_the_same_digest) {
   Set cached, plain;
   const uint64_t digest = read(cached);
   options_.from_bytes = 100;
@@ -124,7 +124,7 @@ TEST_F(Packed, A_small_file_is_parsed_each_time_and_has_the_same_digest) {
   EXPECT_EQ(parsed_, 2);
 }
 
-TEST_F(Packed, A_changed_file_is_read_anew_and_its_old_copy_is_gone) {
+TEST_F(Cached, A_changed_file_is_read_anew_and_its_old_copy_is_gone) {
   Set first, second, other;
   read(first);
   folder_.write("source.txt", "22");
@@ -138,7 +138,7 @@ TEST_F(Packed, A_changed_file_is_read_anew_and_its_old_copy_is_gone) {
   EXPECT_EQ(copies(), 2U);
 }
 
-TEST_F(Packed, A_folder_that_gains_a_file_has_one_copy) {
+TEST_F(Cached, A_folder_that_gains_a_file_has_one_copy) {
   DataOptions data;
   data.train = folder_.path("days/");
   std::filesystem::create_directory(data.train);
@@ -162,7 +162,7 @@ void damage(const std::string& folder, const std::string& name) {
   }
 }
 
-TEST_F(Packed, A_damaged_copy_is_made_anew) {
+TEST_F(Cached, A_damaged_copy_is_made_anew) {
   std::string said;
   options_.say = [&](const std::string& line) { said += line + "\n"; };
   Set first;
@@ -186,7 +186,7 @@ TEST_F(Packed, A_damaged_copy_is_made_anew) {
   EXPECT_EQ(parsed_, 2 + damages);
 }
 
-TEST_F(Packed, Nothing_is_left_of_a_copy_that_failed) {
+TEST_F(Cached, Nothing_is_left_of_a_copy_that_failed) {
   Set set;
   const auto fails = [](Set& into, const Runner&) {
     into.numbers.push_back(1);
@@ -197,7 +197,7 @@ TEST_F(Packed, Nothing_is_left_of_a_copy_that_failed) {
   EXPECT_EQ(copies(), 0U);
 }
 
-TEST_F(Packed, Without_a_disk_the_data_stay_in_memory) {
+TEST_F(Cached, Without_a_disk_the_data_stay_in_memory) {
   folder_.write("file", "");
   options_.folder = folder_.path("file");
   std::string said;
