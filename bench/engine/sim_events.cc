@@ -26,7 +26,7 @@ struct Request : Call {
 };
 
 // Answers questions. Both messages have the index of the call in asked_.
-class Predictor : public StateMachine {
+class Responder : public StateMachine {
  public:
   void on(Event& event, Instant, Outbox& out) override {
     if (auto* posted = std::get_if<CallPosted>(&event)) {
@@ -67,7 +67,7 @@ double simulated_rate() {
   Membership membership{Generation{1}, {}};
   for (uint32_t n = 0; n < kNodes; ++n) {
     auto core = std::make_unique<NodeCore>(NodeId{n});
-    core->add(StateMachineId::table, std::make_unique<Predictor>());
+    core->add(StateMachineId::table, std::make_unique<Responder>());
     world.add_node(std::move(core), ask_all);
     membership.members.push_back({NodeId{n}, "", 1, WorkerId{n}});
   }
