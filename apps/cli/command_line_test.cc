@@ -40,7 +40,7 @@ TEST(CommandLine, A_running_job_is_named_by_its_file_its_name_or_its_folder) {
   const auto named = std::get<Command>(parse({"join", "mine"}));
   EXPECT_EQ(named.job_name, "mine");
   EXPECT_EQ(named.job_file, "");
-  EXPECT_EQ(std::get<Command>(parse({"leave", "--out", "runs/a/1"})).flags.out, "runs/a/1");
+  EXPECT_EQ(std::get<Command>(parse({"leave", "--out", "runs/a/1"})).flags.run_folder, "runs/a/1");
   EXPECT_EQ(std::get<Stop>(parse({"leave"})).status, 2);
 }
 
@@ -50,7 +50,7 @@ TEST(CommandLine, A_training_run_is_understood_in_any_order) {
   const Command& c = std::get<Command>(parsed);
   EXPECT_EQ(c.verb, Verb::train);
   EXPECT_EQ(c.job_file, "job.toml");
-  EXPECT_EQ(c.flags.out, "runs/x");
+  EXPECT_EQ(c.flags.run_folder, "runs/x");
   EXPECT_TRUE(c.flags.quiet);
   EXPECT_EQ(c.overrides, (std::vector<std::string>{"sync.scheme=ssp(3)", "train.epochs=2",
                                                    "cluster.nodes=4", "cluster.workers=2"}));

@@ -28,8 +28,8 @@ bool classify(size_t n, std::span<const float> net, std::span<float> gradient) {
 int main(int, char** argv) try {
   start(argv + 1, [](hemiola::Run& run) {
     std::vector<float> net(4 * kHidden), gradient(net.size());
-    hemiola::Random random(1);  // the same in all workers
-    for (float& weight : net) weight = 0.5 * random.normal();
+    hemiola::Random generator(1);  // the same in all workers
+    for (float& weight : net) weight = 0.5 * generator.normal();
     run.replica("net", net);
 
     for (int epoch : run.epochs(8)) {

@@ -46,7 +46,7 @@ void AverageStateMachine::settle_replicas() {
 
 void AverageStateMachine::get_ready(Outbox& out) {
   ready_ = !at_start_;
-  if (ready_) return out.tell(StateReady{StateMachineId::average});
+  if (ready_) return out.notify(StateReady{StateMachineId::average});
   if (at_start_->begin(out)) end_of_mean_at_start(out);
 }
 
@@ -57,7 +57,7 @@ void AverageStateMachine::end_of_mean_at_start(Outbox& out) {
   unpack(replicas_.layout(), mean, replicas_.mean());
   if (!replicas_.common_start().empty()) replicas_.set_common_start(mean);
   strategy_ = make_strategy(replica_group_);
-  out.tell(StateReady{StateMachineId::average});
+  out.notify(StateReady{StateMachineId::average});
 }
 
 void AverageStateMachine::on(Event& event, Instant now, Outbox& out) {
@@ -167,7 +167,7 @@ void AverageStateMachine::on_message(const Envelope& message, Instant now, Outbo
     }
     strategy_->on_message(message, now, out);
   } catch (const std::runtime_error& e) {
-    out.say(Level::warning,
+    out.log(Level::warning,
             fmt::format("dropped a message of node {}: {}", message.from.value, e.what()));
   }
 }
@@ -271,7 +271,7 @@ void AverageStateMachine::warn_of_long_waits(Instant now, Outbox& out) {
     ReplicaGroup::State& state = replica_group_.state(w);
     if (!state.step || now - state.warned_at < kLongWait) continue;
     state.warned_at = now;
-    out.say(Level::warning,
+    out.log(Level::warning,
             fmt::format("worker {} has waited {:.0f} s for {} to average with", w.value,
                         (now - state.since).seconds(), strategy_->waits_for(w)));
   }

@@ -64,9 +64,9 @@ std::optional<std::string> refusal(const ClusterOptions& here, NodeId from, cons
         "{} expects {} nodes and node 0 expects {}: start all of them with the same cluster.nodes",
         who, join.nodes, here.nodes);
   }
-  if (join.rank.value >= most_nodes(here)) {
+  if (join.rank.value >= max_nodes(here)) {
     return fmt::format("there is no {} in a job of {} nodes: ranks count from 0", who,
-                       most_nodes(here));
+                       max_nodes(here));
   }
   if (const std::string what = difference(join.job_summary, here.job_summary); !what.empty()) {
     return who + " runs another job: " + what;

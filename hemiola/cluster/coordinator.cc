@@ -23,7 +23,7 @@ void Coordinator::on_message(const Envelope& message, Instant now, Outbox& out) 
   const Bytes& body = message.body;
   if (message.kind == Kind::join) {
     if (const auto join = Join::decode(body)) return on_join(from, *join, now, out);
-    return out.say(Level::warning, name_of(from) + " sent an unreadable request to join");
+    return out.log(Level::warning, name_of(from) + " sent an unreadable request to join");
   }
   const bool known = wants_to_join(from) || membership_.has(from);
   if (message.kind == Kind::failed) {
@@ -147,7 +147,7 @@ void Coordinator::send_start(Instant now, Outbox& out) {
   }
   if (need_leavers_.empty()) {
     for (const Member& m : std::exchange(membership_.leaving, {})) {
-      out.say(Level::warning, name_of(m.node) + " has left");
+      out.log(Level::warning, name_of(m.node) + " has left");
     }
   }
   propose_membership(now, out);
@@ -176,7 +176,7 @@ void Coordinator::on_failed(const Failed& failed, NodeId from, Instant now, Outb
   if (is_ending()) return;
   if (phase_ != Phase::gathering && from != options_.self && !membership_.has(from)) {
     planner_.drop_joining(from);
-    out.say(Level::warning, name_of(from) + " wanted to join and failed: " + failed.text);
+    out.log(Level::warning, name_of(from) + " wanted to join and failed: " + failed.text);
     return;
   }
   const Verdict verdict = judge_failure(failed, from, options_.self);
@@ -195,13 +195,13 @@ void Coordinator::on_lost(NodeId node, const std::string& why, Instant now, Outb
   const bool was_joining = planner_.drop_joining(node);
   if (phase_ == Phase::gathering) {
     if (!was_joining || early_failure_) return;
-    out.say(Level::warning,
+    out.log(Level::warning,
             name_of(node) + " went away before the start (" + why + "): waiting for it again");
   } else if (phase_ == Phase::ending) {
     on_end_confirmed(node, out);
   } else if (membership_.has(node)) {
     disconnected_.insert(node);
-    if (options_.goes_on) return planner_.mark_interrupted(node);  // a roll call follows
+    if (options_.survives_failures) return planner_.mark_interrupted(node);  // a roll call follows
     on_failed({Failed::What::lost, node.value, why}, options_.self, now, out);
   }
 }
@@ -220,7 +220,7 @@ void Coordinator::on_tick(Instant now, Outbox& out, const std::set<NodeId>& load
   } else if (phase_ == Phase::connecting &&
              now - std::max(phase_since_, excused_until_) >= options_.join_timeout) {
     const std::string reason = judge_unready(late, options_).reason;
-    if (!options_.goes_on) return end(Result::retryable, reason, now, out);
+    if (!options_.survives_failures) return end(Result::retryable, reason, now, out);
     // It is not known which of the late nodes holds up the others, so the newest one is removed.
     phase_since_ = now;
     if (late.back() != options_.self) remove(late.back(), reason, now, out);
@@ -234,8 +234,8 @@ void Coordinator::on_tick(Instant now, Outbox& out, const std::set<NodeId>& load
   const TimeLimit& limit = options_.time_limit;
   if (phase_ == Phase::running && limit.seconds > 0 && shutdown_reason_.empty() &&
       (elapsed(now) - work_.log().history().resumed_at).seconds() >= limit.seconds) {
-    out.say(Level::warning,
-            "the time is up (train.time = \"" + limit.name() + "\"): ending in order");
+    out.log(Level::warning,
+            "the time is up (train.time = \"" + limit.name() + "\"): shutting down gracefully");
     shut_down_gracefully("ended early: its time was up", out);
   }
   const bool leavers_may_go = !membership_.leaving.empty() && need_leavers_.empty();
@@ -247,7 +247,7 @@ void Coordinator::on_tick(Instant now, Outbox& out, const std::set<NodeId>& load
 void Coordinator::shut_down_gracefully(const std::string& reason, Outbox& out) {
   if (!shutdown_reason_.empty()) return;
   shutdown_reason_ = reason;
-  out.say(Level::info, "the job is ending: each worker finishes its current block");
+  out.log(Level::info, "the job is ending: each worker finishes its current block");
   work_.stop(out);
 }
 

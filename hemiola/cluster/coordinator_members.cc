@@ -26,10 +26,10 @@ void Coordinator::on_join(NodeId from, const Join& join, Instant now, Outbox& ou
   const bool started = phase_ != Phase::gathering;
   // An earlier process that was waiting to join may have failed unnoticed, if this node has closed
   // the connection itself.
-  if (started && options_.goes_on) planner_.drop_joining(from);
+  if (started && options_.survives_failures) planner_.drop_joining(from);
   std::optional<std::string> why = refusal(options_, from, join, planner_.joining());
   if (!why && phase_ == Phase::ending) return out.send(from, Kind::end, end_message_);
-  if (!why && started && !options_.goes_on) {
+  if (!why && started && !options_.survives_failures) {
     why = name_of(from) + " came too late: the job has started without that process";
   }
   const auto own = ready_.find(options_.self);
@@ -38,21 +38,21 @@ void Coordinator::on_join(NodeId from, const Join& join, Instant now, Outbox& ou
     if (!mismatch.empty()) why = mismatch;
   }
   if (why) {
-    out.say(Level::warning, "refused: " + *why);
+    out.log(Level::warning, "refused: " + *why);
     return out.send(from, Kind::end,
                     End{false, join.instance, *why, false, ErrorCode::invalid_input}.encode());
   }
   const bool is_new = planner_.add_joining(from, join);
   const std::string arrival = name_of(from) + " is here with " + number_of(join.workers, "worker");
   if (started) {
-    out.say(Level::info, arrival + (join.reads ? " and reads its data" : " and wants to join"));
+    out.log(Level::info, arrival + (join.reads ? " and reads its data" : " and wants to join"));
     return propose_membership(now, out);
   }
   if (early_failure_) return end_after_early_failure(now, out);
   if (!is_new) return;
   const size_t present = planner_.joining().size();
   if (from != options_.self) {
-    out.say(Level::info, fmt::format("{} ({} of {} nodes)", arrival, present, options_.nodes));
+    out.log(Level::info, fmt::format("{} ({} of {} nodes)", arrival, present, options_.nodes));
   }
   if (present == options_.nodes) propose_membership(now, out);
 }
@@ -85,16 +85,16 @@ void Coordinator::remove(NodeId node, const std::string& reason, Instant now, Ou
   const bool too_few = membership_.rank_of(node) && left < options_.min_nodes;
   // Only a roll call may remove the leader itself.
   const bool is_needed = node == options_.self && !planner_.is_excluded(node);
-  if (!options_.goes_on || too_few || is_needed) {
+  if (!options_.survives_failures || too_few || is_needed) {
     std::string why = reason;
-    if (options_.goes_on && left > 0 && left < options_.min_nodes) {
+    if (options_.survives_failures && left > 0 && left < options_.min_nodes) {
       why += fmt::format("; {} {} left and the job wants at least {}", number_of(left, "node"),
                          left == 1 ? "is" : "are", options_.min_nodes);
     }
     return end(otherwise, why, now, out, code);
   }
   planner_.remove(node);
-  out.say(Level::warning, reason);
+  out.log(Level::warning, reason);
   propose_membership(now, out);
 }
 
@@ -102,7 +102,7 @@ void Coordinator::on_ask_leave(NodeId from, const AskLeave& ask, Instant now, Ou
   if (phase_ == Phase::ending || membership_.leaves(from)) return;
   if (phase_ == Phase::gathering || (phase_ == Phase::connecting && !membership_.begun)) {
     const size_t present = membership_.nodes() - planner_.removed().size();  // including `from`
-    const bool leaves_alone = options_.goes_on && !ask.whole_job && from != options_.self;
+    const bool leaves_alone = options_.survives_failures && !ask.whole_job && from != options_.self;
     if (leaves_alone && present > std::max(options_.min_nodes, 1u)) {
       return remove(from, name_of(from) + " leaves before the training begins", now, out);
     }
@@ -113,8 +113,10 @@ void Coordinator::on_ask_leave(NodeId from, const AskLeave& ask, Instant now, Ou
   }
   if (ask.whole_job) return shut_down_gracefully("ended early, as it was asked to", out);
   if (!membership_.rank_of(from)) return;
-  const bool is_first = planner_.request_leave(from, ask.may_wait && options_.goes_on, now);
-  if (is_first && options_.goes_on) out.say(Level::info, name_of(from) + " wants to leave");
+  const bool is_first =
+      planner_.request_leave(from, ask.may_wait && options_.survives_failures, now);
+  if (is_first && options_.survives_failures)
+    out.log(Level::info, name_of(from) + " wants to leave");
 }
 
 // If the job cannot continue without the nodes that have to leave, it shuts down gracefully.
@@ -125,7 +127,7 @@ void Coordinator::let_nodes_leave(Instant all_heard, Instant now, Outbox& out) {
   const std::string who = names_of(departure->leaving);
   const bool one = departure->leaving.size() == 1;
   const std::string staying = number_of(departure->staying, "node");
-  if (!options_.goes_on || departure->staying < std::max(options_.min_nodes, 1u)) {
+  if (!options_.survives_failures || departure->staying < std::max(options_.min_nodes, 1u)) {
     return shut_down_gracefully(
         fmt::format("ended early: {} {} asked to leave, and the job cannot continue with {}", who,
                     one ? "was" : "were", staying),
@@ -134,7 +136,7 @@ void Coordinator::let_nodes_leave(Instant all_heard, Instant now, Outbox& out) {
   // Wait for a heartbeat from every member, so that no state is handed to a node that has failed.
   if (all_heard < departure->first_request) return;
   planner_.approve(*departure);
-  out.say(Level::warning,
+  out.log(Level::warning,
           fmt::format("{} {}: going on with {}", who, one ? "leaves" : "leave", staying));
   propose_membership(now, out);
 }
@@ -151,7 +153,7 @@ void Coordinator::log_absent(Instant now, Outbox& out) {
   const Duration waited = now - phase_since_;
   if (waited < logged_wait_ + options_.log_wait) return;
   logged_wait_ = waited;
-  out.say(Level::warning,
+  out.log(Level::warning,
           fmt::format("waiting {} for {}; {} of {} nodes are here", text_of(waited),
                       names_of(absent()), planner_.joining().size(), options_.nodes));
 }
@@ -168,7 +170,7 @@ void Coordinator::log_unready(const std::set<NodeId>& loading, Instant now, Outb
     if (late.size() == membership_.parties()) return;  // nobody is waiting for another node
     what = late.size() == 1 ? ", which still reads its data" : ", which still read their data";
   }
-  out.say(Level::warning,
+  out.log(Level::warning,
           fmt::format("waiting {} for {}{}", text_of(waited), names_of(late), what));
 }
 
@@ -196,7 +198,7 @@ std::optional<NodeId> Coordinator::first_removed() const {
 }
 
 bool Coordinator::has_removed(NodeId node) const {
-  if (!options_.goes_on || phase_ == Phase::gathering) return false;
+  if (!options_.survives_failures || phase_ == Phase::gathering) return false;
   return planner_.removed().contains(node) || !membership_.has(node);
 }
 

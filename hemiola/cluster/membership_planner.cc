@@ -33,7 +33,7 @@ void MembershipPlanner::on_membership_changed(Outbox& out) {
   if (membership_.generation > Generation{1} && (gone > 0 || !joined.empty())) {
     const std::string who =
         names_of(joined) + (joined.size() == 1 ? " has" : " have") + " joined: ";
-    out.say(Level::warning,
+    out.log(Level::warning,
             fmt::format("{}going on with {} {}", joined.empty() ? "" : who, membership_.nodes(),
                         membership_.nodes() == 1 ? "node" : "nodes"));
   }
@@ -87,7 +87,7 @@ void MembershipPlanner::propose(Stage stage, Instant now, Outbox& out) {
   }
   proposed_at_ = now;
   if (options_.sabotage == ClusterSabotage::leaves_at_once) next.leaving.clear();
-  if (options_.keeper == MembershipStorage::store) {
+  if (options_.membership_storage == MembershipStorage::store) {
     out.proposals.push_back({membership_.generation, next});
     return;
   }
@@ -100,7 +100,7 @@ void MembershipPlanner::propose(Stage stage, Instant now, Outbox& out) {
 }
 
 bool MembershipPlanner::expire_proposal(Instant now) {
-  if (!proposed_at_ || options_.keeper != MembershipStorage::store) return false;
+  if (!proposed_at_ || options_.membership_storage != MembershipStorage::store) return false;
   if (now - *proposed_at_ < kProposalTimeout) return false;
   proposed_at_.reset();
   return true;
@@ -160,7 +160,7 @@ std::optional<MembershipPlanner::Departure> MembershipPlanner::next_departure(In
       departure.leaving.push_back(node);
       --departure.staying;
     } else if (!std::exchange(request.logged_as_postponed, true)) {
-      out.say(Level::warning,
+      out.log(Level::warning,
               name_of(node) + " stays until another node joins, because too few would be left");
     }
   }

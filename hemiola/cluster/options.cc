@@ -32,13 +32,13 @@ TimeLimit parse_time_limit(std::string_view text) {
 void validate(const ClusterOptions& o) {
   const auto refuse = [](const std::string& text) { throw Error(text); };
   if (o.nodes == 0) refuse("cluster.nodes is 0: a job has at least one node");
-  if (o.self.value >= most_nodes(o)) {
+  if (o.self.value >= max_nodes(o)) {
     refuse(fmt::format("rank {} does not exist in a job of {} nodes: ranks count from 0",
-                       o.self.value, most_nodes(o)));
+                       o.self.value, max_nodes(o)));
   }
-  if (o.min_nodes > o.nodes || most_nodes(o) < o.nodes) {
+  if (o.min_nodes > o.nodes || max_nodes(o) < o.nodes) {
     refuse(fmt::format("a job that starts with {} nodes cannot have at least {} and at most {}",
-                       o.nodes, o.min_nodes, most_nodes(o)));
+                       o.nodes, o.min_nodes, max_nodes(o)));
   }
   if (o.workers == 0) refuse("cluster.workers is 0: a node has at least one worker");
   if (o.nodes > 1 && o.address.empty()) refuse("this node has no address for its peers");
@@ -58,7 +58,7 @@ void validate(const ClusterOptions& o) {
 void declare(Settings& s, ClusterOptions& o) {
   const char* const survives = "cluster.on_loss=continue";
   s.add("train.time", o.time_limit, parse_time_limit,
-        "train so long, then end in order; --resume goes on: none, N s, N min, N h");
+        "train this long, then shut down; --resume continues: none, N s, N min, N h");
   s.add("cluster.nodes", o.nodes, "nodes (processes)").from(1, 4096);
   s.add("cluster.workers", o.workers, "worker threads per node").from(1, 1024);
   s.add("cluster.join_timeout_s", o.join_timeout, "the job ends when a node has not joined by then")
@@ -78,7 +78,7 @@ void declare(Settings& s, ClusterOptions& o) {
       .from(0.5, 1e6)
       .unit("s")
       .only("cluster.on_silence=end");
-  s.add("cluster.on_loss", o.goes_on, {{"continue", true}, {"end", false}},
+  s.add("cluster.on_loss", o.survives_failures, {{"continue", true}, {"end", false}},
         "a node is lost: go on without it, or end the job");
   s.add("cluster.min_nodes", o.min_nodes, "the job ends with fewer nodes")
       .from(1, 4096)
@@ -86,7 +86,7 @@ void declare(Settings& s, ClusterOptions& o) {
   s.add("cluster.allow_row_reset", o.allow_row_reset,
         "go on even if rows were lost with all their copies and got their initial values again")
       .only(survives);
-  s.add("cluster.max_nodes", o.most_nodes,
+  s.add("cluster.max_nodes", o.max_nodes,
         "most nodes at a time, including those that join later; 0: cluster.nodes")
       .from(0, 4096)
       .only(survives);

@@ -36,11 +36,11 @@ TimeLimit parse_time_limit(std::string_view text);
 
 struct ClusterOptions {
   NodeId self{0};
-  uint32_t nodes = 1;       // at the start
-  uint32_t most_nodes = 0;  // NodeIds are below this; 0: below `nodes`
-  uint32_t workers = 1;     // on this node
-  std::string address;      // where the peers of this node reach it
-  std::string rendezvous;   // where node 0 listens
+  uint32_t nodes = 1;      // at the start
+  uint32_t max_nodes = 0;  // NodeIds are below this; 0: below `nodes`
+  uint32_t workers = 1;    // on this node
+  std::string address;     // where the peers of this node reach it
+  std::string rendezvous;  // where node 0 listens
 
   // Two nodes work together only if both of these match. The summary has one "key = value" per
   // line, so that a refusal can name what differs; the hash covers everything else.
@@ -59,10 +59,10 @@ struct ClusterOptions {
   Duration silence_limit = seconds(30);
 
   // The job survives the failure of nodes, and new nodes may join.
-  bool goes_on = false;
+  bool survives_failures = false;
   uint32_t min_nodes = 1;
   bool allow_row_reset = false;  // the job also continues if rows got their initial values again
-  MembershipStorage keeper = MembershipStorage::leader;
+  MembershipStorage membership_storage = MembershipStorage::leader;
   // How long a blocked job waits for the membership store, for half of its members, or for space on
   // a disk.
   Duration patience = seconds(600);
@@ -81,8 +81,8 @@ struct ClusterOptions {
   ClusterSabotage sabotage = ClusterSabotage::none;
 };
 
-inline uint32_t most_nodes(const ClusterOptions& o) {
-  return o.most_nodes > 0 ? o.most_nodes : o.nodes;
+inline uint32_t max_nodes(const ClusterOptions& o) {
+  return o.max_nodes > 0 ? o.max_nodes : o.nodes;
 }
 
 // Declares the settings of [cluster], except for those that say how nodes reach each other.

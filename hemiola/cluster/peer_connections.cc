@@ -73,7 +73,7 @@ std::optional<PeerLost> PeerConnections::check_timeout(NodeId peer, Instant now,
   if (waited >= options_.silence_warn &&
       (d.logged_wait == Duration{} || waited >= d.logged_wait + options_.silence_repeat)) {
     d.logged_wait = waited;
-    out.say(Level::warning,
+    out.log(Level::warning,
             fmt::format("waiting {} for {} at {}{}", text_of(waited), name_of(peer), d.address,
                         d.last_error.empty() ? "" : ": " + d.last_error));
   }

@@ -53,7 +53,7 @@ std::optional<Survivors> RollCall::decide(const LinkReport& own, bool has_state,
 
 // Returns nullopt while some member has neither answered nor failed.
 std::optional<Connectivity> RollCall::gather(const LinkReport& own, bool has_state) const {
-  const bool leader_stores_membership = options_.keeper == MembershipStorage::leader;
+  const bool leader_stores_membership = options_.membership_storage == MembershipStorage::leader;
   Connectivity known{.self = options_.self, .self_must_stay = leader_stores_membership};
   known.reports[options_.self] = own;
   for (size_t i = 0; i < membership_.parties(); ++i) {
@@ -95,7 +95,7 @@ Duration RollCall::time_to_wait(const Survivors& survivors, const LinkReport& ow
     return !was_lost_by(links_, m.node, Cause::replaced);
   });
   if (options_.sabotage == ClusterSabotage::ignores_quorum) return {};
-  const bool others_could_propose = options_.keeper == MembershipStorage::store;
+  const bool others_could_propose = options_.membership_storage == MembershipStorage::store;
   if (others_could_propose && survivors.has_quorum() && survivors.waiting_may_save_rows) {
     return kWaitBeforeLosingRows;
   }

@@ -11,7 +11,7 @@ class RollCallTest : public testing::Test {
   using Cause = MemberLinks::Cause;
 
   RollCallTest() {
-    options_.keeper = MembershipStorage::store;
+    options_.membership_storage = MembershipStorage::store;
     for (uint32_t n = 0; n < 4; ++n)
       membership_.members.push_back({NodeId{n}, "", 1, WorkerId{n}, n});
   }
@@ -93,7 +93,7 @@ TEST_F(RollCallTest, A_node_that_hears_nobody_removes_nobody) {
   EXPECT_TRUE(is_in_minority(membership_, links_, links_.report(membership_, now_)));
 }
 
-TEST_F(RollCallTest, The_last_of_a_crashed_majority_goes_on_after_others_had_time_to_propose) {
+TEST_F(RollCallTest, The_last_of_a_crashed_majority_continues_after_others_had_time_to_propose) {
   for (const uint32_t node : {1, 2, 3}) lose(node, Cause::closed);
   EXPECT_FALSE(is_in_minority(membership_, links_, links_.report(membership_, now_)));
   EXPECT_EQ(result(), "undecided");
@@ -102,7 +102,7 @@ TEST_F(RollCallTest, The_last_of_a_crashed_majority_goes_on_after_others_had_tim
 }
 
 TEST_F(RollCallTest, Without_a_store_nodes_that_ended_for_missing_the_leader_are_its_majority) {
-  options_.keeper = MembershipStorage::leader;
+  options_.membership_storage = MembershipStorage::leader;
   for (const uint32_t node : {1, 2, 3}) answer(node, {0}), lose(node, Cause::closed);
   EXPECT_EQ(result(), "no quorum");
 }

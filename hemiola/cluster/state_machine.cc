@@ -7,7 +7,7 @@
 namespace hemiola {
 namespace {
 
-constexpr size_t kMostFutureMessages = 10'000;
+constexpr size_t kMaxFutureMessages = 10'000;
 
 bool is_for_coordinator(Kind kind) {
   return kind == Kind::join || kind == Kind::ready || kind == Kind::failed ||
@@ -98,7 +98,7 @@ void ClusterStateMachine::begin(Instant now, Outbox& out) {
   joining_.waiting_since = now;
   out.wake_at(StateMachineId::cluster, now + options_.heartbeat, static_cast<uint64_t>(Tag::tick));
   // With a membership store, the node first waits to hear from it whether the job has begun.
-  if (options_.keeper == MembershipStorage::leader) {
+  if (options_.membership_storage == MembershipStorage::leader) {
     join_through(joining_.leader, options_.rendezvous, now, out);
   }
 }
@@ -144,7 +144,7 @@ void ClusterStateMachine::send_heartbeats(Instant now, Outbox& out) {
 
 void ClusterStateMachine::on_heartbeat(NodeId from, Generation generation, Heartbeat heartbeat,
                                        Instant now, Outbox& out) {
-  if (auto line = detector_.heard(from, now)) out.say(Level::warning, *line);
+  if (auto line = detector_.heard(from, now)) out.log(Level::warning, *line);
   if (tracks_members() && membership_.has(from)) {
     on_link_report(from, generation, heartbeat, now, out);
   }
@@ -161,13 +161,13 @@ void ClusterStateMachine::on_heartbeat(NodeId from, Generation generation, Heart
 
 void ClusterStateMachine::check_silent_peers(Instant now, Outbox& out) {
   FailureDetector::Findings findings = detector_.judge(now);
-  if (findings.held_up) out.say(Level::warning, *findings.held_up);
+  if (findings.held_up) out.log(Level::warning, *findings.held_up);
   store_.discount(findings.absence, now);
   if (blocked_) blocked_->since = std::min(now, blocked_->since + findings.absence);
   for (const auto& [peer, verdict] : findings.peers) {
     if (verdict.what == Silence::warn) {
-      out.say(Level::warning, verdict.reason);
-    } else if (options_.goes_on && !membership_.has(peer)) {
+      out.log(Level::warning, verdict.reason);
+    } else if (options_.survives_failures && !membership_.has(peer)) {
       // A silent peer that is not a member delays nobody. The exception is node 0 before the first
       // membership, because no other node can take its place.
       const bool forms_first_membership =
@@ -176,7 +176,7 @@ void ClusterStateMachine::check_silent_peers(Instant now, Outbox& out) {
         return end_with({.reason = verdict.reason + ", and the job has not begun", .early = true},
                         out);
       }
-    } else if (options_.goes_on) {
+    } else if (options_.survives_failures) {
       on_member_lost(peer, MemberLinks::Cause::silent, verdict.reason, now, out);
     } else {
       report_failure({Failed::What::silent, peer.value, verdict.reason}, now, out);
@@ -186,7 +186,7 @@ void ClusterStateMachine::check_silent_peers(Instant now, Outbox& out) {
 
 void ClusterStateMachine::on_dial_failed(const PeerLost& lost, Instant now, Outbox& out) {
   // A member that stays unreachable is removed by a roll call, so there is no limit here.
-  const bool keeps_trying = options_.goes_on && phase_ != Phase::joining;
+  const bool keeps_trying = options_.survives_failures && phase_ != Phase::joining;
   const bool has_time = connections_.time_dialling(lost.peer, now) < options_.join_timeout;
   if (keeps_trying || (!lost.final && has_time)) return connections_.retry_later(lost, now, out);
   Failed failed{Failed::What::unreachable, lost.peer.value, connections_.give_up(lost, now)};
@@ -292,10 +292,10 @@ std::map<NodeId, Duration> ClusterStateMachine::waited() const {
 void ClusterStateMachine::on_message(const Envelope& message, Instant now, Outbox& out) {
   if (is_bound_to_membership(message.kind) && message.generation != membership_.generation) {
     if (message.generation > membership_.generation &&
-        future_messages_.size() < kMostFutureMessages) {
+        future_messages_.size() < kMaxFutureMessages) {
       future_messages_.push_back(message);
     } else {
-      out.say(Level::debug,
+      out.log(Level::debug,
               "dropped a message of another generation from " + name_of(message.from));
     }
     return;
@@ -336,8 +336,8 @@ bool ClusterStateMachine::on_leader_message(const Envelope& message, Instant now
   switch (message.kind) {
     case Kind::membership: {
       auto membership = decode_membership(message.body);
-      if (!membership || membership->nodes() > most_nodes(options_)) return false;
-      if (options_.keeper == MembershipStorage::leader) {
+      if (!membership || membership->nodes() > max_nodes(options_)) return false;
+      if (options_.membership_storage == MembershipStorage::leader) {
         on_membership(std::move(*membership), now, out);
       }
       return true;

@@ -19,7 +19,7 @@ void ClusterStateMachine::report_failure(Failed failed, Instant now, Outbox& out
   if (is_about_leader || !reaches_leader) {
     // A leader that was only suspended finds this message when it wakes up. In a job that survives
     // failures it needs none, because the last heartbeat has reported the failed link.
-    if (reaches_leader && !(options_.goes_on && is_retryable(failed))) {
+    if (reaches_leader && !(options_.survives_failures && is_retryable(failed))) {
       out.send(leader(), Kind::failed, failed.encode());
     }
     const bool failed_first = reported_failure_ && reported_failure_->failed.of_worker();
@@ -49,7 +49,7 @@ void ClusterStateMachine::report_load_failure(Instant now, Outbox& out) {
 
 // True if the job can continue without this node, even if it is the leader.
 bool ClusterStateMachine::others_can_continue() const {
-  return options_.goes_on && options_.keeper == MembershipStorage::store &&
+  return options_.survives_failures && options_.membership_storage == MembershipStorage::store &&
          membership_.nodes() > std::max(options_.min_nodes, 1u);
 }
 
@@ -103,7 +103,7 @@ void ClusterStateMachine::on_end(const End& end, Outbox& out) {
 void ClusterStateMachine::end_with(JobOver outcome, Outbox& out) {
   phase_ = Phase::over;
   calls_.on_job_over(outcome.ok, out);
-  out.tell(std::move(outcome));
+  out.notify(std::move(outcome));
 }
 
 }  // namespace hemiola

@@ -12,14 +12,14 @@ namespace hemiola {
 namespace {
 
 // By then all nodes have noticed that the job cannot continue.
-constexpr Duration kUntilStranded = seconds(3);
+constexpr Duration kUntilBlocked = seconds(3);
 // For a node that has received SIGTERM. Schedulers usually allow 30 seconds.
 constexpr Duration kPatienceWhenPreempted = seconds(15);
 
 }  // namespace
 
 bool ClusterStateMachine::tracks_members() const {
-  return options_.goes_on && !membership_.members.empty() && phase_ != Phase::over;
+  return options_.survives_failures && !membership_.members.empty() && phase_ != Phase::over;
 }
 
 // The node with the higher number makes the connection again.
@@ -56,7 +56,8 @@ void ClusterStateMachine::on_link_report(NodeId from, Generation generation,
 void ClusterStateMachine::review_links(Instant now, Outbox& out) {
   if (!tracks_members() || (coordinates() && coordinator_->is_ending())) return;
   const LinkMonitor::Review review = link_monitor_.review(now);
-  const bool can_lead = leader() == options_.self || options_.keeper == MembershipStorage::store;
+  const bool can_lead =
+      leader() == options_.self || options_.membership_storage == MembershipStorage::store;
   if (!review.any_failed || !can_lead || link_monitor_.most_senior_reachable() != options_.self) {
     if (link_monitor_.holds_roll_call()) end_roll_call(now, out);
     if (!review.changed.empty()) announce_links(review.changed, now, out);
@@ -102,7 +103,7 @@ void ClusterStateMachine::act_on_roll_call(const Survivors& survivors, const Lin
     if (!coordinates()) return;
     coordinator_->hold_membership();
     // The nodes that have lost this leader have ended, so there is nothing to wait for.
-    if (options_.keeper == MembershipStorage::leader) {
+    if (options_.membership_storage == MembershipStorage::leader) {
       coordinator_->give_up(kCutOff + link_monitor_.why_no_quorum(), now, out, ErrorCode::cut_off);
     }
     return;
@@ -146,17 +147,17 @@ void ClusterStateMachine::wait_while_blocked(Instant now, Outbox& out) {
     blocked_->log->history().resumed_at = status_.elapsed(now);
   }
   const Duration waited = now - blocked_->since;
-  if (waited < kUntilStranded) return;
+  if (waited < kUntilBlocked) return;
   if (auto log = std::exchange(blocked_->log, std::nullopt)) {
-    out.say(coordinates() || link_monitor_.holds_roll_call() ? Level::warning : Level::info,
+    out.log(coordinates() || link_monitor_.holds_roll_call() ? Level::warning : Level::info,
             why + ": the job pauses, and waits up to " + text_of(options_.patience) +
                 " (cluster.patience_s)");
     if (phase_ != Phase::running) return;
-    stranded_ = {membership_, {}, std::move(*log)};
+    blocked_job_ = {membership_, {}, std::move(*log)};
     for (const Member& m : membership_.members) {
       const bool reachable = connections_.is_connected(m.node) && !failed_peers.contains(m.node);
       const bool removed = coordinates() && coordinator_->has_removed(m.node);
-      stranded_->lost.push_back(m.node != options_.self && (removed || !reachable));
+      blocked_job_->lost.push_back(m.node != options_.self && (removed || !reachable));
     }
   } else if (waited >= options_.patience || (leave_request_ && leave_request_->whole_job)) {
     end_with({.reason = kCutOff + why, .early = true, .code = ErrorCode::cut_off}, out);

@@ -55,11 +55,11 @@ void ClusterStateMachine::log_wait_to_join(Instant now, Outbox& out) {
   if (waited < joining_.logged_wait + options_.log_wait) return;
   joining_.logged_wait = waited;
   if (replaces_leader) {
-    return out.say(Level::warning, fmt::format("waiting {} for the other nodes or the membership "
+    return out.log(Level::warning, fmt::format("waiting {} for the other nodes or the membership "
                                                "store to drop the earlier process of {}",
                                                text_of(waited), name_of(options_.self)));
   }
-  out.say(Level::warning, fmt::format("waiting {} for {} {}", text_of(waited), name_of(leader()),
+  out.log(Level::warning, fmt::format("waiting {} for {} {}", text_of(waited), name_of(leader()),
                                       phase_ == Phase::joining ? "to let this node in"
                                                                : "to say that all are ready"));
 }
@@ -99,7 +99,7 @@ void ClusterStateMachine::on_membership(Membership membership, Instant now, Outb
   if (phase_ == Phase::parting) return;
   phase_ = Phase::parting;
   calls_.drop_pending();
-  out.tell(StopWorkers{});
+  out.notify(StopWorkers{});
 }
 
 // Makes `membership` the current one. REQUIRES: no worker runs.
@@ -123,7 +123,7 @@ void ClusterStateMachine::adopt(Membership membership, Instant now, Outbox& out)
   joining_.waiting_since = now;
   joining_.logged_wait = {};
   readiness_ = {};
-  out.tell(MembershipChanged{membership_});
+  out.notify(MembershipChanged{membership_});
   // Of two nodes, the one with the higher number makes the connection. The address is compared
   // because a new process may have replaced the one that this node is still dialling.
   for (size_t i = 0; i < membership_.parties(); ++i) {
@@ -152,7 +152,7 @@ void ClusterStateMachine::send_ready_if_due(Outbox& out) {
     const NodeId node = membership_.party(i).node;
     if (node != options_.self && !connections_.is_connected(node)) return;
   }
-  if (!std::exchange(readiness_.connected, true)) out.tell(Connected{});
+  if (!std::exchange(readiness_.connected, true)) out.notify(Connected{});
   const bool has_state = readiness_.state_machines >= options_.state_machines;
   if (readiness_.sent || status_.is_loading() || !has_state) return;
   readiness_.sent = true;
@@ -178,7 +178,7 @@ void ClusterStateMachine::start(const Start& start, Outbox& out) {
   workers_run_ = true;
   calls_.start_work(start.progress_log);
   if (coordinates()) coordinator_->work_has_begun();
-  out.tell(JobStarted{});
+  out.notify(JobStarted{});
 }
 
 void ClusterStateMachine::on_stored(const Membership& membership, Instant now, Outbox& out) {
@@ -228,10 +228,10 @@ void ClusterStateMachine::restore_membership(Generation stored, Outbox& out) {
   const NodeId first = restored.members[0].node;
   const bool leads = first == options_.self;
   if (!leads && !coordinates() && !link_monitor_.links().loss_of(first)) return;
-  out.say(leads ? Level::warning : Level::debug,
+  out.log(leads ? Level::warning : Level::debug,
           "the membership store has lost the membership: storing it again");
   restored.generation =
-      store_.next_restore_generation(options_.self, most_nodes(options_), restored.generation);
+      store_.next_restore_generation(options_.self, max_nodes(options_), restored.generation);
   restored.begun = restored.begun || calls_.knows_of_work();
   out.proposals.push_back({stored, std::move(restored)});
 }

@@ -15,13 +15,13 @@ constexpr Duration kWaitForRestore = seconds(3);
 void StoreMonitor::on_unreachable(const std::string& why, Instant now, Outbox& out) {
   if (unreachable_since_) return;
   unreachable_since_ = now;
-  out.say(Level::warning, "the membership store does not answer (" + why +
+  out.log(Level::warning, "the membership store does not answer (" + why +
                               "): training continues, but no node can join or leave");
 }
 
 void StoreMonitor::on_answer(Outbox& out) {
   if (std::exchange(unreachable_since_, std::nullopt)) {
-    out.say(Level::info, "the membership store answers again");
+    out.log(Level::info, "the membership store answers again");
   }
 }
 
@@ -43,10 +43,9 @@ bool StoreMonitor::is_membership_gone(Instant now) const {
 }
 
 // The multiples of kGenerationsToSkip belong to the nodes in turn.
-Generation StoreMonitor::next_restore_generation(NodeId self, uint32_t most_nodes,
-                                                 Generation last) {
+Generation StoreMonitor::next_restore_generation(NodeId self, uint32_t max_nodes, Generation last) {
   uint32_t turn = std::max(last, last_restored_).value / kGenerationsToSkip + 1;
-  while (turn % most_nodes != self.value % most_nodes) ++turn;
+  while (turn % max_nodes != self.value % max_nodes) ++turn;
   last_restored_ = Generation{turn * kGenerationsToSkip};
   return last_restored_;
 }

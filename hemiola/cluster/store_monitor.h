@@ -34,7 +34,7 @@ class StoreMonitor {
 
   // Chooses the generation under which node `self` stores a lost membership again. It is larger
   // than any that may have followed `last` unnoticed, and no other node chooses the same one.
-  Generation next_restore_generation(NodeId self, uint32_t most_nodes, Generation last);
+  Generation next_restore_generation(NodeId self, uint32_t max_nodes, Generation last);
 
  private:
   std::optional<Instant> unreachable_since_;

@@ -152,7 +152,7 @@ void WorkerCalls::log_long_waits(const Heartbeat& leader_status, Instant now, Ou
     pending.logged = true;
     const std::string awaited = describe_wait(*pending.call, leader_status);
     if (!logged.insert(awaited).second) continue;
-    out.say(Level::warning,
+    out.log(Level::warning,
             fmt::format("waiting {} for {}", text_of(now - pending.since), awaited));
   }
 }

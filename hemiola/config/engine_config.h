@@ -20,7 +20,7 @@
 namespace hemiola {
 
 // How the processes of a job reach each other.
-struct MeetingOptions {
+struct ConnectionOptions {
   bool tcp = false;        // also between nodes on one machine, instead of Unix sockets
   std::string rendezvous;  // tcp:HOST:PORT, where node 0 of a launched job listens
   std::string secret_file;
@@ -34,8 +34,8 @@ struct EngineConfig {
   std::string name = "job";
   uint64_t seed = 1;
   SyncOptions sync;
-  ClusterOptions cluster{.goes_on = true};
-  MeetingOptions meeting;
+  ClusterOptions cluster{.survives_failures = true};
+  ConnectionOptions connections;
   CheckpointOptions checkpoint;
 
   // The settings that the user has written. This list and the next include the application's.
@@ -55,11 +55,11 @@ struct EngineConfig {
   // As EngineSettings::same_value().
   bool same_value(std::string_view key, const std::string& stored, const std::string& now) const;
   // The largest number of nodes at any time, including those that join later.
-  uint32_t most_nodes() const { return std::max(cluster.nodes, cluster.most_nodes); }
+  uint32_t max_nodes() const { return std::max(cluster.nodes, cluster.max_nodes); }
   // Whether the job continues when it loses nodes.
-  bool survives() const { return cluster.goes_on && most_nodes() > 1; }
+  bool survives() const { return cluster.survives_failures && max_nodes() > 1; }
   // Whether etcd stores the membership instead of the launcher.
-  bool in_etcd() const { return survives() && !meeting.etcd.endpoints.empty(); }
+  bool in_etcd() const { return survives() && !connections.etcd.endpoints.empty(); }
 };
 
 }  // namespace hemiola

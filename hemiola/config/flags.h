@@ -23,7 +23,7 @@ struct ResumeFlags {
 
 struct Flags {
   // Which run this is. One process decides it for all nodes of the job (runtime/run_choice.h).
-  std::string out;         // the run's folder; empty: it has none
+  std::string run_folder;  // the run's folder; empty: it has none
   bool named_out = false;  // by --out: this node writes there, wherever the others do
   std::string mark;        // in the folder's lock file; empty: nobody else knows the folder
   std::string refusal;     // why the run cannot begin; nodes that join a running job ignore it

@@ -106,7 +106,7 @@ void NodeCore::arrived(MessageArrived& incoming, Instant now, Outbox& out) {
     if (envelope.generation > generation() && early_messages_.size() < kMaxEarlyMessages) {
       early_messages_.push_back(std::move(envelope));
     } else {
-      out.say(Level::debug, "dropped a message of another generation");
+      out.log(Level::debug, "dropped a message of another generation");
     }
     return;
   }
@@ -121,7 +121,7 @@ void NodeCore::dispatch(StateMachineId target, Event& event, Instant now, Outbox
   }
   const auto slot = static_cast<size_t>(target);
   if (slot >= machines_.size() || !machines_[slot]) {
-    out.say(Level::warning, "dropped a message for a state machine that this node does not run");
+    out.log(Level::warning, "dropped a message for a state machine that this node does not run");
     return;
   }
   if (!is_shared_state(target)) return machines_[slot]->on(event, now, out);

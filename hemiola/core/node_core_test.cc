@@ -45,7 +45,7 @@ class NodeCoreTest : public testing::Test {
   void set_epoch_and_keep_log(uint32_t generation) {
     cluster_->script = [=](Event& event, Outbox& out) {
       if (std::holds_alternative<TimerFired>(event))
-        out.tell(MembershipChanged{{Generation{generation}, {}}});
+        out.notify(MembershipChanged{{Generation{generation}, {}}});
     };
     on(TimerFired{StateMachineId::cluster, 0});
     cluster_->script = nullptr;
@@ -102,7 +102,7 @@ TEST_F(NodeCoreTest, What_a_node_sends_to_itself_arrives_before_the_event_is_ove
 
 TEST_F(NodeCoreTest, A_notice_reaches_all_machines_and_stays_for_the_driver) {
   cluster_->script = [](Event& event, Outbox& out) {
-    if (std::holds_alternative<TimerFired>(event)) out.tell(JobStarted{});
+    if (std::holds_alternative<TimerFired>(event)) out.notify(JobStarted{});
   };
   on(TimerFired{StateMachineId::cluster, 0});
   EXPECT_EQ(log_, (Log{"cluster timer at 9", "cluster notice at 9", "table notice at 9"}));
@@ -151,9 +151,9 @@ TEST_F(NodeCoreTest, While_workers_part_shared_state_gets_no_events_and_then_new
   });
   cluster_->script = [](Event& event, Outbox& out) {
     if (const auto* fired = std::get_if<TimerFired>(&event); fired && fired->tag == 1) {
-      out.tell(StopWorkers{});
+      out.notify(StopWorkers{});
     } else if (fired) {
-      out.tell(MembershipChanged{
+      out.notify(MembershipChanged{
           {Generation{5}, {{kOther, "", 1, WorkerId{0}}, {kSelf, "", 1, WorkerId{1}}}}});
     }
   };
@@ -166,10 +166,10 @@ TEST_F(NodeCoreTest, While_workers_part_shared_state_gets_no_events_and_then_new
   EXPECT_EQ(log_.back(), "next table notice at 9");
 }
 
-TEST_F(NodeCoreTest, Shared_state_hears_of_no_node_outside_of_the_view) {
+TEST_F(NodeCoreTest, Shared_state_hears_of_no_node_outside_of_the_membership) {
   cluster_->script = [](Event& event, Outbox& out) {
     if (std::holds_alternative<TimerFired>(event)) {
-      out.tell(MembershipChanged{
+      out.notify(MembershipChanged{
           {Generation{5}, {{NodeId{0}, "", 1, WorkerId{0}}, {kSelf, "", 1, WorkerId{1}}}}});
     }
   };
@@ -182,7 +182,7 @@ TEST_F(NodeCoreTest, Shared_state_hears_of_no_node_outside_of_the_view) {
 TEST_F(NodeCoreTest, Shared_state_knows_nodes_by_their_rank) {
   cluster_->script = [](Event& event, Outbox& out) {
     if (std::holds_alternative<TimerFired>(event)) {
-      out.tell(MembershipChanged{
+      out.notify(MembershipChanged{
           {Generation{5}, {{kOther, "", 1, WorkerId{0}}, {kSelf, "", 1, WorkerId{1}}}}});
     }
   };
@@ -210,18 +210,18 @@ TEST_F(NodeCoreTest, The_clusters_own_messages_pass_in_every_epoch) {
   EXPECT_EQ(log_, (Log{"cluster message at 9"}));
 }
 
-TEST_F(NodeCoreTest, A_new_view_counts_for_what_is_sent_in_the_same_event) {
+TEST_F(NodeCoreTest, A_new_membership_counts_for_what_is_sent_in_the_same_event) {
   cluster_->script = [](Event& event, Outbox& out) {
     if (!std::holds_alternative<TimerFired>(event)) return;
     out.send(kSelf, Kind::ask, {});
-    out.tell(MembershipChanged{{Generation{2}, {}}});
+    out.notify(MembershipChanged{{Generation{2}, {}}});
   };
   on(TimerFired{StateMachineId::cluster, 0});
   EXPECT_EQ(core_.generation(), Generation{2});
   EXPECT_EQ(log_.back(), "table message at 9");
 }
 
-TEST_F(NodeCoreTest, While_it_reads_its_data_shared_state_misses_nothing_of_the_newest_view) {
+TEST_F(NodeCoreTest, While_it_reads_its_data_shared_state_misses_nothing_of_the_newest_membership) {
   core_.replace(StateMachineId::table, nullptr);
   core_.await_prepared();
   std::vector<uint32_t> made;
@@ -233,7 +233,7 @@ TEST_F(NodeCoreTest, While_it_reads_its_data_shared_state_misses_nothing_of_the_
     const auto* fired = std::get_if<TimerFired>(&event);
     if (!fired) return;
     const Generation generation{static_cast<uint32_t>(fired->tag)};
-    out.tell(MembershipChanged{
+    out.notify(MembershipChanged{
         {generation, {{kOther, "", 1, WorkerId{0}}, {kSelf, "", 1, WorkerId{1}}}}});
   };
   on(TimerFired{StateMachineId::cluster, 4});

@@ -227,9 +227,9 @@ struct Outbox {
     call.error_code = code;
     completions.push_back(&call);
   }
-  void tell(Notice notice) { notices.push_back(std::move(notice)); }
+  void notify(Notice notice) { notices.push_back(std::move(notice)); }
   void dial(NodeId peer, std::string address) { dials.push_back({peer, std::move(address)}); }
-  void say(Level level, std::string text) { lines.push_back({level, std::move(text)}); }
+  void log(Level level, std::string text) { lines.push_back({level, std::move(text)}); }
 
   void clear() {
     sends.clear(), wakes.clear(), completions.clear();

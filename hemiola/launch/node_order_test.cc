@@ -14,7 +14,7 @@ NodeOrder example() {
   order.nodes = 3;
   order.user_program = true;
   order.environment = {{"RANK", "2"}, {"WORLD_SIZE", "3"}};
-  order.flags.out = "runs/x";
+  order.flags.run_folder = "runs/x";
   order.flags.mark = "0a1b2c3d";
   order.flags.quiet = true;
   order.flags.events_file = "events.jsonl";
@@ -37,7 +37,7 @@ TEST(NodeOrder, Decoding_restores_every_field) {
   EXPECT_EQ(decoded.nodes, 3U);
   EXPECT_TRUE(decoded.user_program);
   EXPECT_EQ(decoded.environment, order.environment);
-  EXPECT_EQ(decoded.flags.out, "runs/x");
+  EXPECT_EQ(decoded.flags.run_folder, "runs/x");
   EXPECT_EQ(decoded.flags.mark, "0a1b2c3d");
   EXPECT_TRUE(decoded.flags.quiet);
   EXPECT_EQ(decoded.flags.events_file, "events.jsonl");

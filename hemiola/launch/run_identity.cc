@@ -6,7 +6,7 @@ namespace hemiola {
 
 std::string run_text(const Flags& flags) {
   Writer out;
-  out.put_text(flags.out).put_text(flags.mark).put_text(flags.refusal);
+  out.put_text(flags.run_folder).put_text(flags.mark).put_text(flags.refusal);
   const ResumeFlags& r = flags.resume;
   out.put_text(r.path).put(r.epoch).put(r.planned_workers).put(r.number).put(r.last);
   const Bytes bytes = std::move(out).take();
@@ -16,7 +16,7 @@ std::string run_text(const Flags& flags) {
 bool read_run(const std::string& text, Flags& flags) {
   const Bytes bytes = Bytes::copy_of(text);
   Reader in(bytes);
-  flags.out = in.get_text();
+  flags.run_folder = in.get_text();
   flags.mark = in.get_text();
   flags.refusal = in.get_text();
   ResumeFlags& r = flags.resume;
@@ -30,7 +30,7 @@ bool read_run(const std::string& text, Flags& flags) {
 
 std::string checkpoint_folder(const EngineConfig& config, const Flags& flags) {
   const std::string& shared = config.checkpoint.folder;
-  if (shared.empty()) return flags.out + "/checkpoints";
+  if (shared.empty()) return flags.run_folder + "/checkpoints";
   return flags.mark.empty() ? shared : shared + "/" + config.name + "-" + flags.mark;
 }
 

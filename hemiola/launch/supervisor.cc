@@ -60,7 +60,7 @@ class Supervisor {
         signals_(intercept_stop_signals()),
         result_{.user_program = places_.user_program(), .nodes = config.cluster.nodes} {
     if (!places_.store_socket().empty()) store_.emplace(options.program, places_.store_socket());
-    if (config.survives()) control_socket_.emplace(places_.folder() + "/control", flags.out);
+    if (config.survives()) control_socket_.emplace(places_.folder() + "/control", flags.run_folder);
   }
   ~Supervisor() { kill_all(); }
 
@@ -194,7 +194,7 @@ class Supervisor {
   }
 
   ControlResponse add_nodes(uint32_t count) {
-    const uint32_t most = config_.most_nodes();
+    const uint32_t most = config_.max_nodes();
     std::vector<uint32_t> free;
     for (uint32_t n = 0; n < most; ++n) {
       if (!running(n)) free.push_back(n);
@@ -216,7 +216,7 @@ class Supervisor {
   ControlResponse remove_nodes(const ControlRequest& request) {
     if (is_gathering()) return {false, "the nodes have not met yet; ask again when the job runs\n"};
     std::vector<uint32_t> staying;
-    for (uint32_t n = 0; n < config_.most_nodes(); ++n) {
+    for (uint32_t n = 0; n < config_.max_nodes(); ++n) {
       if (running(n) && !asked_to_leave_.contains(n)) staying.push_back(n);
     }
     std::vector<uint32_t> leaving = request.nodes;

@@ -46,7 +46,7 @@ class Supervise : public testing::Test {
     ::sigprocmask(SIG_SETMASK, nullptr, &signal_mask_);
     config_.cluster.nodes = 2;
     config_.named = {{"sync.scheme", "bsp", "the command line"}};
-    flags_.out = folder_.path("run");
+    flags_.run_folder = folder_.path("run");
     folder_.write("joined", {kJoinedMessage});
     prepare("done", {.status = kDoneStatus});
     prepare("left", {.status = kLeftStatus});
@@ -146,7 +146,7 @@ TEST_F(Supervise, Exit_0_in_the_middle_of_the_job_is_a_failure) {
   EXPECT_EQ(run_program("send joined"), 1);
 }
 
-TEST_F(Supervise, A_program_may_go_on_after_the_job_and_may_still_fail) {
+TEST_F(Supervise, A_program_may_continue_after_the_job_and_may_still_fail) {
   EXPECT_EQ(run_program("send done; [ $RANK = 0 ] || { sleep 3; touch late; }"), 0);
   EXPECT_TRUE(folder_.has("late"));
   EXPECT_EQ(run_program("send done; exit $((RANK * 7))"), 7);
@@ -154,7 +154,7 @@ TEST_F(Supervise, A_program_may_go_on_after_the_job_and_may_still_fail) {
 
 TEST_F(Supervise, A_node_that_has_left_or_came_too_late_may_exit_with_any_code) {
   prepare("late", {kFailedStatus, ErrorCode::job_over, "the job is over"});
-  config_.cluster.goes_on = false;
+  config_.cluster.survives_failures = false;
   EXPECT_EQ(run_program("[ $RANK = 1 ] && send left && exit 9; send done"), 0);
   EXPECT_EQ(run_program("[ $RANK = 1 ] && send late && exit 9; send done"), 0);
 }

@@ -327,8 +327,8 @@ struct Flood : ToyCluster {
   using ToyCluster::ToyCluster;
   void on(Event& event, Instant now, Outbox& out) override {
     if (std::holds_alternative<PeerUp>(event)) {
-      out.tell(MembershipChanged{{Generation{1}, {{NodeId{0}, "", 1, WorkerId{0}}}}});
-      out.tell(JobStarted{});
+      out.notify(MembershipChanged{{Generation{1}, {{NodeId{0}, "", 1, WorkerId{0}}}}});
+      out.notify(JobStarted{});
     } else if (auto* posted = std::get_if<CallPosted>(&event)) {
       out.send(NodeId{1}, Kind::change, std::move(MutableBytes(100'000)).freeze());
       out.complete(*posted->call);

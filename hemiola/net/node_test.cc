@@ -219,7 +219,7 @@ TEST(Node, Timers_fire_in_order_and_on_time) {
       }
       seen.push_back(fired->tag);
       EXPECT_GE((now - start).ns, static_cast<int64_t>(fired->tag) * 1'000'000);
-      if (fired->tag == 30) out.tell(JobOver{true, "rang"});
+      if (fired->tag == 30) out.notify(JobOver{true, "rang"});
     }
     Instant start;
   };

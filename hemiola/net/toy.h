@@ -38,12 +38,13 @@ class ToyCluster : public StateMachine {
     } else if (std::holds_alternative<PeerUp>(event)) {
       if (++up_ + 1 == nodes) enter(out);
     } else if (auto* lost = std::get_if<PeerLost>(&event)) {
-      out.tell(JobOver{false, lost->why});
+      out.notify(JobOver{false, lost->why});
     } else if (auto* posted = std::get_if<CallPosted>(&event)) {
       finished_.push_back(posted->call);
       if (finished_.size() == toy_.workers) out.send(NodeId{0}, Kind::finished, {});
     } else if (auto* arrived = std::get_if<MessageArrived>(&event)) {
-      if (arrived->envelope.kind == Kind::ready && ++nodes_ready_ == nodes) out.tell(JobStarted{});
+      if (arrived->envelope.kind == Kind::ready && ++nodes_ready_ == nodes)
+        out.notify(JobStarted{});
       if (arrived->envelope.kind == Kind::end) end(out);
       if (arrived->envelope.kind == Kind::finished && ++nodes_finished_ == nodes) {
         for (uint32_t i = 0; i < nodes; ++i) out.send(NodeId{i}, Kind::end, {});
@@ -59,13 +60,13 @@ class ToyCluster : public StateMachine {
       membership.members.push_back(
           {NodeId{i}, toy_.addresses[i], toy_.workers, WorkerId{i * toy_.workers}});
     }
-    out.tell(MembershipChanged{membership});
+    out.notify(MembershipChanged{membership});
     for (uint32_t i = 0; i < toy_.addresses.size(); ++i) out.send(NodeId{i}, Kind::ready, {});
   }
 
   void end(Outbox& out) {
     for (Call* call : finished_) out.complete(*call);
-    out.tell(JobOver{true, "all done"});
+    out.notify(JobOver{true, "all done"});
   }
 
   NodeId self_;

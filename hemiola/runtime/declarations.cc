@@ -88,7 +88,7 @@ TableId Declarations::add_table(const std::string& name, const TableShape& shape
   }
   if (shape.exact) require_exact_scheme(name, config_.sync);
   const uint32_t stamps =
-      shape.exact && config_.survives() ? 2 * config_.most_nodes() * config_.cluster.workers : 0;
+      shape.exact && config_.survives() ? 2 * config_.max_nodes() * config_.cluster.workers : 0;
   const auto rows = static_cast<uint32_t>(shape.rows);
   DeclaredTable table{.spec = {name, rows, static_cast<uint32_t>(length) + stamps,
                                static_cast<uint32_t>(shape.dim), shape.init.rule},

@@ -106,17 +106,17 @@ void Node::attach(NodeCore& core, ClusterStateMachine& cluster, Attachment attac
 void Node::enter_folder() {
   Flags& flags = attachment_.flags;
   if (flags.mark.empty() || driver_.simulated) return;
-  folder_.emplace(RunFolder::join(flags.out, flags.mark));
-  if (folder_->path() != flags.out && attachment_.sees_run_folder) {
+  folder_.emplace(RunFolder::join(flags.run_folder, flags.mark));
+  if (folder_->path() != flags.run_folder && attachment_.sees_run_folder) {
     setup_.events->log(
         Level::warning,
-        fmt::format("another run on this machine is in {}, so this node writes into {}", flags.out,
-                    folder_->path()));
+        fmt::format("another run on this machine is in {}, so this node writes into {}",
+                    flags.run_folder, folder_->path()));
   }
-  flags.out = folder_->path();
+  flags.run_folder = folder_->path();
   link_checkpoints(config_, flags);
   if (const auto& store = attachment_.sending_store) {
-    store->enter(flags.out, checkpoint_folder(config_, flags));
+    store->enter(flags.run_folder, checkpoint_folder(config_, flags));
   }
 }
 
@@ -177,7 +177,7 @@ void Node::renew(NodeCore& core, ClusterStateMachine& cluster, const Membership&
 void Node::equip(NodeGeneration& generation, const Membership& membership) {
   const Flags& flags = attachment_.flags;
   generation.number = membership.generation.value;
-  generation.folder = flags.out;
+  generation.folder = flags.run_folder;
   generation.planned_workers = planned_workers_of(config_, flags);
   generation.cost = {
       .ns_per_example = driver_.simulated ? setup_.config.simulation.ns_per_example : 0,
@@ -193,9 +193,9 @@ void Node::equip(NodeGeneration& generation, const Membership& membership) {
   if (setup_.config.saves_model && setup_.config.writes_files) {
     const Description& description = declared().description();
     const auto& store = attachment_.sending_store;
-    saver_ = std::make_unique<ModelSaver>(flags.out + "/model", manifest_of(config_, description),
-                                          declared().job_data(), generation.tables,
-                                          description.known, store ? *store : disk());
+    saver_ = std::make_unique<ModelSaver>(
+        flags.run_folder + "/model", manifest_of(config_, description), declared().job_data(),
+        generation.tables, description.known, store ? *store : disk());
     generation.saver = saver_.get();
   }
   const bool leads = generation.tables.place().self == NodeId{0};
@@ -220,9 +220,9 @@ void Node::serve(WorkerPort& port) {
   workers_[local]->serve(port, generation);
 }
 
-void Node::write_emergency_checkpoint(Stranded stranded, NodeCore& core) {
+void Node::write_emergency_checkpoint(BlockedJob blocked, NodeCore& core) {
   if (!checkpoints_ || !state_->generation()) return;
-  emergency_writer_.post(emergency_checkpoint(std::move(stranded), core, *state_->generation(),
+  emergency_writer_.post(emergency_checkpoint(std::move(blocked), core, *state_->generation(),
                                               declared(), *setup_.events));
 }
 

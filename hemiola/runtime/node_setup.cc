@@ -32,7 +32,7 @@ EngineSettings settings_of(const Config& config, const std::vector<NamedSetting>
 Flags flags_of(const Config& config) {
   const Output& output = config.output;
   const Faults& faults = config.faults;
-  return {.out = config.folder,
+  return {.run_folder = config.folder,
           .named_out = !config.folder.empty(),
           .json = output.json,
           .quiet = output.quiet,
@@ -49,7 +49,7 @@ Flags flags_of(const Config& config) {
 NodeSetup setup_of(const Config& config, const std::vector<NamedSetting>& from_launcher) {
   NodeSetup setup{config, settings_of(config, from_launcher), flags_of(config),
                   std::make_shared<EventStream>(config.output, config.listener)};
-  const uint32_t nodes = setup.engine().most_nodes();
+  const uint32_t nodes = setup.engine().max_nodes();
   if (config.faults.throwing_step > 0 && config.faults.throwing_node >= nodes) {
     throw Error(fmt::format("--throw names node {}, but the nodes are 0 to {}",
                             config.faults.throwing_node, nodes - 1));
@@ -76,9 +76,9 @@ ClusterOptions cluster_options(const EngineConfig& config, NodeId self, uint64_t
   ClusterOptions options = config.cluster;
   options.self = self;
   options.instance = instance;
-  options.goes_on = config.survives();
-  if (options.goes_on) options.on_silence = OnSilence::remove;
-  options.most_nodes = config.most_nodes();
+  options.survives_failures = config.survives();
+  if (options.survives_failures) options.on_silence = OnSilence::remove;
+  options.max_nodes = config.max_nodes();
   options.state_machines = config.sync.averages() ? 2 : 1;
   return options;
 }

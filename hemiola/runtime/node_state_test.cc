@@ -10,7 +10,7 @@ namespace {
 class TellsMemberships : public StateMachine {
   void on(Event& event, Instant, Outbox& out) override {
     if (const auto* stored = std::get_if<MembershipStored>(&event))
-      out.tell(MembershipChanged{stored->membership});
+      out.notify(MembershipChanged{stored->membership});
   }
 };
 

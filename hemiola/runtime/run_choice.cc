@@ -18,7 +18,7 @@ namespace fs = std::filesystem;
 // The run or the checkpoints that Config::resume means.
 std::string source_of_resume(const NodeSetup& setup, const std::string& named) {
   if (!named.empty()) return resolve_run(named, has_checkpoint);
-  const std::string& out = setup.flags.out;
+  const std::string& out = setup.flags.run_folder;
   const std::string from =
       out.empty() ? resolve_run("runs/" + setup.settings.name(), has_checkpoint) : out;
   if (!checkpoints_in(from + "/checkpoints").empty()) return from;
@@ -31,9 +31,9 @@ std::string source_of_resume(const NodeSetup& setup, const std::string& named) {
 RunFolder begin_run(NodeSetup& setup, const std::optional<std::string>& resume,
                     const std::string& runs) {
   Flags& flags = setup.flags;
-  const bool named = !flags.out.empty();
+  const bool named = !flags.run_folder.empty();
   if (resume == kResumeIfAny) {
-    const std::string run = named ? flags.out : resolve_run(runs, has_checkpoint);
+    const std::string run = named ? flags.run_folder : resolve_run(runs, has_checkpoint);
     // Then this node joins it, and need not wait for the folder.
     if (setup.settings.in_etcd() && is_alive(run)) throw Error("the run in " + run + " is alive");
     if (has_checkpoint(run)) return begin_run(setup, "", runs);
@@ -46,11 +46,11 @@ RunFolder begin_run(NodeSetup& setup, const std::optional<std::string>& resume,
   const std::string from = resume ? source_of_resume(setup, *resume) : "";
   std::error_code error;
   const bool continues =
-      resume && has_run(from) && (!named || fs::equivalent(from, flags.out, error));
+      resume && has_run(from) && (!named || fs::equivalent(from, flags.run_folder, error));
   RunFolder folder = continues ? RunFolder::resume(from)
-                     : named   ? RunFolder::begin(flags.out)
+                     : named   ? RunFolder::begin(flags.run_folder)
                                : RunFolder::next(runs);
-  flags.out = folder.path();
+  flags.run_folder = folder.path();
   flags.mark = folder.mark();
   if (resume) flags.resume = checkpoint_to_resume(setup, continues ? "" : from, *setup.events);
   return folder;
@@ -88,7 +88,7 @@ std::optional<RunFolder> choose_run(NodeSetup& setup, bool simulated) {
 void announce_folder(const NodeSetup& setup) {
   const auto& frontend = setup.config.frontend;
   if (frontend && frontend->on_folder) {
-    frontend->on_folder(setup.flags.out, static_cast<bool>(setup.flags.resume));
+    frontend->on_folder(setup.flags.run_folder, static_cast<bool>(setup.flags.resume));
   }
 }
 
@@ -99,7 +99,7 @@ ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from
   if (is_model) return start_from_model(setup, from, events);
   const std::string own = checkpoint_folder(setup.engine(), setup.flags);
   auto places = from.empty() ? checkpoints_in(own) : resolve_checkpoints(from);
-  if (from.empty() && places.empty()) places = resolve_checkpoints(setup.flags.out);
+  if (from.empty() && places.empty()) places = resolve_checkpoints(setup.flags.run_folder);
   const auto good = newest_good(places, [&](const std::string& why) {
     events.log(Level::warning, "a checkpoint is not used: " + why);
   });
@@ -128,7 +128,7 @@ ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from
 
 void link_checkpoints(const EngineConfig& config, const Flags& flags) {
   if (config.checkpoint.folder.empty() || config.checkpoint.every.never()) return;
-  const std::string link = flags.out + "/checkpoints";
+  const std::string link = flags.run_folder + "/checkpoints";
   const fs::path target = fs::absolute(checkpoint_folder(config, flags));
   std::error_code ignored;
   if (fs::is_symlink(link, ignored) && fs::read_symlink(link, ignored) != target) {
@@ -142,7 +142,7 @@ bool join_run(const EngineConfig& config, const std::string& text, Flags& flags)
   if (!read_run(text, told)) throw Error("what the first node tells about the run cannot be read");
   if (!told.refusal.empty()) throw Error(told.refusal);
   if (told.mark == flags.mark) return false;
-  if (flags.named_out) told.out = flags.out;
+  if (flags.named_out) told.run_folder = flags.run_folder;
   ResumeFlags& resume = told.resume;
   if (resume.number > 0) {
     resume.path = checkpoint_folder(config, told) + "/" + checkpoint_name(resume.number);

@@ -17,21 +17,21 @@ TEST(RunChoice, A_node_that_joins_writes_where_it_is_told_unless_it_was_given_a_
   const EngineSettings settings = settings_of({});
   const EngineConfig& job = settings.config();
   Flags first;
-  first.out = "runs/a/7";
+  first.run_folder = "runs/a/7";
   first.mark = "0a1b2c3d";
   first.resume = {"runs/a/7/checkpoints/ckpt-000002", 1, 8, 2, 3};
   const std::string told = run_text(first);
   Flags flags;
   EXPECT_TRUE(join_run(job, told, flags));
-  EXPECT_EQ(flags.out, "runs/a/7");
+  EXPECT_EQ(flags.run_folder, "runs/a/7");
   EXPECT_EQ(flags.resume.path, "runs/a/7/checkpoints/ckpt-000002");
   EXPECT_EQ(flags.resume.planned_workers, 8U);
   EXPECT_FALSE(join_run(job, told, flags));
   Flags own;
-  own.out = "mine";
+  own.run_folder = "mine";
   own.named_out = true;
   EXPECT_TRUE(join_run(job, told, own));
-  EXPECT_EQ(own.out, "mine");
+  EXPECT_EQ(own.run_folder, "mine");
   EXPECT_EQ(own.resume.path, "mine/checkpoints/ckpt-000002");
   EXPECT_THROW(join_run(job, told.substr(1), own), Error);
 }
@@ -59,7 +59,7 @@ class BeginRun : public testing::Test {
     NodeSetup setup =
         setup_of({.name = "a", .folder = out, .resume = resume, .output = {.quiet = true}});
     const RunFolder run = choose_run(setup).value();
-    EXPECT_EQ(setup.flags.out, run.path());
+    EXPECT_EQ(setup.flags.run_folder, run.path());
     std::ofstream(run.path() + "/metrics.jsonl") << "{}\n";
     return run.path();
   }

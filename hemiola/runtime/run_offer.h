@@ -18,7 +18,8 @@ class RunOffer {
   RunOffer(const RunOffer&) = delete;
   RunOffer& operator=(const RunOffer&) = delete;
 
-  // Adds the offered files to those that `others` finds.
+  // Returns a lookup of files for other nodes that finds the offered files as well as those that
+  // `others` finds.
   FilePlaces with_run_files(FilePlaces others) const;
 
  private:
@@ -30,6 +31,6 @@ struct RemoteRun {
   bool sees_folder = true;  // the run's folder is the same as on node 0
 };
 // Asks node 0. If that is another process by now, which offers nothing, `flags` stay as they are.
-RemoteRun ask_for_run(const EngineConfig& config, const Flags& flags, const Ask& ask);
+RemoteRun ask_for_run(const EngineConfig& config, const Flags& flags, const CallRunner& run_call);
 
 }  // namespace hemiola::runtime

@@ -30,7 +30,7 @@ RunReport::RunReport(const NodeSetup& setup, const Flags& flags, const Declarati
   for (const DeclaredTable& table : declared.tables())
     summary_.table_names.push_back(table.spec.name);
   if (!setup.config.writes_files) return;
-  metrics_.emplace(flags.out, continues);
+  metrics_.emplace(flags.run_folder, continues);
   reserve_room();
 }
 
@@ -48,8 +48,9 @@ void RunReport::reserve_room() {
     bytes += std::min<uint64_t>(kKnownBytesPerExample * declared_.description().examples, 64 << 20);
   }
   std::error_code unknown;
-  bytes = std::min<uint64_t>(bytes, std::filesystem::space(flags_.out, unknown).available / 2);
-  reserve_ = ::open(flags_.out.c_str(), O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
+  bytes =
+      std::min<uint64_t>(bytes, std::filesystem::space(flags_.run_folder, unknown).available / 2);
+  reserve_ = ::open(flags_.run_folder.c_str(), O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
   if (::fallocate(reserve_, 0, 0, static_cast<off_t>(bytes)) != 0) free_reserve();
 }
 
@@ -64,8 +65,8 @@ void RunReport::begin_generation(const WorkerGeneration& generation) {
     events().emit(NodesChanged{generation.node.number, generation.place().nodes, counts.lost,
                                counts.joined, counts.left});
   } else if (!std::exchange(has_started_, true)) {
-    events().emit(RunStarted{flags_.out, flags_.resume.path, summary_.nodes, summary_.workers,
-                             summary_.sync});
+    events().emit(RunStarted{flags_.run_folder, flags_.resume.path, summary_.nodes,
+                             summary_.workers, summary_.sync});
   }
 }
 
@@ -111,7 +112,7 @@ void RunReport::finished(std::span<const EpochRecord> records, RunTotals totals,
 std::function<void()> RunReport::draft() {
   saving(0);
   complete_(summary_);
-  return metrics_ ? draft_summary(flags_.out, summary_) : [] {};
+  return metrics_ ? draft_summary(flags_.run_folder, summary_) : [] {};
 }
 
 void RunReport::publish() {
@@ -130,7 +131,7 @@ void RunReport::publish() {
 
 void RunReport::announce_result() {
   if (model_) events().emit(*model_);
-  events().emit(run_finished(summary_, flags_.mark.empty() ? "" : flags_.out));
+  events().emit(run_finished(summary_, flags_.mark.empty() ? "" : flags_.run_folder));
 }
 
 std::string sync_text(const SyncOptions& sync) {

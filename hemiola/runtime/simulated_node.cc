@@ -28,8 +28,9 @@ ClusterOptions simulated_cluster(const EngineConfig& config, NodeId self, uint64
   ClusterOptions options = cluster_options(config, self, instance);
   options.address = "sim:" + std::to_string(self.value);
   options.rendezvous = "sim:0";
-  options.on_silence = options.goes_on ? OnSilence::remove : OnSilence::wait;
-  options.keeper = options.goes_on ? MembershipStorage::store : MembershipStorage::leader;
+  options.on_silence = options.survives_failures ? OnSilence::remove : OnSilence::wait;
+  options.membership_storage =
+      options.survives_failures ? MembershipStorage::store : MembershipStorage::leader;
   return options;
 }
 

@@ -26,9 +26,9 @@ class ClusterStub : public StateMachine {
     }
     const auto* fired = std::get_if<TimerFired>(&event);
     if (!fired) return;
-    if (fired->tag == tell_membership) out.tell(MembershipChanged{membership_});
-    if (fired->tag == tell_end) out.tell(JobOver{true, "all workers have returned"});
-    if (fired->tag == tell_start && not_ready_ > 0) out.tell(Connected{});
+    if (fired->tag == tell_membership) out.notify(MembershipChanged{membership_});
+    if (fired->tag == tell_end) out.notify(JobOver{true, "all workers have returned"});
+    if (fired->tag == tell_start && not_ready_ > 0) out.notify(Connected{});
     if (fired->tag != tell_start && fired->tag != ask_start) return;
     if (not_ready_ == 0) {
       out.notices.emplace_back(JobStarted{});

@@ -148,7 +148,7 @@ void TableStateMachine::on_message(const Envelope& envelope, Outbox& out) {
   if (from.value >= tables_.place().nodes) return;
   const bool has_head = envelope.body.size() >= sizeof(StreamHead);
   if (!has_head || (streams_.accept(envelope) && !take(envelope, out))) {
-    out.say(Level::error, "dropped an unreadable message to the tables");
+    out.log(Level::error, "dropped an unreadable message to the tables");
   }
   // Any message may acknowledge a round.
   keeper_.heard_from(from, out);
@@ -187,7 +187,7 @@ void TableStateMachine::clocks_moved(Outbox& out) {
       const bool dropped = std::exchange(told_low_, mark.low) != mark.low;
       const bool heard = dropped || !tables_.ticks_unheard() || own.clock == kClockNever;
       for (uint32_t n = 0; heard && n < tables_.place().nodes; ++n) {
-        if (NodeId{n} != self) tell(streams_, NodeId{n}, Kind::mark, out, mark);
+        if (NodeId{n} != self) send_in_stream(streams_, NodeId{n}, Kind::mark, out, mark);
       }
     }
     const bool passed = board_.pass_barrier();
@@ -255,7 +255,7 @@ void TableStateMachine::on_timer(Instant now, Outbox& out) {
   for (Waiting& w : waiting_) {
     if (now - w.said < kLongWait) continue;
     w.said = now;
-    out.say(Level::warning, "worker " + std::to_string(w.call->worker.value) + " has waited " +
+    out.log(Level::warning, "worker " + std::to_string(w.call->worker.value) + " has waited " +
                                 in_seconds(now - w.since) + " " + why_waits(*w.call));
   }
 }

@@ -1,4 +1,4 @@
-// The table machine at the begin and the end of a generation, and its backups in between.
+// The table state machine at the begin and the end of a generation, and its backups in between.
 #include "hemiola/core/check.h"
 #include "hemiola/table/state_machine.h"
 
@@ -28,7 +28,7 @@ void TableStateMachine::on_notice(const Notice& notice, Instant now, Outbox& out
       }
       backups_.round(now, true, out);
     } else if (!restore_) {
-      out.tell(StateReady{StateMachineId::table});
+      out.notify(StateReady{StateMachineId::table});
     }
   } else if (std::holds_alternative<JobStarted>(notice)) {
     begin_work(out);
@@ -107,7 +107,7 @@ void TableStateMachine::restore_more(Outbox& out) {
     return;
   ready_ = true;
   needs_leavers_ = restore_ && !restore_->whole() && tables_.place().leaving > 0;
-  out.tell(StateReady{StateMachineId::table, rows_recovered(), needs_leavers_});
+  out.notify(StateReady{StateMachineId::table, rows_recovered(), needs_leavers_});
 }
 
 TableHandoverState TableStateMachine::handover_state() {

@@ -110,7 +110,7 @@ void FileStateMachine::on_message(const Envelope& message, Outbox& out) {
   uint64_t id = 0;
   if (message.kind == Kind::ask_file) {
     auto request = FileRequest::decode(message.body, id);
-    if (!request) return out.say(Level::warning, "dropped an unreadable request for a file");
+    if (!request) return out.log(Level::warning, "dropped an unreadable request for a file");
     clients_.insert(message.from);
     const Id who{message.from, id};
     if (unanswered_.insert(who).second) requests_.emplace_back(who, std::move(*request));

@@ -28,7 +28,7 @@ std::string content(uint64_t seed, size_t size) {
 const std::string kLong = content(1, (5 << 20) + 7);
 
 // Fetches a file, sends it back, and does the same with an empty one.
-void there_and_back(const Ask& ask, const test::TempFolder& own, const std::string& mark) {
+void there_and_back(const CallRunner& ask, const test::TempFolder& own, const std::string& mark) {
   const FileTransfer carrier(ask, NodeId{0});
   for (const std::string name : {"long", "empty"}) {
     carrier.fetch(name, own.path(mark + name));
@@ -58,13 +58,13 @@ TEST(Carry, Files_arrive_whole_in_the_simulator_though_links_break) {
       auto core = std::make_unique<NodeCore>(NodeId{n});
       core->add(StateMachineId::files, std::make_unique<FileStateMachine>(seed));
       world.add_node(std::move(core), [&, n](WorkerPort& port) {
-        const Ask ask = [&port](Call& call) { port.call(call); };
+        const CallRunner ask = [&port](Call& call) { port.call(call); };
         if (n == 0)
           return FileServer(ask, files_in(served.path("")), files_in(served.path(""))).serve();
         there_and_back(ask, own, std::to_string(n));
       });
     }
-    world.start_without_cluster(sim::view_of(3, 1));
+    world.start_without_cluster(sim::membership_of(3, 1));
     EXPECT_FALSE(world.run().finished);  // nobody tells the server that all is done
     for (const char* mark : {"1", "2"}) {
       EXPECT_TRUE(served.read(mark + std::string("long")) == kLong) << "seed " << seed;
@@ -78,7 +78,7 @@ TEST(Carry, Files_arrive_whole_in_the_simulator_though_links_break) {
 
 // Runs a node in a process of its own. Beside its loop `work` runs in a thread that is no worker.
 pid_t start_node(net::Listener& listener, NodeId self, const net::Toy& toy,
-                 const std::function<void(const Ask&)>& work) {
+                 const std::function<void(const CallRunner&)>& work) {
   const pid_t pid = ::fork();
   if (pid != 0) return pid;
   auto core = std::make_unique<NodeCore>(self);
@@ -121,11 +121,11 @@ class TransferProcesses : public testing::Test {
       listeners_.push_back(net::Listener::open("unix:" + own_.path(name)));
       toy_.addresses.push_back(listeners_.back().address());
     }
-    server_ = start_node(listeners_[0], NodeId{0}, toy_, [this](const Ask& ask) {
+    server_ = start_node(listeners_[0], NodeId{0}, toy_, [this](const CallRunner& ask) {
       FileServer(ask, files_in(served_.path("")), files_in(served_.path(""))).serve();
     });
   }
-  pid_t start_client(const std::function<void(const Ask&)>& work) {
+  pid_t start_client(const std::function<void(const CallRunner&)>& work) {
     return start_node(listeners_[1], NodeId{1}, toy_, work);
   }
 
@@ -136,7 +136,8 @@ class TransferProcesses : public testing::Test {
 };
 
 TEST_F(TransferProcesses, Files_arrive_whole) {
-  const pid_t client = start_client([this](const Ask& ask) { there_and_back(ask, own_, "1"); });
+  const pid_t client =
+      start_client([this](const CallRunner& ask) { there_and_back(ask, own_, "1"); });
   EXPECT_EQ(status_of(client), 0);
   EXPECT_EQ(status_of(server_), 0);
   EXPECT_TRUE(served_.read("1long") == kLong);
@@ -144,7 +145,7 @@ TEST_F(TransferProcesses, Files_arrive_whole) {
 }
 
 TEST_F(TransferProcesses, A_sender_that_fails_leaves_nothing) {
-  const pid_t client = start_client([](const Ask& ask) {
+  const pid_t client = start_client([](const CallRunner& ask) {
     for (const auto what : {FileRequest::What::create, FileRequest::What::write}) {
       AskFile half;
       half.request = {what, "half", 0, 0, Bytes::copy_of("a part")};

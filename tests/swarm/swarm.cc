@@ -288,8 +288,8 @@ void TrialRun::look_at_keeper() {
   if (kept_.generation == Generation{0} && kept.generation == Generation{1}) watch_.begin_anew();
   if (kept.generation.value == kept_.generation.value + 1) require_quorum(kept_, kept);
   kept_ = kept;
-  outcome_.most_nodes =
-      std::max<uint32_t>(outcome_.most_nodes, world_->membership_in_store().nodes());
+  outcome_.max_nodes =
+      std::max<uint32_t>(outcome_.max_nodes, world_->membership_in_store().nodes());
 }
 
 // The membership is changing: causes a fault at the worst moment.

@@ -85,9 +85,9 @@ std::string unlearnt(const Trial& trial, const Outcome& outcome, Yard& yard) {
   const double calm = yard.calm_loss(trial);
   if (outcome.loss <= 1.75 * calm) return "";
   // More replicas learn less in an epoch, also where nothing goes wrong.
-  if (trial.averages() && outcome.most_nodes > trial.nodes) {
+  if (trial.averages() && outcome.max_nodes > trial.nodes) {
     Trial grown = trial;
-    grown.nodes = outcome.most_nodes;
+    grown.nodes = outcome.max_nodes;
     return unlearnt(grown, outcome, yard);
   }
   return "the loss was " + std::to_string(outcome.loss) + ", and in a calm run " +

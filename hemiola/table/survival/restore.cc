@@ -33,7 +33,7 @@ bool Restore::on(const Event& event, Outbox& out) {
   const Envelope& envelope = arrived->envelope;
   if (envelope.from.value >= peers_.size() || !streams_.accept(envelope)) return true;
   if (!take(envelope.from, envelope.kind, Reader(envelope.body))) {
-    out.say(Level::error, "dropped an unreadable message about handing over rows");
+    out.log(Level::error, "dropped an unreadable message about handing over rows");
   }
   streams_.acknowledge(envelope.from, false, out);
   return true;
@@ -135,7 +135,7 @@ void Restore::move_slices(Outbox& out) {
 
 void Restore::open(Slice& slice, Outbox& out) {
   const Rows& rows = tables_.rows(slice.table);
-  const bool renews = backups_->on() && (!same_keeper_ || rows.adapts());
+  const bool renews = backups_->on() && (!same_backup_node_ || rows.adapts());
   std::vector<Key> due;
   for (Key key{slice.begin}; key.value < slice.end; ++key.value) {
     if (rows.due(key)) {

@@ -195,7 +195,7 @@ void Restore::say_lost(Outbox& out) {
                                  lost + "reset to their initial values",
                                  "are from backups, and may lack what lost nodes added since"};
     const std::string& name = tables_.rows(of.first).options().spec.name;
-    out.say(Level::warning,
+    out.log(Level::warning,
             std::to_string(rows) + " rows of table `" + name + "` " + fates[of.second]);
   }
 }
