@@ -203,7 +203,7 @@ class CountingTask : public Task {
 // A simulated job of one worker that trains a CountingTask.
 struct Solo {
   Solo() {
-    loaded.task.reset(&task);
+    loaded.task = std::move(made);
     loaded.evaluated_on = "held-out data";
     collect(config, epochs), collect(config, finished), collect(config, saved);
   }
@@ -214,8 +214,9 @@ struct Solo {
   }
   const Summary& summary() const { return *finished.at(0).summary; }
 
-  CountingTask& task = *new CountingTask;
-  LoadedTask loaded;  // owns the task
+  std::unique_ptr<CountingTask> made = std::make_unique<CountingTask>();
+  CountingTask& task = *made;
+  LoadedTask loaded;  // takes over `made`
   const test::TempFolder folder;
   Config config = in_folder(folder);
   std::vector<EpochFinished> epochs;

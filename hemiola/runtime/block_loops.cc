@@ -21,16 +21,21 @@ void require_equal_replicas(WorkerGeneration& generation, uint32_t epoch) {
   if (!own) return;
   std::vector<double> all(generation.place().workers());
   all[generation.port.worker().value] = static_cast<double>(*own >> 11);
-  all = generation.sum(std::move(all));
-  const auto other = std::ranges::find_if(all, [&](double one) { return one != all[0]; });
-  if (other == all.end()) return;
+  const auto other = first_unequal_worker(generation.sum(std::move(all)));
+  if (!other) return;
   throw Error(
       fmt::format("after epoch {} the replicas of workers 0 and {} differ, although this "
                   "scheme keeps them equal: this is a defect of the program or of a machine",
-                  epoch + 1, other - all.begin()));
+                  epoch + 1, other->value));
 }
 
 }  // namespace
+
+std::optional<WorkerId> first_unequal_worker(std::span<const double> hashes) {
+  const auto found = std::ranges::find_if(hashes, [&](double hash) { return hash != hashes[0]; });
+  if (found == hashes.end()) return std::nullopt;
+  return WorkerId{static_cast<uint32_t>(found - hashes.begin())};
+}
 
 const char* BlockLoops::loop_name() const {
   return kind_ == Kind::copying     ? "the end of blocks()"

@@ -25,6 +25,10 @@
 
 namespace hemiola::runtime {
 
+// Of the hashes of all workers' replicas: the first worker whose hash differs from that of worker
+// 0.
+std::optional<WorkerId> first_unequal_worker(std::span<const double> hashes);
+
 // Thread safety: the thread of the user's program makes all calls except begin_generation(), which
 // the engine's thread for this worker makes. They need no lock, because the program changes the
 // fields that both use only within attempts, and no attempt runs during begin_generation().

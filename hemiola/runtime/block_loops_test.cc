@@ -1,4 +1,6 @@
 // The zero-copy level: for_each_block() over a grid of two tables, evaluate() and hooks.
+#include "hemiola/runtime/block_loops.h"
+
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -7,6 +9,12 @@
 
 namespace hemiola::runtime {
 namespace {
+
+TEST(BlockLoops, A_replica_that_differs_from_the_others_is_found) {
+  EXPECT_EQ(first_unequal_worker(std::vector<double>{7, 7, 7}), std::nullopt);
+  EXPECT_EQ(first_unequal_worker(std::vector<double>{7, 7, 8}), WorkerId{2});
+  EXPECT_EQ(first_unequal_worker(std::vector<double>{6, 7, 7}), WorkerId{1});
+}
 
 // Block (i, j) adds 1 to the rows of partition i of the users and partition j of the items. The
 // second float of each row is its key, which shows whether a pointer leads to the right row.

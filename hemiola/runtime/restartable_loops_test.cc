@@ -151,12 +151,13 @@ TEST(RestartableLoops, The_log_and_the_checkpoints_do_not_grow_with_the_iteratio
 }
 
 TEST(RestartableLoops, Misuse_gets_a_sentence) {
-  const auto refused = [](const std::string& words, void (*work)(hemiola::Run&)) {
+  const auto refused = [](const std::string& words,
+                          const std::function<void(hemiola::Run&)>& work) {
     expect_error(words, [&] { simulate(silent({.nodes = 2}), work); });
   };
-  static int variable = 0;
-  refused("twice", [](hemiola::Run& run) { run.state("a", variable), run.state("a", variable); });
-  refused("too late", [](hemiola::Run& run) { run.commit(), run.state("a", variable); });
+  int variable = 0;
+  refused("twice", [&](hemiola::Run& run) { run.state("a", variable), run.state("a", variable); });
+  refused("too late", [&](hemiola::Run& run) { run.commit(), run.state("a", variable); });
   refused("nested", [](hemiola::Run& run) {
     for (const int epoch : run.epochs(2)) run.epochs(epoch).begin();
   });

@@ -39,7 +39,7 @@ struct Hook {
     // At the start of a run, of a resumed run, and of each new membership. Some blocks may have
     // been processed in part.
     start,
-    // After the last block of an epoch.
+    // After a loop over blocks, and in any other collective operation that follows a push.
     epoch,
     // Before a model or a checkpoint is written.
     save,
