@@ -48,6 +48,14 @@ std::optional<PassTotals> Operations::recorded(WorkerGeneration& generation,
   while (generation.catching_up()) {
     const PassTotals* totals = generation.log().totals(position_.pass);
     if (!totals || !all_have_called(totals->reduced, kDiscardedPass)) {
+      const bool is_same = totals && all_have_called(totals->reduced, name);
+      if (!is_same && generation.node.first_pass) {
+        throw Error(fmt::format("collective operation {} is {}, but the checkpoint has recorded "
+                                "another one there; resume with the program that wrote it, or "
+                                "start from its saved model with --resume RUN/model",
+                                position_.pass + 1, name),
+                    ErrorCode::incompatible);
+      }
       require_same_call(totals ? totals->reduced : std::vector<double>(), name);
       rows_.take_changes(generation);
       return advance(*totals);
