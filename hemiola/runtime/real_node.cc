@@ -373,7 +373,10 @@ Result RealNode::run(const Program& program) {
       }
       workers[0]->run_program(program.work);
     } catch (const std::system_error& no_thread) {
-      workers[0]->fail(no_thread);
+      workers[0]->fail(
+          Error(fmt::format("cannot start worker {} of {} ({}); take fewer workers, or raise "
+                            "`ulimit -u` and `ulimit -v`",
+                            threads.size() + 2, workers.size(), no_thread.what())));
     }
   }
   wait_until_over();

@@ -140,7 +140,7 @@ def load(run: str | os.PathLike) -> Run:
     def is_run(path):
         return any((path / file).exists()
                    for file in ("metrics.jsonl", "model/manifest.json", "manifest.json"))
-    path = Path(run) if is_run(Path(run)) else Path(_core.run_meant(os.fspath(run)))
+    path = Path(run) if is_run(Path(run)) else Path(_core.resolve_run(os.fspath(run)))
     if is_run(path):
         return Run(path.resolve())
     raise Error(f"there is no run {os.fspath(run)}; hemiola.runs() lists those in ./runs")

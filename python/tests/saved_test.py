@@ -55,7 +55,7 @@ def test_a_stored_parameter_of_another_name_or_type_is_ignored(saved, name, valu
     with pytest.warns(UserWarning, match=name):
         model = Recommender.load(saved)
     assert model.get_params().get(name) == Recommender().get_params().get(name)
-    assert model.dim == 3 and model.recommend(1)
+    assert model.factors == 3 and model.recommend(1)
 
 
 @pytest.mark.parametrize("text", ["[]", "{", '{"params": 1}'])
