@@ -21,8 +21,8 @@ TEST(CommandLine, Run_takes_flags_and_settings_up_to_the_program) {
   EXPECT_EQ(c.launching.command, (Words{"./mine", "-n", "2", "x.y=1"}));
   EXPECT_EQ(c.launching.hosts, (Words{"a", "b"}));
   EXPECT_EQ(c.overrides, (Words{"sync.scheme=bsp", "cluster.nodes=4"}));
-  EXPECT_EQ(c.resume, "");
-  EXPECT_EQ(std::get<Command>(parse({"run", "--resume", "auto", "mine"})).resume, "auto");
+  EXPECT_EQ(c.config.resume, "");
+  EXPECT_EQ(std::get<Command>(parse({"run", "--resume", "auto", "mine"})).config.resume, "auto");
   EXPECT_EQ(std::get<Command>(parse({"run", "--", "a.b=c"})).launching.command, Words{"a.b=c"});
   EXPECT_EQ(std::get<Stop>(parse({"run", "-n", "2"})).status, 2);
   EXPECT_EQ(std::get<Stop>(parse({"run", "job.toml"})).status, 2);
@@ -40,7 +40,7 @@ TEST(CommandLine, A_running_job_is_named_by_its_file_its_name_or_its_folder) {
   const auto named = std::get<Command>(parse({"join", "mine"}));
   EXPECT_EQ(named.job_name, "mine");
   EXPECT_EQ(named.job_file, "");
-  EXPECT_EQ(std::get<Command>(parse({"leave", "--out", "runs/a/1"})).flags.run_folder, "runs/a/1");
+  EXPECT_EQ(std::get<Command>(parse({"leave", "--out", "runs/a/1"})).config.folder, "runs/a/1");
   EXPECT_EQ(std::get<Stop>(parse({"leave"})).status, 2);
 }
 
@@ -50,24 +50,24 @@ TEST(CommandLine, A_training_run_is_understood_in_any_order) {
   const Command& c = std::get<Command>(parsed);
   EXPECT_EQ(c.verb, Verb::train);
   EXPECT_EQ(c.job_file, "job.toml");
-  EXPECT_EQ(c.flags.run_folder, "runs/x");
-  EXPECT_TRUE(c.flags.quiet);
+  EXPECT_EQ(c.config.folder, "runs/x");
+  EXPECT_TRUE(c.config.output.quiet);
   EXPECT_EQ(c.overrides, (std::vector<std::string>{"sync.scheme=ssp(3)", "train.epochs=2",
                                                    "cluster.nodes=4", "cluster.workers=2"}));
 }
 
 TEST(CommandLine, A_run_is_resumed_from_its_own_folder_or_from_another) {
   const Command begun = std::get<Command>(parse({"train", "job.toml"}));
-  EXPECT_FALSE(begun.resume);
+  EXPECT_FALSE(begun.config.resume);
   const Command own = std::get<Command>(parse({"train", "job.toml", "--resume"}));
-  EXPECT_EQ(own.resume, "");
+  EXPECT_EQ(own.config.resume, "");
   const Command other = std::get<Command>(parse({"train", "--resume", "runs/x", "job.toml"}));
-  EXPECT_EQ(other.resume, "runs/x");
+  EXPECT_EQ(other.config.resume, "runs/x");
   EXPECT_EQ(other.job_file, "job.toml");
   // The word after --resume is a setting, not a folder.
   const Command more =
       std::get<Command>(parse({"train", "job.toml", "--resume", "train.epochs=9"}));
-  EXPECT_EQ(more.resume, "");
+  EXPECT_EQ(more.config.resume, "");
   EXPECT_EQ(more.overrides, std::vector<std::string>{"train.epochs=9"});
 }
 
@@ -104,14 +104,13 @@ TEST(CommandLine, The_simulated_world_has_flags) {
   const auto parsed = parse({"sim", "job.toml", "--latency", "1ms", "--bandwidth", "1Gbit",
                              "--slow-node", "3:6x", "--slow-node", "1:2", "--cost-per-example",
                              "0.5ns", "--stall-chance", "0.1", "--spread", "0.3"});
-  const Flags& f = std::get<Command>(parsed).flags;
-  EXPECT_EQ(f.latency.ns, 1'000'000);
-  EXPECT_DOUBLE_EQ(f.bandwidth_bytes_per_second, 1.25e8);
-  EXPECT_EQ(f.spread, 0.3);
-  ASSERT_EQ(f.slow_nodes.size(), 2u);
-  EXPECT_EQ(f.slow_nodes[0].first, 3u);
-  EXPECT_EQ(f.ns_per_example, 0.5);
-  EXPECT_EQ(f.stall_chance, 0.1);
+  const Config& config = std::get<Command>(parsed).config;
+  EXPECT_DOUBLE_EQ(config.simulation.latency, 1e-3);
+  EXPECT_DOUBLE_EQ(config.simulation.bytes_per_second, 1.25e8);
+  EXPECT_EQ(config.simulation.spread, 0.3);
+  EXPECT_EQ(config.simulation.speeds, (std::vector<double>{1, 0.5, 1, 1.0 / 6}));
+  EXPECT_EQ(config.simulation.ns_per_example, 0.5);
+  EXPECT_EQ(config.faults.stall_chance, 0.1);
 }
 
 TEST(CommandLine, Words_that_make_no_sense_end_with_status_2_and_a_hint) {
