@@ -69,6 +69,8 @@ std::optional<int> RestartableLoops::first_epoch(int count) {
     if (!restored) return;
     report_records(generation);
     state.iteration = restored->iteration;
+    // With another number of epochs the model that save() has kept is no longer the result.
+    if (restored->count != wanted) position_.counters.saved_epoch = 0;
     state.left = restored->left && restored->count == wanted;
     // A resumed run may have another number of epochs. What followed the point is then void.
     if (state.left || (!restored->left && state.iteration < wanted)) return;

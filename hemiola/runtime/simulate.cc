@@ -137,12 +137,19 @@ class Simulator {
                   const sim::NodeCounters& counters = world_->counters(id);
                   return NodeCounters{counters.bytes_sent, counters.messages_sent, 0};
                 },
-            .attachment = {.flags = setup_.flags, .comes_later = restarts}});
+            .attachment = {.flags = setup_.flags,
+                           .comes_later = restarts,
+                           .before_summary = [this] { report_utilisation(); }}});
     // All nodes share this process's memory, so they could share a replica by mistake. That of a
     // killed process stays allocated, because its program is unwound only at the end.
     for (const auto& worker : process.node().workers())
       worker->rows.claim_replica_memory(replicas_);
     return {process.take_core(), [&process](WorkerPort& port) { process.serve(port); }};
+  }
+
+  void report_utilisation() {
+    if (!world_ || setup_.settings.nodes() == 1 || std::exchange(has_reported_, true)) return;
+    setup_.events->text(utilisation_text(*world_, world_->now() - Instant{}));
   }
 
   void after_event() {
@@ -184,8 +191,6 @@ class Simulator {
     const bool stayed = !setup_.settings.survives() ||
                         world_->membership_in_store().has(NodeId{setup_.flags.throwing_node});
     if (outcome.over.ok && stayed) warn_of_unreached_throw(setup_);
-    if (setup_.settings.nodes() > 1)
-      events.text(utilisation_text(*world_, outcome.end - Instant{}));
   }
 
   Result conclude(const sim::Outcome& outcome) {
@@ -223,7 +228,7 @@ class Simulator {
   const std::vector<NodeFault> faults_;
   std::set<const float*> replicas_;
   std::set<uint32_t> restarted_;
-  bool asked_to_stop_ = false;
+  bool asked_to_stop_ = false, has_reported_ = false;
   std::list<SimulatedNode> processes_;  // also those that were killed
   std::optional<sim::World> world_;     // ends before them
 };

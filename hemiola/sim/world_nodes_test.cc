@@ -296,7 +296,7 @@ TEST(WorldNodes, Lines_of_the_machines_reach_the_log_with_node_and_time) {
     end_job(port);
   });
   EXPECT_TRUE(job.world.run().finished);
-  const std::string line = "0: dropped a message for a machine that this node does not run";
+  const std::string line = "0: dropped a message for a state machine that this node does not run";
   EXPECT_EQ(lines, (Texts{line, line}));  // from two workers
 }
 

@@ -105,6 +105,7 @@ std::vector<double> ModelSaver::step(uint32_t number, std::span<const double> su
     }
   } catch (const Error& error) {
     failure_ = error.what();
+    failure_code_ = error.code();
     shards_.clear();
     drafts_.clear();
     std::fill(out.begin(), out.end(), 0.0);
@@ -114,7 +115,7 @@ std::vector<double> ModelSaver::step(uint32_t number, std::span<const double> su
 }
 
 void ModelSaver::finish(std::span<const double> sums) {
-  if (!failure_.empty()) throw Error("the model was not saved: " + failure_);
+  if (!failure_.empty()) throw Error("the model was not saved: " + failure_, failure_code_);
   if (sums[0] > 0 || !is_leader()) return;
   for (uint32_t n = 1; n < tables_.place().nodes; ++n) {
     if (is_there(folder_ + "/" + shard_of(0, n))) continue;

@@ -87,6 +87,7 @@ class ModelSaver {
   std::vector<std::unique_ptr<SafetensorsWriter>> shards_;  // by table, until committed
   Drafts drafts_;  // on node 0: the remaining files, with the manifest last
   std::string failure_;
+  ErrorCode failure_code_ = ErrorCode::invalid_input;
   std::optional<std::string> fenced_;  // the folder's manifest when fence() was called
   uint64_t bytes_ = 0;
 };
