@@ -50,7 +50,11 @@ def simulate(hemiola, *words):
 @pytest.mark.quick
 def test_the_saved_model_meets_the_conditions_of_the_optimum(hemiola, place):
     rows = write_job(hemiola)
-    hemiola.train(place)
+    if place.startswith("--nodes"):  # simulated, because timing decides where real nodes stop
+        done = hemiola.run("sim", hemiola.job, place, "--out", "runs/job")
+        assert done.returncode == 0, done.stderr
+    else:
+        hemiola.train(place)
     scores = hemiola.run("predict", "job", "--input", "data.libsvm").stdout.split()
     rests = [y - float(score) for (y, _), score in zip(rows, scores, strict=True)]
     assert abs(sum(rests)) / len(rows) < 1e-4
