@@ -67,7 +67,7 @@ class TrialRun {
   std::vector<sim::Fault> draw_up();
   void ambush();
   void wipe_out();
-  void look_at_keeper();
+  void check_stored_membership();
   void require_quorum(const Membership& before, const Membership& after);
   void come_back(NodeId node);
   void measure();
@@ -282,7 +282,7 @@ void TrialRun::require_quorum(const Membership& before, const Membership& after)
 }
 
 // A first membership after others: all who could have stored the forgotten one again are gone.
-void TrialRun::look_at_keeper() {
+void TrialRun::check_stored_membership() {
   const Membership& kept = world_->membership_in_store();
   if (kept.generation == kept_.generation) return;
   if (kept_.generation == Generation{0} && kept.generation == Generation{1}) watch_.begin_anew();
@@ -383,7 +383,7 @@ void TrialRun::after_event() {
     break;  // the next kill is judged after its death
   }
   if (wipe_ != Wipe::none) wipe_out();
-  look_at_keeper();
+  check_stored_membership();
   if (!somebody_holds_on()) throw AllGone{};
 }
 
@@ -441,7 +441,7 @@ Outcome TrialRun::run() {
     outcome_.left += life.left;
     if (life.fenced || life.left) come_back(life.node);
   };
-  watch_.on_membership = [this] { look_at_keeper(); };
+  watch_.on_membership = [this] { check_stored_membership(); };
   watch_.on_motion = [this] { ambush(); };
   world_ = std::make_unique<sim::World>(std::move(in_world));
   for (uint32_t n = 0; n < trial_.nodes; ++n) {
