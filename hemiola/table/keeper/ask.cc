@@ -9,31 +9,29 @@ namespace hemiola {
 // Also takes back a copy that we are leaving.
 bool Keeper::has_come(Book& book, Key key, Clock needed) {
   if (book.rows->at_home(key)) return true;
-  if (book.backup_store->find(key) == Copies::kNone && take_back(book, key)) {
+  if (book.row_slots->find(key) == Copies::kNone && take_back(book, key)) {
     book.unwanted.push_back(key);
   }
-  return tables_.is_fresh(*book.backup_store, key, needed);
+  return tables_.is_fresh(*book.row_slots, key, needed);
 }
 
 // Takes back a copy that was unlinked but not released: its owner still keeps it fresh. REQUIRES:
 // find() does not find it.
 bool Keeper::take_back(Book& book, Key key) {
-  Copies& backup_store = *book.backup_store;
-  const uint32_t slot = backup_store.find_unlinked(key);
-  if (slot == Copies::kNone || backup_store.source(slot) == Copies::kNobody) return false;
-  backup_store.publish(key, backup_store.make(key), backup_store.tag(slot),
-                       backup_store.source(slot));
+  Copies& row_slots = *book.row_slots;
+  const uint32_t slot = row_slots.find_unlinked(key);
+  if (slot == Copies::kNone || row_slots.source(slot) == Copies::kNobody) return false;
+  row_slots.publish(key, row_slots.make(key), row_slots.tag(slot), row_slots.source(slot));
   return true;
 }
 
 void Keeper::want(TableId table, std::span<const Key> keys, Outbox& out) {
   Book& book = books_[table.value];
-  const Copies& backup_store = *book.backup_store;
+  const Copies& row_slots = *book.row_slots;
   std::vector<Key> missing;
   for (const Key key : keys) {
-    if (backup_store.lasts(key) || (book.flags[key.value] & kAskedWant) != 0) continue;
-    if (book.rows->at_home(key) ||
-        (backup_store.find(key) == Copies::kNone && take_back(book, key)))
+    if (row_slots.lasts(key) || (book.flags[key.value] & kAskedWant) != 0) continue;
+    if (book.rows->at_home(key) || (row_slots.find(key) == Copies::kNone && take_back(book, key)))
       continue;
     missing.push_back(key);
     book.flags[key.value] |= kAskedWant;
@@ -73,7 +71,7 @@ void Keeper::fetch(FetchCall& call, Outbox& out) {
   Waiting waiting{&call, book_of(call.table, call.worker), {}};
   Book& book = books_[waiting.book.value];
   for (size_t i = 0; i < call.keys.size(); ++i) {
-    book.backup_store->prefetch(call.keys, i);
+    book.row_slots->prefetch(call.keys, i);
     const Key key = call.keys[i];
     if (!has_come(book, key, call.needed)) waiting.keys.push_back(key);
   }
@@ -95,7 +93,7 @@ void Keeper::recheck(Outbox& out) {
     std::erase_if(w.keys, [&](Key key) {
       if (book.fixed && comes(book, key)) return false;
       if (has_come(book, key, w.call->needed)) return true;
-      if (comes(book, key) || book.backup_store->lasts(key)) return false;
+      if (comes(book, key) || book.row_slots->lasts(key)) return false;
       book.flags[key.value] |= keep ? kAskedWant | kInterest : kAsked;
       lacking.push_back(key);
       // Under static the copy stays, and serves reads while the bound allows it.

@@ -57,26 +57,25 @@ void Keeper::Batch::add(Key key, const float* delta, NodeId to, bool loose, Outb
 
 // Adds the copy's unsent changes, if any.
 void Keeper::Batch::add_delta(Key key, uint32_t slot, NodeId to, bool loose, Outbox& out) {
-  if (book_.backup_store->is_as_it_travelled(slot)) return;
+  if (book_.row_slots->is_as_it_travelled(slot)) return;
   if (take_change(slot, record(key, to))) return done(key, to, loose, out);
   writers_[to.value].rewind(before_);
 }
 
 bool Keeper::Batch::take_change(uint32_t slot, std::byte* to) {
-  Copies& backup_store = *book_.backup_store;
+  Copies& row_slots = *book_.row_slots;
   const uint32_t length = book_.rows->row_length();
   keeper_.change_.resize(length);
   float* const delta = packed_ ? keeper_.change_.data() : reinterpret_cast<float*>(to);
   const LatchGuard guard(book_.rows->latches(),
-                         backup_store.value(slot));  // an update travels whole
-  if (!vec().take_delta(backup_store.value(slot), backup_store.base(slot), delta, length))
-    return false;
+                         row_slots.value(slot));  // an update travels whole
+  if (!vec().take_delta(row_slots.value(slot), row_slots.base(slot), delta, length)) return false;
   require_finite({delta, length});
   if (!packed_) return true;
   const bool forgets = book_.rows->options().sabotage == Sabotage::rest_forgotten;
   if (forgets) keeper_.scratch_.resize(length);
-  return keeper_.packer_.put_change(
-      form_, delta, forgets ? keeper_.scratch_.data() : backup_store.base(slot), to);
+  return keeper_.packer_.put_change(form_, delta,
+                                    forgets ? keeper_.scratch_.data() : row_slots.base(slot), to);
 }
 
 void Keeper::Batch::send_to(NodeId to, Outbox& out) {
@@ -103,13 +102,13 @@ size_t Keeper::Batch::send(Outbox& out) {
 // Sends what workers here added to a row.
 void Keeper::flush_row(Batch& batch, TableId table, Key key, Outbox& out) {
   Book& book = books_[table.value];
-  const Copies& backup_store = *book.backup_store;
-  const Copies::Found found = book.strict ? backup_store.look(key) : book.look(key);
+  const Copies& row_slots = *book.row_slots;
+  const Copies::Found found = book.strict ? row_slots.look(key) : book.look(key);
   if (found.owned) return changed(book, key, found.slot, place_.self, true);
-  const uint32_t slot = found.slot != Copies::kNone ? found.slot : backup_store.find_unlinked(key);
+  const uint32_t slot = found.slot != Copies::kNone ? found.slot : row_slots.find_unlinked(key);
   if (slot == Copies::kNone) return;
   if (!book.fixed && comes(book, key)) return send_later(table, key, {});
-  const NodeId source = backup_store.source(slot);
+  const NodeId source = row_slots.source(slot);
   const bool kept = source != Copies::kNobody;
   if (book.fixed && kept) linger_anew(book, key);
   batch.add_delta(key, slot, kept ? source : where(book, key), !kept, out);
@@ -119,10 +118,10 @@ void Keeper::flush(WorkerId worker, Clock clock, DirtyKeys& dirty, Outbox& out) 
   later_.reset();
   author_ = worker, clock_ = clock;
   const TableId table = book_of(dirty.table, worker);
-  const Copies& backup_store = *books_[table.value].backup_store;
+  const Copies& row_slots = *books_[table.value].row_slots;
   Batch batch(*this, table, dirty.whole, dirty.keys.size());
   for (size_t i = 0; i < dirty.keys.size(); ++i) {
-    backup_store.prefetch(dirty.keys, i);
+    row_slots.prefetch(dirty.keys, i);
     flush_row(batch, table, dirty.keys[i], out);
   }
   dirty.sent_bytes += batch.send(out);
@@ -153,21 +152,21 @@ void Keeper::push(PushCall& call, Outbox& out) {
 // Adds delta_ to the row.
 void Keeper::push_row(Batch& batch, TableId table, Key key, Outbox& out) {
   Book& book = books_[table.value];
-  Copies& backup_store = *book.backup_store;
+  Copies& row_slots = *book.row_slots;
   const uint32_t length = book.rows->row_length();
-  const Copies::Found found = book.strict ? backup_store.look(key) : book.look(key);
-  const uint32_t slot = found.slot != Copies::kNone ? found.slot : backup_store.find_unlinked(key);
+  const Copies::Found found = book.strict ? row_slots.look(key) : book.look(key);
+  const uint32_t slot = found.slot != Copies::kNone ? found.slot : row_slots.find_unlinked(key);
   if (found.owned) {
     add_to_row(book, book.owned(slot), delta_.data());
     changed(book, key, slot, place_.self, true);
   } else if (!book.fixed && comes(book, key)) {
-    if (slot != Copies::kNone) add_to_row(book, book.backup_store->value(slot), delta_.data());
+    if (slot != Copies::kNone) add_to_row(book, book.row_slots->value(slot), delta_.data());
     send_later(table, key, slot != Copies::kNone ? std::span<const float>{} : delta_);
   } else if (slot != Copies::kNone) {
-    LatchGuard guard(book.rows->latches(), backup_store.value(slot));
-    vec().add(backup_store.value(slot), delta_.data(), length);
-    vec().add(backup_store.base(slot), delta_.data(), length);
-    const NodeId source = backup_store.source(slot);
+    LatchGuard guard(book.rows->latches(), row_slots.value(slot));
+    vec().add(row_slots.value(slot), delta_.data(), length);
+    vec().add(row_slots.base(slot), delta_.data(), length);
+    const NodeId source = row_slots.source(slot);
     const bool kept = source != Copies::kNobody;
     batch.add(key, delta_.data(), kept ? source : where(book, key), !kept, out);
   } else {
@@ -216,7 +215,7 @@ void Keeper::add_early(TableId table, Key key, Outbox& out) {
 void Keeper::show_early(Book& book, Key key, uint32_t slot) {
   const auto found = book.early.find(key);
   if (found == book.early.end() || found->second.delta.empty()) return;
-  add_to_row(book, book.backup_store->value(slot), found->second.delta.data());
+  add_to_row(book, book.row_slots->value(slot), found->second.delta.data());
   found->second.delta.clear();
 }
 
@@ -255,7 +254,7 @@ bool Keeper::on_change(NodeId from, const Bytes& body, Outbox& out) {
       add_to_migration(from, head, key, records->row(i));
       continue;
     }
-    const Copies::Found found = book->backup_store->look(key);
+    const Copies::Found found = book->row_slots->look(key);
     if (found.owned) {
       add_change(*book, head, key, found.slot, records->row(i));
       ++in;
@@ -381,7 +380,7 @@ bool Keeper::gathers(Book& book, Key key, uint32_t slot) {
 void Keeper::pass_on_gathered() {
   for (Book& book : books_) {
     for (const Key key : std::exchange(book.gathered, {})) {
-      const uint32_t slot = book.backup_store->find(key);
+      const uint32_t slot = book.row_slots->find(key);
       if (std::exchange(book.changes[slot], 0) > 1) pass_on(book, key, slot, Copies::kNobody);
     }
     if (book.rows) gathered_until_ = now_ + Duration{kPacesGathered * book.rows->options().pace.ns};
@@ -421,11 +420,11 @@ void Keeper::send_round(NodeId to, Outbox& out) {
     if (peer.pending[t].empty()) continue;
     const auto keys = std::exchange(peer.pending[t], {});
     Book& book = books_[t];
-    const Copies& backup_store = *book.backup_store;
+    const Copies& row_slots = *book.row_slots;
     const RowForm& form = book.rows->read_form();
     Writer writer(0);
     for (size_t i = 0; i < keys.size(); ++i) {
-      if (!book.fixed) backup_store.prefetch(keys, i);
+      if (!book.fixed) row_slots.prefetch(keys, i);
       if (i + Copies::kAhead < keys.size()) book.prefetch_owned(keys[i + Copies::kAhead]);
       const Copies::Found found = book.look(keys[i]);
       if (!found.owned || !book.holders.catch_up(found.slot, to)) continue;
@@ -454,15 +453,15 @@ bool Keeper::on_renew(NodeId from, Reader& reader, Outbox& out) {
   Book* book = this->book(head.table);
   auto records = book ? RowRecords::read(reader, book->rows->read_form()) : std::nullopt;
   if (!records) return false;
-  const Copies& backup_store = *book->backup_store;
+  const Copies& row_slots = *book->row_slots;
   const auto keys = records->keys();
   if (!valid(*book, keys)) return false;
   index_unseen(from);
   for (size_t i = 0; i < keys.size(); ++i) {
-    backup_store.prefetch(keys, i);
+    row_slots.prefetch(keys, i);
     const Key key = keys[i];
-    const uint32_t slot = backup_store.find_unlinked(key);
-    if (slot == Copies::kNone || backup_store.source(slot) != from) continue;
+    const uint32_t slot = row_slots.find_unlinked(key);
+    if (slot == Copies::kNone || row_slots.source(slot) != from) continue;
     refresh(*book, slot, with_unseen(head.table, key, records->row(i), from, false));
     lose_interest(*book, key);
   }

@@ -39,7 +39,7 @@ void Keeper::set_up(TableId table, bool initial) {
   const uint32_t keys = rows.partition().rows();
   const StalenessRule rule = rows.options().staleness;
   book.rows = &rows;
-  book.backup_store = &rows.copy_set(table.value / tables_.size());
+  book.row_slots = &rows.copy_set(table.value / tables_.size());
   book.fixed = !rows.adapts();
   book.strict = rule.strict;
   book.flags = Arena<uint8_t>(keys, book.fixed);
@@ -70,23 +70,23 @@ void Keeper::set_up(TableId table, bool initial) {
 // Every node computes initial values itself. After a restore begin() asks for the rows instead.
 void Keeper::hold_all(TableId table, Book& book, bool initial) {
   const TableSpec& spec = book.rows->options().spec;
-  Copies& backup_store = *book.backup_store;
+  Copies& row_slots = *book.row_slots;
   for (uint32_t k = 0; k < spec.rows; ++k) {
     const Key key{k};
     if (!initial) {
       intents_.stand(table, key, true);
       continue;
     }
-    if (const auto found = backup_store.look(key); found.owned) {
+    if (const auto found = row_slots.look(key); found.owned) {
       for (uint32_t n = 0; n < place_.nodes; ++n) {
         book.holders.set(found.slot, NodeId{n}, NodeId{n} != place_.self);
       }
       continue;
     }
-    const uint32_t slot = backup_store.make(key);
-    initialise_row(spec, key, {backup_store.value(slot), spec.row_length});
-    backup_store.set_base(slot, backup_store.value(slot));
-    backup_store.publish(key, slot, Clock{0}, book.rows->partition().owner(key));
+    const uint32_t slot = row_slots.make(key);
+    initialise_row(spec, key, {row_slots.value(slot), spec.row_length});
+    row_slots.set_base(slot, row_slots.value(slot));
+    row_slots.publish(key, slot, Clock{0}, book.rows->partition().owner(key));
     intents_.stand(table, key, true);
   }
 }
@@ -106,8 +106,7 @@ void Keeper::begin(Outbox& out) {
 NodeId Keeper::where(const Book& book, Key key) const {
   const uint16_t known = book.fixed ? 0 : book.where[key.value];
   if (known != 0) return NodeId{known - 1U};
-  return !book.fixed && book.backup_store->owns(key) ? place_.self
-                                                     : book.rows->partition().owner(key);
+  return !book.fixed && book.row_slots->owns(key) ? place_.self : book.rows->partition().owner(key);
 }
 
 void Keeper::learn(Book& book, Key key, NodeId owner, uint32_t moves) {
@@ -140,7 +139,7 @@ void Keeper::act_on(const Intents::Change& change, Outbox& out) {
 void Keeper::take_interest(Book& book, std::span<const Key> keys) {
   for (const Key key : keys) {
     uint8_t& flags = book.flags[key.value];
-    if ((flags & kBrief) != 0 && !book.backup_store->lasts(key)) continue;
+    if ((flags & kBrief) != 0 && !book.row_slots->lasts(key)) continue;
     flags = static_cast<uint8_t>((flags & ~(kInterest | kBrief)) | book.interest);
   }
 }
@@ -166,13 +165,13 @@ void Keeper::lose_interest(Book& book, Key key) {
 // other node that keeps it.
 void Keeper::drop_unwanted(TableId table, std::span<const Key> keys, Outbox& out) {
   Book& book = books_[table.value];
-  const Copies& backup_store = *book.backup_store;
+  const Copies& row_slots = *book.row_slots;
   const bool follows = book.rows->options().placement.kind == Placement::Kind::intent;
   std::vector<Key> left;
   std::vector<std::pair<NodeId, Key>> given;
   for (const Key key : keys) {
     if (of_interest(book, table, key)) continue;
-    const Copies::Found found = backup_store.look(key);
+    const Copies::Found found = row_slots.look(key);
     if (found.slot == Copies::kNone) continue;
     if (!found.owned) {
       if (found.kept) left.push_back(key);
@@ -217,11 +216,11 @@ void Keeper::clear_up(WorkerId worker, Outbox& out) {
 void Keeper::leave_passing(TableId table, WorkerId worker) {
   Book& book = books_[table.value];
   std::vector<Key> over = std::exchange(book.passing[local(worker)], {});
-  const Copies& backup_store = *book.backup_store;
+  const Copies& row_slots = *book.row_slots;
   std::erase_if(over, [&](Key key) {
-    const Copies::Found found = backup_store.look(key);
+    const Copies::Found found = row_slots.look(key);
     return found.slot == Copies::kNone || found.owned ||
-           backup_store.source(found.slot) != Copies::kNobody;
+           row_slots.source(found.slot) != Copies::kNobody;
   });
   leave(table, over);
 }

@@ -148,7 +148,7 @@ class Keeper {
   struct Book {
     Rows* rows = nullptr;  // nullptr: workers use the table directly
     TableId table;
-    Copies* backup_store = nullptr;
+    Copies* row_slots = nullptr;
     bool fixed = false;  // static: an owned row is not in row_slots(), but stored at its key
     bool strict = false;
     uint8_t interest = 0;   // with which an announced copy begins
@@ -166,10 +166,10 @@ class Keeper {
     std::vector<Key> gathered;
 
     Copies::Found look(Key key) const {
-      return fixed && rows->owns(key) ? Copies::Found{key.value, true} : backup_store->look(key);
+      return fixed && rows->owns(key) ? Copies::Found{key.value, true} : row_slots->look(key);
     }
     float* owned(uint32_t slot) const {
-      return fixed ? rows->owned(Key{slot}) : backup_store->value(slot);
+      return fixed ? rows->owned(Key{slot}) : row_slots->value(slot);
     }
     // Inlined by force: GCC drops the call of a function that only prefetches.
     [[gnu::always_inline]] void prefetch_owned(Key key) const {

@@ -141,21 +141,21 @@ class KeeperTest : public testing::Test {
   bool done(const Call& call) const { return call.done != 0; }
 
   // What stands where.
-  const Copies& backup_store(uint32_t node) const { return sets_[node]->rows(kTable).row_slots(); }
-  bool owns(uint32_t node, uint32_t key) const { return backup_store(node).owns(Key{key}); }
+  const Copies& row_slots(uint32_t node) const { return sets_[node]->rows(kTable).row_slots(); }
+  bool owns(uint32_t node, uint32_t key) const { return row_slots(node).owns(Key{key}); }
   bool finds(uint32_t node, uint32_t key) const {
-    return backup_store(node).find(Key{key}) != Copies::kNone;
+    return row_slots(node).find(Key{key}) != Copies::kNone;
   }
   // The node has a copy that its owner keeps fresh.
   bool keeps(uint32_t node, uint32_t key) const {
-    const auto found = backup_store(node).look(Key{key});
+    const auto found = row_slots(node).look(Key{key});
     return found.slot != Copies::kNone && !found.owned &&
-           backup_store(node).source(found.slot) != Copies::kNobody;
+           row_slots(node).source(found.slot) != Copies::kNobody;
   }
   float* at(uint32_t node, uint32_t key) const {
-    const uint32_t slot = backup_store(node).find(Key{key});
+    const uint32_t slot = row_slots(node).find(Key{key});
     EXPECT_NE(slot, Copies::kNone) << "node " << node << " has no row " << key;
-    return slot == Copies::kNone ? nullptr : backup_store(node).value(slot);
+    return slot == Copies::kNone ? nullptr : row_slots(node).value(slot);
   }
   float value(uint32_t node, uint32_t key) const {
     const float* const row = at(node, key);

@@ -10,7 +10,7 @@ namespace hemiola {
 // Writes the row into the message. If it is given away, ours becomes a copy when that is sent.
 void Keeper::put_row(Giving& giving, Key key, uint32_t slot, GiveKind kind, Outbox& out) {
   Book& book = books_[giving.table.value];
-  Copies& backup_store = *book.backup_store;
+  Copies& row_slots = *book.row_slots;
   Writer& writer = giving.writer;
   const RowForm& form = form_of(book, kind);
   const bool alone = is_long(book.rows->row_length());
@@ -33,8 +33,8 @@ void Keeper::put_row(Giving& giving, Key key, uint32_t slot, GiveKind kind, Outb
     peers_[giving.to.value].keeps = true;
     book.holders.set(slot, giving.to, true);
   } else if (kind == GiveKind::owned) {
-    LatchGuard guard(book.rows->latches(), backup_store.value(slot));
-    packer_.put(form, backup_store.value(slot), row);
+    LatchGuard guard(book.rows->latches(), row_slots.value(slot));
+    packer_.put(form, row_slots.value(slot), row);
     book.holders.clear(slot);
     book.where[key.value] = static_cast<uint16_t>(giving.to.value + 1);
     book.flags[key.value] &= static_cast<uint8_t>(~kMigrationHysteresis);
@@ -72,7 +72,7 @@ void Keeper::give_away(TableId table, std::span<const std::pair<NodeId, Key>> ro
     Giving giving(table, NodeId{n});
     for (const auto& [to, key] : rows) {
       if (to != NodeId{n}) continue;
-      const Copies::Found found = books_[table.value].backup_store->look(key);
+      const Copies::Found found = books_[table.value].row_slots->look(key);
       if (found.owned) put_row(giving, key, found.slot, GiveKind::owned, out);
     }
     send_rows(giving, out);
@@ -106,7 +106,7 @@ bool Keeper::on_give(NodeId from, const Bytes& body, Outbox& out) {
   all = all && valid(*book, keys);
   if (all && !book->strict) index_unseen(from);
   for (size_t i = 0; all && reader.left() > 0; ++i) {
-    book->backup_store->prefetch(keys, i);
+    book->row_slots->prefetch(keys, i);
     const auto record =
         book->fixed ? GiveRecord{reader.get<Key>(), 0, kind} : reader.get<GiveRecord>();
     const std::byte* at = reader.skip_all<UnitRecord>(record.units);
@@ -142,8 +142,8 @@ bool Keeper::may_be(const Book& book, const GiveRecord& record) const {
 
 // A copy for one read has come. True: we have a better one, or the row has moved since.
 bool Keeper::better_is_here(Book& book, Key key, uint32_t moves) {
-  const Copies& backup_store = *book.backup_store;
-  const Copies::Found found = backup_store.look(key);
+  const Copies& row_slots = *book.row_slots;
+  const Copies::Found found = row_slots.look(key);
   if (found.owned || (!book.fixed && moves < book.moves[key.value])) return true;
   if (found.slot != Copies::kNone) return found.kept;
   if (!take_back(book, key)) return false;
@@ -175,11 +175,11 @@ void Keeper::take_in(Book& book, const GiveHead& head, const GiveRecord& record,
 
 void Keeper::install(Book& book, const GiveHead& head, const GiveRecord& record, const float* row,
                      const Bytes& message, NodeId from) {
-  Copies& backup_store = *book.backup_store;
+  Copies& row_slots = *book.row_slots;
   const Key key = record.key;
-  const bool is_new = backup_store.find_unlinked(key) == Copies::kNone;
-  uint32_t slot = backup_store.find(key);
-  if (slot == Copies::kNone) slot = backup_store.make(key);
+  const bool is_new = row_slots.find_unlinked(key) == Copies::kNone;
+  uint32_t slot = row_slots.find(key);
+  if (slot == Copies::kNone) slot = row_slots.make(key);
   const bool owned = record.kind == GiveKind::owned;
   const bool stale =
       book.strict || book.rows->options().sabotage == Sabotage::moved_without_own_updates;
@@ -187,32 +187,32 @@ void Keeper::install(Book& book, const GiveHead& head, const GiveRecord& record,
   if (!overwrite(book, slot, is_new, fresh)) {
     refresh(book, slot, fresh);
   } else if (!owned) {
-    backup_store.set_base(slot, fresh, message);
+    row_slots.set_base(slot, fresh, message);
   }
   if (!book.fixed) show_early(book, key, slot);  // before workers can find the row
   if (owned) {
-    backup_store.publish_owned(key, slot);
+    row_slots.publish_owned(key, slot);
   } else {
-    backup_store.publish(key, slot, head.complete,
-                         record.kind == GiveKind::kept ? from : Copies::kNobody);
+    row_slots.publish(key, slot, head.complete,
+                      record.kind == GiveKind::kept ? from : Copies::kNobody);
   }
 }
 
 // False: the copy may have something to send.
 bool Keeper::overwrite(Book& book, uint32_t slot, bool is_new, const float* fresh) {
-  float* const value = book.backup_store->value(slot);
+  float* const value = book.row_slots->value(slot);
   LatchGuard guard(book.rows->latches(), value);
-  if (!is_new && !book.backup_store->is_as_it_travelled(slot)) return false;
+  if (!is_new && !book.row_slots->is_as_it_travelled(slot)) return false;
   vec().copy(value, fresh, book.rows->row_length());
   return true;
 }
 
 // The copy gets a new base, and keeps what is still to be sent.
 void Keeper::refresh(Book& book, uint32_t slot, const float* fresh) {
-  float* const value = book.backup_store->value(slot);
+  float* const value = book.row_slots->value(slot);
   const uint32_t length = book.rows->row_length();
   LatchGuard guard(book.rows->latches(), value);
-  vec().refresh(value, book.backup_store->base(slot), fresh, length);
+  vec().refresh(value, book.row_slots->base(slot), fresh, length);
   if (book.rows->options().sabotage == Sabotage::refresh_overwrites)
     vec().copy(value, fresh, length);
 }
@@ -310,14 +310,14 @@ bool Keeper::on_leave(NodeId from, Reader& reader, Outbox& out) {
 // Unlinks the rows: workers no longer find them, but may hold pointers until they tick.
 void Keeper::leave(TableId table, std::span<const Key> keys) {
   if (keys.empty()) return;
-  Copies& backup_store = *books_[table.value].backup_store;
+  Copies& row_slots = *books_[table.value].row_slots;
   Leaving leaving{table, {}, 0};
   const bool migration_hysteresis =
       tables_.rows(table).options().sabotage == Sabotage::never_released;
   for (const Key key : keys) {
-    const Copies::Found found = backup_store.look(key);
+    const Copies::Found found = row_slots.look(key);
     if (found.slot == Copies::kNone || (migration_hysteresis && !found.owned)) continue;
-    leaving.keys.emplace_back(key, backup_store.unlink(key));
+    leaving.keys.emplace_back(key, row_slots.unlink(key));
   }
   leaving.unlinking = tables_.unlinkings.fetch_add(1, std::memory_order_release) + 1;
   leaving_.push_back(std::move(leaving));
@@ -341,18 +341,18 @@ void Keeper::pass(WorkerId worker, uint64_t unlinkings, Outbox& out) {
 // No worker holds a pointer any more: sends the last updates and frees the slots.
 void Keeper::release(Leaving leaving, Outbox& out) {
   Book& book = books_[leaving.table.value];
-  Copies& backup_store = *book.backup_store;
+  Copies& row_slots = *book.row_slots;
   std::vector<std::vector<Key>> left(place_.nodes);
   Batch batch(*this, leaving.table, true);
   std::erase_if(leaving.keys, [&](const auto& key_and_unlinking) {
     const auto [key, unlinking] = key_and_unlinking;
-    if (!backup_store.is_unlinked(key, unlinking)) return true;
+    if (!row_slots.is_unlinked(key, unlinking)) return true;
     if (comes(book, key)) return false;
-    const uint32_t slot = backup_store.find_unlinked(key);
-    const NodeId source = backup_store.source(slot);
+    const uint32_t slot = row_slots.find_unlinked(key);
+    const NodeId source = row_slots.source(slot);
     batch.add_delta(key, slot, source != Copies::kNobody ? source : where(book, key), true, out);
     if (source != Copies::kNobody) left[source.value].push_back(key);
-    backup_store.release(key, unlinking);
+    row_slots.release(key, unlinking);
     return true;
   });
   batch.send(out);

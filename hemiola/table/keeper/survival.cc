@@ -15,8 +15,8 @@ void Keeper::remember(const Giving& giving) {
   for (size_t i = 0; i < giving.gone.size(); ++i) {
     const Key key = giving.gone[i];
     const auto [record, values] = giving.gone_at[i];
-    book.backup_store->set_base(book.backup_store->find(key),
-                                reinterpret_cast<const float*>(message.data() + values), message);
+    book.row_slots->set_base(book.row_slots->find(key),
+                             reinterpret_cast<const float*>(message.data() + values), message);
     forget_migration(giving.table, key);
     migrations_[window(giving.table, key)] = {
         giving.to, book.moves[key.value], ++last_migration_, message, record, {}, {}};
@@ -96,19 +96,19 @@ void Keeper::handover_state(TableGeneration::Loose& into) {
     // The handover state must not depend on the order of a hash table.
     for (const auto& [key, early] : std::map(book.early.begin(), book.early.end()))
       unsent(key, early.delta);
-    Copies& backup_store = *book.backup_store;
+    Copies& row_slots = *book.row_slots;
     delta_.resize(book.rows->row_length());
     // In the order of memory, since there may be millions.
-    for (uint32_t slot = 0; slot < backup_store.slots(); ++slot) {
-      const Key key = backup_store.key(slot);
+    for (uint32_t slot = 0; slot < row_slots.slots(); ++slot) {
+      const Key key = row_slots.key(slot);
       const auto is_copy = [&] {
-        return backup_store.find_unlinked(key) == slot && !backup_store.owns(key);
+        return row_slots.find_unlinked(key) == slot && !row_slots.owns(key);
       };
       if (!book.fixed && !is_copy()) continue;
-      const bool differs = vec().take_delta(backup_store.value(slot), backup_store.base(slot),
+      const bool differs = vec().take_delta(row_slots.value(slot), row_slots.base(slot),
                                             delta_.data(), delta_.size());
       if (differs && is_copy()) unsent(key, delta_);
-      if (!book.fixed) book.backup_store->drop(key);
+      if (!book.fixed) book.row_slots->drop(key);
     }
   }
 }
