@@ -10,6 +10,7 @@ import time
 import pytest
 
 from conftest import PACE, children, end, nodes_of, wait_until
+from model_files import damage_values, flip_bit, largest_shard
 
 pytestmark = pytest.mark.slow
 
@@ -346,13 +347,6 @@ def test_what_a_run_began_with_survives_a_failure_right_behind_the_start(hemiola
         end(run)
 
 
-def flip(path, at=-1):
-    """A shard may be small, since rows go to the faster node."""
-    data = bytearray(path.read_bytes())
-    data[at] ^= 1
-    path.write_bytes(data)
-
-
 @pytest.mark.quick
 def test_inspect_says_what_is_there_and_which_file_is_bad(hemiola):
     hemiola.train("--nodes", "2", "checkpoint.every=2 epochs")
@@ -362,13 +356,14 @@ def test_inspect_says_what_is_there_and_which_file_is_bad(hemiola):
                  "runs/job/1/model\n  job: mf, written 20", "700 x 5"]:
         assert part in done.stdout, done.stdout
     assert done.stdout.count("whole: all checksums are right") >= 2
-    flip(hemiola.folder / "runs/job/1/model/factors.1.safetensors")
+    shard = largest_shard(hemiola.folder / "runs/job/1/model")
+    damage_values(shard)
     for run in ["job", "job/1", "runs/job", "runs/job/latest", "runs/job/1/model/"]:
         done = hemiola.run("inspect", run)
         assert done.returncode == 1
-        assert ("NOT GOOD: runs/job/1/model/factors.1.safetensors is damaged: its checksum "
+        assert (f"NOT GOOD: runs/job/1/model/{shard.name} is damaged: its checksum "
                 "differs from the manifest") in done.stdout
-    flip(checkpoints_of(hemiola, "runs/job")[-1] / "manifest.json", 200)
+    flip_bit(checkpoints_of(hemiola, "runs/job")[-1] / "manifest.json", 200)
     done = hemiola.run("inspect", str(checkpoints_of(hemiola, "runs/job")[-1]))
     assert done.returncode == 1 and "manifest.json" in done.stdout
     assert "there is no folder" in hemiola.refused("inspect", "elsewhere")
@@ -383,7 +378,7 @@ def test_damaged_checkpoints_are_named_and_the_one_before_them_is_used(hemiola):
     for epochs in range(1, 5):
         hemiola.train(*words, f"train.epochs={epochs}", *(["--resume"] if epochs > 1 else []))
     one, two, three, four = checkpoints_of(hemiola, "runs/job")
-    flip(two / "factors.0.safetensors", 900)
+    damage_values(two / "factors.0.safetensors")
     shard = three / "factors.1.safetensors"
     shard.write_bytes(shard.read_bytes()[:-100])
     (four / "manifest.json").unlink()

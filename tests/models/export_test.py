@@ -11,8 +11,8 @@ import struct
 
 import pytest
 
-from model_files import (ITEMS, USERS, COLUMNS, export, model_rows, read_safetensors, rows_of,
-                         train_small)
+from model_files import (ITEMS, USERS, COLUMNS, damage_values, export, largest_shard, model_rows,
+                         read_safetensors, rows_of, train_small)
 
 
 @pytest.fixture(scope="module")
@@ -189,7 +189,7 @@ def test_the_packages_of_others_read_what_is_written(trained):
     export(trained, "--to", "safetensors")
     tensors = safetensors.load_file(trained.folder / "runs/job/1/export/factors.safetensors")
     assert tensors["factors"].tolist() == rows
-    shard = safetensors.load_file(trained.folder / "runs/job/1/model/factors.1.safetensors")
+    shard = safetensors.load_file(largest_shard(trained.folder / "runs/job/1/model"))
     assert shard["keys"].dtype == numpy.uint32
     gensim = pytest.importorskip("gensim.models")
     for to, binary in [("word2vec", False), ("word2vec-binary", True)]:
@@ -223,17 +223,10 @@ def damaged(trained, name, change):
 
 
 def test_a_damaged_model_is_refused_in_one_sentence(trained):
-    shard = "factors.1.safetensors"
+    shard = largest_shard(trained.folder / "runs/job/1/model").name
     assert damaged(trained, shard, os.remove) == (
-        "damaged/model/factors.1.safetensors is missing; if another machine wrote it, copy it "
-        "here")
-
-    def flip(path):
-        blob = bytearray(path.read_bytes())
-        blob[-1] ^= 1
-        path.write_bytes(blob)
-
-    assert "its checksum differs from the manifest" in damaged(trained, shard, flip)
+        f"damaged/model/{shard} is missing; if another machine wrote it, copy it here")
+    assert "its checksum differs from the manifest" in damaged(trained, shard, damage_values)
     assert "is damaged: it has 100 bytes, but the manifest says" in damaged(
         trained, shard, lambda p: p.write_bytes(b"\xff" * 100))
     assert damaged(trained, "manifest.json", lambda p: p.write_text("{")) == (

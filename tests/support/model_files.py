@@ -56,6 +56,25 @@ def model_rows(folder, table="factors"):
     return [rows[k] for k in range(entry["rows"])]
 
 
+def largest_shard(folder):
+    """A shard that is sure to hold rows. Others may be empty, because rows move between nodes."""
+    manifest = json.loads((folder / "manifest.json").read_text())
+    shards = [shard for table in manifest["tables"] for shard in table["shards"]]
+    return folder / max(shards, key=lambda shard: shard["rows"])["file"]
+
+
+def flip_bit(path, at):
+    blob = bytearray(path.read_bytes())
+    blob[at] ^= 1
+    path.write_bytes(blob)
+
+
+def damage_values(shard):
+    """Flips a bit behind the header, where only the checksum can reveal it."""
+    assert read_safetensors(shard)["values"][2], f"{shard} has no rows"
+    flip_bit(shard, -1)
+
+
 def rewrite_manifest(folder, change):
     """Lets `change` edit the manifest, and then corrects all checksums, as a forger would."""
     manifest = json.loads((folder / "manifest.json").read_text())
