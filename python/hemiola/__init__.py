@@ -8,18 +8,21 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from ._core import Error
     from ._core import version as __version__
+    from ._engine import JobEnded
     from ._graph import KnowledgeGraph
     from ._logistic import LogisticRegression
     from ._recommender import Recommender
-    from ._runs import Run, load, runs
+    from ._run import Run, join
+    from ._runs import RunRecord, load, runs
     from ._words import Word2Vec
 
-__all__ = ["Error", "KnowledgeGraph", "LogisticRegression", "Recommender", "Run", "Word2Vec",
-           "__version__", "load", "runs"]
+__all__ = ["Error", "JobEnded", "KnowledgeGraph", "LogisticRegression", "Recommender", "Run",
+           "RunRecord", "Word2Vec", "__version__", "join", "load", "runs"]
 
-_MODULES = {"Error": "_core", "KnowledgeGraph": "_graph", "LogisticRegression": "_logistic",
-            "Recommender": "_recommender", "Run": "_runs", "Word2Vec": "_words",
-            "__version__": "_core", "load": "_runs", "runs": "_runs"}
+_MODULES = {"Error": "_core", "JobEnded": "_engine", "KnowledgeGraph": "_graph",
+            "LogisticRegression": "_logistic", "Recommender": "_recommender", "Run": "_run",
+            "RunRecord": "_runs", "Word2Vec": "_words", "__version__": "_core", "join": "_run",
+            "load": "_runs", "runs": "_runs"}
 
 
 def __getattr__(name):

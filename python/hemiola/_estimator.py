@@ -49,7 +49,7 @@ def not_fitted(message):
 
 
 def own_run():
-    run = _runs.Run(tempfile.mkdtemp(prefix="model_", dir=own_folder()))
+    run = _runs.RunRecord(tempfile.mkdtemp(prefix="model_", dir=own_folder()))
     # Unlike weakref.finalize, this also runs when a forked child exits, and only in the process
     # that created it. At exit, the main process leaves its folders for own_folder() to delete, so
     # that an `atexit` handler can still save a model.
@@ -141,8 +141,8 @@ class Estimator:
         return "_run" in vars(self)
 
     @property
-    def run_(self) -> _runs.Run:
-        """The Run that has trained this estimator, with its history, plot() and to_parquet().
+    def run_(self) -> _runs.RunRecord:
+        """The run that has trained this estimator, with its history, plot() and to_parquet().
 
         After a refit, its history and result are still those measured on the held-out data.
         """
@@ -173,10 +173,10 @@ class Estimator:
         may_refit = self.refit and settings.get("data.hold_out") != 0
         spare = source.copy() if may_refit and isinstance(source, Memory) else source
         early = self._run_program(source, settings, run, start)
-        if may_refit and not early and has_held_out(_runs.Run(run.path)):
+        if may_refit and not early and has_held_out(_runs.RunRecord(run.path)):
             early = self._refit(spare, settings, run, start)
         if start:
-            self._carry_over(_runs.Run(run.path))
+            self._carry_over(_runs.RunRecord(run.path))
         shutil.rmtree(run.path / "checkpoints", ignore_errors=True)
         (run.path / ABOUT).write_text(self._about_text(about))
         self._take(run)

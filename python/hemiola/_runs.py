@@ -20,7 +20,7 @@ def keyed_vectors(names, values):
     return vectors
 
 
-class Run:
+class RunRecord:
     """The folder of a run, with its history, its summary and its model."""
 
     def __init__(self, path: str | os.PathLike):
@@ -28,10 +28,10 @@ class Run:
 
     def __repr__(self):
         figures = "".join(f", {key} {value:.5g}" for key, value in self.result.items())
-        return f"<Run {os.path.relpath(self.path)}{figures}>"
+        return f"<RunRecord {os.path.relpath(self.path)}{figures}>"
 
     def __reduce__(self):
-        return Run, (self.path,)
+        return RunRecord, (self.path,)
 
     @functools.cached_property
     def _reader(self):
@@ -129,18 +129,18 @@ class Run:
                     "it with `hemiola predict`")
 
 
-def runs(name: str = "*", folder: str | os.PathLike = "runs") -> list[Run]:
+def runs(name: str = "*", folder: str | os.PathLike = "runs") -> list[RunRecord]:
     """All runs, or those of the job with this name; of each job the newest first."""
-    return [Run(run) for job in sorted(Path(folder).glob(name)) if job.is_dir()
+    return [RunRecord(run) for job in sorted(Path(folder).glob(name)) if job.is_dir()
             for run in _core.runs_in(str(job))]
 
 
-def load(run: str | os.PathLike) -> Run:
+def load(run: str | os.PathLike) -> RunRecord:
     """Opens a folder, NAME/7, or the newest run of the job NAME that has a model."""
     def is_run(path):
         return any((path / file).exists()
                    for file in ("metrics.jsonl", "model/manifest.json", "manifest.json"))
     path = Path(run) if is_run(Path(run)) else Path(_core.resolve_run(os.fspath(run)))
     if is_run(path):
-        return Run(path.resolve())
+        return RunRecord(path.resolve())
     raise Error(f"there is no run {os.fspath(run)}; hemiola.runs() lists those in ./runs")

@@ -1,0 +1,124 @@
+"""The lifetime of the C++ engine behind a Run, and the exceptions that end it.
+
+A job can end for a process although its script has done nothing wrong: it is asked to stop, it was
+removed while it was frozen, or another node has failed the job. A traceback would then only hide
+the reason, and Python's exit code 1 would mislead a scheduler. Such errors of the engine therefore
+become JobEnded, which is a SystemExit.
+"""
+
+import os
+import sys
+import traceback
+from collections.abc import Callable, Generator
+from typing import Any
+
+from . import _core
+from ._core import Error
+
+# These are raised as Error, with a traceback. All other codes become JobEnded.
+MISTAKES_OF_THE_PROGRAM = ("invalid_input", "incompatible", "diverged")
+
+
+class JobEnded(SystemExit):
+    """The job has ended for this process. If nobody catches this, it exits without a traceback.
+
+    Attributes:
+        code: the exit code, as in docs/reference/endings.md.
+        reason: the cause, such as "interrupted", "left", "removed" or "job_over".
+        message: the same as a sentence.
+    """
+
+    def __init__(self, reason: str, message: str):
+        super().__init__(reason, message)
+        self.code, self.reason, self.message = _core.exit_code(reason), reason, message
+
+    def __str__(self) -> str:
+        return self.message
+
+
+def describe(error: BaseException) -> str:
+    """What the other nodes are told about the exception that ends this one."""
+    if isinstance(error, SystemExit):
+        return f"the script has called exit({error.code!r})"
+    text = f"{type(error).__name__}: {error}" if str(error) else type(error).__name__
+    if isinstance(error, MemoryError):
+        text = f"out of memory ({text})"
+    for frame in traceback.extract_tb(error.__traceback__)[-1:]:
+        text += f" ({os.path.basename(frame.filename)}, line {frame.lineno})"
+    return text.encode(errors="replace").decode()
+
+
+def exception_for(error: Error) -> BaseException:
+    """The exception that a script gets for an error of the engine."""
+    if error.code in MISTAKES_OF_THE_PROGRAM:
+        return error
+    # Our launcher prints why a node has ended, and a stopped run has reported that itself.
+    if not _core.has_supervisor() and error.code != "interrupted":
+        print(f"hemiola: {error}", file=sys.stderr, flush=True)
+    return JobEnded(error.code, str(error))
+
+
+class Engine:
+    """Owns a _core.Worker. `release` is called before its memory is freed."""
+
+    def __init__(self, release: Callable[[], None], **config: Any):
+        try:
+            self._worker: _core.Worker | None = _core.Worker(**config)
+        except Error as error:
+            raise exception_for(error) from None
+        self._release, self._process = release, os.getpid()
+        self._history: list[dict[str, float]] = []  # kept when the worker is gone
+        self._ending: BaseException | None = None
+
+    @property
+    def is_open(self) -> bool:
+        """False after the end, and in a forked child, which has none of the engine's threads."""
+        return self._worker is not None and self._process == os.getpid()
+
+    def call(self, method: str, *arguments: Any) -> Any:
+        """Calls a method of the worker, and closes it if the job has ended for this process."""
+        worker = self._worker
+        if worker is None or not self.is_open:
+            if isinstance(self._ending, JobEnded):
+                raise self._ending
+            raise Error("this run has ended, or belongs to another process; call hemiola.join()")
+        try:
+            return getattr(worker, method)(*arguments)
+        except BaseException as error:
+            if worker.callback_failed():  # the engine was interrupted in the middle of something
+                self.close(error)
+                raise
+            if not isinstance(error, Error) or error.code in MISTAKES_OF_THE_PROGRAM:
+                raise
+            self.close(error)
+            self._ending = exception_for(error)
+        raise self._ending
+
+    def loop(self, method: str, *arguments: Any) -> Generator[int, None, None]:
+        """The values of one of the engine's loops. Closing the generator leaves the loop."""
+        number = self.call(method, *arguments)
+        try:
+            while (value := self.call("next", number)) is not None:
+                yield value
+        finally:
+            if self._worker and self.is_open:
+                self._worker.leave(number)
+
+    def history(self) -> list[dict[str, float]]:
+        return self.call("history") if self.is_open else self._history
+
+    def close(self, error: BaseException | None = None) -> None:
+        """Frees the engine. If the job still runs, this node fails with `error`."""
+        worker = self._worker
+        if worker is None or not self.is_open or worker.is_in_call():
+            return
+        self._worker = None
+        try:
+            self._history = worker.history()
+            self._release()
+        finally:
+            if isinstance(error, Error):
+                worker.fail_job(str(error), error.code)
+            elif error is not None:
+                worker.fail_node(describe(error))
+            worker.close()

@@ -1,0 +1,329 @@
+"""Run: one worker's handle on a distributed training job, as include/hemiola/run.h is in C++.
+
+All workers run the same script. They may differ in speed, fail, and join at any time:
+
+    run = hemiola.join()
+    for epoch in run.epochs(10):
+        run.log(error=run.mean(error_of(batch) for batch in run.shard(data, batch_size=100)))
+
+Loops and most methods are *collective operations*: all workers call them in the same order, and all
+get the same result. A process that joins a running job starts the script from the top and catches
+up. epochs() jumps to the job's current epoch, and operations that the job has completed return
+their recorded results at once. docs/python/run.md is the guide.
+"""
+
+import contextlib
+import operator
+import os
+import sys
+from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
+from pathlib import Path
+from typing import Any, NamedTuple, Self, SupportsFloat, TypeVar
+
+import numpy as np
+
+from . import _exit, _means, _state
+from ._core import Error
+from ._engine import Engine
+from ._exact_steps import ExactSteps
+from ._publish import publish
+
+Stateful = TypeVar("Stateful")
+
+
+class Result(NamedTuple):
+    """The outcome of a job that has done all its work."""
+
+    seconds: float
+    nodes_lost: int
+    nodes_joined: int
+    folder: str
+    took_part: bool  # false in a process that came after the others had finished
+
+
+def _default_name() -> str:
+    script = Path(getattr(sys.modules.get("__main__"), "__file__", None) or "python")
+    name = script.parent.name if script.stem == "__main__" else script.stem
+    return "".join(c if c.isascii() and c.isalnum() or c == "-" else "_" for c in name) or "python"
+
+
+def _setting_texts(settings: Mapping[str, Any] | Iterable[str] | None) -> list[str]:
+    if not isinstance(settings, Mapping):
+        return [settings] if isinstance(settings, str) else list(settings or ())
+    return [f"{key}={str(value).lower() if isinstance(value, bool) else value}"
+            for key, value in settings.items()]
+
+
+def _count(value: int, what: str, least: int = 0) -> int:
+    if not hasattr(value, "__index__") or operator.index(value) < least:
+        raise Error(f"{what} must be a whole number of at least {least}, not {value!r}")
+    return operator.index(value)
+
+
+class Run:
+    """One worker's handle on a job. hemiola.join() makes it, and describes the arguments.
+
+    It belongs to one thread. Its waits release the GIL, and the node's heartbeats never need it.
+    When the job ends early for this process, the next call raises JobEnded.
+    """
+
+    def __init__(self, name: str | None = None, scheme: str | None = None, seed: int = 1,
+                 folder: str | os.PathLike | None = None,
+                 resume: str | os.PathLike | bool | None = None,
+                 settings: Mapping[str, Any] | Iterable[str] | None = None, quiet: bool = False,
+                 *, _saves_model: bool = False, _events_file: str = ""):
+        _exit.end_open_run()
+        if isinstance(resume, bool):
+            resume = "" if resume else None
+        self._engine = Engine(
+            self._release, name=name or _default_name(), scheme=scheme or "",
+            seed=_count(seed, "seed"), folder=os.fspath(folder or ""),
+            resume=None if resume is None else os.fspath(resume),
+            settings=_setting_texts(settings), quiet=bool(quiet), saves_model=_saves_model,
+            events_file=os.fspath(_events_file), handles_signals=not _exit.is_interactive())
+        self._id, self._workers = self._engine.call("id"), self._engine.call("workers")
+        self._objects: dict[str, Any] = {}  # of state(), by name
+        self._save_exact_state: Callable[[], Sequence[Any]] | None = None
+        self._block: slice | None = None  # the one that this worker has in hand
+        self._block_loops_ended = 0
+        self._result: Result | None = None
+        self._was_leader = False
+        _exit.end_with_script(self._end)
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
+        self._end(error)
+
+    def __repr__(self) -> str:
+        return f"<Run, worker {self._id} of {self._workers}>"
+
+    # Loops
+
+    def epochs(self, count: int) -> Generator[int, None, None]:
+        """Yields the numbers 0 to count - 1, or those from the job's current epoch on.
+
+        The end of an epoch reports it, and writes a checkpoint if one is due. All workers may leave
+        the loop together with `break`.
+        """
+        return self._engine.loop("epochs", _count(count, "the number of epochs"))
+
+    def blocks(self, count: int, size: int) -> Generator[slice, None, None]:
+        """Yields this worker's share of the examples 0 to count - 1, as slices of `size`.
+
+        Faster workers get more blocks, and those of a failed node are repeated. The loop ends when
+        all blocks are done, and must not be left earlier.
+        """
+        count, size = _count(count, "the number of examples"), _count(size, "a block's size", 1)
+        with contextlib.closing(self._engine.loop("blocks", count, size)) as starts:
+            for start in starts:
+                self._block = slice(start, min(start + size, count))
+                try:
+                    yield self._block
+                finally:
+                    self._block = None
+        self._block_loops_ended += 1
+
+    def shard(self, data: Any, batch_size: int = 256) -> Generator[Any, None, None]:
+        """Yields this worker's batches of `data`, which are assigned like blocks().
+
+        `data` is anything with a length that can be sliced, or a tuple of arrays of one length. It
+        must be the same in all workers.
+        """
+        is_columns = isinstance(data, tuple) and data and all(getattr(c, "shape", ()) for c in data)
+        lengths = [len(column) for column in data] if is_columns else [len(data)]
+        if len(set(lengths)) > 1:
+            raise Error(f"the arrays given to shard() must have one length, not {lengths}")
+        for block in self.blocks(lengths[0], batch_size):
+            yield tuple(c[block] for c in data) if is_columns else self._collate(data, block)
+
+    def _collate(self, data: Any, block: slice) -> Any:
+        """Makes a batch for shard()."""
+        return data[block]
+
+    # Other collective operations
+
+    def mean(self, values: Any) -> Any:
+        """The mean of numbers, 0-d tensors or dicts of them, as a float or a dict of floats.
+
+        Given a generator over shard() or blocks(), it weights each value by the examples in its
+        batch. Every batch then counts exactly once whatever fails, and the result has the same bits
+        on any number of nodes:
+
+            accuracy = run.mean(accuracy_of(batch) for batch in run.shard(validation))
+
+        Given one value or any other iterable, it is the plain mean of the values of all workers
+        that are members at that time. The mean of no values is NaN.
+        """
+        if isinstance(values, Mapping) or getattr(values, "ndim", None) == 0 \
+                or not isinstance(values, Iterable):
+            values = [values]
+        loops_before, outside_blocks = self._block_loops_ended, _means.Sums()
+        for value in values:
+            if self._block is None:
+                outside_blocks.add(value)
+            else:
+                self._engine.call("add", _means.terms(value, self._block.stop - self._block.start))
+        loops = self._block_loops_ended - loops_before
+        if loops > 1 or (loops and outside_blocks.terms):
+            raise Error("mean() takes the values of one shard, and no others; call it once for "
+                        "each shard")
+        if loops:
+            return _means.mean_of(self._engine.call("block_totals"))
+        return outside_blocks.mean_over_workers(lambda terms: self._engine.call("sum", terms))
+
+    def sum(self, value: Any) -> Any:
+        """The sum of a number, an array or a dict of numbers over the workers, in float64.
+
+        Only the workers that are members at that time count, so use mean() over a shard for what
+        must not depend on failures.
+        """
+        if isinstance(value, Mapping):
+            keys = sorted(value)
+            sums = self._engine.call("sum", [_means.number(value[key]) for key in keys])
+            return dict(zip(keys, sums))
+        array = np.asarray(value.tolist() if hasattr(value, "tolist") else value, dtype=np.float64)
+        sums = self._engine.call("sum", array.ravel().tolist())
+        return np.reshape(sums, array.shape) if array.ndim else sums[0]
+
+    def once(self, function: Callable[[], object]) -> None:
+        """One worker calls `function` while the others wait. If its node fails, another does."""
+        def call_and_flush() -> None:
+            function()
+            _exit.flush_output()  # what it has printed must not be lost with this process
+        self._engine.call("once", call_and_flush)
+
+    def checkpoint(self) -> None:
+        """Writes a checkpoint now, in addition to those of the setting checkpoint.every."""
+        self._engine.call("checkpoint")
+
+    def save(self, path: str | os.PathLike) -> None:
+        """Writes the model to a file or an fsspec URL. One worker does it, and atomically.
+
+        Here the model consists of the objects of state(), and the file is in the safetensors
+        format. Its keys are their names and those of their entries, joined by dots.
+        """
+        self.once(lambda: publish(path, self._model_file()))
+        self._engine.call("save")
+
+    def _model_file(self) -> Sequence[Any]:
+        """The content of the file that save() writes, as a list of buffers."""
+        if self._save_exact_state:
+            return self._save_exact_state()
+        return _state.as_safetensors({name: _state.of(o) for name, o in self._objects.items()})
+
+    def finish(self) -> Result:
+        """Waits for all workers, writes the summary, and ends the run.
+
+        A script need not call it, because it happens at the normal end of the script or of a
+        `with` statement.
+        """
+        if self._result is None:
+            self._was_leader = self._engine.is_open and self._engine.call("leads_at_end")
+            self._result = Result(*self._engine.call("finish"))
+            self._engine.close()
+        return self._result
+
+    # State and reports
+
+    def state(self, name: str, value: Stateful) -> Stateful:
+        """Registers a small object that must outlive an epoch, and returns it.
+
+        It is a dict, or has state_dict() and load_state_dict(), and must be the same in all
+        workers. It is part of every checkpoint, and a process that catches up gets it as it was at
+        the start of the current epoch or step. Call this before the first loop.
+        """
+        _state.encode(_state.of(value, name), name)  # so that a mistake shows here
+        self._engine.call("state", name, lambda: _state.encode(_state.of(value), name),
+                          lambda saved: _state.restore(value, _state.decode(saved)))
+        self._objects[name] = value
+        return value
+
+    def log(self, **metrics: SupportsFloat) -> None:
+        """Adds metrics to the record of the current epoch. All workers must log the same.
+
+        After the last epoch it adds to the run's result, and in a script without epochs() each call
+        makes a record of its own.
+        """
+        self._engine.call("log", [(name, _means.number(value)) for name, value in metrics.items()])
+
+    @property
+    def history(self) -> list[dict[str, float]]:
+        """For each epoch so far: epoch (from 1), seconds, elapsed, loss, samples and metrics."""
+        return self._engine.history()
+
+    @property
+    def is_leader(self) -> bool:
+        """Whether this worker's node reports for the job now. If it fails, another takes over."""
+        return self._engine.call("is_leader") if self._engine.is_open else self._was_leader
+
+    @property
+    def id(self) -> int:
+        """This worker's number, from 0. A process that replaces a failed one has its number."""
+        return self._id
+
+    @property
+    def workers(self) -> int:
+        """The number of workers that the job was launched with, whichever fail or join later."""
+        return self._workers
+
+    # For the integrations with frameworks
+
+    def _exact_steps(self, tensors: Iterable[tuple[str, int, bool]],
+                     save: Callable[[], Sequence[Any]], load: Callable[[memoryview], object],
+                     hash: Callable[[], int] | None = None, check_every: int = 32,
+                     precision: str = "fixed64", identity: str = "",
+                     state_file: str = "state.bin") -> ExactSteps:
+        """Declares a model that is trained in exact steps, as ExactModel does in C++.
+
+        `tensors` has the name and size of each summed tensor, and whether it is averaged. `save`
+        returns contiguous buffers, which are not copied. The view that `load` gets is valid only
+        during the call. An exception in one of the functions fails this node, and propagates.
+        """
+        self._engine.call("exact_steps", [(name, int(size), bool(averaged))
+                                          for name, size, averaged in tensors],
+                          save, load, hash, _count(check_every, "check_every"), precision, identity,
+                          state_file)
+        self._save_exact_state = save
+        return ExactSteps(self._engine)
+
+    def _release(self) -> None:
+        """Called before the engine's memory is freed. Drop all views of ExactSteps.result()."""
+
+    def _end(self, error: BaseException | None) -> None:
+        """Finishes the run, or fails it with the exception that has ended the program."""
+        if not self._engine.is_open:
+            return
+        try:
+            if error is None or (isinstance(error, SystemExit) and error.code in (None, 0)):
+                self.finish()
+        except Exception as failure:
+            error = failure
+            raise
+        finally:
+            self._engine.close(error)
+
+
+def join(name: str | None = None, scheme: str | None = None, seed: int = 1,
+         folder: str | os.PathLike | None = None, resume: str | os.PathLike | bool | None = None,
+         settings: Mapping[str, Any] | Iterable[str] | None = None, quiet: bool = False,
+         *, _saves_model: bool = False) -> Run:
+    """Joins the job that this process was started for, and returns at once.
+
+    Without a launcher the process is a job of one node, which opens no socket. If an earlier run of
+    this process is still open, it is ended first.
+
+    Args:
+        name: of the job; the default is the name of the script.
+        scheme: how the workers synchronise.
+        seed: of the order of blocks and data.
+        folder: gets the summary, the metrics and the checkpoints; the default is runs/NAME/N.
+        resume: a run or a checkpoint to continue from, True for the job's newest run, or "auto" to
+            continue only if there is a checkpoint.
+        settings: any that `hemiola options --all` lists, such as {"checkpoint.every": "5 min"}.
+        quiet: print only warnings and errors.
+
+    The options and settings of `hemiola run` take precedence over these arguments.
+    """
+    return Run(name, scheme, seed, folder, resume, settings, quiet, _saves_model=_saves_model)

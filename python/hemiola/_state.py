@@ -1,0 +1,123 @@
+"""Turns the objects of Run.state() into bytes and back.
+
+They travel between nodes and into checkpoints, so they are not pickled: opening a checkpoint must
+not run code. The format is JSON, in which every type that JSON lacks is an object with one key that
+names the type, such as {"tuple": [1, 2]}.
+"""
+
+import base64
+import collections
+import json
+import sys
+from collections.abc import Iterator, Mapping, MutableMapping
+from typing import Any
+
+import numpy as np
+
+from ._core import Error
+from ._optional import needed
+
+
+def of(value: Any, name: str = "") -> Any:
+    """The state of a registered object."""
+    if hasattr(value, "state_dict") and hasattr(value, "load_state_dict"):
+        return value.state_dict()
+    if isinstance(value, MutableMapping):
+        return dict(value)
+    raise Error(f"state `{name}` is a {type(value).__name__}; it must be a dict, or have "
+                "state_dict() and load_state_dict()")
+
+
+def restore(value: Any, state: Any) -> None:
+    if hasattr(value, "load_state_dict"):
+        value.load_state_dict(state)
+    else:
+        value.clear()
+        value.update(state)
+
+
+def _is_tensor(value: Any) -> bool:
+    return "torch" in sys.modules and isinstance(value, sys.modules["torch"].Tensor)
+
+
+def _text(data: bytes) -> str:
+    return base64.b64encode(data).decode()
+
+
+def _to_json(value: Any, where: str) -> Any:
+    if isinstance(value, np.ndarray | np.generic) and value.dtype.kind in "biufcSU":
+        kind = "array" if isinstance(value, np.ndarray) else "scalar"
+        return {kind: [value.dtype.str, value.shape, _text(value.tobytes())]}
+    if value is None or isinstance(value, bool | int | float | str):
+        return value
+    if isinstance(value, bytes):
+        return {"bytes": _text(value)}
+    if isinstance(value, Mapping):
+        kind = "counter" if isinstance(value, collections.Counter) else "dict"
+        return {kind: [[_to_json(key, where), _to_json(entry, f"{where}.{key}")]
+                       for key, entry in value.items()]}
+    if isinstance(value, list | tuple | set):
+        entries = [_to_json(entry, where) for entry in value]
+        if isinstance(value, set):
+            return {"set": sorted(entries, key=json.dumps)}
+        return entries if isinstance(value, list) else {"tuple": entries}
+    if _is_tensor(value):
+        data = value.detach().cpu().contiguous().reshape(-1).view(sys.modules["torch"].uint8)
+        return {"tensor": [str(value.dtype).removeprefix("torch."), list(value.shape),
+                           _text(data.numpy().tobytes())]}
+    raise Error(f"state `{where}` is a {type(value).__name__}, which cannot be saved; use numbers, "
+                "strings, arrays, tensors, and lists or dicts of them")
+
+
+def _array(dtype: str, shape: list[int], text: str) -> np.ndarray:
+    return np.frombuffer(base64.b64decode(text), dtype).reshape(shape).copy()
+
+
+def _tensor(dtype: str, shape: list[int], text: str) -> Any:
+    torch = needed("torch", "a state with tensors")
+    if not text:
+        return torch.empty(shape, dtype=getattr(torch, dtype))
+    return torch.from_numpy(_array("uint8", [-1], text)).view(getattr(torch, dtype)).reshape(shape)
+
+
+_DECODERS: dict[str, Any] = {
+    "dict": dict, "counter": lambda pairs: collections.Counter(dict(pairs)), "tuple": tuple,
+    "set": set, "bytes": base64.b64decode, "array": lambda fields: _array(*fields),
+    "scalar": lambda fields: _array(*fields)[()], "tensor": lambda fields: _tensor(*fields)}
+
+
+def encode(state: Any, name: str) -> bytes:
+    return json.dumps(_to_json(state, name), separators=(",", ":")).encode()
+
+
+def decode(data: bytes) -> Any:
+    def from_json(tagged: dict[str, Any]) -> Any:
+        [(kind, content)] = tagged.items()
+        return _DECODERS[kind](content)
+    return json.loads(data, object_hook=from_json)
+
+
+def _leaves(state: Mapping[Any, Any], prefix: str = "") -> Iterator[tuple[str, Any]]:
+    for key, value in state.items():
+        if isinstance(value, Mapping):
+            yield from _leaves(value, f"{prefix}{key}.")
+        else:
+            yield f"{prefix}{key}", value
+
+
+def as_safetensors(states: Mapping[str, Any]) -> list[bytes]:
+    """A safetensors file with the arrays and numbers. All other entries are in its metadata."""
+    header: dict[str, Any] = {"__metadata__": {}}
+    parts, size = [], 0
+    for key, value in _leaves(states):
+        is_numeric = isinstance(value, np.ndarray | np.generic | int | float)
+        if not is_numeric or (array := np.asarray(value)).dtype.kind not in "biuf":
+            header["__metadata__"][key] = encode(value, key).decode()
+            continue
+        kind = array.dtype.kind
+        parts.append(array.astype(array.dtype.newbyteorder("<")).tobytes())
+        header[key] = {"dtype": "BOOL" if kind == "b" else f"{kind.upper()}{8 * array.itemsize}",
+                       "shape": array.shape, "data_offsets": [size, size := size + array.nbytes]}
+    text = json.dumps(header).encode()
+    text += b" " * (-len(text) % 8)
+    return [len(text).to_bytes(8, "little"), text, *parts]
