@@ -9,6 +9,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "hemiola/cluster/failure_detector.h"
 #include "hemiola/cluster/messages.h"
@@ -44,6 +45,9 @@ class MemberLinks {
   void change_membership(const Membership& from, const Membership& to,
                          const std::set<NodeId>& connected, Instant now);
   void forget(NodeId member);
+  // The members begin to work, so their rows and backups are now placed by this membership.
+  void begin_work(const Membership& membership) { last_working_ = membership.members; }
+  const std::vector<Member>& last_working() const { return last_working_; }
 
   // Records the loss, unless stronger evidence is known already.
   void lose(NodeId member, Cause cause, const std::string& why, Instant now);
@@ -70,6 +74,7 @@ class MemberLinks {
   const FailureDetector& detector_;
   std::map<NodeId, Loss> losses_;
   std::map<NodeId, LinkReport> reports_;
+  std::vector<Member> last_working_;
 };
 
 }  // namespace hemiola

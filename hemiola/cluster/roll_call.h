@@ -12,6 +12,7 @@
 //  - The caller decides at once only if nobody, itself included, hears the nodes to be removed.
 //    Otherwise it waits until no link has failed or recovered for ClusterOptions::link_patience.
 //  - Before it removes both a node and the holder of its backups, it gives them longer to return.
+//    It waits as long if a link that it cannot see may force that later.
 //  - A side that has a quorum only because the other members closed their connections waits longer,
 //    so that a majority behind a firewall that forges resets can propose first.
 #pragma once

@@ -174,6 +174,7 @@ void ClusterStateMachine::start(const Start& start, Outbox& out) {
     }
   }
   if (std::exchange(phase_, Phase::running) == Phase::running) return;
+  link_monitor_.links().begin_work(membership_);
   if (leaves) return calls_.discard_log();
   workers_run_ = true;
   calls_.start_work(start.progress_log);

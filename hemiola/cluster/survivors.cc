@@ -48,6 +48,7 @@ class CoverSearch {
       const bool both_ended = ended_.contains(node) && ended_.contains(next);
       survivors.waiting_may_save_rows |= node != next && !both_ended;
     }
+    survivors.waiting_may_save_rows |= relies_on_unseen_link(best_);
     return survivors;
   }
 
@@ -58,6 +59,7 @@ class CoverSearch {
   struct Cost {
     bool loses_quorum = false;
     bool removes_neighbours = false;
+    bool removes_former_neighbours = false;
     size_t removed_nodes = 0;
     // Links that are about to fail as well show which end of a failed link is at fault.
     size_t doubtful_links_left = 0;
@@ -76,6 +78,30 @@ class CoverSearch {
       if (nodes.contains(node) && nodes.contains(next)) neighbours.emplace(node, next);
     }
     return neighbours;
+  }
+
+  // True if one of `nodes` was the neighbour, when the members last worked, of another one or of a
+  // node that has been removed since.
+  bool has_former_neighbours(const NodeSet& nodes) const {
+    const std::vector<Member>& ring = known_.last_working;
+    const auto is_gone = [&](const Member& m) { return !membership_.has(m.node, m.instance); };
+    const auto goes = [&](const Member& m) { return !is_gone(m) && nodes.contains(m.node); };
+    for (size_t rank = 0; rank < ring.size(); ++rank) {
+      const Member &a = ring[rank], &b = ring[(rank + 1) % ring.size()];
+      if ((goes(a) && (goes(b) || is_gone(b))) || (is_gone(a) && goes(b))) return true;
+    }
+    return false;
+  }
+
+  // True if two nodes stay that have not reported, and removing either as well would lose rows.
+  bool relies_on_unseen_link(const NodeSet& removed) const {
+    const auto is_unseen_and_needed = [&](const Member& m) {
+      if (removed.contains(m.node) || known_.reports.contains(m.node)) return false;
+      NodeSet more = removed;
+      more.insert(m.node);
+      return !neighbours_in(more).empty() || has_former_neighbours(more);
+    };
+    return std::ranges::count_if(membership_.members, is_unseen_and_needed) >= 2;
   }
 
   // Either the node with the most failed links goes, or all the nodes that it has lost go.
@@ -109,6 +135,7 @@ class CoverSearch {
     Cost cost;
     cost.loses_quorum = !count_survivors(membership_, removed, ended_).has_quorum();
     cost.removes_neighbours = !neighbours_in(removed).empty();
+    cost.removes_former_neighbours = has_former_neighbours(removed);
     cost.removed_nodes = removed.size();
     cost.doubtful_links_left = std::ranges::count_if(doubtful_, [&](const auto& link) {
       return !removed.contains(link.first) && !removed.contains(link.second);

@@ -11,12 +11,19 @@
 //
 // For example, if node 0 has lost nodes 2 and 3, but node 1 hears everybody, only node 0 goes.
 //
+// The deciding node has no report from the nodes that it has lost, so it cannot see the links among
+// them. If it removes itself, such a link may therefore cost another node under the next
+// membership, before any row has a new backup. Two rules keep that from losing rows: neighbours in
+// the membership under which the nodes last worked count as neighbours too, and a choice that would
+// leave no safe end of such a link is marked, so that a node which sees more can decide first.
+//
 // The survivors have a quorum if they are at least half of the members that may still be running.
 // Two halves can both have one; the membership store then accepts only the first proposal.
 #pragma once
 
 #include <map>
 #include <set>
+#include <vector>
 
 #include "hemiola/cluster/messages.h"
 
@@ -29,12 +36,16 @@ struct Connectivity {
   // Nodes that do not count towards the quorum if they are unreachable, because they have ended.
   std::set<NodeId> ended;
   bool self_must_stay = false;  // because it stores the membership
+  // The members with which `self` last began to work. Until work begins under a later membership,
+  // the rows and their backups are still where these nodes had them.
+  std::vector<Member> last_working;
 };
 
 struct Survivors {
   std::set<NodeId> removed;
   bool only_unreachable_removed = true;  // step 1 was enough
-  // Two neighbours are removed, which loses rows, and one of them may still be running.
+  // Two neighbours are removed, which loses rows, and one of them may still be running. Or that
+  // would follow if a link has failed that the deciding node cannot see.
   bool waiting_may_save_rows = false;
   uint32_t staying = 0;           // members
   uint32_t possibly_running = 0;  // members that are not known to have ended

@@ -57,6 +57,26 @@ TEST(Survivors, A_node_and_the_holder_of_its_backups_are_not_both_removed_if_oth
   EXPECT_EQ(removed(5, {{1, 3}, {2, 4}}), "14");
 }
 
+TEST(Survivors, The_neighbour_of_a_removed_node_stays_until_its_rows_have_a_new_backup) {
+  Membership without_3 = membership_of(5);
+  without_3.members.erase(without_3.members.begin() + 3);
+  Connectivity known = seen_by_node_0(5, {{1, 2}});
+  known.reports.erase(NodeId{3});
+  known.last_working = membership_of(5).members;
+  EXPECT_EQ(choose_survivors(without_3, known).removed, std::set{NodeId{1}});
+  known.last_working = without_3.members;
+  EXPECT_EQ(choose_survivors(without_3, known).removed, std::set{NodeId{2}});
+}
+
+TEST(Survivors, A_choice_waits_if_a_link_that_it_cannot_see_could_cost_rows) {
+  const auto waits = [](const Pairs& failed) {
+    EXPECT_EQ(removed(5, failed), "0");
+    return choose_survivors(membership_of(5), seen_by_node_0(5, failed)).waiting_may_save_rows;
+  };
+  EXPECT_TRUE(waits({{0, 1}, {0, 4}}));   // both are neighbours of node 0
+  EXPECT_FALSE(waits({{0, 1}, {0, 3}}));  // node 3 could go as well
+}
+
 TEST(Survivors, Overdue_links_show_which_end_of_a_failed_link_is_at_fault) {
   Connectivity known = seen_by_node_0(4, {{1, 3}});
   known.reports[NodeId{1}].push_back({NodeId{2}, Reception::overdue});
