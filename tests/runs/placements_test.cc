@@ -1,0 +1,211 @@
+// What every placement promises, checked through the public API at both of its levels while rows
+// migrate and are copied.
+//
+// A row has a cell for each worker, to which only that worker adds 1. So a read must show exactly
+// the reader's own pushes, no cell may be smaller than when the same worker last read it, and after
+// a collective operation every push must be there once. tests/tables checks the protocol itself in
+// more detail and under faults.
+#include <fmt/core.h>
+#include <gtest/gtest.h>
+
+#include <array>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "hemiola/core/random.h"
+#include "hemiola/report/summary.h"
+#include "hemiola/run.h"
+#include "tests/support/seeds.h"
+
+namespace hemiola {
+namespace {
+
+constexpr uint32_t kNodes = 3, kWorkersPerNode = 2, kWorkers = kNodes * kWorkersPerNode;
+constexpr uint32_t kGroups = 12, kRowsInGroup = 4, kRows = kGroups * kRowsInGroup;
+constexpr uint32_t kEpochs = 2, kBlocks = 24, kStepsPerBlock = 10;
+
+enum class ApiLevel { copying, zero_copy };
+constexpr ApiLevel kLevels[] = {ApiLevel::copying, ApiLevel::zero_copy};
+
+// For the negative controls, the program imitates a faulty engine.
+enum class Defect { none, loses_a_push, pushes_twice, reads_an_old_copy };
+
+enum class Violation { own_pushes_differ, read_went_back, push_not_counted_once };
+
+// The oracle, which all workers share. Only one of them runs at a time.
+class Ledger {
+ public:
+  void pushed(uint32_t worker, uint32_t row) { ++pushes_[row][worker]; }
+
+  // at_rest: the read follows a collective operation.
+  void read(uint32_t reader, uint32_t row, const float* cells, bool at_rest = false) {
+    for (uint32_t writer = 0; writer < kWorkers; ++writer) {
+      const float cell = cells[writer], pushes = pushes_[row][writer];
+      float& last_seen = last_seen_[reader][row][writer];
+      if (writer == reader && cell != pushes) violations.insert(Violation::own_pushes_differ);
+      if (cell < last_seen) violations.insert(Violation::read_went_back);
+      if (at_rest ? cell != pushes : cell > pushes) {
+        violations.insert(Violation::push_not_counted_once);
+      }
+      last_seen = cell;
+    }
+  }
+
+  std::set<Violation> violations;
+  uint64_t moved_rows = 0;
+
+ private:
+  float pushes_[kRows][kWorkers] = {};
+  float last_seen_[kWorkers][kRows][kWorkers] = {};
+};
+
+// The program of one worker.
+class Pusher {
+ public:
+  Pusher(Run& run, Ledger& ledger, Defect defect, uint64_t seed)
+      : run_(run),
+        ledger_(ledger),
+        defect_(run.id() == 0 ? defect : Defect::none),
+        seed_(seed),
+        id_(static_cast<uint32_t>(run.id())),
+        table_(run.table("cells", {.rows = kRows, .dim = kWorkers})) {}
+
+  void push_all(ApiLevel level) {
+    for ([[maybe_unused]] const int epoch : run_.epochs(kEpochs)) {
+      if (level == ApiLevel::copying) {
+        for (const Examples block : run_.blocks(kBlocks * kStepsPerBlock, kStepsPerBlock)) {
+          for (size_t i = 0; i < block.size(); ++i) copying_step();
+        }
+      } else {
+        const BlockPlan plan{std::vector<BlockSpec>(kBlocks, {.examples = kStepsPerBlock})};
+        run_.for_each_block(plan, [&](Block& block) {
+          for (uint32_t i = 0; i < kStepsPerBlock; ++i) zero_copy_step(block.parameters());
+        });
+      }
+      const std::vector<float> all = table_.values();
+      for (uint32_t row = 0; row < kRows; ++row) ledger_.read(id_, row, &all[row * kWorkers], true);
+      run_.barrier();
+    }
+  }
+
+ private:
+  // Row 0 is used in every step, so it is worth copying. The second row is from a group that the
+  // worker keeps for a block, so it is worth moving. The third may be on its way anywhere.
+  std::array<uint32_t, 3> rows_of_step(uint32_t step) const {
+    const uint64_t group = mix(seed_, id_, step / kStepsPerBlock) % kGroups;
+    Random random(mix(seed_, id_, mix(step)));
+    return {0, static_cast<uint32_t>(group * kRowsInGroup + random.below(kRowsInGroup)),
+            static_cast<uint32_t>(random.below(kRows))};
+  }
+
+  void read(uint32_t row, const float* cells) {
+    std::array<float, kWorkers> only_own{};
+    only_own[id_] = cells[id_];
+    const bool is_old = defect_ == Defect::reads_an_old_copy && step_ % 2 == 1;
+    ledger_.read(id_, row, is_old ? only_own.data() : cells);
+  }
+
+  // Records a push of 1, and returns what is really added.
+  float push(uint32_t row) {
+    ledger_.pushed(id_, row);
+    if (step_ == 1 && defect_ == Defect::loses_a_push) return 0;
+    return step_ == 1 && defect_ == Defect::pushes_twice ? 2 : 1;
+  }
+
+  void copying_step() {
+    const auto rows = rows_of_step(step_);
+    table_.prefetch(rows_of_step(step_ + 2), 2);
+    for (const uint32_t row : rows) {
+      read(row, table_.pull({row})[0].data());
+      std::array<float, kWorkers> delta{};
+      delta[id_] = push(row);
+      table_.push({row}, delta);
+    }
+    run_.step(1);
+    ++step_;
+  }
+
+  void zero_copy_step(Parameters& parameters) {
+    const auto keys_of = [&](uint32_t step) {
+      const auto rows = rows_of_step(step);
+      return std::array{Key{rows[0]}, Key{rows[1]}, Key{rows[2]}};
+    };
+    const auto keys = keys_of(step_);
+    parameters.prefetch(table_.id(), keys_of(step_ + 2), 2, 3);
+    std::array<float*, 3> rows;
+    parameters.rows(table_.id(), keys, Access::write, rows);
+    for (size_t i = 0; i < keys.size(); ++i) {
+      const LatchGuard guard(parameters.latches(table_.id()), rows[i]);
+      read(keys[i].value, rows[i]);
+      rows[i][id_] += push(keys[i].value);
+    }
+    parameters.step(1);
+    ++step_;
+  }
+
+  Run& run_;
+  Ledger& ledger_;
+  const Defect defect_;
+  const uint64_t seed_;
+  const uint32_t id_;
+  const Table table_;
+  uint32_t step_ = 0;
+};
+
+// With even seeds a step is shorter than a round trip, and with odd ones much longer.
+Ledger ledger_of(const std::string& scheme, const std::string& placement, ApiLevel level,
+                 uint64_t seed, Defect defect = Defect::none) {
+  Config config{.nodes = kNodes,
+                .workers = kWorkersPerNode,
+                .scheme = scheme,
+                .seed = seed,
+                .settings = {"sync.placement=" + placement},
+                .writes_files = false,
+                .output = {.quiet = true},
+                .simulation = {.ns_per_example = seed % 2 == 0 ? 2e4 : 1e6,
+                               .jitter = 100e-6,
+                               .speeds = std::vector<double>(kNodes, 1),
+                               .spread = 0.3}};
+  config.simulation.speeds[seed % kNodes] = 0.3;
+  Ledger ledger;
+  config.listener = [&](const RunEvent& event) {
+    const auto* finished = std::get_if<RunFinished>(&event);
+    if (finished) ledger.moved_rows = finished->summary->totals.tables.total().moved_rows;
+  };
+  simulate(config, [&](Run& run) { Pusher(run, ledger, defect, seed).push_all(level); });
+  return ledger;
+}
+
+TEST(Placements, Reads_show_own_pushes_and_never_go_back_and_each_push_counts_once) {
+  for (const uint64_t seed : seeds(2, 8)) {
+    for (const std::string placement : {"static", "relocate", "replicate", "nups", "intent"}) {
+      for (const char* scheme : {"bsp", "ssp(2)", "essp(2)", "async"}) {
+        for (const ApiLevel level : kLevels) {
+          SCOPED_TRACE(fmt::format("{}, {}, level {}\n{}", scheme, placement,
+                                   static_cast<int>(level), replay(seed)));
+          const Ledger ledger = ledger_of(scheme, placement, level, seed);
+          EXPECT_EQ(ledger.violations, std::set<Violation>{});
+          // Otherwise the job would not test the placement.
+          EXPECT_EQ(ledger.moved_rows > 0, placement != "static" && placement != "replicate");
+        }
+      }
+    }
+  }
+}
+
+// The negative controls.
+TEST(Placements, A_push_that_is_lost_or_doubled_and_a_read_of_an_old_copy_are_caught) {
+  const std::set miscounted{Violation::own_pushes_differ, Violation::push_not_counted_once};
+  for (const ApiLevel level : kLevels) {
+    const auto with = [&](Defect defect) {
+      return ledger_of("ssp(2)", "intent", level, 1, defect).violations;
+    };
+    EXPECT_EQ(with(Defect::loses_a_push), miscounted);
+    EXPECT_EQ(with(Defect::pushes_twice), miscounted);
+    EXPECT_EQ(with(Defect::reads_an_old_copy), std::set{Violation::read_went_back});
+  }
+}
+
+}  // namespace
+}  // namespace hemiola
