@@ -89,7 +89,8 @@ void count(const LinearData& data, const LinearOptions& options, LinearCounts& c
 
 LinearTask::LinearTask(const LinearData& data, const LinearOptions& options,
                        const LinearCounts& counts)
-    : options_(with_defaults(options, data.train.rows(), pace_)),
+    : WeightsTask(data.features),
+      options_(with_defaults(options, data.train.rows(), pace_)),
       data_(data),
       blocks_(data.train.rows(), run_for(data.train.rows(), options_.block_examples),
               data.train.rows() / options_.block_examples),
@@ -116,17 +117,12 @@ LinearTask::LinearTask(const LinearData& data, const LinearOptions& options)
       }()) {}
 
 std::vector<TableSpec> LinearTask::tables() const {
-  TableSpec spec;
-  spec.name = "weights";
-  spec.rows = data_.features + 1;
-  spec.row_length = options_.optimizer == Optimizer::adagrad ? 2 : 1;
-  spec.value_columns = 1;
-  spec.init.state = kFirstSquares * data_.unit * data_.unit * first_squares(options_.parallelism);
-  return {spec};
+  const float squares =
+      kFirstSquares * data_.unit * data_.unit * first_squares(options_.parallelism);
+  return {weights_table(1, options_.optimizer == Optimizer::adagrad, squares)};
 }
 
 MergePlan LinearTask::merge_plan() const {
-  constexpr float kUses = 5;         // with 50, 16 nodes learn 3 % worse
   constexpr size_t kSample = 16384;  // examples
   if (options_.optimizer != Optimizer::adagrad) return {};
   const SparseSpans& data = data_.train;
@@ -157,12 +153,10 @@ MergePlan LinearTask::merge_plan() const {
     alike *=
         std::clamp(std::sqrt(static_cast<float>(options_.parallelism.workers) / 4), 1.0F, 2.5F);
   }
-  return {.rule = MergePlan::Rule::adagrad,
-          .rate = options_.rate * data_.unit * alike,
-          .examples = 32768,
-          .times = {merges_for(std::move(uses), kUses)},
-          .mean_example = std::move(mean),
-          .curvature = std::move(curvature)};
+  MergePlan plan = adagrad_merge_plan(options_.rate * data_.unit * alike, std::move(uses));
+  plan.mean_example = std::move(mean);
+  plan.curvature = std::move(curvature);
+  return plan;
 }
 
 double LinearTask::baseline_loss() const {

@@ -1,9 +1,6 @@
 // Linear models with one output on sparse examples: binary logistic regression and least squares,
 // trained by stochastic gradient descent. options.h has an overview of all losses.
 //
-// There is one table, "weights", with a row for each feature and then one for the bias. A row has
-// the weight, and with AdaGrad the sum of its squared gradients.
-//
 // The objective is mean loss + l1 |w| + l2 / 2 |w|^2, without penalties for the bias. To keep
 // updates sparse, an example applies the penalties only to its own features, scaled by (all
 // examples / examples with that feature). Over an epoch each weight thus receives its full penalty.
@@ -18,7 +15,7 @@
 #include "models/linear/fetch.h"
 #include "models/linear/options.h"
 #include "models/linear/pass.h"
-#include "models/task.h"
+#include "models/linear/weights_task.h"
 
 namespace hemiola {
 
@@ -45,7 +42,7 @@ struct LinearCounts {
 // Throws Error if the data do not fit the settings.
 void count(const LinearData& data, const LinearOptions& options, LinearCounts& counts);
 
-class LinearTask : public Task {
+class LinearTask : public WeightsTask {
  public:
   // REQUIRES: the loss is logistic or squared. Throws Error for impossible settings, and if there
   // are no examples.
@@ -54,9 +51,6 @@ class LinearTask : public Task {
   LinearTask(const LinearData& data, const LinearOptions& options);
 
   std::vector<TableSpec> tables() const override;
-  std::vector<std::vector<RowKind>> row_kinds() const override {
-    return {{{"feature", data_.features}, {"bias", 1}}};
-  }
   std::map<std::string, double> facts() const override { return data_.facts; }
   MergePlan merge_plan() const override;
   void known(const std::function<void(std::string_view)>& write) const override {

@@ -7,7 +7,9 @@
 //   softmax   one of many classes  SoftmaxTask (softmax.h)
 //
 // LinearTask has one weight for each feature and vectorises over the features of an example.
-// SoftmaxTask has one weight for each feature and class, and vectorises over the classes.
+// SoftmaxTask has one weight for each feature and class, and vectorises over the classes. It also
+// takes other steps, because it standardises the features and follows scikit-learn's objective.
+// What the two share is in weights_task.h.
 #pragma once
 
 #include <cstdint>

@@ -78,10 +78,10 @@ std::vector<Metric> SoftmaxQuality::metrics(std::span<const double> sums) {
 }
 
 SoftmaxTask::SoftmaxTask(ExampleRows train, ExampleRows test, const LinearOptions& options)
-    : train_(std::move(train)),
+    : WeightsTask(std::max(train.features(), test.features())),
+      train_(std::move(train)),
       test_(std::move(test)),
       options_(options),
-      features_(std::max(train_.features(), test_.features())),
       blocks_(train_.rows(), kRun, std::min<size_t>(train_.rows() / 1024, 1024)),
       in_example_(1 + static_cast<float>(train_.entries()) /
                           static_cast<float>(std::max<size_t>(1, train_.rows()))) {
@@ -141,22 +141,15 @@ void SoftmaxTask::compute_feature_statistics() {
 }
 
 std::vector<TableSpec> SoftmaxTask::tables() const {
-  TableSpec spec;
-  spec.name = "weights";
-  spec.rows = features_ + 1;
-  spec.value_columns = static_cast<uint32_t>(form_.columns());
-  spec.row_length = spec.value_columns + 1;
-  spec.init.state = first_squares(options_.parallelism);
-  return {spec};
+  const auto outputs = static_cast<uint32_t>(form_.columns());
+  return {weights_table(outputs, /*adagrad=*/true, first_squares(options_.parallelism))};
 }
 
 MergePlan SoftmaxTask::merge_plan() const {
   std::vector<float> uses;
   for (const Feature& feature : about_) uses.push_back(feature.uses);
-  return {.rule = MergePlan::Rule::adagrad,
-          .rate = options_.rate * in_example_ / static_cast<float>(form_.columns()),
-          .examples = 32768,
-          .times = {merges_for(std::move(uses), 5)}};
+  return adagrad_merge_plan(options_.rate * in_example_ / static_cast<float>(form_.columns()),
+                            std::move(uses));
 }
 
 BlockPlan SoftmaxTask::plan(uint32_t) const {

@@ -6,9 +6,7 @@
 // without a penalty for the bias. It uses AdaGrad (Duchi, Hazan, Singer: Adaptive Subgradient
 // Methods, JMLR 2011) with a learning rate that falls linearly to 0.
 //
-// There is one table, "weights", with a row for each feature and then one for the bias. A row has a
-// weight for each class (with two classes, only for the second), and the sum of its squared
-// gradients.
+// A row (weights_task.h) has a weight for each class; with two classes, only for the second.
 //
 // Features need no scaling by the user: steps are relative to each feature's typical size, and a
 // feature that all examples have is centred on its mean. Neither changes the minimum.
@@ -21,7 +19,7 @@
 #include "data/tabular/example_arrays.h"
 #include "models/linear/blocks.h"
 #include "models/linear/options.h"
-#include "models/task.h"
+#include "models/linear/weights_task.h"
 
 namespace hemiola {
 
@@ -47,7 +45,7 @@ struct SoftmaxQuality {
   static std::vector<Metric> metrics(std::span<const double> sums);
 };
 
-class SoftmaxTask : public Task {
+class SoftmaxTask : public WeightsTask {
  public:
   // REQUIRES: the examples outlive the task, and options.schedule.epochs is set. Throws Error if
   // the labels are not classes.
@@ -56,9 +54,6 @@ class SoftmaxTask : public Task {
       : SoftmaxTask(ExampleRows(data.train, data.weight), ExampleRows(data.test), options) {}
 
   std::vector<TableSpec> tables() const override;
-  std::vector<std::vector<RowKind>> row_kinds() const override {
-    return {{{"feature", features_}, {"bias", 1}}};
-  }
   void known(const std::function<void(std::string_view)>& write) const override {
     write(form_.text());
   }
@@ -99,7 +94,6 @@ class SoftmaxTask : public Task {
 
   const ExampleRows train_, test_;
   LinearOptions options_;
-  const uint32_t features_;
   const ExampleBlocks blocks_;
   const float in_example_;  // the mean number of entries in an example, including the bias
   float mean_weight_ = 1;
