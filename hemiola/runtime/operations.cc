@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "hemiola/core/check.h"
-#include "hemiola/core/random.h"
+#include "hemiola/core/hash.h"
 
 namespace hemiola::runtime {
 namespace {
@@ -13,11 +13,7 @@ namespace {
 constexpr std::string_view kDiscardedPass = "a discarded pass";
 
 // Small enough that its sum over all workers is exact.
-double hash_of_name(std::string_view name) {
-  uint64_t hash = 0;
-  for (const char c : name) hash = mix(hash, static_cast<uint8_t>(c));
-  return static_cast<double>(hash >> 32);
-}
+double hash_of_name(std::string_view name) { return static_cast<double>(hash_bytes(name) >> 32); }
 
 // `sums` start with the number of workers and the sum of their hashes.
 bool all_have_called(const std::vector<double>& sums, std::string_view name) {
@@ -26,9 +22,8 @@ bool all_have_called(const std::vector<double>& sums, std::string_view name) {
 
 }  // namespace
 
-void Operations::require_same_call(const std::vector<double>& sums, std::string_view call) const {
-  if (all_have_called(sums, call)) return;
-  throw Error(fmt::format(
+Error Operations::mismatch(std::string_view call) const {
+  return Error(fmt::format(
       "collective operation {} is {} in worker {}, and something else in another worker or in the "
       "checkpoint: all workers must call the collective operations in the same order",
       position_.pass + 1, call, worker_));
@@ -39,6 +34,9 @@ PassTotals Operations::advance(PassTotals totals) {
   position_.counters.last_pass_ended = totals.ended;
   position_.unsent_restart_points.clear();
   position_.changed = position_.stepped = false;
+  if (all_have_called(totals.reduced, kDiscardedPass)) {
+    position_.counters.blocks_before += static_cast<uint64_t>(totals.reduced.at(2));
+  }
   totals.reduced.erase(totals.reduced.begin(), totals.reduced.begin() + 2);
   return totals;
 }
@@ -47,20 +45,20 @@ std::optional<PassTotals> Operations::recorded(WorkerGeneration& generation,
                                                std::string_view name) {
   while (generation.catching_up()) {
     const PassTotals* totals = generation.log().totals(position_.pass);
-    if (!totals || !all_have_called(totals->reduced, kDiscardedPass)) {
-      const bool is_same = totals && all_have_called(totals->reduced, name);
-      if (!is_same && generation.node.first_pass) {
-        throw Error(fmt::format("collective operation {} is {}, but the checkpoint has recorded "
-                                "another one there; resume with the program that wrote it, or "
-                                "start from its saved model with --resume RUN/model",
-                                position_.pass + 1, name),
-                    ErrorCode::incompatible);
-      }
-      require_same_call(totals ? totals->reduced : std::vector<double>(), name);
+    if (totals && all_have_called(totals->reduced, kDiscardedPass)) {
+      advance(*totals);
+      continue;
+    }
+    if (totals && all_have_called(totals->reduced, name)) {
       rows_.take_changes(generation);
       return advance(*totals);
     }
-    position_.counters.blocks_before += static_cast<uint64_t>(advance(*totals).reduced.at(0));
+    if (!generation.node.first_pass) throw mismatch(name);
+    throw Error(fmt::format("collective operation {} is {}, but the checkpoint has recorded "
+                            "another one there; resume with the program that wrote it, or "
+                            "start from its saved model with --resume RUN/model",
+                            position_.pass + 1, name),
+                ErrorCode::incompatible);
   }
   if (generation.was_concluded) conclude(generation, generation.node.concluded);
   return std::nullopt;
@@ -71,7 +69,7 @@ bool Operations::synchronise(WorkerGeneration& generation, const std::string& ca
   rows_.take_changes(generation);
   generation.state->barrier();
   const auto sums = generation.sum({1, hash_of_name(call), position_.changed ? 1.0 : 0.0});
-  require_same_call(sums, call);
+  if (!all_have_called(sums, call)) throw mismatch(call);
   const bool anyone_changed = sums[2] > 0;
   if (anyone_changed) {
     generation.model_is_evaluated = false;
@@ -88,16 +86,14 @@ std::optional<PassTotals> Operations::close(WorkerGeneration& generation, std::s
   values.insert(values.begin(), {1, hash_of_name(name)});
   auto totals = generation.close_pass(std::move(values), std::move(done));
   if (!totals) return std::nullopt;
-  require_same_call(totals->reduced, name);
+  if (!all_have_called(totals->reduced, name)) throw mismatch(name);
   return advance(std::move(*totals));
 }
 
 void Operations::discard_pass(WorkerGeneration& generation) {
   // The numbers of its blocks are in the stamps of exact tables, so they are not used again.
   const double numbers = generation.is_leader() ? generation.log().done().rbegin()->first + 1.0 : 0;
-  if (const auto totals = close(generation, kDiscardedPass, {numbers})) {
-    position_.counters.blocks_before += static_cast<uint64_t>(totals->reduced[0]);
-  }
+  close(generation, kDiscardedPass, {numbers});
 }
 
 std::vector<double> Operations::run(const Call& call) {

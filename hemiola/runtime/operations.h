@@ -90,7 +90,7 @@ class Operations {
 
  private:
   PassTotals advance(PassTotals totals);
-  void require_same_call(const std::vector<double>& sums, std::string_view call) const;
+  Error mismatch(std::string_view call) const;  // another worker is not in `call`
 
   const uint32_t worker_;
   WorkerSlot& slot_;
