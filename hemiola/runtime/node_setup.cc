@@ -51,7 +51,8 @@ NodeSetup setup_of(const Config& config, const std::vector<NamedSetting>& from_l
                   std::make_shared<EventStream>(config.output, config.listener)};
   const uint32_t nodes = setup.engine().max_nodes();
   if (config.faults.throwing_step > 0 && config.faults.throwing_node >= nodes) {
-    throw Error(fmt::format("--throw names node {}, but the nodes are 0 to {}",
+    throw Error(fmt::format("{} names node {}, but the nodes are 0 to {}",
+                            setup.fault_name("--throw", "faults.throwing_node"),
                             config.faults.throwing_node, nodes - 1));
   }
   // A frontend prints its own.

@@ -17,6 +17,10 @@ struct NodeSetup {
   std::shared_ptr<EventStream> events;
 
   const EngineConfig& engine() const { return settings.config(); }
+  // What a message calls an injected fault: the user has set either a flag or a field of Config.
+  const char* fault_name(const char* flag, const char* field) const {
+    return config.frontend ? flag : field;
+  }
 };
 
 // `from_launcher` override the settings of `config`. Throws Error.

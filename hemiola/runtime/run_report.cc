@@ -148,10 +148,10 @@ std::string sync_text(const SyncOptions& sync) {
 
 void warn_of_unreached_throw(const NodeSetup& setup) {
   if (setup.flags.throwing_step == 0) return;
-  setup.events->log(
-      Level::warning,
-      fmt::format("--throw had no effect, because no worker of node {} reached step {}",
-                  setup.flags.throwing_node, setup.flags.throwing_step));
+  setup.events->log(Level::warning,
+                    fmt::format("{} had no effect, because no worker of node {} reached step {}",
+                                setup.fault_name("--throw", "faults.throwing_step"),
+                                setup.flags.throwing_node, setup.flags.throwing_step));
 }
 
 }  // namespace hemiola::runtime

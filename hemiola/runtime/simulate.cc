@@ -20,12 +20,17 @@ struct NodeFault {
   Instant at;
   uint32_t node;
   bool kills;
-
-  const char* flag() const { return kills ? "--kill" : "--restart"; }
 };
 
+const char* name_of_fault(const NodeSetup& setup, bool kills) {
+  return kills ? setup.fault_name("--kill", "simulation.kills")
+               : setup.fault_name("--restart", "simulation.restarts");
+}
+
 // In order of time. At equal times a restart comes first, so it needs an earlier kill.
-std::vector<NodeFault> node_faults(const Simulation& simulation, uint32_t nodes) {
+std::vector<NodeFault> node_faults(const NodeSetup& setup) {
+  const Simulation& simulation = setup.config.simulation;
+  const uint32_t nodes = setup.settings.nodes();
   std::vector<NodeFault> faults;
   for (const auto& [node, at] : simulation.restarts)
     faults.push_back({{seconds(at).ns}, node, false});
@@ -33,13 +38,14 @@ std::vector<NodeFault> node_faults(const Simulation& simulation, uint32_t nodes)
   std::ranges::stable_sort(faults, {}, [](const NodeFault& fault) { return fault.at.ns; });
   std::vector<bool> alive(nodes, true);
   for (const NodeFault& fault : faults) {
-    const std::string names = fmt::format("{} names node {}", fault.flag(), fault.node);
+    const std::string names =
+        fmt::format("{} names node {}", name_of_fault(setup, fault.kills), fault.node);
     if (fault.node >= nodes) {
       throw Error(fmt::format("{}, but the nodes are 0 to {}", names, nodes - 1));
     }
     if (alive[fault.node] != fault.kills) {
-      throw Error(names + (fault.kills ? ", which is dead then; add --restart with an earlier time"
-                                       : ", which is alive then; add --kill with an earlier time"));
+      throw Error(fmt::format("{}, which is {} then; add {} with an earlier time", names,
+                              fault.kills ? "dead" : "alive", name_of_fault(setup, !fault.kills)));
     }
     alive[fault.node] = !fault.kills;
   }
@@ -54,7 +60,8 @@ sim::WorldOptions world_options(const NodeSetup& setup) {
     throw Error("a simulation needs times of 0 or more, and speeds above 0");
   }
   if (wanted.speeds.size() > setup.settings.nodes()) {
-    throw Error(fmt::format("--slow-node names node {}, but the nodes are 0 to {}",
+    throw Error(fmt::format("{} names node {}, but the nodes are 0 to {}",
+                            setup.fault_name("--slow-node", "simulation.speeds"),
                             wanted.speeds.size() - 1, setup.settings.nodes() - 1));
   }
   sim::WorldOptions options;
@@ -100,9 +107,7 @@ std::string utilisation_text(const sim::World& world, Duration span) {
 class Simulator {
  public:
   Simulator(const NodeSetup& setup, std::function<void(Run&)> work)
-      : setup_(setup),
-        work_(std::move(work)),
-        faults_(node_faults(setup.config.simulation, setup.settings.nodes())) {}
+      : setup_(setup), work_(std::move(work)), faults_(node_faults(setup)) {}
 
   Result run() {
     sim::WorldOptions options = world_options(setup_);
@@ -176,17 +181,17 @@ class Simulator {
     EventStream& events = *setup_.events;
     for (const uint32_t node : restarted_) {
       events.log(Level::warning,
-                 fmt::format("--kill hit node {} before all nodes had met, so it was started again "
+                 fmt::format("{} hit node {} before all nodes had met, so it was started again "
                              "at once, as the launcher would do; choose a later time to lose it "
                              "during training",
-                             node));
+                             name_of_fault(setup_, true), node));
     }
     for (const NodeFault& fault : faults_) {
       if (fault.at <= outcome.end) continue;
       events.log(
           Level::warning,
           fmt::format("{} of node {} had no effect, because the job ended before, after {}us",
-                      fault.flag(), fault.node, outcome.end.ns / 1000));
+                      name_of_fault(setup_, fault.kills), fault.node, outcome.end.ns / 1000));
     }
     const bool stayed = !setup_.settings.survives() ||
                         world_->membership_in_store().has(NodeId{setup_.flags.throwing_node});
