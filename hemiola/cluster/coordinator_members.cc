@@ -104,6 +104,7 @@ void Coordinator::on_ask_leave(NodeId from, const AskLeave& ask, Instant now, Ou
     const size_t present = membership_.nodes() - planner_.removed().size();  // including `from`
     const bool leaves_alone = options_.survives_failures && !ask.whole_job && from != options_.self;
     if (leaves_alone && present > std::max(options_.min_nodes, 1u)) {
+      work_.on_left_before_work(from);
       return remove(from, name_of(from) + " leaves before the training begins", now, out);
     }
     if (!ask.may_wait) {

@@ -30,6 +30,12 @@ void History::begun(const Membership& membership, double paused, uint64_t blocks
   counts_.rows += rows;
 }
 
+void History::went_before_work(uint32_t lost, uint32_t left) {
+  if (lost + left > 0) ++counts_.changes;
+  counts_.lost += lost;
+  counts_.left += left;
+}
+
 void History::merge(const History& other) {
   const bool later = other.counts_.changes > counts_.changes;
   const bool resumed_later =

@@ -15,7 +15,7 @@ class History {
  public:
   // Over all nodes.
   struct Counts {
-    uint32_t changes = 0;  // of the membership, after the job began
+    uint32_t changes = 0;  // of the membership, after all nodes had met
     uint32_t lost = 0;     // nodes: killed, silent, or cut off
     uint32_t left = 0;     // nodes that left gracefully
     uint32_t joined = 0;   // including failed nodes that were restarted
@@ -33,6 +33,9 @@ class History {
   // Records that the members begin to work. The other arguments are ignored the first time.
   void begun(const Membership& membership, double paused, uint64_t blocks_again,
              const RowsRecovered& rows);
+
+  // Records the nodes that were members when all had met, but went before the work first began.
+  void went_before_work(uint32_t lost, uint32_t left);
 
   // What had become of rows before the job was resumed.
   void resume_with(const RowsRecovered& rows) { counts_.rows = rows; }

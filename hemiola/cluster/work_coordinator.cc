@@ -54,7 +54,15 @@ void WorkCoordinator::on_ready(const Ready& ready) {
 void WorkCoordinator::start(Instant now) {
   // A new leader may not know how long the job has run.
   if (!running_since_ || elapsed(now) < log_.elapsed()) set_clock(log_.elapsed(), now);
-  if (log_.history().empty()) log_.history().resumed_at = elapsed(now);
+  if (log_.history().empty()) {
+    log_.history().resumed_at = elapsed(now);
+    // The first membership had all nodes, and nobody can join before the work has begun.
+    uint32_t lost = 0, left = 0;
+    for (NodeId node{0}; node.value < options_.nodes; ++node.value) {
+      if (!membership_.has(node)) ++(left_before_work_.contains(node) ? left : lost);
+    }
+    log_.history().went_before_work(lost, left);
+  }
   log_at_start_ = options_.sabotage == ClusterSabotage::assigns_again ? ProgressLog{} : log_;
   // A leader that assigned the blocks itself also knows those of the nodes that have failed.
   log_.history().begun(membership_, (now - *interrupted_since_).seconds(),

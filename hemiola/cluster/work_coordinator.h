@@ -41,6 +41,8 @@ class WorkCoordinator {
   void on_membership_changed(Instant now);
   void on_ready(const Ready& ready);
   void start(Instant now);
+  // The node is removed at its own request before the work has first begun, so it is not lost.
+  void on_left_before_work(NodeId node) { left_before_work_.insert(node); }
 
   // These return an error that must end the job, or an empty string.
   [[nodiscard]] std::string on_plan(uint32_t pass, std::shared_ptr<const BlockPlan> plan,
@@ -79,6 +81,7 @@ class WorkCoordinator {
   uint64_t unfinished_reported_ = 0;  // blocks that must be repeated, according to the members
   uint64_t unfinished_assigned_ = 0;  // the same, according to this leader's own records
   RowsRecovered rows_recovered_;
+  std::set<NodeId> left_before_work_;
 
   std::map<uint64_t, BlockScheduler> schedulers_;  // by hash of the plan
   std::deque<uint64_t> recent_plans_;              // their hashes; the current one is the last

@@ -80,6 +80,40 @@ TEST(UserProgram, Replicas_learn_and_agree_under_every_scheme_with_a_failure) {
   }
 }
 
+// A node that is killed very early is started again, in time for the start or to join afterwards.
+TEST(UserProgram, A_node_that_the_training_has_to_begin_without_counts_as_lost) {
+  int begun_without = 0;
+  for (uint32_t node = 0; node < 3; ++node) {
+    for (int us = 0; us <= 1500; us += 50) {
+      Config config = silent({.nodes = 3, .simulation = {.kills = {{node, us * 1e-6}}}});
+      bool was_complete = false;
+      double workers_at_end = 0;
+      const Result result = simulate(config, [&](hemiola::Run& run) {
+        for (int i = 0; i < 30; ++i) {
+          workers_at_end = run.sum(1);
+          was_complete |= workers_at_end == 3;
+        }
+      });
+      EXPECT_EQ(3 + result.nodes_joined - result.nodes_lost, workers_at_end)
+          << "node " << node << ", " << us << " us";
+      begun_without += !was_complete;
+    }
+  }
+  EXPECT_GT(begun_without, 0);
+}
+
+TEST(UserProgram, An_impossible_fault_is_called_by_its_field_of_the_config) {
+  const auto refuses = [](const std::string& words, const Config& config) {
+    expect_error(words, [&] { simulate(silent(config), Counting()); });
+  };
+  refuses("simulation.kills names node 1", {.simulation = {.kills = {{1, 0.5}}}});
+  refuses("add simulation.kills", {.simulation = {.restarts = {{0, 0.5}}}});
+  refuses("simulation.speeds names node 1", {.simulation = {.speeds = {1, 1}}});
+  Config throws;
+  throws.faults = {.throwing_node = 9999, .throwing_step = 1};
+  refuses("faults.throwing_node names node 9999", throws);
+}
+
 TEST(UserProgram, Equal_configurations_give_equal_runs) {
   const auto time = [](uint64_t seed) {
     Config config = with_a_kill(3, "ssp(1)");
@@ -255,7 +289,7 @@ TEST(UserProgram, A_mistake_gets_a_sentence_and_nobody_hangs) {
                [] { simulate(silent({.settings = {"sync.schem=bsp"}}), Counting()); });
   expect_error("is exact", [] { simulate(silent({.nodes = 2, .scheme = "gossip"}), Counting()); });
   const Simulation two_at_once{.ns_per_example = 4e6, .kills = {{1, 0.5}, {2, 0.5}}};
-  expect_error("rows were lost",
+  expect_error(ErrorCode::rows_lost,
                [&] { simulate(silent({.nodes = 4, .simulation = two_at_once}), Counting()); });
 }
 
