@@ -121,6 +121,25 @@ class Hemiola:
         lines = path.read_text().split("\n")[:-1] if path.exists() else []
         return [event for event in map(json.loads, lines) if kind in (None, event["event"])]
 
+    def wait_for_event(self, run, kind, condition=lambda event: True, file=EVENTS_FILE):
+        """Waits for an event of this kind that meets the condition. `run` must not end before."""
+        wait_until(lambda: any(map(condition, self.events(kind, file))), of=[run])
+
+    def wait_for_nodes(self, run, file=EVENTS_FILE, **totals):
+        """Waits for a membership with these totals, and then for an epoch that ends under it."""
+        def has_trained():
+            later = self.events(file=file)
+            while later and not (later[0]["event"] == "nodes_changed" and
+                                 totals.items() <= later[0].items()):
+                later.pop(0)
+            return any(event["event"] == "epoch_finished" for event in later)
+
+        wait_until(has_trained, of=[run])
+
+    def memberships(self, file=EVENTS_FILE):
+        """The number of nodes after each change of the membership."""
+        return [event["nodes"] for event in self.events("nodes_changed", file)]
+
     def run_with_events(self, command, *words, **more):
         """Returns the finished process and its events. Earlier events are discarded."""
         (self.folder / EVENTS_FILE).unlink(missing_ok=True)
@@ -171,6 +190,13 @@ def nodes_of(pid):
         if b"node" in words:
             found.append(child)
     return found
+
+
+def kill_and_await_replacement(run, pid):
+    """Kills a child of the launcher `run`, and waits until it has started another one."""
+    before = set(children(run.pid))
+    os.kill(pid, signal.SIGKILL)
+    wait_until(lambda: set(children(run.pid)) - before, of=[run])
 
 
 def alive(pid):

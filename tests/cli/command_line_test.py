@@ -7,11 +7,10 @@ import pty
 import re
 import signal
 import subprocess
-import time
 
 import pytest
 
-from conftest import alive, children, end, free_port, nodes_of, time_limit, wait_until
+from conftest import EVENTS, alive, end, free_port, nodes_of, time_limit, wait_until
 
 SCHEMES = ["bsp", "bsp strict", "ssp(3)", "essp(3)", "async"]
 AVERAGES = ["allreduce", "local(4)", "outer(4)", "groups(2, 2)", "gossip", "pushsum", "consensus",
@@ -259,13 +258,13 @@ def test_the_first_interrupt_shuts_a_run_down_gracefully(hemiola, settings):
 
 
 def test_the_first_interrupt_shuts_a_single_process_down_gracefully(hemiola):
-    run = hemiola.start("train", hemiola.job, *LONG[:-1], stderr=subprocess.DEVNULL)
+    run = hemiola.start("train", hemiola.job, *LONG[:-1], EVENTS, stderr=subprocess.DEVNULL)
     try:
         wait_until(lambda: trains(hemiola))
         run.send_signal(signal.SIGINT)
         assert run.wait(timeout=10) == 130
         ended_early(hemiola)
-        assert "ended early, with" in run.stdout.read()
+        assert [event["ended_early"] for event in hemiola.events("run_finished")] == [True]
     finally:
         end(run)
 
@@ -306,11 +305,11 @@ def test_an_interrupt_before_the_start_ends_all_at_once(hemiola):
 @pytest.mark.slow
 def test_a_second_interrupt_ends_a_run_now(hemiola, nodes):
     # Blocks that take minutes: nobody comes to the end of one.
-    run = hemiola.start("train", hemiola.job, "--nodes", str(nodes), "train.epochs=1",
-                        "--stall-chance=1", "--stall=60s", stdin=subprocess.DEVNULL)
+    run = hemiola.start("train", hemiola.job, "--nodes", str(nodes), "train.epochs=1", EVENTS,
+                        "train.batch_size=1", "--stall-chance=1", "--stall=500ms",
+                        stdin=subprocess.DEVNULL)
     try:
-        wait_until(lambda: (hemiola.run_in() / "metrics.jsonl").exists())
-        time.sleep(1)
+        hemiola.wait_for_event(run, "progress")
         run.send_signal(signal.SIGINT)
         assert any("a second signal ends it now" in line for line in run.stderr)
         with pytest.raises(subprocess.TimeoutExpired):
@@ -349,13 +348,13 @@ def test_a_killed_node_is_named_at_once(hemiola):
 @pytest.mark.timed
 @pytest.mark.slow
 def test_a_node_that_is_killed_before_all_are_there_ends_the_job_too(hemiola):
-    run = hemiola.start("train", hemiola.job, "--nodes", "4", "cluster.on_loss=end", *LONG)
+    run = hemiola.start("train", hemiola.job, "--nodes", "4", "cluster.on_loss=end", *LONG, EVENTS)
     try:
         wait_until(lambda: len(nodes_of(run.pid)) == 4)
         nodes = nodes_of(run.pid)
         os.kill(nodes[3], signal.SIGKILL)
         assert run.wait(timeout=time_limit(2)) == 75
-        assert "was ended by signal 9" in run.stderr.read()
+        assert hemiola.failure_codes() == {"unavailable"}
         assert not any(alive(pid) for pid in nodes)
     finally:
         end(run)
@@ -376,14 +375,14 @@ def test_nodes_do_not_outlive_a_launcher_that_is_killed(hemiola):
 @pytest.mark.slow
 def test_a_frozen_node_is_waited_for_by_name_and_the_job_continues_when_it_wakes(hemiola):
     run = hemiola.start("train", hemiola.job, "--nodes", "3", "train.epochs=300", "--quiet",
-                        "sync.scheme=bsp", "cluster.on_loss=end", stdin=subprocess.DEVNULL)
+                        "sync.scheme=bsp", "cluster.on_loss=end", EVENTS, stdin=subprocess.DEVNULL)
     frozen = None
     try:
         wait_until(lambda: trains(hemiola))
         frozen = nodes_of(run.pid)[1]
         os.kill(frozen, signal.SIGSTOP)
-        line = run.stderr.readline()  # comes within 10 s, or the test's time is up
-        assert "node 1" in line, line
+        hemiola.wait_for_event(run, "log")
+        assert "node 1" in hemiola.events("log")[0]["text"]
         os.kill(frozen, signal.SIGCONT)
         assert run.wait(timeout=60) == 0
         assert len(hemiola.summary()["epochs"]) == 300

@@ -7,11 +7,10 @@ import shutil
 import signal
 import socket
 import subprocess
-import time
 
 import pytest
 
-from conftest import PACE, ROOT, alive, end, free_port, nodes_of, wait_until
+from conftest import EVENTS, PACE, ROOT, alive, end, free_port, nodes_of, wait_until
 from etcd_test import Etcd
 
 pytestmark = pytest.mark.slow
@@ -99,7 +98,7 @@ class Slurm:
 
     def stop(self):
         self.run("scancel", "--signal=KILL", "--user=root")
-        time.sleep(0.5)
+        wait_until(lambda: not self.run("squeue", "--noheader").stdout)
         for daemon in self.daemons:
             end(daemon)
 
@@ -214,19 +213,19 @@ def as_torchrun(hemiola, rank, size, port, *words):
 
 def test_a_process_that_is_asked_to_leave_does_so_whoever_started_it(hemiola):
     port = free_port()
-    nodes = [as_torchrun(hemiola, rank, 3, port, *LONG) for rank in range(3)]
+    nodes = [as_torchrun(hemiola, rank, 3, port, *LONG, f"--events=events{rank}")
+             for rank in range(3)]
     try:
         wait_until(lambda: hemiola.epochs_done() >= 2)
         nodes[1].send_signal(signal.SIGTERM)
         said = nodes[1].communicate(timeout=20)[1]
-        assert nodes[1].returncode == 130 and "node 1 has left, as it was asked to" in said, said
-        before = hemiola.epochs_done()
-        wait_until(lambda: hemiola.epochs_done() >= before + 2)
+        assert (nodes[1].returncode, hemiola.failure_codes("events1")) == (130, {"left"}), said
+        hemiola.wait_for_nodes(nodes[0], "events0", nodes=2, nodes_left=1)
         for node in (nodes[0], nodes[2]):
             node.send_signal(signal.SIGTERM)
         said = [node.communicate(timeout=20)[1] for node in (nodes[0], nodes[2])]
         assert nodes[0].returncode == 130, said
-        assert "node 1 leaves: going on with 2 nodes" in said[0] and "lost" not in said[0], said
+        assert hemiola.summary()["survived"]["nodes_lost"] == 0, said
         assert hemiola.summary()["ended_early"]
     finally:
         for node in nodes:
@@ -260,7 +259,7 @@ def test_a_run_over_ssh_takes_a_lost_node_in_again_and_shuts_down_gracefully(hem
     ssh = pathlib.Path(hemiola.write("ssh", STAND_IN.replace("exec sh", "sh")))
     ssh.chmod(0o755)
     run = subprocess.Popen([hemiola.program, "train", hemiola.job, *LONG, "--hosts=localhost",
-                            "sync.scheme=essp(3)", "--nodes=3", "--ssh", str(ssh)],
+                            "sync.scheme=essp(3)", "--nodes=3", "--ssh", str(ssh), EVENTS],
                            cwd=hemiola.folder, text=True, stdout=subprocess.DEVNULL,
                            stderr=subprocess.PIPE,
                            env={**hemiola.environment(), **path,
@@ -272,13 +271,9 @@ def test_a_run_over_ssh_takes_a_lost_node_in_again_and_shuts_down_gracefully(hem
         far = children_of(sshs[2])
         os.kill(sshs[2], signal.SIGKILL)  # as if the connection broke: the far end sees that
         wait_until(lambda: not any(alive(pid) for pid in far))
-        said = ""
-        while "node 2 has joined" not in said:
-            line = run.stderr.readline()
-            assert line, said
-            said += line
+        hemiola.wait_for_nodes(run, nodes=3, nodes_lost=1)
         run.send_signal(signal.SIGINT)
-        said += run.communicate(timeout=60)[1]
+        said = run.communicate(timeout=60)[1]
         assert run.returncode == 130, said
         assert re.search(r"node 2 on localhost \(process \d+\) was ended by signal 9", said), said
         again = r"^ +2 +\d+ +localhost +[\d.]+ s +1 +stopped gracefully$"
@@ -322,7 +317,6 @@ class Pods:
         self.words = [self.here(w) for w in container["command"][1:] + container["args"]]
         self.pods = {}
         self.said = []
-        self.told = []
 
     def here(self, word):
         for there, here in self.replace.items():
@@ -345,9 +339,7 @@ class Pods:
     def join(self):
         codes = {}
         for index, pod in self.pods.items():
-            told, said = pod.communicate(timeout=120)
-            self.told.append(told)
-            self.said.append(said)
+            self.said.append(pod.communicate(timeout=120)[1])
             codes[index] = pod.returncode
         return codes
 
@@ -403,7 +395,7 @@ def test_pods_of_the_manifest_fail_restart_and_change_in_number(hemiola):
         "hemiola-0.hemiola:29400": f"127.0.0.1:{free_port()}",
         "http://hemiola-etcd-0.hemiola-etcd:2379": etcd.urls[0], "/job/job.toml": hemiola.job,
         "/secret/secret": str(secret)})
-    pods.words += ["train.evaluate_every=0", "train.batch_size=64", *PACE]
+    pods.words += ["train.evaluate_every=0", "train.batch_size=64", *PACE, EVENTS]
     try:
         for index in range(4):
             pods.start(index)
@@ -424,8 +416,8 @@ def test_pods_of_the_manifest_fail_restart_and_change_in_number(hemiola):
         once = summary["epochs"][0]["samples"]
         assert all(e["samples"] == once for e in summary["epochs"])
         # Whoever leads in the end says how it went.
-        assert sum("result:" in text for text in pods.told) == 1, pods.told
-        assert any("node 5 has left, as it was asked to" in text for text in pods.said), pods.said
+        assert len(hemiola.events("run_finished")) == 1, pods.said
+        assert "left" in hemiola.failure_codes(), pods.said
     finally:
         pods.end()
         etcd.stop()
@@ -441,8 +433,9 @@ def test_a_leader_that_slept_through_the_end_of_the_job_does_not_continue_alone(
         wait_until(lambda: hemiola.epochs_done() >= 2, of=nodes)
         nodes[0].send_signal(signal.SIGSTOP)
         said = nodes[1].communicate(timeout=60)[1]
-        assert nodes[1].returncode == 0 and "going on with 1 node" in said, said
+        assert nodes[1].returncode == 0, said
         summary = hemiola.summary()
+        assert summary["survived"]["nodes_lost"] == 1, said
         nodes[0].send_signal(signal.SIGCONT)
         said = nodes[0].communicate(timeout=20)[1]
         assert "the job has ended while node 0 was away" in said, said
@@ -458,19 +451,16 @@ def test_a_node_joins_by_hand_where_etcd_has_the_membership(hemiola):
     etcd = Etcd(hemiola.folder)
     port = free_port()
     words = [*LONG, "cluster.max_nodes=3", f"cluster.etcd={etcd.urls[0]}"]
-    nodes = [as_torchrun(hemiola, rank, 2, port, *words, *PACE) for rank in range(2)]
+    nodes = [as_torchrun(hemiola, rank, 2, port, *words, *PACE, EVENTS) for rank in range(2)]
     try:
         wait_until(lambda: hemiola.epochs_done() >= 2)
         nodes.append(hemiola.start("join", hemiola.job, *words, "--node=2", "cluster.nodes=2",
                                    f"cluster.rendezvous=tcp:127.0.0.1:{port + 1}"))
-        before = hemiola.epochs_done()
-        wait_until(lambda: hemiola.epochs_done() >= before + 3)
-        time.sleep(5)  # who is not let in yet is interrupted, and does not leave
+        hemiola.wait_for_nodes(nodes[0], nodes=3, nodes_joined=1)
         nodes[2].send_signal(signal.SIGINT)
         said = nodes[2].communicate(timeout=20)[1]
-        assert nodes[2].returncode == 130 and "node 2 has left" in said, said
-        before = hemiola.epochs_done()
-        wait_until(lambda: hemiola.epochs_done() >= before + 2)
+        assert nodes[2].returncode == 130, said
+        hemiola.wait_for_nodes(nodes[0], nodes=2, nodes_left=1, nodes_lost=0)
     finally:
         for node in nodes:
             end(node)

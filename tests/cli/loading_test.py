@@ -1,12 +1,10 @@
 """Nodes that load their data slowly, fail to load it, or load different data."""
 import os
 import signal
-import threading
-import time
 
 import pytest
 
-from conftest import PACE, Hemiola, end, free_port, nodes_of, wait_until
+from conftest import EVENTS, PACE, Hemiola, end, free_port, nodes_of, wait_until
 
 pytestmark = pytest.mark.slow
 
@@ -23,14 +21,12 @@ class SlowFile:
         os.mkfifo(self.path)
 
     def feed(self):
-        def forever():
-            while True:
-                try:
-                    self.path.write_text(self.text)
-                except OSError:  # its reader has ended
-                    pass
-                time.sleep(0.5)  # so that the reader sees the end
-        threading.Thread(target=forever, daemon=True).start()
+        """Serves the reader that waits. Later readers find an ordinary file."""
+        ordinary = self.path.with_suffix(".next")
+        ordinary.write_text(self.text)
+        with self.path.open("w") as pipe:
+            ordinary.replace(self.path)
+            pipe.write(self.text)
 
 
 class Apart:
@@ -51,8 +47,8 @@ class Apart:
             environment = {"RANK": str(rank), "WORLD_SIZE": "2", "LOCAL_RANK": str(rank),
                            "MASTER_ADDR": "127.0.0.1", "MASTER_PORT": str(self.port)}
             with open(place.folder / "said", "w", encoding="utf-8") as said:
-                self.nodes.append(place.start("train", "job.toml", *self.words, env=environment,
-                                              stderr=said))
+                self.nodes.append(place.start("train", "job.toml", *self.words, EVENTS,
+                                              env=environment, stderr=said))
 
     def said(self, rank):
         return (self.folders[rank] / "said").read_text()
@@ -73,8 +69,9 @@ def nodes_apart(hemiola):
 def test_the_others_wait_for_a_node_that_reads_for_long(apart, slow):
     file = SlowFile(apart.folders[slow])
     apart.start()
-    waits = f"for node {slow}, which still reads its data"
-    wait_until(lambda: apart.said(0).count(waits) >= 5, of=apart.nodes)
+    # There is one warning a second, so five of them outlast the timeout for joining.
+    wait_until(lambda: len(apart.places[0].events("log")) >= 5, of=apart.nodes)
+    assert f"for node {slow}, which still reads its data" in apart.said(0)
     file.feed()
     assert apart.codes() == [0, 0], apart.said(0) + apart.said(1)
 
@@ -110,7 +107,7 @@ def test_a_node_without_the_data_gets_them_from_another(apart):
 def test_a_node_that_is_asked_to_leave_while_it_reads_does_not_disturb_the_others(hemiola, asked):
     hemiola.write("ratings.tsv", RATINGS)
     run = hemiola.start("train", "job.toml", *JOB, "--nodes=2", "--max-nodes=3",
-                        "train.epochs=1000000")
+                        "train.epochs=1000000", EVENTS)
     try:
         wait_until(lambda: hemiola.epochs_done() >= 2, of=[run])
         SlowFile(hemiola.folder)
@@ -127,7 +124,8 @@ def test_a_node_that_is_asked_to_leave_while_it_reads_does_not_disturb_the_other
         run.send_signal(signal.SIGINT)
         said = run.communicate(timeout=30)[1]
     assert run.returncode == 130, said
-    assert "left" in said and "lost" not in said, said
+    assert "left" in said, said  # in the launcher's table, because the node never was a member
+    assert [event["nodes_lost"] for event in hemiola.events("run_finished")] == [0], said
 
 
 def test_a_run_that_is_interrupted_while_it_reads_ends_at_once(hemiola):

@@ -5,7 +5,7 @@ import signal
 
 import pytest
 
-from conftest import PACE, end, free_port, wait_until
+from conftest import PACE, alive, children, end, free_port, nodes_of, wait_until
 
 pytestmark = pytest.mark.slow
 
@@ -62,10 +62,12 @@ def test_a_run_that_is_killed_while_it_saves_its_model_damages_no_other(hemiola)
     before = content(hemiola.folder / "runs/job/1")
     run = hemiola.start("train", hemiola.job, *words, "train.epochs=2")
     try:
+        wait_until(lambda: len(nodes_of(run.pid)) == 2, of=[run])
+        started = children(run.pid)
         wait_until(lambda: (hemiola.folder / "runs/job/2/model").exists(), of=[run])
     finally:
         end(run)
-    wait_until(lambda: hemiola.run("runs").stdout.count("alive") == 0)
+    wait_until(lambda: not any(map(alive, started)))
     assert content(hemiola.folder / "runs/job/1") == before
     # A name means the newest run that has a model.
     done = hemiola.run("export", "job", "--to", "npy")
@@ -98,7 +100,8 @@ def test_the_processes_of_each_launched_job_come_to_one_folder(hemiola):
     port = free_port()
     nodes = [as_rank(hemiola, 0, port, "train.epochs=6", "--resume", "job/2"),
              as_rank(hemiola, 1, port, "train.epochs=6", "--resume")]
-    assert "resumes from runs/job/2/checkpoints/" in end_well(nodes)[0][0]
+    end_well(nodes)
+    assert hemiola.summary("runs/job/2")["resumed"]["checkpoint"].startswith("runs/job/2/")
     assert len(hemiola.summary("runs/job/2")["epochs"]) == 6
     assert len(hemiola.summary("runs/job/3")["epochs"]) == 4
 
@@ -167,13 +170,14 @@ def test_a_live_run_is_not_resumed_or_deleted_and_is_the_one_that_nodes_join(hem
         failed = hemiola.start("train", hemiola.job, "data.kind=ratings", "data.train=none")
         assert failed.wait(timeout=60) == 1
         assert sorted(os.listdir(hemiola.folder / "runs/job")) == ["1", "2", "latest"]
-        assert "node 2 (process" in hemiola.run("join", hemiola.job).stdout
+        assert hemiola.run("join", hemiola.job).returncode == 0
+        wait_until(lambda: len(nodes_of(run.pid)) == 3, of=[run])
         listed = hemiola.run("runs").stdout.splitlines()
         assert [line.split()[0] for line in listed] == ["job/2", "job/1"]
         assert "alive, epoch " in listed[0] and "epoch 4: loss " in listed[1]
-        alive = "the run in runs/job/2 is alive: wait until it has ended, or stop it"
-        assert hemiola.refused("runs", "--delete", "job/2") == alive
-        assert hemiola.refused("train", hemiola.job, "--resume", "job/2") == alive
+        refusal = "the run in runs/job/2 is alive: wait until it has ended, or stop it"
+        assert hemiola.refused("runs", "--delete", "job/2") == refusal
+        assert hemiola.refused("train", hemiola.job, "--resume", "job/2") == refusal
         assert "name one, for example job/2" in hemiola.refused("runs", "--delete", "job")
         assert hemiola.run("runs", "--delete", "job/1").stdout.startswith("deleted runs/job/1: ")
         assert not (hemiola.folder / "runs/job/1").exists()

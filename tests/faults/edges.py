@@ -85,7 +85,7 @@ def disturb(run, out, plan, chance):
         "model": ((out / "model").exists, 0.01),
         "summary": ((out / "model/manifest.json").exists, 0.004)}[plan["aim"]]
     until(moment)
-    time.sleep(spread * chance.random() ** 2)
+    time.sleep(spread * chance.random() ** 2)  # scatters the faults; any moment must do
     hit = send(victim, signal.SIGKILL if plan["fault"] == "kill" else signal.SIGSTOP)
     if plan["fault"] == "nap":  # about as long as the others take to give it up
         until(lambda: False, chance.uniform(1.8, 2.6), 0.02)
@@ -97,7 +97,14 @@ def disturb(run, out, plan, chance):
     return hit
 
 
-def flaw(program, out, status, said):
+def results_in(folder):
+    """The run_finished events of a trial."""
+    path = folder / "events.jsonl"
+    events = map(json.loads, path.read_text().splitlines() if path.exists() else [])
+    return [event for event in events if event["event"] == "run_finished"]
+
+
+def flaw(program, out, status, results, said):
     """Empty: the run has ended as it should."""
     if status != 0:
         return "it hangs" if status is None else f"exit code {status}"
@@ -105,18 +112,21 @@ def flaw(program, out, status, said):
         return "no summary"
     summary = json.loads((out / "summary.json").read_text())
     survived = summary.get("survived", {})
-    listed = subprocess.run([program, "inspect", out], capture_output=True, text=True, check=False)
+    nodes_lost = survived.get("nodes_lost", 0)
+    rows_without_backup = survived.get("rows_from_checkpoint", 0) + survived.get("rows_reset", 0)
+    listed = subprocess.run([program, "inspect", out], capture_output=True, check=False)
+    checkpoints = [json.loads(path.read_text())["run"]
+                   for path in out.glob("checkpoints/*/manifest.json")]
     checks = {
         "epochs are missing": len(summary["epochs"]) == EPOCHS == epochs_in(out),
         "examples are missing": len({e["samples"] for e in summary["epochs"]}) == 1,
-        "no result line": "\nresult:" in said,
+        "no result": results,
         "no whole model": listed.returncode == 0 and (out / "model/manifest.json").exists(),
-        "no last checkpoint": f"  epoch {EPOCHS}, " in listed.stdout,
-        "an unsaid death": not survived.get("nodes_lost") or "\nnodes:" in said,
-        "an unsaid loss": not summary["final"]["metrics"].get("missing")
-                          or "were only on lost nodes" in said,
-        "one death has cost rows": survived.get("nodes_lost", 0) > 1
-                                   or "were only on lost nodes" not in said,
+        "no last checkpoint": any(len(run["epochs"]) == EPOCHS for run in checkpoints),
+        "an unreported failure": not nodes_lost or any(result["nodes_lost"] for result in results),
+        "an unreported loss": not summary["final"]["metrics"].get("missing") or rows_without_backup,
+        "one failure has cost rows": nodes_lost > 1 or not rows_without_backup,
+        # Only the launcher's notice tells by which signal a replaced node has ended.
         "a crash": "Aborted" not in said and "Segmentation" not in said}
     return next((what for what, holds in checks.items() if not holds), "")
 
@@ -135,7 +145,7 @@ def trial(program, number):
         run = subprocess.Popen(
             [program, "train", "job.toml", *words, f"train.epochs={EPOCHS}", f"--nodes={nodes}",
              f"--workers={chance.choice([1, 1, 2])}", "checkpoint.every=2 epochs", "--out=run",
-             "train.evaluate_every=0", "--stall-chance=1", "--stall=1ms"],
+             "train.evaluate_every=0", "--stall-chance=1", "--stall=1ms", "--events=events.jsonl"],
             cwd=folder, stdout=said, stderr=said, env={})
     try:
         plan["hit"] = disturb(run, folder / "run", plan, chance)
@@ -146,8 +156,9 @@ def trial(program, number):
         run.kill()
         run.wait()
     said = (folder / "said").read_text()
-    plan["flaw"] = flaw(program, folder / "run", status, said)
-    plan["results"] = said.count("\nresult:")
+    results = results_in(folder)
+    plan["flaw"] = flaw(program, folder / "run", status, results, said)
+    plan["results"] = len(results)
     if plan["flaw"]:
         return {**plan, "folder": str(folder), "said": said}
     shutil.rmtree(folder)
@@ -172,7 +183,7 @@ def main():
     hits = [t for t in done if t["hit"]]
     flawed = [t for t in done if t["flaw"]]
     print(f"{len(done)} trials, {len(hits)} hit a process, {len(flawed)} failed, "
-          f"{sum(t['results'] > 1 for t in done)} printed their result twice")
+          f"{sum(t['results'] > 1 for t in done)} reported their result twice")
     for key in ("aim", "fault"):
         print(", ".join(f"{k}: {n}" for k, n in collections.Counter(t[key] for t in hits).items()))
     for t in flawed:

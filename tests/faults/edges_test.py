@@ -59,22 +59,25 @@ def four_workers(nodes):
     return [f"--nodes={nodes}", f"--workers={4 // nodes}"]
 
 
-def interrupted(hemiola, words, after, how=signal.SIGINT):
-    """So long after the second epoch began. Returns what the run has said."""
+def interrupted(hemiola, words, share, how=signal.SIGINT):
+    """Sends the signal when this share of the second epoch is done, or with 0 when that epoch is
+    about to begin. Returns what the run has said."""
     hemiola.train(*words, "train.epochs=1")
     (hemiola.run_in() / "metrics.jsonl").unlink()
-    run = hemiola.start("train", hemiola.job, *words, *CRAWL, "--resume")
+    run = hemiola.start("train", hemiola.job, *words, *CRAWL, "--resume", EVENTS)
     wait_until(lambda: hemiola.epochs_done() >= 1, of=[run])
-    time.sleep(after)
+    if share > 0:
+        hemiola.wait_for_event(run, "progress",
+                               lambda e: (e["epoch"], e["epoch_share"]) >= (2, share))
     run.send_signal(how)
     return ended(run, 130)
 
 
-@pytest.mark.parametrize("nodes, how, after", [(1, signal.SIGINT, 0.5), (4, signal.SIGINT, 0.5),
-                                               (4, signal.SIGTERM, 0), (1, signal.SIGUSR1, 1)])
-def test_tables_never_do_a_finished_block_again(hemiola, nodes, how, after):
+@pytest.mark.parametrize("nodes, how, share", [(1, signal.SIGINT, 0.03), (4, signal.SIGINT, 0.12),
+                                               (4, signal.SIGTERM, 0), (1, signal.SIGUSR1, 0.06)])
+def test_tables_never_do_a_finished_block_again(hemiola, nodes, how, share):
     words = [*COUNT, "sync.scheme=ssp(2)", f"--nodes={nodes}"]
-    assert "--resume goes on from there" in interrupted(hemiola, words, after, how)
+    assert "--resume goes on from there" in interrupted(hemiola, words, share, how)
     hemiola.train(*words, "--resume")
     assert hemiola.summary()["final"]["metrics"] == {"missing": 0, "repeated": 0}
 
@@ -82,7 +85,7 @@ def test_tables_never_do_a_finished_block_again(hemiola, nodes, how, after):
 @pytest.mark.parametrize("nodes", [1, 4])
 def test_gossip_never_does_a_finished_block_again(hemiola, nodes):
     words = ["train.batch_size=64", "sync.scheme=gossip", *four_workers(nodes)]
-    interrupted(hemiola, words, 0.7)
+    interrupted(hemiola, words, 0.12)
     done = sum(block["values"][1] for block in newest(hemiola)["progress"]["done"])
     assert 0 < done < 54_000
     hemiola.train(*words, "--resume", "train.epochs=2")
@@ -103,9 +106,8 @@ def test_strict_runs_go_back_to_the_last_epoch_and_come_to_the_same_bits(hemiola
     run = hemiola.start("train", hemiola.job, *words, *CRAWL, "train.time=0.2 s")
     assert "--resume does that part again, which took" in ended(run, 130)
     run = hemiola.start("train", hemiola.job, *words, "--resume", "--stall-chance=1",
-                        "--stall=10ms")
-    wait_until(lambda: hemiola.epochs_done() >= 1, of=[run])
-    time.sleep(0.1)
+                        "--stall=10ms", EVENTS)
+    hemiola.wait_for_event(run, "progress", lambda event: event["epoch"] >= 2)
     run.send_signal(signal.SIGINT)
     ended(run, 130)
     assert newest(hemiola)["epochs"]
@@ -115,18 +117,18 @@ def test_strict_runs_go_back_to_the_last_epoch_and_come_to_the_same_bits(hemiola
 
 
 def test_the_result_of_an_interrupted_run_is_that_of_the_saved_model(hemiola):
-    said = interrupted(hemiola, [*COUNT, "--nodes=2"], 0.5)
+    interrupted(hemiola, [*COUNT, "--nodes=2"], 0.06)
     summary = hemiola.summary()
     missing = summary["final"]["metrics"]["missing"]
     left = 4 - len(summary["epochs"]) - summary["share_of_next_epoch"]
     assert missing == round(2 * 40_000 * left)  # an example counts in two tables
-    assert f"missing {missing:.5g}" in said.partition("result:")[2]
+    assert [e["metrics"]["missing"] for e in hemiola.events("run_finished")] == [missing]
 
 
 @pytest.mark.parametrize("nodes", [1, 2])
 def test_a_resumed_epoch_counts_the_seconds_of_both_its_parts(hemiola, nodes):
     words = [*COUNT, *four_workers(nodes)]
-    interrupted(hemiola, words, 0.7)
+    interrupted(hemiola, words, 0.15)  # 23 steps of 30 ms for each worker
     run = newest(hemiola)
     assert run["progress"]["done"] and len(run["epochs"]) == 1
     hemiola.train(*words, "--resume")
@@ -145,7 +147,7 @@ def test_one_command_serves_for_the_start_and_for_each_retry(hemiola):
 
 
 def test_an_unfinished_epoch_begins_again_if_the_blocks_are_others(hemiola):
-    interrupted(hemiola, ["train.batch_size=64", "--nodes=4"], 0.7)
+    interrupted(hemiola, ["train.batch_size=64", "--nodes=4"], 0.12)
     assert newest(hemiola)["progress"]["done"]
     done = hemiola.train("train.batch_size=64", "--nodes=2", "--resume")
     assert "the unfinished epoch begins again" in done.stdout
@@ -212,6 +214,7 @@ def on_a_disk_that_fills(hemiola, disk, *words, reserve=False):
 
 def test_a_full_disk_costs_a_checkpoint_and_not_the_run(hemiola, disk):
     said = ended(on_a_disk_that_fills(hemiola, disk, reserve=True), 0)
+    assert hemiola.summary("disk/run")["checkpoints"]["failed"] == 1, said
     assert re.search("checkpoint of epoch 20 was not written: .*No space left on device", said)
     assert len(hemiola.summary("disk/run")["epochs"]) == 20
     assert hemiola.run("inspect", "disk/run/model").returncode == 0
@@ -282,13 +285,17 @@ def test_a_node_that_stalls_is_named_with_who_waits_and_how_much(hemiola):
     try:
         wait_until(lambda: hemiola.epochs_done() >= 10, of=[run])
         slow = nodes_of(run.pid)[2]
-        for _ in range(3):
+
+        def stall_and_see_report():
+            """The node runs for a fifth of the time, which is often enough to stay a member."""
             os.kill(slow, signal.SIGSTOP)
             time.sleep(0.8)
             os.kill(slow, signal.SIGCONT)
             time.sleep(0.2)
-        assert re.search(r"node 2 stalls: nodes 0 and 1 waited \d+ % of the last \d+ s for it",
-                         log.read_text()), log.read_text()
+            return re.search(r"node 2 stalls: nodes 0 and 1 waited \d+ % of the last \d+ s for it",
+                             log.read_text())
+
+        wait_until(stall_and_see_report, of=[run])
     finally:
         end(run)
 

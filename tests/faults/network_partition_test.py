@@ -4,11 +4,10 @@ exits."""
 import os
 import shutil
 import subprocess
-import time
 
 import pytest
 
-from conftest import PACE, end
+from conftest import PACE, end, wait_until
 
 SPACES = [f"hemiola-cut-{n}" for n in range(3)]
 SWITCH = "hemiola-cut-switch"
@@ -110,11 +109,8 @@ class Cluster:
         histories = self.folder.glob("out*/metrics.jsonl")
         return max((len(h.read_text().splitlines()) for h in histories), default=0)
 
-    def await_epochs(self, count, seconds=30):
-        until = time.monotonic() + seconds
-        while self.epochs() < count:
-            assert time.monotonic() < until, f"{self.epochs()} epochs, not {count}"
-            time.sleep(0.05)
+    def await_epochs(self, count):
+        wait_until(lambda: self.epochs() >= count, of=self.nodes)
 
     def ended(self, n, seconds):
         """What a node said that ends within so long, and its exit status."""
@@ -136,10 +132,11 @@ def test_who_is_cut_from_the_leader_ends_and_says_so_and_the_others_continue(hem
         assert "it kept the membership" in said, said
         said, status = cluster.ended(0, seconds=120)
         assert status == 0, said
-        assert "node 2 is silent for" in said, said
-        assert hemiola.summary("out0")["survived"]["nodes_lost"] == 1, said
-        # Each has a folder of its own here.
-        assert "no checkpoints" not in said and "lacks the parts" not in said, said
+        summary = hemiola.summary("out0")
+        assert summary["survived"]["nodes_lost"] == 1, said
+        # Each has a folder of its own here, and yet the leader's has all parts.
+        assert summary["checkpoints"]["written"] > summary["checkpoints"]["failed"] == 0, said
+        assert hemiola.run("inspect", "out0").returncode == 0, said
     finally:
         cluster.stop()
 
@@ -169,7 +166,7 @@ def test_with_etcd_the_side_that_has_it_continues_whoever_led(hemiola, etcd_at_1
         assert status == 75 and hemiola.failure_codes("events0") == {"cut_off"}, said
         assert "the membership store has not answered for" in said, said
         said, status = cluster.ended(1, seconds=120)
-        assert status == 0 and "going on with 2 nodes" in said, said
+        assert status == 0 and hemiola.memberships("events1")[-1] == 2, said
     finally:
         cluster.stop()
 
@@ -180,9 +177,9 @@ def test_of_two_who_cannot_talk_to_each_other_one_goes_though_both_have_etcd(hem
         cluster.await_epochs(5)
         deafen(2, 0)  # one way is enough
         said, status = cluster.ended(2, seconds=30)
-        assert status == 75 and "was dropped from the job" in said, said
+        assert status == 75 and hemiola.failure_codes("events2") == {"removed"}, said
         said, status = cluster.ended(0, seconds=120)
-        assert status == 0 and "going on with 2 nodes" in said, said
+        assert status == 0 and hemiola.memberships("events0")[-1] == 2, said
     finally:
         cluster.stop()
 

@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from conftest import PACE, children, end, nodes_of, wait_until
+from conftest import EVENTS, PACE, children, end, nodes_of, wait_until
 from model_files import damage_values, flip_bit, largest_shard
 
 pytestmark = pytest.mark.slow
@@ -55,9 +55,10 @@ def test_a_run_that_is_resumed_comes_to_the_same_bits(hemiola, words):
     hemiola.train(*words, *EVERY, "--out", "whole")
     hemiola.train(*words, *EVERY, "train.epochs=2", "--out", "parts")
     # The last epoch of the first part may differ in nothing but that it is its last.
-    for upto in (4, EPOCHS):
-        done = hemiola.train(*words, *EVERY, f"train.epochs={upto}", "--out", "parts", "--resume")
-        assert f"of {upto}" in done.stdout + done.stderr
+    for before, upto in (2, 4), (4, EPOCHS):
+        hemiola.train(*words, *EVERY, f"train.epochs={upto}", "--out", "parts", "--resume")
+        summary = hemiola.summary("parts")
+        assert (summary["resumed"]["epoch"], len(summary["epochs"])) == (before, upto)
     assert model_of(hemiola, "parts") == model_of(hemiola, "whole")
     assert metrics_of(hemiola, "parts") == metrics_of(hemiola, "whole")
 
@@ -82,14 +83,13 @@ def test_what_was_learnt_until_an_interrupt_is_what_a_resumed_run_begins_with(he
 
 
 def test_a_run_that_is_interrupted_in_its_first_epoch_continues(hemiola):
-    run = hemiola.start("train", hemiola.job, "--quiet", "train.epochs=2",
+    run = hemiola.start("train", hemiola.job, "--quiet", "train.epochs=2", EVENTS,
                         "--stall-chance=1", "--stall=1s", "data.examples=2000000")
-    wait_until(lambda: (hemiola.run_in() / "metrics.jsonl").exists(), of=[run])
-    time.sleep(2)
+    hemiola.wait_for_event(run, "progress")
     run.send_signal(signal.SIGINT)
     run.communicate(timeout=20)
-    done = hemiola.train("--resume", "train.epochs=2", "data.examples=2000000")
-    assert "epoch 0 of 2" in done.stdout + done.stderr
+    hemiola.train("--resume", "train.epochs=2", "data.examples=2000000")
+    assert hemiola.summary()["resumed"]["epoch"] == 0
     assert len(hemiola.summary()["epochs"]) == 2
 
 
@@ -132,8 +132,8 @@ def test_what_is_drawn_is_the_same_after_resuming(hemiola, model, scheme):
     whole = model_of(hemiola, "runs/job")
     for later in checkpoints_of(hemiola, "runs/job")[1:]:
         shutil.rmtree(later)
-    done = hemiola.train(*words, "--resume")
-    assert "of 6" in done.stdout and len(hemiola.summary()["epochs"]) == 6
+    hemiola.train(*words, "--resume")
+    assert hemiola.summary()["resumed"]["epoch"] < len(hemiola.summary()["epochs"]) == 6
     assert model_of(hemiola, "runs/job") == whole
 
 
@@ -264,9 +264,14 @@ LONG = ["--nodes", "3", "train.epochs=40", "data.examples=200000", "checkpoint.e
 
 def good_epoch(hemiola):
     """Of the newest checkpoint that is whole; 0: there is none."""
-    listed = hemiola.run("inspect", "runs/job").stdout.split("/checkpoints/")
-    whole = [text for text in listed if "whole: all" in text]
-    return int(re.search(r"epoch (\d+)", whole[-1])[1]) if whole else 0
+    for path in reversed(checkpoints_of(hemiola, "runs/job")):
+        try:
+            manifest = (path / "manifest.json").read_text()
+        except FileNotFoundError:  # it is still being written, or was deleted just now
+            continue
+        if hemiola.run("inspect", str(path)).returncode == 0:
+            return len(json.loads(manifest)["run"]["epochs"])
+    return 0
 
 
 def kill_all(run):
@@ -306,7 +311,7 @@ def test_a_job_whose_every_process_is_killed_again_and_again_ends_as_if_nothing_
             until = done + chance.randrange(5)
             wait_until(lambda: until == done or hemiola.epochs_done() > until
                        or run.poll() is not None, seconds=60)
-            time.sleep(chance.uniform(0, 0.3))
+            time.sleep(chance.uniform(0, 0.3))  # scatters the kills; any moment must do
             if run.poll() is not None and kills > 0:
                 break
             kill_all(run)
@@ -388,7 +393,8 @@ def test_damaged_checkpoints_are_named_and_the_one_before_them_is_used(hemiola):
                  f"{three.name}/factors.1.safetensors is damaged: it has",
                  f"{four.name} is incomplete: it has no manifest.json"]:
         assert part in done.stderr, done.stderr
-    assert f"resumes from runs/job/1/checkpoints/{one.name}, epoch 1 of 4" in done.stdout
+    assert hemiola.summary()["resumed"] == {"checkpoint": f"runs/job/1/checkpoints/{one.name}",
+                                            "epoch": 1}
     assert model_of(hemiola, "runs/job") == model_of(hemiola, "calm")
     # Those that were passed over are gone, the one that served is not.
     names = [p.name for p in checkpoints_of(hemiola, "runs/job")]
@@ -403,9 +409,9 @@ def test_a_run_continues_with_fewer_nodes_and_then_with_more(hemiola):
     for scheme in [["sync.scheme=bsp", "sync.strict=true"], ["sync.scheme=allreduce"]]:
         words = ["checkpoint.every=1 epoch", *scheme, "--out", scheme[0]]
         hemiola.train("--nodes", "4", "train.epochs=3", *words)
-        done = hemiola.train("--nodes", "3", "train.epochs=6", *words, "--resume")
-        assert "epoch 3 of 6; " in done.stdout and ("3 nodes read it" in done.stdout or
-                                                    "now there are 3" in done.stdout)
+        hemiola.train("--nodes", "3", "train.epochs=6", *words, "--resume")
+        fewer = hemiola.summary(scheme[0])
+        assert (fewer["resumed"]["epoch"], len(fewer["epochs"]), fewer["nodes"]) == (3, 6, 3)
         hemiola.train("--nodes", "6", "train.epochs=9", *words, "--resume")
         losses = [e["loss"] for e in hemiola.summary(scheme[0])["epochs"]]
         assert len(losses) == 9 and losses == sorted(losses, reverse=True)
@@ -431,14 +437,14 @@ def test_with_one_copy_a_failed_nodes_rows_come_from_the_last_checkpoint(hemiola
         os.kill(nodes_of(run.pid)[victim], signal.SIGKILL)
         said = run.communicate(timeout=120)[1]
         assert run.returncode == 0, said
-        found = re.findall(r"(\d+) rows of table `\w+` were only on lost nodes: "
-                           r"restored from the checkpoint of epoch (\d+) ",
-                           said)
+        survived = hemiola.summary()["survived"]
         # 700 rows on three nodes, and each of the two that are left takes a part.
-        lost = sum(int(rows) for rows, _ in found)
+        lost = survived["rows_from_checkpoint"]
         assert lost in ((233, 234) if way == "static" else range(1, 700)), said
-        assert {int(epoch) for _, epoch in found} < set(range(1, 40))
-        assert "reset to their initial values" not in said
+        assert survived["rows_reset"] == 0, said
+        # The warning tells the user how old these rows are.
+        ages = re.findall(r"restored from the checkpoint of epoch (\d+) ", said)
+        assert ages and set(map(int, ages)) < set(range(1, 40)), said
         losses = [e["loss"] for e in hemiola.summary()["epochs"]]
         assert len(losses) == 40
         # What was lost is a few epochs of a third of the rows.

@@ -183,18 +183,6 @@ def process_of(job, rank):
                 pathlib.Path(f"/proc/{pid}/environ").read_bytes().split(b"\0"))
 
 
-def wait_for_nodes(here, job, **totals):
-    """Waits for a membership with these totals, and then for an epoch that ends under it."""
-    def has_trained():
-        later = here.events()
-        while later and not (later[0]["event"] == "nodes_changed" and
-                             totals.items() <= later[0].items()):
-            later.pop(0)
-        return any(event["event"] == "epoch_finished" for event in later)
-
-    wait_until(has_trained, of=[job])
-
-
 def interrupt(job):
     job.send_signal(signal.SIGINT)
     errors = job.communicate(timeout=120)[1]
@@ -367,7 +355,7 @@ def test_the_matrix_factorisation_learns_real_ratings(here):
 def test_the_matrix_factorisation_survives_a_kill_and_resumes_after_ctrl_c(here, start, rank):
     job = start("-n", "4", "./ratings", "ratings.tsv", "1000000")
     os.kill(process_of(job, rank), signal.SIGKILL)
-    wait_for_nodes(here, job, nodes=4, nodes_lost=1)
+    here.wait_for_nodes(job, nodes=4, nodes_lost=1)
     interrupt(job)
     [stopped] = here.events("run_finished")
     assert stopped["ended_early"] and stopped["nodes_lost"] == 1
@@ -383,7 +371,7 @@ def test_the_matrix_factorisation_survives_a_kill_and_resumes_after_ctrl_c(here,
 def test_a_loop_with_its_own_clock_survives_a_kill_and_resumes_after_ctrl_c(here, start, rank):
     job = start("-n", "3", "./stream", "1000000")
     os.kill(process_of(job, rank), signal.SIGKILL)
-    wait_for_nodes(here, job, nodes=3, nodes_lost=1)
+    here.wait_for_nodes(job, nodes=3, nodes_lost=1)
     interrupt(job)
     rounds = here.events("run_finished")[0]["epochs"] + 5
     run(here, f"hemiola run -n 2 --out=out --resume ./stream {rounds}")
@@ -410,9 +398,9 @@ def test_ctrl_c_stops_a_program_that_has_no_launcher(here):
 def test_nodes_join_and_leave_on_request(here, start, program):
     job = start("-n", "2", "--max-nodes", "8", *program, "1000000")
     run(here, "hemiola join --out out")
-    wait_for_nodes(here, job, nodes=3, nodes_joined=1)
+    here.wait_for_nodes(job, nodes=3, nodes_joined=1)
     run(here, "hemiola leave --out out")
-    wait_for_nodes(here, job, nodes=2, nodes_left=1, nodes_lost=0)
+    here.wait_for_nodes(job, nodes=2, nodes_left=1, nodes_lost=0)
     interrupt(job)
 
 
