@@ -7,19 +7,16 @@ import shutil
 import signal
 import struct
 import subprocess
-import time
 import urllib.request
 
 import pytest
 
-from conftest import PACE, end, free_port, nodes_of, wait_until
+from conftest import EVENTS, PACE, end, free_port, kill_and_await_replacement, nodes_of, wait_until
 from survival_test import kill_all_at_once
 
-JOB = ["--nodes", "3", "data.kind=synthetic", "data.generator=numbers", "data.examples=40000",
-       "model.kind=count", "train.evaluate_every=0", "sync.scheme=async", "sync.copies=2",
-       *PACE]
-EPOCHS = 130
-AWAY = 20  # seconds that all members are gone
+COUNT = ["--nodes", "3", "data.kind=synthetic", "data.generator=numbers", "data.examples=40000",
+         "model.kind=count", "train.evaluate_every=0", "sync.scheme=async", "sync.copies=2"]
+JOB = [*COUNT, *PACE]
 
 
 class Etcd:
@@ -72,34 +69,32 @@ def etcd_of_three(hemiola):
 
 
 def test_training_continues_while_members_of_etcd_fail_and_nodes_too(hemiola, etcd):
+    # An epoch has 625 steps for three workers, so it lasts over a second on any machine.
+    epochs, epochs_without_etcd = 36, 20
     (hemiola.folder / "count.toml").touch()
-    run = hemiola.start("train", "count.toml", *JOB, "cluster.etcd=" + ",".join(etcd.urls),
-                        f"train.epochs={EPOCHS}", "--quiet")
+    run = hemiola.start("train", "count.toml", *COUNT, "cluster.etcd=" + ",".join(etcd.urls),
+                        "--stall-chance=1", "--stall=5ms", f"train.epochs={epochs}", "--quiet",
+                        EVENTS)
     try:
-        wait_until(lambda: hemiola.epochs_done("runs/count") >= 3)
+        hemiola.wait_for_event(run, "epoch_finished")
         etcd.kill(0)
-        os.kill(nodes_of(run.pid)[0], signal.SIGKILL)  # the one that leads
-        before = hemiola.epochs_done("runs/count")
-        wait_until(lambda: hemiola.epochs_done("runs/count") >= before + 5)
+        kill_and_await_replacement(run, nodes_of(run.pid)[0])  # the one that leads
+        hemiola.wait_for_nodes(run, nodes=3, nodes_lost=1)
 
-        wait_until(lambda: len(nodes_of(run.pid)) == 3)
         for m in (1, 2):
             etcd.kill(m)
-        before, since = hemiola.epochs_done("runs/count"), time.monotonic()
-        wait_until(lambda: hemiola.epochs_done("runs/count") >= before + 5)
-        wait_until(lambda: time.monotonic() - since >= AWAY, seconds=2 * AWAY)
-        assert run.poll() is None, run.communicate()[1]
+        under_way = hemiola.epochs_done("runs/count") + 1
+        for epoch in range(under_way, under_way + epochs_without_etcd + 1):
+            wait_until(lambda n=epoch: hemiola.epochs_done("runs/count") >= n, of=[run])
         for m in range(3):
             etcd.restart(m)
-        os.kill(nodes_of(run.pid)[2], signal.SIGKILL)
-        before = hemiola.epochs_done("runs/count")
-        wait_until(lambda: hemiola.epochs_done("runs/count") >= before + 5)
+        kill_and_await_replacement(run, nodes_of(run.pid)[2])
         said = run.communicate(timeout=300)[1]
         assert run.returncode == 0, said
-        assert said.count("was ended by signal 9 (Killed); started again as process") == 2, said
         assert "the membership store does not answer" in said, said
         summary = hemiola.summary("runs/count")
-        assert summary["samples"] == 40_000 * EPOCHS
+        assert summary["survived"]["nodes_lost"] == 2, said
+        assert summary["samples"] == 40_000 * epochs
         assert summary["final"]["metrics"]["missing"] == 0, said
     finally:
         end(run)

@@ -7,7 +7,8 @@ import time
 
 import pytest
 
-from conftest import PACE, children, end, nodes_of, time_limit, wait_until
+from conftest import (EVENTS, PACE, children, end, kill_and_await_replacement, nodes_of, time_limit,
+                      wait_until)
 from resume_test import good_epoch
 
 pytestmark = pytest.mark.slow
@@ -15,36 +16,33 @@ pytestmark = pytest.mark.slow
 EPOCHS = 40
 SLOW = ["--nodes", "3", f"train.epochs={EPOCHS}", "data.examples=20000", "sync.copies=2",
         "train.batch_size=64", "train.evaluate_every=0", *PACE]
+SAMPLES = 18_000  # of an epoch of SLOW; the other examples are held out
+# For runs whose only fault comes before training or in the first epoch.
+FEW_EPOCHS = 8
+SHORT = [*SLOW[2:], f"train.epochs={FEW_EPOCHS}"]
 SCHEMES = [["sync.scheme=bsp"], ["sync.scheme=essp(2)", "sync.placement=static"],
            ["sync.scheme=async", "sync.placement=intent"], ["sync.scheme=allreduce"],
            ["sync.scheme=gossip"], ["sync.scheme=backup_workers"]]
 
 
-def finish(hemiola, run, samples):
+def finish(hemiola, run, epochs=EPOCHS):
     said = run.communicate(timeout=120)[1]
     assert run.returncode == 0, said
     summary = hemiola.summary()
-    assert [e["epoch"] for e in summary["epochs"]] == list(range(1, EPOCHS + 1))
+    assert [e["epoch"] for e in summary["epochs"]] == list(range(1, epochs + 1))
     # Each block counts once in each epoch, whichever node failed.
-    assert summary["samples"] == samples, said
+    assert summary["samples"] == SAMPLES * epochs, said
     return said, summary
 
 
-@pytest.fixture(name="undisturbed")
-def undisturbed_run(hemiola):
-    hemiola.train(*SLOW[2:], "train.epochs=1", "--quiet", "--out", "once")
-    return hemiola.summary("once")["samples"] * EPOCHS
-
-
 @pytest.mark.parametrize("scheme", SCHEMES, ids=lambda s: s[0].removeprefix("sync.scheme="))
-def test_a_run_continues_when_any_node_is_killed_and_takes_it_back(hemiola, undisturbed, scheme):
+def test_a_run_continues_when_any_node_is_killed_and_takes_it_back(hemiola, scheme):
     run = hemiola.start("train", hemiola.job, *SLOW, *scheme)
     try:
         for victim in (0, 2):  # the one that leads, and another
             wait_until(lambda: hemiola.epochs_done() >= 2 + 5 * victim)
-            os.kill(nodes_of(run.pid)[victim], signal.SIGKILL)
-        said, summary = finish(hemiola, run, undisturbed)
-        assert said.count("was ended by signal 9 (Killed); started again as process") == 2, said
+            kill_and_await_replacement(run, nodes_of(run.pid)[victim])
+        said, summary = finish(hemiola, run)
         assert summary["view_changes"] >= 2
         assert summary["survived"]["nodes_lost"] == 2, said
         assert 0 < summary["survived"]["longest_pause"] < 5, said
@@ -53,12 +51,11 @@ def test_a_run_continues_when_any_node_is_killed_and_takes_it_back(hemiola, undi
 
 
 def test_a_leader_that_is_killed_before_all_have_met_is_started_again_where_they_wait(hemiola):
-    run = hemiola.start("train", hemiola.job, *SLOW[2:], "--nodes=4", "sync.scheme=async")
+    run = hemiola.start("train", hemiola.job, *SHORT, "--nodes=4", "sync.scheme=async")
     try:
         wait_until(lambda: len(nodes_of(run.pid)) >= 1)
         os.kill(nodes_of(run.pid)[0], signal.SIGKILL)
-        said = run.communicate(timeout=60)[1]
-        assert run.returncode == 0, said
+        said, _ = finish(hemiola, run, FEW_EPOCHS)
         assert "node 0 (process" in said and "started again" in said, said
     finally:
         end(run)
@@ -66,7 +63,7 @@ def test_a_leader_that_is_killed_before_all_have_met_is_started_again_where_they
 
 @pytest.mark.parametrize("node", [0, 2])
 def test_a_node_that_is_asked_to_leave_before_all_have_met_holds_nobody_up(hemiola, node):
-    run = hemiola.start("train", hemiola.job, *SLOW[2:], "--nodes=3", "sync.scheme=async")
+    run = hemiola.start("train", hemiola.job, *SHORT, "--nodes=3", "sync.scheme=async")
     try:
         wait_until(lambda: len(nodes_of(run.pid)) > node)
         os.kill(nodes_of(run.pid)[node], signal.SIGTERM)
@@ -77,19 +74,20 @@ def test_a_node_that_is_asked_to_leave_before_all_have_met_holds_nobody_up(hemio
 
 
 @pytest.mark.timed
-def test_a_frozen_node_is_left_behind_and_told_so_when_it_wakes(hemiola, undisturbed):
-    run = hemiola.start("train", hemiola.job, *SLOW, "sync.scheme=bsp")
+def test_a_frozen_node_is_left_behind_and_told_so_when_it_wakes(hemiola):
+    run = hemiola.start("train", hemiola.job, *SLOW, "sync.scheme=bsp", EVENTS)
     frozen = None
     try:
         wait_until(lambda: hemiola.epochs_done() >= 2)
         frozen = nodes_of(run.pid)[1]
         os.kill(frozen, signal.SIGSTOP)
         before, begun = hemiola.epochs_done(), time.monotonic()
+        hemiola.wait_for_nodes(run, nodes=2, nodes_lost=1)
         wait_until(lambda: hemiola.epochs_done() >= before + 2)
         assert time.monotonic() - begun < time_limit(8)  # 2 s of silence, then two epochs
         os.kill(frozen, signal.SIGCONT)
-        said, _ = finish(hemiola, run, undisturbed)
-        assert "node 1 is silent for" in said and "going on with 2 nodes" in said, said
+        said, _ = finish(hemiola, run)
+        assert "node 1 is silent for" in said, said
         assert "node 1 was dropped from the job while it did not answer" in said, said
     finally:
         if frozen:
@@ -100,30 +98,27 @@ def test_a_frozen_node_is_left_behind_and_told_so_when_it_wakes(hemiola, undistu
         end(run)
 
 
-def test_the_run_continues_without_the_membership_store_and_with_the_next_one(hemiola, undisturbed):
+def test_the_run_continues_without_the_membership_store_and_with_the_next_one(hemiola):
     run = hemiola.start("train", hemiola.job, *SLOW, "sync.scheme=essp(2)")
     try:
         wait_until(lambda: hemiola.epochs_done() >= 2)
         store = [p for p in children(run.pid) if p not in nodes_of(run.pid)]
-        os.kill(store[0], signal.SIGKILL)
+        kill_and_await_replacement(run, store[0])
         wait_until(lambda: hemiola.epochs_done() >= 5)
         os.kill(nodes_of(run.pid)[1], signal.SIGKILL)
-        said, _ = finish(hemiola, run, undisturbed)
-        assert "the membership store has ended and is started again" in said, said
-        assert "going on with 2 nodes" in said, said
+        said, summary = finish(hemiola, run)
+        assert summary["survived"]["nodes_lost"] == 1, said
     finally:
         end(run)
 
 
 def test_with_fewer_than_the_least_nodes_the_job_ends_and_says_so(hemiola):
-    run = hemiola.start("train", hemiola.job, *SLOW, "cluster.min_nodes=3")
+    run = hemiola.start("train", hemiola.job, *SLOW, "cluster.min_nodes=3", EVENTS)
     try:
         wait_until(lambda: hemiola.epochs_done() >= 1)
         os.kill(nodes_of(run.pid)[2], signal.SIGKILL)
         said = run.communicate(timeout=30)[1]
-        assert run.returncode == 75
-        # Who was killed is the reason; the leader's own sentence may come too late to be heard.
-        assert "wants at least 3" in said or "node 2 (process" in said, said
+        assert (run.returncode, hemiola.failure_codes()) == (75, {"unavailable"}), said
     finally:
         end(run)
 
@@ -137,23 +132,27 @@ COUNT_SCHEMES = [["async"], ["essp(2)"], ["ssp(1)", "sync.placement=relocate"],
 
 
 def counted(scheme):
-    return ["sync.scheme=" + scheme[0], *scheme[1:]]
+    """The settings for a scheme, and the number of epochs between two faults. A run has five such
+    intervals. Where rows migrate, an epoch takes more than twice as long."""
+    interval = 4 if scheme[1:] else 8
+    return ["sync.scheme=" + scheme[0], *scheme[1:], f"train.epochs={5 * interval}"], interval
 
 
 @pytest.mark.parametrize("scheme", COUNT_SCHEMES, ids=" ".join)
 @pytest.mark.quick
 def test_nothing_that_counts_as_done_is_lost_with_its_node(hemiola, scheme):
     (hemiola.folder / "count.toml").touch()
-    run = hemiola.start("train", "count.toml", *COUNT, *counted(scheme), f"train.epochs={EPOCHS}")
+    settings, interval = counted(scheme)
+    run = hemiola.start("train", "count.toml", *COUNT, *settings)
     try:
         for kill, victim in enumerate((1, 0, 3, 2)):
-            wait_until(lambda: hemiola.epochs_done("runs/count") >= 3 + 8 * kill)
+            wait_until(lambda: hemiola.epochs_done("runs/count") >= 3 + interval * kill)
             wait_until(lambda: len(nodes_of(run.pid)) == 4)
             os.kill(nodes_of(run.pid)[victim], signal.SIGKILL)
         said = run.communicate(timeout=120)[1]
         assert run.returncode == 0, said
         summary = hemiola.summary("runs/count")
-        assert summary["samples"] == 40_000 * EPOCHS, said
+        assert summary["samples"] == 40_000 * 5 * interval, said
         # A failed node's partial block is counted twice. Nothing is missing.
         assert summary["final"]["metrics"]["missing"] == 0, said
         assert summary["survived"]["nodes_lost"] == 4, said
@@ -169,12 +168,14 @@ def hemiola_nodes(hemiola, verb, *words):
 
 
 @pytest.mark.parametrize("scheme", SCHEMES, ids=lambda s: s[0].removeprefix("sync.scheme="))
-def test_a_run_continues_while_nodes_leave_and_others_come(hemiola, undisturbed, scheme):
+def test_a_run_continues_while_nodes_leave_and_others_come(hemiola, scheme):
     run = hemiola.start("train", hemiola.job, *SLOW[2:], "--nodes=4", "--max-nodes=6", *scheme,
-                        "sync.copies=1")
+                        "sync.copies=1", EVENTS)
+    calm = hemiola.start("train", hemiola.job, *SLOW[2:], "--nodes=4", *scheme, "--out", "calm")
     try:
         wait_until(lambda: hemiola.epochs_done() >= 2)
         assert "node 1 is asked to leave" in hemiola_nodes(hemiola, "leave", "--node", "1")
+        hemiola.wait_for_nodes(run, nodes=3, nodes_left=1)
         wait_until(lambda: len(nodes_of(run.pid)) == 3)
         wait_until(lambda: hemiola.epochs_done() >= 10)
         said = hemiola_nodes(hemiola, "join", "--nodes", "3")
@@ -183,16 +184,16 @@ def test_a_run_continues_while_nodes_leave_and_others_come(hemiola, undisturbed,
         assert len(nodes_of(run.pid)) == 6
         refused = hemiola.run("join", "job.toml")
         assert refused.returncode == 1 and "at most 6 nodes" in refused.stderr
-        said, summary = finish(hemiola, run, undisturbed)
-        assert "node 1 leaves: going on with 3 nodes" in said, said
-        assert "node 1 has left" in said and "lost" not in said, said
-        assert "rows" not in said, said  # of tables, that would have gone back
+        said, summary = finish(hemiola, run)
+        survived = summary["survived"]
+        assert (survived["nodes_left"], survived["nodes_lost"]) == (1, 0), said
+        assert survived["rows_lost"] == 0, said
         assert re.search(r"^ +1 +\d+ +here +[\d.]+ s +0 +left$", said, re.M), said
-        calm = hemiola.start("train", hemiola.job, *SLOW[2:], "--nodes=4", *scheme, "--out", "calm")
         assert calm.wait(timeout=120) == 0
         now, then = summary["final"]["loss"], hemiola.summary("calm")["final"]["loss"]
         assert now < then * 1.1 + 0.001, (now, then)
     finally:
+        end(calm)
         end(run)
 
 
@@ -200,11 +201,11 @@ def test_a_run_continues_while_nodes_leave_and_others_come(hemiola, undisturbed,
 @pytest.mark.quick
 def test_nothing_is_lost_when_nodes_leave_with_the_only_copy(hemiola, scheme):
     (hemiola.folder / "count.toml").touch()
-    run = hemiola.start("train", "count.toml", *COUNT, "sync.copies=1", f"train.epochs={EPOCHS}",
-                        "--max-nodes=6", *counted(scheme))
+    settings, interval = counted(scheme)
+    run = hemiola.start("train", "count.toml", *COUNT, "sync.copies=1", "--max-nodes=6", *settings)
     try:
         for turn, leavers in enumerate(((0,), (2, 3), (1,))):
-            wait_until(lambda: hemiola.epochs_done("runs/count") >= 3 + 8 * turn)
+            wait_until(lambda: hemiola.epochs_done("runs/count") >= 3 + interval * turn)
             words = [f"--node={node}" for node in leavers]
             assert hemiola.run("leave", "count.toml", *words).returncode == 0
             wait_until(lambda: len(nodes_of(run.pid)) == 4 - len(leavers))
@@ -213,7 +214,7 @@ def test_nothing_is_lost_when_nodes_leave_with_the_only_copy(hemiola, scheme):
         said = run.communicate(timeout=120)[1]
         assert run.returncode == 0, said
         summary = hemiola.summary("runs/count")
-        assert summary["samples"] == 40_000 * EPOCHS, said
+        assert summary["samples"] == 40_000 * 5 * interval, said
         assert summary["final"]["metrics"]["missing"] == 0, said
         survived = summary["survived"]
         assert survived["nodes_left"] > 0, said
@@ -264,37 +265,39 @@ def kill_all_at_once(run):
             os.kill(node, signal_)
 
 
-def test_if_all_nodes_fail_at_once_the_job_resumes_from_its_last_checkpoint(hemiola, undisturbed):
+def test_if_all_nodes_fail_at_once_the_job_resumes_from_its_last_checkpoint(hemiola):
     run = hemiola.start("train", hemiola.job, *SLOW, "sync.scheme=essp(2)",
-                        "checkpoint.every=2 epochs")
+                        "checkpoint.every=2 epochs", EVENTS)
     try:
         wait_until(lambda: hemiola.epochs_done() >= 8 and good_epoch(hemiola) >= 4)
         kill_all_at_once(run)
-        said, _ = finish(hemiola, run, undisturbed)
-        assert "all working nodes have failed" in said, said
-        resumed = hemiola.summary()["resumed"]
-        assert resumed["epoch"] >= 4, resumed
+        said, summary = finish(hemiola, run)
+        assert summary["resumed"]["epoch"] >= 4, said
+        restart = hemiola.events("run_started")[-1]
+        assert restart["resumed_from"] == summary["resumed"]["checkpoint"], said
     finally:
         end(run)
 
 
-def test_where_all_nodes_fail_before_any_checkpoint_the_job_begins_again(hemiola, undisturbed):
+def test_where_all_nodes_fail_before_any_checkpoint_the_job_begins_again(hemiola):
     hemiola.train(*SLOW[2:], "train.epochs=1", "--quiet")  # another run's checkpoint
-    run = hemiola.start("train", hemiola.job, *SLOW, "sync.scheme=bsp")
+    run = hemiola.start("train", hemiola.job, *SLOW, "sync.scheme=bsp", "train.epochs=20", EVENTS)
     try:
         wait_until(lambda: hemiola.epochs_done() >= 3)
         kill_all_at_once(run)
-        said, _ = finish(hemiola, run, undisturbed)
-        assert "the job starts from the beginning: there is no checkpoint yet" in said, said
+        said, _ = finish(hemiola, run, 20)
+        restarts = hemiola.events("run_started")[1:]
+        assert {event["resumed_from"] for event in restarts} == {""}, said
     finally:
         end(run)
 
 
 @pytest.mark.parametrize("node", [0, 2])
-def test_a_worker_that_throws_takes_only_its_node_with_it(hemiola, undisturbed, node):
-    run = hemiola.start("train", hemiola.job, *SLOW, "sync.scheme=essp(2)", f"--throw={node}:60")
+def test_a_worker_that_throws_takes_only_its_node_with_it(hemiola, node):
+    run = hemiola.start("train", hemiola.job, *SHORT, "--nodes=3", "sync.scheme=essp(2)",
+                        f"--throw={node}:60")
     try:
-        said, summary = finish(hemiola, run, undisturbed)
+        said, summary = finish(hemiola, run, FEW_EPOCHS)
         assert (f"node {node}, worker {node}: step 60 throws, as --throw asks; "
                 "it is not restarted") in said
         assert "failed" in said and "Traceback" not in said, said
@@ -304,7 +307,7 @@ def test_a_worker_that_throws_takes_only_its_node_with_it(hemiola, undisturbed, 
 
 
 def test_a_worker_that_throws_ends_the_job_where_too_few_would_be_left(hemiola):
-    run = hemiola.run("train", hemiola.job, *SLOW[2:], "--nodes=2", "--min-nodes=2", "--throw=1:60")
+    run = hemiola.run("train", hemiola.job, *SHORT, "--nodes=2", "--min-nodes=2", "--throw=1:60")
     assert run.returncode == 1
     assert "node 1, worker 1: step 60 throws, as --throw asks; 1 node is left" in run.stderr
 
@@ -350,7 +353,7 @@ def peaks_of(hemiola, epochs, kills):
             if killed < kills and len(nodes) == 4 and done >= 3 + 6 * killed:
                 os.kill(nodes[killed % 4], signal.SIGKILL)
                 killed += 1
-            time.sleep(0.03)
+            time.sleep(0.03)  # the interval of sampling
         assert run.returncode == 0 and killed == kills, run.communicate()[1]
         return peaks
     finally:
