@@ -1,0 +1,87 @@
+"""Starts Python scripts as jobs, alone or under `hemiola run`, and reads what they have done.
+
+    job = Job(script, "--epochs", "3", nodes=3, options=["--min-nodes", "1"])
+    job.wait_for("nodes_changed", nodes=3)
+    assert job.wait() == 0
+
+A script acts on its own faults, for example by killing itself at a certain step if RANK is 0 and
+HEMIOLA_RESTARTS is 0. That needs no timing, so tests do not depend on the machine's load.
+"""
+
+import itertools
+import json
+import os
+import signal
+import subprocess
+import sys
+import textwrap
+import time
+from pathlib import Path
+
+TIMEOUT_S = 240  # against hangs only
+_numbers = itertools.count(1)
+
+
+def write_script(text, name="train.py"):
+    """Writes an indented string into the current folder, and returns its path."""
+    Path(name).write_text(textwrap.dedent(text))
+    return name
+
+
+class Job:
+    """A script that runs in the background. Without `nodes` it runs without a launcher.
+
+    `options` are options and settings of `hemiola run`. Only launched jobs have events.
+    """
+
+    def __init__(self, script, *arguments, nodes=None, options=(), env=None):
+        stem = f"job{next(_numbers)}"
+        self._output = Path(f"{stem}.log").absolute()
+        self._events = self._output.with_suffix(".jsonl")
+        command = [sys.executable, str(script), *map(str, arguments)]
+        if nodes:
+            command = [sys.executable, "-m", "hemiola", "run", "-n", str(nodes), "--events",
+                       str(self._events), *map(str, options), *command]
+        with open(self._output, "w") as output:
+            self.process = subprocess.Popen(
+                command, stdin=subprocess.DEVNULL, stdout=output, stderr=subprocess.STDOUT,
+                env=os.environ | {"OMP_NUM_THREADS": "1"} | (env or {}), start_new_session=True)
+
+    def __del__(self):
+        self.process.kill()  # the nodes end with their launcher
+
+    @property
+    def output(self):
+        """All that the job has printed so far, on both streams."""
+        return self._output.read_text(errors="replace")
+
+    def events(self, kind, **fields):
+        """The events of this kind so far that have these fields (docs/reference/events.md)."""
+        lines = self._events.read_text().split("\n")[:-1] if self._events.exists() else []
+        wanted = (fields | {"event": kind}).items()
+        return [event for event in map(json.loads, lines) if wanted <= event.items()]
+
+    def wait_until(self, holds):
+        """Waits until `holds` returns something true, and returns that. The job must not end."""
+        end = time.monotonic() + TIMEOUT_S
+        while True:
+            has_ended = self.process.poll() is not None
+            if value := holds():
+                return value
+            assert not has_ended and time.monotonic() < end, self.output
+            time.sleep(0.02)
+
+    def wait_for(self, kind, **fields):
+        return self.wait_until(lambda: self.events(kind, **fields))[0]
+
+    def signal(self, number=signal.SIGINT):
+        """Sends a signal to the whole process group, as a terminal does."""
+        os.killpg(self.process.pid, number)
+
+    def wait(self):
+        """Returns the exit code. The output is printed, so that a failing test shows it."""
+        try:
+            return self.process.wait(TIMEOUT_S)
+        finally:
+            self.process.kill()
+            print(self.output)
