@@ -1,0 +1,123 @@
+"""Keeps buffers, such as the running statistics of BatchNorm, equal on all nodes.
+
+A forward pass changes buffers only on the node that runs it. So after each micro-batch the buffers
+get their old values back, and the changes are summed like gradients. When the step commits, every
+node adds that sum. Each change is first multiplied by a factor:
+
+- Running statistics get the factor by which the later micro-batches would have decayed the change.
+  The result is that of one process which computes the micro-batches in order.
+- An integer with a single element is a counter, whose changes add up.
+- For any other buffer the mean of the changes is taken.
+
+Buffers that are not in the model's state_dict() are caches, and are left alone.
+"""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+import numpy as np
+import torch
+from torch.nn.modules.batchnorm import _NormBase
+
+from .._core import Error
+from ._gradients import as_float32_array
+
+
+@dataclass
+class _Buffer:
+    name: str
+    module: torch.nn.Module
+    attribute: str
+    before: torch.Tensor  # its value at the start of the step
+
+    @property
+    def tensor(self) -> torch.Tensor:
+        # Looked up each time, because a module may assign a new tensor to the attribute.
+        return self.module._buffers[self.attribute]
+
+    def is_counter(self) -> bool:
+        return self.before.numel() == 1 and self.before.dtype in (torch.int32, torch.int64)
+
+    def change(self) -> torch.Tensor:
+        if self.before.dtype in (torch.float32, torch.float64, torch.int32, torch.int64):
+            return self.tensor.detach() - self.before
+        return self.tensor.detach().float() - self.before.float()
+
+
+class Buffers:
+    """The persistent buffers of a model, each with one of the engine's tensors."""
+
+    def __init__(self, model: torch.nn.Module) -> None:
+        self._buffers: list[_Buffer] = []
+        seen = set()
+        for prefix, module in model.named_modules():
+            for name, tensor in module.named_buffers(prefix, recurse=False):
+                attribute = name.rpartition(".")[2]
+                if tensor in seen or attribute in module._non_persistent_buffers_set:
+                    continue
+                seen.add(tensor)
+                self._buffers.append(_Buffer(name, module, attribute, tensor.detach().clone()))
+        # The others must stay constant.
+        self._summed = [buffer for buffer in self._buffers if buffer.before.layout is torch.strided
+                        and buffer.before.numel() and not buffer.before.is_complex()]
+        self._counter_of = {buffer.module: buffer for buffer in self._summed
+                            if buffer.attribute == "num_batches_tracked"}
+        self.declarations = [(buffer.name, buffer.before.numel(), False) for buffer in self._summed]
+
+    def by_name(self) -> dict[str, torch.Tensor]:
+        """Returns the buffers as they are now."""
+        return {buffer.name: buffer.tensor for buffer in self._buffers}
+
+    def remember(self) -> None:
+        """Takes the present values as those from which each micro-batch starts."""
+        for buffer in self._summed:
+            self._check_shape(buffer)
+            if buffer.before.device != buffer.tensor.device:
+                buffer.before = torch.empty_like(buffer.tensor)
+            buffer.before.copy_(buffer.tensor.detach())
+
+    def take(self, micro_batch: int, micro_batches: int) -> list[np.ndarray | None]:
+        """Returns what a micro-batch has changed for the engine, and restores the buffers."""
+        changes: list[np.ndarray | None] = []
+        changed = []
+        for buffer in self._summed:
+            self._check_shape(buffer)
+            if torch.equal(buffer.tensor, buffer.before):
+                changes.append(None)
+                continue
+            changed.append(buffer)
+            factor = np.float32(self._factor(buffer, micro_batch, micro_batches))
+            changes.append(as_float32_array(buffer.change()).reshape(-1) * factor)
+        for buffer in changed:
+            buffer.tensor.detach().copy_(buffer.before)
+        return changes
+
+    def apply(self, result: Callable[[int], np.ndarray | None]) -> None:
+        """Adds the step's summed changes."""
+        for number, buffer in enumerate(self._summed):
+            if (total := result(number)) is None:
+                continue
+            tensor = buffer.tensor.detach()
+            change = torch.from_numpy(total).view(tensor.shape).to(tensor.device)
+            if tensor.is_floating_point():
+                tensor.add_(change)
+            else:
+                tensor.copy_(tensor.long() + change.round().long())
+
+    def _factor(self, buffer: _Buffer, micro_batch: int, micro_batches: int) -> float:
+        if buffer.is_counter():
+            return 1
+        if not (isinstance(buffer.module, _NormBase) and buffer.module in self._counter_of):
+            return 1 / micro_batches
+        counter = self._counter_of[buffer.module]
+        earlier_calls = int(counter.before)
+        calls = max(int(counter.tensor) - earlier_calls, 1)  # InstanceNorm does not count
+        if buffer.module.momentum is None:  # the plain mean of all calls
+            return (earlier_calls + calls) / (earlier_calls + calls * micro_batches)
+        return (1 - buffer.module.momentum) ** (calls * (micro_batches - 1 - micro_batch))
+
+    @staticmethod
+    def _check_shape(buffer: _Buffer) -> None:
+        if buffer.tensor is None or buffer.tensor.shape != buffer.before.shape:
+            raise Error(f"the buffer '{buffer.name}' has changed its shape since join(); if it is "
+                        "a cache, register it with persistent=False")

@@ -1,0 +1,88 @@
+"""Passes each micro-batch's gradients to the engine, and puts their mean back into `.grad`.
+
+The engine sums float32 in host memory. A contiguous float32 gradient on the CPU is passed in both
+directions without a copy, and any other one is converted.
+
+A sparse gradient is summed as a dense one. SparseAdam also updates a row whose gradient happens to
+be zero, so a second tensor counts how often each row was touched. Its last entry counts the dense
+gradients, which an embedding gets when it is tied to another layer.
+"""
+
+from collections.abc import Callable, Sequence
+
+import numpy as np
+import torch
+
+
+def as_float32_array(tensor: torch.Tensor) -> np.ndarray:
+    """Returns the tensor as the engine takes it, without a copy if possible."""
+    if tensor.dtype is not torch.float32 or not tensor.is_cpu or tensor.requires_grad:
+        tensor = tensor.detach().to("cpu", torch.float32)
+    return tensor.contiguous().numpy()
+
+
+class Gradients:
+    """The engine's tensors are one for each parameter, and then those of the touched rows."""
+
+    def __init__(self, model: torch.nn.Module, parameters: dict[str, torch.Tensor],
+                 optimizers: Sequence[torch.optim.Optimizer]) -> None:
+        self._parameters = list(parameters.values())
+        self._always_sparse = {parameter for optimizer in optimizers
+                               if isinstance(optimizer, torch.optim.SparseAdam)
+                               for group in optimizer.param_groups for parameter in group["params"]}
+        maybe_sparse = self._always_sparse | {
+            module.weight for module in model.modules()
+            if isinstance(module, (torch.nn.Embedding, torch.nn.EmbeddingBag)) and module.sparse}
+
+        self.declarations = [(name, parameter.numel(), True)
+                             for name, parameter in parameters.items()]
+        self._rows_tensor: dict[int, int] = {}  # by the number of the parameter's own tensor
+        for number, (name, parameter) in enumerate(parameters.items()):
+            if parameter in maybe_sparse:
+                self._rows_tensor[number] = len(self.declarations)
+                self.declarations.append((f"{name} (touched rows)", len(parameter) + 1, False))
+
+    def clear(self) -> None:
+        """Sets every `.grad` to None."""
+        for parameter in self._parameters:
+            parameter.grad = None
+
+    def take(self) -> list[np.ndarray | None]:
+        """Returns a micro-batch's gradients for the engine, and removes them from the model."""
+        tensors: list[np.ndarray | None] = [None] * len(self.declarations)
+        for number, parameter in enumerate(self._parameters):
+            gradient = parameter.grad
+            if gradient is None:
+                continue
+            parameter.grad = None
+            if gradient.is_sparse:
+                gradient = gradient.coalesce()
+            if number in self._rows_tensor:
+                touched = np.zeros(len(parameter) + 1, np.float32)
+                touched[gradient.indices()[0].cpu().numpy() if gradient.is_sparse else -1] = 1
+                tensors[self._rows_tensor[number]] = touched
+            if gradient.layout is not torch.strided:
+                gradient = gradient.to_dense()
+            tensors[number] = as_float32_array(gradient)
+        return tensors
+
+    def assign(self, result: Callable[[int], np.ndarray | None]) -> None:
+        """Sets `.grad` of each parameter that some micro-batch has used to the step's result."""
+        for number, parameter in enumerate(self._parameters):
+            # A replayed step has a result of zero for every tensor, also for a frozen one.
+            mean = result(number) if parameter.requires_grad else None
+            if mean is None:
+                continue
+            gradient = torch.from_numpy(mean).view(parameter.shape)
+            if number in self._rows_tensor:
+                touched = result(self._rows_tensor[number])
+                rows = torch.from_numpy(np.flatnonzero(touched[:-1]))
+                if not touched[-1] and (len(rows) or parameter in self._always_sparse):
+                    parameter.grad = torch.sparse_coo_tensor(
+                        rows[None], gradient[rows], parameter.shape, dtype=parameter.dtype,
+                        device=parameter.device, is_coalesced=True, check_invariants=False)
+                    continue
+            if not (parameter.dtype is torch.float32 and parameter.is_cpu
+                    and parameter.is_contiguous()):
+                gradient = torch.empty_like(parameter).copy_(gradient)
+            parameter.grad = gradient

@@ -1,0 +1,116 @@
+"""Loads micro-batches in background processes, ahead of the time at which they are needed.
+
+PyTorch's DataLoader must know the order of its batches, but a node gets its micro-batches on
+demand. The engine only predicts the next ones. This pool loads those, forgets them if the
+prediction changes, and loads one that was not predicted as soon as it is asked for.
+
+Each process has at most one request, so neither side of a pipe can block the other.
+"""
+
+import ctypes
+import multiprocessing
+import os
+import signal
+import stat
+import traceback
+from collections.abc import Callable, Hashable, Sequence
+from contextlib import suppress
+from multiprocessing.connection import Connection, wait
+from typing import Any
+
+import torch
+
+_AHEAD_PER_PROCESS = 2
+_PR_SET_PDEATHSIG = 1
+
+
+class Prefetcher:
+    """Calls `load(key)` in forked processes."""
+
+    def __init__(self, load: Callable[[Any], Any], processes: int) -> None:
+        context = multiprocessing.get_context("fork")
+        self._processes: dict[Connection, multiprocessing.process.BaseProcess] = {}
+        self._loading: dict[Connection, Hashable] = {}
+        self._loaded: dict[Hashable, tuple[Any, str | None]] = {}  # the data, or a traceback
+        for _ in range(processes):
+            ours, theirs = context.Pipe()
+            process = context.Process(target=_serve, args=(load, theirs, os.getpid()), daemon=True)
+            process.start()
+            theirs.close()
+            self._processes[ours] = process
+
+    def get(self, key: Hashable, upcoming: Sequence[Hashable]) -> Any:
+        """Returns the data of `key`, and starts to load those that will probably follow."""
+        wanted = [key, *upcoming[:_AHEAD_PER_PROCESS * len(self._processes)]]
+        self._receive(timeout=0)
+        self._request(wanted)
+        while key not in self._loaded:
+            self._receive(timeout=1)
+            self._request(wanted)
+        data, failure = self._loaded.pop(key)
+        self._loaded = {other: self._loaded[other] for other in wanted if other in self._loaded}
+        if failure:
+            raise RuntimeError(f"a loader process could not load a micro-batch:\n{failure}")
+        return data
+
+    def close(self) -> None:
+        """Ends the processes."""
+        for connection, process in self._processes.items():
+            process.kill()
+            process.join()
+            connection.close()
+
+    def _request(self, wanted: Sequence[Hashable]) -> None:
+        idle = [connection for connection in self._processes if connection not in self._loading]
+        missing = [key for key in dict.fromkeys(wanted)
+                   if key not in self._loaded and key not in self._loading.values()]
+        for connection, key in zip(idle, missing):
+            self._loading[connection] = key
+            with suppress(OSError):  # _receive() notices that the process has ended
+                connection.send(key)
+
+    def _receive(self, timeout: float) -> None:
+        ready = wait(list(self._loading), timeout)
+        for connection in list(self._loading):
+            if connection in ready:
+                try:
+                    self._loaded[self._loading.pop(connection)] = connection.recv()
+                except (EOFError, OSError) as error:
+                    raise self._ended(connection) from error
+            elif not self._processes[connection].is_alive():  # its own children may hold the pipe
+                raise self._ended(connection)
+
+    def _ended(self, connection: Connection) -> RuntimeError:
+        process = self._processes[connection]
+        process.join(timeout=1)
+        return RuntimeError(f"the loader process {process.pid} has stopped answering (exit code "
+                            f"{process.exitcode}); if memory has run out, lower num_workers")
+
+
+def _serve(load: Callable[[Any], Any], connection: Connection, parent: int) -> None:
+    _detach_from_node(connection, parent)
+    torch.set_num_threads(1)
+    with suppress(EOFError, ConnectionError):
+        while True:
+            key = connection.recv()
+            try:
+                connection.send((load(key), None))
+            except Exception:
+                connection.send((None, traceback.format_exc()))
+
+
+def _detach_from_node(connection: Connection, parent: int) -> None:
+    """Keeps a forked process from being mistaken for the node, and from outliving it."""
+    ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
+    if os.getppid() != parent:
+        os._exit(0)
+    # When its whole process group is asked to stop, the node still finishes its micro-batch.
+    signal.signal(signal.SIGINT, signal.SIG_IGN)
+    signal.signal(signal.SIGTERM, signal.SIG_IGN)
+    # A peer would not see the node close a connection of which this process has a copy.
+    null = os.open(os.devnull, os.O_RDWR)
+    for descriptor in map(int, os.listdir("/proc/self/fd")):
+        if descriptor > 2 and descriptor != connection.fileno():
+            with suppress(OSError):
+                if stat.S_ISSOCK(os.fstat(descriptor).st_mode):
+                    os.dup2(null, descriptor)

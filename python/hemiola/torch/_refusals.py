@@ -1,0 +1,84 @@
+"""Refuses models, optimizers and data sets with which exact steps would go wrong silently.
+
+Classes are recognised by their names, because importing them would take seconds.
+"""
+
+from collections.abc import Sequence
+from typing import Any
+
+import torch
+
+from .._core import Error
+
+_SHARDED = "every node needs the whole model and optimizer to take over from any other"
+_REASONS = {
+    "FullyShardedDataParallel": f"{_SHARDED}; pass the model without FSDP",
+    "FSDPModule": f"{_SHARDED}; do not call fully_shard()",
+    "DTensor": f"{_SHARDED}; use ordinary tensors",
+    "DeepSpeedEngine": f"{_SHARDED}; pass the model without DeepSpeed",
+    "ZeroRedundancyOptimizer": f"{_SHARDED}; pass the optimizer that it wraps",
+    "DistributedDataParallel": "Hemiola sums the gradients itself; pass its .module",
+    "DataParallel": "a process trains on one device; pass its .module, and start one process for "
+                    "each GPU",
+    "SyncBatchNorm": "nodes compute their micro-batches independently of each other; use "
+                     "BatchNorm or GroupNorm",
+    "ObserverBase": "the ranges that it observes in separate micro-batches cannot be added up; "
+                    "calibrate the quantization after training",
+    "LBFGS": "it evaluates the loss several times in a step; use an optimizer that needs only the "
+             "gradient",
+    "UninitializedTensorMixin": "its shape is not known yet; call the model once before you make "
+                                "the optimizer",
+}
+
+
+def _refuse_class(thing: object, where: str) -> None:
+    for base in type(thing).__mro__:
+        if reason := _REASONS.get(base.__name__):
+            raise Error(f"{where} ({type(thing).__name__}) cannot be used, because {reason}")
+
+
+def check_model(model: torch.nn.Module) -> None:
+    """Raises Error if the model has a part that cannot work."""
+    if not isinstance(model, torch.nn.Module):
+        raise Error(f"the model is a {type(model).__name__}, but must be a torch.nn.Module")
+    for name, module in model.named_modules():
+        where = f"the module '{name}'" if name else "the model"
+        _refuse_class(module, where)
+        if isinstance(module, (torch.nn.Embedding, torch.nn.EmbeddingBag)) and module.max_norm:
+            raise Error(f"{where} has max_norm, which changes its weights only on the node that "
+                        "computes a micro-batch; renormalise them after optimizer.step() instead")
+    for name, tensor in [*model.named_parameters(), *model.named_buffers()]:
+        _refuse_class(tensor, f"the tensor '{name}'")
+        if tensor.device.type not in ("cpu", "cuda"):
+            raise Error(f"the tensor '{name}' is on the device '{tensor.device}', but must be on "
+                        "the CPU or on a CUDA device")
+        if tensor.requires_grad and (tensor.is_complex() or tensor.layout != torch.strided):
+            raise Error(f"the parameter '{name}' is complex or sparse, but only real, dense ones "
+                        "can be trained; store it as one, for example with torch.view_as_real()")
+
+
+def check_optimizers(optimizers: Sequence[torch.optim.Optimizer]) -> None:
+    """Raises Error if one of them cannot work."""
+    for optimizer in optimizers:
+        _refuse_class(optimizer, "the optimizer")
+        if not hasattr(optimizer, "param_groups"):
+            raise Error(f"the optimizer is a {type(optimizer).__name__}, but must be a "
+                        "torch.optim.Optimizer or a list of them")
+
+
+def check_dataset(dataset: Any) -> None:
+    """Raises Error unless any node can load any example of the data set."""
+    if isinstance(dataset, torch.utils.data.DataLoader):
+        raise Error("the data set is a DataLoader, but Hemiola makes the batches itself; pass its "
+                    ".dataset")
+    if (isinstance(dataset, torch.utils.data.IterableDataset)
+            or not (hasattr(dataset, "__len__") and hasattr(dataset, "__getitem__"))):
+        raise Error(f"the data set ({type(dataset).__name__}) is a stream, but any node must be "
+                    "able to load any example; pass one with __len__ and __getitem__")
+
+
+def check_at_least(least: int, **arguments: Any) -> None:
+    """Raises Error unless each argument is a whole number of at least `least`."""
+    for name, value in arguments.items():
+        if not hasattr(value, "__index__") or value < least:
+            raise Error(f"{name} is {value!r}, but must be a whole number of {least} or more")

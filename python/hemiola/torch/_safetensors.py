@@ -1,0 +1,96 @@
+"""Writes and reads the safetensors format without holding a second copy of the tensors.
+
+A file is the length of a JSON header (8 bytes), that header, and the bytes of all tensors. The
+safetensors package builds the whole file in memory and would be one more dependency.
+See https://github.com/huggingface/safetensors#format.
+"""
+
+import json
+import struct
+from collections.abc import Iterable, Mapping
+
+import numpy as np
+import torch
+
+from .._core import Error, hash_bytes
+
+_DTYPES = {code: getattr(torch, name) for code, name in {
+    "F64": "float64", "F32": "float32", "F16": "float16", "BF16": "bfloat16", "C64": "complex64",
+    "F8_E4M3": "float8_e4m3fn", "F8_E5M2": "float8_e5m2", "BOOL": "bool",
+    "I64": "int64", "I32": "int32", "I16": "int16", "I8": "int8",
+    "U64": "uint64", "U32": "uint32", "U16": "uint16", "U8": "uint8"}.items()
+    if hasattr(torch, name)}
+_CODES = {dtype: code for code, dtype in _DTYPES.items()}
+
+
+def bytes_of(tensor: torch.Tensor) -> np.ndarray:
+    """Returns the tensor's bytes: a view if it is contiguous and on the CPU, or else a copy."""
+    flat = tensor.detach().to_dense().cpu().contiguous()
+    # A contiguous tensor may have any stride in a dimension of size 1, which view() would refuse.
+    return flat.as_strided([flat.numel()], [1]).view(torch.uint8).numpy()
+
+
+def hash_tensors(tensors: Iterable[torch.Tensor]) -> int:
+    """Returns a hash of the tensors' bytes."""
+    return hash_bytes(np.array([hash_bytes(bytes_of(tensor)) for tensor in tensors], "<u8"))
+
+
+def file_parts(tensors: Mapping[str, torch.Tensor],
+               metadata: Mapping[str, str]) -> list[bytes | np.ndarray]:
+    """Returns the pieces of a file, which share the memory of the tensors where they can."""
+    header: dict[str, object] = {"__metadata__": dict(metadata)}
+    parts = []
+    offset = 0
+    # The widest types come first, so that every tensor is aligned.
+    for name, tensor in sorted(tensors.items(), key=lambda item: -item[1].element_size()):
+        if tensor.dtype not in _CODES:
+            raise Error(f"'{name}' has the type {tensor.dtype}, which safetensors cannot store; "
+                        "convert it to another one")
+        data = bytes_of(tensor)
+        header[name] = {"dtype": _CODES[tensor.dtype], "shape": list(tensor.shape),
+                        "data_offsets": [offset, offset + len(data)]}
+        offset += len(data)
+        parts.append(data)
+    text = json.dumps(header, separators=(",", ":")).encode()
+    text += b" " * (-len(text) % 8)
+    return [struct.pack("<Q", len(text)) + text, *parts]
+
+
+def model_file_parts(model: torch.nn.Module) -> list[bytes | np.ndarray]:
+    """Returns the pieces of a file that safetensors.torch.load_model() can load into the model."""
+    tensors = {}
+    metadata = {"format": "pt"}  # and for each further name of a tied tensor its first name
+    first_names: dict[object, str] = {}
+    for name, tensor in model.state_dict().items():
+        if not isinstance(tensor, torch.Tensor):
+            raise Error(f"the model's '{name}' is a {type(tensor).__name__}, but safetensors "
+                        "stores only tensors; save the model in your own way inside run.once()")
+        tensor = tensor.to_dense()
+        place = (tensor.device, tensor.data_ptr(), tensor.shape, tensor.stride())
+        if tensor.numel() and first_names.setdefault(place, name) != name:
+            metadata[name] = first_names[place]
+        else:
+            tensors[name] = tensor
+    return file_parts(tensors, metadata)
+
+
+class Reader:
+    """Copies tensors out of a file in memory, one at a time."""
+
+    def __init__(self, file: memoryview) -> None:
+        (length,) = struct.unpack_from("<Q", file)
+        self._file = file
+        self._data_start = 8 + length
+        self._header = json.loads(bytes(file[8:self._data_start]))
+        self.metadata: dict[str, str] = self._header.pop("__metadata__", {})
+
+    def __contains__(self, name: str) -> bool:
+        return name in self._header
+
+    def tensor(self, name: str) -> torch.Tensor:
+        """Returns a copy of a tensor."""
+        entry = self._header[name]
+        tensor = torch.empty(entry["shape"], dtype=_DTYPES[entry["dtype"]], device="cpu")
+        begin, end = (self._data_start + offset for offset in entry["data_offsets"])
+        bytes_of(tensor)[:] = np.frombuffer(self._file[begin:end], np.uint8)
+        return tensor

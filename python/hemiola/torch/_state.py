@@ -1,0 +1,169 @@
+"""The state that all nodes keep equal, as the engine saves, loads and compares it.
+
+It is one safetensors file, both in a checkpoint and on its way to a node that joins or has drifted.
+The tensors of the model are named "model.NAME". Those of the optimizers and of the objects in
+`state=` are named by their path in the state_dict(), whose structure is JSON in the metadata.
+"""
+
+import json
+import warnings
+from collections.abc import Sequence
+from typing import Any
+
+import numpy as np
+import torch
+
+from .._core import Error, hash_bytes
+from . import _safetensors
+from ._buffers import Buffers
+from ._parameters import Parameters
+from ._structure import decode, encode
+
+_SMALL_STATE_BYTES = 64 * 1024
+
+
+class TrainingState:
+    """The trained parameters, the buffers, the optimizers and the program's other objects."""
+
+    def __init__(self, model: torch.nn.Module, optimizers: Sequence[torch.optim.Optimizer],
+                 objects: Sequence[Any]) -> None:
+        self.parameters = Parameters(model, optimizers)
+        self.buffers = Buffers(model)
+        # Between the commit of a step and its end, the optimizer may still need the gradients.
+        self.has_gradients = False
+        self._optimizers = optimizers
+        self._objects = objects
+        self._modules_with_extra_state = [
+            module for module in model.modules()
+            if type(module).get_extra_state is not torch.nn.Module.get_extra_state]
+        for number, thing in enumerate(objects):
+            if not (hasattr(thing, "state_dict") and hasattr(thing, "load_state_dict")):
+                raise Error(f"state[{number}] is a {type(thing).__name__}, but must have the "
+                            "methods state_dict() and load_state_dict()")
+            if isinstance(thing, torch.amp.GradScaler):
+                # It sets itself up in scale(), which a node without a micro-batch never calls.
+                thing.scale(torch.zeros((), device=next(model.parameters()).device))
+        self._encode_structure({})  # fails now, and not when the first node joins
+
+    def identity(self) -> str:
+        """Returns the lines "key = value" that must be equal on all nodes."""
+        lines = self.parameters.identity()
+        for name, buffer in self.buffers.by_name().items():
+            lines[f"buffer {name}"] = f"{buffer.dtype} {list(buffer.shape)}"
+        lines["optimizer"] = ", ".join(
+            f"{type(optimizer).__name__} of {len(group['params'])} parameters"
+            for optimizer in self._optimizers for group in optimizer.param_groups)
+        lines["state"] = f"[{', '.join(type(thing).__name__ for thing in self._objects)}]"
+        return "".join(f"{key} = {value}\n" for key, value in lines.items())
+
+    def hash(self) -> int:
+        """Hashes the model and the settings that decide its next update.
+
+        The optimizers' tensors are left out, because a difference in them reaches the model with
+        the next step. Objects of unknown classes may hold times, which differ between nodes.
+        """
+        scalars = [[{key: value for key, value in sorted(group.items()) if key != "params"}
+                    for optimizer in self._optimizers for group in optimizer.param_groups],
+                   [thing.last_epoch for thing in self._objects if hasattr(thing, "last_epoch")],
+                   [thing.state_dict() for thing in self._objects
+                    if isinstance(thing, torch.amp.GradScaler)]]
+        tensors = self._model_tensors()
+        text = json.dumps(encode(scalars, "scalars", tensors))
+        return hash_bytes(text.encode()) ^ _safetensors.hash_tensors(tensors.values())
+
+    def save(self) -> list[bytes | np.ndarray]:
+        """Returns the file in parts, which share the memory of the tensors."""
+        tensors = self._model_tensors()
+        structure = json.dumps(self._encode_structure(tensors), separators=(",", ":"))
+        return _safetensors.file_parts(tensors, {"format": "pt", "structure": structure})
+
+    @torch.no_grad()
+    def load(self, file: memoryview) -> None:
+        """Replaces the state by what save() has returned on another node or for a checkpoint."""
+        reader = _safetensors.Reader(file)
+        structure = json.loads(reader.metadata["structure"])
+
+        def read(encoded: Any) -> Any:
+            return decode(encoded, reader.tensor)
+
+        gradients, frozen = read(structure["gradients"]), set(structure["frozen"])
+        for name, parameter in self.parameters.trainable.items():
+            if f"model.{name}" in reader:
+                self.parameters.never_trained.discard(name)
+            parameter.requires_grad_(name not in frozen)
+            parameter.grad = _like(parameter, gradients[name]) if name in gradients else None
+        for name, tensor in self._model_tensors().items():
+            if name in reader and not tensor.is_sparse:
+                tensor.copy_(reader.tensor(name))
+        self.buffers.remember()
+        for module, saved in zip(self._modules_with_extra_state, structure["extra"], strict=True):
+            module.set_extra_state(read(saved))
+        for thing, saved in zip(self._objects, structure["state"], strict=True):
+            thing.load_state_dict(read(saved))
+        for optimizer, saved in zip(self._optimizers, structure["optimizers"], strict=True):
+            optimizer.state.clear()  # first, so that it is never in memory twice
+            _load_optimizer(optimizer, read(saved))
+
+    def _model_tensors(self) -> dict[str, torch.Tensor]:
+        tensors = self.parameters.trained() | self.buffers.by_name()
+        return {f"model.{name}": tensor for name, tensor in tensors.items()}
+
+    def _encode_structure(self, tensors: dict[str, torch.Tensor]) -> dict[str, Any]:
+        trainable = self.parameters.trainable.items()
+        parts = {
+            "optimizers": [optimizer.state_dict() for optimizer in self._optimizers],
+            "state": [thing.state_dict() for thing in self._objects],
+            "extra": [module.get_extra_state() for module in self._modules_with_extra_state],
+            "frozen": [name for name, parameter in trainable if not parameter.requires_grad],
+            "gradients": {name: parameter.grad for name, parameter in trainable
+                          if self.has_gradients and parameter.grad is not None}}
+        return {name: encode(part, name, tensors) for name, part in parts.items()}
+
+
+def _like(parameter: torch.Tensor, tensor: torch.Tensor) -> torch.Tensor:
+    """Gives a tensor the parameter's device and order in memory, which fused kernels rely on."""
+    if tensor.is_sparse or parameter.is_contiguous():
+        return tensor.to(parameter.device)
+    return torch.empty_like(parameter, dtype=tensor.dtype).copy_(tensor)
+
+
+def _load_optimizer(optimizer: torch.optim.Optimizer, saved: dict[str, Any]) -> None:
+    # load_state_dict() converts the tensors to the type of their parameter, which is undone here.
+    # Otherwise an optimizer with float32 moments for bfloat16 parameters would lose precision.
+    with warnings.catch_warnings():
+        warnings.filterwarnings("ignore", ".* casts non-step state tensors")
+        optimizer.load_state_dict(saved)
+    for group, saved_group in zip(optimizer.param_groups, saved["param_groups"]):
+        for parameter, number in zip(group["params"], saved_group["params"]):
+            for key, tensor in saved["state"].get(number, {}).items():
+                if isinstance(tensor, torch.Tensor) and key != "step":
+                    optimizer.state[parameter][key] = (
+                        _like(parameter, tensor) if tensor.shape == parameter.shape
+                        else tensor.to(parameter.device))
+
+
+class SmallState:
+    """Presents an object of `state=` to Run.state() for as long as it is small and has no tensors.
+
+    A node that joins repeats a part of the program before it gets the whole state. It must make the
+    same decisions there as the others did, for example about the best accuracy so far.
+    """
+
+    def __init__(self, thing: Any) -> None:
+        self._thing = thing
+        self._is_small = True
+
+    def state_dict(self) -> dict[str, str]:
+        """Returns the object's state as JSON, or nothing."""
+        if not self._is_small:
+            return {}
+        tensors: dict[str, torch.Tensor] = {}
+        text = json.dumps(encode(self._thing.state_dict(), "state", tensors))
+        self._is_small = not tensors and len(text) <= _SMALL_STATE_BYTES
+        return {"json": text} if self._is_small else {}
+
+    def load_state_dict(self, state: dict[str, str]) -> None:
+        """Restores the object if it was small."""
+        self._is_small = bool(state)
+        if state:
+            self._thing.load_state_dict(decode(json.loads(state["json"]), {}.__getitem__))
