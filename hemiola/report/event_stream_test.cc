@@ -122,6 +122,7 @@ TEST(EventFile, Several_streams_append_whole_lines_of_json) {
   second.emit(NodesChanged{2, 1, 1, 0});
   { const ScopedActivity saving(first, ActivityStarted::Kind::saving, 8); }
   first.emit(ModelSaved{"m", 8});
+  first.emit(CheckpointSaved{"c"});
   first.emit(run_finished(summary_for_test(), "runs/x"));
   second.emit(RunFailed{ErrorCode::cut_off, "two\nlines"});
   second.log(Level::debug, "left out");
@@ -134,7 +135,7 @@ TEST(EventFile, Several_streams_append_whole_lines_of_json) {
   }
   EXPECT_EQ(names,
             "run_started progress epoch_finished nodes_changed activity_started activity_ended "
-            "model_saved run_finished run_failed log text ");
+            "model_saved checkpoint_saved run_finished run_failed log text ");
 }
 
 TEST(EventFile, A_failure_has_the_name_of_its_code) {

@@ -129,6 +129,10 @@ Json::Object event_json(const ModelSaved& e) {
   return {{"event", "model_saved"}, {"folder", e.folder}, {"bytes", e.bytes}};
 }
 
+Json::Object event_json(const CheckpointSaved& e) {
+  return {{"event", "checkpoint_saved"}, {"folder", e.folder}};
+}
+
 Json::Object event_json(const RunFinished& e) {
   return {{"event", "run_finished"},
           {"folder", e.folder},

@@ -71,6 +71,7 @@ class TerminalPrinter {
   }
 
   void operator()(const RunStarted&) {}
+  void operator()(const CheckpointSaved&) {}
   void operator()(const NodesChanged&) {}  // the leader's log message also gives the reason
   void operator()(const TextOutput& event) { print(event.text); }
   void operator()(const ActivityEnded&) { ticker_.reset(); }

@@ -1,5 +1,6 @@
 #include "hemiola/storage/background.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace hemiola {
@@ -35,6 +36,22 @@ void Background::post(Work work, Buffer buffer) {
     posted_.push_back({std::move(work), std::move(buffer)});
   }
   changed_.notify_all();
+}
+
+void Background::stream(const std::function<void(const Sink&)>& feed, const Work& work) {
+  Buffer filling = buffer();
+  feed([&](std::span<const std::byte> bytes) {
+    while (!bytes.empty()) {
+      if (filling.size() == buffer_bytes_) {
+        post(work, std::move(filling));
+        filling = buffer();
+      }
+      const size_t n = std::min(bytes.size(), buffer_bytes_ - filling.size());
+      filling.insert(filling.end(), bytes.begin(), bytes.begin() + static_cast<ptrdiff_t>(n));
+      bytes = bytes.subspan(n);
+    }
+  });
+  post(work, std::move(filling));
 }
 
 bool Background::idle() const {

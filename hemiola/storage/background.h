@@ -8,6 +8,7 @@
 #include <deque>
 #include <functional>
 #include <mutex>
+#include <span>
 #include <thread>
 #include <vector>
 
@@ -33,6 +34,11 @@ class Background {
   // `work` must not throw.
   using Work = std::function<void(const Buffer&)>;
   void post(Work work, Buffer buffer = {});
+
+  // Calls `feed`, gathers the bytes that it passes to its sink in buffers, and posts `work` for
+  // each buffer. The last buffer may be empty, so `work` is posted at least once.
+  using Sink = std::function<void(std::span<const std::byte>)>;
+  void stream(const std::function<void(const Sink&)>& feed, const Work& work);
 
   // True if all posted work is done.
   bool idle() const;

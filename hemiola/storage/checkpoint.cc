@@ -41,12 +41,13 @@ bool replicas_are_equal(const ReplicaSet& replicas, WorkerId worker, const Check
 }  // namespace
 
 Checkpoints::Checkpoints(CheckpointOptions options, Manifest about, JobData data, double elapsed,
-                         Log log, const FileStore& store)
+                         Log log, const FileStore& store, OnSaved on_saved)
     : options_(std::move(options)),
       about_(std::move(about)),
       data_(std::move(data)),
       log_(std::move(log)),
       store_(store),
+      on_saved_(std::move(on_saved)),
       last_elapsed_(elapsed),
       background_(options_.buffers, options_.buffer_bytes) {}
 
@@ -228,6 +229,10 @@ std::optional<Checkpoints::Contents> Checkpoints::content(const Point& point, Wo
 
 void Checkpoints::begin_writing(const Point& point, uint32_t sequence, const Contents& contents) {
   const Place& place = point.tables.place();
+  // This runs the program's code, which may throw, so it comes before anything is changed.
+  std::optional<ProgramState> program_state;
+  if (point.program_state && place.self.value == 0) program_state = point.program_state();
+  if (program_state) require_valid_state_file(program_state->file);
   short_timeout_ = parts_lost_ = was_full_ = false;
   begun_.push_back(sequence);
   if (begun_.size() > options_.keep + 1) begun_.erase(begun_.begin());
@@ -253,6 +258,12 @@ void Checkpoints::begin_writing(const Point& point, uint32_t sequence, const Con
     writing->files.push_back(std::make_shared<ShardFile>(writing->path + "/" + name, store_));
     ShardFile::send(writing->files[i], contents[i], background_);
   }
+  if (program_state) {
+    manifest.program_note = program_state->note;
+    writing->program_file =
+        std::make_shared<ProgramStateFile>(writing->path + "/" + program_state->file, store_);
+    ProgramStateFile::send(writing->program_file, program_state->parts, background_);
+  }
   background_.post([this, writing](const auto&) { end_of_writing(writing); });
 }
 
@@ -267,6 +278,7 @@ void Checkpoints::end_of_writing(const std::shared_ptr<Writing>& writing) {
         manifest.tables[i].shards[0].file = file;
       }
     }
+    if (writing->program_file) manifest.program_file = writing->program_file->finish();
     if (writing->node == 0) {
       publish(*writing);
     } else {
@@ -309,6 +321,7 @@ void Checkpoints::publish(Writing& writing) {
   bytes_ += manifest.bytes();
   const NumberRange useless{options_.resumed + 1, options_.last_before + 1};
   remove_old(options_.folder, manifest.sequence, options_.keep, store_, useless);
+  if (on_saved_) on_saved_(writing.path);
 }
 
 Manifest Checkpoints::wait_for_part(const Writing& writing, uint32_t node) const {

@@ -32,6 +32,7 @@
 #include "hemiola/storage/background.h"
 #include "hemiola/storage/checkpoint_options.h"
 #include "hemiola/storage/manifest.h"
+#include "hemiola/storage/program_state.h"
 #include "hemiola/storage/shard.h"
 #include "hemiola/table/rows/table_set.h"
 
@@ -42,12 +43,14 @@ namespace hemiola {
 class Checkpoints {
  public:
   using Log = std::function<void(Level, const std::string&)>;
+  // Node 0's background thread calls this with the folder of each checkpoint that is complete.
+  using OnSaved = std::function<void(const std::string& folder)>;
 
   // `about` holds the fields of the manifest that are the same in all checkpoints of the run. The
   // row names in `data` must outlive this object. `elapsed` is the training time in seconds before
   // the run was resumed.
   Checkpoints(CheckpointOptions options, Manifest about, JobData data, double elapsed, Log log,
-              const FileStore& store = disk());
+              const FileStore& store = disk(), OnSaved on_saved = {});
   // Waits for the checkpoint that is being written.
   ~Checkpoints();
 
@@ -69,6 +72,9 @@ class Checkpoints {
     std::function<std::vector<EpochRecord>()> epochs;
     RowsRecovered recovered{};       // so far; a resumed run still reports the rows that were lost
     const Contents* held = nullptr;  // if set, it is written instead of the current state
+    // If set, worker 0 calls it when a checkpoint is really taken. at() no longer reads the parts
+    // once it has returned.
+    std::function<ProgramState()> program_state;
 
     bool moves() const;  // rows may move between nodes at any time
     bool all_there(std::span<const double> found) const;
@@ -110,7 +116,8 @@ class Checkpoints {
   struct Writing {
     Manifest manifest;  // with the shards of this node, once they are written
     std::string path;
-    std::vector<std::shared_ptr<ShardFile>> files;  // one per table, or one for all replicas
+    std::vector<std::shared_ptr<ShardFile>> files;   // one per table, or one for all replicas
+    std::shared_ptr<ProgramStateFile> program_file;  // null if the program has no state of its own
     uint32_t node = 0;
     bool last = false;
   };
@@ -142,6 +149,7 @@ class Checkpoints {
   const JobData data_;
   const Log log_;
   const FileStore& store_;
+  const OnSaved on_saved_;
   // Only the first worker of the node writes these.
   std::vector<uint32_t> begun_;       // in order
   std::atomic<double> last_elapsed_;  // the run's time at the last checkpoint

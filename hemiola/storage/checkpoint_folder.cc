@@ -12,6 +12,7 @@
 #include "hemiola/io/publish.h"
 #include "hemiola/io/safetensors.h"
 #include "hemiola/io/untrusted.h"
+#include "hemiola/storage/program_state.h"
 
 namespace hemiola {
 namespace {
@@ -30,7 +31,7 @@ std::optional<uint32_t> sequence_of(std::string_view name) {
 // True for files of a checkpoint: the folder may also hold the user's own files.
 bool is_ours(std::string_view name) {
   return name.find(".safetensors") != name.npos || name.starts_with("names.") ||
-         name.starts_with("node-") || name.starts_with(kManifestFile);
+         name.starts_with("state.") || name.starts_with("node-") || name.starts_with(kManifestFile);
 }
 
 bool is_folder(const std::string& path) {
@@ -43,6 +44,22 @@ bool has_manifest(const std::string& checkpoint) {
 }
 
 uint32_t crc32_of(std::string_view text) { return crc32(std::as_bytes(std::span(text))); }
+
+void require_size(const std::string& path, const StoredFile& file) {
+  refuse_special_file(path);
+  std::error_code error;
+  const auto bytes = fs::file_size(path, error);
+  if (error) throw Error(path + " is missing; if another machine wrote it, copy it here");
+  if (bytes != file.bytes) {
+    throw Error(fmt::format("{} is damaged: it has {} bytes, but the manifest says {}", path, bytes,
+                            file.bytes));
+  }
+}
+
+void require_checksum(const std::string& path, const StoredFile& file, uint32_t found) {
+  if (found != file.crc32)
+    throw Error(path + " is damaged: its checksum differs from the manifest");
+}
 
 }  // namespace
 
@@ -96,22 +113,22 @@ Manifest read_manifest(const std::string& folder) {
 }
 
 void verify_file(const std::string& path, const StoredFile& file) {
-  refuse_special_file(path);
-  std::error_code error;
-  const auto bytes = fs::file_size(path, error);
-  if (error) throw Error(path + " is missing; if another machine wrote it, copy it here");
-  if (bytes != file.bytes) {
-    throw Error(fmt::format("{} is damaged: it has {} bytes, but the manifest says {}", path, bytes,
-                            file.bytes));
-  }
+  require_size(path, file);
   const bool tensors = path.ends_with(".safetensors");
-  if ((tensors ? SafetensorsFile(path).crc32() : crc32_of(text_in(path))) != file.crc32) {
-    throw Error(path + " is damaged: its checksum differs from the manifest");
-  }
+  require_checksum(path, file, tensors ? SafetensorsFile(path).crc32() : crc32_of(text_in(path)));
 }
 
 void verify(const std::string& folder, const Manifest& manifest) {
-  for (const StoredFile& file : manifest.files()) verify_file(folder + "/" + file.name, file);
+  for (const StoredFile& file : manifest.files()) {
+    const std::string path = folder + "/" + file.name;
+    if (file != manifest.program_file) {
+      verify_file(path, file);
+      continue;
+    }
+    // The program's file has a format of its own, and may be too large to be read into memory.
+    require_size(path, file);
+    require_checksum(path, file, crc32(map_program_state(folder, manifest)->bytes.span()));
+  }
 }
 
 std::string read_file(const std::string& folder, const StoredFile& file) {

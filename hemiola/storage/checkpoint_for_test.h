@@ -76,7 +76,11 @@ struct CheckpointedJob {
             const std::lock_guard lock(mutex);
             said.push_back(line);
           },
-          store));
+          store,
+          [this](const std::string& saved_in) {
+            const std::lock_guard lock(mutex);
+            saved.push_back(saved_in);
+          }));
     }
   }
 
@@ -125,7 +129,8 @@ struct CheckpointedJob {
                                  .last = last,
                                  .tables = *sets[n],
                                  .examples = 10,
-                                 .epochs = [&] { return std::vector<EpochRecord>(now); }};
+                                 .epochs = [&] { return std::vector<EpochRecord>(now); },
+                                 .program_state = program_state};
         checkpoints[n]->at(point, port, [&](auto own) { return all_reduce.sum(std::move(own)); });
       });
     }
@@ -142,8 +147,10 @@ struct CheckpointedJob {
 
   CheckpointOptions options;
   std::vector<std::unique_ptr<TableSet>> sets;
-  std::mutex mutex;  // guards said
+  std::function<ProgramState()> program_state;
+  std::mutex mutex;  // guards said and saved
   std::vector<std::string> said;
+  std::vector<std::string> saved;  // the folders of the checkpoints that were announced
   std::vector<std::unique_ptr<Checkpoints>> checkpoints;
   ProgressLog progress_log;
   double elapsed = 0;

@@ -16,6 +16,7 @@
 #include "hemiola/core/types.h"
 #include "hemiola/io/safetensors.h"
 #include "hemiola/storage/checkpoint_folder.h"
+#include "hemiola/storage/program_state.h"
 #include "hemiola/storage/row_match.h"
 #include "hemiola/storage/stored_rows.h"
 
@@ -58,6 +59,12 @@ class CheckpointReader {
   // The momentum of the scheme, packed like the replicas' values, with zeros for new rows; empty if
   // it had none.
   std::vector<float> momentum() const;
+
+  // The state that the program stored with the checkpoint, if any. Its bytes are memory-mapped, and
+  // stay valid without this reader. Throws Error if the file has been removed or has changed size.
+  std::optional<StoredProgramState> program_state() const {
+    return map_program_state(good_.path, good_.manifest);
+  }
 
  private:
   // A tensor of rows.

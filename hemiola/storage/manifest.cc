@@ -172,6 +172,16 @@ void fields(const JsonReader& f, Version2Log& v) {
   current_pass_fields(f, v.log);
 }
 
+struct ProgramStateOf {
+  Manifest& m;
+};
+
+template <class F>
+void fields(F& f, ProgramStateOf& state) {
+  fields(f, state.m.program_file);
+  hex_field(f, "note", state.m.program_note);
+}
+
 struct RunOf {
   Manifest& m;
 };
@@ -184,6 +194,8 @@ void fields(F& f, RunOf& run) {
   f("examples", m.examples), f("data", m.data);
   f("averages", m.averages), f("replicas", m.replicas);
   f("epochs", m.epochs);
+  ProgramStateOf program_state{m};
+  f.maybe("program_state", program_state, !m.program_file.name.empty());
   if constexpr (F::kReads) {
     Version2Log old{*m.progress_log};
     if (m.version < 3) f("agenda", old);
@@ -281,6 +293,7 @@ std::vector<StoredFile> Manifest::files() const {
     for (const Shard& s : t.shards) files.push_back(s.file);
   }
   if (!known.name.empty()) files.push_back(known);
+  if (!program_file.name.empty()) files.push_back(program_file);
   return files;
 }
 

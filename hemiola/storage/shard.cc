@@ -2,7 +2,6 @@
 
 #include <fmt/core.h>
 
-#include <algorithm>
 #include <filesystem>
 #include <utility>
 
@@ -153,23 +152,8 @@ void ShardFile::send(const std::shared_ptr<ShardFile>& file, const ShardContent&
   background.post([file, tensors = content.tensors(), metadata = content.metadata()](const auto&) {
     file->open(tensors, metadata);
   });
-  Background::Buffer buffer = background.buffer();
-  const auto post_buffer = [&] {
-    background.post([file](const Background::Buffer& full) { file->write(full); },
-                    std::move(buffer));
-  };
-  content.feed([&](std::span<const std::byte> bytes) {
-    while (!bytes.empty()) {
-      if (buffer.size() == background.buffer_bytes()) {
-        post_buffer();
-        buffer = background.buffer();
-      }
-      const size_t n = std::min(bytes.size(), background.buffer_bytes() - buffer.size());
-      buffer.insert(buffer.end(), bytes.begin(), bytes.begin() + static_cast<ptrdiff_t>(n));
-      bytes = bytes.subspan(n);
-    }
-  });
-  post_buffer();
+  background.stream([&](const Sink& sink) { content.feed(sink); },
+                    [file](const Background::Buffer& full) { file->write(full); });
 }
 
 void ShardFile::open(const std::vector<TensorInfo>& tensors, const TextPairs& metadata) {
@@ -177,22 +161,22 @@ void ShardFile::open(const std::vector<TensorInfo>& tensors, const TextPairs& me
     make_folders(folder_of(path_), store_);
     writer_ = std::make_unique<SafetensorsWriter>(path_, tensors, metadata, store_);
   } catch (const Error& error) {
-    failure_ = error.what();
+    failure_ = error;
   }
 }
 
 void ShardFile::write(std::span<const std::byte> bytes) {
-  if (!failure_.empty()) return;
+  if (failure_) return;
   try {
     writer_->write(bytes);
   } catch (const Error& error) {
-    failure_ = error.what();
+    failure_ = error;
     writer_.reset();
   }
 }
 
 StoredFile ShardFile::finish() {
-  if (!failure_.empty()) throw Error(failure_);
+  if (failure_) throw *failure_;
   const std::unique_ptr<SafetensorsWriter> writer = std::move(writer_);
   writer->commit();
   return {std::filesystem::path(path_).filename(), writer->bytes(), writer->crc32()};

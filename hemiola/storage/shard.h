@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -20,7 +21,7 @@
 namespace hemiola {
 
 // Receives consecutive chunks of data.
-using Sink = std::function<void(std::span<const std::byte>)>;
+using Sink = Background::Sink;
 
 // A hash of a replica's values, without the optimiser's state, that a double represents exactly.
 double hash_of_values(float* replica, const ReplicaLayout& layout);
@@ -104,7 +105,7 @@ class ShardFile {
   const std::string path_;
   const FileStore& store_;
   std::unique_ptr<SafetensorsWriter> writer_;
-  std::string failure_;
+  std::optional<Error> failure_;  // keeps the code, which tells a full disk from other failures
 };
 
 }  // namespace hemiola

@@ -103,6 +103,11 @@ struct ModelSaved {
   uint64_t bytes = 0;
 };
 
+// A checkpoint is complete, so a run can resume from it. A background thread emits this event.
+struct CheckpointSaved {
+  std::string folder;  // of this one checkpoint
+};
+
 // The run has ended without a failure, and its results are written.
 struct RunFinished {
   std::string folder;        // which holds summary.json; empty if the user does not know it
@@ -135,7 +140,7 @@ struct TextOutput {
 
 using RunEvent =
     std::variant<RunStarted, Progress, EpochFinished, NodesChanged, ActivityStarted, ActivityEnded,
-                 ModelSaved, RunFinished, RunFailed, LogMessage, TextOutput>;
+                 ModelSaved, CheckpointSaved, RunFinished, RunFailed, LogMessage, TextOutput>;
 
 using EventListener = std::function<void(const RunEvent&)>;
 

@@ -9,6 +9,7 @@
 //   names.TABLE.txt          one line per row, if the rows have names
 //   known.txt                training examples that predictions should exclude, if any
 //   workers.N.safetensors    replaces the shards in checkpoints of schemes that average replicas
+//   (a name of its choice)   in a checkpoint: state that the program keeps outside the tables
 //
 // docs/guides/using-a-model.md describes the format for readers without this program.
 #pragma once
@@ -106,6 +107,8 @@ struct Manifest {
   std::vector<StoredFile> replicas;  // by node
   StoredProgress progress_log;       // which work is done
   std::vector<EpochRecord> epochs;   // statistics of the finished epochs
+  StoredFile program_file;           // the program's own state; has an empty name if there is none
+  std::string program_note;          // opaque bytes that the program stored with that file
 
   std::vector<StoredFile> files() const;  // all but manifest.json
   uint64_t bytes() const;                 // of these files
