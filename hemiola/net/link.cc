@@ -22,7 +22,23 @@ Link::Link(int fd, NodeId self, NodeId peer, size_t max_frame_bytes,
 
 void Link::add(Kind kind, Generation generation, const Bytes& body, StreamHead stream) {
   if (!broken_.empty()) return;
-  queue_.add(encode_header(kind, self_, generation, body.span(), stream), body);
+  if (!is_bulk(kind)) {
+    return queue_.add(encode_header(kind, self_, generation, body.span(), stream), body);
+  }
+  if (!std::exchange(limits_unsent_, true)) limit_unsent_bytes(fd_, kUnsentBytes);
+  waiting_bulk_.push_back({kind, generation, body, stream});
+}
+
+SendQueue* Link::next_queue() {
+  if (!started_bulk_.empty()) return &started_bulk_;
+  if (!queue_.empty()) return &queue_;
+  // Small frames are started together, so that they share a system call.
+  while (!waiting_bulk_.empty() && started_bulk_.bytes() < SendQueue::kChunkBytes) {
+    const auto& [kind, generation, body, stream] = waiting_bulk_.front();
+    started_bulk_.add(encode_header(kind, self_, generation, body.span(), stream), body);
+    waiting_bulk_.pop_front();
+  }
+  return started_bulk_.empty() ? nullptr : &started_bulk_;
 }
 
 void Link::flush() {
@@ -33,13 +49,13 @@ void Link::flush() {
 
 void Link::flush_plain() {
   std::array<iovec, kParts> parts;
-  while (!queue_.empty()) {
+  while (SendQueue* queue = next_queue()) {
     msghdr message{};
     message.msg_iov = parts.data();
-    message.msg_iovlen = queue_.parts(parts);
+    message.msg_iovlen = queue->parts(parts);
     const ssize_t sent = ::sendmsg(fd_, &message, MSG_NOSIGNAL);
     if (sent >= 0) {
-      queue_.sent(static_cast<size_t>(sent));
+      queue->sent(static_cast<size_t>(sent));
     } else if (errno == EAGAIN) {
       blocked_ = true;
       return;
@@ -73,15 +89,15 @@ void Link::flush_tls() {
     flush_records();
     if (!tls_->ready()) return;
   }
-  while (!queue_.empty()) {
+  while (SendQueue* queue = next_queue()) {
     iovec first;
-    queue_.parts(std::span(&first, 1));
+    queue->parts(std::span(&first, 1));
     size_t taken = 0;
     const auto* data = static_cast<const std::byte*>(first.iov_base);
     if (tls_->write({data, first.iov_len}, taken) == TlsSession::Status::broken) {
       return fail_in_tls();
     }
-    queue_.sent(taken);
+    queue->sent(taken);
     if (tls_->outgoing().size() >= SendQueue::kChunkBytes && !flush_records()) return;
   }
   flush_records();
@@ -97,8 +113,10 @@ void Link::parse(size_t bytes, const std::function<void(Envelope&&)>& sink) {
   while (broken_.empty()) {
     auto envelope = parser_.next();
     if (!envelope) break;
+    bulk_progress_ |= is_bulk(envelope->kind);
     sink(std::move(*envelope));
   }
+  if (const auto kind = parser_.unfinished_kind()) bulk_progress_ |= is_bulk(*kind);
   if (!parser_.error().empty()) fail(parser_.error());
 }
 

@@ -1,18 +1,35 @@
 // One authenticated connection to a peer, which sends and receives frames with or without TLS.
 //
+// Exact steps keep megabytes of model data in flight, and a heartbeat that waited behind them would
+// make a healthy node look silent. Their messages are therefore "bulk": they keep their order among
+// themselves, but they reach the socket only when no other message waits. Any other message waits
+// at most for the bulk frame that has been started, and for what the kernel holds unsent.
+//
 // Thread safety: only the holder of the node's loop lock may use it. It never blocks.
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <string>
+#include <utility>
 
 #include "hemiola/net/framing.h"
 #include "hemiola/net/send_queue.h"
 #include "hemiola/net/tls.h"
 
 namespace hemiola::net {
+
+constexpr bool is_bulk(Kind kind) { return machine_of(kind) == StateMachineId::steps; }
+
+// A message that has not been framed yet.
+struct WaitingMessage {
+  Kind kind;
+  Generation generation;
+  Bytes body;
+  StreamHead stream;
+};
 
 class Link {
  public:
@@ -28,12 +45,15 @@ class Link {
   void flush();
   // True if bytes wait until the socket takes more: call flush() on EPOLLOUT.
   bool blocked() const { return blocked_; }
+  // Bytes that wait to be sent, without bulk messages, whose sender has its own flow control.
   size_t backlog() const { return queue_.bytes(); }
 
   // Receives up to about kTurnBytes and passes each message to `sink`. Returns true if there may be
   // more. Set `to_the_end` if the socket has reported a hang-up; a short read then does not stop
   // it.
   bool receive(bool to_the_end, const std::function<void(Envelope&&)>& sink);
+  // Whether a bulk frame, or a part of one, has been received since the last call.
+  bool take_bulk_progress() { return std::exchange(bulk_progress_, false); }
 
   // Why the link cannot be used any more; empty while it works.
   const std::string& broken() const { return broken_; }
@@ -48,7 +68,12 @@ class Link {
 
  private:
   static constexpr size_t kTurnBytes = 4 << 20;
+  // The most that the kernel holds unsent once the link has carried a bulk message. Bytes that are
+  // in flight do not count, so this does not limit the TCP window.
+  static constexpr int kUnsentBytes = 256 << 10;
 
+  // The queue whose bytes must go to the socket next, or null if nothing waits.
+  SendQueue* next_queue();
   bool receive_plain(bool to_the_end, const std::function<void(Envelope&&)>& sink);
   bool receive_tls(const std::function<void(Envelope&&)>& sink);
   void parse(size_t bytes, const std::function<void(Envelope&&)>& sink);
@@ -62,7 +87,11 @@ class Link {
   int fd_;
   NodeId self_;
   FrameParser parser_;
-  SendQueue queue_;
+  SendQueue queue_;                          // all messages but the bulk ones
+  std::deque<WaitingMessage> waiting_bulk_;  // may still be overtaken
+  SendQueue started_bulk_;                   // whole frames, which are sent before anything else
+  bool limits_unsent_ = false;
+  bool bulk_progress_ = false;
   std::unique_ptr<TlsSession> tls_;
   bool blocked_ = false;
   bool closed_by_peer_ = false;

@@ -1,6 +1,7 @@
 #include "hemiola/net/link.h"
 
 #include <gtest/gtest.h>
+#include <poll.h>
 #include <sys/socket.h>
 
 #include "hemiola/net/socket.h"
@@ -8,18 +9,37 @@
 namespace hemiola::net {
 namespace {
 
-// Nodes 0 and 1, joined by a socket pair.
+// Nodes 0 and 1, joined by a socket pair or by TCP.
 struct Joined {
-  explicit Joined(bool encrypted) {
-    int fds[2];
-    EXPECT_EQ(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fds), 0);
+  explicit Joined(bool encrypted, bool tcp = false) {
+    tcp ? connect_tcp() : connect_pair();
     for (int i = 0; i < 2; ++i) {
-      ends[i] = Fd(fds[i]);
       auto tls = encrypted ? std::make_unique<TlsSession>(context, i == 0, SessionKey{}) : nullptr;
       const NodeId self{static_cast<uint32_t>(i)}, peer{static_cast<uint32_t>(1 - i)};
-      links[i] = std::make_unique<Link>(fds[i], self, peer, 10 << 20, std::move(tls));
+      links[i] = std::make_unique<Link>(ends[i].get(), self, peer, 10 << 20, std::move(tls));
     }
   }
+
+  void connect_pair() {
+    int fds[2];
+    EXPECT_EQ(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fds), 0);
+    for (int i = 0; i < 2; ++i) ends[i] = Fd(fds[i]);
+  }
+
+  // The receiver's buffer is small, so that nearly all bytes that wait do so at the sender.
+  void connect_tcp() {
+    Listener listener = Listener::open("tcp:127.0.0.1:0");
+    const int buffer_bytes = 64 << 10;
+    ::setsockopt(listener.fd(), SOL_SOCKET, SO_RCVBUF, &buffer_bytes, sizeof(buffer_bytes));
+    ends[0] = start_connect(resolve(Address::parse(listener.address())).front());
+    pollfd arrival{listener.fd(), POLLIN, 0};
+    ASSERT_EQ(::poll(&arrival, 1, 60'000), 1);
+    SocketAddress from;
+    ends[1] = listener.accept(from);
+    for (const Fd& end : ends) tune(end.get(), true, 60'000);
+  }
+
+  bool is_broken() const { return !links[0]->broken().empty() || !links[1]->broken().empty(); }
 
   void exchange() {
     for (int i = 0; i < 2; ++i) {
@@ -74,6 +94,43 @@ TEST(Link, A_full_socket_blocks_and_says_so_until_the_peer_reads) {
   for (int i = 0; i < 1000 && pair.got[1].empty(); ++i) pair.exchange();
   EXPECT_FALSE(pair.links[0]->blocked());
   ASSERT_EQ(pair.got[1].size(), 1u);
+}
+
+void expect_heartbeat_to_overtake(bool encrypted, bool tcp) {
+  constexpr uint32_t kFrames = 64;
+  Joined pair(encrypted, tcp);
+  Link& sender = *pair.links[0];
+  while (!(sender.ready() && pair.links[1]->ready()) && !pair.is_broken()) pair.exchange();
+  const Bytes large = filled(256 << 10, 'x'), small = filled(10, 'y');
+  for (uint32_t i = 0; i < kFrames; ++i) {
+    sender.add(Kind::partial_sum, Generation{i}, i % 8 == 7 ? small : large);
+  }
+  sender.flush();
+  EXPECT_TRUE(sender.blocked());
+  EXPECT_EQ(sender.backlog(), 0u) << "model data must not hold up the workers' calls";
+  sender.add(Kind::heartbeat, Generation{0}, small);
+  while (pair.got[1].size() <= kFrames && !pair.is_broken()) pair.exchange();
+
+  ASSERT_EQ(pair.got[1].size(), kFrames + 1);
+  uint32_t frames = 0;
+  for (const Envelope& message : pair.got[1]) {
+    if (message.kind == Kind::heartbeat) {
+      // A Unix socket takes up to its whole buffer, which the peer can read at once.
+      EXPECT_LE(frames, tcp ? 3u : 10u);
+      continue;
+    }
+    EXPECT_EQ(message.body.size(), frames % 8 == 7 ? small.size() : large.size());
+    EXPECT_EQ(message.generation, Generation{frames++});
+  }
+}
+
+TEST(Link, A_heartbeat_overtakes_model_data_which_keep_their_order) {
+  for (const bool encrypted : {false, true}) {
+    for (const bool tcp : {false, true}) {
+      SCOPED_TRACE(testing::Message() << "encrypted " << encrypted << ", tcp " << tcp);
+      expect_heartbeat_to_overtake(encrypted, tcp);
+    }
+  }
 }
 
 TEST(Link, The_end_comes_after_the_last_message_and_sending_to_a_dead_peer_kills_nobody) {

@@ -15,6 +15,8 @@ namespace {
 constexpr Kind kGoodbye{0x0003};
 constexpr Duration kGrace = milliseconds(1000);
 constexpr size_t kReasonBytes = 500;
+// Twice the usual interval between heartbeats, and less than the time after which one is overdue.
+constexpr Duration kHeartbeatIsLate = milliseconds(500);
 
 constexpr uint32_t kArrivals = EPOLLIN | EPOLLRDHUP;
 constexpr uint32_t kEnd = EPOLLRDHUP | EPOLLHUP | EPOLLERR;
@@ -49,16 +51,10 @@ struct Links::Connection {
   size_t received_bytes = 0;   // bytes of incoming
   std::unique_ptr<Link> link;  // once authenticated
   size_t counted = 0;          // its share of backlog_
+  Instant last_heartbeat{};    // when the sink got one, real or standing in
 };
 
 struct Links::Peer {
-  struct Waiting {
-    Kind kind;
-    Generation generation;
-    Bytes body;
-    StreamHead stream;
-  };
-
   Connection* connection = nullptr;  // authenticated; carries messages once `up`
   bool up = false;
   bool lost_before = false;
@@ -71,8 +67,9 @@ struct Links::Peer {
   Connection* attempt = nullptr;
   std::string last_why;
 
-  std::vector<Waiting> waiting;  // messages, until the link is up
+  std::vector<WaitingMessage> waiting;  // until the link is up
   size_t waiting_bytes = 0;
+  size_t counted = 0;  // their share of backlog_
 
   std::optional<Instant> grace;  // the peer has said goodbye, and counts as lost at this time
   std::string grace_why;
@@ -162,9 +159,7 @@ void Links::attempt(NodeId to, Instant now) {
 void Links::hang_up(NodeId node) {
   Peer& peer = peers_[node.value];
   peer.dialling = false;
-  backlog_ -= peer.waiting_bytes;
-  peer.waiting_bytes = 0;
-  peer.waiting.clear();
+  take_waiting(peer);
   if (peer.attempt) fail(*peer.attempt, "hung up", false);
   if (!peer.connection) return;
   flush(*peer.connection);
@@ -267,9 +262,7 @@ void Links::up(Connection& connection, Instant) {
   if (peer.grace) lost({.peer = node, .why = peer.grace_why, .closed = true});
   peer.up = true;
   peer.dialling = false;
-  backlog_ -= peer.waiting_bytes;
-  peer.waiting_bytes = 0;
-  for (auto& message : std::exchange(peer.waiting, {})) {
+  for (auto& message : take_waiting(peer)) {
     send(node, message.kind, message.generation, std::move(message.body), message.stream);
   }
   sink_.peer_up(node, peer.lost_before);
@@ -288,7 +281,9 @@ void Links::send(NodeId to, Kind kind, Generation generation, Bytes body, Stream
       return sink_.log(Level::debug, "dropped a message to " + node_text(to) + ": no link");
     }
     peer.waiting_bytes += body.size() + kHeaderBytes;
-    backlog_ += body.size() + kHeaderBytes;
+    const size_t counted = is_bulk(kind) ? 0 : body.size() + kHeaderBytes;
+    peer.counted += counted;
+    backlog_ += counted;
     peer.waiting.push_back({kind, generation, std::move(body), stream});
     return;
   }
@@ -305,6 +300,12 @@ void Links::send(NodeId to, Kind kind, Generation generation, Bytes body, Stream
   if (connection.counted >= SendQueue::kChunkBytes && !connection.link->blocked()) {
     flush(connection);
   }
+}
+
+std::vector<WaitingMessage> Links::take_waiting(Peer& peer) {
+  backlog_ -= std::exchange(peer.counted, 0);
+  peer.waiting_bytes = 0;
+  return std::exchange(peer.waiting, {});
 }
 
 void Links::update_backlog(Connection& connection) {
@@ -358,6 +359,7 @@ void Links::receive(Connection& connection, bool to_the_end, Instant now) {
   const bool was_ready = link.ready();
   const auto sink = [this, &connection, now](Envelope&& envelope) {
     if (!peers_[envelope.from.value].up) up(connection, now);
+    if (envelope.kind == Kind::heartbeat) connection.last_heartbeat = now;
     arrived(connection, std::move(envelope));
   };
   const bool more = link.receive(to_the_end, sink);
@@ -369,10 +371,20 @@ void Links::receive(Connection& connection, bool to_the_end, Instant now) {
     flush(connection);
   }
   if (!link.broken().empty()) return fail(connection, link.broken(), false);
+  if (link.take_bulk_progress()) stand_in_for_heartbeat(connection, now);
   if (more && !connection.reading) {
     connection.reading = true;
     reading_.push_back(&connection);
   }
+}
+
+// On a slow link even a single bulk frame can hold up heartbeats for seconds. Its bytes show just
+// as well that the peer is alive, which the sink learns from a heartbeat without a body.
+void Links::stand_in_for_heartbeat(Connection& connection, Instant now) {
+  if (now - connection.last_heartbeat < kHeartbeatIsLate) return;
+  connection.last_heartbeat = now;
+  sink_.message(
+      {connection.handshake.peer(), options_.identity.self, Generation{0}, Kind::heartbeat, {}});
 }
 
 void Links::arrived(Connection& connection, Envelope&& envelope) {
@@ -456,9 +468,7 @@ void Links::stranger_failed(const Connection& connection) {
 void Links::lost(PeerLost loss) {
   Peer& peer = peers_[loss.peer.value];
   peer.grace.reset();
-  backlog_ -= peer.waiting_bytes;
-  peer.waiting_bytes = 0;
-  peer.waiting.clear();
+  take_waiting(peer);
   sink_.peer_lost(std::move(loss));
 }
 

@@ -81,7 +81,7 @@ class Links {
   void tick(Instant now);
   Instant next_tick() const { return next_tick_; }
 
-  // Bytes that wait to be sent.
+  // Bytes that wait to be sent, without bulk messages (link.h).
   size_t backlog() const { return backlog_; }
   const LinkStats& stats() const { return stats_; }
   size_t connections() const { return connections_.size(); }
@@ -107,6 +107,8 @@ class Links {
   void up(Connection& connection, Instant now);
   void receive(Connection& connection, bool to_the_end, Instant now);
   void arrived(Connection& connection, Envelope&& envelope);
+  void stand_in_for_heartbeat(Connection& connection, Instant now);
+  std::vector<WaitingMessage> take_waiting(Peer& peer);
   void flush(Connection& connection);
   void update_backlog(Connection& connection);
   void fail(Connection& connection, std::string why, bool retry);

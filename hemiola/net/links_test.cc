@@ -373,5 +373,63 @@ TEST(Links, A_peer_that_never_reads_stops_the_workers_and_not_the_memory) {
   EXPECT_NE(end.reason.find("node 1: "), std::string::npos) << end.reason;
 }
 
+// One side of a connection, which the test drives with a clock of its own.
+struct SteppedLinks final : LinkSink {
+  SteppedLinks(uint32_t self, Listener listener)
+      : options{.identity = {NodeId{self}, 2, "toy", "shared"}},
+        links(options, std::move(listener), poller, *this) {}
+
+  void step(Instant now) {
+    links.tick(now);
+    std::array<epoll_event, 8> events;
+    for (const epoll_event& event : std::span(events).first(poller.wait(events, 0))) {
+      links.ready(event.data.u64, event.events, now);
+    }
+    links.read_on(now);
+    links.flush();
+  }
+
+  void message(Envelope&& envelope) override { got.push_back(std::move(envelope)); }
+  void peer_up(NodeId, bool) override { is_up = true; }
+  void peer_lost(PeerLost loss) override { ADD_FAILURE() << loss.why; }
+  void log(Level, std::string) override {}
+
+  LinksOptions options;
+  Poller poller;
+  Links links;
+  bool is_up = false;
+  std::vector<Envelope> got;
+};
+
+TEST(Links, Model_data_that_trickle_in_stand_in_for_the_heartbeats_behind_them) {
+  Listener listener = Listener::open(toy_address(Over::unix_sockets, "trickle"));
+  const std::string address = listener.address();
+  SteppedLinks sender(0, Listener::none()), receiver(1, std::move(listener));
+  Instant now;
+  sender.links.dial(NodeId{1}, address, now);
+  const Bytes frame = Bytes::copy_of(std::string(32 << 20, 'x'));
+  sender.links.send(NodeId{1}, Kind::state_chunk, Generation{1}, frame);
+  EXPECT_EQ(sender.links.backlog(), 0u) << "not even while the link is being set up";
+  for (int i = 0; i < 100 && !(sender.is_up && receiver.is_up); ++i) {
+    sender.step(now);
+    receiver.step(now);
+  }
+  ASSERT_TRUE(sender.is_up && receiver.is_up);
+
+  // Each second moves one socket buffer, which is a small part of the frame.
+  for (size_t second = 1; second <= 5; ++second) {
+    now = now + seconds(1);
+    sender.step(now);
+    receiver.step(now);
+    ASSERT_EQ(receiver.got.size(), second);
+    EXPECT_EQ(receiver.got.back().kind, Kind::heartbeat);
+    EXPECT_EQ(receiver.got.back().from, NodeId{0});
+    EXPECT_TRUE(receiver.got.back().body.empty());
+  }
+  // A sender that has stopped is silent, although its frame is unfinished.
+  receiver.step(now + seconds(1));
+  EXPECT_EQ(receiver.got.size(), 5u);
+}
+
 }  // namespace
 }  // namespace hemiola::net

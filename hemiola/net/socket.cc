@@ -133,6 +133,8 @@ void tune(int fd, bool tcp, int silence_ms) {
   set(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, silence_ms);
 }
 
+void limit_unsent_bytes(int fd, int bytes) { set(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, bytes); }
+
 Listener Listener::open(const std::string& text) {
   Address address = Address::parse(text);
   const SocketAddress at = resolve(address).front();

@@ -45,6 +45,10 @@ Fd start_connect(const SocketAddress& to);
 // responded for `silence_ms`, whether or not data are in flight.
 void tune(int fd, bool tcp, int silence_ms);
 
+// Makes a TCP socket refuse further bytes while it holds about `bytes` that it has not yet sent. It
+// does nothing to a Unix socket, whose bytes are with the receiver as soon as they are written.
+void limit_unsent_bytes(int fd, int bytes);
+
 // The socket on which a node accepts connections. It is opened before the node is created, so that
 // the port chosen for "tcp:host:0" is known by then.
 class Listener {
