@@ -1,0 +1,190 @@
+"""Copies checkpoints to and from a URL that fsspec can open, such as s3://bucket/job.
+
+An object store cannot rename a folder, so it cannot publish a checkpoint in one step. The layout
+is therefore the same as on disk, and so is the rule that makes it safe: the manifest, which lists
+all files with their sizes and checksums, is written last and removed first.
+
+    URL/ckpt-000007/state.safetensors
+    URL/ckpt-000007/manifest.json
+
+The numbers count the uploads to this URL, because each run numbers its local checkpoints from 1.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import re
+import shutil
+import uuid
+import zlib
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any, BinaryIO
+
+from ._optional import needed
+
+MANIFEST = "manifest.json"
+_UPLOAD_MARKER = "uploading"
+_CHUNK_BYTES = 8 << 20
+
+
+class DamagedCheckpoint(Exception):
+    """A checkpoint contradicts its manifest, so an older one should be used."""
+
+
+def checkpoint_name(number: int) -> str:
+    return f"ckpt-{number:06}"
+
+
+def files_of(manifest: bytes) -> dict[str, tuple[int, int]]:
+    """Returns the size and the CRC-32 of each file that a manifest lists, by the file's name."""
+
+    def entries(value: Any) -> Iterator[dict[str, Any]]:
+        if isinstance(value, dict) and {"file", "bytes", "crc32"} <= value.keys():
+            yield value
+        elif isinstance(value, (dict, list)):
+            for child in value.values() if isinstance(value, dict) else value:
+                yield from entries(child)
+
+    try:
+        fields = json.loads(manifest)
+        if zlib.crc32(manifest.rpartition(b',\n  "checksum": ')[0]) != fields["checksum"]:
+            raise ValueError("its checksum is wrong")
+        listed = entries([fields["tables"], fields["run"]])
+        files = {entry["file"]: (entry["bytes"], entry["crc32"]) for entry in listed}
+        for name in files:
+            # The store is not trusted, and the name becomes a part of a local path.
+            if not re.fullmatch(r"[^./\0][^/\0]*", name):
+                raise ValueError(f"{name!r} is not the name of a file beside it")
+    except (ValueError, KeyError, TypeError, RecursionError) as error:
+        raise DamagedCheckpoint(f"{MANIFEST} is damaged: {error}") from None
+    return files
+
+
+class LocalCheckpoint:
+    """The open files of a checkpoint, which stay readable even if the engine removes it."""
+
+    def __init__(self, folder: str) -> None:
+        self.folder = folder
+        self.manifest = Path(folder, MANIFEST).read_bytes()
+        self.keep = int(json.loads(self.manifest)["settings"].get("checkpoint.keep", 2))
+        with contextlib.ExitStack() as opened:
+            self.files = {
+                name: opened.enter_context(Path(folder, name).open("rb"))
+                for name in files_of(self.manifest)
+            }
+            self.close = opened.pop_all().close
+
+
+class CheckpointStore:
+    """The checkpoints at one URL. Failures of the store raise whatever its file system raises."""
+
+    def __init__(self, url: str) -> None:
+        fsspec = needed("fsspec", "checkpoint_url")
+        self._files, root = fsspec.core.url_to_fs(url)
+        self._root = root.rstrip("/")
+
+    def numbers(self) -> list[int]:
+        """Returns the numbers of all checkpoints, complete or not, newest first."""
+        self._files.invalidate_cache()  # another process may have been the leader meanwhile
+        try:
+            paths = self._files.ls(self._root, detail=False)
+        except FileNotFoundError:
+            return []
+        names = (path.rstrip("/").rpartition("/")[2] for path in paths)
+        found = (re.fullmatch(r"ckpt-([0-9]{6,9})", name) for name in names)
+        return sorted({int(match[1]) for match in found if match}, reverse=True)
+
+    def manifest(self, number: int) -> bytes | None:
+        """Returns None if the checkpoint is incomplete."""
+        try:
+            return self._files.cat_file(self._path(number, MANIFEST))
+        except FileNotFoundError:
+            return None
+
+    def upload(self, checkpoint: LocalCheckpoint) -> int:
+        """Stores the checkpoint as the newest one, and returns its number."""
+        number = max(self.numbers(), default=0) + 1
+        self._files.makedirs(self._path(number), exist_ok=True)
+        # A large object is invisible until it is complete. The marker takes the number at once, so
+        # that a new leader does not choose it while a departing one is still uploading.
+        self._files.pipe_file(self._path(number, _UPLOAD_MARKER), b"")
+        for name, source in checkpoint.files.items():
+            source.seek(0)
+            with self._files.open(self._path(number, name), "wb") as target:
+                shutil.copyfileobj(source, target, _CHUNK_BYTES)
+        self._files.rm_file(self._path(number, _UPLOAD_MARKER))
+        self._files.pipe_file(self._path(number, MANIFEST), checkpoint.manifest)
+        return number
+
+    def remove_old(self, newest: int, keep: int, damaged: set[int]) -> None:
+        """Removes what is older than `newest`, except for the latest `keep - 1` good ones."""
+        kept = 1
+        for number in self.numbers():
+            if number >= newest:
+                continue
+            is_complete = self.manifest(number) is not None
+            if is_complete and kept < keep and number not in damaged:
+                kept += 1
+                continue
+            with contextlib.suppress(FileNotFoundError):
+                if is_complete:
+                    self._files.rm_file(self._path(number, MANIFEST))
+                self._files.rm(self._path(number), recursive=True)
+
+    def download(self, number: int, manifest: bytes, folder: Path) -> None:
+        """Makes `folder` a verified copy of a checkpoint, reusing intact files that it has.
+
+        Raises DamagedCheckpoint if a file is missing or differs from the manifest.
+        """
+        files = files_of(manifest)
+        folder.mkdir(parents=True, exist_ok=True)
+        for name, expected in files.items():
+            if _is_intact(folder / name, expected):
+                continue
+            with _published(folder / name) as target:
+                try:
+                    with self._files.open(self._path(number, name), "rb") as source:
+                        found = _size_and_checksum(source, expected[0], copy_to=target)
+                except FileNotFoundError:
+                    raise DamagedCheckpoint(f"{name} is missing") from None
+                if found != expected:
+                    raise DamagedCheckpoint(f"{name} differs from the manifest")
+        with _published(folder / MANIFEST) as target:
+            target.write(manifest)
+
+    def _path(self, number: int, *name: str) -> str:
+        return "/".join([self._root, checkpoint_name(number), *name])
+
+
+def _size_and_checksum(
+    source: BinaryIO, expected_size: int, copy_to: BinaryIO | None = None
+) -> tuple[int, int]:
+    """Reads to the end, or until it is clear that the file is too long."""
+    size = checksum = 0
+    while size <= expected_size and (chunk := source.read(_CHUNK_BYTES)):
+        size, checksum = size + len(chunk), zlib.crc32(chunk, checksum)
+        if copy_to is not None:
+            copy_to.write(chunk)
+    return size, checksum
+
+
+def _is_intact(path: Path, expected: tuple[int, int]) -> bool:
+    if path.is_symlink() or not path.is_file():
+        return False
+    with path.open("rb") as file:
+        return _size_and_checksum(file, expected[0]) == expected
+
+
+@contextlib.contextmanager
+def _published(path: Path) -> Iterator[BinaryIO]:
+    """Yields a new file that replaces `path` only if the block ends without an exception."""
+    temporary = path.with_name(f".{uuid.uuid4().hex}.part")
+    try:
+        with temporary.open("xb") as file:
+            yield file
+        os.replace(temporary, path)
+    finally:
+        temporary.unlink(missing_ok=True)

@@ -1,0 +1,171 @@
+"""Checkpoints at a URL, with real processes and a local S3 server."""
+
+import json
+import os
+import shutil
+import socket
+import subprocess
+import sys
+import uuid
+from pathlib import Path
+
+import pytest
+from conftest import COMMAND
+
+fsspec = pytest.importorskip("fsspec")
+pytest.importorskip("s3fs")
+moto_server = pytest.importorskip("moto.server")
+
+# Linear regression on exact steps. It never calls finish(), so its last checkpoint is uploaded
+# while the interpreter exits.
+PROGRAM = """
+import json, sys
+import numpy as np
+import hemiola
+
+url, epochs = sys.argv[1], int(sys.argv[2])
+run = hemiola.join(name="job", checkpoint_url=url or None, settings={"checkpoint.every": "1 epoch"},
+                   _saves_model=False)
+weights = np.zeros(1000, np.float32)
+
+def load(view):
+    weights[:] = np.frombuffer(view, np.float32)
+
+exact = run._exact_steps(tensors=[("weights", weights.size, True)], save=lambda: [weights],
+                         load=load, hash=lambda: hemiola._core.hash_bytes(weights))
+trained = []
+for epoch in run.epochs(epochs):
+    for step in exact.steps(3):
+        for index in exact.micro_batches(4):
+            random = np.random.default_rng([epoch, step, index])
+            exact.contribute([weights - random.random(weights.size, np.float32)], 1)
+        weights -= 0.1 * exact.result(0)
+    trained.append(epoch)
+run.sum(1)  # a process that has had nothing to train gets the model here
+if run.is_leader:
+    with open("result.json", "w") as file:
+        json.dump({"hash": hemiola._core.hash_bytes(weights), "epochs": len(trained)}, file)
+"""
+
+
+@pytest.fixture(scope="module")
+def endpoint():
+    server = moto_server.ThreadedMotoServer("127.0.0.1", 0, verbose=False)
+    server.start()
+    yield f"http://localhost:{server.get_host_and_port()[1]}"  # a name, which must be looked up
+    server.stop()
+
+
+@pytest.fixture
+def s3(endpoint, monkeypatch):
+    monkeypatch.setenv("AWS_ENDPOINT_URL", endpoint)
+    monkeypatch.setenv("AWS_ACCESS_KEY_ID", "test")
+    monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "test")
+    monkeypatch.setenv("AWS_MAX_ATTEMPTS", "1")
+    monkeypatch.setenv("no_proxy", "localhost")
+    return fsspec.filesystem("s3", use_listings_cache=False)
+
+
+@pytest.fixture
+def url(s3):
+    bucket = uuid.uuid4().hex
+    s3.mkdir(bucket)
+    return f"s3://{bucket}/job"
+
+
+def start_afresh():
+    shutil.rmtree("runs", ignore_errors=True)
+    Path("result.json").unlink(missing_ok=True)
+    Path("job.py").write_text(PROGRAM)
+
+
+def train(url, epochs, nodes=None):
+    """Runs the program without any file of an earlier run, alone or under `hemiola run`."""
+    start_afresh()
+    launcher = [*COMMAND, "run", "-n", str(nodes)] if nodes else []
+    words = [*launcher, sys.executable, "job.py", url, str(epochs)]
+    return subprocess.run(words, capture_output=True, text=True, timeout=120)
+
+
+def result_of(done):
+    assert done.returncode == 0, done.stderr
+    return json.loads(Path("result.json").read_text())
+
+
+def train_under_another_launcher(url, epochs, nodes):
+    """Each node has its own working directory, as if it had its own machine."""
+    start_afresh()
+    with socket.create_server(("127.0.0.1", 0)) as unused:
+        port = unused.getsockname()[1]
+    processes = []
+    for rank in range(nodes):
+        Path(f"node{rank}").mkdir()
+        variables = {
+            "RANK": str(rank),
+            "WORLD_SIZE": str(nodes),
+            "MASTER_ADDR": "127.0.0.1",
+            "MASTER_PORT": str(port - 1),  # Hemiola takes the next one
+        }
+        words = [sys.executable, "../job.py", url, str(epochs)]
+        processes.append(subprocess.Popen(words, cwd=f"node{rank}", env=os.environ | variables))
+    try:
+        assert [process.wait(120) for process in processes] == [0] * nodes
+    finally:
+        for process in processes:
+            process.kill()
+    return json.loads(Path("node0/result.json").read_text())
+
+
+def stored(s3, url):
+    """Returns the folders at the URL, oldest first, and expects each of them to be complete."""
+    folders = sorted(s3.ls(url))
+    assert all(s3.exists(f"{folder}/manifest.json") for folder in folders)
+    return folders
+
+
+def test_a_job_resumes_without_local_files_on_other_numbers_of_nodes(s3, url):
+    expected = result_of(train("", 8))["hash"]
+    assert result_of(train(url, 2))["epochs"] == 2
+    assert result_of(train(url, 4, nodes=3))["epochs"] == 2
+    assert train_under_another_launcher(url, 6, nodes=2)["epochs"] == 2
+    assert result_of(train(url, 8)) == {"hash": expected, "epochs": 2}
+    assert len(stored(s3, url)) == 2
+
+
+def test_incomplete_and_damaged_checkpoints_are_passed_over_but_never_all(s3, url):
+    result_of(train(url, 1))
+    expected = result_of(train(url, 2))["hash"]
+    newest = stored(s3, url)[-1]
+    s3.pipe_file(f"{newest}/state.bin", bytes(s3.size(f"{newest}/state.bin")))
+    s3.pipe_file(f"{url}/ckpt-000050/state.bin", b"an upload that was interrupted")
+    assert result_of(train(url, 2))["hash"] == expected
+    assert newest not in stored(s3, url)
+
+    before = stored(s3, url)
+    for folder in before:
+        s3.rm_file(f"{folder}/state.bin")
+    assert train(url, 2).returncode != 0
+    assert not Path("result.json").exists()
+    assert stored(s3, url) == before
+
+
+def test_a_new_connection_can_be_made_while_the_interpreter_exits(s3, url):
+    result_of(train("", 1))
+    newest = max(Path("runs").glob("job/*/checkpoints/ckpt-*"))
+    script = f"""
+import atexit
+from hemiola._remote_checkpoints import RemoteCheckpoints
+remote = RemoteCheckpoints("{url}")
+atexit.register(lambda: (remote.upload("{newest}"), remote.close()))
+"""
+    subprocess.run([sys.executable, "-c", script], check=True, timeout=120)
+    assert len(stored(s3, url)) == 1
+
+
+@pytest.mark.parametrize("nodes", [None, 2])
+def test_a_store_that_refuses_uploads_costs_no_training_but_shows_in_the_exit_code(nodes):
+    Path("store").symlink_to("nowhere")  # it looks empty, but no folder can be made there
+    done = train(f"file://{Path.cwd()}/store", 3, nodes)
+    assert done.returncode == 75, done.stderr
+    assert json.loads(Path("result.json").read_text())["epochs"] == 3
+    assert list(Path("runs").glob("job/*/checkpoints/ckpt-*/manifest.json"))
