@@ -3,7 +3,6 @@
 #include <poll.h>
 #include <signal.h>
 #include <sys/eventfd.h>
-#include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -28,14 +27,8 @@ void print(std::string_view text) {
 
 LeaveRequests::LeaveRequests(From from, int control)
     : from_(from), control_(control), stop_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
-  sigset_t set;
-  sigemptyset(&set);
-  for (const int s : {SIGINT, SIGTERM, SIGHUP, SIGUSR1}) sigaddset(&set, s);
-  ::pthread_sigmask(SIG_BLOCK, &set, nullptr);
-  signals_ = Fd(::signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK));
-  if (!signals_ || !stop_) {
-    throw Error("cannot wait for signals: " + errno_text(errno));
-  }
+  if (!stop_) throw Error("cannot wait for signals: " + errno_text(errno));
+  signals_.emplace();
   thread_ = std::thread([this] { watch(); });
 }
 
@@ -59,17 +52,17 @@ void LeaveRequests::finish() {
 }
 
 void LeaveRequests::watch() {
+  // All other threads may have blocked the signals.
+  const sigset_t set = stop_signal_set();
+  ::pthread_sigmask(SIG_UNBLOCK, &set, nullptr);
   bool open = control_ >= 0;
   for (;;) {
     std::array<pollfd, 3> fds{
-        {{signals_.get(), POLLIN, 0}, {stop_.get(), POLLIN, 0}, {open ? control_ : -1, POLLIN, 0}}};
+        {{signals_->fd(), POLLIN, 0}, {stop_.get(), POLLIN, 0}, {open ? control_ : -1, POLLIN, 0}}};
     ::poll(fds.data(), fds.size(), -1);
     if (fds[1].revents != 0) return;
     if (fds[2].revents != 0) read_commands(open);
-    signalfd_siginfo info;
-    while (::read(signals_.get(), &info, sizeof info) == sizeof info) {
-      signalled(static_cast<int>(info.ssi_signo));
-    }
+    while (const auto signal = signals_->take()) signalled(*signal);
   }
 }
 

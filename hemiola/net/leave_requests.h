@@ -11,6 +11,7 @@
 
 #include "hemiola/core/state_machine.h"
 #include "hemiola/net/socket.h"
+#include "hemiola/net/stop_signals.h"
 
 namespace hemiola::net {
 
@@ -45,7 +46,6 @@ class LeaveRequests {
     launcher
   };
 
-  // REQUIRES: the process has no other thread yet; later ones inherit the blocked signals.
   // `control` is a file where the launcher writes 'l' (leave when the job can spare this node),
   // 'p' (leave, because the machine is being preempted) or 'e' (end the job). When it closes, the
   // launcher is gone and this process ends at once. -1: none.
@@ -72,7 +72,8 @@ class LeaveRequests {
 
   const From from_;
   const int control_;
-  Fd signals_, stop_;
+  std::optional<StopSignals> signals_;
+  Fd stop_;
   std::mutex mutex_;  // guards listener_ and waiting_
   std::function<void(LeaveAsked)> listener_;
   std::optional<LeaveAsked> waiting_;

@@ -1,0 +1,122 @@
+#include "hemiola/net/stop_signals.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <array>
+#include <atomic>
+#include <cerrno>
+#include <mutex>
+
+#include "hemiola/core/text/failure_text.h"
+#include "hemiola/error.h"
+
+namespace hemiola::net {
+namespace {
+
+constexpr std::array kStopSignals = {SIGINT, SIGTERM, SIGHUP, SIGUSR1};
+
+struct SignalHandling {
+  std::mutex mutex;  // for all but the handler
+  int users = 0;     // objects of StopSignals
+  // The process that acts on the signals. Any other that has the handler is a helper of it.
+  std::atomic<pid_t> node = 0;
+  // It is never closed, because a handler may still be running on another thread.
+  std::array<int, 2> pipe = {-1, -1};
+  std::array<struct sigaction, NSIG> earlier = {};  // by the number of the signal
+};
+constinit SignalHandling signal_handling;
+
+void call_earlier_handler(int signal, siginfo_t* info, void* context) {
+  const struct sigaction& earlier = signal_handling.earlier[static_cast<size_t>(signal)];
+  if (earlier.sa_handler == SIG_IGN) return;
+  if (earlier.sa_handler == SIG_DFL) {
+    ::sigaction(signal, &earlier, nullptr);
+    ::raise(signal);
+  } else if (earlier.sa_flags & SA_SIGINFO) {
+    earlier.sa_sigaction(signal, info, context);
+  } else {
+    earlier.sa_handler(signal);
+  }
+}
+
+void on_stop_signal(int signal, siginfo_t* info, void* context) {
+  const int saved_errno = errno;
+  const pid_t node = signal_handling.node, self = ::getpid();
+  if (self == node) {
+    const auto number = static_cast<char>(signal);
+    [[maybe_unused]] const auto written = ::write(signal_handling.pipe[1], &number, 1);
+  } else if (info->si_pid == node || info->si_pid == self || ::kill(node, 0) != 0) {
+    call_earlier_handler(signal, info, context);
+  }
+  errno = saved_errno;
+}
+
+void install_stop_handlers() {
+  struct sigaction ours = {};
+  ours.sa_sigaction = on_stop_signal;
+  ours.sa_flags = SA_SIGINFO | SA_RESTART;
+  for (const int signal : kStopSignals) {
+    struct sigaction found = {};
+    ::sigaction(signal, nullptr, &found);
+    if (found.sa_sigaction == on_stop_signal) continue;
+    signal_handling.earlier[static_cast<size_t>(signal)] = found;
+    ::sigaction(signal, &ours, nullptr);
+  }
+}
+
+}  // namespace
+
+StopSignals::StopSignals() {
+  const std::lock_guard lock(signal_handling.mutex);
+  if (signal_handling.node != ::getpid()) {  // a forked child must not share its parent's pipe
+    if (::pipe2(signal_handling.pipe.data(), O_CLOEXEC | O_NONBLOCK) != 0) {
+      throw Error("cannot wait for signals: " + errno_text(errno));
+    }
+    signal_handling.node = ::getpid();
+    signal_handling.users = 0;
+  }
+  if (signal_handling.users++ > 0) return;
+  while (take()) {  // these were meant for an earlier job
+  }
+  install_stop_handlers();
+}
+
+StopSignals::~StopSignals() {
+  const std::lock_guard lock(signal_handling.mutex);
+  if (--signal_handling.users > 0) return;
+  for (const int signal : kStopSignals) {
+    struct sigaction found = {};
+    ::sigaction(signal, nullptr, &found);
+    if (found.sa_sigaction != on_stop_signal) continue;  // the program has set a newer one
+    ::sigaction(signal, &signal_handling.earlier[static_cast<size_t>(signal)], nullptr);
+  }
+}
+
+int StopSignals::fd() const { return signal_handling.pipe[0]; }
+
+std::optional<int> StopSignals::take() const {
+  char number = 0;
+  return ::read(fd(), &number, 1) == 1 ? std::optional<int>(number) : std::nullopt;
+}
+
+sigset_t stop_signal_set() {
+  sigset_t set;
+  sigemptyset(&set);
+  for (const int signal : kStopSignals) sigaddset(&set, signal);
+  return set;
+}
+
+void reclaim_stop_signals() {
+  const std::lock_guard lock(signal_handling.mutex);
+  if (signal_handling.users > 0) install_stop_handlers();
+}
+
+// It takes no lock, because another thread of the parent may have held it at the fork.
+void leave_stop_signals_to(pid_t node) {
+  if (node == ::getpid()) return;
+  signal_handling.node = node;
+  install_stop_handlers();
+}
+
+}  // namespace hemiola::net

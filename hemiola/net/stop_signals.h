@@ -1,0 +1,45 @@
+// Catches the signals that ask a process to stop: SIGINT, SIGTERM, SIGHUP and SIGUSR1.
+//
+// The kernel delivers a signal to any thread that has not blocked it, and a program may have
+// threads before it joins a job; importing PyTorch is enough. Blocking the signals and reading a
+// signalfd would therefore miss them. Instead a handler writes each signal's number into a pipe.
+//
+// Terminals and schedulers send these signals to all processes of a job, including the helpers that
+// a node has forked, such as the workers of a data loader. The node needs its helpers until it has
+// shut down, so they ignore the signals, unless the node itself has sent them or is gone.
+//
+// Handlers belong to the whole process, so the state behind this header does too.
+#pragma once
+
+#include <signal.h>
+#include <sys/types.h>
+
+#include <optional>
+
+namespace hemiola::net {
+
+// The signals are caught while an object of this class exists. Then the earlier handlers return.
+class StopSignals {
+ public:
+  StopSignals();  // throws Error
+  ~StopSignals();
+  StopSignals(const StopSignals&) = delete;
+  StopSignals& operator=(const StopSignals&) = delete;
+
+  // Readable when a signal has arrived.
+  int fd() const;
+  // The next signal that has arrived. Does not block.
+  std::optional<int> take() const;
+};
+
+sigset_t stop_signal_set();
+
+// Installs the handlers again after a library has replaced them. Does nothing unless a StopSignals
+// exists.
+void reclaim_stop_signals();
+
+// Makes this process behave as a helper of the process `node`. A forked child does so by itself,
+// until it installs handlers of its own.
+void leave_stop_signals_to(pid_t node);
+
+}  // namespace hemiola::net
