@@ -4,6 +4,7 @@
 #include "hemiola/core/membership.h"
 #include "hemiola/launch/node_order.h"
 #include "hemiola/launch/node_outcome.h"
+#include "hemiola/launch/user_command.h"
 #include "job/job.h"
 #include "job/job_text.h"
 #include "python/bindings/parts.h"
@@ -20,6 +21,11 @@ struct ParsedOrder : NodeOrder {
 
 ParsedOrder read_order(const nb::bytes& bytes) {
   NodeOrder order = decode_order(Bytes::copy_of(std::string_view(bytes.c_str(), bytes.size())));
+  if (order.user_program) {
+    Job job;
+    job.engine = EngineSettings::parse(order.settings);
+    return {std::move(order), std::move(job)};
+  }
   JobText text;
   for (const auto& s : order.settings) text.add({s.key, s.text, false, s.where, ""});
   return {std::move(order), make_job(text)};
@@ -39,6 +45,7 @@ nb::bytes failure_report(const std::string& reason) {
 
 std::map<std::string, std::vector<std::string>> files_of(const ParsedOrder& order) {
   std::map<std::string, std::vector<std::string>> files;
+  if (order.user_program) return files;
   for (const char* key :
        {"data.train", "data.valid", "data.test", "data.analogies", "data.similarity"}) {
     if (const std::string list = order.job.engine.text(key); !list.empty())
@@ -66,6 +73,8 @@ void bind_launch(nb::module_& m) {
   using Order = const ParsedOrder&;
   nb::class_<ParsedOrder>(m, "Order")
       .def_prop_ro("node", [](Order o) { return o.place.self.value; })
+      .def_prop_ro("nodes", [](Order o) { return o.nodes; })
+      .def_prop_ro("environment", [](Order o) { return o.environment; })
       .def_prop_ro("later", [](Order o) { return o.place.comes_later; })
       .def_prop_ro("store_socket", [](Order o) { return o.place.store_socket; })
       .def_prop_ro("attempt", [](Order o) { return o.place.rendezvous; })
@@ -78,6 +87,7 @@ void bind_launch(nb::module_& m) {
   m.attr("left_status") = kLeftStatus;
   const Bytes none = encode_membership(Membership{});
   m.attr("no_membership") = nb::bytes(none.data(), none.size());
+  m.def("job_name_of", job_name_of);
   m.def("read_order", read_order);
   m.def("reported_status", reported_status);
   m.def("failure_report", failure_report);

@@ -5,10 +5,29 @@
 #include "hemiola/core/text/renamed_settings.h"
 #include "python/bindings/parts.h"
 
+namespace hemiola {
+namespace {
+
+// Raises an Error as an exception of the Python class `type`, with its code.
+void translate_error(const std::exception_ptr& exception, void* type) {
+  try {
+    std::rethrow_exception(exception);
+  } catch (const Error& error) {
+    const nb::handle error_class(static_cast<PyObject*>(type));
+    const nb::object raised = error_class(python_text(error.what()));
+    raised.attr("code") = to_string(error.code());
+    PyErr_SetObject(error_class.ptr(), raised.ptr());
+  }
+}
+
+}  // namespace
+}  // namespace hemiola
+
 NB_MODULE(_core, m) {
   nanobind::set_leak_warnings(false);  // a daemon thread may hold a model when Python ends
   nanobind::exception<hemiola::Error>(m, "Error", PyExc_ValueError);
   m.attr("Error").attr("code") = "invalid_input";  // a failed run replaces it with its own code
+  nanobind::register_exception_translator(hemiola::translate_error, m.attr("Error").ptr());
   m.attr("version") = HEMIOLA_VERSION;
   m.def("current_key", hemiola::current_key);
   m.def("current_settings", hemiola::current_settings);
@@ -17,4 +36,5 @@ NB_MODULE(_core, m) {
   hemiola::bind_models(m);
   hemiola::bind_train(m);
   hemiola::bind_launch(m);
+  hemiola::bind_run(m);
 }

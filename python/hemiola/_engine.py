@@ -14,6 +14,7 @@ from typing import Any
 
 from . import _core
 from ._core import Error
+from ._remote_checkpoints import RemoteCheckpoints
 
 # These are raised as Error, with a traceback. All other codes become JobEnded.
 MISTAKES_OF_THE_PROGRAM = ("invalid_input", "incompatible", "diverged")
@@ -61,10 +62,14 @@ def exception_for(error: Error) -> BaseException:
 class Engine:
     """Owns a _core.Worker. `release` is called before its memory is freed."""
 
-    def __init__(self, release: Callable[[], None], **config: Any):
+    def __init__(self, release: Callable[[], None], checkpoint_url: str | None, **config: Any):
+        self._remote = remote = RemoteCheckpoints(checkpoint_url) if checkpoint_url else None
         try:
-            self._worker: _core.Worker | None = _core.Worker(**config)
+            self._worker: _core.Worker | None = _core.Worker(
+                **config, fetch_checkpoint=remote.fetch if remote else None,
+                on_checkpoint=remote.upload if remote else None)
         except Error as error:
+            self._wait_for_uploads()
             raise exception_for(error) from None
         self._release, self._process = release, os.getpid()
         self._history: list[dict[str, float]] = []  # kept when the worker is gone
@@ -122,3 +127,12 @@ class Engine:
             elif error is not None:
                 worker.fail_node(describe(error))
             worker.close()
+            self._wait_for_uploads()
+
+    def _wait_for_uploads(self) -> None:
+        try:
+            if self._remote:
+                self._remote.close()
+        except Error as error:  # the launcher has heard the job's outcome, and will not print this
+            print(f"hemiola: {error}", file=sys.stderr, flush=True)
+            raise JobEnded(error.code, str(error)) from None

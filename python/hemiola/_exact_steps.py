@@ -34,11 +34,10 @@ class ExactSteps:
     def result(self, tensor: int) -> np.ndarray | None:
         """The last step's result for a tensor, or None if no micro-batch has used it.
 
-        It is a writable view of the engine's memory, and must not be used after the next call of
-        micro_batches(), or after Run._release().
+        It is a writable view of the engine's memory, whose values are valid until the next call of
+        micro_batches(). It keeps that memory and the lock of the run's folder alive.
         """
-        view = self._engine.call("result", tensor)
-        return None if view is None else np.frombuffer(view, np.float32)
+        return self._engine.call("result", tensor)
 
     def totals(self) -> tuple[int, float, list[float]]:
         """The last step's examples, its weight, and the weighted means of its values."""

@@ -29,7 +29,7 @@ def number(value: Any) -> float:
         return float(value.item() if hasattr(value, "item") else value)
     except (TypeError, ValueError, RuntimeError):
         shape = f" of shape {tuple(value.shape)}" if hasattr(value, "shape") else ""
-        raise Error(f"a single number is needed here, not a {type(value).__name__}{shape}") from None
+        raise Error(f"one number is needed here, not a {type(value).__name__}{shape}") from None
 
 
 def checksum(text: bytes) -> int:

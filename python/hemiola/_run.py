@@ -15,6 +15,7 @@ their recorded results at once. docs/python/run.md is the guide.
 import contextlib
 import operator
 import os
+import re
 import sys
 from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
 from pathlib import Path
@@ -41,13 +42,16 @@ class Result(NamedTuple):
     took_part: bool  # false in a process that came after the others had finished
 
 
+def job_name_from(text: str) -> str:
+    return re.sub(r"[^A-Za-z0-9-]", "_", text).strip("_-") or "python"
+
+
 def _default_name() -> str:
     script = Path(getattr(sys.modules.get("__main__"), "__file__", None) or "python")
-    name = script.parent.name if script.stem == "__main__" else script.stem
-    return "".join(c if c.isascii() and c.isalnum() or c == "-" else "_" for c in name) or "python"
+    return job_name_from(script.parent.name if script.stem == "__main__" else script.stem)
 
 
-def _setting_texts(settings: Mapping[str, Any] | Iterable[str] | None) -> list[str]:
+def setting_texts(settings: Mapping[str, Any] | Iterable[str] | None) -> list[str]:
     if not isinstance(settings, Mapping):
         return [settings] if isinstance(settings, str) else list(settings or ())
     return [f"{key}={str(value).lower() if isinstance(value, bool) else value}"
@@ -71,15 +75,18 @@ class Run:
                  folder: str | os.PathLike | None = None,
                  resume: str | os.PathLike | bool | None = None,
                  settings: Mapping[str, Any] | Iterable[str] | None = None, quiet: bool = False,
-                 *, _saves_model: bool = False, _events_file: str = ""):
+                 checkpoint_url: str | None = None, *, _saves_model: bool = False,
+                 _events_file: str = ""):
         _exit.end_open_run()
         if isinstance(resume, bool):
             resume = "" if resume else None
+        if checkpoint_url and folder and resume is None:
+            resume = "auto"
         self._engine = Engine(
-            self._release, name=name or _default_name(), scheme=scheme or "",
+            self._release, checkpoint_url, name=name or _default_name(), scheme=scheme or "",
             seed=_count(seed, "seed"), folder=os.fspath(folder or ""),
             resume=None if resume is None else os.fspath(resume),
-            settings=_setting_texts(settings), quiet=bool(quiet), saves_model=_saves_model,
+            settings=setting_texts(settings), quiet=bool(quiet), saves_model=_saves_model,
             events_file=os.fspath(_events_file), handles_signals=not _exit.is_interactive())
         self._id, self._workers = self._engine.call("id"), self._engine.call("workers")
         self._objects: dict[str, Any] = {}  # of state(), by name
@@ -205,7 +212,6 @@ class Run:
         format. Its keys are their names and those of their entries, joined by dots.
         """
         self.once(lambda: publish(path, self._model_file()))
-        self._engine.call("save")
 
     def _model_file(self) -> Sequence[Any]:
         """The content of the file that save() writes, as a list of buffers."""
@@ -221,8 +227,9 @@ class Run:
         """
         if self._result is None:
             self._was_leader = self._engine.is_open and self._engine.call("leads_at_end")
-            self._result = Result(*self._engine.call("finish"))
+            result = Result(*self._engine.call("finish"))
             self._engine.close()
+            self._result = result
         return self._result
 
     # State and reports
@@ -289,7 +296,7 @@ class Run:
         return ExactSteps(self._engine)
 
     def _release(self) -> None:
-        """Called before the engine's memory is freed. Drop all views of ExactSteps.result()."""
+        """Called when the run ends. Drop all views of ExactSteps.result(), to free the engine."""
 
     def _end(self, error: BaseException | None) -> None:
         """Finishes the run, or fails it with the exception that has ended the program."""
@@ -308,7 +315,7 @@ class Run:
 def join(name: str | None = None, scheme: str | None = None, seed: int = 1,
          folder: str | os.PathLike | None = None, resume: str | os.PathLike | bool | None = None,
          settings: Mapping[str, Any] | Iterable[str] | None = None, quiet: bool = False,
-         *, _saves_model: bool = False) -> Run:
+         checkpoint_url: str | None = None, *, _saves_model: bool = False) -> Run:
     """Joins the job that this process was started for, and returns at once.
 
     Without a launcher the process is a job of one node, which opens no socket. If an earlier run of
@@ -323,7 +330,10 @@ def join(name: str | None = None, scheme: str | None = None, seed: int = 1,
             continue only if there is a checkpoint.
         settings: any that `hemiola options --all` lists, such as {"checkpoint.every": "5 min"}.
         quiet: print only warnings and errors.
+        checkpoint_url: an fsspec URL that gets a copy of each checkpoint. A job that has nothing
+            else to resume from resumes from the newest one there.
 
     The options and settings of `hemiola run` take precedence over these arguments.
     """
-    return Run(name, scheme, seed, folder, resume, settings, quiet, _saves_model=_saves_model)
+    return Run(name, scheme, seed, folder, resume, settings, quiet, checkpoint_url,
+               _saves_model=_saves_model)

@@ -28,7 +28,7 @@ class RunRecord:
 
     def __repr__(self):
         figures = "".join(f", {key} {value:.5g}" for key, value in self.result.items())
-        return f"<RunRecord {os.path.relpath(self.path)}{figures}>"
+        return f"<Run {os.path.relpath(self.path)}{figures}>"
 
     def __reduce__(self):
         return RunRecord, (self.path,)

@@ -1,0 +1,220 @@
+// The methods of hemiola._core.Worker (worker.h), and the functions that go with it.
+#include <nanobind/ndarray.h>
+#include <nanobind/stl/optional.h>
+#include <nanobind/stl/tuple.h>
+
+#include <cstdio>
+
+#include "hemiola/core/hash.h"
+#include "hemiola/net/stop_signals.h"
+#include "python/bindings/worker.h"
+
+namespace hemiola {
+namespace {
+
+using Self = PythonWorker&;
+constexpr auto kSameValue = [](auto value) { return static_cast<uint64_t>(value); };
+
+struct ResultOwner {
+  std::shared_ptr<JoinedRun> joined;
+};
+
+// Python's exit handlers cannot change the exit code. This runs after them.
+void override_exit_code(int code) {
+  static int exit_with = 0;
+  exit_with = code;
+  Py_AtExit([] {
+    std::fflush(nullptr);
+    ::_exit(exit_with);
+  });
+}
+
+void join_job(PythonWorker* self, const std::string& name, const std::string& scheme, uint64_t seed,
+              const std::string& folder, const std::optional<std::string>& resume,
+              const std::vector<std::string>& settings, bool quiet, bool saves_model,
+              const std::string& events_file, bool handles_signals, nb::object fetch_checkpoint,
+              nb::object on_checkpoint) {
+  std::construct_at(self,
+                    Config{.name = name,
+                           .scheme = scheme,
+                           .seed = seed,
+                           .settings = settings,
+                           .folder = folder,
+                           .resume = resume,
+                           .saves_model = saves_model,
+                           .output = {.quiet = quiet, .events_file = events_file},
+                           .handles_signals = handles_signals},
+                    std::move(fetch_checkpoint), std::move(on_checkpoint));
+}
+
+nb::list history_of(Self self) {
+  nb::list records;
+  for (const EpochRecord& record : self.history()) {
+    nb::dict fields;
+    fields["epoch"] = record.epoch;
+    fields["seconds"] = record.seconds;
+    fields["elapsed"] = record.elapsed;
+    fields["loss"] = record.loss;
+    fields["samples"] = record.samples;
+    for (const Metric& metric : record.metrics) fields[metric.name.c_str()] = metric.value;
+    records.append(fields);
+  }
+  return records;
+}
+
+// For finish(), which succeeds also in a process that has come too late.
+bool leads_at_end(Run& run) {
+  try {
+    return run.is_leader();
+  } catch (const Error& error) {
+    if (error.code() != ErrorCode::job_over) throw;
+    return false;
+  }
+}
+
+void bind_operations(nb::class_<PythonWorker>& worker) {
+  worker.def("id", [](Self self) { return self.call(std::mem_fn(&Run::id)); })
+      .def("workers", [](Self self) { return self.call(std::mem_fn(&Run::workers)); })
+      .def("is_leader", [](Self self) { return self.call(std::mem_fn(&Run::is_leader)); })
+      .def("leads_at_end", [](Self self) { return self.call(leads_at_end); })
+      .def("checkpoint", [](Self self) { self.call_for_effect(std::mem_fn(&Run::checkpoint)); })
+      .def("once", &PythonWorker::once)
+      .def("state", &PythonWorker::state)
+      .def("history", history_of);
+  worker.def("epochs", [](Self self, int count) {
+    return self.open_loop([&](Run& run) { return run.epochs(count); }, kSameValue);
+  });
+  worker.def("blocks", [](Self self, size_t count, size_t size) {
+    return self.open_loop([&](Run& run) { return run.blocks(count, size); },
+                          [](Examples block) { return block.front(); });
+  });
+  worker.def("add", [](Self self, const std::vector<double>& terms) {
+    self.call_for_effect([&](Run& run) {
+      for (size_t i = 0; i < terms.size(); ++i) run.add(terms[i], i);
+    });
+  });
+  worker.def("block_totals",
+             [](Self self) { return self.call([](Run& run) { return run.totals().sums; }); });
+  worker.def("sum", [](Self self, std::vector<double> values) {
+    return self.call([&](Run& run) { return run.sum(std::move(values)); });
+  });
+  worker.def("log", [](Self self, const std::vector<std::pair<std::string, double>>& pairs) {
+    std::vector<Metric> metrics;
+    for (const auto& [name, value] : pairs) metrics.push_back({name, value});
+    self.call_for_effect([&](Run& run) { run.log(metrics); });
+  });
+  worker.def("finish", [](Self self) {
+    const Result result = self.finish();
+    return nb::make_tuple(result.seconds, result.nodes_lost, result.nodes_joined,
+                          python_text(result.folder), result.took_part);
+  });
+}
+
+void declare_exact_steps(Self self,
+                         const std::vector<std::tuple<std::string, size_t, bool>>& tensors,
+                         nb::object save, nb::object load, nb::object hash, uint32_t check_every,
+                         const std::string& precision, const std::string& identity,
+                         const std::string& state_file) {
+  if (precision != "fixed64" && precision != "float32") {
+    throw Error("precision must be \"fixed64\" or \"float32\", not \"" + precision + "\"");
+  }
+  ExactModel model{
+      .check_every = check_every,
+      .precision = precision == "fixed64" ? SumPrecision::fixed64 : SumPrecision::float32,
+      .identity = identity,
+      .state_file = state_file};
+  for (const auto& [name, size, averaged] : tensors)
+    model.tensors.push_back({name, size, averaged});
+  self.declare_exact_steps(std::move(model), std::move(save), std::move(load), std::move(hash));
+}
+
+bool contribute(Self self, const nb::list& tensors, uint64_t examples, double weight,
+                std::vector<double> values) {
+  std::list<PythonBuffer> buffers;
+  Contribution contribution{.examples = examples, .weight = weight, .values = std::move(values)};
+  for (const nb::handle tensor : tensors) {
+    std::span<const float>& floats = contribution.tensors.emplace_back();
+    if (tensor.is_none()) continue;
+    const PythonBuffer& buffer = buffers.emplace_back(tensor);
+    if (buffer.format() != "f" && buffer.format() != "<f") {
+      throw Error("tensor " + std::to_string(contribution.tensors.size() - 1) +
+                  " of a contribution is not float32; convert it first");
+    }
+    floats = {reinterpret_cast<const float*>(buffer.bytes().data()),
+              buffer.bytes().size() / sizeof(float)};
+  }
+  return self.call([&](Run&) { return self.exact().contribute(contribution); });
+}
+
+void bind_exact_steps(nb::class_<PythonWorker>& worker) {
+  worker
+      .def("exact_steps", declare_exact_steps, nb::arg(), nb::arg(), nb::arg(), nb::arg().none(),
+           nb::arg(), nb::arg(), nb::arg(), nb::arg())
+      .def("contribute", contribute);
+  worker.def("steps", [](Self self, uint64_t count) {
+    return self.open_loop([&](Run&) { return self.exact().steps(count); }, kSameValue);
+  });
+  worker.def("micro_batches", [](Self self, uint32_t count) {
+    return self.open_loop([&](Run&) { return self.exact().micro_batches(count); }, kSameValue);
+  });
+  worker.def("result", [](Self self, size_t tensor) -> nb::object {
+    const auto result = self.call([&](Run&) { return self.exact().result(tensor); });
+    if (result.empty()) return nb::none();
+    const nb::object owner = nb::cast(ResultOwner{self.owner_of_results()});
+    return nb::ndarray<nb::numpy, float>(result.data(), {result.size()}, owner).cast();
+  });
+  worker.def("step_totals", [](Self self) {
+    const StepTotals totals = self.call([&](Run&) { return self.exact().totals(); });
+    return nb::make_tuple(totals.examples, totals.weight, totals.values);
+  });
+  worker.def("upcoming", [](Self self) {
+    nb::list pairs;
+    for (const auto& next : self.call([&](Run&) { return self.exact().upcoming(); })) {
+      pairs.append(nb::make_tuple(next.steps_ahead, next.index));
+    }
+    return pairs;
+  });
+  const auto getter = [](auto method) {
+    return
+        [method](Self self) { return self.call([&](Run&) { return (self.exact().*method)(); }); };
+  };
+  worker.def("steps_done", getter(&ExactSteps::steps_done))
+      .def("loop_number", getter(&ExactSteps::loop_number))
+      .def("is_up_to_date", getter(&ExactSteps::is_up_to_date));
+}
+
+}  // namespace
+
+void bind_run(nb::module_& m) {
+  using nb::literals::operator""_a;
+  nb::class_<ResultOwner>(m, "_ResultOwner");
+  nb::class_<PythonWorker> worker(m, "Worker");
+  worker
+      .def("__init__", join_job, "name"_a, "scheme"_a, "seed"_a, "folder"_a, "resume"_a.none(),
+           "settings"_a, "quiet"_a, "saves_model"_a, "events_file"_a, "handles_signals"_a,
+           "fetch_checkpoint"_a.none(), "on_checkpoint"_a.none())
+      .def("next", &PythonWorker::next)
+      .def("leave", &PythonWorker::leave)
+      .def("callback_failed", &PythonWorker::callback_failed)
+      .def("is_in_call", &PythonWorker::is_in_call)
+      .def("close", &PythonWorker::close);
+  worker.def("fail_job", [](Self self, const std::string& text, const std::string& code) {
+    self.fail(Error(text, error_code_named(code)));
+  });
+  worker.def("fail_node",
+             [](Self self, const std::string& text) { self.fail(std::runtime_error(text)); });
+  bind_operations(worker);
+  bind_exact_steps(worker);
+
+  m.def("hash_bytes", [](nb::handle object) {
+    const PythonBuffer buffer(object);
+    return hash_bytes(buffer.bytes());
+  });
+  m.def("exit_code", [](const std::string& code) { return exit_code(error_code_named(code)); });
+  m.def("override_exit_code", override_exit_code);
+  m.def("has_supervisor", has_supervisor);
+  m.def("reclaim_signals", net::reclaim_stop_signals);
+  m.def("leave_signals_to", net::leave_stop_signals_to);
+}
+
+}  // namespace hemiola

@@ -1,0 +1,192 @@
+#include "python/bindings/worker.h"
+
+#include <unistd.h>
+
+#include <utility>
+
+namespace hemiola {
+
+ErrorCode error_code_named(std::string_view name) {
+  for (int i = 0; i <= static_cast<int>(kLastErrorCode); ++i) {
+    if (to_string(static_cast<ErrorCode>(i)) == name) return static_cast<ErrorCode>(i);
+  }
+  return ErrorCode::job_failed;
+}
+
+PythonWorker::Call::Call(PythonWorker& worker) : worker_(worker) {
+  if (!worker.joined_) throw Error("this run has ended");
+  if (worker.depth_ > 0 && worker.caller_ != std::this_thread::get_id()) {
+    throw Error("two threads use one Run at the same time; it belongs to one thread");
+  }
+  worker.raise_callback_failure();
+  worker.caller_ = std::this_thread::get_id();
+  ++worker.depth_;
+}
+
+PythonWorker::Call::~Call() {
+  if (--worker_.depth_ == 0) worker_.saved_parts_.clear();
+}
+
+template <class Callback>
+auto PythonWorker::call_back(const Callback& callback) {
+  const nb::gil_scoped_acquire acquired;
+  try {
+    if (!callback_failed_) return callback();
+  } catch (...) {
+    callback_failed_ = true;
+    callback_failure_ = std::current_exception();
+  }
+  if (is_leaving_loop_) return decltype(callback())();
+  throw std::runtime_error("a function of the script has raised an exception");
+}
+
+void PythonWorker::raise_callback_failure() {
+  if (callback_failure_) std::rethrow_exception(std::exchange(callback_failure_, nullptr));
+}
+
+PythonWorker::PythonWorker(Config config, nb::object fetch_checkpoint, nb::object on_checkpoint)
+    : process_(::getpid()) {
+  if (!fetch_checkpoint.is_none()) {
+    config.fetch_checkpoint = [fetch = keep(std::move(fetch_checkpoint))] {
+      const nb::gil_scoped_acquire acquired;
+      try {
+        return nb::cast<std::string>(fetch());
+      } catch (const nb::python_error& error) {
+        const nb::object code = nb::getattr(error.value(), "code", nb::str("unavailable"));
+        throw Error(nb::str(error.value()).c_str(), error_code_named(nb::str(code).c_str()));
+      }
+    };
+  }
+  if (!on_checkpoint.is_none()) {
+    config.listener = [notify = keep(std::move(on_checkpoint))](const RunEvent& event) {
+      const auto* saved = std::get_if<CheckpointSaved>(&event);
+      if (!saved) return;
+      const nb::gil_scoped_acquire acquired;
+      try {
+        notify(python_text(saved->folder));
+      } catch (nb::python_error& error) {
+        error.discard_as_unraisable(notify);
+      }
+    };
+  }
+  // A forked child has none of the engine's threads, and must not touch its parent's job.
+  const auto destroy_in_this_process = [process = process_](JoinedRun* joined) {
+    if (::getpid() == process) std::default_delete<JoinedRun>()(joined);
+  };
+  const nb::gil_scoped_release released;
+  joined_.reset(std::make_unique<JoinedRun>(config).release(), destroy_in_this_process);
+}
+
+PythonWorker::~PythonWorker() {
+  if (::getpid() == process_) close();
+}
+
+std::optional<uint64_t> PythonWorker::next(uint64_t loop) {
+  return call([&](Run&) { return joined_->loops.at(loop)(); });
+}
+
+void PythonWorker::leave(uint64_t loop) {
+  if (!joined_) return;
+  if (depth_ > 0 && caller_ != std::this_thread::get_id()) return;  // finish() leaves it
+  const bool was_leaving = std::exchange(is_leaving_loop_, true);
+  {
+    const nb::gil_scoped_release released;
+    joined_->loops.extract(loop);
+  }
+  is_leaving_loop_ = was_leaving;
+}
+
+void PythonWorker::leave_all_loops() {
+  while (joined_ && !joined_->loops.empty() && depth_ == 0) leave(joined_->loops.rbegin()->first);
+}
+
+void PythonWorker::state(const std::string& name, nb::object save, nb::object load) {
+  const auto to_bytes = [this, function = keep(std::move(save))] {
+    return call_back([&] {
+      const auto bytes = nb::cast<nb::bytes>(function());
+      return std::string(bytes.c_str(), bytes.size());
+    });
+  };
+  const auto from_bytes = [this, function = keep(std::move(load))](std::string_view bytes) {
+    call_back([&] { function(nb::bytes(bytes.data(), bytes.size())); });
+  };
+  call_for_effect([&](Run& run) { run.state(name, to_bytes, from_bytes); });
+}
+
+void PythonWorker::once(nb::handle function) {
+  call_for_effect([&](Run& run) { run.once([&] { call_back([&] { function(); }); }); });
+}
+
+void PythonWorker::declare_exact_steps(ExactModel model, nb::object save, nb::object load,
+                                       nb::object hash) {
+  model.save = [this, function = keep(std::move(save))] {
+    return call_back([&] {
+      std::vector<std::span<const std::byte>> parts;
+      for (const nb::handle part : function()) {
+        parts.push_back(saved_parts_.emplace_back(part).bytes());
+      }
+      return parts;
+    });
+  };
+  model.load = [this, function = keep(std::move(load))](std::span<const std::byte> bytes) {
+    call_back([&] {
+      const char* data = bytes.empty() ? "" : reinterpret_cast<const char*>(bytes.data());
+      const nb::object view = nb::steal(
+          PyMemoryView_FromMemory(const_cast<char*>(data), std::ssize(bytes), PyBUF_READ));
+      // A traceback may keep the view, which then refuses access in place of reading freed memory.
+      const auto release = [&] {
+        if (!nb::steal(PyObject_CallMethod(view.ptr(), "release", nullptr))) PyErr_Clear();
+      };
+      try {
+        function(view);
+      } catch (const nb::python_error&) {
+        release();
+        throw;
+      }
+      release();
+    });
+  };
+  if (!hash.is_none()) {
+    model.hash = [this, function = keep(std::move(hash))] {
+      return call_back(
+          [&]() -> uint64_t { return PyLong_AsUnsignedLongLongMask(nb::int_(function()).ptr()); });
+    };
+  }
+  call_for_effect([&](Run& run) { exact_ = run.exact_steps(std::move(model)); });
+}
+
+ExactSteps& PythonWorker::exact() {
+  if (!exact_) throw Error("this run has no exact steps");
+  return *exact_;
+}
+
+std::span<const EpochRecord> PythonWorker::history() const {
+  return joined_ ? joined_->run.history() : std::span<const EpochRecord>();
+}
+
+Result PythonWorker::finish() {
+  leave_all_loops();
+  return call([](Run& run) { return run.finish(); });
+}
+
+void PythonWorker::fail(const std::exception& error) {
+  if (!joined_) return;
+  const nb::gil_scoped_release released;
+  joined_->run.fail(error);
+}
+
+void PythonWorker::close() {
+  callback_failed_ = true;  // the script's functions are not called any more
+  leave_all_loops();
+  exact_.reset();
+  // Views of results may keep the Run alive, but not its part in the job.
+  fail(Error("the program has left the job without calling finish()"));
+  {
+    std::shared_ptr<JoinedRun> joined = std::move(joined_);
+    const nb::gil_scoped_release released;
+    joined.reset();
+  }
+  kept_.clear();
+}
+
+}  // namespace hemiola

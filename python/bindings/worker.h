@@ -1,0 +1,161 @@
+// hemiola::Run for Python. python/hemiola/_run.py builds the public class on it.
+//
+// Every call of the engine releases the GIL, because it may wait for other nodes, and the functions
+// that the engine calls back take it again. A Python exception in such a function crosses the
+// engine as a plain C++ exception, which the engine may handle like any other. The original is kept
+// here, and is raised when the call returns.
+//
+// Python decides when its objects die, but the engine's loops must end before its Run. So this
+// class owns all of them, and Python refers to a loop by a number.
+#pragma once
+
+#include <cstdint>
+#include <exception>
+#include <functional>
+#include <list>
+#include <map>
+#include <memory>
+#include <optional>
+#include <span>
+#include <thread>
+
+#include "hemiola/run.h"
+#include "python/bindings/parts.h"
+
+namespace hemiola {
+
+// The inverse of to_string(); job_failed for any other name.
+ErrorCode error_code_named(std::string_view name);
+
+// The memory of a contiguous Python object, such as a NumPy array. Its lifetime needs the GIL.
+class PythonBuffer {
+ public:
+  explicit PythonBuffer(nb::handle object) {
+    if (PyObject_GetBuffer(object.ptr(), &view_, PyBUF_C_CONTIGUOUS | PyBUF_FORMAT) != 0) {
+      throw nb::python_error();
+    }
+  }
+  ~PythonBuffer() { PyBuffer_Release(&view_); }
+  PythonBuffer(const PythonBuffer&) = delete;
+
+  std::span<const std::byte> bytes() const {
+    return {static_cast<const std::byte*>(view_.buf), static_cast<size_t>(view_.len)};
+  }
+  // As in Python's module `struct`.
+  std::string_view format() const { return view_.format ? view_.format : "B"; }
+
+ private:
+  Py_buffer view_;
+};
+
+// The engine's objects. Arrays that view its memory share in owning them.
+struct JoinedRun {
+  explicit JoinedRun(const Config& config) : run(join(config)) {}
+
+  Run run;
+  std::map<uint64_t, std::function<std::optional<uint64_t>()>> loops;  // the open ones, by number
+};
+
+// Thread safety: all methods need the GIL, and one thread at a time may be in a call.
+class PythonWorker {
+ public:
+  // Joins the job. The two functions are for Config::fetch_checkpoint and for the event
+  // CheckpointSaved, and may be None.
+  PythonWorker(Config config, nb::object fetch_checkpoint, nb::object on_checkpoint);
+  ~PythonWorker();
+  PythonWorker(const PythonWorker&) = delete;
+
+  // Calls `work` with the Run and without the GIL.
+  template <class Work>
+  auto call(const Work& work) {
+    const Call scope(*this);
+    try {
+      auto result = [&] {
+        const nb::gil_scoped_release released;
+        return work(joined_->run);
+      }();
+      raise_callback_failure();
+      return result;
+    } catch (...) {
+      raise_callback_failure();
+      throw;
+    }
+  }
+  template <class Work>
+  void call_for_effect(const Work& work) {
+    call([&](Run& run) { return work(run), true; });
+  }
+
+  // Opens the loop that `make` returns, and returns its number. `value_of` converts its values.
+  template <class Make, class ValueOf>
+  uint64_t open_loop(const Make& make, ValueOf value_of) {
+    return call([&](Run& run) {
+      using Opened = decltype(make(run));
+      struct Holder {  // a Loop cannot be moved
+        Holder(const Make& maker, Run& in) : loop(maker(in)) {}
+        Opened loop;
+      };
+      const auto holder = std::make_shared<Holder>(make, run);
+      const std::shared_ptr<Opened> loop(holder, &holder->loop);
+      std::optional<typename Opened::Iterator> at;
+      joined_->loops[++loops_opened_] = [loop, at, value_of]() mutable -> std::optional<uint64_t> {
+        at ? ++*at : void(at = loop->begin());
+        return *at == loop->end() ? std::nullopt : std::optional<uint64_t>(value_of(**at));
+      };
+      return loops_opened_;
+    });
+  }
+  std::optional<uint64_t> next(uint64_t loop);
+  // Never throws for a failed callback, because Python ignores exceptions when it closes a
+  // generator. The next call does.
+  void leave(uint64_t loop);
+
+  void state(const std::string& name, nb::object save, nb::object load);
+  void once(nb::handle function);
+  // The functions of `model` are made from the three objects; `hash` may be None.
+  void declare_exact_steps(ExactModel model, nb::object save, nb::object load, nb::object hash);
+  ExactSteps& exact();
+  std::shared_ptr<JoinedRun> owner_of_results() const { return joined_; }
+
+  // These work after a callback has failed, too.
+  std::span<const EpochRecord> history() const;
+  void fail(const std::exception& error);
+  void close();
+  bool callback_failed() const { return callback_failed_; }
+  bool is_in_call() const { return depth_ > 0; }
+
+  Result finish();
+
+ private:
+  // Marks a call of the engine. Calls nest when a callback uses the Run.
+  class Call {
+   public:
+    explicit Call(PythonWorker& worker);
+    ~Call();
+
+   private:
+    PythonWorker& worker_;
+  };
+
+  template <class Callback>
+  auto call_back(const Callback& callback);
+  // The engine copies and destroys its callbacks without the GIL, so they hold only a handle.
+  nb::handle keep(nb::object object) { return kept_.emplace_back(std::move(object)); }
+  void raise_callback_failure();
+  void leave_all_loops();
+
+  std::list<nb::object> kept_;
+  std::list<PythonBuffer> saved_parts_;  // until the call that has asked for them ends
+  std::shared_ptr<JoinedRun> joined_;    // null after close()
+  std::optional<ExactSteps> exact_;
+  uint64_t loops_opened_ = 0;
+
+  const pid_t process_;
+  int depth_ = 0;
+  std::thread::id caller_;               // if depth_ > 0
+  bool is_leaving_loop_ = false;         // in a destructor, so callbacks must not throw
+  bool callback_failed_ = false;         // stays set
+  std::exception_ptr callback_failure_;  // until it is raised
+};
+
+}  // namespace hemiola

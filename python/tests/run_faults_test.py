@@ -1,0 +1,104 @@
+"""A NumPy program in exact steps (numpy_program.py) under signals, exceptions and kills."""
+
+import json
+import os
+import signal
+from pathlib import Path
+
+import numpy_program
+import pytest
+from hemiola import _exit
+from jobs import Job, write_script
+
+PROGRAM = numpy_program.__file__
+
+
+@pytest.fixture
+def solo():
+    """The result of an undisturbed process."""
+    result = numpy_program.train(name="solo", quiet=True)
+    _exit.end_open_run()
+    return result
+
+
+def results():
+    return {int(path.stem[-1]): json.loads(path.read_text()) for path in Path().glob("result-*")}
+
+
+def survived():
+    return json.loads(Path("runs/numpy_program/1/summary.json").read_text())["survived"]
+
+
+def test_a_kill_sigterm_and_a_held_gil_do_not_change_the_result(solo):
+    job = Job(PROGRAM, "0:3:kill", "1:6:term", "2:9:gil", nodes=3)
+    assert job.wait() == 0 and "Traceback" not in job.output
+    assert results()[2] == results().get(0, solo) == solo and 1 not in results()
+    assert (survived()["nodes_lost"], survived()["nodes_left"]) == (1, 1)
+
+
+def test_exceptions_end_only_their_nodes_and_the_others_hear_why(solo):
+    job = Job(PROGRAM, "0:2:raise", "1:4:memory", "2:6:exit", nodes=4)
+    assert job.wait() == 0 and results() == {3: solo}
+    assert job.output.count("Traceback") == 2
+    notices = [line for line in job.output.splitlines() if line.startswith("hemiola:")]
+    for cause in ("KeyError: 'planted'", "out of memory", "exit(1)"):
+        assert any(cause in notice for notice in notices)
+
+
+def test_an_exception_in_all_nodes_fails_the_job():
+    job = Job(PROGRAM, "0:2:raise", "1:2:raise", nodes=2)
+    assert job.wait() == 1 and not results() and job.events("run_failed")
+
+
+@pytest.mark.parametrize("nodes", [None, 2])
+def test_ctrl_c_stops_the_job_and_its_checkpoint_resumes_alone(solo, nodes):
+    job = Job(PROGRAM, "0:10:wait", nodes=nodes)
+    job.wait_until(Path("waiting").exists)
+    job.signal(signal.SIGINT)
+    job.wait_until(lambda: "gracefully" in job.output)
+    Path("continue").touch()
+    assert job.wait() == 130 and "Traceback" not in job.output and not results()
+    assert Job(PROGRAM, env={"RESUME": "runs/numpy_program/1"}).wait() == 0
+    assert results() == {0: solo}
+
+
+def test_a_second_ctrl_c_ends_a_process_that_is_busy():
+    job = Job(PROGRAM, "0:1:wait")
+    job.wait_until(Path("waiting").exists)
+    job.wait_until(lambda: job.process.poll() is not None or job.signal(signal.SIGINT))
+    assert job.wait() == 130 and "Traceback" not in job.output
+
+
+def test_ctrl_c_ends_the_wait_for_a_node_that_never_comes():
+    job = Job(write_script("""
+        import os, signal, hemiola
+        if os.environ["RANK"] == "1":
+            signal.pause()
+        run = hemiola.join()
+        open("joined", "w").close()
+        run.sum(1)
+    """), nodes=2)
+    job.wait_until(Path("joined").exists)
+    job.signal(signal.SIGINT)
+    assert job.wait() == 130
+
+
+def test_a_node_that_was_removed_while_frozen_ends_without_a_traceback():
+    job = Job(write_script("""
+        import os, signal, hemiola
+        run = hemiola.join(quiet=True)
+        try:
+            for epoch in run.epochs(10**9):
+                if (run.id, epoch, os.environ["HEMIOLA_RESTARTS"]) == (2, 1, "0"):
+                    open("frozen", "w").write(str(os.getpid()))
+                    os.kill(os.getpid(), signal.SIGSTOP)
+                if run.sum(os.path.exists("ended")):
+                    break
+        except hemiola.JobEnded as ended:
+            open("ended", "w").write(f"{ended.reason} {ended.code}")
+            raise
+    """), nodes=3)
+    job.wait_for("nodes_changed", nodes=2)
+    os.kill(int(Path("frozen").read_text()), signal.SIGCONT)
+    assert job.wait() == 0 and "Traceback" not in job.output
+    assert Path("ended").read_text() == "removed 75"

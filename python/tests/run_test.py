@@ -1,0 +1,165 @@
+"""hemiola.join() and Run: alone in this process, and how a script's end becomes the run's."""
+
+import collections
+import json
+import math
+import signal
+from pathlib import Path
+
+import hemiola
+import numpy as np
+import pytest
+from hemiola import _state
+from jobs import Job, write_script
+
+
+def test_epochs_blocks_and_logs_reach_the_runs_folder():
+    with hemiola.join(name="first", quiet=True) as run:
+        for epoch in run.epochs(5):
+            blocks = sorted((block.start, block.stop) for block in run.blocks(25, 10))
+            assert blocks == [(0, 10), (10, 20), (20, 25)]
+            run.log(loss=np.float32(0.5), accuracy=epoch)
+            if epoch == 2:
+                break
+    assert (run.id, run.workers, run.is_leader) == (0, 1, True)
+    assert [(r["epoch"], r["loss"], r["accuracy"]) for r in run.history] == [
+        (1, 0.5, 0), (2, 0.5, 1), (3, 0.5, 2)]
+    record = hemiola.load(run.finish().folder)
+    assert isinstance(record, hemiola.RunRecord) and len(record.history) == 3
+    with pytest.raises(hemiola.Error):
+        run.checkpoint()
+
+
+def test_means_and_sums():
+    data = np.arange(25.0)
+    with hemiola.join(quiet=True) as run:
+        assert run.mean(batch.mean() for batch in run.shard(data, 10)) == 12
+        assert run.mean({"x": x.mean(), "größe": y.mean()}
+                        for x, y in run.shard((data, -data), 7)) == {"x": 12, "größe": -12}
+        assert math.isnan(run.mean(batch.mean() for batch in run.shard(data[:0])))
+        assert (run.mean([1, 2]), run.mean(np.array(3)), run.mean({"a": 4})) == (1.5, 3, {"a": 4})
+        assert (run.sum(2), run.sum({"a": 1})) == (2, {"a": 1})
+        assert run.sum(np.eye(2)).tolist() == [[1, 0], [0, 1]]
+        with pytest.raises(hemiola.Error):
+            run.mean({f"key {len(batch)}": 1} for batch in run.shard(data, 20))
+        with pytest.raises(hemiola.Error):
+            run.mean([data])
+
+
+def test_a_second_join_finishes_the_first_run_and_resumes_its_state():
+    def count(epochs, **options):
+        run = hemiola.join(folder="counted", quiet=True, **options)
+        seen = run.state("seen", {"epochs": [], "weights": np.zeros(2, np.float32)})
+        trained = []
+        for epoch in run.epochs(epochs):
+            trained.append(epoch)
+            seen["epochs"].append(epoch)
+            seen["weights"] += 1
+        return run, trained, seen
+
+    assert count(2)[1] == [0, 1]
+    run, trained, seen = count(3, resume="auto")
+    assert (trained, seen["epochs"]) == ([2], [0, 1, 2])
+    run.save("saved/model.safetensors")
+    run.finish()
+    saved = Path("saved/model.safetensors").read_bytes()
+    header = json.loads(saved[8:8 + int.from_bytes(saved[:8], "little")])
+    assert header["seen.weights"] == {"dtype": "F32", "shape": [2], "data_offsets": [0, 8]}
+    assert np.frombuffer(saved[-8:], np.float32).tolist() == [3, 3]
+
+
+def test_state_keeps_its_types_and_is_never_pickled():
+    state = {1: (2.5, -math.inf, None), "set": {1, 2}, "bytes": b"\0\xff", "list": [True, 2**70],
+             "counter": collections.Counter({3: 1}), "scalar": np.float32(0.1),
+             "array": np.eye(2, dtype=np.int16)}
+    assert repr(_state.decode(_state.encode(state, "state"))) == repr(state)
+    with hemiola.join(quiet=True) as run:
+        for wrong in (3, {"function": print}):
+            with pytest.raises(hemiola.Error):
+                run.state("wrong", wrong)
+
+
+@pytest.mark.parametrize("where", ["once", "state", "save"])
+def test_an_exception_in_a_callback_is_raised_as_itself_and_fails_the_run(where):
+    planted, armed = KeyError("planted"), []
+
+    def callback(name, value=None):
+        if armed and name == where:
+            raise planted
+        return value
+
+    class Counter:
+        def state_dict(self):
+            return callback("state", {})
+
+        def load_state_dict(self, state):
+            pass
+
+    run = hemiola.join(folder="failed", quiet=True)
+    run.state("counter", Counter())
+    run._exact_steps([("w", 1, True)], save=lambda: callback("save", [b"1234"]), load=print)
+    armed.append(True)
+    with pytest.raises(KeyError) as raised:
+        for _ in run.epochs(2):
+            run.once(lambda: callback("once"))
+            run.checkpoint()
+    assert raised.value is planted
+    with pytest.raises(hemiola.Error):
+        run.finish()
+    assert not Path("failed/summary.json").exists()
+
+
+@pytest.mark.parametrize(("ending", "code", "finishes"), [
+    ("pass", 0, True),
+    ("sys.exit(0)", 0, True),
+    ("with contextlib.suppress(SystemExit): sys.exit(1)", 0, True),
+    ("sys.exit(3)", 3, False),
+    ("raise SystemExit('no')", 1, False),
+    ("1 / 0", 1, False),
+    ("next(run.blocks(10, 1))", 1, False),  # finishing fails, because the loop is not complete
+])
+def test_the_end_of_the_script_decides_whether_the_run_finishes(ending, code, finishes):
+    job = Job(write_script(f"""
+        import contextlib, sys, hemiola
+        run = hemiola.join()
+        for epoch in run.epochs(2):
+            run.log(loss=1)
+        {ending}
+    """))
+    assert job.wait() == code
+    assert Path("runs/train/1/summary.json").exists() == finishes
+
+
+def test_a_signal_stops_a_script_with_threads_and_keeps_a_checkpoint():
+    job = Job(write_script("""
+        import threading, hemiola
+        threading.Thread(target=threading.Event().wait, daemon=True).start()
+        run = hemiola.join(quiet=True)
+        for epoch in run.epochs(10**9):
+            run.sum(1)
+            open("begun", "w").close()
+    """))
+    job.wait_until(Path("begun").exists)
+    job.signal(signal.SIGTERM)
+    assert job.wait() == 130 and "Traceback" not in job.output
+    assert list(Path("runs/train/1/checkpoints").glob("ckpt-*"))
+
+
+def test_a_mean_has_the_same_bits_in_all_workers_although_the_leader_is_killed():
+    script = write_script("""
+        import json, os, signal, time, hemiola, numpy as np
+        doomed = (os.environ.get("RANK"), os.environ.get("HEMIOLA_RESTARTS")) == ("0", "0")
+        def score(batch):
+            if doomed:
+                os.kill(os.getpid(), signal.SIGKILL)
+            time.sleep(0.02)
+            return {"mean": batch.mean(), "first": batch[0]}
+        data = np.random.default_rng(0).normal(size=1003)
+        run = hemiola.join()
+        means = [run.mean(score(batch) for batch in run.shard(data, size)) for size in (50, 2000)]
+        json.dump(means, open(f"means-{os.environ.get('RANK', 'solo')}.json", "w"))
+    """)
+    assert Job(script).wait() == 0
+    assert Job(script, nodes=3).wait() == 0
+    assert {"means-1.json", "means-2.json"} < {path.name for path in Path().glob("means-*")}
+    assert len({path.read_text() for path in Path().glob("means-*")}) == 1
