@@ -28,13 +28,14 @@ ENGINE_LAYERS = {
     "cluster": ["core"],
     "table": ["core", "kernels", "codec"],
     "average": ["core", "kernels", "codec"],
+    "steps": ["core", "kernels"],
     "transfer": ["core", "io"],
     "report": ["core", "io", "cluster", "average"],
     "storage": ["core", "kernels", "io", "cluster", "table", "average", "report"],
     "config": ["core", "codec", "net", "cluster", "table", "average", "storage"],
     "launch": ["core", "io", "net", "cluster", "storage", "config"],
     "runtime": ["core", "kernels", "io", "net", "sim", "cluster", "table", "average", "transfer",
-                "report", "storage", "config", "launch"],
+                "steps", "report", "storage", "config", "launch"],
     "api": ["core", "storage"],
 }
 # Applications may also include every public header, and no other header of the engine.
@@ -52,7 +53,7 @@ INCLUDE_ROOTS = ("include/", "", "apps/")
 DRIVERS = re.compile(r"hemiola/runtime/(real_node|simulate\w*|worker_slot)\.\w+")
 
 # Folders without clock, thread, socket, file or chance of their own.
-PURE = {"core", "cluster", "table", "average", "models"}
+PURE = {"core", "cluster", "table", "average", "steps", "models"}
 IMPURE_HEADERS = re.compile(
     r"<(thread|chrono|random|mutex|shared_mutex|condition_variable|future|fstream|filesystem|ctime"
     r"|time\.h|pthread\.h|unistd\.h|poll\.h|fcntl\.h|sys/(socket|epoll|time|un|eventfd)\.h"
@@ -127,10 +128,21 @@ EXCEPTIONS = {
     "hemiola/launch/remote_wrapper.cc": "a part of the supervisor: supervisor_test.cc",
     "hemiola/launch/run_identity.cc": "a part of the supervisor: supervisor_test.cc",
     "hemiola/launch/store_process.cc": "a part of the supervisor: supervisor_test.cc",
+    "hemiola/net/membership/etcd_key.cc": "a part of the store: external_store_test.cc",
+    "hemiola/net/membership/membership_frames.cc": "a part of the store: membership_store_test.cc",
+    "hemiola/net/membership/membership_server.cc": "a part of the store: membership_store_test.cc",
     "hemiola/report/event_stream.cc": "its header is events.h",
     "hemiola/report/terminal_listener.cc": "in events.h and event_stream_test.cc",
     "hemiola/runtime/simulate.cc": "its header is run.h",
     "hemiola/sim/worker.cc": "lives in a World only: world_test.cc",
+    "hemiola/steps/chunked_sum.cc": "needs a job around it: tests/steps",
+    "hemiola/steps/coordinator.cc": "needs a job around it: tests/steps",
+    "hemiola/steps/fixed_point.cc": "accumulator_test.cc",
+    "hemiola/steps/meeting.cc": "needs a job around it: tests/steps",
+    "hemiola/steps/messages.cc": "needs a job around it: tests/steps",
+    "hemiola/steps/state_machine.cc": "needs a job around it: tests/steps",
+    "hemiola/steps/state_transfer.cc": "needs a job around it: tests/steps",
+    "hemiola/steps/sum_simd.cc": "accumulator_test.cc",
     "hemiola/table/survival/handover_state.cc": "what restore_test.cc takes out and puts in again",
     "hemiola/transfer/calls.cc": "two messages that machine_test.cc sends",
 }

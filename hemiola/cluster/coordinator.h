@@ -77,6 +77,9 @@ class Coordinator {
   // See NextBlock::pauses.
   void pause() { work_.pause(); }
 
+  void defer_departures(bool defers) { defers_departures_ = defers; }
+
+  bool is_shutting_down() const { return !shutdown_reason_.empty(); }
   bool is_ending() const { return phase_ == Phase::ending || phase_ == Phase::over; }
   // The first of the members that the next membership leaves out.
   std::optional<NodeId> first_removed() const;
@@ -141,6 +144,7 @@ class Coordinator {
   std::map<NodeId, DataFingerprint> ready_;  // the nodes that are ready, and their data
   std::set<NodeId> need_leavers_;            // those that still fetch state from the leaving nodes
 
+  bool defers_departures_ = false;
   std::string shutdown_reason_;  // why the job ends early; empty if it does not
   Bytes end_message_;
   std::set<NodeId> disconnected_;  // members that cannot be told of the end

@@ -122,7 +122,7 @@ void Coordinator::on_ask_leave(NodeId from, const AskLeave& ask, Instant now, Ou
 
 // If the job cannot continue without the nodes that have to leave, it shuts down gracefully.
 void Coordinator::let_nodes_leave(Instant all_heard, Instant now, Outbox& out) {
-  if (phase_ != Phase::running || !shutdown_reason_.empty()) return;
+  if (phase_ != Phase::running || !shutdown_reason_.empty() || defers_departures_) return;
   const auto departure = planner_.next_departure(now, out);
   if (!departure) return;
   const std::string who = names_of(departure->leaving);

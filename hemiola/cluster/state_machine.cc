@@ -109,6 +109,7 @@ void ClusterStateMachine::tick(Instant now, Outbox& out) {
     for (const Member& m : membership_.members) {
       all_heard = std::min(all_heard, detector_.last_heard(m.node).value_or(now));
     }
+    coordinator_->defer_departures(defers_departures_);
     coordinator_->on_tick(now, out, status_.loading(), all_heard);
     status_.set_leader_status(coordinator_->waits(now), now);
   }
@@ -310,7 +311,11 @@ void ClusterStateMachine::on_message(const Envelope& message, Instant now, Outbo
     return;
   }
   bool valid = false;
-  if (message.kind == Kind::heartbeat) {
+  if (message.kind == Kind::heartbeat && message.body.empty()) {
+    // The link reports that model data are arriving, behind which the real heartbeat may wait.
+    valid = true;
+    if (auto line = detector_.heard(message.from, now)) out.log(Level::warning, *line);
+  } else if (message.kind == Kind::heartbeat) {
     auto heartbeat = Heartbeat::decode(message.body);
     valid = heartbeat.has_value();
     if (valid) on_heartbeat(message.from, message.generation, std::move(*heartbeat), now, out);

@@ -72,6 +72,10 @@ class ClusterStateMachine : public StateMachine {
   void set_waited(Duration own) { status_.set_waited(options_.self, own); }
   // These values for all members. Empty unless this node is the leader and the workers are running.
   std::map<NodeId, Duration> waited() const;
+  // On the leader: whether the job has been asked to stop.
+  bool is_shutting_down() const { return coordinates() && coordinator_->is_shutting_down(); }
+  // While this is set on the leader, nodes that ask to leave have to wait.
+  void defer_departures(bool defers) { defers_departures_ = defers; }
   // Sets the log from which the job resumes. Call it before the first event, or from NodeCore's
   // on_renew hook if ClusterOptions::state_machines is not 0.
   // REQUIRES: this node has not reported that it is ready under the current membership.
@@ -192,6 +196,7 @@ class ClusterStateMachine : public StateMachine {
   std::optional<Blocked> blocked_;
   std::optional<BlockedJob> blocked_job_;
   std::optional<LeaveAsked> leave_request_;
+  bool defers_departures_ = false;
   std::optional<PendingFailure> load_failure_;      // not yet reported, for lack of a connection
   std::optional<PendingFailure> reported_failure_;  // awaits the leader's answer
 };

@@ -38,6 +38,13 @@ bool is_retryable(const Failed& failed) {
 std::string judge_data(NodeId node, const DataFingerprint& there, NodeId self,
                        const DataFingerprint& here) {
   if (there.digest == 0 || here.digest == 0 || there.digest == here.digest) return "";
+  // A program that does not describe its data has only its declarations in the digest.
+  if (there.examples == 0 && here.examples == 0) {
+    return fmt::format(
+        "{} has another model or other data than {}; all nodes must run the same "
+        "program with the same arguments",
+        name_of(node), name_of(self));
+  }
   const std::string text = name_of(node) + " has read other data than " + name_of(self) + ": ";
   if (there.examples == here.examples) {
     return text + "as many examples, but not the same; are the data files the same?";

@@ -14,10 +14,17 @@ namespace hemiola {
 
 // Increase this whenever the layout or the meaning of a message or frame changes. Nodes with
 // different versions refuse each other and name both versions.
-inline constexpr uint16_t kWireVersion = 18;
+inline constexpr uint16_t kWireVersion = 20;
 
 // The state machine that a message, a timer or a call is for. It is the upper byte of a Kind.
-enum class StateMachineId : uint8_t { link = 0, cluster = 1, table = 2, average = 3, files = 4 };
+enum class StateMachineId : uint8_t {
+  link = 0,
+  cluster = 1,
+  table = 2,
+  average = 3,
+  files = 4,
+  steps = 5
+};
 
 enum class Kind : uint16_t {
   // link: handled by the driver, never seen by a state machine
@@ -99,6 +106,26 @@ enum class Kind : uint16_t {
   // transfer/calls.h
   ask_file = 0x0401,
   give_file = 0x0402,
+
+  // steps/messages.h
+  steps_acked = 0x0501,
+  step_status = 0x0502,
+  open_step = 0x0503,
+  arrival = 0x0504,
+  proceed = 0x0505,
+  steps_failed = 0x0506,
+  assignment = 0x0510,
+  claim = 0x0511,
+  claim_answer = 0x0512,
+  micro_batch_added = 0x0513,
+  begin_sum = 0x0520,
+  partial_sum = 0x0521,
+  summed_chunk = 0x0522,
+  has_result = 0x0523,
+  send_state = 0x0530,
+  state_chunk = 0x0531,
+  state_chunk_received = 0x0532,
+  state_received = 0x0533,
 };
 
 constexpr StateMachineId machine_of(Kind kind) {

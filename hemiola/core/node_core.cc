@@ -10,7 +10,8 @@ namespace {
 
 // These state machines live for one generation, and know nodes by their position in the membership.
 bool is_shared_state(StateMachineId id) {
-  return id == StateMachineId::table || id == StateMachineId::average;
+  return id == StateMachineId::table || id == StateMachineId::average ||
+         id == StateMachineId::steps;
 }
 
 }  // namespace

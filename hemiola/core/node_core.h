@@ -1,11 +1,10 @@
 // Routes events to the state machines of one node. Both drivers (net/ and sim/) use it.
 //
 // Its second purpose is to hide membership changes from the state machines of shared state, which
-// are those of the tables and of the replicas:
+// are those of the tables, of the replicas and of exact steps:
 //
 // - They live for one generation. From StopWorkers on they get no more events, and on
-// MembershipChanged
-//   the `renew` callback replaces them.
+//   MembershipChanged the `renew` callback replaces them.
 // - They know nodes by their position in the membership (core/membership.h), so that members are
 //   always 0 to n - 1. Links and the cluster's state machine use NodeIds, which stay the same while
 //   other nodes come and go. NodeCore translates between the two.
@@ -78,7 +77,7 @@ class NodeCore {
   std::vector<std::pair<StateMachineId, Event>> held_events_;
   std::function<void(const Membership&)> renew_;
   std::vector<Envelope> early_messages_;  // messages of later generations
-  std::array<std::unique_ptr<StateMachine>, 5> machines_;
+  std::array<std::unique_ptr<StateMachine>, 6> machines_;
 };
 
 }  // namespace hemiola

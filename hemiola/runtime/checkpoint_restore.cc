@@ -8,6 +8,7 @@
 #include "hemiola/core/check.h"
 #include "hemiola/kernels/vec.h"
 #include "hemiola/runtime/program_position.h"
+#include "hemiola/runtime/state_note.h"
 
 namespace hemiola::runtime {
 namespace {
@@ -54,6 +55,21 @@ std::vector<uint32_t> drop_stamps(const Manifest& manifest, const Declarations& 
   return lengths;
 }
 
+void require_same_kind_of_state(const CheckpointReader& checkpoint, const Declarations& declared,
+                                const std::string& path) {
+  const auto stored = checkpoint.program_state();
+  const auto& exact = declared.exact_steps();
+  if (!stored && !exact) return;
+  if (stored && exact &&
+      decode_state_note(stored->note).open.ranges.size() == exact->tensors.size()) {
+    return;
+  }
+  throw Error(fmt::format("{} was written for another model than this program has; resume with the "
+                          "program that wrote it, or start a new run",
+                          path),
+              ErrorCode::incompatible);
+}
+
 }  // namespace
 
 std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
@@ -77,6 +93,7 @@ std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
   const bool other_blocks = other_data || choice.start_over || !is_checkpoint;
   const auto without_stamps = drop_stamps(manifest, declared, other_blocks, data);
   CheckpointReader checkpoint(std::move(good), data);
+  require_same_kind_of_state(checkpoint, declared, path);
   if (checkpoint.matches_few_rows()) {
     throw Error(
         fmt::format("these data lack most of what the model has learnt ({}); train on the old and "

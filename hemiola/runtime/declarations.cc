@@ -10,6 +10,7 @@
 #include "hemiola/core/hash.h"
 #include "hemiola/core/random.h"
 #include "hemiola/runtime/memory_limit.h"
+#include "hemiola/storage/program_state.h"
 
 namespace hemiola::runtime {
 namespace {
@@ -145,12 +146,46 @@ void Declarations::add_hook(DeclaredHook hook) {
   hooks_.push_back(std::move(hook));
 }
 
+void Declarations::add_exact_steps(const ExactModel& model) {
+  require_open("the model of exact steps");
+  if (exact_steps_) throw Error("a program may declare only one model of exact steps");
+  if (!model.save || !model.load || model.check_every == 0) {
+    throw Error("a model of exact steps needs `save`, `load`, and a `check_every` of at least 1");
+  }
+  if (config_.cluster.workers > 1) {
+    throw Error(
+        "exact steps need one worker in each node; set cluster.workers=1, and start more "
+        "nodes instead");
+  }
+  if (config_.sync.averages()) {
+    throw Error(
+        fmt::format("a program with exact steps cannot use the scheme {}; leave sync.scheme "
+                    "unset",
+                    config_.sync.scheme->name()));
+  }
+  require_valid_state_file(model.state_file);
+  exact_steps_ = {model.tensors, model.precision};
+  text_ += fmt::format("precision = {}\ncheck_every = {}\n",
+                       model.precision == SumPrecision::fixed64 ? "fixed64" : "float32",
+                       model.check_every);
+  for (const SummedTensor& tensor : model.tensors) {
+    text_ += fmt::format("tensor {} = {} of {} values\n", tensor.name,
+                         tensor.averaged ? "mean" : "sum", tensor.size);
+  }
+  text_ += model.identity + "\n";
+}
+
 void Declarations::describe(Description description) {
   require_open("the description");
   description_ = std::move(description);
 }
 
 void Declarations::close() {
+  if (exact_steps_ && !tables_.empty()) {
+    throw Error(
+        fmt::format("a program with exact steps cannot have tables or replicas such as `{}`",
+                    tables_[0].spec.name));
+  }
   // Clocks and barriers belong to the tables, so there must be one.
   if (tables_.empty()) add_table("none", {.rows = 1});
   closed_ = true;

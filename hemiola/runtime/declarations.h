@@ -11,6 +11,7 @@
 #include "hemiola/config/engine_config.h"
 #include "hemiola/core/distribution.h"
 #include "hemiola/description.h"
+#include "hemiola/steps/options.h"
 #include "hemiola/table/rows/options.h"
 
 namespace hemiola::runtime {
@@ -41,6 +42,7 @@ class Declarations {
   TableId add_table(TableSpec spec, TableDetails details);
   uint32_t add_sampler(SamplerSpec spec);
   void add_hook(DeclaredHook hook);
+  void add_exact_steps(const ExactModel& model);
   void describe(Description description);
   // Throws Error, which names `what`, after close().
   void require_open(const std::string& what) const;
@@ -51,6 +53,7 @@ class Declarations {
   const DeclaredTable& table(TableId id) const { return tables_[id.value]; }
   const std::vector<SamplerSpec>& samplers() const { return samplers_; }
   const std::vector<DeclaredHook>& hooks() const { return hooks_; }
+  const std::optional<steps::Options>& exact_steps() const { return exact_steps_; }
   const Description& description() const { return description_; }
   // What all workers must agree on, as lines "key = value".
   const std::string& text() const { return text_; }
@@ -73,6 +76,7 @@ class Declarations {
   std::vector<DeclaredTable> tables_;
   std::vector<SamplerSpec> samplers_;
   std::vector<DeclaredHook> hooks_;
+  std::optional<steps::Options> exact_steps_;
   Description description_;
   std::string text_;
   bool closed_ = false;

@@ -1,4 +1,5 @@
-hemiola_folder(runtime launch config storage report transfer net sim cluster table average core)
+hemiola_folder(runtime launch config storage report transfer net sim cluster table average
+               steps core)
 
 # Its loops go over the keys and rows of every pull and push.
 set_source_files_properties(hemiola/runtime/row_copies.cc

@@ -27,6 +27,7 @@ WorkerGeneration::WorkerGeneration(WorkerPort& worker_port, NodeGeneration& its_
       node(its_node),
       state(make_shared_state(node.tables, node.replicas, declared, port, node.cost,
                               [this](size_t examples) { after_step(examples); })),
+      charges(port, node.cost, [](size_t) {}),
       blocks(port, *state, idle),
       position_(position),
       began_(port.now()) {}

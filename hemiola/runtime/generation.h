@@ -26,7 +26,10 @@
 
 namespace hemiola {
 class ModelSaver;
+namespace steps {
+struct NodeSteps;
 }
+}  // namespace hemiola
 
 namespace hemiola::runtime {
 
@@ -59,6 +62,7 @@ class RecordArchive {
 struct NodeGeneration {
   TableSet& tables;
   ReplicaSet* replicas = nullptr;  // if set, these are trained, and the tables only get the result
+  steps::NodeSteps* steps = nullptr;  // if set, the program takes exact steps, and has no tables
   uint64_t number = 0;
   std::string folder = {};       // of the run
   uint32_t planned_workers = 1;  // as Run::planned_workers()
@@ -125,6 +129,7 @@ class WorkerGeneration {
   NodeGeneration& node;
   std::function<void(size_t examples)> after_step;
   const std::unique_ptr<SharedState> state;
+  StepCharges charges;  // for micro-batches of exact steps; `state` has its own
   Duration idle, evaluating;
   BlockClient blocks;
 

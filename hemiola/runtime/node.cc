@@ -89,9 +89,10 @@ void Node::require_equal_declarations() const {
 void Node::attach(NodeCore& core, ClusterStateMachine& cluster, Attachment attachment) {
   require_equal_declarations();
   attachment_ = std::move(attachment);
-  state_.emplace(config_, declared(), self_, attachment_.large_bytes);
-  // With etcd the job may have begun already. Then this node hears which run it is when it joins.
-  const bool knows_run = driver_.simulated || !config_.in_etcd();
+  state_.emplace(config_, declared(), self_, attachment_.large_bytes, attachment_.steps);
+  // With an external store the job may have begun already. Then this node hears which run it is
+  // when it joins.
+  const bool knows_run = driver_.simulated || !config_.has_external_store();
   if (knows_run) enter_folder();
   open_run(attachment_.comes_later);
   core.on_renew([this, &core, &cluster](const Membership& now) { renew(core, cluster, now); });
@@ -136,22 +137,25 @@ void Node::open_run(bool joins_later) {
   JobData data = declared().job_data();
   Manifest about = manifest_of(config_, declared().description());
   about.averages = config_.sync.averages();
-  about.scheme = sync_text(config_.sync);
+  about.scheme = scheme_text(config_, declared());
   about.seed = config_.seed;
   about.planned_workers = planned_workers_of(config_, flags);
   about.data = data.examples;
   about.tables = stored_tables(data);
   const double elapsed = resumed_ ? resumed_->log().elapsed().seconds() : 0;
   const auto& store = attachment_.sending_store;
+  const auto announce = [&events = *setup_.events](const std::string& folder) {
+    events.emit(CheckpointSaved{folder});
+  };
   checkpoints_ =
       std::make_unique<Checkpoints>(std::move(options), std::move(about), std::move(data), elapsed,
-                                    log_to(*setup_.events), store ? *store : disk());
+                                    log_to(*setup_.events), store ? *store : disk(), announce);
 }
 
 void Node::renew(NodeCore& core, ClusterStateMachine& cluster, const Membership& membership) {
   if (!std::exchange(has_had_membership_, true)) {
     if (!driver_.simulated &&
-        (join_run(config_, membership.run, attachment_.flags) || config_.in_etcd())) {
+        (join_run(config_, membership.run, attachment_.flags) || config_.has_external_store())) {
       enter_folder();
       open_run(membership.begun);
     }
@@ -170,7 +174,10 @@ void Node::renew(NodeCore& core, ClusterStateMachine& cluster, const Membership&
           declared().job_data(), log_to(*setup_.events));
     };
   }
-  state_->renew(core, membership, storage);
+  cluster.defer_departures(false);
+  state_->renew(core, membership, storage,
+                {[&cluster] { return cluster.is_shutting_down(); },
+                 [&cluster](bool defers) { cluster.defer_departures(defers); }});
   if (NodeGeneration* generation = state_->generation()) equip(*generation, membership);
 }
 
@@ -190,7 +197,7 @@ void Node::equip(NodeGeneration& generation, const Membership& membership) {
   generation.archive = checkpoints_ ? &archive_ : nullptr;
   if (!membership.begun) generation.first_pass = resumed_ ? resumed_->log().pass() : 0;
   generation.first_epoch = resumed_ ? resumed_->checkpoint.manifest().epoch() : 0;
-  if (setup_.config.saves_model && setup_.config.writes_files) {
+  if (setup_.config.saves_model && setup_.config.writes_files && !declared().exact_steps()) {
     const Description& description = declared().description();
     const auto& store = attachment_.sending_store;
     saver_ = std::make_unique<ModelSaver>(
@@ -221,7 +228,8 @@ void Node::serve(WorkerPort& port) {
 }
 
 void Node::write_emergency_checkpoint(BlockedJob blocked, NodeCore& core) {
-  if (!checkpoints_ || !state_->generation()) return;
+  // A model of exact steps can be saved only by its program, which is waiting in a step.
+  if (!checkpoints_ || !state_->generation() || declared().exact_steps()) return;
   emergency_writer_.post(emergency_checkpoint(std::move(blocked), core, *state_->generation(),
                                               declared(), *setup_.events));
 }

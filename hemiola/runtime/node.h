@@ -55,6 +55,7 @@ class Node {
     bool sees_run_folder = true;
     std::function<void()> before_summary = {};
     size_t large_bytes = TableOptions{}.large_bytes;  // tests make small tables count as large
+    steps::Tuning steps = {};
   };
 
   // `setup` must outlive it.

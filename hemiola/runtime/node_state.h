@@ -1,4 +1,5 @@
-// A node's tables and replicas, and their state machines, across changes of the membership.
+// A node's tables, replicas or exact steps, and their state machines, across changes of the
+// membership.
 //
 // Each change of the membership begins a new *generation* (generation.h), in which the node gets
 // new tables and new state machines. This class takes from the old ones what must survive, gives it
@@ -14,6 +15,7 @@
 #include "hemiola/runtime/checkpoint_restore.h"
 #include "hemiola/runtime/declarations.h"
 #include "hemiola/runtime/generation.h"
+#include "hemiola/steps/state_machine.h"
 #include "hemiola/table/state_machine.h"
 
 namespace hemiola::runtime {
@@ -31,10 +33,11 @@ class NodeState {
   // that the node's rank (its position among the members) will be `self`. `large_bytes`: as in
   // TableOptions.
   NodeState(const EngineConfig& config, const Declarations& declared, NodeId self,
-            size_t large_bytes = TableOptions{}.large_bytes);
+            size_t large_bytes, const steps::Tuning& tuning);
 
-  // Replaces the table and average state machines of `core`. REQUIRES: no worker runs.
-  void renew(NodeCore& core, const Membership& membership, const Storage& storage);
+  // Replaces the state machines of shared state in `core`. REQUIRES: no worker runs.
+  void renew(NodeCore& core, const Membership& membership, const Storage& storage,
+             const steps::ClusterLink& cluster);
 
   // nullptr before the first membership, and in a node that is leaving.
   NodeGeneration* generation() const { return generation_.get(); }
@@ -46,6 +49,10 @@ class NodeState {
   void make_tables(const Place& place, const Membership& membership = {},
                    const TableHandoverState& before = {});
   void make_replicas(NodeCore& core, const Membership& membership, const Resumed* resumed);
+  void start_steps(const Resumed* resumed);
+  void make_steps(NodeCore& core, const Membership& membership, const steps::ClusterLink& cluster);
+  // Otherwise the tables only serve barriers, and each generation starts with new ones.
+  bool trains_tables() const { return !replicas_ && !steps_; }
   void leave(NodeCore& core, TableRestore restore);
 
   const EngineConfig& config_;
@@ -57,6 +64,7 @@ class NodeState {
   Membership membership_;  // of the present state machines
   std::unique_ptr<TableSet> tables_;
   std::unique_ptr<ReplicaSet> replicas_;
+  std::unique_ptr<steps::NodeSteps> steps_;
   std::unique_ptr<RowSource> lost_rows_;
   std::unique_ptr<NodeGeneration> generation_;
   std::vector<WorkerTotals> earlier_;  // by local worker

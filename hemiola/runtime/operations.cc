@@ -33,6 +33,7 @@ PassTotals Operations::advance(PassTotals totals) {
   ++position_.pass;
   position_.counters.last_pass_ended = totals.ended;
   position_.unsent_restart_points.clear();
+  position_.met_in_generation.reset();
   position_.changed = position_.stepped = false;
   if (all_have_called(totals.reduced, kDiscardedPass)) {
     position_.counters.blocks_before += static_cast<uint64_t>(totals.reduced.at(2));
@@ -51,7 +52,9 @@ std::optional<PassTotals> Operations::recorded(WorkerGeneration& generation,
     }
     if (totals && all_have_called(totals->reduced, name)) {
       rows_.take_changes(generation);
-      return advance(*totals);
+      PassTotals replayed = advance(*totals);
+      position_.after_replay();
+      return replayed;
     }
     if (!generation.node.first_pass) throw mismatch(name);
     throw Error(fmt::format("collective operation {} is {}, but the checkpoint has recorded "
@@ -61,6 +64,7 @@ std::optional<PassTotals> Operations::recorded(WorkerGeneration& generation,
                 ErrorCode::incompatible);
   }
   if (generation.was_concluded) conclude(generation, generation.node.concluded);
+  before_new_operation(generation);
   return std::nullopt;
 }
 
@@ -93,7 +97,9 @@ std::optional<PassTotals> Operations::close(WorkerGeneration& generation, std::s
 void Operations::discard_pass(WorkerGeneration& generation) {
   // The numbers of its blocks are in the stamps of exact tables, so they are not used again.
   const double numbers = generation.is_leader() ? generation.log().done().rbegin()->first + 1.0 : 0;
+  const auto met = position_.met_in_generation;  // the programs stay in the same operation
   close(generation, kDiscardedPass, {numbers});
+  position_.met_in_generation = met;
 }
 
 std::vector<double> Operations::run(const Call& call) {

@@ -86,6 +86,9 @@ class Operations {
   // this worker has pushed or stepped since.
   void require_quiet_tables(const std::string& name);
 
+  // Called in each attempt at an operation that the job has not completed yet.
+  WorkerSlot::Attempt before_new_operation = [](WorkerGeneration&) {};
+
   bool inside_blocks = false;  // the program is inside a loop over blocks
 
  private:

@@ -25,6 +25,7 @@ std::string encode_loop_state(const LoopState& state) {
   out.put(state.iteration).put(state.count).put(state.left).put(state.counters);
   out.put(static_cast<uint32_t>(state.variables.size()));
   for (const auto& [name, bytes] : state.variables) out.put_text(name).put_text(bytes);
+  out.put_text(state.records_of_outer_loop);
   return as_string(std::move(out));
 }
 
@@ -36,6 +37,7 @@ LoopState decode_loop_state(const std::string& bytes) {
     const std::string name = in.get_text();
     state.variables[name] = in.get_text();
   }
+  state.records_of_outer_loop = in.get_text();
   require_intact(in);
   return state;
 }

@@ -9,6 +9,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <span>
@@ -26,6 +27,11 @@ struct ProgramCounters {
   uint32_t saved_epoch = 0;    // counted from 1: the epoch of the last Run::save(); 0: none
   uint64_t blocks_before = 0;  // in those loops; a once() counts as one block
   double last_pass_ended = 0;  // in seconds since the job began
+
+  // Of exact steps (step_loops.h).
+  uint64_t steps = 0;         // that are committed
+  uint32_t step_loops = 0;    // that have begun
+  uint32_t pause_is_due = 0;  // not a bool, so that the encoding has no padding
 };
 
 struct ProgramPosition {
@@ -38,6 +44,14 @@ struct ProgramPosition {
   uint32_t pass = 0;  // of the next collective operation
   ProgramCounters counters;
   std::vector<RestartPoint> unsent_restart_points;
+
+  // The following are used only with exact steps (step_loops.h).
+  // In a new process: the unsent restart points of the worker whose state it has received.
+  std::vector<RestartPoint> inherited_restart_points;
+  // The generation in which the programs have met at the current step or collective operation.
+  std::optional<uint64_t> met_in_generation;
+  // Called when the worker has replayed an operation, or has jumped to an epoch.
+  std::function<void()> after_replay = [] {};
 
   std::optional<Epoch> epoch;  // if set, records.back() is its record
   std::vector<EpochRecord> records;
@@ -57,11 +71,13 @@ struct ProgramPosition {
 
 // The content of RestartPoint::state.
 struct LoopState {
-  uint32_t iteration = 0;  // of epochs(): the next one
+  uint32_t iteration = 0;  // of epochs() or steps(): the next one
   uint32_t count = 0;      // its argument
   bool left = false;       // the program has left the loop
   ProgramCounters counters = {};
   std::map<std::string, std::string> variables = {};  // of Run::state(), by name
+  // In a loop within another one: the encoded records since the outer loop's restart point.
+  std::string records_of_outer_loop = {};
 };
 
 // The decoding functions throw Error for bytes that are damaged.

@@ -10,21 +10,33 @@
 namespace hemiola::runtime {
 
 void RestartableLoops::add_variable(const std::string& name, Variable variable) {
-  if (loops_entered_ > 0) {
+  if (loops_entered_ > 0 || position_.counters.step_loops > 0) {
     throw Error(
-        fmt::format("state `{}` is registered too late: do it before epochs() and commit()", name));
+        fmt::format("state `{}` is registered too late: do it before the training loop", name));
   }
   if (!variables_.emplace(name, std::move(variable)).second) {
     throw Error(fmt::format("state `{}` is registered twice", name));
   }
 }
 
-std::optional<LoopState> RestartableLoops::enter_loop(WorkerGeneration& generation) {
-  const auto& points = generation.log().restart_points();
-  const auto found = points.find(loops_entered_++);
-  records_in_points_ = position_.records.size();
-  if (found == points.end()) return std::nullopt;
-  LoopState state = decode_loop_state(found->second.state);
+std::optional<RestartPoint> RestartableLoops::latest_point(WorkerGeneration& generation,
+                                                           uint32_t loop) const {
+  std::optional<RestartPoint> latest;
+  const auto& logged = generation.log().restart_points();
+  if (const auto found = logged.find(loop); found != logged.end()) latest = found->second;
+  for (RestartPoint point : position_.inherited_restart_points) {
+    if (point.loop != loop) continue;
+    if (latest) point.records.insert(0, latest->records);
+    latest = std::move(point);
+  }
+  return latest;
+}
+
+std::optional<LoopState> RestartableLoops::restore(WorkerGeneration& generation, uint32_t loop) {
+  if (!is_inner_loop(loop)) records_in_points_ = position_.records.size();
+  const std::optional<RestartPoint> point = latest_point(generation, loop);
+  if (!point) return std::nullopt;
+  LoopState state = decode_loop_state(point->state);
   for (const auto& [name, variable] : variables_) {
     const auto saved = state.variables.find(name);
     if (saved == state.variables.end()) {
@@ -35,22 +47,27 @@ std::optional<LoopState> RestartableLoops::enter_loop(WorkerGeneration& generati
     }
     variable.load(saved->second);
   }
-  position_.pass = found->second.pass;
+  position_.pass = point->pass;
   position_.counters = state.counters;
   position_.unsent_restart_points.clear();
-  for (EpochRecord& record : decode_records(found->second.records)) {
+  position_.records.resize(records_in_points_);
+  for (EpochRecord& record : decode_records(point->records + state.records_of_outer_loop)) {
     position_.records.push_back(std::move(record));
   }
-  records_in_points_ = position_.records.size();
+  if (!is_inner_loop(loop)) records_in_points_ = position_.records.size();
   return state;
 }
 
-void RestartableLoops::make_restart_point(LoopState state) {
+void RestartableLoops::make_restart_point(uint32_t loop, LoopState state) {
   state.counters = position_.counters;
   for (const auto& [name, variable] : variables_) state.variables[name] = variable.save();
-  RestartPoint point{loops_entered_ - 1, position_.pass, encode_loop_state(state),
-                     encode_records(std::span(position_.records).subspan(records_in_points_))};
-  records_in_points_ = position_.records.size();
+  std::string records = encode_records(std::span(position_.records).subspan(records_in_points_));
+  if (is_inner_loop(loop)) {
+    state.records_of_outer_loop = std::exchange(records, {});
+  } else {
+    records_in_points_ = position_.records.size();
+  }
+  RestartPoint point{loop, position_.pass, encode_loop_state(state), std::move(records)};
   auto& unsent = position_.unsent_restart_points;
   if (!unsent.empty() && unsent.back().loop == point.loop) {
     point.records = std::move(unsent.back().records.append(point.records));
@@ -82,6 +99,7 @@ std::optional<int> RestartableLoops::first_epoch(int count) {
     }
     position_.pass = generation.log().pass();
   });
+  position_.after_replay();
   has_had_epochs_ = true;
   planned_epochs_ = static_cast<uint32_t>(position_.records.size()) - state.iteration + wanted;
   in_commit_loop_ = false;
@@ -105,7 +123,7 @@ void RestartableLoops::complete_epoch(bool leaves_loop) {
   const ProgramPosition::Epoch epoch = *std::exchange(position_.epoch, std::nullopt);
   EpochRecord& record = position_.records.back();
   record.elapsed = position_.counters.last_pass_ended;
-  if (record.samples == 0) record.seconds = record.elapsed - epoch.began;
+  if (record.seconds == 0) record.seconds = record.elapsed - epoch.began;
   has_new_record_ = true;
   position_.in_restartable_loop = !leaves_loop;
   position_.after_zero_copy = false;
@@ -136,6 +154,7 @@ void RestartableLoops::commit() {
   if (position_.epoch) throw Error("commit() is for a loop without epochs(), which commits itself");
   if (!std::exchange(in_commit_loop_, true)) {
     slot_.until_done([&](WorkerGeneration& generation) { enter_loop(generation); });
+    position_.after_replay();
   }
   position_.in_restartable_loop = true;
   position_.after_zero_copy = false;

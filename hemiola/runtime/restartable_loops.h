@@ -19,6 +19,9 @@
 
 namespace hemiola::runtime {
 
+// Loops of exact steps may lie within other loops, so they are numbered apart, from here on.
+inline constexpr uint32_t kFirstLoopOfSteps = 1u << 31;
+
 // Thread safety: belongs to the thread that runs one worker's program (worker_slot.h).
 class RestartableLoops {
  public:
@@ -44,10 +47,23 @@ class RestartableLoops {
   // Lets the leader report the records that are complete and not reported yet.
   void report_records(WorkerGeneration& generation);
 
+  // These two also serve the loops of exact steps, which have numbers of their own.
+
+  // Returns the loop's state if the job has been in it before, and restores that.
+  std::optional<LoopState> restore(WorkerGeneration& generation, uint32_t loop);
+  void make_restart_point(uint32_t loop, LoopState state);
+
  private:
-  // Enters the next loop. Returns its state if the job has been in it before, and restores that.
-  std::optional<LoopState> enter_loop(WorkerGeneration& generation);
-  void make_restart_point(LoopState state);
+  std::optional<LoopState> enter_loop(WorkerGeneration& generation) {
+    return restore(generation, loops_entered_++);
+  }
+  void make_restart_point(LoopState state) {
+    make_restart_point(loops_entered_ - 1, std::move(state));
+  }
+  std::optional<RestartPoint> latest_point(WorkerGeneration& generation, uint32_t loop) const;
+  bool is_inner_loop(uint32_t loop) const {
+    return loop >= kFirstLoopOfSteps && position_.in_restartable_loop;
+  }
   std::optional<int> begin_epoch(uint32_t index, uint32_t count);
   void complete_epoch(bool leaves_loop);
 

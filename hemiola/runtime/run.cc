@@ -61,6 +61,10 @@ void Run::replica(const std::string& name, std::span<float> values) {
   worker_.rows.add_replica(name, values);
 }
 
+ExactSteps Run::exact_steps(ExactModel model) {
+  return ExactSteps(worker_.add_exact_steps(std::move(model)));
+}
+
 KeySampler Run::sampler(const Table& table, std::vector<float> weights) {
   const TableSpec& rows = worker_.declared.table(table.id()).spec;
   SamplerSpec spec{rows.name, table.id(), Key{0}, rows.rows};
@@ -163,6 +167,11 @@ Result Run::finish() {
   const Result result = worker_.result ? *worker_.result : worker_.finish();
   if (node_) node_->wait_until_over();
   return result;
+}
+
+void Run::fail(const std::exception& error) {
+  if (!worker_.result) worker_.fail(error);
+  if (node_) node_->wait_until_over();
 }
 
 void Run::log(const std::vector<Metric>& metrics) { worker_.loops.log(metrics); }

@@ -129,7 +129,8 @@ Checkpoints::Point RunFiles::checkpoint_point(WorkerGeneration& generation,
       .examples = declared_.description().examples,
       .gather = [&generation] { gather_finite_model(generation); },
       .epochs = [records] { return std::vector(records.begin(), records.end()); },
-      .recovered = generation.log().history().counts().rows};
+      .recovered = generation.log().history().counts().rows,
+      .program_state = program_state};
   if (uses_snapshot(generation)) point.held = &*generation.snapshot;
   if (with_blocks && generation.is_leader()) {
     point.elapsed = generation.current_log().second.seconds();
@@ -157,6 +158,11 @@ void RunFiles::write_checkpoint(WorkerGeneration& generation, const Checkpoints:
 
 void RunFiles::checkpoint_within_pass(WorkerGeneration& generation) {
   if (generation.node.checkpoints) write_checkpoint(generation, checkpoint_point(generation, true));
+}
+
+void RunFiles::checkpoint_between_steps(WorkerGeneration& generation) {
+  if (generation.node.checkpoints)
+    write_checkpoint(generation, checkpoint_point(generation, false));
 }
 
 // After a change of the membership some workers may be past this point, so it is then skipped.

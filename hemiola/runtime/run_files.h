@@ -43,6 +43,7 @@ class RunFiles {
   // These write a checkpoint if one is due.
   void checkpoint_within_pass(WorkerGeneration& generation);
   void checkpoint_after_epoch(WorkerGeneration& generation, bool last);
+  void checkpoint_between_steps(WorkerGeneration& generation);
   // For programs without epochs. The pass before the one just closed ended at `previous_end`.
   void checkpoint_after_operation(WorkerGeneration& generation, double previous_end);
   // Returns when the checkpoint is on disk, or has failed.
@@ -60,6 +61,8 @@ class RunFiles {
   // The examples of the loop over blocks that the program is in; 0 in an evaluation and outside of
   // loops.
   uint64_t loop_examples = 0;
+  // Set if the program keeps its model in its own memory (step_loops.h).
+  std::function<ProgramState()> program_state;
 
  private:
   bool trains_in_unfinished_pass() const { return loop_examples > 0; }

@@ -20,7 +20,7 @@ RunReport::RunReport(const NodeSetup& setup, const Flags& flags, const Declarati
   summary_.job = config.name;
   if (declared.description().kind != Description().kind)
     summary_.model = declared.description().kind;
-  summary_.sync = sync_text(config.sync);
+  summary_.sync = scheme_text(config, declared);
   summary_.world = simulated ? "sim" : "net";
   summary_.seed = config.seed;
   summary_.nodes = config.cluster.nodes;
@@ -132,6 +132,10 @@ void RunReport::publish() {
 void RunReport::announce_result() {
   if (model_) events().emit(*model_);
   events().emit(run_finished(summary_, flags_.mark.empty() ? "" : flags_.run_folder));
+}
+
+std::string scheme_text(const EngineConfig& config, const Declarations& declared) {
+  return declared.exact_steps() ? "exact" : sync_text(config.sync);
 }
 
 std::string sync_text(const SyncOptions& sync) {

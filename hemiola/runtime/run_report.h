@@ -69,6 +69,8 @@ class RunReport {
 
 // For summaries: the scheme, and the settings of [sync] that differ from their defaults.
 std::string sync_text(const SyncOptions& sync);
+// The same, unless the program takes exact steps, which do not use these settings.
+std::string scheme_text(const EngineConfig& config, const Declarations& declared);
 
 // For a run that the node of Faults::throwing_node has finished without an exception.
 void warn_of_unreached_throw(const NodeSetup& setup);

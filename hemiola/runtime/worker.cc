@@ -44,6 +44,7 @@ Worker::Worker(const NodeSetup& node_setup, uint32_t worker_id, WorkerHost host)
         slot.until_done([this](WorkerGeneration& generation) {
           rows.take_changes(generation);
           rows.show_replicas(generation);
+          if (steps) steps->fetch_state(generation);
         });
       }),
       rows(setup.engine(), id, declared, slot, position,
@@ -80,6 +81,9 @@ void Worker::run_program(const std::function<void(Run&)>& work) {
     Run run(*this);
     work(run);
     rows.forget_replicas();
+    if (steps && !result) {
+      throw Error("a program with exact steps must call finish() while its model still exists");
+    }
     if (!result) finish();
   } catch (const std::exception& error) {
     if (!slot.is_closed()) failure = std::current_exception();
@@ -134,11 +138,20 @@ Result Worker::finish() {
   return outcome;
 }
 
+StepLoops& Worker::add_exact_steps(ExactModel model) {
+  declared.add_exact_steps(model);
+  return steps.emplace(std::move(model), slot, position, operations, loops, files);
+}
+
 void Worker::once(const std::function<void()>& action) {
   operations.run({"once()"});
   rows.begin_block(position.counters.blocks_before++);
   for (bool done = false; !done;) {
-    const bool mine = ask([](auto& now) { return now.is_leader() && !now.catching_up(); });
+    const bool mine = ask([this](WorkerGeneration& now) {
+      if (now.catching_up()) return false;
+      if (!now.was_concluded) operations.before_new_operation(now);
+      return now.is_leader();
+    });
     if (mine) {
       action();
       std::cout.flush();  // what it has printed must not be lost with this process
@@ -157,6 +170,7 @@ void Worker::checkpoint() {
 }
 
 void Worker::save() {
+  if (steps) throw Error("save() saves tables; write a model of exact steps yourself, in once()");
   // A model from before the first record counts as that of epoch 1, because 0 means none.
   const auto epoch = static_cast<uint32_t>(std::max<size_t>(position.records.size(), 1));
   if (setup.config.saves_model) {

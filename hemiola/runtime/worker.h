@@ -14,6 +14,7 @@
 #include "hemiola/runtime/block_loops.h"
 #include "hemiola/runtime/node_setup.h"
 #include "hemiola/runtime/restartable_loops.h"
+#include "hemiola/runtime/step_loops.h"
 
 namespace hemiola::runtime {
 
@@ -41,6 +42,7 @@ class Worker {
   Result finish();
   // Returns when the job is over for this node.
   void fail(const std::exception& error);
+  StepLoops& add_exact_steps(ExactModel model);
   void once(const std::function<void()>& action);
   void checkpoint();
   void save();
@@ -70,6 +72,7 @@ class Worker {
   Operations operations;
   BlockLoops blocks;
   RestartableLoops loops;
+  std::optional<StepLoops> steps;
 
  private:
   [[noreturn]] void withdraw(WorkerGeneration& generation);

@@ -26,6 +26,8 @@ const char* name_of(StateMachineId id) {
       return "averages";
     case StateMachineId::files:
       return "files";
+    case StateMachineId::steps:
+      return "steps";
   }
   return "?";
 }

@@ -55,6 +55,8 @@
 #include "hemiola/description.h"
 #include "hemiola/error.h"
 #include "hemiola/events.h"
+#include "hemiola/exact_steps.h"
+#include "hemiola/loop.h"
 #include "hemiola/table.h"
 
 namespace hemiola {
@@ -64,32 +66,6 @@ namespace runtime {
 class RealNode;
 class Worker;
 }  // namespace runtime
-
-// A range for a `for` loop, which can be traversed once.
-template <class T>
-class [[nodiscard]] Loop {
- public:
-  struct Iterator {
-    T operator*() const { return *value; }
-    void operator++() { value = loop->next_(); }
-    bool operator==(std::default_sentinel_t) const { return !value; }
-    Loop* loop;
-    std::optional<T> value;
-  };
-
-  explicit Loop(std::function<std::optional<T>()> next, std::function<void()> leave = {})
-      : next_(std::move(next)), leave_(std::move(leave)) {}
-  Loop(const Loop&) = delete;
-  ~Loop() {
-    if (leave_) leave_();
-  }
-  Iterator begin() { return {this, next_()}; }
-  std::default_sentinel_t end() const { return {}; }
-
- private:
-  std::function<std::optional<T>()> next_;
-  std::function<void()> leave_;
-};
 
 // The outcome of a job that has done all its work.
 struct Result {
@@ -117,6 +93,9 @@ class Run {
   // step averages it with the other workers' copies as the scheme says. It must start equal in all
   // workers, and must stay where it is until finish().
   void replica(const std::string& name, std::span<float> values);
+  // Declares a model that is trained in exact steps (exact_steps.h). Such a program has no tables
+  // and no replicas.
+  ExactSteps exact_steps(ExactModel model);
   // Draws the rows of a table in proportion to `weights`, or uniformly if there are none.
   KeySampler sampler(const Table& table, std::vector<float> weights = {});
   KeySampler sampler(SamplerSpec spec);
@@ -219,6 +198,10 @@ class Run {
   void save();
   // Waits for all workers, checks that the model is finite, and saves it with the summary.
   Result finish();
+  // Ends this worker's part in the job with a failure, and tells the other nodes what `error` says.
+  // An Error fails the whole job. After any other exception only this node leaves, if the others
+  // can continue. It is for the Run of join(), because run() does this when `work` throws.
+  void fail(const std::exception& error);
 
   // Reporting.
 

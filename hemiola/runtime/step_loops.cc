@@ -1,0 +1,378 @@
+#include "hemiola/runtime/step_loops.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <cmath>
+#include <utility>
+
+#include "hemiola/core/hash.h"
+#include "hemiola/core/random.h"
+#include "hemiola/runtime/run_report.h"
+
+namespace hemiola::runtime {
+namespace {
+
+constexpr uint32_t kMaxMicroBatches = 1 << 20;
+
+// Tells the job itself instead of throwing into the program, so that the error keeps its code
+// whatever the program does with exceptions.
+[[noreturn]] void fail_with(WorkerGeneration& generation, const Error& error, bool only_this_node) {
+  Fail fail;
+  fail.text = error.what();
+  fail.code = error.code();
+  fail.alone = only_this_node;
+  generation.port.call(fail);
+  throw JobEnded(fail.text);
+}
+
+void call_steps(WorkerGeneration& generation, steps::StepCall& call) {
+  const Instant start = generation.port.now();
+  try {
+    generation.port.call(call);
+  } catch (const Error& error) {
+    fail_with(generation, error, false);
+  }
+  generation.idle = generation.idle + (generation.port.now() - start);
+}
+
+}  // namespace
+
+StepLoops::StepLoops(ExactModel model, WorkerSlot& slot, ProgramPosition& position,
+                     Operations& operations, RestartableLoops& loops, RunFiles& files)
+    : model_(std::move(model)),
+      slot_(slot),
+      position_(position),
+      operations_(operations),
+      loops_(loops),
+      files_(files) {
+  operations.before_new_operation = [this](WorkerGeneration& generation) {
+    require_outside_step("a collective operation");
+    meet(generation);
+  };
+  position.after_replay = [this] { load_checkpoint_if_reached(); };
+  files.program_state = [this] {
+    StateNote note = note_of_position();
+    note.restart_points.clear();  // they are in the checkpoint's progress log
+    return ProgramState{model_.state_file, model_.save(), encode_state_note(note)};
+  };
+}
+
+// The state of the program.
+
+void StepLoops::fetch_state(WorkerGeneration& generation) {
+  node_ = generation.node.steps;
+  // Then no program will come to a position at which it could give its state.
+  if (generation.was_concluded) operations_.conclude(generation, generation.node.concluded);
+  steps::FetchState fetch;
+  call_steps(generation, fetch);
+  if (!fetch.snapshot) return;
+  pending_ = {std::move(fetch.snapshot->state), decode_state_note(fetch.snapshot->note),
+              fetch.snapshot->is_checkpoint};
+  position_.inherited_restart_points = pending_->note.restart_points;
+  load_checkpoint_if_reached();
+}
+
+bool StepLoops::is_up_to_date() {
+  if (!slot_.was_used()) slot_.until_done([](WorkerGeneration&) {});
+  return !pending_;
+}
+
+StateNote StepLoops::note_of_position() const {
+  return {.pass = position_.pass,
+          .open = node_->open,
+          .micro_batches = micro_batches_,
+          .follows_operation = !position_.met_in_generation,
+          .last_step = outcome_,
+          .restart_points = position_.unsent_restart_points};
+}
+
+void StepLoops::load_checkpoint_if_reached() {
+  if (!pending_ || !pending_->note.follows_operation) return;
+  if (position_.pass != pending_->note.pass || steps_done() != pending_->note.open.step) return;
+  model_.load(pending_->state.span());
+  outcome_ = std::move(pending_->note.last_step);
+  pending_.reset();
+}
+
+void StepLoops::load_pending_state(WorkerGeneration& generation) {
+  const StateNote& note = pending_->note;
+  // A job that resumes with more epochs does not come to the operation that wrote its checkpoint.
+  const bool is_there = steps_done() == note.open.step &&
+                        (pending_->is_checkpoint ||
+                         (position_.pass == note.pass && micro_batches_ == note.micro_batches));
+  if (!is_there && pending_->is_checkpoint) {
+    const Error error(fmt::format("the checkpoint was written after {} steps, but this program "
+                                  "comes to that point after {}; resume with the same data and "
+                                  "batch size, and with at least as many epochs",
+                                  note.open.step, steps_done()),
+                      ErrorCode::incompatible);
+    fail_with(generation, error, false);
+  }
+  if (!is_there) {
+    const Error error(fmt::format(
+        "this new process does not come to the point where the job is (after {} steps and {} "
+        "collective operations, not {} and {}); run the same program with the same batch sizes, "
+        "and register the variables that decide its course as state",
+        note.open.step, note.pass, steps_done(), position_.pass));
+    fail_with(generation, error, true);
+  }
+  model_.load(pending_->state.span());
+  outcome_ = note.last_step;
+  if (!pending_->is_checkpoint) position_.unsent_restart_points = note.restart_points;
+  position_.inherited_restart_points.clear();
+  pending_.reset();
+}
+
+void StepLoops::give_state(WorkerGeneration& generation) {
+  steps::GiveState give;
+  give.parts = model_.save();
+  give.note = encode_state_note(note_of_position());
+  call_steps(generation, give);
+}
+
+uint64_t StepLoops::model_hash() const {
+  if (model_.hash) return model_.hash();
+  uint64_t hash = 0;
+  for (const auto& part : model_.save()) hash = mix(hash, hash_bytes(part));
+  return hash;
+}
+
+steps::Arrival StepLoops::arrival(WorkerGeneration& generation) const {
+  steps::Arrival arrival{position_.pass, steps_done(), micro_batches_};
+  const bool check_is_due = arrival.is_step() && steps_done() % model_.check_every == 0;
+  if (generation.place().nodes > 1 && (check_is_due || !has_compared_model_)) {
+    arrival.model_hash = model_hash();
+  }
+  if (const Checkpoints* checkpoints = generation.node.checkpoints;
+      checkpoints && generation.is_leader()) {
+    const double now = generation.job_seconds();
+    arrival.wants_pause = checkpoints->is_overdue(now, now - last_pause_);
+  }
+  return arrival;
+}
+
+bool StepLoops::meet(WorkerGeneration& generation) {
+  using Answer = steps::Arrive::Answer;
+  if (position_.met_in_generation == generation.node.number) return true;
+  if (pending_) load_pending_state(generation);
+  steps::Arrive arrive;
+  arrive.arrival = arrival(generation);
+  position_.met_in_generation = generation.node.number;
+  for (;;) {
+    call_steps(generation, arrive);
+    if (arrive.answer == Answer::committed) return false;
+    if (arrive.answer == Answer::proceed) break;
+    if (arrive.answer == Answer::give_state) give_state(generation);
+    if (arrive.answer == Answer::load_state) model_.load(arrive.snapshot->state.span());
+  }
+  has_compared_model_ = true;
+  return true;
+}
+
+// The loop over steps.
+
+void StepLoops::require_outside_step(std::string_view name) const {
+  if (micro_batches_ == 0) return;
+  throw Error(fmt::format(
+      "the program came to {} before its loop over the micro-batches of step {} had ended; use no "
+      "`break` and no collective operation in that loop",
+      name, steps_done() + 1));
+}
+
+std::optional<uint64_t> StepLoops::first_step(Cursor& loop, uint64_t count) {
+  operations_.require_outside_blocks("steps()");
+  require_outside_step("steps()");
+  if (count > UINT32_MAX) {
+    throw Error(fmt::format("a loop may have at most {} steps, not {}", UINT32_MAX, count));
+  }
+  loop = {.number = position_.counters.step_loops++, .count = static_cast<uint32_t>(count)};
+  bool was_left = false;
+  slot_.until_done([&](WorkerGeneration& generation) {
+    const auto restored = loops_.restore(generation, kFirstLoopOfSteps + loop.number);
+    if (!restored) return;
+    loop.index = restored->iteration;
+    was_left = restored->left;
+    // A resumed run may have more steps. What followed the end of the shorter loop is then void.
+    if (restored->left && restored->iteration == restored->count && count > restored->count) {
+      was_left = false;
+      position_.pass = generation.log().pass();
+    }
+    load_checkpoint_if_reached();
+  });
+  loop.records = position_.records.size();
+  current_ = loop;
+  if (!was_left) return begin_step(loop);
+  make_restart_point(loop);
+  return std::nullopt;
+}
+
+std::optional<uint64_t> StepLoops::next_step(Cursor& loop) {
+  operations_.require_outside_blocks("the next step");
+  require_outside_step("the next step");
+  ++loop.index;
+  return begin_step(loop);
+}
+
+std::optional<uint64_t> StepLoops::begin_step(Cursor& loop) {
+  loop.is_open = loop.index < loop.count;
+  current_ = loop;
+  make_restart_point(loop);
+  if (!loop.is_open) return std::nullopt;
+  if (position_.counters.pause_is_due) pause(loop);
+  return loop.index;
+}
+
+void StepLoops::make_restart_point(const Cursor& loop) {
+  loops_.make_restart_point(kFirstLoopOfSteps + loop.number,
+                            {.iteration = loop.index, .count = loop.count, .left = !loop.is_open});
+}
+
+// After a change of the membership some workers may be past the pause. Its work is then skipped,
+// and a later step asks for another pause.
+void StepLoops::pause(const Cursor& loop) {
+  operations_.run({.name = "a pause between two steps", .may_stop = false});
+  position_.counters.pause_is_due = false;
+  make_restart_point(loop);
+  slot_.until_done([&](WorkerGeneration& generation) {
+    if (!generation.closed_last_pass) return;
+    last_pause_ = position_.counters.last_pass_ended;
+    operations_.heed_stop(generation);
+    files_.checkpoint_between_steps(generation);
+  });
+}
+
+// A garbage collector may destroy a loop long after the program has left it. A restart point would
+// then have the wrong position, and without one a new process replays the `break`.
+void StepLoops::leave_steps(Cursor& loop) {
+  const bool is_current = loop.number == current_.number &&
+                          (!position_.epoch || position_.records.size() == loop.records);
+  if (!std::exchange(loop.is_open, false) || !is_current) return;
+  if (micro_batches_ == 0 && std::uncaught_exceptions() == 0) make_restart_point(loop);
+}
+
+// The loop over micro-batches.
+
+std::optional<uint32_t> StepLoops::first_micro_batch(uint32_t count) {
+  operations_.require_outside_blocks("micro_batches()");
+  require_outside_step("micro_batches()");
+  if (count == 0 || count > kMaxMicroBatches) {
+    throw Error(fmt::format("a step has 1 to {} micro-batches, not {}", kMaxMicroBatches, count));
+  }
+  if (!current_.is_open) throw Error("micro_batches() belongs into the body of a loop of steps()");
+  if (pending_ && steps_done() < pending_->note.open.step) {
+    end_step(pending_->note.last_step);
+    return std::nullopt;
+  }
+  micro_batches_ = count;
+  return next_micro_batch();
+}
+
+std::optional<uint32_t> StepLoops::next_micro_batch() {
+  if (computing_) {
+    throw Error(fmt::format("micro-batch {} of step {} has ended without a call of contribute()",
+                            *computing_, steps_done() + 1));
+  }
+  slot_.until_done([&](WorkerGeneration& generation) {
+    steps::NextMicroBatch next;
+    next.step = steps_done();
+    if (meet(generation)) call_steps(generation, next);
+    if (next.assignment) {
+      computing_ = next.assignment->index;
+      upcoming_ = std::move(next.assignment->upcoming);
+      return;
+    }
+    end_step(node_->committed);
+    generation.has_final_checkpoint = false;
+    generation.node.first_pass.reset();  // the model is no longer the one that the job began with
+    report_progress(generation);
+  });
+  return computing_;
+}
+
+void StepLoops::require_valid(const Contribution& contribution) const {
+  if (!computing_)
+    throw Error("contribute() belongs into the loop of micro_batches(), once in each");
+  if (contribution.tensors.size() != model_.tensors.size()) {
+    throw Error(fmt::format("a contribution has {} tensors, but the model has declared {}",
+                            contribution.tensors.size(), model_.tensors.size()));
+  }
+  for (size_t t = 0; t < model_.tensors.size(); ++t) {
+    const size_t size = contribution.tensors[t].size();
+    if (size == 0 || size == model_.tensors[t].size) continue;
+    throw Error(fmt::format("the contribution to `{}` has {} values, but was declared with {}",
+                            model_.tensors[t].name, size, model_.tensors[t].size));
+  }
+  if (!std::isfinite(static_cast<float>(contribution.weight))) {
+    throw Error(fmt::format("the weight of a micro-batch must be a finite number, not {}",
+                            contribution.weight));
+  }
+}
+
+bool StepLoops::contribute(const Contribution& contribution) {
+  require_valid(contribution);
+  const uint32_t index = *std::exchange(computing_, std::nullopt);
+  bool is_charged = false, is_added = false;
+  slot_.until_done([&](WorkerGeneration& generation) {
+    if (is_added) return;  // the node has told the new leader of it
+    if (!std::exchange(is_charged, true)) generation.charges.step(contribution.examples);
+    if (!meet(generation)) return;
+    steps::ClaimMicroBatch claim;
+    claim.claim = {steps_done(), index};
+    call_steps(generation, claim);
+    if (!claim.claim.accepted) return;
+    steps::ReportMicroBatch report;
+    report.report = node_->add(index, micro_batches_, contribution);
+    is_added = true;
+    call_steps(generation, report);
+  });
+  return is_added;
+}
+
+void StepLoops::end_step(steps::StepOutcome outcome) {
+  outcome_ = std::move(outcome);
+  micro_batches_ = 0;
+  std::erase_if(upcoming_, [](const UpcomingMicroBatch& next) { return next.steps_ahead == 0; });
+  ++position_.counters.steps;
+  position_.counters.pause_is_due = position_.counters.pause_is_due || outcome_.pause;
+  position_.met_in_generation.reset();
+  if (!position_.epoch) return;
+  EpochRecord& record = position_.records.back();
+  const StepTotals& totals = outcome_.totals;
+  record.samples += totals.examples;
+  // With a loss scaler, a step whose values overflow is normal, and is skipped.
+  if (totals.examples == 0 || totals.values.empty() || !std::isfinite(totals.values[0])) return;
+  const double share = static_cast<double>(totals.examples) / static_cast<double>(record.samples);
+  record.loss += share * (totals.values[0] - record.loss);
+}
+
+void StepLoops::report_progress(WorkerGeneration& generation) {
+  const uint64_t examples = generation.node.examples_done += outcome_.totals.examples;
+  RunReport* report = generation.report();
+  if (!report || !report->events().wants_progress()) return;
+  LiveState live{.epoch = position_.epoch ? position_.epoch->index + 1 : 1,
+                 .epochs = position_.epoch ? position_.epoch->count : 1,
+                 .epoch_share = (current_.index + 1.0) / current_.count,
+                 .loss = outcome_.totals.values.empty() ? 0 : outcome_.totals.values[0],
+                 .nodes = generation.place().nodes};
+  if (const double seconds = generation.seconds_since_begin(); seconds > 0 && examples > 0) {
+    live.samples_per_second = static_cast<double>(examples) / seconds;
+    const double steps_left = (live.epochs - live.epoch + 1 - live.epoch_share) * current_.count;
+    live.seconds_left =
+        steps_left * static_cast<double>(outcome_.totals.examples) / live.samples_per_second;
+  }
+  report->progress(live);
+}
+
+std::span<float> StepLoops::result(size_t tensor) const {
+  if (tensor >= model_.tensors.size()) {
+    throw Error(fmt::format("there is no tensor {}: the model has declared {}", tensor,
+                            model_.tensors.size()));
+  }
+  require_outside_step("result()");
+  const bool is_used =
+      tensor < outcome_.largest.size() && outcome_.largest[tensor] != steps::kUnused;
+  return is_used ? node_->accumulator.result(tensor) : std::span<float>();
+}
+
+}  // namespace hemiola::runtime

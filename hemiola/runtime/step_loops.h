@@ -1,0 +1,109 @@
+// The program's side of exact steps: implements ExactSteps on the calls of steps/calls.h.
+//
+// Steps are not entries of the job's progress log, because the nodes commit them without their
+// programs. A worker's position is therefore a pair: the collective operations and the steps that
+// it has completed. Each iteration of steps() makes a restart point (restartable_loops.h), so a new
+// process replays at most one step.
+//
+// A program is replayed with a model that is out of date, so its state must be replaced at exactly
+// the position at which it was saved. A peer saves it at the first step or collective operation
+// that the job has not completed, and the new process keeps it until it gets there. A checkpoint is
+// written either at such a position too, or directly after a collective operation.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "hemiola/exact_steps.h"
+#include "hemiola/runtime/restartable_loops.h"
+#include "hemiola/runtime/state_note.h"
+#include "hemiola/steps/calls.h"
+#include "hemiola/steps/node_steps.h"
+
+namespace hemiola::runtime {
+
+// Thread safety: belongs to the thread that runs one worker's program (worker_slot.h).
+class StepLoops {
+ public:
+  // One loop of steps().
+  struct Cursor {
+    uint32_t number = 0;  // as ExactSteps::loop_number()
+    uint32_t count = 0;
+    uint32_t index = 0;
+    bool is_open = false;
+    size_t records = 0;  // how many there were when the loop began, which tells its epoch
+  };
+
+  StepLoops(ExactModel model, WorkerSlot& slot, ProgramPosition& position, Operations& operations,
+            RestartableLoops& loops, RunFiles& files);
+
+  // Gets the state of the running job, or of its checkpoint. It is part of the first attempt.
+  void fetch_state(WorkerGeneration& generation);
+
+  // Both return the step that begins; nothing if the loop is over.
+  std::optional<uint64_t> first_step(Cursor& loop, uint64_t count);
+  std::optional<uint64_t> next_step(Cursor& loop);
+  // The loop is destroyed. If it is still open, the program has left it with `break`.
+  void leave_steps(Cursor& loop);
+
+  // Both return the micro-batch to compute; nothing if the step is committed.
+  std::optional<uint32_t> first_micro_batch(uint32_t count);
+  std::optional<uint32_t> next_micro_batch();
+  bool contribute(const Contribution& contribution);
+
+  std::span<float> result(size_t tensor) const;
+  const StepTotals& totals() const { return outcome_.totals; }
+  std::span<const UpcomingMicroBatch> upcoming() const { return upcoming_; }
+  uint64_t steps_done() const { return position_.counters.steps; }
+  uint32_t loop_number() const { return current_.number; }
+  bool is_up_to_date();
+
+ private:
+  // A state that this process has yet to load.
+  struct Pending {
+    Bytes state;
+    StateNote note;
+    bool is_checkpoint = false;
+  };
+
+  std::optional<uint64_t> begin_step(Cursor& loop);
+  void make_restart_point(const Cursor& loop);
+  void pause(const Cursor& loop);
+  void require_outside_step(std::string_view name) const;
+  void require_valid(const Contribution& contribution) const;
+  void end_step(steps::StepOutcome outcome);
+  void report_progress(WorkerGeneration& generation);
+
+  // Meets the other programs at the current position, once in each generation (steps/meeting.h).
+  // Returns false if that is a step which the job has committed already.
+  bool meet(WorkerGeneration& generation);
+  steps::Arrival arrival(WorkerGeneration& generation) const;
+  void give_state(WorkerGeneration& generation);
+  void load_pending_state(WorkerGeneration& generation);
+  void load_checkpoint_if_reached();
+  StateNote note_of_position() const;
+  uint64_t model_hash() const;
+
+  const ExactModel model_;
+  WorkerSlot& slot_;
+  ProgramPosition& position_;
+  Operations& operations_;
+  RestartableLoops& loops_;
+  steps::NodeSteps* node_ = nullptr;  // from the first attempt on
+
+  std::optional<Pending> pending_;
+  bool has_compared_model_ = false;  // with the other nodes, since this process began
+  double last_pause_ = 0;            // in seconds since the job began
+
+  Cursor current_;
+  uint32_t micro_batches_ = 0;         // of the step that the program is in; 0 outside of steps
+  std::optional<uint32_t> computing_;  // the micro-batch that it has yet to contribute
+  std::vector<UpcomingMicroBatch> upcoming_;
+  steps::StepOutcome outcome_;  // of the last step
+  RunFiles& files_;
+};
+
+}  // namespace hemiola::runtime

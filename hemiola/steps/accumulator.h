@@ -1,0 +1,74 @@
+// The memory of exact steps on one node: the sum of the micro-batches that this node has computed,
+// and the result of the step.
+//
+// All tensors lie one after the other in one array, which the sum over the nodes (chunked_sum.h)
+// cuts into chunks without regard to their borders. That sum only reads the node's own sum, so if a
+// node fails in the middle of it, the others still have their work.
+//
+// Thread safety: the program's thread calls add() and result(), and the event loop everything else.
+// The protocol keeps them apart (node_steps.h).
+#pragma once
+
+#include <cstddef>
+#include <span>
+#include <vector>
+
+#include "hemiola/core/memory/arena.h"
+#include "hemiola/steps/messages.h"
+#include "hemiola/steps/options.h"
+
+namespace hemiola::steps {
+
+// A part of the array of all tensors.
+struct Chunk {
+  size_t first = 0;
+  size_t count = 0;
+};
+
+class Accumulator {
+ public:
+  // `options` must outlive this.
+  explicit Accumulator(const Options& options);
+
+  size_t size() const { return starts_.back(); }
+  size_t bytes_per_value() const { return is_fixed() ? sizeof(uint64_t) : sizeof(float); }
+
+  // Adds one of the `terms` micro-batches of a step. Returns the largest exponent in each tensor.
+  // REQUIRES: each tensor has its declared size, or is empty.
+  std::vector<Exponent> add(std::span<const std::span<const float>> tensors, double weight,
+                            std::span<const Range> ranges, uint32_t terms);
+  // Sets the node's sum to zero. It takes no time, because the next add() overwrites the memory.
+  void clear();
+
+  // Whether any tensor that overlaps the chunk has a sum in this step.
+  bool has_sums_in(Chunk chunk, const StepOutcome& outcome) const;
+  // Writes the node's sum of a chunk, as chunk.count * bytes_per_value() bytes.
+  void copy_sums(Chunk chunk, std::byte* to) const;
+  // Adds such sums of another node to `total`. Neither needs to be aligned.
+  void combine(std::span<std::byte> total, const std::byte* other) const;
+  // Turns the sums over all nodes into the chunk's result.
+  void finish(Chunk chunk, const std::byte* total, const StepOutcome& outcome,
+              std::span<const Range> ranges);
+  // Fills the results of the tensors to which something not finite was contributed with NaN.
+  void mark_not_finite(const StepOutcome& outcome);
+
+  std::span<float> result(Chunk chunk) const { return {result_.data() + chunk.first, chunk.count}; }
+  std::span<float> result(size_t tensor) const { return result(chunk_of(tensor)); }
+
+ private:
+  bool is_fixed() const { return options_.precision == SumPrecision::fixed64; }
+  Chunk chunk_of(size_t tensor) const {
+    return {starts_[tensor], starts_[tensor + 1] - starts_[tensor]};
+  }
+  // Calls visit(tensor, the part of the chunk that belongs to it).
+  template <class Visit>
+  void for_each_tensor_in(Chunk chunk, const Visit& visit) const;
+
+  const Options& options_;
+  std::vector<size_t> starts_;  // of each tensor, and the end of the last one
+  std::vector<bool> has_sum_;   // by tensor; otherwise its memory is left over from an earlier step
+  Arena<std::byte> sums_;
+  Arena<float> result_;
+};
+
+}  // namespace hemiola::steps

@@ -1,0 +1,87 @@
+#include "hemiola/steps/accumulator.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <cmath>
+
+#include "hemiola/core/random.h"
+#include "hemiola/kernels/vec.h"
+#include "hemiola/steps/sum_kernels.h"
+
+namespace hemiola::steps {
+namespace {
+
+// Normally distributed values whose sizes range over twelve powers of ten.
+std::vector<float> spread_values(Random& random, size_t count) {
+  std::vector<float> values(count);
+  for (float& value : values) {
+    value = static_cast<float>(random.normal() * std::pow(10, random.uniform(-12, 0)));
+  }
+  return values;
+}
+
+std::vector<float> mean_of(const std::vector<std::vector<float>>& terms, Range range) {
+  const size_t size = terms[0].size();
+  const auto count = static_cast<uint32_t>(terms.size());
+  const Options options{{{"tensor", size}}};
+  Accumulator accumulator(options);
+  for (const std::span<const float> term : terms)
+    accumulator.add({&term, 1}, 1, {&range, 1}, count);
+  std::vector<std::byte> sums(size * accumulator.bytes_per_value());
+  accumulator.copy_sums({0, size}, sums.data());
+  const StepOutcome outcome{count, {.weight = static_cast<double>(count)}, {1}};
+  accumulator.finish({0, size}, sums.data(), outcome, {&range, 1});
+  return {accumulator.result(0).begin(), accumulator.result(0).end()};
+}
+
+TEST(Accumulator, Every_instruction_set_truncates_to_the_same_integers) {
+  Random random(1);
+  std::vector<float> values = spread_values(random, 1001);
+  values.insert(values.end(), {0.0F, -0.0F, 1e-42F, 3.999F});
+  const Range range = Range::around(129);
+  for (Simd simd = Simd::baseline; simd <= simd_here(); simd = Simd{uint8_t(uint8_t(simd) + 1)}) {
+    std::vector<uint64_t> sums(values.size(), 5);
+    const auto add = kernels_for<SumKernels>(simd).add_fixed;
+    EXPECT_EQ(add(sums.data(), values.data(), values.size(), 3, range.top(8), true), 130);
+    add(sums.data(), values.data(), values.size(), 3, range.top(8), false);
+    for (size_t i = 0; i < values.size(); ++i) {
+      const auto expected =
+          static_cast<int64_t>(static_cast<double>(3 * values[i]) / range.unit(8));
+      ASSERT_EQ(static_cast<int64_t>(sums[i]), 2 * expected) << i;
+    }
+  }
+}
+
+TEST(Accumulator, The_mean_does_not_depend_on_the_order_and_is_as_good_as_one_in_doubles) {
+  Random random(2);
+  std::vector<std::vector<float>> terms;
+  for (int i = 0; i < 32; ++i) terms.push_back(spread_values(random, 500));
+  const std::vector<float> mean = mean_of(terms, Range{});
+  std::ranges::shuffle(terms, random);
+  EXPECT_EQ(mean_of(terms, Range{}), mean);
+  for (size_t i = 0; i < mean.size(); ++i) {
+    double exact = 0;
+    for (const auto& term : terms) exact += term[i] / 32.0;
+    EXPECT_NEAR(mean[i], exact, 6e-8 * std::abs(exact) + Range{}.unit(32));
+  }
+}
+
+TEST(Accumulator, The_largest_values_that_fit_do_not_overflow_the_sum) {
+  const float largest = std::nextafter(2.0F, 0.0F);
+  for (const size_t count : {1, 2, 3, 64}) {
+    const std::vector<float> term{largest, -largest};
+    EXPECT_EQ(mean_of(std::vector(count, term), Range{127}), term) << count;
+  }
+}
+
+TEST(Range, A_repeated_step_always_fits) {
+  for (Exponent largest = 1; largest < kNotFinite; ++largest) {
+    EXPECT_TRUE(Range::around(largest).fits(largest, 1 << 20)) << largest;
+  }
+  EXPECT_FALSE(Range{130}.fits(131, 8));
+  EXPECT_FALSE(Range{130}.fits(90, 8));
+}
+
+}  // namespace
+}  // namespace hemiola::steps

@@ -1,0 +1,71 @@
+// The leader's part of the exact steps protocol (state_machine.h). It handles no tensors.
+//
+// A coordinator lives for one generation, and knows nothing that the nodes could not tell its
+// successor. It begins by asking every node where it is. If any has committed a step, then all have
+// the result of that step, so the others commit it too. The micro-batches that survivors have added
+// in the open step stay valid, and only the rest is assigned again.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "hemiola/core/state_machine.h"
+#include "hemiola/steps/meeting.h"
+#include "hemiola/steps/options.h"
+#include "hemiola/steps/scheduler.h"
+
+namespace hemiola::steps {
+
+// What the coordinator has to do with the cluster protocol on the same node.
+struct ClusterLink {
+  // Whether the job has been asked to stop.
+  std::function<bool()> is_stopping = [] { return false; };
+  // No node may leave while the others do not all have the model, because it might be the last one
+  // that does.
+  std::function<void(bool)> defer_departures = [](bool) {};
+};
+
+class Coordinator {
+ public:
+  // `options` must outlive this. `names`: as for Meeting.
+  Coordinator(const Options& options, std::vector<NodeId> names, ClusterLink cluster);
+
+  // Takes the messages that messages.h describes as "node -> leader".
+  void on_message(const Envelope& message, Instant now, Outbox& out);
+  void on_timer(Instant now, Outbox& out);
+
+ private:
+  void resume(Outbox& out);
+  void on_arrival(NodeId node, const Arrival& arrival, Outbox& out);
+  void on_claim(NodeId node, Claim claim, Instant now, Outbox& out);
+  void add_report(MicroBatchReport report);
+  // Does everything that the messages so far allow.
+  void advance(Instant now, Outbox& out);
+  void open_scheduler();
+  StepOutcome outcome_of_reports() const;
+  void begin_sum_or_repeat(Outbox& out);
+  void commit(Outbox& out);
+  void send_to_all(Kind kind, const Bytes& body, Outbox& out) const;
+  void fail(StepsFailed failure, Outbox& out);
+
+  const Options& options_;
+  const uint32_t nodes_;
+  const ClusterLink cluster_;
+  Meeting meeting_;
+  MicroBatchScheduler scheduler_;
+  std::vector<std::pair<NodeId, StepStatus>> statuses_;  // until all nodes have sent theirs
+  bool has_failed_ = false;
+  std::optional<Instant> timer_;  // the earliest one that has not fired
+
+  // The open step.
+  OpenStep open_;
+  std::map<uint32_t, MicroBatchReport> reports_;  // by micro-batch
+  std::optional<StepOutcome> outcome_;            // set while the nodes add up their sums
+  uint32_t nodes_with_result_ = 0;
+};
+
+}  // namespace hemiola::steps

@@ -1,0 +1,102 @@
+#include "hemiola/steps/meeting.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+namespace hemiola::steps {
+namespace {
+
+std::string position_text(const Arrival& arrival) {
+  const std::string what = arrival.is_step()
+                               ? fmt::format("a step of {} micro-batches", arrival.micro_batches)
+                               : "a collective operation";
+  return fmt::format("{} after {} steps and {} collective operations", what, arrival.steps_done,
+                     arrival.operations_done);
+}
+
+}  // namespace
+
+Meeting::Meeting(std::vector<NodeId> names) : names_(std::move(names)), hashes_(names_.size()) {}
+
+std::string Meeting::on_arrival(NodeId node, const Arrival& arrival) {
+  if (!position_) {
+    position_ = arrival;
+    first_to_arrive_ = node;
+  }
+  if (arrival.operations_done != position_->operations_done ||
+      arrival.steps_done != position_->steps_done ||
+      arrival.micro_batches != position_->micro_batches) {
+    return fmt::format(
+        "node {} has come to {}, but node {} to {}; all nodes must run the same program with the "
+        "same data and batch sizes",
+        names_[node.value].value, position_text(arrival), names_[first_to_arrive_.value].value,
+        position_text(*position_));
+  }
+  hashes_[node.value] = arrival.model_hash;
+  wants_pause_ = wants_pause_ || arrival.wants_pause;
+  waiting_.push_back(node);
+  return {};
+}
+
+void Meeting::on_state_received(NodeId node) {
+  need_state_.erase(node);
+  if (need_state_.empty()) donor_.reset();
+}
+
+void Meeting::order_transfer(NodeId donor, Outbox& out) {
+  donor_ = donor;
+  out.send(donor, Kind::send_state, encode(SendState{{need_state_.begin(), need_state_.end()}}));
+}
+
+// Of equally large groups, the one with the most senior node wins.
+void Meeting::compare_models(Outbox& out) {
+  std::map<uint64_t, size_t> votes;
+  for (const auto& hash : hashes_) {
+    if (hash) ++votes[*hash];
+  }
+  if (votes.size() <= 1) return;
+  const auto winner = std::ranges::max_element(
+      hashes_, {}, [&](const auto& hash) { return hash ? votes[*hash] : 0; });
+  const NodeId donor{static_cast<uint32_t>(winner - hashes_.begin())};
+  for (NodeId node{0}; node.value < hashes_.size(); ++node.value) {
+    if (hashes_[node.value] && hashes_[node.value] != *winner) need_state_.insert(node);
+  }
+  // Before the first step, models differ simply because their initial values were random.
+  if (position_->steps_done > 0 && !std::exchange(has_warned_of_drift_, true)) {
+    out.log(Level::warning,
+            fmt::format("after {} steps the model of node {} differs from that of node {} and is "
+                        "replaced by it; machines with different processors or libraries round "
+                        "differently, so this run is not reproducible bit by bit",
+                        position_->steps_done, names_[need_state_.begin()->value].value,
+                        names_[donor.value].value));
+  }
+  order_transfer(donor, out);
+}
+
+std::vector<NodeId> Meeting::take_released(Outbox& out) {
+  if (waiting_.empty()) return {};
+  if (!need_state_.empty() && !donor_) order_transfer(waiting_.front(), out);
+  const bool all_have_arrived = released_ + waiting_.size() == names_.size();
+  if (all_have_arrived && !donor_ && !std::exchange(has_compared_, true)) compare_models(out);
+
+  std::vector<NodeId> released;
+  std::erase_if(waiting_, [&](NodeId node) {
+    const bool needs_nobody = position_->is_step() && !hashes_[node.value] && node != donor_;
+    if (!needs_nobody && !(all_have_arrived && !donor_)) return false;
+    released.push_back(node);
+    return true;
+  });
+  released_ += released.size();
+  return released;
+}
+
+void Meeting::end() {
+  position_.reset();
+  released_ = 0;
+  has_compared_ = wants_pause_ = false;
+}
+
+}  // namespace hemiola::steps

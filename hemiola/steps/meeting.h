@@ -1,0 +1,69 @@
+// On the leader: brings the programs of all nodes to the same position, with the same model.
+//
+// Every program announces its arrival at each step and each collective operation, and waits for
+// permission to proceed. Three things are settled there:
+//
+// - Programs that arrive at different positions would wait for each other forever, so that is an
+//   error.
+// - If a new process has no model yet, the first program to arrive sends it its state. The new
+//   program loads it when it comes to the same position, which the job cannot pass without it.
+// - If the arrivals carry hashes of the model, the nodes that differ from the majority get the
+// state
+//   of a node that does not.
+//
+// At an ordinary step a program may proceed at once, so a fast node does not wait for the optimizer
+// of a slow one. Otherwise it waits for all others.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "hemiola/core/state_machine.h"
+#include "hemiola/steps/messages.h"
+
+namespace hemiola::steps {
+
+class Meeting {
+ public:
+  // `names` are the numbers by which people know the nodes, by rank.
+  explicit Meeting(std::vector<NodeId> names);
+
+  void set_lacks_model(NodeId node) { need_state_.insert(node); }
+  bool all_have_model() const { return need_state_.empty(); }
+
+  // Returns what is wrong if the node is not where the others are, and otherwise an empty text.
+  std::string on_arrival(NodeId node, const Arrival& arrival);
+  void on_state_received(NodeId node);
+  // Orders the transfers of state that are due, and returns the nodes that may now proceed.
+  std::vector<NodeId> take_released(Outbox& out);
+
+  // The first arrival at the current position.
+  const std::optional<Arrival>& position() const { return position_; }
+  bool all_have_proceeded() const { return released_ == names_.size(); }
+  bool anyone_wants_pause() const { return wants_pause_; }
+  // Forgets the arrivals, because the programs go on to the next position.
+  void end();
+
+ private:
+  void compare_models(Outbox& out);
+  void order_transfer(NodeId donor, Outbox& out);
+
+  const std::vector<NodeId> names_;
+  std::set<NodeId> need_state_;
+  std::optional<NodeId> donor_;  // it is sending its state to those nodes
+  bool has_warned_of_drift_ = false;
+
+  // At the current position.
+  std::optional<Arrival> position_;
+  NodeId first_to_arrive_;
+  std::vector<std::optional<uint64_t>> hashes_;  // by rank
+  std::vector<NodeId> waiting_;                  // they have arrived, and may not proceed yet
+  size_t released_ = 0;
+  bool has_compared_ = false;
+  bool wants_pause_ = false;
+};
+
+}  // namespace hemiola::steps

@@ -1,0 +1,76 @@
+#include "hemiola/steps/messages.h"
+
+#include "hemiola/error.h"
+
+namespace hemiola::steps {
+
+void require_well_formed(bool is_valid) {
+  if (is_valid) return;
+  throw Error("another node has sent a malformed message of exact steps", ErrorCode::job_failed);
+}
+
+void OpenStep::write(Writer& out) const { out.put(step).put(repeats).put_all<Range>(ranges); }
+OpenStep OpenStep::read(Reader& in) {
+  return {in.get<uint64_t>(), in.get<uint32_t>(), in.get_all<Range>()};
+}
+
+void MicroBatchReport::write(Writer& out) const {
+  out.put(index).put(examples).put(weight).put_all<double>(values).put_all<Exponent>(largest);
+}
+MicroBatchReport MicroBatchReport::read(Reader& in) {
+  return {in.get<uint32_t>(), in.get<uint64_t>(), in.get<double>(), in.get_all<double>(),
+          in.get_all<Exponent>()};
+}
+
+void StepStatus::write(Writer& out) const {
+  out.put(has_model);
+  open.write(out);
+  out.put(static_cast<uint32_t>(added.size()));
+  for (const MicroBatchReport& report : added) report.write(out);
+}
+StepStatus StepStatus::read(Reader& in) {
+  StepStatus status{in.get<bool>(), OpenStep::read(in), {}};
+  for (auto left = in.get<uint32_t>(); left > 0 && in.ok(); --left) {
+    status.added.push_back(MicroBatchReport::read(in));
+  }
+  return status;
+}
+
+void Arrival::write(Writer& out) const {
+  out.put(operations_done).put(steps_done).put(micro_batches);
+  out.put(model_hash.has_value()).put(model_hash.value_or(0)).put(wants_pause);
+}
+Arrival Arrival::read(Reader& in) {
+  Arrival arrival{in.get<uint32_t>(), in.get<uint64_t>(), in.get<uint32_t>()};
+  const bool has_hash = in.get<bool>();
+  if (const auto hash = in.get<uint64_t>(); has_hash) arrival.model_hash = hash;
+  arrival.wants_pause = in.get<bool>();
+  return arrival;
+}
+
+void SendState::write(Writer& out) const { out.put_all<NodeId>(to); }
+SendState SendState::read(Reader& in) { return {in.get_all<NodeId>()}; }
+
+void StepsFailed::write(Writer& out) const { out.put_text(why).put(model_is_lost); }
+StepsFailed StepsFailed::read(Reader& in) { return {in.get_text(), in.get<bool>()}; }
+
+void Assignment::write(Writer& out) const { out.put(index).put_all<UpcomingMicroBatch>(upcoming); }
+Assignment Assignment::read(Reader& in) {
+  return {in.get<uint32_t>(), in.get_all<UpcomingMicroBatch>()};
+}
+
+void Claim::write(Writer& out) const { out.put(step).put(index).put(accepted); }
+Claim Claim::read(Reader& in) { return {in.get<uint64_t>(), in.get<uint32_t>(), in.get<bool>()}; }
+
+void StepOutcome::write(Writer& out) const {
+  out.put(micro_batches).put(totals.examples).put(totals.weight).put_all<double>(totals.values);
+  out.put_all<Exponent>(largest).put(pause);
+}
+StepOutcome StepOutcome::read(Reader& in) {
+  return {in.get<uint32_t>(),
+          {in.get<uint64_t>(), in.get<double>(), in.get_all<double>()},
+          in.get_all<Exponent>(),
+          in.get<bool>()};
+}
+
+}  // namespace hemiola::steps

@@ -1,0 +1,142 @@
+// The messages of the exact steps protocol, in the order in which a step uses them
+// (state_machine.h). Nodes are named by their rank, so the leader is node 0.
+//
+// All of them travel in streams (core/streams.h), which neither lose nor reorder them. decode()
+// throws Error for a body that is malformed. The messages that carry tensors and state are
+// described in chunked_sum.h and state_transfer.h.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "hemiola/core/types.h"
+#include "hemiola/core/wire.h"
+#include "hemiola/exact_steps.h"
+#include "hemiola/steps/fixed_point.h"
+
+namespace hemiola::steps {
+
+inline constexpr NodeId kLeader{0};
+
+// Kind::open_step, leader -> all: the job is now working on this step, and all earlier ones are
+// committed.
+struct OpenStep {
+  uint64_t step = 0;
+  uint32_t repeats = 0;       // how often it was repeated because a range did not fit
+  std::vector<Range> ranges;  // by tensor
+
+  void write(Writer& out) const;
+  static OpenStep read(Reader& in);
+};
+
+// Kind::micro_batch_added, node -> leader: the node has added a micro-batch to its sum.
+struct MicroBatchReport {
+  uint32_t index = 0;
+  uint64_t examples = 0;
+  double weight = 0;
+  std::vector<double> values;
+  std::vector<Exponent> largest;  // by tensor
+
+  void write(Writer& out) const;
+  static MicroBatchReport read(Reader& in);
+};
+
+// Kind::step_status, node -> leader, at the start of a generation: where the node is.
+struct StepStatus {
+  bool has_model = false;  // false in a new process, until it has received the state
+  OpenStep open;
+  std::vector<MicroBatchReport> added;  // in the open step
+
+  void write(Writer& out) const;
+  static StepStatus read(Reader& in);
+};
+
+// Kind::arrival, node -> leader: the node's program has reached a step or a collective operation.
+struct Arrival {
+  // The position in the program, which must be equal on all nodes.
+  uint32_t operations_done = 0;
+  uint64_t steps_done = 0;
+  uint32_t micro_batches = 0;  // of the step; 0 at a collective operation
+
+  std::optional<uint64_t> model_hash = {};  // if the models are to be compared here
+  bool wants_pause = false;                 // see StepOutcome::pause
+
+  bool is_step() const { return micro_batches > 0; }
+  void write(Writer& out) const;
+  static Arrival read(Reader& in);
+};
+
+// Kind::send_state, leader -> a node whose program waits at its arrival.
+struct SendState {
+  std::vector<NodeId> to;
+
+  void write(Writer& out) const;
+  static SendState read(Reader& in);
+};
+
+// Kind::steps_failed, leader -> all: the job cannot continue.
+struct StepsFailed {
+  std::string why;
+  bool model_is_lost = false;
+
+  void write(Writer& out) const;
+  static StepsFailed read(Reader& in);
+};
+
+// Kind::assignment, leader -> node: compute this micro-batch of the open step.
+struct Assignment {
+  uint32_t index = 0;
+  std::vector<UpcomingMicroBatch> upcoming;
+
+  void write(Writer& out) const;
+  static Assignment read(Reader& in);
+};
+
+// Kind::claim, node -> leader: the node has computed a micro-batch, and asks whether to add it.
+// Kind::claim_answer is the same message with the answer.
+struct Claim {
+  uint64_t step = 0;
+  uint32_t index = 0;
+  bool accepted = false;
+
+  void write(Writer& out) const;
+  static Claim read(Reader& in);
+};
+
+// Kind::begin_sum, leader -> all: every micro-batch is in the sum of one node. This has all results
+// of the step except for the tensors.
+struct StepOutcome {
+  uint32_t micro_batches = 0;
+  StepTotals totals;
+  std::vector<Exponent> largest;  // by tensor
+  // The programs are to meet before the next step, to write a checkpoint or to stop.
+  bool pause = false;
+
+  void write(Writer& out) const;
+  static StepOutcome read(Reader& in);
+};
+
+// Kind::proceed (leader -> node), Kind::has_result and Kind::state_received (node -> leader) have
+// no body.
+
+// Throws Error unless `is_valid`.
+void require_well_formed(bool is_valid);
+
+template <class Message>
+Bytes encode(const Message& message) {
+  Writer out;
+  message.write(out);
+  return std::move(out).take();
+}
+
+template <class Message>
+Message decode(const Bytes& body) {
+  Reader in(body);
+  Message message = Message::read(in);
+  require_well_formed(in.finished());
+  return message;
+}
+
+}  // namespace hemiola::steps

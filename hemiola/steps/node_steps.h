@@ -1,0 +1,49 @@
+// What a node knows of the exact steps. It outlives changes of the membership, whereas the state
+// machine (state_machine.h) is made anew for each.
+//
+// Thread safety: it belongs to the event loop, with two exceptions that need no lock, because the
+// protocol makes the loop leave these parts alone meanwhile:
+//
+// - From an accepted claim until it reports the micro-batch, the program calls add().
+// - From the commit of a step until its arrival at the next one, the program uses the result.
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "hemiola/steps/accumulator.h"
+#include "hemiola/steps/messages.h"
+#include "hemiola/steps/options.h"
+#include "hemiola/steps/state_transfer.h"
+
+namespace hemiola::steps {
+
+struct NodeSteps {
+  explicit NodeSteps(Options its_options) : options(std::move(its_options)), accumulator(options) {
+    open.ranges.resize(options.tensors.size());
+  }
+  NodeSteps(const NodeSteps&) = delete;
+
+  // Adds one of the `micro_batches` micro-batches of the open step.
+  const MicroBatchReport& add(uint32_t index, uint32_t micro_batches, const Contribution& what) {
+    const double weight = what.weight < 0 ? static_cast<double>(what.examples) : what.weight;
+    return added.emplace_back(index, what.examples, weight, what.values,
+                              accumulator.add(what.tensors, weight, open.ranges, micro_batches));
+  }
+
+  const Options options;
+  Accumulator accumulator;
+
+  // The program has the job's model, or will get it from `snapshot`.
+  bool has_model = false;
+  // A state from another node or from a checkpoint, until the program takes it.
+  std::optional<Snapshot> snapshot;
+
+  OpenStep open;
+  std::vector<MicroBatchReport> added;  // the micro-batches of the open step in the accumulator
+  // Set while the accumulator has the whole result of the open step, which is not committed yet.
+  std::optional<StepOutcome> uncommitted;
+  StepOutcome committed;  // of the step before the open one
+};
+
+}  // namespace hemiola::steps

@@ -1,0 +1,35 @@
+// The options of the exact steps protocol (state_machine.h). They are equal on all nodes.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+#include "hemiola/exact_steps.h"
+
+namespace hemiola::steps {
+
+// Deliberate defects. Tests enable them as negative controls, to show that their checks work.
+enum class Sabotage : uint8_t {
+  none,
+  accepts_duplicates,  // both copies of a duplicated micro-batch are added
+  forgets_added,       // after a membership change, a node does not say what it has added
+  commits_early,       // a step is committed as soon as one node has its result
+  ignores_overflow,    // a step is not repeated if its values do not fit the fixed-point range
+};
+
+// How large messages are. Tests make them small, so that a small model needs many of them.
+struct Tuning {
+  size_t chunk_values = size_t{32} << 10;        // in a message of the sum
+  size_t state_chunk_bytes = size_t{256} << 10;  // in a message of a state transfer
+  uint32_t window = 32;                          // messages that may be unanswered
+  Sabotage sabotage = Sabotage::none;
+};
+
+struct Options {
+  std::vector<SummedTensor> tensors;
+  SumPrecision precision = SumPrecision::fixed64;
+  Tuning tuning = {};
+};
+
+}  // namespace hemiola::steps

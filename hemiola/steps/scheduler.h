@@ -1,0 +1,72 @@
+// Decides which node computes which micro-batch, so that a step ends as early as it can.
+//
+// Shares that are fixed in advance suffer from every wrong estimate of a node's speed, but a node
+// that learns of a micro-batch only when it asks cannot prefetch its data. So the scheduler does
+// both. One step ahead it plans a share for each node, in proportion to the measured speeds. A node
+// works through its own share, and then takes from the end of the share that would take longest.
+//
+// When nothing is left to assign, an idle node duplicates a micro-batch that another node is
+// computing, if it would clearly finish first. The first node to claim a micro-batch adds it.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "hemiola/steps/messages.h"
+
+namespace hemiola::steps {
+
+class MicroBatchScheduler {
+ public:
+  explicit MicroBatchScheduler(uint32_t nodes);
+
+  // Begins a step, or its repetition. `accepted` says for each micro-batch whether a node has it in
+  // its sum already.
+  void open(uint64_t step, std::vector<bool> accepted);
+  // The node's program has come to the open step, and computes nothing.
+  void set_idle(NodeId node);
+  // The node has computed a micro-batch. Returns whether it is the first one to have done so in the
+  // open step.
+  bool claim(NodeId node, uint64_t step, uint32_t index, Instant now);
+
+  // Finds work for idle nodes.
+  struct Decisions {
+    std::vector<std::pair<NodeId, Assignment>> assignments;
+    // If nothing else happens until then, a micro-batch will be late, so this is to be called
+    // again.
+    std::optional<Instant> ask_again;
+  };
+  Decisions assign(Instant now);
+
+ private:
+  struct Task {
+    uint64_t step = 0;
+    uint32_t index = 0;
+    Instant since;
+  };
+  struct Node {
+    bool is_idle = false;
+    std::optional<Task> task;
+    std::deque<uint32_t> share;  // of the open step: planned for this node, and not assigned yet
+    std::pair<uint32_t, uint32_t> next_share;  // of the next step: the first index and the end
+    double seconds = 0;                        // for a micro-batch; 0: not measured yet
+  };
+
+  double seconds_of(const Node& node) const { return node.seconds > 0 ? node.seconds : typical_; }
+  void plan_next_step(uint32_t count);
+  void measure(Node& node, double seconds);
+  std::optional<uint32_t> take_unassigned(Node& node);
+  bool duplicate_one(Instant now, Decisions& decisions);
+  void give(Node& node, uint32_t index, Instant now, Decisions& decisions);
+
+  std::vector<Node> nodes_;
+  uint64_t step_ = 0;
+  std::vector<bool> accepted_;
+  uint32_t unassigned_ = 0;  // in all shares
+  double typical_ = 0;       // the latest estimate of any node, for those that have none
+};
+
+}  // namespace hemiola::steps

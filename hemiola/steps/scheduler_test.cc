@@ -1,0 +1,56 @@
+#include "hemiola/steps/scheduler.h"
+
+#include <gtest/gtest.h>
+
+namespace hemiola::steps {
+namespace {
+
+constexpr NodeId kFirst{0}, kSecond{1};
+
+Instant at_ms(int64_t ms) { return Instant{} + milliseconds(ms); }
+
+// Both nodes have computed one of four micro-batches in 10 ms, and have begun the other two.
+class TwoNodes : public testing::Test {
+ protected:
+  TwoNodes() {
+    scheduler_.open(0, std::vector<bool>(4));
+    scheduler_.set_idle(kFirst);
+    scheduler_.set_idle(kSecond);
+    first_ = scheduler_.assign(at_ms(0));
+    EXPECT_TRUE(scheduler_.claim(kFirst, 0, 0, at_ms(10)));
+    EXPECT_TRUE(scheduler_.claim(kSecond, 0, 2, at_ms(10)));
+    EXPECT_EQ(scheduler_.assign(at_ms(10)).assignments.size(), 2u);
+  }
+
+  MicroBatchScheduler scheduler_{2};
+  MicroBatchScheduler::Decisions first_;
+};
+
+TEST_F(TwoNodes, A_node_is_told_what_it_will_get_in_this_step_and_the_next) {
+  std::vector<std::pair<uint32_t, uint32_t>> upcoming;
+  for (const auto& next : first_.assignments[1].second.upcoming) {
+    upcoming.emplace_back(next.steps_ahead, next.index);
+  }
+  EXPECT_EQ(upcoming, (std::vector<std::pair<uint32_t, uint32_t>>{{0, 3}, {1, 2}, {1, 3}}));
+}
+
+TEST_F(TwoNodes, A_micro_batch_is_duplicated_only_when_it_is_late_and_counts_once) {
+  EXPECT_TRUE(scheduler_.claim(kFirst, 0, 1, at_ms(20)));
+  const auto waiting = scheduler_.assign(at_ms(20));
+  EXPECT_TRUE(waiting.assignments.empty());
+  ASSERT_TRUE(waiting.ask_again);
+  const auto late = scheduler_.assign(*waiting.ask_again);
+  ASSERT_EQ(late.assignments.size(), 1u);
+  EXPECT_EQ(late.assignments[0].first, kFirst);
+  EXPECT_EQ(late.assignments[0].second.index, 3u);
+  EXPECT_TRUE(scheduler_.claim(kFirst, 0, 3, at_ms(45)));
+  EXPECT_FALSE(scheduler_.claim(kSecond, 0, 3, at_ms(46)));
+}
+
+TEST_F(TwoNodes, A_claim_for_an_earlier_step_is_refused) {
+  scheduler_.open(1, std::vector<bool>(4));
+  EXPECT_FALSE(scheduler_.claim(kSecond, 0, 3, at_ms(50)));
+}
+
+}  // namespace
+}  // namespace hemiola::steps

@@ -1,0 +1,184 @@
+#include "hemiola/steps/state_machine.h"
+
+#include <utility>
+
+namespace hemiola::steps {
+
+StepStateMachine::StepStateMachine(NodeSteps& steps, NodeId self,
+                                   const std::vector<NodeId>& members, ClusterLink cluster)
+    : steps_(steps),
+      self_(self),
+      streams_(static_cast<uint32_t>(members.size()), 0, Kind::steps_acked),
+      sum_(self, static_cast<uint32_t>(members.size()), steps.options.tuning, steps.accumulator) {
+  if (self == kLeader) coordinator_.emplace(steps.options, members, std::move(cluster));
+}
+
+void StepStateMachine::on(Event& event, Instant now, Outbox& out) {
+  if (!streams_.admit(event, out)) return;
+  const size_t first_send = out.sends.size();
+  const auto* arrived = std::get_if<MessageArrived>(&event);
+  if (arrived) {
+    on_message(arrived->envelope, now, out);
+  } else if (const auto* posted = std::get_if<CallPosted>(&event)) {
+    call_ = static_cast<StepCall*>(posted->call);
+  } else if (std::holds_alternative<TimerFired>(event) && coordinator_) {
+    coordinator_->on_timer(now, out);
+  } else if (const auto* notice = std::get_if<Notice>(&event)) {
+    if (std::holds_alternative<JobStarted>(*notice)) send_status(out);
+    if (std::holds_alternative<JobOver>(*notice)) call_ = nullptr;
+  }
+
+  keep_received_state(out);
+  if (sum_.take_finished()) {
+    steps_.uncommitted = std::move(outcome_of_sum_);
+    out.send(kLeader, Kind::has_result, {});
+  }
+  if (call_ && failure_) {
+    out.complete(*std::exchange(call_, nullptr), failure_->why,
+                 failure_->model_is_lost ? ErrorCode::state_lost : ErrorCode::invalid_input);
+  } else if (call_ && knows_open_step_ && serve(*call_, out)) {
+    out.complete(*std::exchange(call_, nullptr));
+  }
+  streams_.send_all(self_, first_send, out);
+  if (arrived) streams_.acknowledge(arrived->envelope.from, false, out);
+}
+
+void StepStateMachine::send_status(Outbox& out) {
+  StepStatus status{steps_.has_model, steps_.open, steps_.added};
+  if (steps_.options.tuning.sabotage == Sabotage::forgets_added) status.added.clear();
+  out.send(kLeader, Kind::step_status, encode(status));
+}
+
+void StepStateMachine::on_message(const Envelope& message, Instant now, Outbox& out) {
+  switch (message.kind) {
+    case Kind::open_step:
+      return on_open_step(decode<OpenStep>(message.body));
+    case Kind::proceed:
+      may_proceed_ = true;
+      return;
+    case Kind::steps_failed:
+      failure_ = decode<StepsFailed>(message.body);
+      return;
+    case Kind::assignment:
+      assignment_ = decode<Assignment>(message.body);
+      return;
+    case Kind::claim_answer:
+      claim_answer_ = decode<Claim>(message.body);
+      // The program has brought from an earlier generation the very micro-batch that it was given.
+      if (assignment_ && assignment_->index == claim_answer_->index) assignment_.reset();
+      return;
+    case Kind::begin_sum:
+      return on_begin_sum(decode<StepOutcome>(message.body), out);
+    case Kind::partial_sum:
+      return sum_.on_partial_sum(message.body, out);
+    case Kind::summed_chunk:
+      return sum_.on_summed_chunk(message.body, out);
+    case Kind::send_state:
+      state_order_ = decode<SendState>(message.body);
+      return require_well_formed(!state_order_->to.empty());
+    case Kind::state_chunk:
+      received_ = receiver_.on_chunk(message.from, message.body, out);
+      return;
+    case Kind::state_chunk_received:
+      require_well_formed(sender_.has_value());
+      return sender_->on_chunk_received(message.from, out);
+    default:
+      require_well_formed(coordinator_.has_value());
+      return coordinator_->on_message(message, now, out);
+  }
+}
+
+void StepStateMachine::on_open_step(OpenStep open) {
+  require_well_formed(open.ranges.size() == steps_.options.tensors.size());
+  if (open.step > steps_.open.step && steps_.uncommitted) steps_.committed = *steps_.uncommitted;
+  if (open.step != steps_.open.step || open.repeats != steps_.open.repeats) {
+    steps_.accumulator.clear();
+    steps_.added.clear();
+    steps_.uncommitted.reset();
+  }
+  steps_.open = std::move(open);
+  assignment_.reset();
+  knows_open_step_ = true;
+}
+
+void StepStateMachine::on_begin_sum(StepOutcome outcome, Outbox& out) {
+  require_well_formed(outcome.largest.size() == steps_.options.tensors.size());
+  steps_.uncommitted.reset();
+  assignment_.reset();
+  outcome_of_sum_ = std::move(outcome);
+  sum_.begin(outcome_of_sum_, steps_.open.ranges, !steps_.added.empty(), out);
+}
+
+// A node that has the model must also know the open step, because it may be the only one to
+// survive.
+void StepStateMachine::keep_received_state(Outbox& out) {
+  if (!received_ || !knows_open_step_) return;
+  steps_.snapshot = std::exchange(received_, std::nullopt);
+  steps_.has_model = true;
+  out.send(kLeader, Kind::state_received, {});
+}
+
+bool StepStateMachine::serve(StepCall& call, Outbox& out) {
+  switch (call.op) {
+    case Op::fetch_state:
+      if (!steps_.has_model) return false;
+      static_cast<FetchState&>(call).snapshot = std::exchange(steps_.snapshot, std::nullopt);
+      return true;
+    case Op::arrive:
+      return serve_arrival(static_cast<Arrive&>(call), out);
+    case Op::give_state:
+      return serve_state(static_cast<GiveState&>(call), out);
+    case Op::next: {
+      auto& next = static_cast<NextMicroBatch&>(call);
+      if (next.step < steps_.open.step) return true;
+      next.assignment = std::exchange(assignment_, std::nullopt);
+      return next.assignment.has_value();
+    }
+    case Op::claim:
+      return serve_claim(static_cast<ClaimMicroBatch&>(call), out);
+    case Op::report:
+      out.send(kLeader, Kind::micro_batch_added,
+               encode(static_cast<ReportMicroBatch&>(call).report));
+      return true;
+  }
+  return true;
+}
+
+bool StepStateMachine::serve_arrival(Arrive& call, Outbox& out) {
+  using Answer = Arrive::Answer;
+  if (steps_.snapshot) {
+    call.snapshot = std::exchange(steps_.snapshot, std::nullopt);
+    call.answer = Answer::load_state;
+  } else if (std::exchange(may_proceed_, false)) {
+    has_arrived_ = false;
+    call.answer = Answer::proceed;
+  } else if (state_order_) {
+    call.answer = Answer::give_state;
+  } else if (call.arrival.is_step() && call.arrival.steps_done < steps_.open.step) {
+    call.answer = Answer::committed;
+  } else {
+    if (!std::exchange(has_arrived_, true)) out.send(kLeader, Kind::arrival, encode(call.arrival));
+    return false;
+  }
+  return true;
+}
+
+bool StepStateMachine::serve_state(GiveState& call, Outbox& out) {
+  if (!sender_) {
+    sender_.emplace(state_order_->to, call.parts, call.note, steps_.options.tuning, out);
+    state_order_.reset();
+  }
+  if (!sender_->is_done()) return false;
+  sender_.reset();
+  return true;
+}
+
+bool StepStateMachine::serve_claim(ClaimMicroBatch& call, Outbox& out) {
+  if (!std::exchange(has_claimed_, true)) out.send(kLeader, Kind::claim, encode(call.claim));
+  if (!claim_answer_) return false;
+  call.claim = *std::exchange(claim_answer_, std::nullopt);
+  has_claimed_ = false;
+  return true;
+}
+
+}  // namespace hemiola::steps

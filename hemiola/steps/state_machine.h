@@ -1,0 +1,87 @@
+// The protocol of exact steps (include/hemiola/exact_steps.h) on one node.
+//
+// In synchronous training every node must apply the same gradient. Here that gradient must also be
+// the same whichever nodes have computed it, and a failure must neither lose a micro-batch nor
+// count one twice. A step therefore goes as follows:
+//
+//   1. Each program arrives at the step (meeting.h), and the leader assigns it micro-batches one at
+//      a time (scheduler.h).
+//   2. A micro-batch may be computed on two nodes, but a sum cannot be taken apart. So a node
+//   claims
+//      it from the leader before it adds it to its own sum (accumulator.h).
+//   3. When all micro-batches are added, the leader checks that the values fit their fixed-point
+//      ranges (fixed_point.h). The nodes then add up their sums (chunked_sum.h).
+//   4. Each node tells the leader that it has the whole result. When all have, the leader opens the
+//      next step, which commits this one. Only then do the programs see the result.
+//
+// Steps 3 and 4 need nothing from the programs, so a node whose program is still busy with a
+// duplicated micro-batch delays nobody.
+//
+// A state machine lives for one generation, and starts from what its predecessor has left in
+// NodeSteps. coordinator.h explains how the leader finds out where the job is.
+//
+// Invariants:
+// - Among the members, each micro-batch of the open step is in at most one accumulator.
+// - If any node has committed a step, every member has its result.
+// - No step is committed before all members have arrived at it, so a program is at most one step
+//   behind the job.
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "hemiola/core/streams.h"
+#include "hemiola/steps/calls.h"
+#include "hemiola/steps/chunked_sum.h"
+#include "hemiola/steps/coordinator.h"
+#include "hemiola/steps/node_steps.h"
+
+namespace hemiola::steps {
+
+class StepStateMachine : public StateMachine {
+ public:
+  // `steps` must outlive this. `self` is this node's rank, and `members` are the NodeIds by rank.
+  // The node has one worker.
+  StepStateMachine(NodeSteps& steps, NodeId self, const std::vector<NodeId>& members,
+                   ClusterLink cluster);
+
+  void on(Event& event, Instant now, Outbox& out) override;
+
+ private:
+  void send_status(Outbox& out);
+  void on_message(const Envelope& message, Instant now, Outbox& out);
+  void on_open_step(OpenStep open);
+  void on_begin_sum(StepOutcome outcome, Outbox& out);
+  void keep_received_state(Outbox& out);
+
+  // Each of these takes the program's call as far as is possible now, and returns whether it is
+  // complete.
+  bool serve(StepCall& call, Outbox& out);
+  bool serve_arrival(Arrive& call, Outbox& out);
+  bool serve_state(GiveState& call, Outbox& out);
+  bool serve_claim(ClaimMicroBatch& call, Outbox& out);
+
+  NodeSteps& steps_;
+  const NodeId self_;
+  Streams streams_;
+  std::optional<Coordinator> coordinator_;  // on the leader
+  ChunkedSum sum_;
+  StepOutcome outcome_of_sum_;
+  StateReceiver receiver_;
+  std::optional<Snapshot> received_;
+  std::optional<StateSender> sender_;
+
+  StepCall* call_ = nullptr;  // in which the program waits
+  bool has_arrived_ = false;  // the leader has been told, and the program has not proceeded yet
+  bool has_claimed_ = false;  // the leader has been asked, and the program has no answer yet
+
+  // From the leader, until the program takes them.
+  bool knows_open_step_ = false;  // no call is served before
+  bool may_proceed_ = false;
+  std::optional<SendState> state_order_;
+  std::optional<Assignment> assignment_;
+  std::optional<Claim> claim_answer_;
+  std::optional<StepsFailed> failure_;
+};
+
+}  // namespace hemiola::steps

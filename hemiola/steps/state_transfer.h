@@ -1,0 +1,64 @@
+// Sends a program's state, which may have gigabytes, from one node to others.
+//
+// The sender reads straight from the program's memory while the program waits. It sends the state
+// in chunks (Kind::state_chunk), and never more than a window of them ahead of the receiver's
+// confirmations (Kind::state_chunk_received), so it needs no copy of the whole. The first message
+// has the size and the note, and each later one the next bytes.
+#pragma once
+
+#include <cstddef>
+#include <map>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "hemiola/core/state_machine.h"
+#include "hemiola/steps/options.h"
+
+namespace hemiola::steps {
+
+// A program's state as a node has received it.
+struct Snapshot {
+  Bytes state;
+  std::string note;  // the runtime's account of where in the program the state was saved
+  bool is_checkpoint = false;
+};
+
+class StateSender {
+ public:
+  // Begins to send. The memory of `parts` must stay valid until is_done().
+  StateSender(std::span<const NodeId> receivers, std::vector<std::span<const std::byte>> parts,
+              const std::string& note, const Tuning& tuning, Outbox& out);
+
+  void on_chunk_received(NodeId receiver, Outbox& out);
+  bool is_done() const { return progress_.empty(); }
+
+ private:
+  struct Progress {
+    size_t sent = 0;  // bytes
+    size_t part = 0, offset_in_part = 0;
+    uint32_t unconfirmed = 0;  // messages
+  };
+
+  void send_within_window(NodeId receiver, Progress& progress, Outbox& out);
+
+  const std::vector<std::span<const std::byte>> parts_;
+  const size_t chunk_bytes_;
+  const uint32_t window_;  // for each receiver
+  size_t size_ = 0;
+  std::map<NodeId, Progress> progress_;  // of the receivers that do not have everything yet
+};
+
+class StateReceiver {
+ public:
+  // Returns the snapshot with its last chunk, and is then ready for another one.
+  std::optional<Snapshot> on_chunk(NodeId sender, const Bytes& body, Outbox& out);
+
+ private:
+  std::optional<MutableBytes> state_;
+  std::string note_;
+  size_t received_ = 0;
+};
+
+}  // namespace hemiola::steps

@@ -1,0 +1,23 @@
+// The loops that add a micro-batch's tensor to a node's sum, for one instruction set
+// (kernels/vec.h). This header must not contain inline functions.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+namespace hemiola::steps {
+
+// Both add weight * values[i] to sum[i], or overwrite sum[i] if `first` is set. They return the
+// exponent of the largest product (fixed_point.h).
+struct SumKernels {
+  static const SumKernels baseline, avx2, avx512;
+
+  // `top` is Range::top(). Products are rounded towards zero, to the same integers on every
+  // machine. Those that do not fit give an arbitrary sum.
+  int (*add_fixed)(uint64_t* sum, const float* values, size_t count, float weight, int top,
+                   bool first) = nullptr;
+  int (*add_float)(float* sum, const float* values, size_t count, float weight,
+                   bool first) = nullptr;
+};
+
+}  // namespace hemiola::steps

@@ -1,0 +1,148 @@
+// Exact steps: synchronous data-parallel training whose result does not depend on how many workers
+// there are, how fast they are, or which of them fail.
+//
+// Every worker has the whole model and its optimizer in its own memory. The batch of a step is cut
+// into micro-batches, which the workers take on demand. The engine adds up their gradients in
+// fixed point, so that the order does not matter, and gives every worker the same mean. Each worker
+// then applies the same update:
+//
+//   ExactSteps exact = run.exact_steps({.tensors = {{"weights", weights.size()}},
+//                                       .save = save_weights, .load = load_weights});
+//   for (int epoch : run.epochs(10)) {
+//     for (uint64_t step : exact.steps(steps_per_epoch)) {
+//       for (uint32_t micro_batch : exact.micro_batches(32)) {
+//         compute_gradient(epoch, step, micro_batch, gradient);
+//         exact.contribute({.tensors = {gradient}, .examples = 16});
+//       }
+//       update(weights, exact.result(0));
+//     }
+//   }
+//
+// What a micro-batch contributes must depend only on the model and on the micro-batch's numbers,
+// because it may be computed more than once, and by any worker. Exactly one of these counts.
+//
+// A process that joins a running job, or resumes from a checkpoint, catches up as run.h describes,
+// and steps() jumps to the job's current step. The process may have to go through the rest of the
+// step before that one with a model that is out of date and with gradients of zero.
+// ExactModel::load then overwrites the model at the very point of the program at which it was
+// saved.
+//
+// docs/protocols/exact-steps.md explains the protocol. Thread safety: as for Run.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "hemiola/loop.h"
+
+namespace hemiola {
+
+namespace runtime {
+class StepLoops;
+}
+
+// A tensor of floats to which micro-batches contribute, such as the gradient of one parameter.
+struct SummedTensor {
+  std::string name;
+  size_t size = 0;
+  // The result is the mean of the contributions, weighted by Contribution::weight. If this is
+  // false, it is their plain sum.
+  bool averaged = true;
+};
+
+enum class SumPrecision : uint8_t {
+  fixed64,  // 64-bit integers: the result has the same bits for any order of the micro-batches
+  float32,  // takes two thirds of the bytes and of the memory, but the last bits depend on timing
+};
+
+// The state that all workers keep equal by applying the same updates: the model, its optimizer, and
+// whatever else the steps change. The functions are called on the program's thread, from within
+// micro_batches() or a collective operation, and must not use the Run.
+struct ExactModel {
+  std::vector<SummedTensor> tensors;
+
+  // Returns the state as one sequence of bytes, in parts so that large tensors need not be copied.
+  // The parts must stay valid and unchanged until the call of the engine that asked for them ends.
+  std::function<std::vector<std::span<const std::byte>>()> save;
+  // Replaces the state by what `save` has returned in another worker, or for a checkpoint.
+  std::function<void(std::span<const std::byte>)> load;
+  // A hash of the state, by which workers that round differently are found and repaired. The
+  // default is a hash of what `save` returns.
+  std::function<uint64_t()> hash = {};
+  uint32_t check_every = 32;  // steps between two comparisons of the hashes
+
+  SumPrecision precision = SumPrecision::fixed64;
+  // Lines "key = value" that must be equal in all workers, such as shapes, or a hash of parameters
+  // that are never sent. A node that differs is refused.
+  std::string identity = {};
+  std::string state_file = "state.bin";  // the file of a checkpoint that has the bytes of `save`
+};
+
+// What one micro-batch adds to a step.
+struct Contribution {
+  // One for each of ExactModel::tensors. It is empty if the micro-batch has not used that tensor.
+  std::vector<std::span<const float>> tensors;
+  uint64_t examples = 0;
+  // The weight in the mean, for example the number of tokens. A negative one stands for `examples`.
+  double weight = -1;
+  // Any numbers, such as the loss. StepTotals has their weighted means. The first one is reported
+  // as the training loss.
+  std::vector<double> values = {};
+};
+
+struct StepTotals {
+  uint64_t examples = 0;
+  double weight = 0;
+  std::vector<double> values;
+};
+
+// A micro-batch of the current step (steps_ahead is 0) or of the next one (1).
+struct UpcomingMicroBatch {
+  uint32_t steps_ahead = 0;
+  uint32_t index = 0;
+};
+
+// A worker's handle on the exact steps of its job. Run::exact_steps() makes it.
+class ExactSteps {
+ public:
+  explicit ExactSteps(runtime::StepLoops& loops) : loops_(&loops) {}
+
+  // The numbers 0 to count - 1, or from the job's current step on. It may be used inside or outside
+  // of Run::epochs(), and its body may call collective operations. All workers may leave it
+  // together with `break`. Between two steps the job may write a checkpoint, or stop on request.
+  Loop<uint64_t> steps(uint64_t count);
+  // This worker's share of the micro-batches 0 to count - 1 of the current step, which may be none.
+  // The body must call contribute(), and must not leave the loop. When the loop ends, the step is
+  // committed: every worker that survives has the same result.
+  Loop<uint32_t> micro_batches(uint32_t count);
+  // Returns whether this contribution counts. It does not if another worker was faster with the
+  // same micro-batch. The memory may be used again as soon as the call returns.
+  bool contribute(const Contribution& contribution);
+
+  // The result of the last step for a tensor, valid until micro_batches() is called again. The
+  // program may change it in place. It is empty if no micro-batch has used the tensor, and all NaN
+  // if a contribution to it was not finite.
+  std::span<float> result(size_t tensor) const;
+  const StepTotals& totals() const;
+
+  // The micro-batches that this worker will probably get next, in order, so that it can prefetch
+  // their data.
+  std::span<const UpcomingMicroBatch> upcoming() const;
+  // The number of steps that the job has committed, over all loops.
+  uint64_t steps_done() const;
+  // The number of loops of steps() that the job has begun before the current one. It is the same in
+  // all workers, so it can seed the order of the data.
+  uint32_t loop_number() const;
+  // False in a new process until its state has been loaded. What it computes until then has no
+  // effect, so it may skip that, and should neither print nor write files.
+  bool is_up_to_date() const;
+
+ private:
+  runtime::StepLoops* loops_;
+};
+
+}  // namespace hemiola
