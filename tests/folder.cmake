@@ -7,20 +7,24 @@
 #   fuzz/NAME_fuzz.cc     becomes build-fuzz/NAME_fuzz
 set(tests_folder ${CMAKE_CURRENT_LIST_DIR})
 
+# The files python/tests/NAME_test.py that run in the environment with PyTorch, the longest first.
+set(torch_tests torch_faults transformers lightning torch torch_pages fsspec)
+
 # Only `scripts/test.sh --all` builds and runs these. CONTRIBUTING.md explains the two tiers.
 set(slow_tests
     average_real_test averages_test every_scheme_test kge_umls_test partition_test
     placement_stress_test placement_sweep_test real_oracle_test resume_sim_test same_learning_test
     table_coding_test table_survival_test
     auto_nodes_test.py data_cache_test.py edges_test.py etcd_test.py library_test.py
-    network_partition_test.py reproduction_test.py ray)
+    network_partition_test.py reproduction_test.py ray torch_install ${torch_tests})
 
 # The two lists below have the longest tests in the order in which they start, so that none of them
 # starts last. Simulations only compute. They are assigned to the processors in turn and run at a
 # low priority, so that they use the time in which the tests with real processes wait.
 set(long_simulations same_learning_test swarm_test placement_sweep_test averages_test
     partition_test table_survival_test every_scheme_test sweep_test)
-set(long_real_tests wheel survival_test.py library_test.py reproduction_test.py resume_test.py
+set(long_real_tests wheel torch_install ${torch_tests}
+    survival_test.py library_test.py reproduction_test.py resume_test.py
     etcd_test.py network_partition_test.py edges_test.py command_line_test.py
     auto_nodes_test.py placement_stress_test launching_test.py)
 
@@ -64,9 +68,19 @@ function(hemiola_python_tests)
              --program=$<TARGET_FILE:hemiola> --junitxml=${PROJECT_BINARY_DIR}/tests/${name}.xml)
   endforeach()
 
+  set(script ${PROJECT_SOURCE_DIR}/scripts/torch_tests.sh ${PROJECT_BINARY_DIR})
+  add_test(NAME torch_install COMMAND ${script} --install)
+  foreach(name ${torch_tests})
+    add_test(NAME ${name} COMMAND ${script} python/tests/${name}_test.py
+             --junitxml=${PROJECT_BINARY_DIR}/tests/${name}.xml)
+    # One at a time, because each starts several processes that import PyTorch.
+    set_tests_properties(${name} PROPERTIES DEPENDS "wheel;torch_install" RESOURCE_LOCK torch)
+    list(APPEND ignored --ignore=python/tests/${name}_test.py)
+  endforeach()
+
   set(ray_tests python/tests/ray_test.py)
   add_test(NAME wheel COMMAND ${PROJECT_SOURCE_DIR}/scripts/wheel.sh ${PROJECT_BINARY_DIR}
-           --ignore=${ray_tests} --junitxml=${PROJECT_BINARY_DIR}/tests/wheel.xml)
+           --ignore=${ray_tests} ${ignored} --junitxml=${PROJECT_BINARY_DIR}/tests/wheel.xml)
   # In the environment that `wheel` has made, and alone, because Ray needs all processors.
   set(tools ${PROJECT_BINARY_DIR}/wheel/tools/bin)
   add_test(NAME ray WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}
@@ -110,6 +124,8 @@ if(HEMIOLA_TESTS)
     hemiola_tests_in(${folder})
     hemiola_link_protocols(hemiola_tests_${folder})
   endforeach()
+  hemiola_tests_in(steps)
+  hemiola_link(hemiola_tests_steps runtime)
   foreach(folder swarm runs)
     hemiola_tests_in(${folder})
     hemiola_link_all(hemiola_tests_${folder})

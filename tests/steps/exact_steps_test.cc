@@ -1,0 +1,229 @@
+// Exact steps through the public API: checkpoints, repairs, speed in simulated time, and mistakes.
+#include <gtest/gtest.h>
+
+#include <cmath>
+#include <list>
+
+#include "hemiola/io/temp_folder.h"
+#include "tests/steps/training.h"
+
+namespace hemiola::test {
+namespace {
+
+Config quiet_job(int nodes) {
+  return {.nodes = nodes,
+          .writes_files = false,
+          .output = {.quiet = true, .log = nullptr},
+          .simulation = {.ns_per_example = 1e6}};
+}
+
+struct Job {
+  std::list<Observations> seen;  // by process
+  std::optional<ErrorCode> error;
+  Result result;
+};
+
+Job run_job(const Config& config, const std::function<void(Run&, Observations&)>& work) {
+  Job job;
+  try {
+    job.result = simulate(config, [&](hemiola::Run& run) { work(run, job.seen.emplace_back()); });
+  } catch (const Error& error) {
+    job.error = error.code();
+  }
+  return job;
+}
+
+Job run_job(const Config& config, const Training& training) {
+  return run_job(
+      config, [&](hemiola::Run& run, Observations& seen) { train_exactly(run, training, seen); });
+}
+
+void expect_same_as_alone(const Job& job, const Training& training) {
+  const Observations expected = train_alone(training);
+  EXPECT_EQ(job.error, std::nullopt);
+  for (const Observations& seen : job.seen) {
+    EXPECT_EQ(first_difference(seen, expected), "");
+    EXPECT_TRUE(seen.hashes.contains("the end"));
+  }
+}
+
+class ExactCheckpoints : public testing::Test {
+ protected:
+  Config job(int nodes, bool resumes, const std::string& every = "10 min") {
+    Config config = quiet_job(nodes);
+    config.settings = {"checkpoint.every=" + every};
+    config.folder = folder_.path("run");
+    if (resumes) config.resume = config.folder;
+    config.writes_files = config.simulation.checkpoints = true;
+    return config;
+  }
+
+  TempFolder folder_;
+};
+
+TEST_F(ExactCheckpoints, A_job_that_is_stopped_again_and_again_resumes_on_any_number_of_nodes) {
+  for (int attempt = 0; attempt < 20; ++attempt) {
+    std::stop_source stop;
+    Config config = job(1 + attempt % 3, attempt > 0);
+    config.stop = stop.get_token();
+    const Job stopped = run_job(
+        config,
+        Training{.after_step = [&](hemiola::Run&, uint64_t, float&) { stop.request_stop(); }});
+    if (!stopped.error) {
+      EXPECT_GE(attempt, 3);
+      return expect_same_as_alone(stopped, {});
+    }
+    ASSERT_EQ(stopped.error, ErrorCode::interrupted);
+  }
+  FAIL() << "the job makes no progress";
+}
+
+TEST_F(ExactCheckpoints, A_checkpoint_that_the_program_asks_for_in_a_step_resumes_there) {
+  Training failing{.checkpoints_in_epoch = true};
+  failing.after_step = [](hemiola::Run&, uint64_t steps, float&) {
+    if (steps == 10) throw Error("the end of this run", ErrorCode::job_failed);
+  };
+  ASSERT_EQ(run_job(job(3, false), failing).error, ErrorCode::job_failed);
+  const Job resumed = run_job(job(2, true), Training{.checkpoints_in_epoch = true});
+  expect_same_as_alone(resumed, {});
+  EXPECT_EQ(resumed.seen.front().hashes.count("step 6"), 0u);
+  EXPECT_EQ(resumed.seen.front().hashes.count("step 8"), 1u);
+}
+
+TEST_F(ExactCheckpoints, A_finished_job_continues_with_more_epochs) {
+  ASSERT_EQ(run_job(job(2, false), Training{.epochs = 2}).error, std::nullopt);
+  const Job resumed = run_job(job(3, true), Training{.epochs = 4});
+  expect_same_as_alone(resumed, {.epochs = 4});
+  EXPECT_EQ(resumed.seen.front().hashes.count("step 9"), 0u);
+}
+
+TEST_F(ExactCheckpoints, Checkpoints_by_time_are_written_between_the_steps_of_an_epoch) {
+  Training training{.epochs = 1, .steps_per_epoch = 200};
+  training.after_step = [](hemiola::Run&, uint64_t steps, float&) {
+    if (steps == 190) throw Error("the end of this run", ErrorCode::job_failed);
+  };
+  ASSERT_EQ(run_job(job(2, false, "1 s"), training).error, ErrorCode::job_failed);
+  training.after_step = {};
+  const Job resumed = run_job(job(1, true), training);
+  expect_same_as_alone(resumed, training);
+  EXPECT_EQ(resumed.seen.front().hashes.count("step 10"), 0u);
+}
+
+TEST(ExactSteps, A_node_that_rounds_differently_gets_the_model_of_the_majority) {
+  // The difference arises just before a comparison, so no micro-batch is computed with it.
+  const Training drifting{.after_step = [](hemiola::Run& run, uint64_t steps, float& weight) {
+    if (run.id() == 0 && steps == 8) weight = std::nextafter(weight, 100.0F);
+  }};
+  Job job = run_job(quiet_job(3), drifting);
+  EXPECT_NE(first_difference(job.seen.front(), train_alone({})), "");
+  job.seen.front().hashes.erase("step 7");
+  expect_same_as_alone(job, {});
+}
+
+TEST(ExactSteps, Sums_of_floats_are_equal_on_all_nodes) {
+  const Job job = run_job(quiet_job(3), Training{.precision = SumPrecision::float32});
+  ASSERT_EQ(job.error, std::nullopt);
+  for (const Observations& seen : job.seen) EXPECT_EQ(first_difference(seen, job.seen.front()), "");
+}
+
+// A model of one value, whose state is that value.
+ExactSteps declare_value(Run& run, float& value) {
+  const auto bytes = std::as_writable_bytes(std::span(&value, 1));
+  return run.exact_steps(
+      {.tensors = {{"value", 1}},
+       .save = [bytes] { return std::vector<std::span<const std::byte>>{bytes}; },
+       .load = [bytes](auto saved) { std::ranges::copy(saved, bytes.begin()); }});
+}
+
+double seconds_of_steps(const Config& config, uint64_t steps, uint32_t micro_batches) {
+  return simulate(
+             config,
+             [&](hemiola::Run& run) {
+               float value = 1;
+               ExactSteps exact = declare_value(run, value);
+               for ([[maybe_unused]] const uint64_t step : exact.steps(steps)) {
+                 for ([[maybe_unused]] const uint32_t index : exact.micro_batches(micro_batches)) {
+                   exact.contribute({.tensors = {{&value, 1}}, .examples = kExamplesPerMicroBatch});
+                 }
+               }
+               run.barrier();
+               run.finish();
+             })
+      .seconds;
+}
+
+TEST(ExactSteps, Nodes_of_unequal_speed_deliver_most_of_their_summed_throughput) {
+  Config config = quiet_job(3);
+  config.simulation.speeds = {0.25, 0.5, 1};
+  config.simulation.spread = 0.1;
+  const double ideal = 50 * 32 * 0.01 / 1.75;
+  EXPECT_GT(ideal / seconds_of_steps(config, 50, 32), 0.9);
+}
+
+TEST(ExactSteps, A_stall_shorter_than_a_step_costs_little_more_than_the_time_of_its_node) {
+  Config config = quiet_job(4);
+  const double calm = seconds_of_steps(config, 100, 32);
+  config.faults = {.stall_chance = 0.01, .stall_seconds = 0.06};
+  // The stalls take 6 % of the nodes' time. If a step had to wait for each, they would cost more.
+  EXPECT_LT(seconds_of_steps(config, 100, 32) / calm, 1.15);
+}
+
+TEST(ExactSteps, A_kill_costs_less_than_one_step) {
+  const double step = seconds_of_steps(quiet_job(3), 1, 48);
+  for (const uint32_t node : {0, 2}) {
+    Config config = quiet_job(4);
+    config.simulation.kills = {{node, 0.1}};
+    // The three others would have needed this long without the node.
+    EXPECT_LT(seconds_of_steps(config, 2, 48), 2 * step + step / 2) << node;
+  }
+}
+
+TEST(ExactSteps, Nodes_with_different_initial_values_start_from_those_of_the_first) {
+  simulate(quiet_job(3), [](hemiola::Run& run) {
+    auto value = static_cast<float>(7 + run.id());
+    declare_value(run, value);
+    run.barrier();
+    EXPECT_EQ(value, 7);
+    run.finish();
+  });
+}
+
+TEST(ExactSteps, A_value_that_is_not_finite_reaches_all_nodes_and_the_next_step_is_normal) {
+  simulate(quiet_job(2), [](hemiola::Run& run) {
+    float value = 1;
+    ExactSteps exact = declare_value(run, value);
+    for (const uint64_t step : exact.steps(2)) {
+      for (const uint32_t index : exact.micro_batches(4)) {
+        const float gradient = step == 0 && index == 3 ? INFINITY : static_cast<float>(index);
+        exact.contribute({.tensors = {{&gradient, 1}}, .examples = 1});
+      }
+      EXPECT_TRUE(step == 0 ? std::isnan(exact.result(0)[0]) : exact.result(0)[0] == 1.5F);
+    }
+    run.finish();
+  });
+}
+
+TEST(ExactSteps, Mistakes_of_the_program_end_the_job_instead_of_hanging) {
+  enum Mistake { kFewerSteps, kOtherCount, kBreak, kNoContribution, kOperationInside, kWrongSize };
+  for (int mistake = kFewerSteps; mistake <= kWrongSize; ++mistake) {
+    const Job job = run_job(quiet_job(2), [&](hemiola::Run& run, Observations&) {
+      const auto makes = [&](Mistake which) { return mistake == which && run.id() == 1; };
+      std::vector<float> values(2);
+      ExactSteps exact = declare_value(run, values[0]);
+      for ([[maybe_unused]] const uint64_t step : exact.steps(makes(kFewerSteps) ? 2 : 3)) {
+        for ([[maybe_unused]] const uint32_t i : exact.micro_batches(makes(kOtherCount) ? 5 : 4)) {
+          if (makes(kBreak)) break;
+          if (makes(kNoContribution)) continue;
+          if (makes(kOperationInside)) run.barrier();
+          exact.contribute(
+              {.tensors = {{values.data(), makes(kWrongSize) ? 2u : 1u}}, .examples = 1});
+        }
+      }
+      run.finish();
+    });
+    EXPECT_EQ(job.error, ErrorCode::invalid_input) << mistake;
+  }
+}
+
+}  // namespace
+}  // namespace hemiola::test

@@ -1,0 +1,240 @@
+// The oracle of exact steps. Simulated jobs of unequal nodes suffer random faults, and every
+// process must see, after every step, the same bits as one worker that trains alone (training.h).
+// Each micro-batch also counts itself in a tensor of its own, which must sum to exactly one.
+#include <gtest/gtest.h>
+
+#include <cstdio>
+#include <list>
+
+#include "hemiola/core/random.h"
+#include "hemiola/runtime/simulated_node.h"
+#include "hemiola/sim/world.h"
+#include "tests/steps/training.h"
+#include "tests/support/seeds.h"
+
+namespace hemiola::test {
+namespace {
+
+using steps::Sabotage;
+
+constexpr uint32_t kMaxNodes = 6;
+constexpr Duration kFaultsWithin = milliseconds(1200);
+constexpr Duration kPatience = seconds(120);
+
+struct Tally {
+  uint64_t finished = 0, stopped = 0, model_lost = 0, kills = 0, joins = 0, replays = 0,
+           duplicates = 0;
+};
+
+class FaultyJob {
+ public:
+  FaultyJob(uint64_t seed, Sabotage sabotage, bool aloud)
+      : seed_(seed),
+        sabotage_(sabotage),
+        aloud_(aloud),
+        random_(seed),
+        nodes_(static_cast<uint32_t>(2 + random_.below(4))),
+        setup_(runtime::setup_of(config())) {}
+
+  // Returns what is wrong, or an empty text.
+  std::string run(const Observations& expected, Tally& tally) {
+    world_.emplace(world_options());
+    for (NodeId node{0}; node.value < nodes_; ++node.value) {
+      auto [core, serve] = start_process(node);
+      world_->add_node(std::move(core), std::move(serve));
+    }
+    for (uint32_t node = nodes_; node < kMaxNodes; ++node) world_->add_absent();
+    sim::Outcome outcome;
+    try {
+      outcome = world_->run();
+    } catch (const Error& error) {
+      return error.what();
+    }
+    const bool model_is_lost = !any_member_has_model();
+    world_.reset();
+    for (Process& process : processes_) process.node.reset();
+
+    bool finished = false;
+    for (const Process& process : processes_) {
+      if (auto wrong = first_difference(process.seen, expected); !wrong.empty()) return wrong;
+      finished = finished || process.seen.hashes.contains("the end");
+      tally.joins += process.instance > nodes_ && process.seen.has_model;
+      tally.replays += process.seen.replayed_steps;
+      tally.duplicates += process.seen.rejected;
+    }
+    tally.kills += kills_;
+    if (finished && outcome.finished) return ++tally.finished, "";
+    if (outcome.finished && was_stopped_) return ++tally.stopped, "";
+    if (model_is_lost) return ++tally.model_lost, "";
+    return "the job has not finished: " + outcome.stuck_reason + outcome.over.reason;
+  }
+
+ private:
+  struct Process {
+    NodeId id;
+    uint64_t instance = 0;
+    Observations seen = {};
+    std::unique_ptr<runtime::SimulatedNode> node = nullptr;
+  };
+
+  Config config() {
+    return {.nodes = static_cast<int>(nodes_),
+            .settings = {"cluster.max_nodes=" + std::to_string(kMaxNodes)},
+            .writes_files = false,
+            .output = {.quiet = true, .log = nullptr},
+            .listener =
+                [this](const RunEvent& event) {
+                  if (const auto* end = std::get_if<RunFinished>(&event))
+                    was_stopped_ |= end->ended_early;
+                },
+            .faults = {.stall_chance = random_.chance(0.5) ? 0.03 : 0, .stall_seconds = 0.2},
+            .simulation = {.ns_per_example = 1e6}};
+  }
+
+  // The links are slow enough that a large share of the faults hits a sum, a commit or a transfer.
+  sim::WorldOptions world_options() {
+    sim::WorldOptions options{.seed = seed_, .faults = draw_faults()};
+    options.network.latency = microseconds(static_cast<int64_t>(200 + random_.below(2000)));
+    options.network.jitter = options.network.latency;
+    options.computer.spread = 0.3;
+    for (uint32_t n = 0; n < kMaxNodes; ++n)
+      options.computer.speeds.push_back(random_.uniform(0.2, 1));
+    options.deadline = Instant{} + kPatience;
+    options.hashes_messages = false;
+    options.membership_store = true;
+    options.reborn = [this](NodeId node) { return start_process(node); };
+    options.after_event = [this] { kill_if_due(); };
+    if (!aloud_) return options;
+    for (const sim::Fault& fault : options.faults) std::puts(to_string(fault).c_str());
+    options.log = [](Instant now, NodeId node, Level, std::string_view line) {
+      std::printf("%9.4f node %u: %s\n", (now - Instant{}).seconds(), node.value,
+                  std::string(line).c_str());
+    };
+    return options;
+  }
+
+  Instant some_time() {
+    return Instant{} + seconds(random_.uniform(0.03, kFaultsWithin.seconds()));
+  }
+
+  std::vector<sim::Fault> draw_faults() {
+    // Long faults get nodes removed that are still running.
+    const Duration longest = random_.chance(0.25) ? seconds(6) : milliseconds(100);
+    auto faults = sim::swizzle(
+        seed_,
+        {.nodes = nodes_, .horizon = kFaultsWithin, .longest = longest, .faults_per_node = 1});
+    const auto any_node = [&] { return NodeId{static_cast<uint32_t>(random_.below(kMaxNodes))}; };
+    for (uint64_t n = random_.below(6); n > 0; --n)
+      faults.push_back(sim::restart(some_time(), any_node()));
+    if (random_.chance(0.3)) {
+      faults.push_back(
+          sim::leave(some_time(), NodeId{static_cast<uint32_t>(random_.below(nodes_))}));
+    }
+    for (uint64_t n = random_.below(4); n > 0; --n) {
+      kill_times_.push_back(some_time());
+      // A second failure in the recovery from the first.
+      if (random_.chance(0.4))
+        kill_times_.push_back(kill_times_.back() + seconds(random_.uniform(0, 0.03)));
+    }
+    std::ranges::sort(kill_times_, std::greater<>());
+    return faults;
+  }
+
+  std::pair<std::unique_ptr<NodeCore>, std::function<void(WorkerPort&)>> start_process(NodeId id) {
+    Process& process = processes_.emplace_back(id, processes_.size() + 1);
+    process.node = std::make_unique<runtime::SimulatedNode>(
+        setup_, [this, &process](Run& run) { train_exactly(run, training_, process.seen); },
+        runtime::SimulatedNode::Options{
+            .cluster = runtime::simulated_cluster(setup_.engine(), id, process.instance),
+            .attachment = {.flags = setup_.flags,
+                           .comes_later = process.instance > nodes_,
+                           .steps = {.chunk_values = 8,
+                                     .state_chunk_bytes = 48,
+                                     .window = 2,
+                                     .sabotage = sabotage_}}});
+    return {process.node->take_core(), [&process](WorkerPort& port) { process.node->serve(port); }};
+  }
+
+  bool any_member_has_model(std::optional<NodeId> except = {}) const {
+    const Membership& membership = world_->membership_in_store();
+    return std::ranges::any_of(processes_, [&](const Process& process) {
+      const auto is_later = [&](const Process& other) {
+        return other.id == process.id && other.instance > process.instance;
+      };
+      return process.id != except && process.seen.has_model && membership.rank_of(process.id) &&
+             membership.has(process.id, process.instance) && world_->alive(process.id) &&
+             std::ranges::none_of(processes_, is_later);
+    });
+  }
+
+  // Half of the kills hit the leader. The last node with the model is spared.
+  void kill_if_due() {
+    if (kill_times_.empty() || kill_times_.back() > world_->now()) return;
+    kill_times_.pop_back();
+    const auto& members = world_->membership_in_store().members;
+    if (members.empty()) return;
+    const NodeId victim = members[random_.chance(0.5) ? 0 : random_.below(members.size())].node;
+    if (!world_->alive(victim) || !any_member_has_model(victim)) return;
+    if (aloud_)
+      std::printf("%9.4f kill node %u\n", (world_->now() - Instant{}).seconds(), victim.value);
+    ++kills_;
+    world_->inject(sim::kill(world_->now(), victim));
+    if (random_.chance(0.3)) return;
+    world_->inject(sim::restart(world_->now() + seconds(random_.uniform(0.01, 0.3)), victim));
+  }
+
+  const uint64_t seed_;
+  const Sabotage sabotage_;
+  const bool aloud_;
+  Random random_;
+  const uint32_t nodes_;
+  const runtime::NodeSetup setup_;
+  const Training training_;
+  std::vector<Instant> kill_times_;  // the next one is last
+  uint64_t kills_ = 0;
+  bool was_stopped_ = false;  // because its last node was asked to leave
+  std::list<Process> processes_;
+  std::optional<sim::World> world_;  // ends before them
+};
+
+TEST(StepFaults, Every_node_sees_the_bits_of_one_worker_whatever_fails) {
+  const Observations expected = train_alone({});
+  const Seeds todo = seeds(300, 10'000);
+  Tally tally;
+  int failures = 0;
+  for (const uint64_t seed : todo) {
+    const std::string again = replay(seed);
+    const std::string wrong =
+        FaultyJob(seed, Sabotage::none, todo.size() == 1).run(expected, tally);
+    EXPECT_EQ(wrong, "") << again;
+    if (!wrong.empty() && ++failures == 10) return;
+  }
+  std::printf(
+      "  %lu jobs finished, %lu stopped, %lu lost the model; %lu kills, %lu joins, %lu "
+      "replayed steps, %lu duplicates\n",
+      tally.finished, tally.stopped, tally.model_lost, tally.kills, tally.joins, tally.replays,
+      tally.duplicates);
+  if (todo.size() < 100) return;
+  // Otherwise the faults would not have their effect.
+  EXPECT_GT(tally.finished, todo.size() * 97 / 100);
+  EXPECT_GT(tally.kills, todo.size() / 2);
+  EXPECT_GT(tally.joins, todo.size() / 2);
+  EXPECT_GT(tally.replays, todo.size() / 50);
+  EXPECT_GT(tally.duplicates, todo.size());
+}
+
+TEST(StepFaults, Each_deliberate_defect_is_caught) {
+  const Observations expected = train_alone({});
+  for (const Sabotage sabotage : {Sabotage::accepts_duplicates, Sabotage::forgets_added,
+                                  Sabotage::commits_early, Sabotage::ignores_overflow}) {
+    Tally tally;
+    bool is_caught = false;
+    for (uint64_t seed = 1; seed <= 50 && !is_caught; ++seed) {
+      is_caught = !FaultyJob(seed, sabotage, false).run(expected, tally).empty();
+    }
+    EXPECT_TRUE(is_caught) << static_cast<int>(sabotage);
+  }
+}
+
+}  // namespace
+}  // namespace hemiola::test

@@ -1,0 +1,170 @@
+#include "tests/steps/training.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <array>
+#include <bit>
+#include <cmath>
+#include <cstring>
+
+#include "hemiola/core/hash.h"
+#include "hemiola/core/random.h"
+
+namespace hemiola::test {
+namespace {
+
+constexpr size_t kWeights = 37, kRareWeights = 5;
+constexpr uint64_t kStepWithSpike = 6;
+enum Tensor : size_t { kDense, kCounts, kRare };
+
+struct Model {
+  std::array<float, kWeights> weights{}, momentum{};
+  std::array<float, kRareWeights> rare{};
+  float learning_rate = 0.1F;
+};
+
+class Trainer {
+ public:
+  Trainer(Run& run, const Training& training, Observations& seen)
+      : run_(run), training_(training), seen_(seen), exact_(run.exact_steps(declaration())) {
+    run.state("best", best_);
+  }
+
+  void train() {
+    for (const int epoch : run_.epochs(training_.epochs)) {
+      model_.learning_rate *= 0.9F;
+      for (const uint64_t index : exact_.steps(training_.steps_per_epoch)) {
+        take_step();
+        if (index == 1) evaluate();
+        if (index == 2 && training_.checkpoints_in_epoch) run_.checkpoint();
+        if (epoch == 2 && index == 3) break;
+      }
+      model_.learning_rate *= 1.05F;
+      evaluate();
+      model_.learning_rate *= 1.01F;
+    }
+    run_.barrier();
+    observe("the end", hash_bytes(bytes()));
+    for (const EpochRecord& record : run_.history()) {
+      double sum = record.loss + static_cast<double>(record.samples);
+      for (const Metric& metric : record.metrics) sum += metric.value;
+      observe(fmt::format("the record of epoch {}", record.epoch), std::bit_cast<uint64_t>(sum));
+    }
+    seen_.finished = run_.finish().took_part;
+  }
+
+ private:
+  std::span<const std::byte> bytes() const { return std::as_bytes(std::span(&model_, 1)); }
+
+  ExactModel declaration() {
+    return {.tensors = {{"dense", kWeights},
+                        {"counts", training_.micro_batches, false},
+                        {"rare", kRareWeights}},
+            .save =
+                [this] {
+                  return std::vector{bytes().first(100), bytes().subspan(100)};
+                },
+            .load =
+                [this](std::span<const std::byte> saved) {
+                  std::memcpy(static_cast<void*>(&model_), saved.data(), sizeof(model_));
+                },
+            .check_every = 4,
+            .precision = training_.precision};
+  }
+
+  void observe(const std::string& position, uint64_t hash) {
+    if (!exact_.is_up_to_date()) return;
+    seen_.has_model = true;
+    seen_.hashes[position] = hash;
+  }
+
+  void compute(uint64_t step, uint32_t index) {
+    Random random(mix(step, index));
+    std::array<float, kWeights> gradient;
+    double loss = 0;
+    for (size_t i = 0; i < kWeights; ++i) {
+      const double error = model_.weights[i] - 1 - random.normal();
+      gradient[i] = static_cast<float>(error * (step == kStepWithSpike ? 1e6 : 1));
+      loss += error * error;
+    }
+    std::vector<float> counts(training_.micro_batches);
+    counts[index] = 1;
+    const std::span<const float> all(gradient);
+    const bool counted = exact_.contribute(
+        {.tensors = {all, counts, all.first(random.chance(0.1) ? kRareWeights : 0)},
+         .examples = kExamplesPerMicroBatch,
+         .weight = static_cast<double>(1 + random.below(9)),
+         .values = {loss}});
+    ++seen_.computed;
+    seen_.rejected += !counted;
+  }
+
+  void take_step() {
+    const uint64_t step = exact_.steps_done();
+    for (const uint32_t index : exact_.micro_batches(training_.micro_batches)) compute(step, index);
+    const auto counts = exact_.result(kCounts);
+    if (!exact_.is_up_to_date()) {
+      ++seen_.replayed_steps;
+    } else if (counts.empty() || !std::ranges::all_of(counts, [](float n) { return n == 1; })) {
+      seen_.wrong = fmt::format("a micro-batch of step {} did not count exactly once", step);
+    }
+    const auto gradient = exact_.result(kDense), rare = exact_.result(kRare);
+    for (size_t i = 0; i < gradient.size(); ++i) {
+      model_.momentum[i] = 0.5F * model_.momentum[i] + std::clamp(gradient[i], -1e5F, 1e5F);
+      model_.weights[i] -= model_.learning_rate * std::asinh(model_.momentum[i]);
+    }
+    for (size_t i = 0; i < rare.size(); ++i) model_.rare[i] += 1 + rare[i];
+    if (training_.after_step && exact_.is_up_to_date())
+      training_.after_step(run_, step + 1, model_.weights[0]);
+    observe(fmt::format("step {}", step), hash_bytes(bytes()));
+  }
+
+  void evaluate() {
+    for (const Examples block : run_.blocks(kWeights, 10)) {
+      for (const size_t i : block) run_.add(std::abs(model_.weights[i] - 1));
+    }
+    const double error = run_.totals()[0];
+    run_.log({{fmt::format("error after {}", exact_.steps_done()), error}});
+    observe(fmt::format("the error after {} steps", exact_.steps_done()),
+            std::bit_cast<uint64_t>(error));
+    if (error >= best_) return;
+    best_ = error;
+    run_.once([&] {
+      if (!exact_.is_up_to_date()) seen_.wrong = "once() has run with a model that is out of date";
+    });
+  }
+
+  Run& run_;
+  const Training& training_;
+  Observations& seen_;
+  Model model_;
+  double best_ = 1e9;
+  ExactSteps exact_;
+};
+
+}  // namespace
+
+void train_exactly(Run& run, const Training& training, Observations& seen) {
+  Trainer(run, training, seen).train();
+}
+
+Observations train_alone(const Training& training) {
+  Observations seen;
+  simulate({.writes_files = false, .output = {.quiet = true}},
+           [&](Run& run) { train_exactly(run, training, seen); });
+  return seen;
+}
+
+std::string first_difference(const Observations& seen, const Observations& expected) {
+  if (!seen.wrong.empty()) return seen.wrong;
+  for (const auto& [position, hash] : seen.hashes) {
+    const auto found = expected.hashes.find(position);
+    if (found == expected.hashes.end() || found->second != hash) {
+      return position + " differs from training alone";
+    }
+  }
+  return "";
+}
+
+}  // namespace hemiola::test

@@ -1,0 +1,49 @@
+// A small training program with exact steps that observes itself, for the tests of this folder.
+//
+// It is as awkward as users' programs are: its state changes at the start and the end of each
+// epoch, a tensor is used only now and then, one step has huge gradients, it evaluates in the
+// middle of an epoch, it decides from a registered variable whether to call a collective operation,
+// and it leaves its last loop of steps with `break`.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "hemiola/run.h"
+
+namespace hemiola::test {
+
+struct Training {
+  int epochs = 3;
+  uint32_t steps_per_epoch = 5;
+  uint32_t micro_batches = 7;
+  SumPrecision precision = SumPrecision::fixed64;
+  bool checkpoints_in_epoch = false;
+  // Called after each update, with the number of steps so far and the first weight.
+  std::function<void(Run&, uint64_t, float&)> after_step = {};
+};
+
+// What one process has seen while its model was up to date.
+struct Observations {
+  bool has_model = false;
+  // Hashes of the whole state and of the results of evaluations, by the position in the program.
+  std::map<std::string, uint64_t> hashes;
+  std::string wrong;                    // what the process has noticed itself
+  uint64_t computed = 0, rejected = 0;  // micro-batches
+  uint32_t replayed_steps = 0;
+  bool finished = false;
+};
+
+inline constexpr uint64_t kExamplesPerMicroBatch = 10;
+
+void train_exactly(Run& run, const Training& training, Observations& seen);
+
+// The observations of one worker that trains alone and without faults.
+Observations train_alone(const Training& training);
+// Empty if everything that a process has seen is also in `expected`.
+std::string first_difference(const Observations& seen, const Observations& expected);
+
+}  // namespace hemiola::test
