@@ -11,6 +11,10 @@ import pytest
 from conftest import ROOT, ratings
 
 PAGES = [ROOT / "README.md", *sorted((ROOT / "docs/python").glob("*.md"))]
+TORCH_PAGES = [page for page in PAGES if re.search(  # torch_pages_test.py runs these
+    r"(?m)^(import|from) hemiola\.(torch|transformers|lightning)", page.read_text())]
+OTHER_PAGES = [page for page in PAGES
+               if page not in TORCH_PAGES and page.name != "ray.md"]  # ray_test.py runs that
 
 
 def run_page(page):
@@ -26,8 +30,7 @@ def run_page(page):
             subprocess.run(["sh", "-ec", code], check=True, env=os.environ | {"PATH": path})
 
 
-@pytest.mark.parametrize("page", [page for page in PAGES if page.name != "ray.md"],  # ray_test.py
-                         ids=lambda page: page.stem)
+@pytest.mark.parametrize("page", OTHER_PAGES, ids=lambda page: page.stem)
 def test_the_page_runs(page):
     real = ROOT.parent / "shared/data/ml-100k/u.data.zst"
     if real.exists():

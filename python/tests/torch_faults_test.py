@@ -1,0 +1,95 @@
+"""PyTorch on real processes that fail. Importing it takes seconds, so each run covers much."""
+
+import json
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+from conftest import COMMAND, wait_until
+
+sys.path.append(str(Path(__file__).parents[2] / "tests/support"))
+from namespaces import host_options, three_machines  # noqa: E402
+
+PROGRAM = [sys.executable, str(Path(__file__).with_name("torch_program.py"))]
+
+
+def launch(nodes, plan, *options):
+    """Returns the exit code and the output of the program under `hemiola run`."""
+    words = [*COMMAND, "run", "-n", str(nodes), "--out", "run", "--events", "events.jsonl",
+             *options, *PROGRAM, plan]
+    with open("output", "w") as output:
+        supervisor = subprocess.Popen(words, stdout=output, stderr=output)
+    try:
+        Path("supervisor").write_text(str(supervisor.pid))
+        return supervisor.wait(timeout=600), Path("output").read_text()
+    finally:
+        supervisor.kill()
+
+
+def events(kind):
+    lines = Path("events.jsonl").read_text().splitlines()
+    return [event for event in map(json.loads, lines) if event["event"] == kind]
+
+
+def outcome(folder=Path()):
+    """The result on which all processes agree, the saved model, and the number of processes."""
+    results = [path.read_text() for path in folder.glob("result.*.json")]
+    assert len(set(results)) == 1, "they differ, or the drift of node 1 has not been repaired"
+    return json.loads(results[0])[0], (folder / "model.safetensors").read_bytes(), len(results)
+
+
+def processes_in_this_folder():
+    here = Path.cwd()
+    return [path.parent.name for path in Path("/proc").glob("[0-9]*/cwd")
+            if int(path.parent.name) != os.getpid() and os.path.exists(path)
+            and os.path.realpath(path) == str(here)]
+
+
+@pytest.fixture(scope="module")
+def alone(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("alone")
+    subprocess.run([*PROGRAM, "alone"], cwd=folder, check=True, timeout=600)
+    result, model, _ = outcome(folder)
+    assert result["accuracy"] > 0.6
+    assert result["scale"] == 2**16 * 2**5 / 2  # it has grown five times and overflowed once
+    return result, model
+
+
+def test_five_workers_with_kills_a_freeze_and_joins_give_the_weights_of_one(alone):
+    code, output = launch(5, "chaos")
+    assert code == 0, output
+    assert all(map(os.path.islink, ["killed", "leader_killed", "frozen"]))
+    assert events("nodes_changed")[-1]["nodes_joined"] >= 3
+    assert outcome() == (*alone, 5)
+
+
+def test_two_workers_that_restart_from_a_checkpoint_give_the_weights_of_one(alone):
+    code, output = launch(2, "restart")
+    assert code == -9, output
+    wait_until(lambda: not processes_in_this_folder())  # the loaders' processes too
+    Path("resumed").touch()
+    code, output = launch(2, "restart", "--resume=auto")
+    assert code == 0, output
+    assert events("run_started")[-1]["resumed_from"]
+    assert outcome() == (*alone, 2)
+
+
+def test_three_hosts_that_lose_node_0_give_the_weights_of_one(alone):
+    name = f"hemiola-torch-{os.getpid()}"
+    with three_machines(name):
+        code, output = launch(3, "node_0", *host_options(name, Path.cwd()))
+    assert code == 0, output
+    assert json.loads(Path("run/summary.json").read_text())["survived"]["nodes_lost"] == 1
+    assert outcome()[:2] == alone
+
+
+@pytest.mark.parametrize("plan, cause", [("another_model", "cnn.0.weight"),
+                                         ("exception", "a mistake in the program"),
+                                         ("out_of_memory", "allocate")])
+def test_a_failure_ends_the_job_and_names_its_cause(plan, cause):
+    code, output = launch(2, plan)
+    assert code == 1 and cause in output, output
+    assert not Path("model.safetensors").exists()
+    wait_until(lambda: not processes_in_this_folder())

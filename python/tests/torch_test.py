@@ -1,0 +1,383 @@
+"""hemiola.torch in one process, compared with plain PyTorch."""
+
+import copy
+import json
+import os
+import random
+import runpy
+import signal
+import sys
+from collections import Counter
+from contextlib import suppress
+from pathlib import Path
+
+import hemiola
+import hemiola.torch
+import numpy as np
+import pytest
+import safetensors.torch
+import torch
+from conftest import ROOT
+from hemiola.torch._prefetch import Prefetcher
+from hemiola.torch._state import TrainingState
+from torch import nn
+from torch.nn.functional import cross_entropy
+
+
+@pytest.fixture
+def join():
+    """hemiola.torch.join, by default with SGD. The runs end with the test."""
+    runs = []
+
+    def join(model, optimizer=None, **options):
+        optimizer = optimizer or torch.optim.SGD(model.parameters(), lr=0.1)
+        runs.append(hemiola.torch.join(model, optimizer, name="test", quiet=True, **options))
+        return runs[-1]
+
+    torch.manual_seed(0)
+    yield join
+    for run in runs:
+        with suppress(hemiola.Error):
+            run.finish()
+
+
+def whole_batch(run, data, micro_batch_size, compute):
+    """Runs one step over all the data, in order, and returns it."""
+    for step in run.loader(data, len(data), micro_batch_size, shuffle=False):
+        for batch in step:
+            compute(step, batch)
+    return step
+
+
+def test_the_loss_of_a_transformer_stays_within_1e_5_of_a_plain_loop_for_300_steps(join):
+    first = nn.Sequential(nn.Embedding(20, 16),
+                          nn.TransformerEncoderLayer(16, 2, 32, 0.1, "gelu", batch_first=True),
+                          nn.Linear(16, 20))
+    data = torch.randint(20, (160, 8))
+
+    def set_up():
+        model = copy.deepcopy(first)
+        optimizer = torch.optim.AdamW(model.parameters(), lr=3e-3)
+        scheduler = torch.optim.lr_scheduler.CosineAnnealingLR(optimizer, 300)
+
+        def update():
+            nn.utils.clip_grad_norm_(model.parameters(), 1.0)
+            optimizer.step()
+            scheduler.step()
+            optimizer.zero_grad()
+
+        return model, optimizer, scheduler, update
+
+    def loss_of(tokens):
+        return cross_entropy(model(tokens).flatten(0, 1), ((tokens + tokens[:, :1]) % 20).flatten())
+
+    model, optimizer, scheduler, update = set_up()
+    run = join(model, optimizer, state=[scheduler])
+    steps = []
+    for _ in run.epochs(30):
+        for step in run.loader(data, batch_size=16, micro_batch_size=6):
+            micro_batches = {}
+            for tokens in step:
+                micro_batches[step.micro_batch] = tokens, torch.get_rng_state()
+                loss = loss_of(tokens)
+                loss.backward()
+                step.record(loss)
+            update()
+            assert step.number == len(steps)
+            steps.append((step.loss, micro_batches.values()))
+
+    model, _, _, update = set_up()
+    gaps = []
+    for exact_loss, micro_batches in steps:
+        for tokens, random_state in micro_batches:
+            torch.set_rng_state(random_state)
+            loss = loss_of(tokens) * len(tokens) / 16
+            loss.backward()
+            exact_loss -= loss.item()
+        update()
+        gaps.append(abs(exact_loss))
+    print(f"largest gap: {max(gaps):.1e}")
+    assert len(gaps) == 300 and max(gaps) <= 1e-5 and steps[-1][0] < 0.9 * steps[0][0]
+
+
+def test_the_first_adam_update_of_distilgpt2_is_within_1e_4_of_that_from_a_float64_sum(join):
+    from transformers import AutoModelForCausalLM, AutoTokenizer
+
+    model = AutoModelForCausalLM.from_pretrained("distilbert/distilgpt2").train()
+    text = (ROOT / "LICENSE").read_text()
+    tokens = AutoTokenizer.from_pretrained("distilbert/distilgpt2")(" ".join(text.split()[:400]))
+    sums = [torch.zeros_like(parameter, dtype=torch.float64) for parameter in model.parameters()]
+    added = set()
+
+    def compute(step, batch):
+        model(batch, labels=batch).loss.backward()
+        if step.micro_batch not in added:  # the engine may ask for a micro-batch twice
+            added.add(step.micro_batch)
+            for total, parameter in zip(sums, model.parameters()):
+                total.add_(parameter.grad, alpha=1 / 8)
+
+    def first_update(gradient):
+        parameter = torch.zeros_like(gradient)
+        parameter.grad = gradient
+        torch.optim.Adam([parameter], fused=True).step()
+        return parameter
+
+    whole_batch(join(model), torch.tensor(tokens.input_ids[:256]).view(8, 32), 1, compute)
+    squares = np.zeros(2)
+    for total, parameter in zip(sums, model.parameters()):
+        expected = first_update(total.float())
+        squares += [(first_update(parameter.grad) - expected).square().sum().item(),
+                    expected.square().sum().item()]
+    error = (squares[0] / squares[1]) ** 0.5
+    print(f"relative error: {error:.1e}")
+    assert error <= 1e-4
+
+
+@pytest.mark.parametrize("precision", ["fixed64", "float32"])
+def test_every_kind_of_parameter_gets_the_gradient_of_the_whole_batch(join, precision):
+    model = nn.ModuleDict({
+        "sparse": nn.Embedding(50, 4, sparse=True), "tied": nn.Embedding(50, 4, sparse=True),
+        "bf16": nn.Embedding(50, 4, dtype=torch.bfloat16),
+        "float64": nn.Embedding(50, 4, dtype=torch.float64),
+        "frozen": nn.Embedding(50, 4).requires_grad_(False), "unused": nn.Linear(1, 1),
+        "channels_last": nn.Conv2d(2, 2, 2).to(memory_format=torch.channels_last),
+        "others": nn.ParameterList([torch.tensor(2.0), torch.zeros(0)])})
+    plain = copy.deepcopy(model)
+
+    def loss_of(model, ids):
+        rows = sum(model[name](ids) for name in list(model)[:5]) * model.others[0]
+        if ids[0] == 0:
+            rows = rows + 0 * model.tied.weight.sum()  # a dense gradient in one micro-batch
+        images = model.channels_last(rows.float().repeat(1, 2).view(-1, 2, 2, 2))
+        return (images.square().mean((1, 2, 3)) * (ids != 7)).mean()  # row 7 has a gradient of 0
+
+    data = torch.tensor([0, 3, 3, 7, 9, 11, 3])
+    whole_batch(join(model, precision=precision), data, 3,
+                lambda step, ids: loss_of(model, ids).backward())
+    loss_of(plain, data).backward()
+    for (name, ours), theirs in zip(model.named_parameters(), plain.parameters()):
+        if theirs.grad is None:
+            assert ours.grad is None, name
+            continue
+        assert ours.grad.is_sparse == (name == "sparse.weight")
+        assert ours.grad.is_sparse or ours.grad.stride() == ours.stride()
+        tolerance = 2e-2 if name == "bf16.weight" else 1e-5
+        torch.testing.assert_close(ours.grad.to_dense(), theirs.grad.to_dense(), rtol=tolerance,
+                                   atol=tolerance / 10)
+    assert model.sparse.weight.grad.coalesce().indices().tolist() == [[0, 3, 7, 9, 11]]
+
+
+def test_weights_give_the_mean_over_tokens_also_if_a_micro_batch_has_none(join):
+    model = nn.Embedding(5, 5)
+    plain = copy.deepcopy(model)
+    targets = torch.tensor([[1, 2, 3], [4, -100, -100], [-100, -100, -100]])
+
+    def loss_of(model, targets):
+        return cross_entropy(model(targets.clamp(min=0).flatten()), targets.flatten())
+
+    def compute(step, targets):
+        loss = loss_of(model, targets)
+        loss.backward()
+        step.weight((targets >= 0).sum())
+        step.record(loss, step.micro_batch)
+
+    step = whole_batch(join(model), targets, 1, compute)
+    loss = loss_of(plain, targets)
+    loss.backward()
+    torch.testing.assert_close(model.weight.grad, plain.weight.grad)
+    assert step.total_weight == 4 and step.means == pytest.approx((loss.item(), 0.25))
+
+
+def test_running_statistics_and_counters_are_those_of_one_process(join):
+    class Counting(nn.Module):
+        def __init__(self):
+            super().__init__()
+            self.register_buffer("calls", torch.tensor(2**40))
+            self.register_buffer("mask", torch.tensor([0, -torch.inf]))
+
+        def forward(self, x):
+            self.calls = self.calls + 1
+            return x
+
+    twice = nn.BatchNorm1d(3, momentum=0.3)
+    model = nn.Sequential(nn.BatchNorm1d(3), twice, twice, nn.BatchNorm1d(3, momentum=None),
+                          nn.InstanceNorm1d(3, track_running_stats=True), Counting())
+    plain = copy.deepcopy(model)
+    run = join(model)
+    for data in 3 * torch.randn(2, 14, 3, 5) + 1:
+        whole_batch(run, data, 4, lambda step, batch: model(batch).sum().backward())
+        for batch in data.split(4):
+            plain(batch)
+        torch.testing.assert_close(model.state_dict(), plain.state_dict())
+
+
+class Noisy:
+    def __len__(self):
+        return 23
+
+    def __getitem__(self, index):
+        return index, random.random(), np.random.rand(), torch.rand(()).item()
+
+
+def test_micro_batches_depend_only_on_the_seed_and_cover_each_pass_once(join):
+    def passes(seed=1, **options):
+        run = join(nn.Linear(1, 1), seed=seed)
+        loader = run.loader(Noisy(), batch_size=10, micro_batch_size=4, collate_fn=list, **options)
+        seen = [{(step.index, step.micro_batch): (batch, torch.rand(()).item())
+                 for step in loader for batch in step} for _ in range(2)]
+        run.finish()
+        return seen
+
+    first, second = passes()
+    assert [first, second] == passes(num_workers=2) != passes(seed=2)
+    orders = [[example[0] for batch, _ in one.values() for example in batch]
+              for one in (first, second)]
+    assert orders[0] != orders[1] and sorted(orders[0]) == sorted(orders[1]) == list(range(23))
+    assert [len(first[key][0]) for key in sorted(first)] == [4, 4, 2, 4, 4, 2, 3]
+    assert len(passes(drop_last=True)[0]) == 6
+    noise = [number for batch, dropout in [*first.values(), *second.values()]
+             for number in (dropout, *batch[0][1:])]
+    assert len(set(noise)) == len(noise)
+
+
+def test_a_predicted_micro_batch_is_loaded_ahead_and_any_other_on_demand():
+    def load(key):
+        with open("loaded", "a") as file:
+            file.write(key)
+        return key
+
+    prefetcher = Prefetcher(load, processes=1)
+    for key, upcoming in [("a", "bc"), ("b", "c"), ("x", "")]:
+        assert prefetcher.get(key, upcoming) == key
+    prefetcher.close()
+    assert Path("loaded").read_text() == "abcx"
+
+
+@pytest.mark.parametrize("fail, cause", [(lambda _: 1 / 0, "ZeroDivisionError"),
+                                         (lambda _: os.kill(os.getpid(), signal.SIGKILL), "-9")])
+def test_a_loader_process_that_fails_raises_an_error(join, fail, cause):
+    loader = join(nn.Linear(1, 1)).loader(range(8), 4, 2, collate_fn=fail, num_workers=2)
+    with pytest.raises(RuntimeError, match=cause):
+        [batch for step in loader for batch in step]
+
+
+class Holder:
+    def __init__(self, content):
+        self.content = content
+
+    def state_dict(self):
+        return self.content
+
+    def load_state_dict(self, content):
+        self.content = content
+
+
+def test_the_state_is_a_safetensors_file_without_copies_or_frozen_parameters():
+    def set_up(content):
+        model = nn.Sequential(nn.Linear(3, 3, dtype=torch.bfloat16), nn.BatchNorm1d(3),
+                              nn.Linear(3, 3).requires_grad_(False))
+        optimizer = torch.optim.Adam(model.parameters())
+        holder = Holder(content)
+        return model, optimizer, holder, TrainingState(model, [optimizer], [holder])
+
+    content = {1: (None, -np.inf, b"\0", {2}), "counts": Counter([3]), "type": torch.int8,
+               "numpy": [np.float32(0.1), np.arange(3)], "sparse": torch.eye(2).to_sparse(),
+               "empty": torch.zeros(0, 2)}
+    model, optimizer, _, state = set_up(content)
+    model[0].weight.grad = torch.ones_like(model[0].weight)
+    optimizer.step()
+    optimizer.state[model[0].weight]["float32_moment"] = torch.rand(3, 3)
+    state.has_gradients = True
+    parts = state.save()
+    assert any(np.shares_memory(part, model[1].weight.detach().numpy()) for part in parts[1:])
+    names = safetensors.torch.load(b"".join(parts))
+    assert "model.0.weight" in names and "model.2.weight" not in names
+
+    other_model, other_optimizer, holder, other = set_up({})
+    assert other.hash() != state.hash() and other.identity() != state.identity()
+    other.load(memoryview(b"".join(parts)))
+    assert other.hash() == state.hash() and repr(holder.content) == repr(content)
+    torch.testing.assert_close(other_optimizer.state_dict()["state"],
+                               optimizer.state_dict()["state"], rtol=0, atol=0)
+    assert torch.equal(other_model[0].weight.grad, model[0].weight.grad)
+    other_optimizer.param_groups[0]["lr"] *= 2
+    assert other.hash() != state.hash()
+
+
+def test_a_saved_model_with_tied_and_frozen_weights_loads_with_safetensors(join):
+    def make():
+        model = nn.Sequential(nn.Embedding(5, 3), nn.BatchNorm1d(3).requires_grad_(False),
+                              nn.Linear(3, 5))
+        model[2].weight = model[0].weight
+        return model
+
+    model, loaded = make(), make()
+    join(model).save("new/model.safetensors")
+    safetensors.torch.load_model(loaded, "new/model.safetensors")
+    torch.testing.assert_close(loaded.state_dict(), model.state_dict(), rtol=0, atol=0)
+    assert os.listdir("new") == ["model.safetensors"]
+
+
+def wrapped(wrapper):
+    """The arguments for an instance without the process group that its constructor needs."""
+    model = wrapper.__new__(wrapper)
+    nn.Module.__init__(model)
+    model._fsdp_wrapped_module = nn.Linear(1, 1)
+    return dict(model=model, optimizer=torch.optim.SGD(model._fsdp_wrapped_module.parameters()))
+
+
+def test_what_cannot_work_is_refused_with_its_name(join):
+    from torch.distributed.fsdp import FullyShardedDataParallel
+
+    model = nn.Linear(1, 1)
+    for cause, arguments in {
+            "FullyShardedDataParallel": wrapped(FullyShardedDataParallel),
+            "DistributedDataParallel": wrapped(nn.parallel.DistributedDataParallel),
+            "SyncBatchNorm": dict(model=nn.Sequential(nn.SyncBatchNorm(2))),
+            "Uninitialized": dict(model=nn.LazyLinear(2)),
+            "max_norm": dict(model=nn.Embedding(2, 2, max_norm=1)),
+            "meta": dict(model=nn.Linear(1, 1, device="meta")),
+            "complex": dict(model=nn.Linear(1, 1, dtype=torch.complex64)),
+            "LBFGS": dict(model=model, optimizer=torch.optim.LBFGS(model.parameters())),
+            "none of": dict(model=nn.Linear(1, 1), optimizer=torch.optim.SGD(model.parameters())),
+            "gossip": dict(model=model, scheme="gossip"),
+            "state_dict": dict(model=model, state=[3]),
+            "state.0.f": dict(model=model, state=[Holder({"f": print})])}.items():
+        with pytest.raises(hemiola.Error, match=cause):
+            join(**arguments)
+    run = join(model)
+    for cause, arguments in {"stream": (iter([1]), 1, 1), "0 examples": ([], 1, 1),
+                             "DataLoader": (torch.utils.data.DataLoader([1]), 1, 1),
+                             "micro_batch_size": ([1], 1, 0)}.items():
+        with pytest.raises(hemiola.Error, match=cause):
+            run.loader(*arguments)
+
+
+@pytest.mark.parametrize("mistake", ["'bias'", "optimizer.step", "break", "second time"])
+def test_a_mistake_in_the_loop_is_an_error_and_not_a_wrong_model(join, mistake):
+    model = nn.Linear(1, 1)
+    model.bias.requires_grad_(False)
+    optimizer = torch.optim.SGD([model.weight])
+    run = join(model, optimizer)
+    model.bias.requires_grad_(mistake == "'bias'")
+    with pytest.raises(hemiola.Error, match=mistake):
+        for step in run.loader(torch.ones(4, 1), 2, 1):
+            for batch in step:
+                model(batch).sum().backward()
+                if mistake == "optimizer.step":
+                    optimizer.step()
+                if mistake == "break":
+                    break
+            if mistake == "second time":
+                list(step)
+
+
+@pytest.mark.parametrize("name, limit, learns", [
+    ("fashion_mnist", 1500, lambda metrics: metrics["accuracy"] > 0.6),
+    ("transformer", 300, lambda metrics: metrics["validation_loss"] < 4)])
+def test_the_example_learns(name, limit, learns, monkeypatch):
+    monkeypatch.setattr(sys, "argv", [f"{name}.py", f"--limit={limit}"])
+    runpy.run_path(str(ROOT / f"examples/pytorch/{name}.py"), run_name="__main__")
+    (metrics,) = Path("runs").glob("*/1/metrics.jsonl")
+    last = json.loads(metrics.read_text().splitlines()[-1])
+    assert learns(last | last.get("metrics", {})) and Path(f"{name}.safetensors").exists()

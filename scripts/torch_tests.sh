@@ -1,0 +1,24 @@
+#!/bin/sh
+# Runs the tests of the Python package that need PyTorch, its frameworks or an S3 server. These take
+# minutes to install, so they have an environment of their own, which is filled while other tests
+# run. It also sees the environment of scripts/wheel.sh, which has the installed wheel.
+#
+#   scripts/torch_tests.sh FOLDER --install    makes the environment in that build folder
+#   scripts/torch_tests.sh FOLDER ARG...       runs pytest there, after `scripts/wheel.sh FOLDER`
+set -eu
+cd "$(dirname "$0")/.."
+work="$(realpath "${1:?usage: torch_tests.sh FOLDER (--install | ARGUMENTS OF PYTEST)}")/wheel"
+shift
+export PATH="$work/torch/bin:$work/tools/bin:$PATH" PIP_DISABLE_PIP_VERSION_CHECK=1
+unset PYTHONDONTWRITEBYTECODE  # each process would compile PyTorch anew
+export OMP_NUM_THREADS=1
+
+if [ "${1:-}" = --install ]; then
+  [ -x "$work/torch/bin/pip" ] || "${PYTHON:-/usr/bin/python3}" -m venv "$work/torch"
+  packages="$(python -c 'import sysconfig; print(sysconfig.get_path("purelib"))')"
+  rm -f "$packages/tools.pth"  # pip must not rely on an environment that is being changed
+  pip install -q --no-compile --no-cache-dir -r python/tests/requirements-torch.txt
+  echo "$work/tools/${packages#"$work/torch/"}" >"$packages/tools.pth"
+  exit
+fi
+exec "$work/torch/bin/python" -m pytest -q "$@"
