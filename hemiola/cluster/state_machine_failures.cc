@@ -63,7 +63,8 @@ void ClusterStateMachine::review_links(Instant now, Outbox& out) {
     if (!review.changed.empty()) announce_links(review.changed, now, out);
     if (can_lead || state_in(review.own, leader()).inbound != Reception::failed) return;
     const std::string why = link_monitor_.links().loss_of(leader())->why +
-                            "; it kept the membership (set cluster.etcd to survive this)";
+                            "; it kept the membership (set cluster.membership_dir or "
+                            "cluster.etcd to survive this)";
     return report_failure({Failed::What::lost, leader().value, why}, now, out);
   }
   // A leaving node that has discarded its log must not take over, because it would remove the only

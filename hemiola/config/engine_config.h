@@ -24,7 +24,9 @@ struct ConnectionOptions {
   bool tcp = false;        // also between nodes on one machine, instead of Unix sockets
   std::string rendezvous;  // tcp:HOST:PORT, where node 0 of a launched job listens
   std::string secret_file;
-  net::EtcdAccess etcd;  // without endpoints, the launcher stores the membership
+  // The two external membership stores. Without either, the launcher or node 0 stores it.
+  net::EtcdAccess etcd;
+  std::string membership_dir;
   net::TlsSettings tls;
 };
 
@@ -58,8 +60,11 @@ struct EngineConfig {
   uint32_t max_nodes() const { return std::max(cluster.nodes, cluster.max_nodes); }
   // Whether the job continues when it loses nodes.
   bool survives() const { return cluster.survives_failures && max_nodes() > 1; }
-  // Whether etcd stores the membership instead of the launcher.
-  bool in_etcd() const { return survives() && !connections.etcd.endpoints.empty(); }
+  // Whether etcd or a shared folder stores the membership instead of the launcher.
+  bool has_external_store() const {
+    return survives() &&
+           !(connections.etcd.endpoints.empty() && connections.membership_dir.empty());
+  }
 };
 
 }  // namespace hemiola

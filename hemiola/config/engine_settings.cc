@@ -43,6 +43,11 @@ void declare_connections(Settings& s, ConnectionOptions& o) {
         "file with the secret that all nodes share; needed on several machines")
       .path();
   declare_tls(s, o.tls);
+  s.add("cluster.membership_dir", o.membership_dir,
+        "folder that all nodes share, which stores the membership so that a job under an external "
+        "launcher survives the loss of node 0")
+      .path()
+      .only("cluster.on_loss=continue");
   declare_etcd(s, o.etcd);
 }
 
@@ -51,6 +56,13 @@ void refuse_tls_without_etcd(const net::EtcdAccess& etcd) {
   throw Error(
       "`cluster.etcd_ca`, `cluster.etcd_cert` and `cluster.etcd_key` have no effect without "
       "`cluster.etcd`; set it to https://HOST:2379, or leave them out");
+}
+
+void refuse_two_stores(const ConnectionOptions& connections) {
+  if (connections.etcd.endpoints.empty() || connections.membership_dir.empty()) return;
+  throw Error(
+      "`cluster.etcd` and `cluster.membership_dir` both name a store for the membership; set only "
+      "one of them");
 }
 
 // Whether the user has written a setting that only schemes with tables have. sync.copies does not
@@ -154,6 +166,7 @@ void EngineSettings::complete(const Workload& workload) {
                                     .may_lose = survives(),
                                     .asks_for_tables = asks_for_tables(named(), workload)});
   refuse_tls_without_etcd(config_->connections.etcd);
+  refuse_two_stores(config_->connections);
 }
 
 void EngineSettings::record_values(Settings& all) {
@@ -169,7 +182,7 @@ uint32_t EngineSettings::nodes() const { return config_->cluster.nodes; }
 uint32_t EngineSettings::workers() const { return config_->cluster.workers; }
 uint32_t EngineSettings::max_nodes() const { return config_->max_nodes(); }
 bool EngineSettings::survives() const { return config_->survives(); }
-bool EngineSettings::in_etcd() const { return config_->in_etcd(); }
+bool EngineSettings::has_external_store() const { return config_->has_external_store(); }
 
 std::string EngineSettings::scheme() const { return config_->sync.scheme->name(); }
 bool EngineSettings::shares_memory() const { return config_->sync.scheme->shared; }

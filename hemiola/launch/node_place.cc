@@ -18,10 +18,13 @@ uint64_t instance_of(const NodePlace& place) {
   return instance;
 }
 
-net::EtcdPlace etcd_place(const EngineConfig& config, const NodePlace& place) {
+net::ExternalStorePlace external_store_place(const EngineConfig& config, const NodePlace& place) {
   // A node that does not listen has no peers to share a secret with, so it generates its own.
   const std::string secret = place.secret.empty() ? random_secret() : place.secret;
-  return {config.connections.etcd, {config.name, secret, place.rendezvous}, instance_of(place)};
+  return {config.connections.etcd,
+          config.connections.membership_dir,
+          {config.name, secret, place.rendezvous},
+          instance_of(place)};
 }
 
 }  // namespace hemiola

@@ -8,7 +8,7 @@
 
 #include "hemiola/config/engine_config.h"
 #include "hemiola/core/types.h"
-#include "hemiola/net/membership/etcd_store.h"
+#include "hemiola/net/membership/external_store.h"
 
 namespace hemiola {
 
@@ -27,7 +27,7 @@ struct NodePlace {
 // that is generated once per process.
 uint64_t instance_of(const NodePlace& place);
 
-// Where etcd stores the membership of this node's job.
-net::EtcdPlace etcd_place(const EngineConfig& config, const NodePlace& place);
+// Where etcd or the shared folder stores the membership of this node's job.
+net::ExternalStorePlace external_store_place(const EngineConfig& config, const NodePlace& place);
 
 }  // namespace hemiola

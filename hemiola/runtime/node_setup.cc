@@ -67,7 +67,7 @@ std::string agreement_text(const EngineConfig& config) {
   for (const auto& [key, value] : config.values) {
     const bool own = key == "cluster.secret_file" || key == "cluster.rendezvous" ||
                      key == "cluster.cert" || key == "cluster.key" || key == "cluster.ca" ||
-                     key.starts_with("cluster.etcd_");
+                     key == "cluster.membership_dir" || key.starts_with("cluster.etcd_");
     if (!own) text += key + " = " + value + "\n";
   }
   return text;

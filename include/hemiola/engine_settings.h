@@ -77,7 +77,8 @@ class EngineSettings {
   uint32_t workers() const;    // threads on each node
   uint32_t max_nodes() const;  // at any time, including nodes that join later
   bool survives() const;       // the job continues when it loses nodes
-  bool in_etcd() const;        // etcd stores the membership instead of the launcher
+  // Whether etcd or a shared folder stores the membership instead of the launcher.
+  bool has_external_store() const;
 
   // REQUIRES for this group: the settings are complete.
   std::string scheme() const;        // "ssp(3)"

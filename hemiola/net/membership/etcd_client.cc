@@ -168,14 +168,14 @@ auto EtcdClient::ask(const char* path, const Json& question, Read&& read)
   return std::nullopt;
 }
 
-std::optional<EtcdEntry> EtcdClient::get(const std::string& key) {
+std::optional<KeyEntry> EtcdClient::get(const std::string& key) {
   return ask("/v3/kv/range", Json::Object{{"key", base64(key)}}, [](const Json& answer) {
     part(answer, "header");
     const Json* found = answer.find("kvs");
-    if (!found || !found->array() || found->array()->empty()) return EtcdEntry{};
+    if (!found || !found->array() || found->array()->empty()) return KeyEntry{};
     const Json& kv = found->array()->front();
-    return EtcdEntry{kv.find("value") ? plain(text(kv, "value")) : "", number(kv, "mod_revision"),
-                     number(kv, "lease"), number(kv, "create_revision"), number(kv, "version")};
+    return KeyEntry{kv.find("value") ? plain(text(kv, "value")) : "", number(kv, "mod_revision"),
+                    number(kv, "lease"), number(kv, "create_revision"), number(kv, "version")};
   });
 }
 

@@ -14,17 +14,9 @@
 
 #include "hemiola/core/text/json.h"
 #include "hemiola/net/membership/etcd_access.h"
+#include "hemiola/net/membership/shared_key.h"
 
 namespace hemiola::net {
-
-// The value of a key. A missing key has revision 0.
-struct EtcdEntry {
-  std::string value;
-  int64_t revision = 0;  // of its last change
-  int64_t lease = 0;
-  int64_t create_revision = 0;
-  int64_t version = 0;  // the number of writes since the key was created
-};
 
 // Each call tries the members in turn and blocks until one answers. If all fail, it returns nullopt
 // and why() gives the reasons. Only one thread may use a client, but another may set *ended to
@@ -36,7 +28,7 @@ class EtcdClient {
   ~EtcdClient();
 
   // A linearisable read.
-  std::optional<EtcdEntry> get(const std::string& key);
+  std::optional<KeyEntry> get(const std::string& key);
   // Compare-and-swap: writes if the key still has this revision, and returns whether it did.
   std::optional<bool> swap(const std::string& key, int64_t revision, const std::string& value,
                            int64_t lease);

@@ -6,8 +6,8 @@
 // cannot reach the store cannot form a membership. The store is needed only when nodes join, leave
 // or fail; otherwise training continues without it.
 //
-// This file has the interface, and the implementation that the launcher runs for nodes on one
-// machine. etcd_store.h has the one for several machines.
+// This file has the interface, and the implementation that Hemiola's launcher provides on a Unix
+// socket. external_store.h has the one in etcd or in a shared folder.
 #pragma once
 
 #include <functional>

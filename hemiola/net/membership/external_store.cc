@@ -1,4 +1,4 @@
-#include "hemiola/net/membership/etcd_store.h"
+#include "hemiola/net/membership/external_store.h"
 
 #include <atomic>
 #include <chrono>
@@ -10,19 +10,16 @@
 
 #include "hemiola/core/check.h"
 #include "hemiola/core/membership.h"
-#include "hemiola/net/membership/etcd_client.h"
-#include "hemiola/net/membership/etcd_watch.h"
+#include "hemiola/net/membership/etcd_key.h"
+#include "hemiola/net/membership/folder_key.h"
 
 namespace hemiola::net {
 namespace {
 
 using std::chrono::steady_clock;
 
-constexpr auto kPollInterval = std::chrono::milliseconds(200);
-// Polling continues during a watch, because an etcd member does not report that it has lost its
-// quorum.
-constexpr auto kPollIntervalWhileWatching = std::chrono::milliseconds(1000);
-// A cluster that has lost its leader may need this long to elect another.
+constexpr auto kStartRetryInterval = std::chrono::milliseconds(200);
+// An etcd cluster that has lost its leader may need this long to elect another.
 constexpr auto kPatience = std::chrono::seconds(2);
 // How long a process that may have missed a membership leaves the repair of the key to others.
 constexpr auto kRepairHeadStart = std::chrono::seconds(2);
@@ -37,25 +34,28 @@ std::string text_of(const Membership& membership) {
 }
 
 // The membership in an entry, or nullopt if the key is missing or its value is not authentic.
-std::optional<Membership> membership_in(const EtcdEntry& entry, const EtcdSigner& signer) {
+std::optional<Membership> membership_in(const KeyEntry& entry, const MembershipSigner& signer) {
   const auto content = signer.verify(entry);
   return content ? decode_membership(Bytes::copy_of(*content)) : std::nullopt;
 }
 
-class EtcdStore final : public MembershipStore {
- public:
-  explicit EtcdStore(const EtcdPlace& place)
-      : signer_(place.signer),
-        instance_(place.instance),
-        client_(place.access, &ended_),
-        watch_(place.access, place.signer.key()) {}
+std::unique_ptr<SharedKey> open_key(const ExternalStorePlace& place,
+                                    const std::atomic<bool>* ended) {
+  if (place.etcd.endpoints.empty()) return key_in_folder(place.folder, place.signer.key());
+  return key_in_etcd(place.etcd, place.signer.key(), ended);
+}
 
-  ~EtcdStore() override {
+class ExternalStore final : public MembershipStore {
+ public:
+  explicit ExternalStore(const ExternalStorePlace& place)
+      : signer_(place.signer), instance_(place.instance), key_(open_key(place, &ended_)) {}
+
+  ~ExternalStore() override {
     {
       const std::lock_guard lock(mutex_);
       ended_ = true;
     }
-    watch_.wake();
+    key_->wake();
     if (thread_.joinable()) thread_.join();
   }
 
@@ -69,14 +69,14 @@ class EtcdStore final : public MembershipStore {
       const std::lock_guard lock(mutex_);
       proposal_ = std::move(proposal);
     }
-    watch_.wake();
+    key_->wake();
   }
 
   void job_over(NodeId self, bool finished) override {
     std::unique_lock lock(mutex_);
     over_for_ = self;
     finished_ = finished;
-    watch_.wake();
+    key_->wake();
     closed_.wait_for(lock, kPatience, [this] { return ended_.load(); });
   }
 
@@ -88,7 +88,7 @@ class EtcdStore final : public MembershipStore {
       const auto proposal = std::exchange(proposal_, std::nullopt);
       lock.unlock();
       synchronise(proposal);
-      watch_.wait(watch_.holds() ? kPollIntervalWhileWatching : kPollInterval);
+      key_->wait();
       lock.lock();
     }
     if (ended_) return;
@@ -103,12 +103,12 @@ class EtcdStore final : public MembershipStore {
   void synchronise(const std::optional<Outbox::Proposal>& proposal) {
     if (proposal) reported_revision_.reset();  // report the result in any case
     auto entry = read();
-    if (!entry) return unanswered(client_.why());
+    if (!entry) return unanswered(key_->why());
     if (proposal && !leaves_repair_to_others() &&
         may_follow(*proposal, stored_.value_or(Membership{}))) {
-      if (!write(*entry, proposal->membership)) return unanswered(client_.why());
+      if (!write(*entry, proposal->membership)) return unanswered(key_->why());
       entry = read();
-      if (!entry) return unanswered(client_.why());
+      if (!entry) return unanswered(key_->why());
     }
     if (leaves_repair_to_others()) {
       reported_revision_.reset();
@@ -122,10 +122,10 @@ class EtcdStore final : public MembershipStore {
     report_loss(*entry);
   }
 
-  // Reads the key, and updates what this process knows about it. Nothing: no member answered.
-  std::optional<EtcdEntry> read() {
+  // Reads the key, and updates what this process knows about it. Nothing: there was no answer.
+  std::optional<KeyEntry> read() {
     const auto asked = steady_clock::now();  // the process may be suspended during the call
-    const auto entry = client_.get(signer_.key());
+    const auto entry = key_->get();
     if (!entry) return std::nullopt;
     answered_ = steady_clock::now();
     stored_ = membership_in(*entry, signer_);
@@ -140,9 +140,12 @@ class EtcdStore final : public MembershipStore {
   }
 
   // True if another write may lie between the last read and this entry.
-  bool may_have_missed_a_membership(const EtcdEntry& entry) const {
-    // A deleted key has no version to count writes by, so only a gap between two reads tells.
-    if (entry.revision == 0) return answered_ >= last_asked_ + kPatience;
+  bool may_have_missed_a_membership(const KeyEntry& entry) const {
+    // A deleted key has no version to count writes by, so only a gap between two reads tells. In a
+    // folder, the reader itself puts an empty value in the place of deleted ones.
+    const bool has_gap = answered_ >= last_asked_ + kPatience;
+    if (entry.revision == 0) return has_gap;
+    if (entry.value.empty() && has_gap) return true;
     return entry.create_revision != last_read_.create_revision ||
            entry.version > last_read_.version + 1;
   }
@@ -150,14 +153,14 @@ class EtcdStore final : public MembershipStore {
   bool leaves_repair_to_others() const { return !stored_ && steady_clock::now() < repair_from_; }
 
   // Reports why there is no membership, once for each time that it goes missing.
-  void report_loss(const EtcdEntry& entry) {
+  void report_loss(const KeyEntry& entry) {
     if (stored_) loss_reported_ = false;
     const bool forged = !stored_ && !entry.value.empty();
     const bool vanished = !stored_ && newest_.generation > Generation{0};
     if (!(forged || vanished) || std::exchange(loss_reported_, true)) return;
     notify_(StoreLost{forged ? "somebody without the job's secret has written " + signer_.key() +
-                                   " in etcd; that value is ignored"
-                             : "etcd has lost the membership"});
+                                   " in " + key_->name() + "; that value is ignored"
+                             : key_->name() + " has lost the membership"});
   }
 
   // Another run may be at the same generation, so the two memberships must also have a process in
@@ -177,11 +180,11 @@ class EtcdStore final : public MembershipStore {
     return false;
   }
 
-  // Returns false if no etcd member answered, and true otherwise, even if another node wrote first.
-  bool write(const EtcdEntry& entry, const Membership& membership) {
+  // Returns false if there was no answer, and true otherwise, even if another node wrote first.
+  bool write(const KeyEntry& entry, const Membership& membership) {
     int64_t lease = stored_ && !stored_->over() ? entry.lease : 0;
     if (lease == 0) {
-      const auto made = client_.lease(kLease);
+      const auto made = key_->lease(kLease);
       if (!made) return false;
       lease = *made;
       renewed_ = steady_clock::now();
@@ -191,25 +194,23 @@ class EtcdStore final : public MembershipStore {
 
   // Signs the membership and writes it, unless the key has changed since `entry`. The result is as
   // for write().
-  bool replace(EtcdEntry entry, const Membership& membership, int64_t lease) {
-    const std::string& key = signer_.key();
+  bool replace(KeyEntry entry, const Membership& membership, int64_t lease) {
     if (entry.revision == 0) {
       // A signature covers the revision that created the key, so an empty value comes first.
-      if (!client_.swap(key, 0, "", lease).has_value()) return false;
-      const auto created = client_.get(key);
+      if (!key_->swap(0, "", lease).has_value()) return false;
+      const auto created = key_->get();
       if (!created) return false;
       if (created->version != 1) return true;
       entry = *created;
     }
-    return client_.swap(key, entry.revision, signer_.sign(text_of(membership), entry), lease)
-        .has_value();
+    return key_->swap(entry.revision, signer_.sign(text_of(membership), entry), lease).has_value();
   }
 
   void renew(int64_t lease) {
     const auto now = steady_clock::now();
     if (lease == 0 || now < renewed_ + kRenew) return;
     renewed_ = now;
-    client_.renew(lease);
+    key_->renew(lease);
   }
 
   // The key is not deleted, because a node that was suspended would then restore its old
@@ -220,7 +221,7 @@ class EtcdStore final : public MembershipStore {
     const bool leads =
         membership && !membership->members.empty() && membership->members[0].node == *over_for_;
     if (!leads) return;
-    const auto lease = client_.lease(kOverLease);
+    const auto lease = key_->lease(kOverLease);
     const Membership over{.generation = Generation{membership->generation.value + 1},
                           .finished = finished_};
     if (lease) replace(*entry, over, *lease);
@@ -232,9 +233,10 @@ class EtcdStore final : public MembershipStore {
     notify_(StoreLost{why});
   }
 
-  const EtcdSigner signer_;
+  const MembershipSigner signer_;
   const uint64_t instance_;
   std::atomic<bool> ended_{false};
+  const std::unique_ptr<SharedKey> key_;
   std::function<void(Event)> notify_;
   std::thread thread_;
   std::mutex mutex_;
@@ -244,12 +246,10 @@ class EtcdStore final : public MembershipStore {
   bool finished_ = false;  // set with over_for_
 
   // Only the thread uses these.
-  EtcdClient client_;
-  EtcdWatch watch_;
   std::optional<int64_t> reported_revision_;  // the revision that was reported last
   bool lost_ = false;                         // StoreLost was reported
   bool loss_reported_ = false;
-  EtcdEntry last_read_;
+  KeyEntry last_read_;
   std::optional<Membership> stored_;     // the authentic membership in last_read_
   Membership newest_;                    // the last authentic membership that was read
   steady_clock::time_point last_asked_;  // for last_read_
@@ -261,29 +261,30 @@ class EtcdStore final : public MembershipStore {
 
 }  // namespace
 
-std::unique_ptr<MembershipStore> membership_in_etcd(const EtcdPlace& place) {
-  check_etcd_access(place.access);
-  return std::make_unique<EtcdStore>(place);
+std::unique_ptr<MembershipStore> external_membership_store(const ExternalStorePlace& place) {
+  if (!place.etcd.endpoints.empty()) check_etcd_access(place.etcd);
+  return std::make_unique<ExternalStore>(place);
 }
 
-std::optional<Membership> membership_stored_in(const EtcdPlace& place) {
+std::optional<Membership> membership_stored_in(const ExternalStorePlace& place) {
   const std::atomic<bool> ended{false};
-  const auto entry = EtcdClient(place.access, &ended).get(place.signer.key());
+  const auto entry = open_key(place, &ended)->get();
   if (!entry) return std::nullopt;
   return membership_in(*entry, place.signer).value_or(Membership{});
 }
 
-std::optional<std::string> wait_for_etcd(const EtcdPlace& place, double within_s) {
+std::optional<std::string> wait_for_store(const ExternalStorePlace& place, double within_s) {
   const std::atomic<bool> ended{false};
-  EtcdClient client(place.access, &ended);
+  const auto key = open_key(place, &ended);
   const auto until = steady_clock::now() + std::chrono::duration<double>(within_s);
-  while (!client.get(place.signer.key())) {
-    if (client.certificate_rejected()) throw Error("cannot connect to etcd at " + client.why());
+  while (!key->get()) {
+    key->throw_if_misconfigured();
     if (steady_clock::now() >= until) {
-      return "etcd, which should hold the membership (`cluster.etcd`), does not answer: " +
-             client.why();
+      const char* setting = place.etcd.endpoints.empty() ? "membership_dir" : "etcd";
+      return key->name() + ", which should hold the membership (`cluster." + setting +
+             "`), does not answer: " + key->why();
     }
-    std::this_thread::sleep_for(kPollInterval);
+    std::this_thread::sleep_for(kStartRetryInterval);
   }
   return std::nullopt;
 }

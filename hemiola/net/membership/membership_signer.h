@@ -1,14 +1,15 @@
-// Authenticates what a job stores in etcd.
+// Authenticates what a job stores in etcd or in a shared folder.
 //
-// Others may be able to write to the same etcd, and a forged membership could end the job or remove
-// its nodes. Each value therefore begins with an HMAC-SHA256 that only processes with the job's
-// secret can compute.
+// Others may be able to write to the same place, and a forged membership could end the job or
+// remove its nodes. Each value therefore begins with an HMAC-SHA256 that only processes with the
+// job's secret can compute.
 //
 // An HMAC of the content alone would still let a stranger write back an authentic old value, such
 // as "the job is over" from an earlier run. So the HMAC also covers the key's name and the two
 // numbers with which etcd identifies a write: the revision that created the key, and the key's
 // version, which counts the writes since then. Clients cannot choose these numbers and etcd never
-// repeats a pair, so a value is authentic only as the one write for which it was signed.
+// repeats a pair, so a value is authentic only as the one write for which it was signed. A
+// folder gives less protection against old values (folder_key.h).
 //
 // Whoever reads the key's name or a value can test guesses of the secret against it. Both are
 // therefore derived with PBKDF2, which makes a guess far more expensive than one that is tested
@@ -20,23 +21,24 @@
 #include <optional>
 #include <string>
 
-#include "hemiola/net/membership/etcd_client.h"
+#include "hemiola/net/membership/shared_key.h"
 
 namespace hemiola::net {
 
-class EtcdSigner {
+class MembershipSigner {
  public:
   // REQUIRES: the secret is not empty.
-  EtcdSigner(const std::string& job, const std::string& secret, const std::string& rendezvous);
+  MembershipSigner(const std::string& job, const std::string& secret,
+                   const std::string& rendezvous);
 
   // hemiola/JOB/RUN/view. RUN differs between runs that differ in their secret or rendezvous.
   const std::string& key() const { return key_; }
 
   // The value to write directly over `replaced`. REQUIRES: that entry exists, because the revision
   // that will create a missing key cannot be known in advance.
-  std::string sign(const std::string& content, const EtcdEntry& replaced) const;
+  std::string sign(const std::string& content, const KeyEntry& replaced) const;
   // The content of the entry, or nothing if its value is not authentic.
-  std::optional<std::string> verify(const EtcdEntry& entry) const;
+  std::optional<std::string> verify(const KeyEntry& entry) const;
 
  private:
   std::string tag(const std::string& content, int64_t create_revision, int64_t version) const;

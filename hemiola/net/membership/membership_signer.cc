@@ -1,4 +1,4 @@
-#include "hemiola/net/membership/etcd_signer.h"
+#include "hemiola/net/membership/membership_signer.h"
 
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
@@ -41,8 +41,8 @@ std::string hexadecimal(const std::string& bytes) {
 
 }  // namespace
 
-EtcdSigner::EtcdSigner(const std::string& job, const std::string& secret,
-                       const std::string& rendezvous) {
+MembershipSigner::MembershipSigner(const std::string& job, const std::string& secret,
+                                   const std::string& rendezvous) {
   HEMIOLA_CHECK(!secret.empty());
   const std::string salt = "hemiola membership\n" + rendezvous + "\n" + job;
   HEMIOLA_CHECK(PKCS5_PBKDF2_HMAC(secret.data(), static_cast<int>(secret.size()), bytes_of(salt),
@@ -53,12 +53,12 @@ EtcdSigner::EtcdSigner(const std::string& job, const std::string& secret,
   key_ = "hemiola/" + job + "/" + run + "/view";
 }
 
-std::string EtcdSigner::sign(const std::string& content, const EtcdEntry& replaced) const {
+std::string MembershipSigner::sign(const std::string& content, const KeyEntry& replaced) const {
   HEMIOLA_CHECK(replaced.revision != 0);
   return tag(content, replaced.create_revision, replaced.version + 1) + content;
 }
 
-std::optional<std::string> EtcdSigner::verify(const EtcdEntry& entry) const {
+std::optional<std::string> MembershipSigner::verify(const KeyEntry& entry) const {
   if (entry.value.size() < kTagBytes) return std::nullopt;
   std::string content = entry.value.substr(kTagBytes);
   const std::string expected = tag(content, entry.create_revision, entry.version);
@@ -66,8 +66,8 @@ std::optional<std::string> EtcdSigner::verify(const EtcdEntry& entry) const {
   return content;
 }
 
-std::string EtcdSigner::tag(const std::string& content, int64_t create_revision,
-                            int64_t version) const {
+std::string MembershipSigner::tag(const std::string& content, int64_t create_revision,
+                                  int64_t version) const {
   return hmac(derived_secret_, "value\n" + key_ + "\n" + std::to_string(create_revision) + "\n" +
                                    std::to_string(version) + "\n" + content);
 }

@@ -1,4 +1,4 @@
-#include "hemiola/net/membership/etcd_store.h"
+#include "hemiola/net/membership/external_store.h"
 
 #include <gtest/gtest.h>
 
@@ -11,19 +11,22 @@
 #include <vector>
 
 #include "hemiola/net/etcd_for_test.h"
+#include "hemiola/net/membership/etcd_client.h"
 
 namespace hemiola::net {
 namespace {
 
-EtcdSigner test_signer() { return {"job", "secret", "tcp:a:1"}; }
-EtcdPlace place_in(const EtcdForTest& etcd) { return {{etcd.endpoints()}, test_signer()}; }
+MembershipSigner test_signer() { return {"job", "secret", "tcp:a:1"}; }
+ExternalStorePlace place_in(const EtcdForTest& etcd) {
+  return {{etcd.endpoints()}, "", test_signer()};
+}
 
 // Can read and write the job's key, but does not know the secret.
 class Stranger {
  public:
   explicit Stranger(const EtcdForTest& etcd) : client_({etcd.endpoints()}, &ended_) {}
 
-  EtcdEntry get() { return client_.get(key_).value(); }
+  KeyEntry get() { return client_.get(key_).value(); }
   void put(const std::string& value, int64_t lease = 0) {
     EXPECT_EQ(client_.swap(key_, get().revision, value, lease), true);
   }
@@ -40,7 +43,7 @@ class Stranger {
 };
 
 struct Listening {
-  explicit Listening(const EtcdForTest& etcd) : store(membership_in_etcd(place_in(etcd))) {
+  explicit Listening(const EtcdForTest& etcd) : store(external_membership_store(place_in(etcd))) {
     store->start([this](Event event) {
       const std::lock_guard lock(mutex);
       if (const auto* stored = std::get_if<MembershipStored>(&event))
@@ -230,7 +233,7 @@ TEST(SlowEtcdStoreTest, The_end_of_an_earlier_run_cannot_be_replayed) {
   Listening next(etcd);
   ASSERT_TRUE(next.await_generation(2));
   ASSERT_TRUE(next.last().over());
-  const EtcdEntry over = stranger.get();
+  const KeyEntry over = stranger.get();
   ASSERT_TRUE(next.stores(Generation{0}, membership_of(1, 2)));
   stranger.put(over.value);
   EXPECT_TRUE(next.await_generation(0));
@@ -273,7 +276,7 @@ TEST(SlowEtcdStoreTest, A_node_that_has_missed_a_membership_leaves_the_repair_to
   // The deposed node's store is suspended in its report of generation 1, until `wake` is set.
   std::promise<void> suspended, wake, loss;
   std::vector<Generation> epochs;
-  auto deposed = membership_in_etcd(place_in(etcd));
+  auto deposed = external_membership_store(place_in(etcd));
   deposed->start([&](Event event) {
     if (const auto* stored = std::get_if<MembershipStored>(&event)) {
       epochs.push_back(stored->membership.generation);
@@ -309,7 +312,7 @@ TEST(SlowEtcdStoreTest, The_leader_records_the_end_of_the_job_over_a_forged_valu
 }
 
 TEST(EtcdStoreTest, Without_any_answer_a_node_does_not_begin) {
-  EXPECT_TRUE(wait_for_etcd({{"http://127.0.0.1:1"}, test_signer()}, 0.3));
+  EXPECT_TRUE(wait_for_store({{"http://127.0.0.1:1"}, "", test_signer()}, 0.3));
 }
 
 }  // namespace

@@ -1,0 +1,53 @@
+// The membership store (membership_store.h) in etcd or in a shared folder. It serves jobs that an
+// external launcher has started, where no process of ours outlives the nodes. The two differ only
+// in how they provide a key with compare-and-swap and leases (shared_key.h).
+//
+// One key holds the membership in the form of encode_membership(), and is changed by
+// compare-and-swap on its revision. The members renew its lease, so when all of them have failed,
+// the key soon expires and the job can start afresh. After a graceful shutdown, the key records the
+// end for a day; the first membership of a new run may replace that.
+//
+// Values are signed with the job's secret (membership_signer.h). A value that is not authentic is
+// treated like a missing key, because whoever can write the key can also delete it. In both cases
+// the store reports that it holds no membership, and the leader stores it again
+// (ClusterStateMachine::restore_membership). That repair is a proposal like any other, so only one
+// of several competing repairs and proposals succeeds. A process that may have missed a membership
+// reports the loss later than the others. This keeps a node that has been removed in the meantime
+// from restoring its outdated membership while the members are still running.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "hemiola/net/membership/etcd_access.h"
+#include "hemiola/net/membership/membership_signer.h"
+#include "hemiola/net/membership/membership_store.h"
+
+namespace hemiola::net {
+
+struct ExternalStorePlace {
+  EtcdAccess etcd;
+  std::string folder;       // used if `etcd` has no endpoints
+  MembershipSigner signer;  // also names the key
+  uint64_t instance = 0;    // of this process, as in Member::instance
+};
+
+// A membership expires this long after its last process has failed. This is shorter than the time
+// for which a new node waits to join.
+inline constexpr int kMembershipLeaseSeconds = 40;
+
+// Throws Error as check_etcd_access() does.
+std::unique_ptr<MembershipStore> external_membership_store(const ExternalStorePlace& place);
+
+// Reads the key once. Returns nullopt if the store does not answer, and a membership of generation
+// 0 if there is no authentic one.
+std::optional<Membership> membership_stored_in(const ExternalStorePlace& place);
+
+// Waits for an answer. Returns an error message if none comes within `within_s`. Throws
+// Error if waiting cannot help, because a certificate is rejected or the folder cannot be written.
+[[nodiscard]] std::optional<std::string> wait_for_store(const ExternalStorePlace& place,
+                                                        double within_s);
+
+}  // namespace hemiola::net

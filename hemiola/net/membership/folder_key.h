@@ -1,0 +1,31 @@
+// A shared key (shared_key.h) in a folder that all machines of a job have mounted.
+//
+// Locks are unreliable on network file systems, but link() is atomic on them: it fails if the name
+// exists, and the server decides that. So each write of the key is a file whose name is its
+// revision, and the highest one counts. To replace revision 7, a process writes a temporary file
+// and links it to the name 8, which only one process can do. The files are never removed, because a
+// slow process could otherwise create a revision for the second time. A client's cache may delay
+// what a process reads, but a write that rests on an outdated read fails.
+//
+// A file begins with the duration of its lease, which runs from its modification time. Readers
+// compare that time with the one that the file system gives to a file of their own, so on NFS the
+// machines' clocks need not agree. A reader that finds the lease expired writes an empty value as
+// the next revision, which makes the expiry the same event for all processes.
+//
+// If files are deleted, a reader likewise writes an empty value after the highest revision that it
+// has seen, so it never returns to an older value. Unlike etcd, however, a folder lets a writer
+// choose the revision. Somebody who may write to it could remove the files of one run and put them
+// back during the next. The key's own folder is therefore created for its owner only.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "hemiola/net/membership/shared_key.h"
+
+namespace hemiola::net {
+
+// The key's files are in a sub-folder of `folder`. Both are created when they are needed.
+std::unique_ptr<SharedKey> key_in_folder(const std::string& folder, const std::string& key);
+
+}  // namespace hemiola::net

@@ -1,0 +1,54 @@
+// The serving end of the Unix socket at which nodes reach the launcher's membership store
+// (membership_service_at() in membership_store.h). It only carries messages. Its owner decides on
+// the proposals, or passes them on to the process that does.
+#pragma once
+
+#include <poll.h>
+
+#include <functional>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "hemiola/core/state_machine.h"
+#include "hemiola/net/membership/membership_frames.h"
+#include "hemiola/net/socket.h"
+
+namespace hemiola::net {
+
+// The store's compare-and-swap: whether the proposal may replace the stored membership.
+inline bool replaces(const Outbox::Proposal& proposal, const Membership& stored) {
+  return proposal.after == stored.generation && proposal.membership.generation > proposal.after;
+}
+
+class MembershipServer {
+ public:
+  using OnProposal = std::function<void(const Outbox::Proposal&, int client)>;
+
+  // Listens at `path`, and sends each new client the current membership. Throws Error.
+  MembershipServer(const std::string& path, Membership membership);
+
+  const Membership& membership() const { return membership_; }
+
+  // Appends the descriptors that are readable when serve() has something to do.
+  void add_descriptors(std::vector<pollfd>& fds) const;
+  // Accepts new clients and reads their proposals. Does not block.
+  void serve(const OnProposal& on_proposal);
+
+  // Makes this the current membership, and sends it to all clients.
+  void publish(const Membership& membership);
+  // Answers a client's proposal with the unchanged membership.
+  void refuse(int client) const;
+
+ private:
+  struct Client {
+    Fd fd;
+    MembershipFrameReader reader;
+  };
+
+  Fd listener_;
+  Membership membership_;
+  std::map<int, Client> clients_;  // by descriptor
+};
+
+}  // namespace hemiola::net

@@ -1,0 +1,46 @@
+// One value that processes on several machines read, and replace by compare-and-swap. This is all
+// that the external membership store (external_store.h) needs from etcd or from a shared folder.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+namespace hemiola::net {
+
+// The value of a key. A missing key has revision 0.
+struct KeyEntry {
+  std::string value;
+  int64_t revision = 0;  // of its last change
+  int64_t lease = 0;
+  int64_t create_revision = 0;
+  int64_t version = 0;  // the number of writes since the key was created
+};
+
+// The calls block. One that fails returns nullopt, and why() gives the reason. Only one thread may
+// use the object, except for wake().
+class SharedKey {
+ public:
+  virtual ~SharedKey() = default;
+
+  virtual std::optional<KeyEntry> get() = 0;
+  // Compare-and-swap: writes if the key still has this revision, and returns whether it did.
+  virtual std::optional<bool> swap(int64_t revision, const std::string& value, int64_t lease) = 0;
+
+  // A value that is written with this lease disappears when nobody has renewed it for `lasts`.
+  virtual std::optional<int64_t> lease(std::chrono::seconds lasts) = 0;
+  virtual void renew(int64_t lease) = 0;
+
+  // Returns when it is time to read the key again, or if wake() was called since the last time.
+  virtual void wait() = 0;
+  virtual void wake() = 0;
+
+  // For messages: "etcd", or the folder.
+  virtual std::string name() const = 0;
+  virtual std::string why() const = 0;
+  // After a call has failed: throws Error if the settings are at fault, so that waiting is futile.
+  virtual void throw_if_misconfigured() const = 0;
+};
+
+}  // namespace hemiola::net
