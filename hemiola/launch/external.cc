@@ -2,6 +2,8 @@
 
 #include <unistd.h>
 
+#include <sstream>
+
 #include "hemiola/error.h"
 #include "hemiola/launch/secret.h"
 #include "hemiola/net/address.h"
@@ -17,6 +19,21 @@ Environment environment() {
     if (at != std::string::npos) all[text.substr(0, at)] = text.substr(at + 1);
   }
   return all;
+}
+
+std::vector<NamedSetting> settings_in(const Environment& environment) {
+  const std::string variable = "HEMIOLA_SETTINGS";
+  std::vector<NamedSetting> settings;
+  std::istringstream words(environment.contains(variable) ? environment.at(variable) : "");
+  for (std::string word; words >> word;) {
+    const size_t equals = word.find('=');
+    if (equals == std::string::npos) {
+      throw Error("`" + word + "` in " + variable +
+                  " is not a setting; write key=value, and separate settings with spaces");
+    }
+    settings.push_back({word.substr(0, equals), word.substr(equals + 1), variable});
+  }
+  return settings;
 }
 
 void check_connection_options(const EngineConfig& config, bool launched) {
@@ -64,6 +81,14 @@ NodePlace external_place(const LaunchPlace& launched, const EngineConfig& config
   place.listen = "tcp:" + everywhere + ":" + std::to_string(port);
   place.host = first ? rendezvous.host : own;
   return place;
+}
+
+void warn_if_job_depends_on_node_0(const EngineConfig& config, EventStream& events) {
+  if (!config.survives() || config.has_external_store()) return;
+  events.log(Level::warning,
+             "this job will not survive the loss of node 0, which holds its membership; to change "
+             "that, set `cluster.membership_dir` to a folder that all nodes share, or set "
+             "`cluster.etcd`");
 }
 
 }  // namespace hemiola

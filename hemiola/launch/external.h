@@ -5,6 +5,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "hemiola/config/engine_config.h"
 #include "hemiola/events.h"
@@ -17,9 +18,18 @@ namespace hemiola {
 // not use it. `launched` is true if a launcher or --hosts has determined the set of nodes.
 void check_connection_options(const EngineConfig& config, bool launched);
 
+// The words of the variable HEMIOLA_SETTINGS, each of the form key=value. External launchers pass
+// on nothing but the environment, so this is how a batch script configures a user program without
+// changing it. Throws Error.
+std::vector<NamedSetting> settings_in(const Environment& environment);
+
 // The secret is read from `cluster.secret_file`. Without that setting, all nodes must be on one
 // machine, where they use the secret of their user (secret.h). Throws Error.
 NodePlace external_place(const LaunchPlace& launched, const EngineConfig& config,
                          EventStream& events);
+
+// Without an external membership store, node 0 holds the membership, and the job ends with it. If
+// the job would survive the loss of other nodes, this logs a warning that says what to set.
+void warn_if_job_depends_on_node_0(const EngineConfig& config, EventStream& events);
 
 }  // namespace hemiola

@@ -25,11 +25,7 @@ RunFailed failure_of(const NodeProcess& p) {
 std::vector<RunFailed> failures(const JobResult& result, const NodeProcesses& processes) {
   std::vector<RunFailed> all;
   for (const auto& p : processes) {
-    if (!affects_result(*p) || !p->killed()) continue;
-    all.push_back(failure_of(*p));
-    if (p.get() == result.membership_holder) {
-      all.back().text += "; it kept the membership (set cluster.etcd to survive this)";
-    }
+    if (affects_result(*p) && p->killed()) all.push_back(failure_of(*p));
   }
   if (!all.empty()) return all;
   all.push_back(failure_of(*result.first_failed));

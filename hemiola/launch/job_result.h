@@ -22,8 +22,6 @@ struct JobResult {
   bool any_left = false;       // some node has left while the job continued
   int interrupt_signal = 0;    // the signal that the supervisor has received; 0: none
   const NodeProcess* first_failed = nullptr;
-  // The process that holds the only copy of the membership, if the job has no separate store.
-  const NodeProcess* membership_holder = nullptr;
 };
 
 // True if the process was killed or removed, or has lost its peers. The job itself may be sound

@@ -4,7 +4,7 @@
 //
 // On the connection an order is its size in four bytes, followed by encode(order). After it the
 // supervisor sends only single bytes, the requests of net/leave_requests.h. The messages in the
-// other direction are in node_outcome.h.
+// other direction are in node_outcome.h. Over ssh, the frames of remote_link.h follow instead.
 #pragma once
 
 #include <cstdint>

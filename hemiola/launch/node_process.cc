@@ -128,6 +128,7 @@ NodeProcess::NodeProcess(const NodeOrder& order, const NodeCommand& command)
   child_end.reset();
   // If this fails, the process has already ended, and reap() will notice.
   send_on_control(control_.get(), bytes.data(), bytes.size());
+  if (remote_) link_.emplace(RemoteLink::End::supervisor, control_.get(), control_.get());
 }
 
 // The child is killed when the supervisor ends; a remote wrapper then sees its input close. The ssh
@@ -138,9 +139,11 @@ void NodeProcess::exec_in_child(int control, pid_t parent, const NodeOrder& orde
   if (::getppid() != parent) ::_exit(1);
   if (remote_) {
     ::dup2(control, STDIN_FILENO);
+    ::dup2(control, STDOUT_FILENO);
     exec_words(ssh_words(command));
     ::_exit(kCannotExecute);
   }
+  if (command.output >= 0) ::dup2(command.output, STDOUT_FILENO);
   ::fcntl(control, F_SETFD, 0);
   ::setenv(kControlFdVariable, std::to_string(control).c_str(), 1);
   for (const auto& [name, value] : order.environment) ::setenv(name.c_str(), value.c_str(), 1);
@@ -153,7 +156,27 @@ void NodeProcess::exec_in_child(int control, pid_t parent, const NodeOrder& orde
   ::_exit(kCannotExecute);
 }
 
+void NodeProcess::read_link() {
+  while (link_->readable() && !has_output_backlog()) {
+    for (const LinkFrame& frame : link_->receive()) {
+      if (frame.kind == LinkFrame::Kind::output) output_ += frame.payload;
+      if (frame.kind == LinkFrame::Kind::heartbeat) stopped_remotely_ = !frame.payload.empty();
+      if (auto proposal = proposal_of(frame)) proposals_.push_back(std::move(*proposal));
+    }
+  }
+  may_report_ = !link_->closed();
+}
+
+void NodeProcess::send_membership(const Membership& membership) {
+  if (link_) link_->send(membership_frame(membership));
+}
+
+void NodeProcess::keep_link_alive() {
+  if (link_) link_->keep_alive();
+}
+
 void NodeProcess::read_reports() {
+  if (link_) return read_link();
   char bytes[4096];
   while (may_report_) {
     const ssize_t n = ::recv(control_.get(), bytes, sizeof bytes, MSG_DONTWAIT);
@@ -175,6 +198,8 @@ void NodeProcess::record_end() {
   if (has_own_group()) ::kill(-pid_, SIGKILL);  // whatever a script has left running
   read_reports();
   may_report_ = false;
+  link_.reset();
+  proposals_.clear();
   control_.reset();  // if only the ssh client has ended, this tells the remote wrapper to end too
   pidfd_.reset();
   if (!remote_) return;
@@ -184,12 +209,14 @@ void NodeProcess::record_end() {
 }
 
 bool NodeProcess::stopped() const {
+  if (link_ && (stopped_remotely_ || link_->silent())) return true;
   siginfo_t info{};
   const int how = WSTOPPED | WNOHANG | WNOWAIT;
   return running_ && ::waitid(P_PID, static_cast<id_t>(pid_), &info, how) == 0 && info.si_pid != 0;
 }
 
 void NodeProcess::request(Request request) {
+  if (link_) return link_->send({LinkFrame::Kind::request, {static_cast<char>(request)}});
   if (running_) send_on_control(control_.get(), &request, sizeof request);
 }
 

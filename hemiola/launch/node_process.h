@@ -19,10 +19,12 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "hemiola/launch/node_order.h"
 #include "hemiola/launch/node_outcome.h"
+#include "hemiola/launch/remote_link.h"
 #include "hemiola/net/socket.h"
 
 namespace hemiola {
@@ -30,6 +32,7 @@ namespace hemiola {
 // What to run, and where.
 struct NodeCommand {
   std::vector<std::string> words;
+  int output = -1;      // the descriptor for its standard output; -1: that of this process
   std::string host;     // empty: this machine, and the remaining fields are unused
   std::string ssh;      // the ssh command with its options
   std::string program;  // the `hemiola` executable on that host
@@ -55,11 +58,12 @@ class NodeProcess {
   Clock::time_point start_time() const { return start_time_; }
   Clock::time_point end_time() const { return end_time_; }
   bool running() const { return running_; }
-  bool stopped() const;  // by SIGSTOP or a similar signal
+  // By SIGSTOP or a similar signal. A process whose host has fallen silent counts as stopped too.
+  bool stopped() const;
 
   // Descriptors to poll, or -1: readable when the process has ended, and when it reports something.
   int exit_fd() const { return running_ ? pidfd_.get() : -1; }
-  int report_fd() const { return may_report_ ? control_.get() : -1; }
+  int report_fd() const { return may_report_ && !has_output_backlog() ? control_.get() : -1; }
   // Takes in what the process has reported. Does not block.
   void read_reports();
   // Returns true once, when the process has ended. Does not block.
@@ -80,6 +84,13 @@ class NodeProcess {
   bool got_signal() const { return got_signal_; }
   // Kills the process and waits for it.
   void kill();
+
+  // These do nothing unless the process runs on another host (remote_link.h). The first two return
+  // what read_reports() has collected; that stops reading while much output has not been taken.
+  std::string take_output() { return std::exchange(output_, {}); }
+  std::vector<Outbox::Proposal> take_proposals() { return std::exchange(proposals_, {}); }
+  void send_membership(const Membership& membership);
+  void keep_link_alive();
 
   // An excused process has ended without success, but that does not affect the job's result.
   void excuse() { excused_ = true; }
@@ -106,6 +117,8 @@ class NodeProcess {
   [[noreturn]] void exec_in_child(int control, pid_t parent, const NodeOrder& order,
                                   const NodeCommand& command) const;
   bool has_own_group() const { return user_program_ && !remote_; }
+  bool has_output_backlog() const { return running_ && output_.size() >= WriteQueue::kCapacity; }
+  void read_link();
   void record_end();
 
   const uint32_t node_;
@@ -116,6 +129,10 @@ class NodeProcess {
   net::Fd control_;  // carries the order and requests out, and reports in
   net::Fd pidfd_;
   NodeReports reports_;
+  std::optional<RemoteLink> link_;  // on control_, while a remote process runs
+  std::string output_;
+  std::vector<Outbox::Proposal> proposals_;
+  bool stopped_remotely_ = false;  // according to the wrapper's last heartbeat
   int wait_status_ = 0;
   bool running_ = false;
   bool may_report_ = false;  // the other end of the control connection is open

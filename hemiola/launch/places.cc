@@ -4,13 +4,15 @@
 #include <sys/random.h>
 
 #include <cerrno>
+#include <cstdlib>
 #include <filesystem>
 
 #include "hemiola/core/text/failure_text.h"
 #include "hemiola/error.h"
 #include "hemiola/launch/secret.h"
+#include "hemiola/launch/user_command.h"
 #include "hemiola/net/address.h"
-#include "hemiola/net/membership/etcd_store.h"
+#include "hemiola/net/membership/external_store.h"
 #include "hemiola/net/membership/membership_store.h"
 #include "hemiola/net/socket.h"
 
@@ -47,10 +49,12 @@ LaunchPlaces::LaunchPlaces(const EngineConfig& config, const Flags& flags,
   const std::vector<std::string>& hosts = options.hosts;
   NodePlace& place = common_.place;
   place.secret = random_secret();
-  if (config.in_etcd()) net::check_etcd_access(config.connections.etcd);  // we read etcd too
+  // The supervisor reads etcd too.
+  if (config.has_external_store() && config.connections.membership_dir.empty()) {
+    net::check_etcd_access(config.connections.etcd);
+  }
   if (hosts.empty()) {
     place.rendezvous = by_tcp() ? free_loopback_address() : "unix:" + folder() + "/node0";
-    if (config.survives() && !config.in_etcd()) place.store_socket = folder() + "/store";
   } else {
     for (const std::string& name : hosts) {
       const net::Address address = net::Address::parse("tcp:" + name + ":1");
@@ -61,6 +65,11 @@ LaunchPlaces::LaunchPlaces(const EngineConfig& config, const Flags& flags,
       place.rendezvous = fmt::format("tcp:{}:{}", hosts[0], random_port());
     }
   }
+  if (config.survives() && !config.has_external_store()) {
+    // On another host, the wrapper replaces this path with that of its own socket.
+    place.store_socket = folder() + "/store";
+    if (!hosts.empty()) held_membership_.emplace();
+  }
   if (!hosts_are_local_) common_.flags.events_file.clear();
   if (!common_.user_program) return;
   // A program that reads these variables with find_place() listens on the port after MASTER_PORT.
@@ -69,6 +78,9 @@ LaunchPlaces::LaunchPlaces(const EngineConfig& config, const Flags& flags,
   common_.environment = {{"MASTER_ADDR", hosts.empty() ? "127.0.0.1" : hosts[0]},
                          {"MASTER_PORT", std::to_string(port)},
                          {"WORLD_SIZE", std::to_string(config.cluster.nodes)}};
+  if (!runs_python(command_)) return;
+  const char* threads = std::getenv(kThreadCountVariable);
+  common_.environment[kThreadCountVariable] = threads ? threads : "1";
 }
 
 const std::string& LaunchPlaces::host(uint32_t node) const {
@@ -77,8 +89,11 @@ const std::string& LaunchPlaces::host(uint32_t node) const {
 
 NodeCommand LaunchPlaces::command_for(uint32_t node) const {
   if (options_.hosts.empty()) return {.words = command_};
-  return {command_, host(node), options_.ssh, options_.program,
-          std::filesystem::current_path().string()};
+  return {.words = command_,
+          .host = host(node),
+          .ssh = options_.ssh,
+          .program = options_.program,
+          .folder = std::filesystem::current_path().string()};
 }
 
 NodeOrder LaunchPlaces::order_for(uint32_t node, bool later, uint32_t restarts) {
@@ -122,11 +137,12 @@ bool LaunchPlaces::job_has_begun() const {
 }
 
 std::optional<Membership> LaunchPlaces::stored_membership() const {
+  if (held_membership_) return held_membership_;
   if (!store_socket().empty()) {
     return net::membership_stored_at(store_socket()).value_or(Membership{});
   }
-  if (!config_.in_etcd()) return std::nullopt;
-  return net::membership_stored_in(etcd_place(config_, common_.place));
+  if (!config_.has_external_store()) return std::nullopt;
+  return net::membership_stored_in(external_store_place(config_, common_.place));
 }
 
 // The plain name of node 0 is the rendezvous address, which is not reused.

@@ -1,9 +1,10 @@
 // Where the nodes of a supervised job run, listen and find each other.
 //
 // On one machine the nodes use Unix sockets in a private folder, and a helper process stores the
-// membership. On several hosts they use TCP, and the membership is stored in etcd if the job has
-// it, and otherwise by the leader. LaunchPlaces hides this difference from the supervisor: it
-// writes the order for each new process, and it reads the membership wherever that is stored.
+// membership. On several hosts they use TCP, and the supervisor itself holds the membership
+// (remote_link.h). In both cases a job may name etcd or a shared folder instead. LaunchPlaces hides
+// this difference from the supervisor: it writes the order for each new process, and it reads the
+// membership wherever that is stored.
 #pragma once
 
 #include <cstdint>
@@ -26,12 +27,14 @@ class LaunchPlaces {
 
   // A private folder for sockets.
   const std::string& folder() const { return folder_.path(); }
-  // Where the supervisor's membership store listens; empty if the job does not use one.
-  const std::string& store_socket() const { return common_.place.store_socket; }
+  // Where the helper process serves the membership; empty if the job does not use one.
+  std::string store_socket() const { return held_membership_ ? "" : common_.place.store_socket; }
+  // The membership, if the supervisor itself holds it.
+  std::optional<Membership>& held_membership() { return held_membership_; }
   bool user_program() const { return common_.user_program; }
 
-  // What that store or etcd holds, with generation 0 if the nodes have not met yet. Returns nothing
-  // if the job has no store or if etcd does not answer.
+  // What the store holds, with generation 0 if the nodes have not met yet. Returns nothing
+  // if the job has no store or if that does not answer.
   std::optional<Membership> stored_membership() const;
   // Also true if the membership is unknown.
   bool job_has_begun() const;
@@ -52,6 +55,7 @@ class LaunchPlaces {
   const LaunchOptions& options_;
   std::vector<std::string> command_;
   bool hosts_are_local_ = true;
+  std::optional<Membership> held_membership_;
   NodeOrder common_;                             // the part that is the same for all nodes
   std::map<uint32_t, uint32_t> addresses_used_;  // by node
 };

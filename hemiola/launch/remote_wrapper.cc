@@ -1,10 +1,15 @@
 // The process that ssh starts on another host.
 //
-// ssh offers only a standard input and an exit code, and a user program needs both for itself. The
-// wrapper therefore acts as a local supervisor for one process: it reads the order from its input,
-// starts the command with a control connection, relays requests and signals to it, and translates
-// its outcome into an exit code (node_outcome.h). When the input closes, the supervisor or the
-// connection is gone, and the command is killed.
+// ssh offers only the standard streams and an exit code, and a user program needs them for itself.
+// The wrapper therefore acts as a local supervisor for one process: it reads the order from its
+// input, starts the command with a control connection, relays requests and signals to it, and
+// translates its outcome into an exit code (node_outcome.h). It also stands in for the membership
+// store, which is the supervisor, and relays the node's standard output (remote_link.h).
+//
+// When the input closes, the supervisor or the connection is gone, and the command is killed. When
+// the supervisor is only silent, the wrapper stops serving the membership. The node then continues
+// as it does whenever its store does not answer.
+#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 #include <sys/signalfd.h>
@@ -13,24 +18,14 @@
 #include <cerrno>
 #include <cstdio>
 
+#include "hemiola/core/text/failure_text.h"
 #include "hemiola/launch.h"
 #include "hemiola/launch/node_process.h"
+#include "hemiola/launch/remote_link.h"
+#include "hemiola/net/membership/membership_server.h"
 
 namespace hemiola {
 namespace {
-
-// Returns false if the input is closed.
-bool relay_request(NodeProcess& process) {
-  NodeProcess::Request request{};
-  const ssize_t n = ::read(STDIN_FILENO, &request, sizeof request);
-  if (n <= 0) return n < 0 && (errno == EINTR || errno == EAGAIN);
-  if (request == NodeProcess::Request::end_job) {
-    process.interrupt(SIGTERM);
-  } else {
-    process.request(request);
-  }
-  return true;
-}
 
 int exit_code_for_supervisor(const NodeProcess& process, bool user_program) {
   if (process.killed()) return kLostOverSsh;
@@ -45,26 +40,111 @@ int exit_code_for_supervisor(const NodeProcess& process, bool user_program) {
   return wrapper_code_of(reported ? *process.outcome() : NodeOutcome{.status = process.status()});
 }
 
+class RemoteWrapper {
+ public:
+  explicit RemoteWrapper(const std::vector<std::string>& command) {
+    if (!order_.place.store_socket.empty()) {
+      order_.place.store_socket = folder_.emplace().path() + "/launcher";
+    }
+    int ends[2];
+    if (::pipe2(ends, O_CLOEXEC) != 0) throw Error("cannot start a node: " + errno_text(errno));
+    output_ = net::Fd(ends[0]);
+    const net::Fd node_end(ends[1]);
+    ::fcntl(output_.get(), F_SETFL, O_NONBLOCK);
+    process_.emplace(order_, NodeCommand{.words = command, .output = node_end.get()});
+  }
+
+  int run() {
+    while (!process_->reap()) {
+      wait_for_events();
+      for (const LinkFrame& frame : link_.receive()) on_frame(frame);
+      if (link_.closed()) {
+        process_->kill();
+        return kLostOverSsh;
+      }
+      relay_signals();
+      serve_membership();
+      if (!link_.outgoing().full()) relay_output();
+      link_.keep_alive(process_->stopped() ? "stopped" : "");
+    }
+    do {
+      link_.outgoing().drain();
+    } while (relay_output());
+    return exit_code_for_supervisor(*process_, order_.user_program);
+  }
+
+ private:
+  void wait_for_events() {
+    std::vector<pollfd> fds = {{STDIN_FILENO, POLLIN, 0},
+                               {signals_.get(), POLLIN, 0},
+                               {process_->exit_fd(), POLLIN, 0},
+                               {link_.outgoing().full() ? -1 : output_.get(), POLLIN, 0},
+                               {link_.outgoing().waiting_fd(), POLLOUT, 0}};
+    if (server_) server_->add_descriptors(fds);
+    ::poll(fds.data(), fds.size(), static_cast<int>(RemoteLink::kHeartbeatInterval.count()));
+  }
+
+  void on_frame(const LinkFrame& frame) {
+    if (const auto membership = membership_of(frame)) {
+      membership_ = membership;
+      if (server_) server_->publish(*membership);
+    }
+    if (frame.kind != LinkFrame::Kind::request || frame.payload.empty()) return;
+    const auto request = static_cast<NodeProcess::Request>(frame.payload[0]);
+    if (request == NodeProcess::Request::end_job) {
+      process_->interrupt(SIGTERM);
+    } else {
+      process_->request(request);
+    }
+  }
+
+  void relay_signals() {
+    signalfd_siginfo info;
+    while (::read(signals_.get(), &info, sizeof info) == sizeof info) {
+      process_->send_signal(static_cast<int>(info.ssi_signo));
+    }
+  }
+
+  void serve_membership() {
+    if (!membership_ || !folder_) return;
+    if (link_.silent()) {
+      if (server_) {
+        std::fprintf(stderr,
+                     "hemiola: node %u does not hear from the launcher, which holds the "
+                     "membership\n",
+                     process_->node());
+      }
+      return server_.reset();
+    }
+    if (!server_) server_.emplace(order_.place.store_socket, *membership_);
+    server_->serve(
+        [this](const Outbox::Proposal& proposal, int) { link_.send(proposal_frame(proposal)); });
+  }
+
+  // Returns false if there was no output to relay.
+  bool relay_output() {
+    if (!output_) return false;
+    char bytes[16 << 10];
+    const ssize_t n = ::read(output_.get(), bytes, sizeof bytes);
+    if (n == 0) output_.reset();
+    if (n > 0) link_.send({LinkFrame::Kind::output, {bytes, static_cast<size_t>(n)}});
+    return n > 0;
+  }
+
+  const net::Fd signals_ = intercept_stop_signals();
+  NodeOrder order_ = receive_order(STDIN_FILENO);
+  RemoteLink link_{RemoteLink::End::wrapper, STDIN_FILENO, STDOUT_FILENO};
+  std::optional<PrivateFolder> folder_;   // for the socket of server_
+  std::optional<Membership> membership_;  // the last one that the supervisor has sent
+  std::optional<net::MembershipServer> server_;
+  net::Fd output_;  // the node's standard output
+  std::optional<NodeProcess> process_;
+};
+
 }  // namespace
 
 int run_remote_wrapper(const std::vector<std::string>& command) {
-  const net::Fd signals = intercept_stop_signals();
-  const NodeOrder order = receive_order(STDIN_FILENO);
-  NodeProcess process(order, {.words = command});
-  while (!process.reap()) {
-    pollfd fds[] = {
-        {STDIN_FILENO, POLLIN, 0}, {signals.get(), POLLIN, 0}, {process.exit_fd(), POLLIN, 0}};
-    ::poll(fds, std::size(fds), -1);
-    if (fds[0].revents != 0 && !relay_request(process)) {
-      process.kill();
-      return kLostOverSsh;
-    }
-    signalfd_siginfo info;
-    while (::read(signals.get(), &info, sizeof info) == sizeof info) {
-      process.send_signal(static_cast<int>(info.ssi_signo));
-    }
-  }
-  return exit_code_for_supervisor(process, order.user_program);
+  return RemoteWrapper(command).run();
 }
 
 }  // namespace hemiola

@@ -211,7 +211,7 @@ LaunchPlace numbers_of(const Launcher& launcher, const VariableReader& in,
     place.local_rank = in.number(name);
     break;
   }
-  place.later = !launcher.size && place.rank >= place.size && place.rank < hints.max_nodes;
+  place.later = place.rank >= place.size && place.rank < hints.max_nodes;
   if (place.rank >= place.size && !place.later) {
     in.fail(
         fmt::format("rank {} does not exist among {}: ranks count from 0", place.rank, place.size));

@@ -23,6 +23,7 @@
 #include "hemiola/launch/run_identity.h"
 #include "hemiola/launch/store_process.h"
 #include "hemiola/net/leave_requests.h"
+#include "hemiola/net/membership/membership_server.h"
 #include "hemiola/storage/checkpoint_folder.h"
 
 namespace hemiola {
@@ -56,6 +57,7 @@ class Supervisor {
              StartCounts& starts)
       : config_(config),
         places_(config, flags, options),
+        on_hosts_(!options.hosts.empty()),
         starts_(starts),
         signals_(intercept_stop_signals()),
         result_{.user_program = places_.user_program(), .nodes = config.cluster.nodes} {
@@ -67,10 +69,9 @@ class Supervisor {
   // Returns the job's exit code, or nothing if all nodes that had the job's state were lost.
   std::optional<int> run(const EventListener& on_failure) {
     for (uint32_t n = 0; n < config_.cluster.nodes; ++n) start_node(n, false);
-    if (config_.survives() && !store_ && !config_.in_etcd()) {
-      result_.membership_holder = processes_.front().get();
-    }
     while (any_running()) handle_events();
+    for (const auto& p : processes_) output_.write(p->take_output());
+    if (!killed_on_request_) output_.drain();
     if (state_lost_) return std::nullopt;
     return conclude(result_, processes_, on_failure);
   }
@@ -83,6 +84,7 @@ class Supervisor {
   NodeProcess& start_node(uint32_t node, bool later) {
     const NodeOrder order = places_.order_for(node, later, starts_[node]++);
     processes_.push_back(std::make_unique<NodeProcess>(order, places_.command_for(node)));
+    if (const auto& held = places_.held_membership()) processes_.back()->send_membership(*held);
     return *processes_.back();
   }
 
@@ -110,7 +112,7 @@ class Supervisor {
   // receive the job's state.
   bool no_member_runs() {
     const auto membership = places_.stored_membership();
-    etcd_unanswered_ = !membership && config_.in_etcd();
+    store_unanswered_ = !membership && config_.has_external_store();
     if (!membership || membership->over()) return false;
     // Before the first membership, replacements alone would begin the job without its checkpoint.
     return std::ranges::none_of(processes_, [&](const auto& p) {
@@ -129,15 +131,17 @@ class Supervisor {
 
   void handle_events() {
     std::vector<pollfd> fds = {{signals_.get(), POLLIN, 0},
-                               {control_socket_ ? control_socket_->fd() : -1, POLLIN, 0}};
+                               {control_socket_ ? control_socket_->fd() : -1, POLLIN, 0},
+                               {output_.waiting_fd(), POLLOUT, 0}};
     for (const auto& p : processes_) {
       if (!p->running()) continue;
       fds.push_back({p->exit_fd(), POLLIN, 0});
-      // A built-in node exits right after it has reported, so its exit is the only event.
-      if (result_.user_program) fds.push_back({p->report_fd(), POLLIN, 0});
+      // A local built-in node exits right after it has reported, so its exit is the only event.
+      if (result_.user_program || p->remote()) fds.push_back({p->report_fd(), POLLIN, 0});
     }
-    if (::poll(fds.data(), fds.size(), timeout_ms()) == 0 && !deadline_) check_when_idle();
+    ::poll(fds.data(), fds.size(), timeout_ms());
     for (const auto& p : processes_) p->read_reports();
+    if (on_hosts_) serve_remote_nodes();
     if (fds[0].revents & POLLIN) on_signals();
     if (result_.user_program) notice_reported_success();
     if (fds[1].revents & POLLIN) {
@@ -151,15 +155,36 @@ class Supervisor {
       print_notice("the membership store has ended and is started again");
     }
     if (deadline_ && Clock::now() >= *deadline_) on_deadline();
+    if (!deadline_ && config_.survives() && any_running()) check_periodically();
   }
 
   int timeout_ms() const {
-    if (!deadline_) return config_.survives() ? kCheckIntervalMs : -1;
+    if (!deadline_) return config_.survives() || on_hosts_ ? kCheckIntervalMs : -1;
     const auto left = std::chrono::ceil<std::chrono::milliseconds>(*deadline_ - Clock::now());
-    return static_cast<int>(std::max<int64_t>(0, left.count()));
+    return static_cast<int>(std::clamp<int64_t>(left.count(), 0, kCheckIntervalMs));
   }
 
-  void check_when_idle() {
+  // Passes on the output of the nodes on other hosts, and acts as their membership store.
+  void serve_remote_nodes() {
+    std::optional<Membership>& held = places_.held_membership();
+    output_.write();
+    for (const auto& p : processes_) {
+      if (!output_.full()) output_.write(p->take_output());
+      for (const Outbox::Proposal& proposal : p->take_proposals()) {
+        if (!held) break;
+        const bool accepted = net::replaces(proposal, *held);
+        if (accepted) held = proposal.membership;
+        for (const auto& other : processes_) {
+          if (accepted || other == p) other->send_membership(*held);
+        }
+      }
+      p->keep_link_alive();
+    }
+  }
+
+  void check_periodically() {
+    if (Clock::now() < next_check_) return;
+    next_check_ = Clock::now() + std::chrono::milliseconds(kCheckIntervalMs);
     for (const auto& p : processes_) {
       int& checks = stopped_checks_[p.get()];
       checks = p->joined() && p->stopped() ? checks + 1 : 0;
@@ -167,14 +192,17 @@ class Supervisor {
       print_notice(fmt::format("node {} is stopped, and the others cannot begin", p->node()));
       p->send_signal(SIGKILL);  // not kill(): it is to be replaced like any lost node
     }
-    if (etcd_unanswered_ && !is_ending() && no_member_runs()) abandon_attempt();
+    if (store_unanswered_ && !is_ending() && no_member_runs()) abandon_attempt();
   }
 
   void on_signals() {
     signalfd_siginfo info;
     while (::read(signals_.get(), &info, sizeof info) == sizeof info) {
       const auto is = signal_times_.heard(Clock::now());
-      if (is == net::SignalTimes::Is::second) kill_all();
+      if (is == net::SignalTimes::Is::second) {
+        killed_on_request_ = true;
+        kill_all();
+      }
       if (is != net::SignalTimes::Is::first) continue;
       result_.interrupt_signal = static_cast<int>(info.ssi_signo);
       std::fputs(
@@ -261,9 +289,7 @@ class Supervisor {
       print_notice(p.end_sentence());
       return abandon_attempt();
     }
-    // Without the holder of the membership, a replacement would find no job to join.
-    const bool may_continue =
-        config_.survives() && !deadline_ && any_running() && &p != result_.membership_holder;
+    const bool may_continue = config_.survives() && !deadline_ && any_running();
     if (may_continue && lost) return replace(p);
     // A node that fails to join, or is refused, does not end the job. If the job itself has failed,
     // the other nodes will end by themselves.
@@ -390,21 +416,25 @@ class Supervisor {
 
   const EngineConfig& config_;
   LaunchPlaces places_;
+  const bool on_hosts_;
   StartCounts& starts_;
   const net::Fd signals_;
   net::SignalTimes signal_times_;
   std::optional<StoreProcess> store_;
   std::optional<ControlSocket> control_socket_;
   NodeProcesses processes_;
+  WriteQueue output_{STDOUT_FILENO};  // of the nodes on other hosts
   JobResult result_;
   std::set<uint32_t> asked_to_leave_;
   std::map<uint32_t, int> short_lives_;               // by node, in a row
   std::map<const NodeProcess*, int> stopped_checks_;  // in a row
   std::map<const NodeProcess*, int> waits_;           // periods of kWriteWait that it was given
   std::optional<Clock::time_point> deadline_;         // set once the job is over or has failed
+  Clock::time_point next_check_;
+  bool killed_on_request_ = false;
   bool program_failed_ = false;
   bool state_lost_ = false;
-  bool etcd_unanswered_ = false;  // so it is unknown whether the state is lost: ask again
+  bool store_unanswered_ = false;  // so it is unknown whether the state is lost: ask again
 };
 
 // Prints a RunFailed event, and appends it to the events file if there is one. This is not an

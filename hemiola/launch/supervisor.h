@@ -5,7 +5,8 @@
 // does that. It takes no part in training. It starts one process per node (node_process.h), sends
 // each a message with the job's settings and its place in the job (node_order.h), and then waits in
 // a single-threaded loop for reports, exits, signals and the user's requests to add or remove nodes
-// (control_socket.h).
+// (control_socket.h). It also provides the membership store, so that the job survives the loss of
+// any node (places.h).
 //
 // When a process ends, the supervisor acts on how it has ended:
 //

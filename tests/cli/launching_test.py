@@ -7,10 +7,11 @@ import shutil
 import signal
 import socket
 import subprocess
+import sys
 
 import pytest
 
-from conftest import EVENTS, PACE, ROOT, alive, end, free_port, nodes_of, wait_until
+from conftest import EVENTS, PACE, ROOT, alive, end, free_port, wait_until
 from etcd_test import Etcd
 
 pytestmark = pytest.mark.slow
@@ -39,6 +40,28 @@ def whole(summary, nodes, epochs=5):
     assert summary["nodes"] == nodes
     assert [e["epoch"] for e in summary["epochs"]] == list(range(1, epochs + 1))
     return summary
+
+
+# ---- hemiola run
+
+SCRIPT = "import os; os.write(1, os.environ['OMP_NUM_THREADS'].encode() + b' threads\\n')"
+
+
+@pytest.mark.quick
+def test_a_python_script_names_its_job_and_has_as_many_threads_on_any_number_of_nodes(hemiola):
+    hemiola.write("train.py", SCRIPT)
+
+    def threads(*options, **environment):
+        done = hemiola.run("run", *options, sys.executable, "-u", "train.py", env=environment)
+        assert done.returncode == 0, done.stderr
+        return [int(line.split()[0]) for line in done.stdout.splitlines()]
+
+    assert threads("-n", "1") == [1]
+    assert threads("-n", "3") == [1, 1, 1]
+    assert threads("-n", "2", OMP_NUM_THREADS="4") == [4, 4]
+    assert threads(HEMIOLA_SETTINGS="cluster.nodes=2") == [1, 1]
+    assert threads("-n", "1", HEMIOLA_SETTINGS="cluster.nodes=2") == [1]
+    assert [folder.name for folder in (hemiola.folder / "runs").iterdir()] == ["train"]
 
 
 # ---- Slurm
@@ -283,18 +306,18 @@ def test_a_run_over_ssh_takes_a_lost_node_in_again_and_shuts_down_gracefully(hem
         end(run)
 
 
-def test_over_ssh_without_etcd_a_killed_node_0_ends_the_run_and_is_not_restarted(hemiola):
-    ssh = pathlib.Path(hemiola.write("ssh", STAND_IN))
+def test_over_ssh_the_nodes_end_when_the_launcher_is_killed(hemiola):
+    ssh = pathlib.Path(hemiola.write("ssh", STAND_IN.replace("exec sh", "sh")))
     ssh.chmod(0o755)
-    notes = hemiola.folder / "notes"
-    run = hemiola.start("train", hemiola.job, *LONG, "--hosts=localhost", "--nodes=3", "--quiet",
-                        "--ssh", str(ssh), env={"NOTES": str(notes)})
+    run = hemiola.start("train", hemiola.job, *LONG, "--hosts=localhost", "--nodes=2", "--quiet",
+                        "--ssh", str(ssh), env={"NOTES": str(hemiola.folder / "notes")})
     try:
         wait_until(lambda: hemiola.epochs_done() >= 1, of=[run])
-        os.kill(nodes_of(run.pid)[0], signal.SIGKILL)
-        said = run.communicate(timeout=120)[1]
-        assert run.returncode == 75 and "cluster.etcd" in said, said
-        assert len(notes.read_text().split()) == 3, said
+        far = children_of(run.pid)
+        for pid in far:
+            far += children_of(pid)
+        run.kill()
+        wait_until(lambda: not any(map(alive, far)))
     finally:
         end(run)
 
@@ -348,10 +371,25 @@ class Pods:
             end(pod)
 
 
-def manifest():
+def manifest(name="kubernetes.yaml"):
     yaml = pytest.importorskip("yaml", reason="PyYAML is not here: apt-get install python3-yaml")
-    parts = list(yaml.safe_load_all((LAUNCH / "kubernetes.yaml").read_text()))
+    parts = list(yaml.safe_load_all((LAUNCH / name).read_text()))
     return {(p["kind"], p["metadata"]["name"]): p for p in parts}
+
+
+def test_the_manifest_for_a_python_script_agrees_with_itself():
+    parts = manifest("python-kubernetes.yaml")
+    job = parts["Job", "train"]["spec"]
+    pod = job["template"]["spec"]
+    container, = pod["containers"]
+    variables = {variable["name"]: variable["value"] for variable in container["env"]}
+    settings = dict(word.split("=") for word in variables["HEMIOLA_SETTINGS"].split())
+    assert int(settings["cluster.nodes"]) == job["completions"] == job["parallelism"]
+    assert settings["cluster.rendezvous"].startswith(f"tcp:train-0.{pod['subdomain']}:")
+    assert parts["Service", pod["subdomain"]]["spec"]["selector"] == {"job-name": "train"}
+    mounts = [mount["mountPath"] + "/" for mount in container["volumeMounts"]]
+    for key in ("cluster.membership_dir", "cluster.secret_file"):
+        assert settings[key].startswith(tuple(mounts))
 
 
 @pytest.mark.quick

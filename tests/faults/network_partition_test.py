@@ -1,50 +1,25 @@
 """Network partitions between real nodes in network namespaces: which side continues, which
 exits."""
 
-import os
 import shutil
 import subprocess
 
 import pytest
 
 from conftest import PACE, end, wait_until
+from namespaces import ADDRESS, ip, three_machines
 
 SPACES = [f"hemiola-cut-{n}" for n in range(3)]
 SWITCH = "hemiola-cut-switch"
-ADDRESS = "10.78.0.{}"
 JOB = ["data.kind=synthetic", "data.generator=numbers", "data.examples=40000", "model.kind=count",
        "train.evaluate_every=0", "sync.scheme=async", "sync.copies=2", "cluster.workers=1",
        *PACE]
 
 
-def ip(*words, check=True):
-    return subprocess.run(["ip", *words], check=check, capture_output=True).returncode == 0
-
-
-def take_down():
-    for space in (SWITCH, *SPACES):
-        ip("netns", "delete", space, check=False)
-
-
 @pytest.fixture(name="network")
 def network_of_three():
-    if os.geteuid() != 0 or not shutil.which("ip") or not ip("netns", "add", SWITCH, check=False):
-        pytest.skip("needs root, iproute2 and network namespaces")
-    try:
-        ip("-n", SWITCH, "link", "add", "bridge", "type", "bridge")
-        ip("-n", SWITCH, "link", "set", "bridge", "up")
-        for n, space in enumerate(SPACES):
-            ip("netns", "add", space)
-            ip("link", "add", "own", "netns", space, "type", "veth", "peer", "name", f"port{n}",
-               "netns", SWITCH)
-            ip("-n", space, "address", "add", ADDRESS.format(n + 1) + "/24", "dev", "own")
-            ip("-n", space, "link", "set", "own", "up")
-            ip("-n", space, "link", "set", "lo", "up")
-            ip("-n", SWITCH, "link", "set", f"port{n}", "master", "bridge")
-            ip("-n", SWITCH, "link", "set", f"port{n}", "up")
+    with three_machines("hemiola-cut"):
         yield
-    finally:
-        take_down()
 
 
 def set_link(n, state):

@@ -1,0 +1,108 @@
+// The link between the supervisor and the wrapper of a node on another host.
+//
+// The supervisor holds the membership of a job on several hosts, so that the job survives the loss
+// of any node. The hosts may not be able to connect to the supervisor's machine, which can be a
+// laptop behind a firewall. Their proposals therefore travel over the ssh connection that has
+// started them, which is also authenticated and encrypted already:
+//
+//   supervisor -- ssh -- wrapper -- Unix socket -- node
+//
+// ssh offers one stream in each direction. After the order (node_order.h), both carry frames: a
+// byte for the kind, the payload's size in four bytes, and the payload. The node's standard output
+// is one kind of frame. A login script may print text before the wrapper starts, so the wrapper
+// begins with a greeting, and whatever precedes that counts as output.
+//
+// Both ends send heartbeats, because ssh may take many minutes to notice that a machine is gone.
+// Neither end ever blocks on the other.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "hemiola/core/state_machine.h"
+
+namespace hemiola {
+
+// Bytes for a file descriptor that may not be able to take them yet. They are dropped if the
+// descriptor's reader is gone.
+class WriteQueue {
+ public:
+  explicit WriteQueue(int fd) : fd_(fd) {}
+
+  // Writes as much as possible without blocking, and keeps the rest.
+  void write(std::string_view bytes = {});
+  // Blocks until everything is written.
+  void drain();
+
+  // A descriptor to poll for POLLOUT, or -1 if nothing waits.
+  int waiting_fd() const { return bytes_.empty() ? -1 : fd_; }
+  // If so, the caller should stop reading from whoever produces the bytes.
+  bool full() const { return bytes_.size() >= kCapacity; }
+  static constexpr size_t kCapacity = 64 << 10;
+
+ private:
+  void write_while_ready(int timeout_ms);
+
+  const int fd_;
+  std::string bytes_;
+};
+
+struct LinkFrame {
+  enum class Kind : char {
+    heartbeat = 'h',   // from the wrapper, the payload is not empty while the node is stopped
+    request = 'r',     // to the wrapper: a NodeProcess::Request
+    membership = 'm',  // to the wrapper: the current one, which also answers a proposal
+    proposal = 'p',    // to the supervisor
+    output = 'o',      // to the supervisor: what the node has written to its standard output
+  };
+  Kind kind{};
+  std::string payload;
+};
+
+LinkFrame membership_frame(const Membership& membership);
+LinkFrame proposal_frame(const Outbox::Proposal& proposal);
+// These return nothing for a frame of another kind or with a malformed payload.
+std::optional<Membership> membership_of(const LinkFrame& frame);
+std::optional<Outbox::Proposal> proposal_of(const LinkFrame& frame);
+
+// One end of the link. It does not own the descriptors.
+class RemoteLink {
+ public:
+  using Clock = std::chrono::steady_clock;
+  enum class End : uint8_t { supervisor, wrapper };
+
+  static constexpr auto kHeartbeatInterval = std::chrono::milliseconds(500);
+  static constexpr auto kSilenceLimit = std::chrono::seconds(10);
+
+  RemoteLink(End end, int input, int output);
+
+  void send(const LinkFrame& frame);
+  // Sends what waits, and a heartbeat if one is due. Call it once per kHeartbeatInterval or more.
+  void keep_alive(std::string_view heartbeat = {});
+  WriteQueue& outgoing() { return outgoing_; }
+
+  // Reads once, and returns the frames that are now complete. Does not block.
+  std::vector<LinkFrame> receive();
+  bool readable() const;
+  // The other end has closed the link, or has sent nonsense.
+  bool closed() const { return closed_; }
+  // The other end has started, but nothing has come from it for kSilenceLimit.
+  bool silent() const;
+
+ private:
+  void take_greeting(std::vector<LinkFrame>& frames);
+  void take_frames(std::vector<LinkFrame>& frames);
+
+  const int input_;
+  WriteQueue outgoing_;
+  std::string incoming_;
+  bool awaits_greeting_;
+  bool closed_ = false;
+  Clock::time_point last_received_ = Clock::now(), next_heartbeat_;
+};
+
+}  // namespace hemiola

@@ -1,0 +1,22 @@
+// What the supervisor concludes from the command of a user program.
+#pragma once
+
+#include <string>
+#include <vector>
+
+namespace hemiola {
+
+// The default name of the job. For a command that an interpreter runs, this is the name of the
+// script or module, so `python -u train.py` gives "train". REQUIRES: the command is not empty.
+std::string job_name_of(const std::vector<std::string>& command);
+
+// Whether the command runs a Python script, directly or through a tool such as `uv run`.
+bool runs_python(const std::vector<std::string>& command);
+
+// PyTorch and NumPy start one thread per core unless this variable says otherwise, and the rounding
+// of their results depends on the number of threads. The supervisor therefore gives it the same
+// value in all Python processes: its own value, or else 1. A share of the cores would make the
+// result depend on the number of nodes and on the machines.
+inline constexpr const char* kThreadCountVariable = "OMP_NUM_THREADS";
+
+}  // namespace hemiola

@@ -1,0 +1,180 @@
+"""A job without etcd survives the loss of node 0, because its launcher or a shared folder holds the
+membership."""
+
+import os
+import signal
+
+import pytest
+from conftest import EVENTS, PACE, alive, children, end, free_port, wait_until
+from namespaces import host_options, processes_on, three_machines
+
+pytestmark = pytest.mark.slow
+
+EXAMPLES = 20_000
+# This job fails if an update is lost or counted twice.
+JOB = f"""
+[data]
+kind = "synthetic"
+generator = "numbers"
+examples = {EXAMPLES}
+
+[model]
+kind = "count"
+
+[sync]
+scheme = "async"
+
+[cluster]
+workers = 1
+
+[train]
+epochs = 20_000
+evaluate_every = 0
+"""
+
+
+def wait_for_epochs(hemiola, count, processes):
+    target = hemiola.epochs_done() + count
+    wait_until(lambda: hemiola.epochs_done() >= target, of=processes)
+
+
+def check_every_epoch_is_whole(summary):
+    epochs = summary["epochs"]
+    assert [epoch["epoch"] for epoch in epochs] == list(range(1, len(epochs) + 1))
+    assert {epoch["samples"] for epoch in epochs} == {EXAMPLES}
+
+
+def read_until(process, text):
+    said = ""
+    while text not in said:
+        line = process.stderr.readline()
+        assert line, said
+        said += line
+
+
+@pytest.fixture(name="launch_on_hosts")
+def launcher_of_three_machines(hemiola):
+    name, started = f"hemiola-hosts-{os.getpid()}", []
+
+    def launch(*words):
+        hemiola.write("job.toml", JOB)
+        options = host_options(name, hemiola.folder)
+        started.append(hemiola.start("train", hemiola.job, *PACE, *options, *words))
+        wait_for_epochs(hemiola, 2, started)
+        return started[0]
+
+    with three_machines(name):
+        yield launch
+        for launcher in started:
+            end(launcher)
+
+
+def test_on_hosts_node_0_is_replaced_and_another_node_joins(hemiola, launch_on_hosts):
+    launcher = launch_on_hosts("--max-nodes=4")
+    os.kill(processes_on(0, hemiola.folder)[0], signal.SIGKILL)
+    # With --hosts there is no file of events.
+    read_until(launcher, "node 0 has joined")
+    assert hemiola.run("join", hemiola.job).returncode == 0
+    read_until(launcher, "node 3 has joined")
+    wait_for_epochs(hemiola, 2, [launcher])
+    launcher.send_signal(signal.SIGINT)
+    output, said = launcher.communicate(timeout=60)
+    assert launcher.returncode == 130, said
+    assert output.count("a line from the login script\n") == 5 and "result:" in output
+    summary = hemiola.summary()
+    assert (summary["survived"]["nodes_lost"], summary["survived"]["nodes_joined"]) == (1, 2)
+    check_every_epoch_is_whole(summary)
+
+
+def test_nodes_that_need_a_silent_launcher_give_up(hemiola, launch_on_hosts):
+    launcher = launch_on_hosts("cluster.patience_s=1")
+    wrappers = [processes_on(n, hemiola.folder)[0] for n in range(3)]
+    launcher.send_signal(signal.SIGSTOP)
+    wait_for_epochs(hemiola, 2, [launcher])
+    os.kill(children(wrappers[2])[0], signal.SIGKILL)
+    wait_until(lambda: not any(map(alive, wrappers)))
+    launcher.send_signal(signal.SIGCONT)
+    said = launcher.communicate(timeout=60)[1]
+    assert launcher.returncode == 75, said
+
+
+@pytest.fixture(name="start_rank")
+def external_launcher(hemiola):
+    hemiola.write("job.toml", JOB)
+    port, started = free_port(), []
+
+    def start(rank, *words):
+        environment = {"RANK": str(rank), "WORLD_SIZE": "2", "MASTER_ADDR": "127.0.0.1",
+                       "MASTER_PORT": str(port)}
+        started.append(hemiola.start("train", hemiola.job, EVENTS, *words, env=environment))
+        return started[-1]
+
+    yield start
+    for node in started:
+        end(node)
+
+
+def finish(nodes, status=0):
+    said = [node.communicate(timeout=120)[1] for node in nodes]
+    assert [node.returncode for node in nodes] == [status] * len(nodes), said
+    return said
+
+
+@pytest.mark.quick
+def test_with_a_shared_folder_node_0_may_fail_nodes_join_and_the_job_runs_again(hemiola,
+                                                                                start_rank):
+    store = ["cluster.membership_dir=members", "cluster.max_nodes=3"]
+
+    def wait_for_nodes(count, joined):
+        wait_until(lambda: any((event["nodes"], event["nodes_joined"]) == (count, joined)
+                               for event in hemiola.events("nodes_changed")), of=nodes)
+        wait_for_epochs(hemiola, 2, nodes)
+
+    nodes = [start_rank(rank, *store, *PACE) for rank in range(2)]
+    wait_for_epochs(hemiola, 2, nodes)
+    end(nodes.pop(0))
+    wait_for_nodes(1, joined=0)
+    nodes += [start_rank(rank, *store, *PACE) for rank in (0, 2)]
+    wait_for_nodes(3, joined=2)
+    for node in nodes:
+        node.send_signal(signal.SIGTERM)
+    finish(nodes, status=130)
+    assert hemiola.summary()["survived"]["nodes_lost"] == 1
+    check_every_epoch_is_whole(hemiola.summary())
+
+    finish([start_rank(rank, *store, "train.epochs=3") for rank in range(2)])
+    assert len(hemiola.summary("runs/job")["epochs"]) == 3
+
+
+def test_the_files_of_a_job_that_failed_long_ago_do_not_block_the_next(hemiola, start_rank):
+    store = "cluster.membership_dir=members"
+    nodes = [start_rank(rank, store, *PACE) for rank in range(2)]
+    wait_for_epochs(hemiola, 1, nodes)
+    for node in nodes:
+        node.send_signal(signal.SIGSTOP)
+    for node in nodes:
+        end(node)
+    for file in hemiola.folder.glob("members/*/*"):
+        os.utime(file, (0, file.stat().st_mtime - 3600))
+    # This timeout is shorter than the lease.
+    finish([start_rank(rank, store, "train.epochs=3", "cluster.join_timeout_s=30")
+            for rank in range(2)])
+    assert len(hemiola.summary()["epochs"]) == 3
+
+
+def test_a_job_says_once_that_it_depends_on_node_0_and_what_to_set(start_rank):
+    def warnings(*words):
+        said = finish([start_rank(rank, "train.epochs=1", *words) for rank in range(2)])
+        return [line for line in "".join(said).splitlines() if "loss of node 0" in line]
+
+    warning, = warnings()
+    assert "cluster.membership_dir" in warning and "cluster.etcd" in warning
+    assert not warnings("cluster.membership_dir=members")
+    assert not warnings("cluster.on_loss=end")
+
+
+def test_unusable_stores_are_refused(hemiola):
+    two = ["train", hemiola.job, "--nodes=2", "cluster.membership_dir=job.toml/members"]
+    assert "only one" in hemiola.refused(*two, "cluster.etcd=http://localhost:1")
+    done = hemiola.run(*two)
+    assert done.returncode == 1 and "cluster.membership_dir" in done.stderr, done.stderr
