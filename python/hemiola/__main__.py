@@ -10,20 +10,40 @@ PROGRAM = os.path.join(os.path.dirname(__file__), "bin", "hemiola")
 COMMANDS_THAT_READ_DATA = ("train", "tune", "sim", "calibrate", "join", "predict")
 
 
-def on_ray(words):
+def start_of_command(words):
+    """Where the user program's command begins among the words of `hemiola run`."""
+    at = 1
+    while at < len(words) and words[at] != "--":
+        word, following = words[at], "".join(words[at + 1:at + 2])
+        if not word.startswith("-") and "=" not in word:
+            break
+        if word == "--resume":
+            has_value = following == "auto" or os.path.isdir(following)
+        else:
+            is_bare_option = "=" not in word and (word.startswith("--") or len(word) == 2)
+            has_value = is_bare_option and word not in ("-h", "--help")
+        at += 2 if has_value else 1
+    return at
+
+
+def on_ray(words, command):
+    """Runs `hemiola WORDS` on Ray. `command` is the user program of `hemiola run`, or empty."""
     import signal
     import subprocess
 
-    from ._core import Error
+    from ._core import Error, job_name_of
     from ._optional import needed
     from ._program import environment, tied
     ray = needed("ray", "--on ray")
     from ._ray import Broker
+    from ._ray_program import UserProgram
     try:
         ray.init(os.environ.get("RAY_ADDRESS", "auto"), logging_level="error", log_to_driver=False)
     except ConnectionError:
         raise Error("no Ray cluster answers; run `ray start --head`, or set RAY_ADDRESS") from None
-    with Broker() as broker:
+    if command:
+        words = ["run", f"job.name={job_name_of(command)}", *words[1:], "--"]
+    with Broker(UserProgram(command) if command else None) as broker:
         launcher = subprocess.Popen(tied([PROGRAM, *words, *broker.words]), env=environment(),
                                     start_new_session=True)
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
@@ -33,7 +53,10 @@ def on_ray(words):
 
 
 def main():
-    words = [part for word in sys.argv[1:]
+    arguments = sys.argv[1:]
+    own = start_of_command(arguments) if arguments[:1] == ["run"] else len(arguments)
+    command = arguments[own:]  # these words are not for us
+    words = [part for word in arguments[:own]
              for part in (["--on", "ray"] if word == "--on=ray" else [word])]
     may_name_parquet = any(".parquet" in word or ".pq" in word for word in words)
     try:
@@ -41,11 +64,12 @@ def main():
             from ._parquet import with_csv_copies
             words = with_csv_copies(words)
         for at in range(len(words)):
-            if words[at:at + 2] == ["--on", "ray"]:
-                return on_ray(words[:at] + words[at + 2:])
+            if words[at:at + 2] == ["--on", "ray"] and (command or words[0] != "run"):
+                return on_ray(words[:at] + words[at + 2:],
+                              command[1:] if command[:1] == ["--"] else command)
     except (ValueError, ImportError, OSError) as error:  # hemiola.Error is a ValueError
         return f"hemiola: {error}"
-    return os.execv(PROGRAM, [PROGRAM, *words])
+    return os.execv(PROGRAM, [PROGRAM, *words, *command])
 
 
 if __name__ == "__main__":

@@ -6,7 +6,7 @@ decides which nodes to restart, but each process that it starts is only a stand-
 (_ray_stand_in.py). For every stand-in the Broker asks Ray for an actor (_ray_node.py) and relays
 bytes between the two:
 
-    supervisor -- stand-in -- Broker -- HemiolaNode actor -- `hemiola node`
+    supervisor -- stand-in -- Broker -- HemiolaNode actor -- `hemiola node`, or a user program
 
 Separate actors store the membership (_ray_membership.py).
 """
@@ -63,6 +63,8 @@ class Node:
         self.fds = dict(zip(("control", "out", "err"), socket.recv_fds(stand_in, 1, 3)[1]))
         self.actor = self.order = self.machine = self.address = None
         self.running = self.preempted = False
+        self.folder = ""  # the actor's private one, as the node's process names it
+        self.has_left = False  # gracefully
 
     def serve(self):
         try:
@@ -74,8 +76,8 @@ class Node:
             status = 1
         self.running = False
         # A node that has left a draining machine counts as lost, so that it is restarted elsewhere.
-        lost = status < 0 or (self.preempted and status == _core.left_status)
-        if self.actor and (lost or status == _core.left_status or self.address is None):
+        lost = status < 0 or (self.preempted and self.has_left)
+        if self.actor and (lost or self.has_left or self.address is None):
             ray.kill(self.actor)
             self.actor = None
         with contextlib.suppress(OSError), self.stand_in:
@@ -91,13 +93,21 @@ class Node:
         size = int.from_bytes(control.recv(4, socket.MSG_WAITALL), "little")
         self.order = order = _core.read_order(control.recv(size, socket.MSG_WAITALL))
         workers = self.broker.register(self)
-        self.actor = HemiolaNode.options(num_cpus=workers, scheduling_strategy="SPREAD").remote()
+        program = self.broker.program
+        options = {"num_cpus": workers, "scheduling_strategy": "SPREAD"}
+        options |= program.actor_options if program else {}
+        self.actor = HemiolaNode.options(**options).remote()
         placed = self.actor.place.remote()
-        self.wait(lambda: ray.wait([placed], timeout=0)[0], f"an actor of num_cpus={workers}")
-        self.machine, host, port = ray.get(placed)
-        settings = send_inputs(self.actor, order) | {"cluster.workers": str(workers)}
-        if order.names("data.cache") and order.setting("data.cache"):
-            settings["data.cache"] = "cache"
+        self.wait(lambda: ray.wait([placed], timeout=0)[0], f"an actor of {options}")
+        self.machine, host, port, folder = ray.get(placed)
+        settings = send_inputs(self.actor, order)
+        if program:
+            program.send_files(self.actor)
+            self.folder = f"{folder}/"  # it runs in a working directory of its own
+        else:
+            settings["cluster.workers"] = str(workers)
+            if order.names("data.cache") and order.setting("data.cache"):
+                settings["data.cache"] = "cache"
         if shared := order.setting("checkpoint.dir"):
             settings["checkpoint.dir"] = os.path.abspath(shared)
         else:
@@ -106,14 +116,18 @@ class Node:
                 ray.get(self.actor.link.remote(f"run/checkpoints/{last.name}/.there", "", ()))
         self.address = f"tcp:{host}:{port}"
         self.wait(lambda: self.broker.rendezvous(order))
-        place = {"listen": f"tcp:0.0.0.0:{port}", "host": host, "out": "run", "resume": "resume",
-                 "store_socket": "membership", "rendezvous": self.broker.rendezvous(order)}
+        place = {"listen": f"tcp:0.0.0.0:{port}", "host": host, "out": f"{self.folder}run",
+                 "resume": f"{self.folder}resume", "store_socket": f"{self.folder}membership",
+                 "rendezvous": self.broker.rendezvous(order)}
         stores = self.broker.stores_for(order)
-        ray.get(self.actor.start.remote(order.moved(place, settings), stores))
+        ray.get(self.actor.start.remote(order.moved(place, settings), stores,
+                                        program and program.start_for(order)))
         self.running = True
         in_thread(self.forward, control)
         status = self.relay()
         self.broker.collect()
+        if program and status == 0:
+            program.fetch_result(self.actor, order)
         return status
 
     def wait(self, is_there, need=None):
@@ -134,14 +148,17 @@ class Node:
         while True:
             for channel, data in ray.get(self.actor.next_messages.remote()):
                 if channel == "ended":
-                    return data if data < 0 else _core.reported_status(reports, data)
+                    status = data if data < 0 else _core.reported_status(reports, data)
+                    self.has_left = status == _core.left_status
+                    return data if self.broker.program else status  # its exit code counts too
                 if channel == "control":
                     reports += data
                     self.write(channel, data)
                     continue
                 # Adapt what the node prints about its own folder to the run's folder on the driver.
                 data = re.sub(rb".*; copy them together\n", b"", data)
-                self.write(channel, data.replace(b" run/", os.fsencode(f" {self.order.out}/")))
+                own, shown = (os.fsencode(f" {f}/") for f in (f"{self.folder}run", self.order.out))
+                self.write(channel, data.replace(own, shown))
 
     def write(self, channel, data):
         with contextlib.suppress(OSError):
@@ -166,7 +183,13 @@ class Node:
 
 
 class Broker:
-    """A context in which `hemiola train`, given the arguments in `words`, runs on Ray."""
+    """A context in which `hemiola train`, given the arguments in `words`, runs on Ray.
+
+    With a UserProgram (_ray_program.py) it is for `hemiola run`, and `words` is its command.
+    """
+
+    def __init__(self, program=None):
+        self.program = program
 
     def __enter__(self):
         self.folder = tempfile.TemporaryDirectory(dir=own_folder())
@@ -176,7 +199,7 @@ class Broker:
         program.write_text(f'#!/bin/sh\n[ "$1" = node ] || exec {shlex.quote(PROGRAM)} "$@"\n'
                            f'exec {shlex.join(stand_in)} "$HEMIOLA_CONTROL_FD"\n')
         program.chmod(0o700)
-        self.words = ["--node-program", str(program)]
+        self.words = [str(program), "node"] if self.program else ["--node-program", str(program)]
         self.listener = socket.create_server(address, family=socket.AF_UNIX)
         self.lock, self.over = threading.Lock(), threading.Event()
         self.nodes, self.collector, self.workers = [], None, 0
@@ -223,7 +246,7 @@ class Broker:
                     ray.kill(actor)
             self.nodes.append(node)
             self.collector = self.collector or Collector(node.order)
-            self.workers = self.workers or workers_for(node.order)
+            self.workers = self.workers or (1 if self.program else workers_for(node.order))
         return self.workers
 
     def stores_for(self, order):
@@ -249,7 +272,7 @@ class Broker:
         """The address of node 0, or None until all nodes have an actor and their data."""
         ready = {node.order.node: node.address for node in self.nodes
                  if node.address and node.order.attempt == order.attempt}
-        return ready.get(0) if len(ready) >= int(order.setting("cluster.nodes")) else None
+        return ready.get(0) if len(ready) >= order.nodes else None
 
     def every_second(self, work):
         while not self.over.wait(1):

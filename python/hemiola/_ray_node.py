@@ -1,28 +1,41 @@
 """The Ray actor that runs one node.
 
-It starts the `hemiola` program in a private folder, relays the program's control connection and
+It starts the `hemiola` program or a user program, relays the program's control connection and
 output to the broker (_ray.py), and connects the program to the membership store
-(_ray_membership.py). It also receives input files and serves result files (_ray_files.py).
+(_ray_membership.py). In a private folder it receives input files and keeps result files
+(_ray_files.py).
 """
 
+import concurrent.futures
 import contextlib
 import os
 import queue
+import re
 import shutil
+import signal
 import socket
 import subprocess
+import sys
 import threading
 import zlib
 from pathlib import Path
+from typing import NamedTuple
 
 import ray
 from ray.exceptions import RayActorError
 
-from ._program import PROGRAM
+from ._program import PROGRAM, tied
 from ._ray_membership import generation_of, first_answer, frame_of, proposals_on, watch
 from ._temp import own_folder
 
 CHUNK = 1 << 24  # bytes of a file that are transferred in one call
+BUILT_IN_NODE = [PROGRAM, "node"], ".", {}
+
+
+class PrivateFile(NamedTuple):
+    """As a word of a user program's command, it stands for a file in the actor's folder."""
+
+    name: str
 
 
 def stamp(path):
@@ -57,15 +70,16 @@ class HemiolaNode:
     """Owns a folder and a process. Both go when the actor ends, because their input closes."""
 
     def __init__(self):
+        self.rays_folder = os.getcwd()  # the job's working_dir, if it has one
         os.chdir(own_folder())
         self.messages, self.control = queue.Queue(), None
         self.port = socket.socket()  # reserves a port until the node listens on it
 
     def place(self):
-        """Ray's id of this machine, its address, and the port for the node."""
+        """Ray's id of this machine, its address, the node's port, and the private folder."""
         self.port.bind(("", 0))
         return (ray.get_runtime_context().get_node_id(), ray.util.get_node_ip_address(),
-                self.port.getsockname()[1])
+                self.port.getsockname()[1], os.getcwd())
 
     def link(self, name, path, known):
         """Links to the file if this machine sees the same one. Returns False if it must be sent."""
@@ -85,18 +99,51 @@ class HemiolaNode:
         with open(name, "ab") as file:
             file.write(data)
 
-    def start(self, order, stores):
+    def start(self, order, stores, program=None):
+        """`program` is a user program's (command, working directory, environment variables)."""
         self.control, theirs = socket.socketpair()
         listener = socket.create_server("membership", family=socket.AF_UNIX)
         in_thread(self._serve_membership, listener, stores)
         self.port.close()
         self.send_control(len(order).to_bytes(4, "little"))  # the node expects the size to be there
-        with theirs:
-            process = subprocess.Popen(
-                [PROGRAM, "node"], env={**os.environ, "HEMIOLA_CONTROL_FD": str(theirs.fileno())},
-                pass_fds=[theirs.fileno()], stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+        command, folder, variables = self._adapted(*program) if program else BUILT_IN_NODE
+        started = concurrent.futures.Future()
+        in_thread(self._run, command, folder, variables, theirs, started)
+        started.result()
         self.send_control(order)
-        in_thread(self._watch, process)
+
+    def _adapted(self, command, folder, variables):
+        """The user program with this machine's Python and paths."""
+        if re.fullmatch(r"python[\d.]*", Path(command[0]).name) and (
+                "/" not in command[0] or not os.path.exists(Path(folder, command[0]))):
+            command = [sys.executable, *command[1:]]
+        command = [os.path.abspath(word.name) if isinstance(word, PrivateFile) else word
+                   for word in command]
+        # Ray has made the driver's modules and those of the job's runtime_env importable here.
+        paths = {"PYTHONPATH": os.pathsep.join(filter(None, sys.path))}
+        return (command, folder if os.path.isdir(folder) else self.rays_folder,
+                variables | (paths if command[0] == sys.executable else {}))
+
+    def _run(self, command, folder, variables, control, started):
+        """Starts the process, which is tied to this thread, and relays it until it has ended."""
+        try:
+            with control:
+                process = subprocess.Popen(
+                    tied(command), cwd=folder, pass_fds=[control.fileno()], process_group=0,
+                    env={**os.environ, **variables, "HEMIOLA_CONTROL_FD": str(control.fileno())},
+                    stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+        except OSError as error:
+            started.set_exception(error)
+            return
+        started.set_result(None)
+        files = {"out": process.stdout, "err": process.stderr, "control": self.control}
+        pumps = [in_thread(self._pump, *pair) for pair in files.items()]
+        status = process.wait()
+        with contextlib.suppress(OSError):  # its children would keep the files open
+            os.killpg(process.pid, signal.SIGKILL)
+        for thread in pumps:
+            thread.join()
+        self.messages.put(("ended", status))
 
     def _pump(self, channel, file):
         pump(file.fileno(), lambda data: self.messages.put((channel, data)))
@@ -115,12 +162,6 @@ class HemiolaNode:
             for proposal in proposals_on(connection):
                 if other := first_answer([store.propose.remote(*proposal) for store in stores]):
                     notify(other)
-
-    def _watch(self, process):
-        files = {"out": process.stdout, "err": process.stderr, "control": self.control}
-        for thread in [in_thread(self._pump, *pair) for pair in files.items()]:
-            thread.join()
-        self.messages.put(("ended", process.wait()))
 
     def send_control(self, data):
         """Sends bytes on the node's control connection. Empty data closes it."""
@@ -156,6 +197,10 @@ class HemiolaNode:
             for chunk in chunks_of(Path("held", name)):
                 sums[name] = zlib.crc32(chunk, sums[name])
         return [name for name in sums if sums[name] == files[name]["crc32"]]
+
+    def content(self, name):
+        """The bytes of a file in the private folder, or None if it is missing."""
+        return Path(name).read_bytes() if os.path.exists(name) else None
 
     def read(self, name, at):
         with open(Path("held", name), "rb") as file:

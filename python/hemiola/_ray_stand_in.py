@@ -10,6 +10,7 @@ import socket
 import sys
 
 if __name__ == "__main__":
+    signal.signal(signal.SIGINT, signal.SIG_DFL)  # a user program that has not joined yet gets it
     broker = socket.socket(socket.AF_UNIX)
     broker.connect(sys.argv[1])
     socket.send_fds(broker, [b"."], [int(sys.argv[2]), 1, 2])

@@ -1,19 +1,25 @@
 """A real cluster of Ray on this machine: a head without CPUs, four raylets and a spare one."""
 
 import contextlib
+import importlib
+import json
 import os
 import re
 import signal
 import subprocess
+import sys
 import time
 from pathlib import Path
 
 import hemiola as hm
+import hemiola.ray
+import numpy_program
 import pytest
 import ray
 from conftest import COMMAND, ROOT, command, ratings, wait_until
-from hemiola import _ray_files
+from hemiola import _exit, _ray_files
 from hemiola._ray_node import in_thread
+from jobs import Job
 from pages_test import run_page
 from ray.cluster_utils import Cluster
 
@@ -59,6 +65,43 @@ def test_a_run_continues_from_its_checkpoint():
     assert hm.load("r").summary["resumed"]["epoch"] == 2
     command("train", "r.csv", "train.epochs=5", "--resume")
     assert hm.load("r").summary["resumed"]["epoch"] == 4
+
+
+def solo_result():
+    result = numpy_program.train(name="solo", quiet=True)
+    _exit.end_open_run()
+    return result
+
+
+def test_a_function_runs_on_the_cluster_and_its_failure_is_raised():
+    folder = os.path.dirname(numpy_program.__file__)
+
+    def train(faults):
+        sys.path.append(folder)
+        return importlib.import_module("numpy_program").train(faults)
+
+    assert hemiola.ray.run(train, ["1:3:kill"], nodes=2) == solo_result()
+    assert hm.load("train/1").summary["survived"]["nodes_lost"] == 1
+    with pytest.raises(hm.Error, match="planted"):
+        hemiola.ray.run(train, ["0:1:raise"], nodes=1)
+
+
+def test_a_script_loses_the_raylet_of_node_0_and_gets_the_weights_of_a_solo_run(cluster):
+    solo = solo_result()
+    job = Job(numpy_program.__file__, "0:10:wait", nodes=3, options=["--on", "ray"])
+    node = psutil.Process(int(job.wait_until(lambda: Path("waiting").exists()
+                                             and Path("waiting").read_text())))
+    ancestors = {parent.pid for parent in node.parents()}
+    [raylet] = [raylet for raylet in cluster.worker_nodes
+                if raylet.all_processes["raylet"][0].process.pid in ancestors]
+    cluster.remove_node(raylet, allow_graceful=False)
+    assert job.wait() == 0
+    assert [json.loads(Path(f"result-{n}.json").read_text()) for n in (1, 2)] == [solo, solo]
+    assert hm.load("numpy_program/1").summary["survived"]["nodes_lost"] == 1
+    cluster.add_node(num_cpus=1)
+    assert Job(numpy_program.__file__, nodes=2,
+               options=["--on=ray", "--resume", "runs/numpy_program/1"]).wait() == 0
+    assert json.loads(Path("result-0.json").read_text()) == solo
 
 
 def raylets_of_stores():

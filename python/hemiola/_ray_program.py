@@ -1,0 +1,47 @@
+"""A user program that runs as the nodes of a job on Ray (_ray.py).
+
+The program starts in the driver's working directory on machines that have that folder, and
+otherwise in the one that Ray has given the actor, which is the job's `working_dir` if it has one.
+"""
+
+import os
+import threading
+
+import ray
+
+from ._ray_files import send
+from ._ray_node import PrivateFile
+
+RESULT = PrivateFile("result")  # a file that a node may leave for the driver
+
+
+class UserProgram:
+    """`files` maps each PrivateFile in the command to the local file that it is a copy of."""
+
+    def __init__(self, command, files=None, actor_options=None):
+        self.command, self.files = command, files or {}
+        # The same in all nodes, because the rounding of results depends on it.
+        self.threads = os.environ.get("OMP_NUM_THREADS", "1")
+        cpus = int(self.threads) if self.threads.isdigit() else 1
+        self.actor_options = {"num_cpus": cpus} | (actor_options or {})
+        self.lock = threading.Lock()
+        self.result = None  # the content of RESULT
+
+    def send_files(self, actor):
+        for private, path in self.files.items():
+            send(actor, path, private.name)
+
+    def start_for(self, order):
+        """The argument of HemiolaNode.start()."""
+        variables = {name: text for name, text in order.environment.items()
+                     if not name.startswith("MASTER_")}  # that address is the driver's
+        # An actor sees only the GPUs that Ray has reserved for it.
+        variables |= {"LOCAL_RANK": "0", "LOCAL_WORLD_SIZE": "1", "OMP_NUM_THREADS": self.threads,
+                      "PYTHONUNBUFFERED": "1"}
+        return self.command, os.getcwd(), variables
+
+    def fetch_result(self, actor, order):
+        """Prefers the result of a node that was there from the start, and so has seen it all."""
+        with self.lock:
+            if RESULT in self.command and (self.result is None or not order.later):
+                self.result = ray.get(actor.content.remote(RESULT.name)) or self.result

@@ -1,0 +1,98 @@
+"""Runs a training function as the nodes of a job on a Ray cluster.
+
+    def train(epochs):
+        run = hemiola.torch.join(model, optimizer)
+        ...
+        return run.history
+
+    history = hemiola.ray.run(train, 10, nodes=4)
+
+It is `hemiola run --on ray` for a function in place of a script; see docs/python/ray.md.
+"""
+
+import os
+import signal
+import subprocess
+import sys
+import threading
+from collections.abc import Callable, Mapping
+from typing import Any, TypeVar
+
+from ._optional import needed
+from ._program import (POLL_SECONDS, PROGRAM, STOPPED_EARLY, EventReader, ProgressBar, environment,
+                       error_with_code, tied, wait_or_stop)
+from ._run import job_name_from, setting_texts
+from ._temp import scratch
+
+Value = TypeVar("Value")
+
+
+def run(function: Callable[..., Value], /, *arguments: Any, nodes: int, name: str | None = None,
+        folder: str | os.PathLike | None = None, resume: str | os.PathLike | None = None,
+        settings: Mapping[str, Any] | None = None,
+        actor_options: Mapping[str, Any] | None = None) -> Value:
+    """Calls `function(*arguments)` in each node, and returns what it has returned in one of them.
+
+    The function joins the job as a script does. A node that is lost is started again in a new
+    actor, and catches up. Ctrl-C stops the job with a checkpoint, and raises KeyboardInterrupt.
+
+    Args:
+        nodes: how many processes run the function.
+        name: of the job; the default is the name of the function.
+        folder: on this machine, for metrics and checkpoints; the default is runs/NAME/N.
+        resume: a run or a checkpoint to continue from, or "auto" to continue if there is one.
+        settings: as for hemiola.join(), over which they take precedence.
+        actor_options: for each node's actor, such as {"num_gpus": 1}.
+
+    Raises:
+        Error: if the job has failed.
+    """
+    ray = needed("ray", "hemiola.ray")
+    from ._ray import Broker
+    from ._ray_node import PrivateFile
+    from ._ray_program import RESULT, UserProgram
+    if not ray.is_initialized():
+        ray.init()
+    name = name or job_name_from(getattr(function, "__name__", ""))
+    words = [PROGRAM, "run", "-n", str(nodes), f"job.name={name}", *setting_texts(settings)]
+    words += ["--out", os.fspath(folder)] if folder else []
+    words += [f"--resume={os.fspath(resume)}"] if resume else []
+    with scratch("call") as call, scratch("events.jsonl") as events:
+        call.write_bytes(ray.cloudpickle.dumps((function, arguments)))
+        copy = PrivateFile("call")
+        program = UserProgram(["python", "-m", "hemiola._ray_function", copy, RESULT],
+                              {copy: call}, dict(actor_options or {}))
+        with open(events, "w+b", buffering=0) as file, Broker(program) as broker:
+            reader = EventReader(file, ProgressBar(False))
+            status = _launch([*words, "--events", str(events), "--", *broker.words], reader)
+    if status == 0 and program.result is not None:
+        return ray.cloudpickle.loads(program.result)
+    if reader.failures:
+        raise error_with_code(reader.failures[0]["text"], reader.failures[0]["code"])
+    if status == STOPPED_EARLY:
+        raise error_with_code("the job was stopped before it had finished", "interrupted")
+    raise error_with_code(f"the job has ended with exit code {status} and without a result; its "
+                          "output says why", "job_failed")
+
+
+def _launch(command: list[str], events: EventReader) -> int:
+    """Runs the supervisor. Its output goes through sys.stdout, so that a notebook shows it."""
+    def show_output() -> None:
+        for line in process.stdout or ():
+            print(line, end="", file=sys.stdout, flush=True)
+        has_ended.set()
+
+    has_ended = threading.Event()
+    with subprocess.Popen(tied(command), env=environment(), start_new_session=True, text=True,
+                          errors="replace", stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT) as process:
+        try:
+            threading.Thread(target=show_output, daemon=True).start()
+            if wait_or_stop(lambda: events.follow(lambda: process.poll() is not None
+                                                  or has_ended.wait(POLL_SECONDS)),
+                            lambda: process.send_signal(signal.SIGINT)):
+                raise KeyboardInterrupt
+            has_ended.wait()
+            return process.wait()
+        finally:
+            process.kill()
