@@ -148,6 +148,22 @@ TEST(ClusterStateMachine, A_job_resumes_from_the_log_that_it_is_given_before_its
   EXPECT_EQ(begin.elapsed, seconds(5));
 }
 
+TEST(ClusterStateMachine, A_peer_is_not_silent_while_its_link_reports_arriving_data) {
+  Harness h(2, 1);
+  for (const uint32_t node : {0u, 1u}) h.options(node).on_silence = OnSilence::end;
+  h.show_messages(false);
+  h.start_all();
+  h.deliver_all();
+  h.freeze(1);  // so no real heartbeat arrives
+  const Duration twice_the_limit{2 * h.options(0).silence_limit.ns};
+  for (const Instant end = h.now() + twice_the_limit; h.now() < end; h.advance(seconds(1))) {
+    h.inject(1, 0, Kind::heartbeat, {});
+  }
+  EXPECT_FALSE(h.over(0));
+  h.advance(twice_the_limit);
+  EXPECT_TRUE(h.over(0));
+}
+
 // Whatever a peer sends, at worst a node ends with a reason.
 TEST(ClusterStateMachine, Random_messages_never_break_a_node) {
   constexpr Kind kKinds[] = {Kind::join,
