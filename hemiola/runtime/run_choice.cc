@@ -35,7 +35,8 @@ RunFolder begin_run(NodeSetup& setup, const std::optional<std::string>& resume,
   if (resume == kResumeIfAny) {
     const std::string run = named ? flags.run_folder : resolve_run(runs, has_checkpoint);
     // Then this node joins it, and need not wait for the folder.
-    if (setup.settings.in_etcd() && is_alive(run)) throw Error("the run in " + run + " is alive");
+    if (setup.settings.has_external_store() && is_alive(run))
+      throw Error("the run in " + run + " is alive");
     if (has_checkpoint(run)) return begin_run(setup, "", runs);
     const bool has_failed = named && has_run(run) && !is_there(run + "/summary.json");
     if (!has_failed) return begin_run(setup, std::nullopt, runs);
@@ -83,6 +84,19 @@ std::optional<RunFolder> choose_run(NodeSetup& setup, bool simulated) {
     throw Error("a run without files (writes_files = false) can have no folder and cannot resume");
   }
   return std::nullopt;
+}
+
+void fetch_checkpoint(NodeSetup& setup, bool decides) {
+  if (setup.flags.resume || !setup.config.fetch_checkpoint) return;
+  try {
+    const std::string folder = setup.config.fetch_checkpoint();
+    if (!decides || folder.empty()) return;
+    setup.flags.resume = checkpoint_to_resume(setup, folder, *setup.events);
+  } catch (const Error& error) {
+    // The job may be running already, and then this node gets its state from the others.
+    if (decides || error.code() != ErrorCode::unavailable) throw;
+    setup.events->log(Level::warning, error.what());
+  }
 }
 
 void announce_folder(const NodeSetup& setup) {
@@ -141,7 +155,8 @@ bool join_run(const EngineConfig& config, const std::string& text, Flags& flags)
   Flags told = flags;
   if (!read_run(text, told)) throw Error("what the first node tells about the run cannot be read");
   if (!told.refusal.empty()) throw Error(told.refusal);
-  if (told.mark == flags.mark) return false;
+  // A launcher names the run, but it does not know of a checkpoint that node 0 has fetched.
+  if (told.mark == flags.mark && (flags.resume || !told.resume)) return false;
   if (flags.named_out) told.run_folder = flags.run_folder;
   ResumeFlags& resume = told.resume;
   if (resume.number > 0) {

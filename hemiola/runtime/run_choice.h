@@ -17,6 +17,9 @@ namespace hemiola::runtime {
 // A run that Config::resume names continues in its own folder. If it names a single checkpoint or a
 // model, or if Config::folder is another folder, a new run begins from there.
 std::optional<RunFolder> choose_run(NodeSetup& setup, bool simulated = false);
+// Calls Config::fetch_checkpoint, unless the run has a checkpoint to resume from already. The node
+// that `decides` resumes from the result; the others learn its choice in join_run().
+void fetch_checkpoint(NodeSetup& setup, bool decides);
 // Calls Frontend::on_folder.
 void announce_folder(const NodeSetup& setup);
 

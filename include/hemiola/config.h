@@ -83,6 +83,11 @@ struct Config {
   // starts from the beginning. An empty string means the newest run of this job; see also
   // kResumeIfAny.
   std::optional<std::string> resume = {};
+  // For checkpoints that are kept elsewhere, such as in an object store. It copies the newest one
+  // to this machine and returns its folder, which must be the same path on all nodes, or an empty
+  // string if there is none. A job that has nothing else to resume from resumes from node 0's
+  // result, also under `hemiola run`. Nodes that join a running job need not call it.
+  std::function<std::string()> fetch_checkpoint = {};
   bool writes_files = true;  // false: the run has no folder at all
   bool saves_model = true;   // whether Run::finish() saves the tables
 
@@ -95,8 +100,8 @@ struct Config {
   std::stop_token stop = {};
   // Ends this node at once. Nothing more is saved.
   std::stop_token cancel = {};
-  // While the job runs, SIGINT and SIGTERM ask this node to leave gracefully. This works only if
-  // the process has no other threads when it joins.
+  // While the job runs, SIGINT and SIGTERM ask this node to leave gracefully. The program's own
+  // handlers of these signals are restored afterwards.
   bool handles_signals = true;
 
   Faults faults = {};
