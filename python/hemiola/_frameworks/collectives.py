@@ -1,0 +1,159 @@
+"""The collective operations that a framework needs between two steps: to write, and to evaluate.
+
+They are made of Run.once(), Run.blocks() and Run.sum(). So they survive the failure of any node,
+and a process that is catching up gets the results that the others got. Bytes travel as a sum to
+which exactly one node contributes something other than zero.
+"""
+
+import secrets
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import Any, TypeVar
+
+import numpy as np
+
+from .._core import Error
+from ..torch import Run
+from .packing import pack, unpack
+
+T = TypeVar("T")
+
+# The job keeps the result of a sum on every node until the next step, so it must not be large.
+MAX_EXCHANGED_BYTES = 2 << 20
+_MAX_BLOCKS = 256
+
+
+class NotShareable(Error):
+    """The values are too large to be sent, or of a class that cannot be. All nodes raise this."""
+
+
+class Collectives:
+    """All nodes must call these methods in the same order.
+
+    Attributes:
+        is_writer: Whether this process has run the last action of once().
+        is_local: While this is true, the methods do not involve other nodes.
+    """
+
+    def __init__(self, run: Run, on_writer_change: Callable[[bool], None]) -> None:
+        self.run = run
+        self.is_writer = False
+        self.is_local = False
+        self._on_writer_change = on_writer_change
+
+    @contextmanager
+    def local(self) -> Iterator[None]:
+        """Is for code that not all nodes run, and that may call this object again."""
+        previous, self.is_local = self.is_local, True
+        try:
+            yield
+        finally:
+            self.is_local = previous
+
+    def once(self, action: Callable[[], object]) -> None:
+        """Runs `action` on the leader, and again on the next leader if that one fails meanwhile."""
+        if self.is_local:
+            if self.is_writer:
+                action()
+            return
+        has_run = False
+
+        def run_as_writer() -> None:
+            nonlocal has_run
+            has_run = True
+            with self.local():
+                self._set_writer(True)
+                action()
+
+        self.run.once(run_as_writer)
+        self._set_writer(has_run)
+
+    def everywhere(self, action: Callable[[], T]) -> T:
+        """Runs `action` on every node. On one that survives it, is_writer is true meanwhile."""
+        results: list[T] = []
+        self.once(lambda: results.append(action()))
+        if results:
+            return results[-1]
+        with self.local():
+            return action()
+
+    def from_leader(self, compute: Callable[[], T]) -> T:
+        """Returns on every node what `compute` has returned on the leader."""
+        if self.is_local:
+            return compute()
+        while True:
+            held: dict[int, Any] = {}
+            self.once(lambda: held.update({0: compute()}))
+            if received := self.exchange(held, 1):
+                return received[0]
+
+    def any(self, decision: bool) -> bool:
+        """Whether the decision is true on some node."""
+        return decision if self.is_local else self._sum(np.array([float(decision)]))[0] > 0
+
+    def map(self, compute: Callable[[int], T], count: int) -> list[T]:
+        """Returns compute(0) to compute(count - 1), each from whichever node had time for it."""
+        if self.is_local:
+            return [compute(index) for index in range(count)]
+        results: dict[int, T] = {}
+        while missing := [index for index in range(count) if index not in results]:
+            held: dict[int, bytes | None] = {}
+            can_share = True
+            for block in self.run.blocks(len(missing), -(-len(missing) // _MAX_BLOCKS)):
+                for index in missing[block]:
+                    if can_share and self.run.is_up_to_date:
+                        held[index] = _pack_or_none(compute(index), MAX_EXCHANGED_BYTES // count)
+                        can_share = held[index] is not None
+            results.update(self._exchange_packed(held, count))
+        return [results[index] for index in range(count)]
+
+    def exchange(self, held: dict[int, Any], count: int) -> dict[int, Any]:
+        """Returns, for each key below `count` that a surviving node holds, one holder's value."""
+        if self.is_local:
+            return held
+        return self._exchange_packed({key: pack(value) for key, value in held.items()}, count)
+
+    def _exchange_packed(self, held: dict[int, bytes | None], count: int) -> dict[int, Any]:
+        held, sizes = self._elect_holders(held, count)
+        if sizes.sum() > MAX_EXCHANGED_BYTES:
+            raise NotShareable(f"the nodes would have to exchange more than {MAX_EXCHANGED_BYTES} "
+                               "bytes of logged values or metrics; log fewer of them")
+        # A value is a word that says that it has arrived, followed by its bytes in 32-bit words.
+        starts = np.concatenate([[0], np.cumsum(1 + (sizes + 3) // 4)])
+        words = np.zeros(starts[-1], "<u4")
+        for key, data in held.items():
+            words[starts[key]] = 1
+            words[starts[key] + 1:].view(np.uint8)[:len(data)] = np.frombuffer(data, np.uint8)
+        words = self._sum(words).astype("<u4")
+        return {key: unpack(words[starts[key] + 1:starts[key + 1]].tobytes()[:sizes[key]])
+                for key in range(count) if words[starts[key]]}
+
+    def _elect_holders(self, held: dict[int, bytes | None],
+                       count: int) -> tuple[dict[int, Any], np.ndarray]:
+        """Leaves each key with at most one holder. Returns this node's keys, and all sizes."""
+        while True:
+            lot = secrets.randbits(32)  # not from a generator that is seeded alike on all nodes
+            table = np.zeros((count, 3))
+            for key, data in held.items():
+                table[key] = 1, lot, MAX_EXCHANGED_BYTES + 1 if data is None else len(data)
+            holders, lots, sizes = self._sum(table).T
+            if holders.max() <= 1:
+                return held, sizes.astype(np.int64)
+            held = {key: data for key, data in held.items() if lot * holders[key] <= lots[key]}
+
+    def _sum(self, values: np.ndarray) -> np.ndarray:
+        total = self.run.sum(values.astype(np.float64).ravel())
+        return np.asarray(total).reshape(values.shape)
+
+    def _set_writer(self, is_writer: bool) -> None:
+        if is_writer != self.is_writer:
+            self.is_writer = is_writer
+            self._on_writer_change(is_writer)
+
+
+def _pack_or_none(value: Any, max_bytes: int) -> bytes | None:
+    try:
+        data = pack(value)
+    except Error:
+        return None
+    return data if len(data) <= max_bytes else None

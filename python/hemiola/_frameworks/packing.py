@@ -1,0 +1,57 @@
+"""Turns nested values with tensors into bytes and back, without pickle."""
+
+import base64
+import json
+from collections.abc import Callable
+from typing import Any
+
+import torch
+
+from ..torch import _safetensors
+from ..torch._structure import decode, encode
+
+
+def pack(value: Any) -> bytes:
+    """Returns the value as a safetensors file. Raises Error if it has a part of another class."""
+    tensors: dict[str, torch.Tensor] = {}
+    structure = json.dumps(encode(value, "value", tensors), separators=(",", ":"))
+    return b"".join(_safetensors.file_parts(tensors, {"structure": structure}))
+
+
+def unpack(data: bytes) -> Any:
+    """The inverse of pack()."""
+    reader = _safetensors.Reader(memoryview(data))
+    return decode(json.loads(reader.metadata["structure"]), reader.tensor)
+
+
+class StateAtEachStep:
+    """For Run.state(): a small state that a new process gets as it was at the start of a step.
+
+    The process then repeats the rest of that step, and must make the same decisions as the others
+    did, for example whether to evaluate, to save or to stop.
+    """
+
+    def __init__(self, get: Callable[[], Any], restore: Callable[[Any], None]) -> None:
+        self._get = get
+        self._restore = restore
+
+    def state_dict(self) -> dict[str, str]:
+        return {"packed": base64.b64encode(pack(self._get())).decode()}
+
+    def load_state_dict(self, state: dict[str, str]) -> None:
+        self._restore(unpack(base64.b64decode(state["packed"])))
+
+
+class StateWithModel:
+    """For join(state=...): a state that may be large, and that is sent only with the model."""
+
+    def __init__(self, get: Callable[[], Any], restore: Callable[[Any], None]) -> None:
+        self._get = get
+        self._restore = restore
+
+    def state_dict(self) -> dict[str, Any]:
+        # hemiola.torch would take a state without any tensor at every step.
+        return {"state": self._get(), "is_large": torch.ones(1)}
+
+    def load_state_dict(self, state: dict[str, Any]) -> None:
+        self._restore(state["state"])

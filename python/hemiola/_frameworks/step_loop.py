@@ -1,0 +1,175 @@
+"""Makes exact steps from a framework's DataLoader.
+
+Each batch of the DataLoader is a micro-batch, and the framework's accumulation count is the number
+of micro-batches in a step. The DataLoader is never iterated: its sampler says which examples a
+micro-batch has, and any node can load them.
+
+The whole training is one loop of the engine. A new process thus learns the job's step at the very
+beginning, and can set the framework's counters before the framework uses them.
+"""
+
+import warnings
+from collections.abc import Callable
+from typing import Any
+
+import torch
+
+from .._core import Error
+from ..torch import Run, Step
+from ..torch._loader import load_examples
+from ..torch._prefetch import Prefetcher
+from ..torch._refusals import check_dataset
+from ..torch._seeds import derive_key, seed_generators
+from .collectives import Collectives
+
+_MAX_STEPS = 2**32 - 1  # in one loop of the engine
+
+
+def has_random_access(loader: Any) -> bool:
+    """Whether Batches can load any batch of this loader."""
+    return (isinstance(loader, torch.utils.data.DataLoader)
+            and not isinstance(loader.dataset, torch.utils.data.IterableDataset)
+            and hasattr(loader.batch_sampler, "__len__"))
+
+
+def check_train_loader(loader: Any) -> None:
+    """Raises Error unless any node can load any batch."""
+    if isinstance(loader, torch.utils.data.DataLoader):
+        check_dataset(loader.dataset)
+    if not has_random_access(loader):
+        raise Error(f"the training data is a {type(loader).__name__} without a batch sampler of "
+                    "known length, but any node must be able to load any batch; pass a DataLoader "
+                    "with a batch_size")
+
+
+class Batches:
+    """The batches of one pass over a DataLoader. They depend only on `key` and on the epoch."""
+
+    def __init__(self, loader: Any, key: bytes, epoch: int = 0) -> None:
+        self.key = key
+        self._loader = loader
+        seed_generators(key)
+        for part in (loader, loader.batch_sampler, getattr(loader.batch_sampler, "sampler", None)):
+            if hasattr(part, "set_epoch"):
+                part.set_epoch(epoch)
+            if isinstance(getattr(part, "generator", None), torch.Generator):
+                part.generator.manual_seed(int.from_bytes(key[:7], "little"))
+        self.indices = list(loader.batch_sampler)
+
+    def load(self, number: int) -> Any:
+        """Returns a batch, and leaves the random generators in a state that depends only on it."""
+        seed_generators(derive_key(self.key, "load", number))
+        return load_examples(self._loader.dataset, self.indices[number], self._loader.collate_fn)
+
+
+class _Epoch:
+    """Presents the batches of an epoch as hemiola.torch.Step needs them."""
+
+    def __init__(self, batches: Batches, count: int, accumulation: int, num_workers: int) -> None:
+        self.key = batches.key
+        self.batches = batches
+        self._count = count
+        self._accumulation = accumulation
+        self._num_workers = num_workers
+        self._prefetcher: Prefetcher | None = None
+
+    def numbers(self, step: int) -> range:
+        return range(self._count)[step * self._accumulation:(step + 1) * self._accumulation]
+
+    def batch(self, step: int) -> list[Any]:
+        return [index for number in self.numbers(step) for index in self.batches.indices[number]]
+
+    def micro_batch(self, step: int, index: int) -> list[Any]:
+        return self.batches.indices[self.numbers(step)[index]]
+
+    def micro_batch_count(self, step: int) -> int:
+        return len(self.numbers(step))
+
+    def get(self, step: int, index: int, upcoming: Callable[[], list[tuple[int, int]]]) -> Any:
+        number = self.numbers(step)[index]
+        if not self._num_workers:
+            return self.batches.load(number)
+        self._prefetcher = self._prefetcher or Prefetcher(self.batches.load, self._num_workers)
+        predicted = [self.numbers(step + ahead)[later] for ahead, later in upcoming()
+                     if later < self.micro_batch_count(step + ahead)]
+        return self._prefetcher.get(number, predicted)
+
+    def close(self) -> None:
+        if self._prefetcher:
+            self._prefetcher.close()
+
+
+class StepLoop:
+    """The one loop over all steps of a training, driven from the framework's own loops."""
+
+    def __init__(self, run: Run, loader: Any, *, batches_per_epoch: int, accumulation: int,
+                 max_steps: float, seed: int) -> None:
+        if accumulation < run.workers:
+            warnings.warn(f"a step has {accumulation} micro-batches, so some of the {run.workers} "
+                          "nodes will be idle; accumulate the gradients of more, smaller batches",
+                          stacklevel=2)
+        self._run = run
+        self._loader = loader
+        self._batches_per_epoch = batches_per_epoch
+        self._accumulation = accumulation
+        self._seed = seed
+        self._steps = run._stepper.engine.steps(min(max_steps, _MAX_STEPS))
+        self._index: int | None = None  # of a step that has begun, but that take() has not returned
+        self._epoch_number: int | None = None
+        self._epoch: _Epoch | None = None
+
+    def begin(self) -> int | None:
+        """Ends the last step and begins the next one, unless it has begun. Returns its number.
+
+        In a new process, this jumps to the job's step and restores the objects of Run.state(). It
+        returns None if the job has left the loop already.
+        """
+        if self._index is None:
+            self._run._stepper.end_step()
+            self._index = next(self._steps, None)
+        return self._index
+
+    def take(self, epoch: int, index: int) -> Step:
+        """Returns the step that has begun, with the data of step number `index` of that epoch."""
+        if self.begin() is None:
+            raise Error("the job's training is over, but the framework asks for another step; to "
+                        "train for longer, start a new job from one of the framework's checkpoints")
+        self._index = None
+        data = self._data_of(epoch)
+        self._run._random_state.move_to(derive_key(data.key, "step", index))
+        return Step(self._run._stepper, self._run._random_state, data, index)
+
+    def load(self, epoch: int, number: int) -> Any:
+        """Returns a micro-batch by its number in the epoch."""
+        return self._data_of(epoch).batches.load(number)
+
+    def close(self) -> None:
+        """Leaves the loop."""
+        self._run._stepper.end_step()
+        self._close_epoch()
+        self._steps.close()
+
+    def _data_of(self, epoch: int) -> _Epoch:
+        if self._epoch is None or epoch != self._epoch_number:
+            self._close_epoch()
+            batches = Batches(self._loader, derive_key(self._seed, "epoch", epoch), epoch)
+            self._epoch_number = epoch
+            self._epoch = _Epoch(batches, self._batches_per_epoch, self._accumulation,
+                                 self._loader.num_workers)
+        return self._epoch
+
+    def _close_epoch(self) -> None:
+        if self._epoch:
+            self._epoch.close()
+        self._epoch = None
+
+
+def map_batches(collectives: Collectives, loader: Any, compute: Callable[[Any, int], Any],
+                count: int | None = None) -> list[Any]:
+    """Returns compute(batch, number) for the batches of an evaluation, which the nodes share."""
+    batches = Batches(loader, derive_key("evaluation"))
+    try:
+        return collectives.map(lambda number: compute(batches.load(number), number),
+                               len(batches.indices) if count is None else count)
+    finally:
+        collectives.run._random_state.advance()

@@ -1,0 +1,17 @@
+"""Lightning on unequal and unreliable machines, with the same result as on one.
+
+    trainer = lightning.Trainer(strategy=hemiola.lightning.Strategy(), accumulate_grad_batches=16)
+
+A batch of the DataLoader is a micro-batch, and accumulate_grad_batches of them are one step of the
+whole job, however many nodes it has. See docs/python/frameworks.md.
+"""
+
+from .._frameworks import check_version
+from .._optional import needed
+
+needed("lightning", "hemiola.lightning")
+check_version("lightning", tested=(2, 6))
+
+from ._strategy import Strategy  # noqa: E402
+
+__all__ = ["Strategy"]

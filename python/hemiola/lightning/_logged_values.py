@@ -1,0 +1,114 @@
+"""Makes self.log() report the whole batch, although a node computes only a part of it.
+
+The calls of a micro-batch are captured. Their values are summed with the gradients, and after the
+step every node logs the result, also a node that has had no micro-batch.
+"""
+
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from typing import Any
+
+import lightning.pytorch as pl
+import torch
+from lightning.pytorch.utilities.data import extract_batch_size
+
+from .._core import Error
+from .._frameworks import replaced
+from .._frameworks.collectives import Collectives
+
+_OPTIONS = ("prog_bar", "logger", "on_step", "on_epoch", "enable_graph", "add_dataloader_idx",
+            "metric_attribute", "rank_zero_only")
+
+# What is logged and how: the hook (fx), the name, reduce_fx and _OPTIONS.
+Description = dict[str, Any]
+# A call of self.log(): the description, the value and the batch size, if one was given.
+Call = tuple[Description, Any, int | None]
+
+
+def describe(fx: str, name: str, options: dict[str, Any]) -> Description:
+    """Returns the arguments of a call in a form that can be sent to other nodes."""
+    reduction = getattr(options["reduce_fx"], "__name__", options["reduce_fx"]).lower()
+    return {"fx": fx, "name": name, "reduce_fx": "mean" if reduction == "avg" else reduction,
+            **{option: options[option] for option in _OPTIONS}}
+
+
+def replay(trainer: pl.Trainer, results: Any, call: Call) -> None:
+    """Logs into one of Lightning's collections of results as self.log() would have."""
+    description, value, batch_size = call
+    results.log(**description, value=value, batch_size=batch_size,
+                sync_dist_fn=trainer.strategy.reduce)
+
+
+@contextmanager
+def capture(trainer: pl.Trainer) -> Iterator[list[Call]]:
+    """Collects the calls of self.log(), which have no effect meanwhile."""
+    calls: list[Call] = []
+
+    def log(fx: str, name: str, value: Any, **options: Any) -> None:
+        calls.append((describe(fx, name, options), value, options["batch_size"]))
+
+    with replaced(trainer._results, log=log):
+        yield calls
+
+
+def _sum_and_weight(call: Call, batch: Any) -> tuple[float, float]:
+    description, value, batch_size = call
+    name, reduction = description["name"], description["reduce_fx"]
+    if not isinstance(value, torch.Tensor):
+        raise Error(f"training_step() logs the torchmetrics object '{name}', which has seen only "
+                    f"this node's micro-batches; log what it returns: self.log('{name}', "
+                    "metric(predictions, targets))")
+    if reduction not in ("mean", "sum"):
+        raise Error(f"training_step() logs '{name}' with reduce_fx={reduction}, but the nodes can "
+                    "only add up their values; use 'mean' or 'sum'")
+    weight = 1
+    if reduction == "mean" and description["on_epoch"]:
+        weight = extract_batch_size(batch) if batch_size is None else batch_size
+    return value.item() * weight, weight
+
+
+class StepValues:
+    """The values that the micro-batches of a training step log.
+
+    Attributes:
+        known: The descriptions that all nodes know. Each has two places in a micro-batch's values.
+            A value with a new description takes an exchange of its own after the step.
+    """
+
+    def __init__(self) -> None:
+        self.known: list[Description] = []
+        self._new: dict[int, list[tuple[Description, float, float]]] = {}  # by micro-batch
+
+    def of_micro_batch(self, index: int, batch: Any, calls: list[Call]) -> list[float]:
+        """Returns the number of new descriptions, then a sum and a weight for each known one."""
+        values = [0.0] * (2 * len(self.known))
+        self._new[index] = []
+        for call in calls:
+            total, weight = _sum_and_weight(call, batch)
+            if call[0] in self.known:
+                place = 2 * self.known.index(call[0])
+                values[place] += total
+                values[place + 1] += weight
+            else:
+                self._new[index].append((call[0], total, weight))
+        return [len(self._new[index]), *values]
+
+    def log(self, trainer: pl.Trainer, means: Sequence[float], micro_batches: int,
+            collectives: Collectives) -> None:
+        """Logs the step's values, given the means of what of_micro_batch() has returned."""
+        sums = [mean * micro_batches for mean in means[1:]]
+        held, self._new = self._new, {}
+        if means[0]:
+            for calls in collectives.exchange(held, micro_batches).values():
+                for description, total, weight in calls:
+                    if description not in self.known:
+                        self.known.append(description)
+                        sums += [0.0, 0.0]
+                    place = 2 * self.known.index(description)
+                    sums[place] += total
+                    sums[place + 1] += weight
+        for description, total, weight in zip(self.known, sums[::2], sums[1::2], strict=True):
+            if weight:
+                value = total if description["reduce_fx"] == "sum" else total / weight
+                tensor = torch.tensor(value, device=trainer.strategy.root_device)
+                replay(trainer, trainer._results, (description, tensor, round(weight)))

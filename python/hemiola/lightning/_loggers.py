@@ -1,0 +1,69 @@
+"""Lets one node write the logs, and another one continue them when it fails.
+
+Lightning's loggers write if the process has the rank 0. Here that is the node that has last run an
+action of Run.once(), and the metrics of a step or an epoch are written within such an action.
+"""
+
+import csv
+from functools import partial
+from typing import Any
+
+import lightning.pytorch as pl
+from lightning.pytorch.callbacks import ModelCheckpoint
+from lightning.pytorch.loggers import CSVLogger, TensorBoardLogger
+from lightning.pytorch.loggers.csv_logs import ExperimentWriter
+from lightning.pytorch.loggers.utilities import _log_hyperparams
+from lightning.pytorch.utilities import rank_zero_only
+
+from .._frameworks.collectives import Collectives
+
+
+def set_writer(trainer: pl.Trainer, is_writer: bool) -> None:
+    """Makes the loggers of this process write, or be silent."""
+    rank_zero_only.rank = 0 if is_writer else 1
+    if is_writer and trainer.strategy.run:
+        for logger in trainer.loggers:
+            if isinstance(logger, CSVLogger) and trainer.global_step > 0:
+                _continue_csv_file(logger)
+
+
+def _continue_csv_file(logger: CSVLogger) -> None:
+    """Makes the logger append to its file, which it would otherwise delete."""
+    files, path = logger._fs, f"{logger.log_dir}/metrics.csv"
+    if not files.isfile(path):
+        return
+    logger._experiment = _AppendingWriter(logger.log_dir)
+    with files.open(path, "r", newline="") as file:
+        logger._experiment.metrics_keys = next(csv.reader(file), [])
+
+
+class _AppendingWriter(ExperimentWriter):
+    def _check_log_dir_exists(self) -> None:
+        pass
+
+
+def share(trainer: pl.Trainer, collectives: Collectives) -> None:
+    """Is called when the process has joined the job."""
+    # Each process has chosen a folder version_N by itself, by those that existed at its start.
+    loggers = [logger for logger in trainer.loggers
+               if isinstance(logger, (CSVLogger, TensorBoardLogger))]
+    savers = [callback for callback in trainer.callbacks if isinstance(callback, ModelCheckpoint)]
+    versions, folders = collectives.from_leader(lambda: (
+        [logger.version for logger in loggers], [str(saver.dirpath) for saver in savers]))
+    for logger, version in zip(loggers, versions, strict=True):
+        logger._version = version
+    for saver, folder in zip(savers, folders, strict=True):
+        saver.dirpath = folder
+    if not trainer.loggers:
+        return
+    if trainer.enable_autolog_hparams:
+        collectives.once(partial(_log_hyperparams, trainer))
+    log_metrics = trainer._logger_connector.log_metrics
+
+    def log_once(metrics: dict[str, Any], step: int | None = None) -> None:
+        if step is None:
+            collectives.everywhere(partial(log_metrics, metrics))
+        else:  # after each batch of a validation, which is too often to wait for all nodes
+            log_metrics(metrics, step)
+
+    trainer._logger_connector.log_metrics = log_once

@@ -1,0 +1,91 @@
+"""The state of Lightning's Trainer that a new process needs, beside the model and the optimizer."""
+
+import math
+from typing import Any
+
+import lightning.pytorch as pl
+import torch
+from lightning.pytorch.callbacks import Checkpoint, EarlyStopping
+
+from ._logged_values import describe, replay
+
+# ModelCheckpoint decides by these, but does not restore them from its state_dict().
+_CHECKPOINT_FIELDS = ("current_score", "_last_global_step_saved", "_last_checkpoint_saved",
+                      "_defer_save_until_validation")
+_RESULT_FIELDS = ("value", "cumulated_batch_size", "_forward_cache", "has_reset")
+
+
+def max_steps(trainer: pl.Trainer) -> float:
+    """An upper bound on the number of steps, which may be infinite."""
+    steps = trainer.estimated_stepping_batches
+    return math.inf if steps < 0 else steps
+
+
+def _fields(thing: object, names: tuple[str, ...]) -> dict[str, Any]:
+    return {name: getattr(thing, name) for name in names if hasattr(thing, name)}
+
+
+def _callbacks(trainer: pl.Trainer, deciding: bool) -> list[pl.Callback]:
+    """Returns the callbacks that decide whether to save or to stop, or the others."""
+    return [callback for callback in trainer.callbacks
+            if isinstance(callback, (Checkpoint, EarlyStopping)) == deciding]
+
+
+def _loops(trainer: pl.Trainer) -> dict[str, Any]:
+    """Returns Lightning's loops by their prefix in the state_dict() of the outermost one."""
+    epoch_loop = trainer.fit_loop.epoch_loop
+    return {"": trainer.fit_loop, "epoch_loop.": epoch_loop,
+            "epoch_loop.val_loop.": epoch_loop.val_loop,
+            "epoch_loop.automatic_optimization.": epoch_loop.automatic_optimization}
+
+
+def forget_resuming(trainer: pl.Trainer) -> None:
+    """Is for a process that has been given a `ckpt_path` from which the job has moved on."""
+    for loop in _loops(trainer).values():
+        loop.on_iteration_done()
+
+
+def progress(trainer: pl.Trainer) -> dict[str, Any]:
+    """Returns what decides about validating, logging, saving and stopping. It is small."""
+    connector = trainer._logger_connector
+    results = [(describe(result.meta.fx, result.meta.name,
+                         vars(result.meta) | {"rank_zero_only": result.meta.sync.rank_zero_only}),
+                _fields(result, _RESULT_FIELDS))
+               for result in trainer.fit_loop.epoch_loop._results.values() if result.is_tensor]
+    return {"loops": trainer.fit_loop.state_dict(),
+            "should_stop": trainer.should_stop,
+            "connector": _fields(connector, ("_callback_metrics", "_first_loop_iter")),
+            "results": results,
+            "callbacks": [(callback.state_dict(), _fields(callback, _CHECKPOINT_FIELDS))
+                          for callback in _callbacks(trainer, deciding=True)]}
+
+
+def restore_progress(trainer: pl.Trainer, saved: dict[str, Any]) -> None:
+    """The inverse of progress()."""
+    epoch_loop = trainer.fit_loop.epoch_loop
+    for prefix, loop in _loops(trainer).items():
+        # load_state_dict() would also make the loop correct its counters as after a checkpoint.
+        loop._load_from_state_dict(saved["loops"], prefix)
+    trainer.should_stop = saved["should_stop"]
+    vars(trainer._logger_connector).update(saved["connector"])
+    for description, fields in saved["results"]:
+        zero = torch.zeros((), device=trainer.strategy.root_device)
+        replay(trainer, epoch_loop._results, (description, zero, 1))
+        vars(epoch_loop._results["{fx}.{name}".format(**description)]).update(fields)
+    for callback, (state, fields) in zip(_callbacks(trainer, deciding=True), saved["callbacks"],
+                                         strict=True):
+        if state:
+            callback.load_state_dict(state)
+        vars(callback).update(fields)
+
+
+def of_other_callbacks(trainer: pl.Trainer) -> list[dict[str, Any]]:
+    """Returns the other callbacks' states, which may be as large as the model."""
+    return [callback.state_dict() for callback in _callbacks(trainer, deciding=False)]
+
+
+def restore_other_callbacks(trainer: pl.Trainer, saved: list[dict[str, Any]]) -> None:
+    """The inverse of of_other_callbacks()."""
+    for callback, state in zip(_callbacks(trainer, deciding=False), saved, strict=True):
+        if state:
+            callback.load_state_dict(state)

@@ -1,0 +1,268 @@
+"""The strategy: Lightning's own loop, in which the nodes share the micro-batches of each step.
+
+Lightning's loop sees only the last micro-batch of a step, and its counters skip the others. When it
+calls training_step() for that one, this node computes its share of all micro-batches, and Lightning
+goes on with the gradient, the loss and the logged values of the whole batch.
+"""
+
+from collections.abc import Callable
+from contextlib import ExitStack
+from typing import Any
+
+import lightning.pytorch as pl
+import torch
+from lightning.pytorch.callbacks import ProgressBar
+from lightning.pytorch.strategies import SingleDeviceStrategy
+from lightning.pytorch.trainer.states import TrainerFn
+
+from .. import torch as hemiola_torch
+from .._core import Error, reclaim_signals
+from .._frameworks.collectives import Collectives
+from .._frameworks.packing import StateAtEachStep, StateWithModel, pack, unpack
+from .._frameworks.step_loop import StepLoop, check_train_loader
+from . import _loggers, _state
+from ._logged_values import StepValues, capture
+from ._refusals import check_loops, check_trainer
+from ._validation import SharedValidation, prepare_batch
+
+
+class _LastMicroBatches:
+    """Takes the place of the training DataLoader, and has its attributes."""
+
+    def __init__(self, loader: Any, begin_step: Callable[[], Any]) -> None:
+        self.loader = loader
+        self._begin_step = begin_step
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(object.__getattribute__(self, "loader"), name)
+
+    def __len__(self) -> int:
+        return len(self.loader)
+
+    def __iter__(self) -> "_LastMicroBatches":
+        return self
+
+    def __next__(self) -> Any:
+        return self._begin_step()
+
+    def state_dict(self) -> dict[str, Any]:
+        """Tells Lightning that an epoch can be resumed. Its own counters are the position."""
+        return {}
+
+    def load_state_dict(self, state: dict[str, Any]) -> None:
+        pass
+
+
+class _BeforeCallbacks(pl.Callback):
+    """Has the hooks that must run before those of the callbacks. A strategy's run after them."""
+
+    def on_train_start(self, trainer: pl.Trainer, module: pl.LightningModule) -> None:
+        trainer.strategy._join(trainer)
+
+    def on_validation_start(self, trainer: pl.Trainer, module: pl.LightningModule) -> None:
+        if trainer.strategy._validation:
+            trainer.strategy._validation.begin()
+
+    def on_validation_end(self, trainer: pl.Trainer, module: pl.LightningModule) -> None:
+        if trainer.strategy._validation:
+            trainer.strategy._validation.agree_on_metrics()
+
+    def on_train_end(self, trainer: pl.Trainer, module: pl.LightningModule) -> None:
+        trainer.strategy._leave_loop()
+
+    def teardown(self, trainer: pl.Trainer, module: pl.LightningModule, stage: str) -> None:
+        if trainer.strategy.run:
+            reclaim_signals()  # test() and predict() have installed Lightning's handlers again
+
+
+class Strategy(SingleDeviceStrategy):
+    """Makes a Lightning Trainer a node of a Hemiola job, which it joins in fit().
+
+    Args:
+        device: The one device of this process. The default is the first one of the accelerator.
+        seed: Decides the order of the data, augmentation and dropout.
+        options: Further arguments of hemiola.torch.join(), such as `folder` or `precision`.
+
+    Attributes:
+        run: The hemiola.torch.Run, from the start of training on.
+    """
+
+    strategy_name = "hemiola"
+
+    def __init__(self, device: str | torch.device | None = None, seed: int = 1,
+                 **options: Any) -> None:
+        super().__init__(device or "cpu")
+        self.run: hemiola_torch.Run | None = None
+        self.parallel_devices: list[torch.device] = []  # Lightning sets these two from `devices`
+        self.num_nodes = 1  # and `num_nodes`
+        self._has_own_device = device is not None
+        self._seed = seed
+        self._options = options
+        self._collectives: Collectives | None = None
+        self._loop: StepLoop | None = None
+        self._validation: SharedValidation | None = None
+        self._step: hemiola_torch.Step | None = None
+        self._values = StepValues()
+        self._gradients: list[tuple[torch.Tensor, torch.Tensor | None]] = []
+        self._before_first_step = ExitStack()
+
+    @property
+    def root_device(self) -> torch.device:
+        if self._has_own_device or not self.parallel_devices:
+            return self._root_device
+        return self.parallel_devices[0]
+
+    @property
+    def is_global_zero(self) -> bool:
+        """Whether this node writes the files at present."""
+        return self._collectives is None or self._collectives.is_writer
+
+    def setup_environment(self) -> None:
+        super().setup_environment()
+        trainer = self.lightning_module.trainer
+        if trainer.state.fn != TrainerFn.FITTING:
+            return
+        if self.run:
+            raise Error("a process takes part in one training, but fit() is called again; start a "
+                        "job for each training")
+        check_trainer(trainer, devices=len(self.parallel_devices) * self.num_nodes)
+        trainer.callbacks.insert(0, _BeforeCallbacks())
+        _loggers.set_writer(trainer, False)
+
+    def process_dataloader(self, dataloader: object) -> object:
+        if not self.lightning_module.trainer.training:
+            return dataloader
+        check_train_loader(dataloader)
+        return _LastMicroBatches(dataloader, self._begin_step)
+
+    def _join(self, trainer: pl.Trainer) -> None:
+        check_loops(trainer)
+        trainer._signal_connector.teardown()  # on SIGTERM only this node leaves, by itself
+        state = [config.scheduler for config in self.lr_scheduler_configs]
+        state.append(StateWithModel(lambda: _state.of_other_callbacks(trainer),
+                                    lambda saved: _state.restore_other_callbacks(trainer, saved)))
+        state += [scaler] if (scaler := getattr(self.precision_plugin, "scaler", None)) else []
+        self.run = hemiola_torch.join(self.lightning_module, self.optimizers, state=state,
+                                      seed=self._seed, **self._options)
+        self.run.state("trainer", StateAtEachStep(self._progress, self._restore_progress))
+        self._collectives = Collectives(
+            self.run, lambda is_writer: _loggers.set_writer(trainer, is_writer))
+        _loggers.share(trainer, self._collectives)
+        self._validation = SharedValidation(trainer, self._collectives)
+        self._loop = StepLoop(self.run, trainer.train_dataloader.loader, seed=self._seed,
+                              batches_per_epoch=trainer.num_training_batches,
+                              accumulation=trainer.accumulate_grad_batches,
+                              max_steps=_state.max_steps(trainer))
+        if self._loop.begin() != 0:
+            _state.forget_resuming(trainer)
+            # Lightning now starts the job's epoch as if it were new, and resets its counters.
+            progress = pack(self._progress())
+            self._before_first_step.callback(lambda: self._restore_progress(unpack(progress)))
+            self._before_first_step.enter_context(self._collectives.local())
+        for callback in trainer.callbacks:
+            if isinstance(callback, ProgressBar) and not self.run.is_leader:
+                callback.disable()
+
+    def _progress(self) -> list[Any]:
+        return [_state.progress(self.lightning_module.trainer), self._values.known]
+
+    def _restore_progress(self, progress: list[Any]) -> None:
+        _state.restore_progress(self.lightning_module.trainer, progress[0])
+        self._values.known = progress[1]
+
+    def _begin_step(self) -> Any:
+        """Moves Lightning's counters to the last micro-batch of the next step, and returns it."""
+        self._before_first_step.close()
+        self._loop.begin()
+        trainer = self.lightning_module.trainer
+        batches = trainer.fit_loop.epoch_loop.batch_progress
+        index = batches.current.ready // trainer.accumulate_grad_batches
+        last = min((index + 1) * trainer.accumulate_grad_batches, trainer.num_training_batches) - 1
+        batches.increment_by(last - batches.current.ready)
+        trainer.fit_loop._data_fetcher.fetched = last
+        batch = self._loop.load(trainer.current_epoch, last)
+        self._step = self._loop.take(trainer.current_epoch, index)
+        return batch
+
+    def training_step(self, *arguments: Any) -> torch.Tensor | None:
+        """Computes this node's share of the step, and returns the mean loss of all of it."""
+        step, module = self._step, self.lightning_module
+        for batch in step:
+            self._compute_micro_batch(batch, takes_index=len(arguments) > 1)
+        loss, share_with_loss, *means = step.means
+        self._values.log(module.trainer, means, len(step), self._collectives)
+        # Lightning may call zero_grad() between this method and backward().
+        self._gradients = [(parameter, parameter.grad) for parameter in module.parameters()]
+        module.zero_grad(set_to_none=True)
+        if not share_with_loss:
+            return None
+        return torch.tensor(loss / share_with_loss, device=self.root_device)
+
+    def _compute_micro_batch(self, batch: Any, takes_index: bool) -> None:
+        step, trainer = self._step, self.lightning_module.trainer
+        accumulation = trainer.accumulate_grad_batches
+        batch = prepare_batch(trainer, batch, dataloader_idx=0)
+        index = [step.index * accumulation + step.micro_batch] if takes_index else []
+        with capture(trainer) as logged:
+            output = super().training_step(batch, *index)
+            loss = output["loss"] if isinstance(output, dict) else output
+            if loss is not None:
+                # Lightning divides by the accumulation count even in an epoch's shorter last step.
+                super().backward(loss * (len(step) / accumulation), self.optimizers[0])
+        step.weight(1)
+        step.record(0 if loss is None else loss, loss is not None,
+                    *self._values.of_micro_batch(step.micro_batch, batch, logged))
+
+    def backward(self, closure_loss: torch.Tensor, *arguments: Any, **options: Any) -> torch.Tensor:
+        """Gives the parameters the gradients that training_step() has summed."""
+        for parameter, gradient in self._gradients:
+            parameter.grad = gradient
+        self._gradients = []
+        return closure_loss
+
+    def validation_step(self, *arguments: Any) -> Any:
+        if self._validation:
+            return self._validation.step(super().validation_step, arguments)
+        return super().validation_step(*arguments)
+
+    def reduce_boolean_decision(self, decision: bool, all: bool = True) -> bool:
+        if not self._collectives:
+            return decision
+        return not self._collectives.any(not decision) if all else self._collectives.any(decision)
+
+    def broadcast(self, obj: Any, src: int = 0) -> Any:
+        """Agrees on a decision by the clock. The folders that Lightning broadcasts are equal."""
+        return self.reduce_boolean_decision(obj, all=False) if isinstance(obj, bool) else obj
+
+    def save_checkpoint(self, checkpoint: dict[str, Any], filepath: Any,
+                        storage_options: Any = None) -> None:
+        was_up_to_date = not self.run or self.run.is_up_to_date
+
+        def write() -> None:
+            connector = self.lightning_module.trainer._checkpoint_connector
+            content = checkpoint if was_up_to_date else connector.dump_checkpoint(
+                weights_only="optimizer_states" not in checkpoint)
+            self.checkpoint_io.save_checkpoint(content, filepath, storage_options=storage_options)
+
+        self._once(write)
+
+    def remove_checkpoint(self, filepath: Any) -> None:
+        self._once(lambda: self.checkpoint_io.remove_checkpoint(filepath))
+
+    def _once(self, action: Callable[[], None]) -> None:
+        if self._collectives:
+            self._collectives.once(action)
+        else:
+            action()
+
+    def _leave_loop(self) -> None:
+        self._before_first_step.close()
+        if self._loop:
+            self._loop.close()
+        self._loop = self._validation = None
+
+    def teardown(self) -> None:
+        self._leave_loop()
+        if not self._collectives and self.lightning_module:
+            _loggers.set_writer(self.lightning_module.trainer, True)
+        super().teardown()

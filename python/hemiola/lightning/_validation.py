@@ -1,0 +1,91 @@
+"""Shares the batches of a validation among the nodes, if the module allows it.
+
+Each batch goes through validation_step() on one node. Then every node runs Lightning's own loop on
+the outputs and the logged values of all batches. That would be wrong for a module that collects
+something itself, in a torchmetrics object or for on_validation_epoch_end(). In that case every node
+computes all batches. Either way, the callbacks of all nodes then see the metrics of one node, so
+that they decide alike.
+"""
+
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any
+
+import lightning.pytorch as pl
+import torchmetrics
+from lightning.pytorch.callbacks import ProgressBar
+from lightning.pytorch.utilities.model_helpers import is_overridden
+
+from .._frameworks.collectives import Collectives, NotShareable
+from .._frameworks.step_loop import has_random_access, map_batches
+from ._logged_values import capture, replay
+
+_COLLECTING_HOOKS = ("on_validation_batch_start", "on_validation_epoch_end", "on_validation_end")
+
+
+def prepare_batch(trainer: pl.Trainer, batch: Any, dataloader_idx: int) -> Any:
+    """Converts a batch and moves it to the device, as Lightning's loops do."""
+    batch = trainer.precision_plugin.convert_input(batch)
+    batch = trainer.lightning_module._on_before_batch_transfer(batch, dataloader_idx=dataloader_idx)
+    return trainer.strategy.batch_to_device(batch, dataloader_idx=dataloader_idx)
+
+
+def _may_collect(trainer: pl.Trainer) -> bool:
+    module = trainer.lightning_module
+    return (any(isinstance(part, torchmetrics.Metric) for part in module.modules())
+            or any(is_overridden(hook, module, pl.LightningModule) for hook in _COLLECTING_HOOKS)
+            or any(is_overridden("on_validation_epoch_end", callback, pl.Callback)
+                   for callback in trainer.callbacks if not isinstance(callback, ProgressBar)))
+
+
+class SharedValidation:
+    """The validations during fit()."""
+
+    def __init__(self, trainer: pl.Trainer, collectives: Collectives) -> None:
+        self._trainer = trainer
+        self._collectives = collectives
+        self._is_shared = not _may_collect(trainer)
+        self._was_up_to_date = True
+        self._outputs: dict[int, list[Any] | None] = {}  # by the number of the DataLoader
+
+    def begin(self) -> None:
+        """Is called at the start of a validation."""
+        self._was_up_to_date = self._collectives.run.is_up_to_date
+        self._outputs = {}
+
+    def step(self, validation_step: Callable[..., Any], arguments: tuple[Any, ...]) -> Any:
+        """Returns the output of a batch, and logs its values."""
+        results = self._trainer._results
+        loader = results.dataloader_idx or 0
+        if loader not in self._outputs:
+            self._outputs[loader] = self._compute_all(validation_step, len(arguments), loader)
+        if self._outputs[loader] is None:
+            return validation_step(*arguments)
+        output, calls = self._outputs[loader].pop(0)
+        for call in calls:
+            replay(self._trainer, results, call)
+        return output
+
+    def agree_on_metrics(self) -> None:
+        """Is called at the end of a validation, before the callbacks."""
+        trainer = self._trainer
+        held = {0: dict(trainer.callback_metrics)} if self._was_up_to_date else {}
+        agreed = self._collectives.exchange(held, 1).get(0, {})
+        trainer._logger_connector.reset_results()  # or they would overwrite the metrics again
+        trainer.callback_metrics.update(agreed)
+
+    def _compute_all(self, validation_step: Callable[..., Any], argument_count: int,
+                     loader_number: int) -> list[Any] | None:
+        trainer = self._trainer
+        loader = trainer.fit_loop.epoch_loop.val_loop._combined_loader.flattened[loader_number]
+
+        def compute(batch: Any, number: int) -> Any:
+            arguments = (prepare_batch(trainer, batch, loader_number), number, loader_number)
+            with capture(trainer) as calls:
+                return validation_step(*arguments[:argument_count]), calls
+
+        if self._is_shared and has_random_access(loader):
+            with suppress(NotShareable):
+                return map_batches(self._collectives, loader, compute,
+                                   trainer.num_val_batches[loader_number])
+        return None

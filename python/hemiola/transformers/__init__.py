@@ -1,0 +1,20 @@
+"""Hugging Face's Trainer on unequal and unreliable machines, with the same result as on one.
+
+    from hemiola.transformers import Trainer    # in place of: from transformers import Trainer
+
+A batch of per_device_train_batch_size examples is a micro-batch, and gradient_accumulation_steps of
+them are one step of the whole job, however many nodes it has. See docs/python/frameworks.md.
+"""
+
+from .._frameworks import check_version
+from .._optional import needed
+from ._environment import hide_launcher
+
+for _package in ("torch", "accelerate", "transformers"):
+    needed(_package, "hemiola.transformers")
+check_version("transformers", tested=(5, 27))
+hide_launcher()
+
+from ._trainer import Trainer  # noqa: E402
+
+__all__ = ["Trainer"]

@@ -1,0 +1,28 @@
+"""Hides the launcher's variables from Accelerate, and shows them to Hemiola.
+
+Under torchrun or mpirun, TrainingArguments would start a process group, which does not survive a
+failure. The program makes its TrainingArguments before its Trainer, so the import hides them.
+"""
+
+import os
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+_NAMES = ("RANK", "LOCAL_RANK", "WORLD_SIZE", "LOCAL_WORLD_SIZE", "PMI_SIZE",
+          "OMPI_COMM_WORLD_SIZE", "MV2_COMM_WORLD_SIZE")
+_hidden: dict[str, str] = {}
+
+
+def hide_launcher() -> None:
+    """Removes the variables from the environment."""
+    _hidden.update({name: os.environ.pop(name) for name in _NAMES if name in os.environ})
+
+
+@contextmanager
+def launcher_visible() -> Iterator[None]:
+    """Puts them back for a while."""
+    os.environ.update(_hidden)
+    try:
+        yield
+    finally:
+        hide_launcher()

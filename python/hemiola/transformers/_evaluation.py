@@ -1,0 +1,56 @@
+"""Shares the batches of an evaluation among the nodes.
+
+Each batch goes through the model on one node. Then every node runs Trainer's own evaluation loop on
+the outputs of all batches, so compute_metrics sees what it would see in a single process. If the
+outputs are too large to be sent, the leader evaluates alone and sends only the metrics.
+"""
+
+from contextlib import suppress
+from functools import partial
+from typing import Any
+
+from transformers.trainer_utils import EvalLoopOutput
+
+from .._frameworks import replaced
+from .._frameworks.collectives import Collectives, NotShareable
+from .._frameworks.step_loop import has_random_access, map_batches
+
+
+class SharedEvaluation:
+    """A part of Trainer."""
+
+    _collectives: Collectives | None = None
+
+    def evaluation_loop(self, dataloader: Any, description: str,
+                        prediction_loss_only: bool | None = None,
+                        ignore_keys: list[str] | None = None,
+                        metric_key_prefix: str = "eval") -> EvalLoopOutput:
+        """Evaluates together with the other nodes. Before train(), and for predict(), alone."""
+        loop = partial(super().evaluation_loop, dataloader, description, prediction_loss_only,
+                       ignore_keys, metric_key_prefix)
+        if not self._collectives or description == "Prediction":
+            return loop()
+        if prediction_loss_only is None:
+            prediction_loss_only = self.args.prediction_loss_only
+        self.model.eval()
+        self.optimizer.eval()  # a schedule-free optimizer changes the parameters in this call
+        converts_model = self.args.fp16_full_eval or self.args.bf16_full_eval
+        outputs = None
+        if has_random_access(dataloader) and (self.is_in_train or not converts_model):
+            with suppress(NotShareable):
+                outputs = iter(map_batches(self._collectives, dataloader, partial(
+                    self._predict_batch, prediction_loss_only, ignore_keys)))
+        if outputs is None:
+            metrics, examples = self._collectives.from_leader(lambda: loop()[-2:])
+            return EvalLoopOutput(None, None, metrics, examples)
+        with replaced(self, prediction_step=lambda *arguments, **options: next(outputs),
+                      preprocess_logits_for_metrics=None):
+            return loop()
+
+    def _predict_batch(self, loss_only: bool, ignore_keys: list[str] | None, inputs: Any,
+                       number: int) -> tuple[Any, Any, Any]:
+        loss, logits, labels = self.prediction_step(self.model, inputs, loss_only,
+                                                    ignore_keys=ignore_keys)
+        if logits is not None and self.preprocess_logits_for_metrics is not None:
+            logits = self.preprocess_logits_for_metrics(logits, labels)
+        return loss, logits, labels

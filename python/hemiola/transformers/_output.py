@@ -1,0 +1,154 @@
+"""Lets one node write checkpoints and logs, and another one take over when it fails.
+
+Trainer and its callbacks write if they are "process zero". Here that is the node that has last run
+an action of Run.once(), and everything that must not be lost is written within such an action.
+"""
+
+import os
+import shutil
+import tempfile
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from transformers.trainer import TRAINER_STATE_NAME
+from transformers.trainer_callback import ProgressCallback
+from transformers.trainer_utils import PREFIX_CHECKPOINT_DIR, rotate_checkpoints, sort_checkpoints
+
+from .._core import Error
+from .._frameworks import replaced
+from .._frameworks.collectives import Collectives
+
+_WRITING_EVENTS = ("on_train_begin", "on_log", "on_save", "on_train_end")
+_STAGING_PREFIX = ".incomplete-"
+
+
+@contextmanager
+def _staging_folder(parent: str) -> Iterator[Path]:
+    """Makes a folder for files that are not complete yet, and removes those of failed writers."""
+    os.makedirs(parent, exist_ok=True)
+    for abandoned in Path(parent).glob(f"{_STAGING_PREFIX}*"):
+        shutil.rmtree(abandoned, ignore_errors=True)
+    with tempfile.TemporaryDirectory(prefix=_STAGING_PREFIX, dir=parent) as folder:
+        yield Path(folder)
+
+
+def _move(source: Path, target: Path) -> None:
+    if target.is_dir():
+        target.rename(source.with_name(f"{source.name}.old"))
+    source.replace(target)
+
+
+class SingleWriter:
+    """A part of Trainer."""
+
+    _collectives: Collectives | None = None  # None before train(), when the process is alone
+    _has_begun = False  # whether the callbacks have had on_train_begin
+
+    def is_world_process_zero(self) -> bool:
+        """Whether this node writes the files at present."""
+        return self._collectives is None or self._collectives.is_writer
+
+    is_local_process_zero = is_world_process_zero
+
+    def save_model(self, output_dir: str | None = None, _internal_call: bool = False) -> None:
+        """Saves the model on one node. Each file appears when it is complete."""
+        save = super().save_model
+        if _internal_call or not self._collectives:
+            save(output_dir, _internal_call)
+            return
+        target = output_dir or self.args.output_dir
+
+        def write() -> None:
+            with _staging_folder(target) as staging:
+                save(str(staging), _internal_call=True)
+                for path in list(staging.iterdir()):
+                    _move(path, Path(target, path.name))
+
+        self._collectives.once(write)
+
+    def save_state(self) -> None:
+        """Saves the TrainerState on one node."""
+        self._once(super().save_state)
+
+    def save_metrics(self, split: str, metrics: dict[str, float], combined: bool = True) -> None:
+        """Saves the metrics on one node."""
+        self._once(partial(super().save_metrics, split, metrics, combined))
+
+    def _once(self, action: Callable[[], object]) -> None:
+        if self._collectives:
+            self._collectives.once(action)
+        else:
+            action()
+
+    def _use(self, collectives: Collectives) -> None:
+        """Is called when the process has joined the job."""
+        self._collectives = collectives
+        self._on_writer_change(False)
+        call_event = self.callback_handler.call_event
+        self._begins_epoch = False
+
+        def dispatch(event: str, args: Any, state: Any, control: Any, **options: Any) -> Any:
+            call = partial(call_event, event, args, state, control, **options)
+            if event == "on_epoch_begin" and not self._begins_epoch:
+                return control  # from Trainer's loop, which also visits the epochs that are over
+            result = collectives.everywhere(call) if event in _WRITING_EVENTS else call()
+            self._has_begun = True
+            return result
+
+        self.callback_handler.call_event = dispatch
+
+    def _begin_epoch(self) -> None:
+        with replaced(self, _begins_epoch=True):
+            self.control = self.callback_handler.on_epoch_begin(self.args, self.state, self.control)
+
+    def _on_writer_change(self, is_writer: bool) -> None:
+        self.state.is_world_process_zero = self.state.is_local_process_zero = is_writer
+        if not (is_writer and self._has_begun):
+            return
+        # The progress bar and the integrations have set themselves up to be silent.
+        for callback in self.callback_handler.callbacks:
+            if (type(callback).__module__.startswith("transformers.integrations")
+                    or (isinstance(callback, ProgressCallback) and self.is_in_train)):
+                callback._initialized = False
+                callback.on_train_begin(self.args, self.state, self.control, model=self.model,
+                                        processing_class=self.processing_class)
+
+    def _save_checkpoint(self, model: Any, trial: Any) -> None:
+        save = super()._save_checkpoint
+        name = f"{PREFIX_CHECKPOINT_DIR}-{self.state.global_step}"
+        output_dir = self.args.output_dir
+        # What Trainer changes in the state while it saves must change on all nodes.
+        self.store_flos()
+        if self.state.best_global_step == self.state.global_step:
+            self.state.best_model_checkpoint = os.path.join(output_dir, name)
+
+        def write() -> None:
+            with _staging_folder(output_dir) as staging:
+                with (replaced(self, _get_output_dir=lambda trial: str(staging)),
+                      replaced(self.state, best_model_checkpoint=None)):
+                    save(model, trial)
+                self.state.save_to_json(str(staging / name / TRAINER_STATE_NAME))
+                _move(staging / name, Path(output_dir, name))
+            rotate_checkpoints(output_dir, self.args.save_total_limit,
+                               self.state.best_model_checkpoint)
+
+        self._collectives.once(write)
+        if (self.args.load_best_model_at_end and self._collectives.run.is_up_to_date
+                and name not in os.listdir(output_dir)):
+            raise Error(f"this node does not see {name} in {output_dir}, but all nodes must share "
+                        "output_dir for load_best_model_at_end; use a shared file system")
+
+    def _remove_all_but_best_checkpoint(self) -> None:
+        """Does once what Trainer would do on all nodes at the end, for save_total_limit=1."""
+        best = self.state.best_model_checkpoint
+
+        def remove() -> None:
+            for checkpoint in sort_checkpoints(self.args.output_dir):
+                if Path(checkpoint) != Path(best):
+                    shutil.rmtree(checkpoint, ignore_errors=True)
+
+        if best is not None and self.args.save_total_limit == 1:
+            self._collectives.once(remove)

@@ -1,0 +1,218 @@
+"""The training loop: Trainer's own, in which the nodes share the micro-batches of each step.
+
+Trainer's loop gets a placeholder for each micro-batch, so that it counts epochs and calls callbacks
+as usual. At the last placeholder of a step, this node computes its share of the real micro-batches,
+and Trainer goes on with the gradient and the loss of the whole batch.
+"""
+
+import time
+from collections.abc import Iterator
+from typing import Any
+
+import torch
+import transformers
+from transformers.trainer_callback import ExportableState
+
+from .. import torch as hemiola_torch
+from .._core import Error
+from .._frameworks import refuse, replaced
+from .._frameworks.collectives import Collectives
+from .._frameworks.packing import StateAtEachStep, StateWithModel
+from .._frameworks.step_loop import StepLoop, check_train_loader
+from ._environment import launcher_visible
+from ._evaluation import SharedEvaluation
+from ._output import SingleWriter
+
+_STATE_FIELDS = ("global_step", "epoch", "num_input_tokens_seen", "total_flos", "best_metric",
+                 "best_global_step", "best_model_checkpoint")
+_TRAINER_FIELDS = ("current_flos", "_tr_loss", "_total_loss_scalar", "_globalstep_last_logged",
+                   "_initial_global_step", "_initial_num_input_tokens_seen", "_position",
+                   "_planned_steps")
+_SHARDED = "every node needs the whole model and optimizer to take over from any other"
+
+
+def _check_arguments(args: transformers.TrainingArguments) -> None:
+    refuse({
+        "deepspeed": (args.deepspeed, _SHARDED),
+        "fsdp": (args.fsdp, _SHARDED),
+        "parallelism_config": (args.parallelism_config, _SHARDED),
+        "a process group": (args.world_size > 1, "Hemiola sums the gradients itself; import "
+                            "hemiola.transformers before you make the TrainingArguments"),
+        "more than one GPU in a process": (args.n_gpu > 1, "a node trains on one device; start a "
+                                           "process for each GPU, with CUDA_VISIBLE_DEVICES"),
+        "auto_find_batch_size": (args.auto_find_batch_size, "a micro-batch must be the same on "
+                                 "all nodes; set per_device_train_batch_size"),
+        "ignore_data_skip": (args.ignore_data_skip, "skipping data takes no time; remove it"),
+        "push_to_hub": (args.push_to_hub, "every node would push; upload output_dir afterwards"),
+        "save_on_each_node": (args.save_on_each_node, "only the leader writes; use an output_dir "
+                              "that all nodes share"),
+        "enable_jit_checkpoint": (args.enable_jit_checkpoint, "Hemiola handles SIGTERM itself; "
+                                  "remove it"),
+        f"optim={args.optim.value!r}": (
+            "lomo" in args.optim.value or "layerwise" in args.optim.value,
+            "it updates the model before the gradients are summed; choose another optimizer")})
+
+
+class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
+    """transformers.Trainer as a node of a Hemiola job. It takes the same arguments.
+
+    train() joins the job. From then on, all nodes must call evaluate(), log(), save_model(),
+    save_state() and save_metrics() alike.
+
+    Attributes:
+        run: The hemiola.torch.Run, from the start of train() on.
+    """
+
+    run: hemiola_torch.Run | None = None
+
+    def __init__(self, model: Any = None, args: transformers.TrainingArguments | None = None,
+                 *others: Any, **options: Any) -> None:
+        if args is not None:
+            _check_arguments(args)
+        super().__init__(model, args, *others, **options)
+        self._loop: StepLoop | None = None
+        self._position = (0, 0)  # the epoch of the next step, and its number in that epoch
+        self._start_time = 0.0  # of the job's training, by this node's clock
+        self._last_update: tuple[Any, ...] = (None, None, None)  # step, gradient norm, rate
+
+    def train(self, resume_from_checkpoint: str | bool | None = None, trial: Any = None,
+              **options: Any) -> Any:
+        """Joins the job and trains. It can be called once in a process."""
+        if self.run or trial is not None:
+            raise Error("a process takes part in one training, but train() is called again or by "
+                        "hyperparameter_search(); start a job for each training")
+        try:
+            return super().train(resume_from_checkpoint, **options)
+        finally:
+            if self._loop:
+                self._loop.close()
+
+    def _init_training_state(self, *arguments: Any, **options: Any) -> tuple[int, int]:
+        epoch, batches = super()._init_training_state(*arguments, **options)
+        self._position = (epoch, batches // self.args.gradient_accumulation_steps)
+        return 0, 0  # _run_epoch() skips what is done, when it knows where the job is
+
+    def _prepare_for_training(self, max_steps: int, loader: Any, *arguments: Any) -> Any:
+        check_train_loader(loader)
+        prepared = super()._prepare_for_training(max_steps, loader, *arguments)
+        self._start_time, self._planned_steps = time.time(), max_steps
+        self._tr_loss = torch.zeros((), device=self.args.device)
+        self._total_loss_scalar = self._globalstep_last_logged = 0
+        self._initial_global_step = self._initial_num_input_tokens_seen = 0
+        state = [self.lr_scheduler, StateWithModel(self._history, self._restore_history)]
+        state += [self.accelerator.scaler] if self.accelerator.scaler else []
+        with launcher_visible():
+            self.run = hemiola_torch.join(self.model, self.optimizer.optimizer, state=state,
+                                          seed=self.args.seed)
+        self.run.state("trainer", StateAtEachStep(self._progress, self._restore_progress))
+        self._use(Collectives(self.run, self._on_writer_change))
+        self._loop = StepLoop(self.run, loader, batches_per_epoch=len(loader),
+                              accumulation=self.args.gradient_accumulation_steps,
+                              max_steps=max_steps, seed=self.args.data_seed or self.args.seed)
+        return prepared
+
+    def _run_epoch(self, *, epoch: int, **options: Any) -> None:
+        self._position = max(self._position, (epoch, 0))
+        is_over = self._loop.begin() is None
+        if is_over and self._planned_steps != self.state.max_steps:
+            raise Error(f"the job has finished a training of {self._planned_steps} steps; to train "
+                        f"for {self.state.max_steps}, start a new job with resume_from_checkpoint")
+        if is_over or self.state.global_step >= self.state.max_steps:
+            self.control.should_training_stop = True
+            return
+        self._planned_steps = self.state.max_steps
+        if epoch < self._position[0]:
+            return
+        steps_done = self._position[1]
+        if steps_done:  # the job's progress already has the effects of the callbacks
+            progress = self._progress()
+            with self._collectives.local():
+                self._begin_epoch()
+            self._restore_progress(progress)
+        else:
+            self._begin_epoch()
+        options.update(
+            epochs_trained=epoch, resume_from_checkpoint="the job" if steps_done else None,
+            steps_trained_in_current_epoch=steps_done * self.args.gradient_accumulation_steps)
+        with replaced(self, get_batch_samples=self._begin_step, training_step=self._compute_step,
+                      get_resumed_dataloader=lambda loader, batches: loader,
+                      _load_rng_state=lambda checkpoint: None,
+                      floating_point_ops=lambda inputs: 0,
+                      _track_num_input_tokens=lambda inputs: None):
+            super()._run_epoch(epoch=epoch, **options)
+
+    def _begin_step(self, batches: Iterator[Any], count: int,
+                    device: torch.device) -> tuple[list[Any], None]:
+        """Returns the placeholders: None for all micro-batches but the last, then the step."""
+        self._loop.begin()
+        epoch, index = self._position
+        self._position = (epoch, index + 1)
+        return [None] * (count - 1) + [self._loop.take(epoch, index)], None
+
+    def _compute_step(self, model: torch.nn.Module, step: hemiola_torch.Step | None,
+                      num_items_in_batch: None) -> torch.Tensor:
+        if step is None:
+            return torch.zeros((), device=self.args.device)
+        model.train()
+        self.optimizer.train()  # a schedule-free optimizer changes the parameters in this call
+        with replaced(self, current_gradient_accumulation_steps=1):
+            for inputs in step:
+                self._compute_micro_batch(model, step, inputs)
+        loss, operations, tokens = step.means
+        self.current_flos += float(round(operations * step.total_weight))
+        self.state.num_input_tokens_seen += round(tokens * step.total_weight)
+        return torch.tensor(loss, device=self.args.device)
+
+    def _compute_micro_batch(self, model: torch.nn.Module, step: hemiola_torch.Step,
+                             inputs: Any) -> None:
+        own = type(self)  # has the methods that _run_epoch() has hidden, also those of a subclass
+        operations = own.floating_point_ops(self, inputs)
+        with replaced(self.state, num_input_tokens_seen=0):
+            own._track_num_input_tokens(self, inputs)
+            tokens = self.state.num_input_tokens_seen
+        # Trainer takes the mean over the labels of the whole batch if it can count them, and
+        # otherwise the mean over the micro-batches.
+        labels = self._get_num_items_in_batch([inputs], self.args.device)
+        weight = 1.0 if labels is None or self.loss_is_scaled_for_ga is False else float(labels)
+        loss = own.training_step(self, model, inputs, labels if labels is None else labels.clamp(1))
+        step.weight(weight)
+        step.record(loss, operations / max(weight, 1), tokens / max(weight, 1))
+
+    def _maybe_log_save_evaluate(self, tr_loss: torch.Tensor, grad_norm: Any, model: Any,
+                                 trial: Any, epoch: int, ignore_keys: Any, start_time: float,
+                                 learning_rate: float | None = None) -> None:
+        # This is called again at the end of an epoch. A new process may have got the true values
+        # in between, and have only those of a replayed step in Trainer's local variables.
+        if self._last_update[0] != self.state.global_step:
+            self._last_update = (self.state.global_step, grad_norm, learning_rate)
+        _, grad_norm, learning_rate = self._last_update
+        super()._maybe_log_save_evaluate(self._tr_loss, grad_norm, model, trial, epoch, ignore_keys,
+                                         self._start_time, learning_rate=learning_rate)
+
+    def _finalize_training(self, trial: Any, num_train_samples: int, start_time: float) -> Any:
+        self._loop.close()
+        self._remove_all_but_best_checkpoint()
+        return super()._finalize_training(trial, num_train_samples, self._start_time)
+
+    def _stateful_callbacks(self) -> list[Any]:
+        return [callback for callback in self.callback_handler.callbacks
+                if isinstance(callback, ExportableState)]
+
+    def _progress(self) -> list[Any]:
+        return [{name: getattr(self.state, name) for name in _STATE_FIELDS},
+                {name: getattr(self, name) for name in _TRAINER_FIELDS},
+                [callback.state().get("attributes", {}) for callback in self._stateful_callbacks()]]
+
+    def _restore_progress(self, progress: list[Any]) -> None:
+        state_fields, trainer_fields, callbacks = progress
+        vars(self.state).update(state_fields)
+        vars(self).update(trainer_fields)
+        for callback, attributes in zip(self._stateful_callbacks(), callbacks, strict=True):
+            vars(callback).update(attributes)
+
+    def _history(self) -> list[Any]:
+        return [self.state.log_history, self._last_update, time.time() - self._start_time]
+
+    def _restore_history(self, history: list[Any]) -> None:
+        self.state.log_history, self._last_update, seconds = history
+        self._start_time = time.time() - seconds

@@ -1,0 +1,86 @@
+"""Lightning. Importing it takes seconds, so only one test starts a job of nodes."""
+
+import csv
+import shutil
+from pathlib import Path
+
+import lightning.pytorch as pl
+import lightning_program as program
+import pytest
+import torch
+from framework_faults import notes, run_with_faults
+from lightning.pytorch.utilities import rank_zero_only
+
+import hemiola.lightning
+
+VERSION = "lightning_logs/version_0"
+
+
+def fit_alone(trainer, module, **options):
+    trainer.fit(module, **options)
+    trainer.strategy.run.finish()
+    return module
+
+
+def logged(folder):
+    with open(f"{folder}/{VERSION}/metrics.csv") as file:
+        return [{name: float(value) for name, value in row.items() if value}
+                for row in csv.DictReader(file)]
+
+
+def checkpoints(folder):
+    return {path.name: torch.load(path) for path in Path(folder, VERSION, "checkpoints").iterdir()}
+
+
+def test_kills_of_the_leader_and_joins_change_nothing():
+    trainer = program.make()
+    alone = program.result_of(trainer, program.Classifier())
+    trainer.strategy.run.finish()
+    assert 20 <= alone["step"] < 72, "it must stop early, and after the second kill"
+    shutil.move("output", "alone")
+
+    assert run_with_faults(program.__file__) == [alone, alone]
+    assert logged("output") == logged("alone")
+    assert [path.name for path in Path("output/lightning_logs").iterdir()] == ["version_0"]
+    saved, expected = checkpoints("output"), checkpoints("alone")
+    assert saved.keys() == expected.keys() and len(saved) == 3
+    for name, checkpoint in saved.items():
+        for part in ("epoch", "global_step", "loops", "lr_schedulers", "callbacks"):
+            assert checkpoint[part] == expected[name][part]
+        torch.testing.assert_close(checkpoint["state_dict"], expected[name]["state_dict"],
+                                   atol=0, rtol=0)
+    # The nodes have shared the six batches of a validation.
+    assert notes("validated").count(2) == 6
+
+
+@pytest.mark.parametrize("kind, options", [
+    (program.Classifier, {}),
+    (program.WithMetric, {"val_check_interval": 1.0}),
+    (program.Classifier, {"accumulate_grad_batches": 1, "limit_train_batches": 9})])
+def test_alone_it_agrees_with_the_original(kind, options):
+    options = options | {"max_epochs": 3}
+    ours = fit_alone(program.make(folder="ours", **options), kind(is_random=False))
+    original = kind(is_random=False)
+    program.make("auto", folder="original", **options).fit(original)
+    torch.testing.assert_close(ours.state_dict(), original.state_dict(), atol=1e-5, rtol=0)
+    for row, expected in zip(logged("ours"), logged("original"), strict=True):
+        assert row == pytest.approx(expected, rel=1e-5)
+    assert checkpoints("ours").keys() == checkpoints("original").keys()
+
+
+def test_it_resumes_from_its_own_checkpoint_in_the_middle_of_an_epoch():
+    saver = pl.callbacks.ModelCheckpoint("all", "{step}", every_n_train_steps=9, save_top_k=-1)
+    whole = fit_alone(program.make(max_epochs=3, callbacks=[saver]), program.Classifier())
+    resumed = fit_alone(program.make(max_epochs=3), program.Classifier(),
+                        ckpt_path="all/step=9.ckpt")
+    torch.testing.assert_close(resumed.state_dict(), whole.state_dict(), atol=0, rtol=0)
+
+
+@pytest.mark.parametrize("options, cause", [
+    ({"devices": 2}, "devices=1"),
+    ({"val_check_interval": 6}, "multiple of accumulate_grad_batches"),
+    ({"reload_dataloaders_every_n_epochs": 1}, "reload_dataloaders")])
+def test_options_that_cannot_work_are_refused(options, cause):
+    with pytest.raises(hemiola.Error, match=cause):
+        program.make(**options).fit(program.Classifier())
+    assert rank_zero_only.rank == 0

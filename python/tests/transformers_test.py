@@ -1,0 +1,112 @@
+"""Hugging Face's Trainer. Importing it takes seconds, so only one test starts a job of nodes."""
+
+import json
+import os
+from pathlib import Path
+
+import pytest
+import torch
+import transformers
+import transformers_program as program
+from framework_faults import notes, run_with_faults
+from jobs import Job
+
+import hemiola
+from hemiola._frameworks import collectives
+
+EXAMPLE = Path(__file__).parents[2] / "examples/pytorch/lora_trainer.py"
+
+
+def train_alone(trainer, **options):
+    trainer.train(**options)
+    trainer.run.finish()
+    return trainer
+
+
+def history(trainer):
+    return [program.without_times(logs) for logs in trainer.state.log_history]
+
+
+def files(folder):
+    """What the output folder has, without the files that differ from run to run."""
+    contents = {}
+    for path in Path(folder).rglob("*"):
+        name = str(path.relative_to(folder))
+        contents[name] = path.read_bytes() if path.suffix == ".safetensors" else None
+        if path.name == "trainer_state.json":
+            state = json.loads(path.read_text())
+            contents[name] = state | {"log_history": [*map(program.without_times,
+                                                           state["log_history"])]}
+    return contents
+
+
+def test_kills_of_the_leader_and_joins_change_nothing(monkeypatch):
+    Path("alone").mkdir()
+    with monkeypatch.context() as patch:
+        patch.chdir("alone")
+        trainer = program.make()
+        alone = json.loads(json.dumps(program.result_of(trainer)))
+        trainer.run.finish()
+    assert 20 <= alone["step"] < 60, "it must stop early, and after the second kill"
+    assert alone["history"][-2]["total_flos"] > 0
+
+    first, last = run_with_faults(program.__file__)
+    for result in (first, last):
+        assert result | {"seconds": 0} == alone | {"seconds": 0}
+    assert files("output") == files("alone/output")
+    assert notes("output/reported") == notes("alone/output/reported")
+    # The nodes have shared the six batches of an evaluation.
+    assert notes("evaluated").count(0) == 6
+
+
+@pytest.mark.parametrize("arguments", [
+    {}, {"eval_strategy": "epoch", "save_strategy": "best", "logging_strategy": "epoch",
+         "save_total_limit": 1, "dataloader_num_workers": 1, "label_smoothing_factor": 0.1}])
+def test_alone_it_agrees_with_the_original(arguments):
+    arguments = arguments | {"dropout": 0, "num_train_epochs": 3}
+    ours = train_alone(program.make(output_dir="ours", **arguments))
+    original = program.make(transformers.Trainer, output_dir="original", **arguments)
+    original.train()
+    for logs, expected in zip(history(ours), history(original), strict=True):
+        assert logs == pytest.approx(expected, rel=1e-4)
+    assert files("ours").keys() == files("original").keys()
+    inputs = program.texts(1, seed=3)[0]["input_ids"][None]
+    torch.testing.assert_close(ours.model(inputs).logits, original.model(inputs).logits,
+                               atol=1e-4, rtol=0)
+
+
+def test_it_resumes_from_its_own_checkpoint_in_the_middle_of_an_epoch():
+    arguments = {"max_steps": 14, "save_total_limit": None, "eval_on_start": False,
+                 "load_best_model_at_end": False}
+    whole = train_alone(program.make(**arguments))
+    resumed = train_alone(program.make(output_dir="resumed", **arguments),
+                          resume_from_checkpoint="output/checkpoint-8")
+    torch.testing.assert_close(resumed.model.state_dict(), whole.model.state_dict(), atol=0, rtol=0)
+
+
+def test_outputs_that_are_too_large_to_share_give_the_same_metrics(monkeypatch):
+    trainer = program.make(max_steps=1)
+    trainer.train()
+    shared = program.without_times(trainer.evaluate())
+    monkeypatch.setattr(collectives, "MAX_EXCHANGED_BYTES", 1000)
+    assert program.without_times(trainer.evaluate()) == shared
+    with pytest.raises(hemiola.Error, match="one training"):
+        trainer.train()
+    trainer.run.finish()
+
+
+@pytest.mark.parametrize("option", ["auto_find_batch_size", "push_to_hub", "save_on_each_node"])
+def test_options_that_cannot_work_are_refused(option):
+    with pytest.raises(hemiola.Error, match=option):
+        program.make(**{option: True})
+
+
+def test_the_lora_example_trains_and_saves_an_adapter():
+    Path("text.txt").write_text("The quick brown fox jumps over the lazy dog. " * 20)
+    job = Job(EXAMPLE, "--text", "text.txt", "--steps", 3, "--context", 16, "--micro-batches", 2,
+              "--micro-batch-size", 1)
+    assert job.wait() == 0
+    state = json.loads(Path("lora/trainer_state.json").read_text())
+    before, after = (logs["eval_loss"] for logs in state["log_history"] if "eval_loss" in logs)
+    assert after < before
+    assert os.path.getsize("lora/adapter_model.safetensors") < 2_000_000
