@@ -175,6 +175,7 @@ class Supervisor {
         const bool accepted = net::replaces(proposal, *held);
         if (accepted) held = proposal.membership;
         for (const auto& other : processes_) {
+          if (held->has(NodeId{other->node()}, other->instance())) admitted_.insert(other.get());
           if (accepted || other == p) other->send_membership(*held);
         }
       }
@@ -375,12 +376,14 @@ class Supervisor {
     result_.stopped_early = result_.stopped_early || early;
     if (std::exchange(result_.done, true)) return;
     if (!deadline_ && config_.survives()) deadline_ = Clock::now() + kShutdownGrace;
-    const auto membership = store_ ? places_.stored_membership() : std::nullopt;
+    const auto membership = store_ ? places_.stored_membership() : places_.held_membership();
     if (!membership || membership->generation == Generation{0}) return;
     for (const auto& p : processes_) {
       p->read_reports();
       const bool member = membership->has(NodeId{p->node()}, p->instance());
-      if (!member && (p->stopped() || !p->finishing())) p->kill();
+      // Over ssh we cannot see whether a former member is still writing.
+      const bool may_be_writing = p->remote() ? admitted_.contains(p.get()) : p->finishing();
+      if (!member && (p->stopped() || !may_be_writing)) p->kill();
     }
   }
 
@@ -426,7 +429,8 @@ class Supervisor {
   WriteQueue output_{STDOUT_FILENO};  // of the nodes on other hosts
   JobResult result_;
   std::set<uint32_t> asked_to_leave_;
-  std::map<uint32_t, int> short_lives_;               // by node, in a row
+  std::set<const NodeProcess*> admitted_;  // on other hosts: those that have ever been members
+  std::map<uint32_t, int> short_lives_;    // by node, in a row
   std::map<const NodeProcess*, int> stopped_checks_;  // in a row
   std::map<const NodeProcess*, int> waits_;           // periods of kWriteWait that it was given
   std::optional<Clock::time_point> deadline_;         // set once the job is over or has failed

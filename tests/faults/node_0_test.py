@@ -86,6 +86,25 @@ def test_on_hosts_node_0_is_replaced_and_another_node_joins(hemiola, launch_on_h
     check_every_epoch_is_whole(summary)
 
 
+def test_on_hosts_a_replacement_that_comes_too_late_is_not_awaited(hemiola):
+    program = f"{hemiola.program} train {hemiola.job}"
+    script = f'[ "$HEMIOLA_RESTARTS" = 0 ] || exec sleep 1000; exec {program}'
+    name = f"hemiola-late-{os.getpid()}"
+    hemiola.write("job.toml", JOB)
+    with three_machines(name):
+        launcher = hemiola.start("run", *host_options(name, hemiola.folder), "job.name=job", "sh",
+                                 "-c", script)
+        try:
+            wait_for_epochs(hemiola, 1, [launcher])
+            os.kill(children(processes_on(0, hemiola.folder)[0])[0], signal.SIGKILL)
+            wait_until(lambda: len(processes_on(0, hemiola.folder)) == 2, of=[launcher])
+            wait_for_epochs(hemiola, 2, [launcher])
+            os.kill(processes_on(1, hemiola.folder)[0], signal.SIGINT)  # this ends the job
+            finish([launcher], status=130)
+        finally:
+            end(launcher)
+
+
 def test_nodes_that_need_a_silent_launcher_give_up(hemiola, launch_on_hosts):
     launcher = launch_on_hosts("cluster.patience_s=1")
     wrappers = [processes_on(n, hemiola.folder)[0] for n in range(3)]
