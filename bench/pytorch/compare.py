@@ -1,0 +1,66 @@
+#!/usr/bin/env python3
+"""Compares hemiola.torch with plain PyTorch, DistributedDataParallel (DDP) and torchft.
+
+    python bench/pytorch/compare.py [CASE...] [--quick]
+
+All systems train the same transformer of 0.9 M parameters with AdamW, 32 micro-batches in a step,
+and one thread for each worker. The cases are:
+
+    speeds    three workers with speeds of 4 : 2 : 1
+    stalls    the same, but every 1.5 s the next worker in turn stands still for 0.5 s
+    changes   the same, but every 3 s the workers pass their speeds on to each other
+    equal     two equal workers, against DDP
+    alone     one worker, against the plain loop
+    kill      the time and the examples that the failure of one of three workers costs
+    memory    the peak memory for 124 M parameters on two nodes, one of which fails and rejoins
+
+It needs a Python that has Hemiola and PyTorch, and two idle cores. The first three cases and `kill`
+set CPU quotas, which requires root. torchft is installed into build/bench-torchft when it is first
+needed. The output also goes to bench-results/pytorch.txt. The exit code is 1 if a case has failed
+or a figure has missed its budget.
+"""
+
+import argparse
+import functools
+import sys
+import time
+import traceback
+
+import costs
+import speeds
+from jobs import ROOT
+from report import Report
+
+OTHER_CASES = {"equal": costs.equal, "alone": costs.alone, "kill": costs.kill,
+               "memory": costs.memory}
+CASES = [*speeds.CASES, *OTHER_CASES]
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("cases", nargs="*", default=CASES, help="default: all")
+    parser.add_argument("--quick", action="store_true",
+                        help="only check that the benchmark works; the figures mean nothing")
+    given = parser.parse_args()
+    for name in given.cases:
+        if name not in CASES:
+            parser.error(f"there is no case {name}; there are {', '.join(CASES)}")
+
+    # The cases with unequal speeds share their processes, because those take long to start.
+    unequal = [name for name in speeds.CASES if name in given.cases]
+    parts = [functools.partial(speeds.compare, unequal)] if unequal else []
+    parts += [case for name, case in OTHER_CASES.items() if name in given.cases]
+    report = Report(ROOT / "bench-results/pytorch.txt", has_budgets=not given.quick)
+    began = time.monotonic()
+    for part in parts:
+        try:
+            part(report, given.quick)
+        except (OSError, RuntimeError):
+            report.fail(traceback.format_exc())
+        report.say(f"({time.monotonic() - began:.0f} s since the start)")
+    return 0 if report.is_success else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,102 @@
+"""What Hemiola costs: time among equal workers and alone, time after a failure, and memory."""
+
+import itertools
+import os
+import signal
+import statistics
+import time
+
+from jobs import MICRO_BATCHES, Job, best_split
+from quotas import Quotas
+from report import Report
+
+
+def _time_ratio(report: Report, workers: int, block_steps: int, pairs: int, quick: bool) -> float:
+    """The median of Hemiola's time over its reference's time (systems.interleave)."""
+    pairs = 3 if quick else pairs
+    with Job("interleaved", workers, model="tiny" if quick else "small", block_steps=block_steps,
+             split=best_split([1] * workers)) as job:
+        def measured() -> list[dict]:
+            return [event for event in job.events("pair") if event["rank"] == 0]
+        job.wait_until(lambda: len(measured()) >= pairs)
+        ratios = [pair["hemiola"] / pair["reference"] for pair in measured()]
+        step = statistics.median(pair["reference"] for pair in measured()) / block_steps
+    low, median, high = statistics.quantiles(ratios)
+    report.say(f"  a step of the reference takes {step:.2f} s, and Hemiola {median:.3f} times as "
+               f"long (quartiles of {len(ratios)} pairs: {low:.3f} and {high:.3f})")
+    return median
+
+
+def equal(report: Report, quick: bool) -> None:
+    """Compares the throughput of two workers, each on its own core, with that of DDP."""
+    report.say("\nTwo equal workers against DDP")
+    ratio = _time_ratio(report, workers=2, block_steps=2, pairs=8, quick=quick)
+    report.result("equal_hemiola_to_ddp", 1 / ratio, "x", ">=0.95")
+
+
+def alone(report: Report, quick: bool) -> None:
+    """Compares the CPU time of one worker with that of the plain loop."""
+    report.say("\nOne worker against the plain loop")
+    ratio = _time_ratio(report, workers=1, block_steps=1, pairs=10, quick=quick)
+    report.result("alone_time_to_plain", ratio, "x", "<=1.03")
+
+
+def kill(report: Report, quick: bool) -> None:
+    """Kills worker 0, which is Hemiola's leader, after three quarters of a step.
+
+    The extra time is the pause between two committed steps, less a usual step of three workers. So
+    it includes that only two workers finish the step. The quotas keep those from getting the CPU
+    time of the third.
+    """
+    report.say("\nOne of three equal workers is killed")
+    for system in ("hemiola", "torchft"):
+        with (Quotas([0.45] * 3) as quotas,
+              Job(system, 3, model="tiny" if quick else "small", split=best_split([1] * 3)) as job):
+            pids = job.wait_for_workers()
+            quotas.assign(pids)
+            before = job.wait_for_steps(4)
+            usual = statistics.median(b.time - a.time for a, b in itertools.pairwise(before))
+            time.sleep(max(0.0, before[-1].time + 0.75 * usual - time.monotonic()))
+            os.kill(pids[0], signal.SIGKILL)
+            killed = time.monotonic()
+            job.wait_for_steps(3)  # when a step is the last in the log, some parts may be missing
+            after = job.steps(after=killed)[:2]
+            last = max(step.time for step in job.steps() if step.time <= killed)
+            dropped = sum(event["rank"] == 1 and event["time"] > killed
+                          for event in job.events("dropped_step"))
+            size = job.events("model")[0]["micro_batch_size"]
+        # If the step was all but committed, the failure affects only the next one.
+        pause = max(after[0].time - last, after[1].time - after[0].time)
+        lost = size * ((dropped + 1) * MICRO_BATCHES - after[0].micro_batches)
+        report.say(f"  {system}: a usual step takes {usual:.2f} s, and the longest pause is "
+                   f"{pause:.2f} s; later steps have {size * after[1].micro_batches} of "
+                   f"{size * MICRO_BATCHES} examples")
+        is_ours = system == "hemiola"
+        report.result(f"kill_{system}_extra_time", pause / usual - 1, "steps",
+                      "<=1" if is_ours else "-")
+        report.result(f"kill_{system}_lost", lost, "examples", "<=0" if is_ours else "-")
+
+
+def memory(report: Report, quick: bool) -> None:
+    """Compares peaks of resident memory. Node 1 is killed, and rejoins with the state of node 0."""
+    options = {"model": "small" if quick else "large", "micro_batches": 4}
+    with Job("plain", 1, **options) as job:
+        job.wait_for_steps(3)
+        plain = job.events("step")[-1]["peak_bytes"]
+        parameters = job.events("model")[0]["parameters"]
+    report.say(f"\nMemory for {parameters / 1e6:.1f} M parameters\n"
+               f"  plain PyTorch: {plain / 1e6:.0f} MB")
+
+    with Job("hemiola", 2, rejoins=True, **options) as job:
+        pids = job.wait_for_workers()
+        job.wait_for_steps(1)
+        os.kill(pids[1], signal.SIGKILL)
+        job.wait_until(lambda: sum(event["pid"] not in pids and event["own"] > 0
+                                   for event in job.events("step")) >= 2)
+        names = {pids[0]: "node 0, which sends its state", pids[1]: "node 1 before it is killed"}
+        peaks = {names.get(event["pid"], "node 1 when it has rejoined"): event["peak_bytes"]
+                 for event in job.events("step")}
+    beyond = {name: (peak - plain) / (4 * parameters) for name, peak in peaks.items()}
+    for name, peak in peaks.items():
+        report.say(f"  {name}: {peak / 1e6:.0f} MB, or {beyond[name]:.2f} x the parameters more")
+    report.result("memory_beyond_plain", max(beyond.values()), "x", "<=3.5")
