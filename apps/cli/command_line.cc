@@ -453,10 +453,10 @@ std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv
   for (CLI::App* a : {train, run, sim}) add_events(*a, command);
   for (CLI::App* a : {train, sim}) add_stalls(*a, command, raw);
   add_launching(*train, command, raw);
-  add_ray(*train, command);
+  for (CLI::App* starter : {train, run}) add_ray(*starter, command);
   add_time(*tune, raw);
   add_running(*join, command,
-              "start this node on this machine, for a job with etcd and an external launcher");
+              "start this node on this machine, for a job that an external launcher has started");
   add_running(*leave, command, "remove this node (default: those that joined last)");
   add_world(*sim, command, raw);
   options->add_option("model", command.model, "only settings for this model")->type_name("MODEL");

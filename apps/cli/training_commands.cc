@@ -139,7 +139,7 @@ std::optional<LaunchPlace> external_launcher(const JobText& text) {
   return find_place(environment(), hints);
 }
 
-// Joins a job whose membership etcd stores, whatever has started its other nodes.
+// Joins a job whose membership is in etcd or a shared folder, whatever has started its other nodes.
 int join_by_hand(const Job& job, const Command& command) {
   const std::string rendezvous = job.engine.text("cluster.rendezvous");
   if (command.nodes.nodes.size() != 1 || rendezvous.empty()) {
@@ -190,8 +190,8 @@ int train_command(JobText text, const Command& command, const FileJob* file) {
     if (launched)
       print(config, fmt::format("{} has started {} nodes\n", launched->launcher, launched->size));
   };
-  // With etcd the job may be running already, so this process may never choose a folder.
-  const bool may_join = launched && job.engine.in_etcd();
+  // With an external store the job may be running already, so this process may choose no folder.
+  const bool may_join = launched && job.engine.has_external_store();
   if (is_first && may_join) introduce();
   config.frontend->on_folder = [&](const std::string& folder, bool resumes) {
     if (file) job_file.on_folder(folder, resumes);
@@ -282,7 +282,6 @@ int run_command(const Command& command) {
   LaunchOptions launching = command.launching;
   launching.program = this_program();
   Config config = command.config;
-  config.name = std::filesystem::path(launching.command[0]).filename();
   config.settings = command.overrides;
   return launch(config, launching);
 }
@@ -311,7 +310,7 @@ int resize_command(const Command& command) {
       ask_running_job(out.empty() ? "runs/" + name : out,
                       {joins ? ControlRequest::What::join : ControlRequest::What::leave,
                        command.nodes.count, command.nodes.nodes});
-  if (!answer && joins && job && !job->engine.text("cluster.etcd").empty())
+  if (!answer && joins && job && job->engine.has_external_store())
     return join_by_hand(*job, command);
   if (!answer) {
     throw Error(

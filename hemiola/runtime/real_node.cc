@@ -17,7 +17,7 @@
 #include "hemiola/launch/supervisor_link.h"
 #include "hemiola/net/forks.h"
 #include "hemiola/net/leave_requests.h"
-#include "hemiola/net/membership/etcd_store.h"
+#include "hemiola/net/membership/external_store.h"
 #include "hemiola/net/membership/membership_store.h"
 #include "hemiola/net/node.h"
 #include "hemiola/runtime/preparation.h"
@@ -61,12 +61,12 @@ void require_file_descriptors(const EngineConfig& config) {
 std::unique_ptr<net::MembershipStore> membership_store_for(const EngineConfig& config,
                                                            const NodePlace& place) {
   if (!place.store_socket.empty()) return net::membership_service_at(place.store_socket);
-  if (!config.in_etcd()) return nullptr;
-  const net::EtcdPlace etcd = etcd_place(config, place);
-  auto store = net::membership_in_etcd(etcd);
-  // The nodes of a running job continue without etcd, so a node that joins later may wait for it.
+  if (!config.has_external_store()) return nullptr;
+  const net::ExternalStorePlace external = external_store_place(config, place);
+  auto store = net::external_membership_store(external);
+  // A running job continues without its store, so a node that joins later may wait for it.
   if (place.comes_later) return store;
-  if (const auto error = net::wait_for_etcd(etcd, config.cluster.join_timeout.seconds())) {
+  if (const auto error = net::wait_for_store(external, config.cluster.join_timeout.seconds())) {
     throw Error(*error, ErrorCode::unavailable);
   }
   return store;
@@ -127,21 +127,25 @@ void RealNode::take_order(const Config& config) {
   setup_ = setup_of(merged, settings);
   setup_.flags = order.flags;
   place_ = order.place;
+  if (!place_.comes_later) fetch_checkpoint(setup_, place_.self.value == 0);
 }
 
 void RealNode::find_place(const Config& config) {
   // How many nodes there are is known from the launcher, and decides which settings go together.
   std::optional<LaunchPlace> launched = config.frontend ? config.frontend->place : std::nullopt;
+  std::vector<NamedSetting> from_launcher;
   if (!config.frontend) {
-    const EngineSettings written = settings_of(config);
+    from_launcher = settings_in(environment());
+    const EngineSettings written = settings_of(config, from_launcher);
     const EngineConfig& engine = written.config();
     LaunchHints hints{.rendezvous = engine.connections.rendezvous,
                       .max_nodes = engine.cluster.max_nodes};
     if (engine.cluster.nodes > 1) hints.size = engine.cluster.nodes;
     launched = hemiola::find_place(environment(), hints);
   }
-  std::vector<NamedSetting> from_launcher;
-  if (launched) from_launcher = {{"cluster.nodes", std::to_string(launched->size), "the launcher"}};
+  if (launched) {
+    from_launcher.push_back({"cluster.nodes", std::to_string(launched->size), "the launcher"});
+  }
   setup_ = setup_of(config, from_launcher);
   const EngineConfig& engine = setup_.engine();
   check_connection_options(engine, launched.has_value());
@@ -152,25 +156,31 @@ void RealNode::find_place(const Config& config) {
                     engine.max_nodes()));
   }
   if (!launched || (launched->rank == 0 && !launched->later)) {
-    // With etcd the job may be running already. Then this node joins it, and its choice is void.
-    const bool may_be_running = launched && engine.in_etcd();
+    // With a store the job may be running already. Then this node joins it, and its choice is void.
+    const bool may_be_running = launched && engine.has_external_store();
     try {
       if (auto folder = choose_run(setup_); folder && !may_be_running) {
         chosen_folder_.emplace(std::move(*folder));
         announce_folder(setup_);
       }
+      fetch_checkpoint(setup_, true);
     } catch (const Error& error) {
       if (!may_be_running) throw;
       setup_.flags.refusal = error.what();
     }
+  } else if (!launched->later) {
+    fetch_checkpoint(setup_, false);
   }
-  if (launched) place_ = external_place(*launched, engine, *setup_.events);
+  if (!launched) return;
+  place_ = external_place(*launched, engine, *setup_.events);
+  if (launched->rank == 0) warn_if_job_depends_on_node_0(engine, *setup_.events);
 }
 
 void RealNode::take_signals() {
   if (!supervisor_ && !setup_.config.handles_signals) return;
   // A command line keeps them blocked, so that no signal changes its exit code at the last moment.
-  if (!setup_.config.frontend) ::pthread_sigmask(SIG_BLOCK, nullptr, &signal_mask_.emplace());
+  const sigset_t signals = net::stop_signal_set();
+  if (setup_.config.frontend) ::pthread_sigmask(SIG_BLOCK, &signals, nullptr);
   using From = net::LeaveRequests::From;
   leave_requests_ = supervisor_
                         ? std::make_unique<net::LeaveRequests>(From::launcher, supervisor_->fd())
@@ -178,7 +188,7 @@ void RealNode::take_signals() {
 }
 
 bool RealNode::is_there_from_start() const {
-  return !is_alone() && !place_.comes_later && !setup_.engine().in_etcd();
+  return !is_alone() && !place_.comes_later && !setup_.engine().has_external_store();
 }
 
 void RealNode::connect() {
@@ -189,7 +199,7 @@ void RealNode::connect() {
   cluster.address = public_address(place_, listener);
   cluster.rendezvous = place_.self.value == 0 ? cluster.address : place_.rendezvous;
   cluster.job_summary = agreement_text(config);
-  const bool has_store = !place_.store_socket.empty() || config.in_etcd();
+  const bool has_store = !place_.store_socket.empty() || config.has_external_store();
   cluster.membership_storage = has_store ? MembershipStorage::store : MembershipStorage::leader;
   cluster.reads = true;
   cluster.run = run_text(setup_.flags);
@@ -350,10 +360,11 @@ bool RealNode::prepare(const Program& program) {
   try {
     locate_run();
     if (!program.prepare) return true;
-    // With etcd a node may hear only when it joins from what the run resumes.
+    // With an external store a node may hear only when it joins from what the run resumes.
     const Preparation preparation{
-        setup_.engine().in_etcd() ? "" : located_run_->flags.resume.path, exchange_, setup_.events,
-        place_.self.value == 0 && !place_.comes_later, !is_alone() && place_.host.empty()};
+        setup_.engine().has_external_store() ? "" : located_run_->flags.resume.path, exchange_,
+        setup_.events, place_.self.value == 0 && !place_.comes_later,
+        !is_alone() && place_.host.empty()};
     if (is_alone()) return program.prepare(preparation), true;
     return run_unless_stopped([work = program.prepare, preparation] { work(preparation); },
                               ended_.get_token());
@@ -388,8 +399,6 @@ Result RealNode::run(const Program& program) {
 void RealNode::wait_until_over() {
   if (loop_.joinable()) loop_.join();
   leave_requests_.reset();
-  if (signal_mask_) ::pthread_sigmask(SIG_SETMASK, &*signal_mask_, nullptr);
-  signal_mask_.reset();
 }
 
 }  // namespace hemiola::runtime

@@ -9,8 +9,6 @@
 // the event loop, the sockets and the workers' threads.
 #pragma once
 
-#include <signal.h>
-
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -64,7 +62,7 @@ class RealNode {
   void refuse(const std::exception& error);
   void end(const JobOver& over);
   bool is_alone() const { return place_.listen.empty(); }
-  // Later, or with etcd, node 0 may be another process than the one that began the run.
+  // Later, or with an external store, node 0 may not be the process that began the run.
   bool is_there_from_start() const;
 
   const double cpu_before_;
@@ -72,7 +70,6 @@ class RealNode {
   NodeSetup setup_;
   NodePlace place_;
   std::optional<RunFolder> chosen_folder_;  // in the process that has chosen it
-  std::optional<sigset_t> signal_mask_;     // to restore
   std::unique_ptr<net::LeaveRequests> leave_requests_;
 
   std::optional<Node> node_;
