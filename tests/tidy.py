@@ -158,6 +158,7 @@ STATICS = {
     "apps/cli/training_commands.cc": "what a signal handler sees has no owner",
     "hemiola/core/memory/bytes.cc": "like malloc, it serves whoever makes a message",
     "hemiola/net/socket.cc": "what a handler of fork() sees has no owner",
+    "hemiola/net/stop_signals.cc": "what a handler of a signal sees has no owner",
 }
 
 CODE = (".h", ".cc")

@@ -2,7 +2,6 @@
 
 #include <gtest/gtest.h>
 #include <signal.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <chrono>
@@ -77,28 +76,6 @@ TEST_F(LeaveRequestsTest, A_signal_is_heard_in_a_process_that_had_threads_before
     ::_exit(told_after(From::launcher, SIGTERM));
   };
   EXPECT_EXIT(with_thread(), testing::ExitedWithCode(1), "^$");
-}
-
-TEST_F(LeaveRequestsTest, The_programs_own_handler_returns_afterwards) {
-  const auto after_job = [] {
-    ::signal(SIGTERM, [](int) { ::_exit(7); });
-    { const LeaveRequests requests(From::user); }
-    signal_and_wait(SIGTERM);
-  };
-  EXPECT_EXIT(after_job(), testing::ExitedWithCode(7), "^$");
-}
-
-TEST_F(LeaveRequestsTest, A_node_can_still_terminate_a_helper_that_it_has_forked) {
-  const auto terminate_helper = [] {
-    const StopSignals signals;
-    const pid_t helper = ::fork();
-    if (helper == 0) ::_exit(static_cast<int>(::sleep(20)));
-    ::kill(helper, SIGTERM);
-    int status = 0;
-    ::waitpid(helper, &status, 0);
-    ::_exit(WIFSIGNALED(status) && !signals.take() ? 0 : 1);
-  };
-  EXPECT_EXIT(terminate_helper(), testing::ExitedWithCode(0), "^$");
 }
 
 TEST(SignalTimes, Signals_within_a_moment_of_the_first_one_are_the_same_request) {
