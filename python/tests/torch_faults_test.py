@@ -85,10 +85,15 @@ def test_three_hosts_that_lose_node_0_give_the_weights_of_one(alone):
     assert outcome()[:2] == alone
 
 
-@pytest.mark.parametrize("plan, cause", [("another_model", "cnn.0.weight"),
-                                         ("exception", "a mistake in the program"),
-                                         ("out_of_memory", "allocate")])
-def test_a_failure_ends_the_job_and_names_its_cause(plan, cause):
+def test_a_node_that_runs_out_of_memory_says_so_and_the_other_finishes(alone):
+    code, output = launch(2, "out_of_memory")
+    assert code == 0 and "allocate" in output, output
+    assert outcome() == (*alone, 1)
+
+
+@pytest.mark.parametrize("plan, cause", [("another_model", "another model"),
+                                         ("exception", "a mistake in the program")])
+def test_a_mistake_ends_the_job_and_names_its_cause(plan, cause):
     code, output = launch(2, plan)
     assert code == 1 and cause in output, output
     assert not Path("model.safetensors").exists()

@@ -91,7 +91,7 @@ def fault_in_micro_batch(plan, number):
         os.kill(os.getpid(), signal.SIGSTOP)
     if plan == "node_0" and number >= 12 and os.environ["RANK"] == "0" and is_first_at("killed"):
         os.kill(os.getpid(), signal.SIGKILL)
-    if plan == "exception" and number == 3 and is_first_at("failed"):
+    if plan == "exception" and number == 3:
         raise KeyError("a mistake in the program")
     if plan == "out_of_memory" and number == 3 and is_first_at("failed"):
         torch.empty(2**60, dtype=torch.uint8)

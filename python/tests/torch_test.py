@@ -37,8 +37,8 @@ def join():
     torch.manual_seed(0)
     yield join
     for run in runs:
-        with suppress(hemiola.Error):
-            run.finish()
+        with suppress(hemiola.Error), run:  # finishes it, or fails it after a mistake
+            pass
 
 
 def whole_batch(run, data, micro_batch_size, compute):

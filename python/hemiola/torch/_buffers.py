@@ -45,7 +45,7 @@ class _Buffer:
 
 
 class Buffers:
-    """The persistent buffers of a model, each with one of the engine's tensors."""
+    """The persistent buffers of a model, whose changes the engine sums like gradients."""
 
     def __init__(self, model: torch.nn.Module) -> None:
         self._buffers: list[_Buffer] = []
@@ -57,11 +57,12 @@ class Buffers:
                     continue
                 seen.add(tensor)
                 self._buffers.append(_Buffer(name, module, attribute, tensor.detach().clone()))
-        # The others must stay constant.
+        # Sparse, empty and complex buffers cannot be summed, so they must stay constant.
         self._summed = [buffer for buffer in self._buffers if buffer.before.layout is torch.strided
                         and buffer.before.numel() and not buffer.before.is_complex()]
         self._counter_of = {buffer.module: buffer for buffer in self._summed
                             if buffer.attribute == "num_batches_tracked"}
+        # As (name, size, averaged): the changes are added up, not averaged.
         self.declarations = [(buffer.name, buffer.before.numel(), False) for buffer in self._summed]
 
     def by_name(self) -> dict[str, torch.Tensor]:

@@ -69,7 +69,7 @@ class Gradients:
     def assign(self, result: Callable[[int], np.ndarray | None]) -> None:
         """Sets `.grad` of each parameter that some micro-batch has used to the step's result."""
         for number, parameter in enumerate(self._parameters):
-            # A replayed step has a result of zero for every tensor, also for a frozen one.
+            # A process that replays a step may not have unfrozen the parameter yet.
             mean = result(number) if parameter.requires_grad else None
             if mean is None:
                 continue
