@@ -255,6 +255,9 @@ class Strategy(SingleDeviceStrategy):
         else:
             action()
 
+    def on_train_end(self) -> None:
+        self.run.sum(0)  # a process that has joined after the last step gets the model here
+
     def _leave_loop(self) -> None:
         self._before_first_step.close()
         if self._loop:
