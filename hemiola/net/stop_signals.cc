@@ -112,11 +112,4 @@ void reclaim_stop_signals() {
   if (signal_handling.users > 0) install_stop_handlers();
 }
 
-// It takes no lock, because another thread of the parent may have held it at the fork.
-void leave_stop_signals_to(pid_t node) {
-  if (node == ::getpid()) return;
-  signal_handling.node = node;
-  install_stop_handlers();
-}
-
 }  // namespace hemiola::net

@@ -12,7 +12,6 @@
 #pragma once
 
 #include <signal.h>
-#include <sys/types.h>
 
 #include <optional>
 
@@ -37,9 +36,5 @@ sigset_t stop_signal_set();
 // Installs the handlers again after a library has replaced them. Does nothing unless a StopSignals
 // exists.
 void reclaim_stop_signals();
-
-// Makes this process behave as a helper of the process `node`. A forked child does so by itself,
-// until it installs handlers of its own.
-void leave_stop_signals_to(pid_t node);
 
 }  // namespace hemiola::net

@@ -214,7 +214,6 @@ void bind_run(nb::module_& m) {
   m.def("override_exit_code", override_exit_code);
   m.def("has_supervisor", has_supervisor);
   m.def("reclaim_signals", net::reclaim_stop_signals);
-  m.def("leave_signals_to", net::leave_stop_signals_to);
 }
 
 }  // namespace hemiola

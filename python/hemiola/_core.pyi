@@ -129,8 +129,6 @@ def override_exit_code(code: int, /) -> None:
 def has_supervisor() -> bool: ...
 def reclaim_signals() -> None:
     """Catches SIGINT and SIGTERM for the open run again, after a library has taken them."""
-def leave_signals_to(node: int, /) -> None:
-    """This helper process ignores SIGINT and SIGTERM unless the process `node` sends them."""
 
 class Order:
     node: int
