@@ -61,11 +61,11 @@ void require_same_kind_of_state(const CheckpointReader& checkpoint, const Declar
   const auto& exact = declared.exact_steps();
   if (!stored && !exact) return;
   if (stored && exact &&
-      decode_state_note(stored->note).open.ranges.size() == exact->tensors.size()) {
+      decode_state_note(stored->note).model_digest == declared.digest_of_exact_model()) {
     return;
   }
-  throw Error(fmt::format("{} was written for another model than this program has; resume with the "
-                          "program that wrote it, or start a new run",
+  throw Error(fmt::format("{} was written for another model, optimizer or seed than this program "
+                          "has; resume with the program that wrote it, or start a new run",
                           path),
               ErrorCode::incompatible);
 }

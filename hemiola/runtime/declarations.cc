@@ -10,6 +10,7 @@
 #include "hemiola/core/hash.h"
 #include "hemiola/core/random.h"
 #include "hemiola/runtime/memory_limit.h"
+#include "hemiola/runtime/state_note.h"
 #include "hemiola/storage/program_state.h"
 
 namespace hemiola::runtime {
@@ -165,6 +166,7 @@ void Declarations::add_exact_steps(const ExactModel& model) {
   }
   require_valid_state_file(model.state_file);
   exact_steps_ = {model.tensors, model.precision};
+  digest_of_exact_model_ = digest_of(model);
   text_ += fmt::format("precision = {}\ncheck_every = {}\n",
                        model.precision == SumPrecision::fixed64 ? "fixed64" : "float32",
                        model.check_every);

@@ -54,6 +54,7 @@ class Declarations {
   const std::vector<SamplerSpec>& samplers() const { return samplers_; }
   const std::vector<DeclaredHook>& hooks() const { return hooks_; }
   const std::optional<steps::Options>& exact_steps() const { return exact_steps_; }
+  uint64_t digest_of_exact_model() const { return digest_of_exact_model_; }
   const Description& description() const { return description_; }
   // What all workers must agree on, as lines "key = value".
   const std::string& text() const { return text_; }
@@ -77,6 +78,7 @@ class Declarations {
   std::vector<SamplerSpec> samplers_;
   std::vector<DeclaredHook> hooks_;
   std::optional<steps::Options> exact_steps_;
+  uint64_t digest_of_exact_model_ = 0;
   Description description_;
   std::string text_;
   bool closed_ = false;

@@ -266,7 +266,7 @@ PartialEpoch RunFiles::progress_beyond_last_epoch(WorkerGeneration& generation, 
   if (trains_in_unfinished_pass()) {
     beyond.share = examples_done_in(log) / static_cast<double>(loop_examples);
   } else if (position_.epoch && position_.records.back().samples > 0) {
-    beyond.share = 1;
+    beyond.share = share_of_steps;
   }
   beyond.seconds = elapsed.seconds() - position_.counters.last_pass_ended;
   beyond.again = uses_snapshot(generation) && beyond.share > 0;

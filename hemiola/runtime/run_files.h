@@ -61,6 +61,8 @@ class RunFiles {
   // The examples of the loop over blocks that the program is in; 0 in an evaluation and outside of
   // loops.
   uint64_t loop_examples = 0;
+  // The finished share of the last loop of exact steps; 1 in other programs.
+  double share_of_steps = 1;
   // Set if the program keeps its model in its own memory (step_loops.h).
   std::function<ProgramState()> program_state;
 

@@ -13,6 +13,7 @@
 namespace hemiola::runtime {
 
 struct StateNote {
+  uint64_t model_digest = 0;   // as digest_of()
   uint32_t pass = 0;           // the collective operations that were complete
   steps::OpenStep open;        // the first step that was not
   uint32_t micro_batches = 0;  // of that step, if the program had come to it
@@ -22,6 +23,9 @@ struct StateNote {
   steps::StepOutcome last_step;
   std::vector<RestartPoint> restart_points;  // those that are not in the progress log yet
 };
+
+// A hash of the tensors and the identity of a model, which a checkpoint must share with a program.
+uint64_t digest_of(const ExactModel& model);
 
 std::string encode_state_note(const StateNote& note);
 // Throws Error if the bytes are damaged.

@@ -79,7 +79,8 @@ bool StepLoops::is_up_to_date() {
 }
 
 StateNote StepLoops::note_of_position() const {
-  return {.pass = position_.pass,
+  return {.model_digest = digest_of(model_),
+          .pass = position_.pass,
           .open = node_->open,
           .micro_batches = micro_batches_,
           .follows_operation = !position_.met_in_generation,
@@ -200,7 +201,7 @@ std::optional<uint64_t> StepLoops::first_step(Cursor& loop, uint64_t count) {
     }
     load_checkpoint_if_reached();
   });
-  loop.records = position_.records.size();
+  loop.epoch_records = position_.records.size();
   current_ = loop;
   if (!was_left) return begin_step(loop);
   make_restart_point(loop);
@@ -217,6 +218,7 @@ std::optional<uint64_t> StepLoops::next_step(Cursor& loop) {
 std::optional<uint64_t> StepLoops::begin_step(Cursor& loop) {
   loop.is_open = loop.index < loop.count;
   current_ = loop;
+  files_.share_of_steps = loop.is_open ? static_cast<double>(loop.index) / loop.count : 1;
   make_restart_point(loop);
   if (!loop.is_open) return std::nullopt;
   if (position_.counters.pause_is_due) pause(loop);
@@ -246,7 +248,7 @@ void StepLoops::pause(const Cursor& loop) {
 // then have the wrong position, and without one a new process replays the `break`.
 void StepLoops::leave_steps(Cursor& loop) {
   const bool is_current = loop.number == current_.number &&
-                          (!position_.epoch || position_.records.size() == loop.records);
+                          (!position_.epoch || position_.records.size() == loop.epoch_records);
   if (!std::exchange(loop.is_open, false) || !is_current) return;
   if (micro_batches_ == 0 && std::uncaught_exceptions() == 0) make_restart_point(loop);
 }
@@ -336,6 +338,7 @@ void StepLoops::end_step(steps::StepOutcome outcome) {
   ++position_.counters.steps;
   position_.counters.pause_is_due = position_.counters.pause_is_due || outcome_.pause;
   position_.met_in_generation.reset();
+  files_.share_of_steps = (current_.index + 1.0) / current_.count;
   if (!position_.epoch) return;
   EpochRecord& record = position_.records.back();
   const StepTotals& totals = outcome_.totals;

@@ -1,9 +1,9 @@
 // The program's side of exact steps: implements ExactSteps on the calls of steps/calls.h.
 //
-// Steps are not entries of the job's progress log, because the nodes commit them without their
-// programs. A worker's position is therefore a pair: the collective operations and the steps that
-// it has completed. Each iteration of steps() makes a restart point (restartable_loops.h), so a new
-// process replays at most one step.
+// The job's progress log records each collective operation (operations.h). Steps are not in it,
+// because the nodes commit them without their programs. A worker's position is therefore a pair:
+// the collective operations and the steps that it has completed. Each iteration of steps() makes a
+// restart point (restartable_loops.h), so a new process replays at most one step.
 //
 // A program is replayed with a model that is out of date, so its state must be replaced at exactly
 // the position at which it was saved. A peer saves it at the first step or collective operation
@@ -34,13 +34,14 @@ class StepLoops {
     uint32_t count = 0;
     uint32_t index = 0;
     bool is_open = false;
-    size_t records = 0;  // how many there were when the loop began, which tells its epoch
+    size_t epoch_records = 0;  // their number when the loop began, which identifies its epoch
   };
 
   StepLoops(ExactModel model, WorkerSlot& slot, ProgramPosition& position, Operations& operations,
             RestartableLoops& loops, RunFiles& files);
 
-  // Gets the state of the running job, or of its checkpoint. It is part of the first attempt.
+  // Gets the state of the running job, or of its checkpoint. It is called when the program first
+  // needs the job.
   void fetch_state(WorkerGeneration& generation);
 
   // Both return the step that begins; nothing if the loop is over.

@@ -97,6 +97,12 @@ TEST_F(ExactCheckpoints, A_finished_job_continues_with_more_epochs) {
   EXPECT_EQ(resumed.seen.front().hashes.count("step 9"), 0u);
 }
 
+TEST_F(ExactCheckpoints, A_checkpoint_of_a_model_with_other_frozen_parameters_is_refused) {
+  ASSERT_EQ(run_job(job(1, false), Training{.identity = "frozen = 1"}).error, std::nullopt);
+  EXPECT_EQ(run_job(job(1, true), Training{.identity = "frozen = 2"}).error,
+            ErrorCode::incompatible);
+}
+
 TEST_F(ExactCheckpoints, Checkpoints_by_time_are_written_between_the_steps_of_an_epoch) {
   Training training{.epochs = 1, .steps_per_epoch = 200};
   training.after_step = [](hemiola::Run&, uint64_t steps, float&) {

@@ -70,7 +70,8 @@ class Trainer {
                   std::memcpy(static_cast<void*>(&model_), saved.data(), sizeof(model_));
                 },
             .check_every = 4,
-            .precision = training_.precision};
+            .precision = training_.precision,
+            .identity = training_.identity};
   }
 
   void observe(const std::string& position, uint64_t hash) {

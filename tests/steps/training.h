@@ -22,6 +22,7 @@ struct Training {
   uint32_t micro_batches = 7;
   SumPrecision precision = SumPrecision::fixed64;
   bool checkpoints_in_epoch = false;
+  std::string identity = {};
   // Called after each update, with the number of steps so far and the first weight.
   std::function<void(Run&, uint64_t, float&)> after_step = {};
 };
