@@ -226,8 +226,12 @@ class Run:
         `with` statement.
         """
         if self._result is None:
-            self._was_leader = self._engine.is_open and self._engine.call("leads_at_end")
-            result = Result(*self._engine.call("finish"))
+            try:
+                self._was_leader = self._engine.is_open and self._engine.call("leads_at_end")
+                result = Result(*self._engine.call("finish"))
+            except Error as mistake:  # such as a loop that is still open
+                self._engine.close(mistake)
+                raise
             self._engine.close()
             self._result = result
         return self._result
