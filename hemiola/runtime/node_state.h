@@ -1,5 +1,5 @@
-// A node's tables, replicas or exact steps, and their state machines, across changes of the
-// membership.
+// What a node trains, and its state machines, across changes of the membership. That is either
+// tables, or replicas, or the sums of a model that the program holds (exact_steps.h).
 //
 // Each change of the membership begins a new *generation* (generation.h), in which the node gets
 // new tables and new state machines. This class takes from the old ones what must survive, gives it
@@ -41,7 +41,7 @@ class NodeState {
 
   // nullptr before the first membership, and in a node that is leaving.
   NodeGeneration* generation() const { return generation_.get(); }
-  // REQUIRES: no worker runs.
+  // Whether the run's results have been written. REQUIRES: no worker runs.
   Concluded concluded() const { return generation_ ? generation_->concluded : concluded_; }
 
  private:
@@ -51,7 +51,7 @@ class NodeState {
   void make_replicas(NodeCore& core, const Membership& membership, const Resumed* resumed);
   void start_steps(const Resumed* resumed);
   void make_steps(NodeCore& core, const Membership& membership, const steps::ClusterLink& cluster);
-  // Otherwise the tables only serve barriers, and each generation starts with new ones.
+  // If not, the tables only serve for barriers, and each generation starts with new ones.
   bool trains_tables() const { return !replicas_ && !steps_; }
   void leave(NodeCore& core, TableRestore restore);
 

@@ -32,7 +32,7 @@ struct Range {
   // A range shrinks by this many bits per step, so one quiet step does not cause an overflow in the
   // next.
   static constexpr int kShrinkPerStep = 2;
-  // The conversion relies on this to turn zeros and denormals into 0.
+  // With at least this limit, the conversion shifts out the whole mantissa of a zero or a denormal.
   static constexpr int kMinLimit = 63;
 
   // The largest exponent that fits. Before the first step, gradients are assumed to be about 1.

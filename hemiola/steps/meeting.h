@@ -1,7 +1,8 @@
 // On the leader: brings the programs of all nodes to the same position, with the same model.
 //
 // Every program announces its arrival at each step and each collective operation, and waits for
-// permission to proceed. Three things are settled there:
+// permission to proceed. Its *position* is the number of steps and operations before that. Three
+// things are settled there:
 //
 // - Programs that arrive at different positions would wait for each other forever, so that is an
 //   error.
@@ -11,8 +12,8 @@
 // state
 //   of a node that does not.
 //
-// At an ordinary step a program may proceed at once, so a fast node does not wait for the optimizer
-// of a slow one. Otherwise it waits for all others.
+// At a step without a comparison or a transfer, a program may proceed at once, so a fast node does
+// not wait for the optimizer of a slow one. Otherwise it waits for all others.
 #pragma once
 
 #include <cstdint>
@@ -43,6 +44,7 @@ class Meeting {
   // The first arrival at the current position.
   const std::optional<Arrival>& position() const { return position_; }
   bool all_have_proceeded() const { return released_ == names_.size(); }
+  // Whether a program has asked for a pause after this step, to write a checkpoint.
   bool anyone_wants_pause() const { return wants_pause_; }
   // Forgets the arrivals, because the programs go on to the next position.
   void end();

@@ -17,8 +17,10 @@
 // Steps 3 and 4 need nothing from the programs, so a node whose program is still busy with a
 // duplicated micro-batch delays nobody.
 //
-// A state machine lives for one generation, and starts from what its predecessor has left in
-// NodeSteps. coordinator.h explains how the leader finds out where the job is.
+// A *program* is the user's training loop, of which each node runs one. A state machine lives for
+// one *generation*, the time between two changes of the membership, and starts from what its
+// predecessor has left in NodeSteps. coordinator.h explains how the leader finds out where the job
+// is.
 //
 // Invariants:
 // - Among the members, each micro-batch of the open step is in at most one accumulator.

@@ -16,9 +16,10 @@
 // treats the other's proposal as the answer. This is safe because messages are ordered: had the
 // partner answered first, the answer would have arrived before its proposal.
 //
-// With a codec, values travel between nodes by difference coding (link_copies.h), and a proposal
-// updates the public copy even if it is declined. Both workers mix the copies as they were after
-// the proposal and its answer, because a worker sends its partner nothing else until it has both.
+// With a codec, values travel between nodes by difference coding (link_copies.h), in which both
+// ends of a link keep the same approximate copy of the sender's values. A proposal updates that
+// copy even if it is declined. Both workers mix the copies as they were after the proposal and its
+// answer, because a worker sends its partner nothing else until it has both.
 #pragma once
 
 #include <optional>
@@ -41,7 +42,7 @@ class Gossip final : public Strategy {
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
   bool settled(WorkerId worker) const override { return !member(worker).asked; }
   std::string waits_for(WorkerId) const override { return "nobody"; }
-  // In H steps a worker proposes one exchange and, on average, accepts one.
+  // The exchanges per step. In H steps a worker proposes one exchange and, on average, accepts one.
   double usual_delay() const override { return 2.0 / replica_group_.options().rule.every; }
 
   // For each step, how many exchanges changed the worker's values while it computed.
@@ -56,8 +57,8 @@ class Gossip final : public Strategy {
     std::optional<WorkerId> asked;  // the partner whose answer is awaited
     Bytes sent;                     // the values in that proposal
     std::optional<WorkerId> was_busy;
-    uint32_t mixes = 0;             // since the worker was last released
-    std::vector<PeerMessage> held;  // for sabotage only: queued proposals
+    uint32_t mixes = 0;             // since the worker began its current step
+    std::vector<PeerMessage> held;  // proposals that a test's deliberate defect has queued
   };
 
   Member& member(WorkerId worker) {

@@ -10,7 +10,7 @@
 // data in use thus stay in the CPU caches however long the vector is.
 //
 // A node that begins a round sends something to every other node. This is how a node whose workers
-// all rest learns that it must take part; see wanted().
+// have all run out of work learns that it must take part; see wanted().
 //
 // With a codec, both the parts and the means are encoded, so a value is encoded twice whatever the
 // number of nodes. The owner also uses the decoded mean, so that all nodes stay equal. The error of

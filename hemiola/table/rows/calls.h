@@ -21,7 +21,7 @@ struct TableCall : Call {
   NodeId waited_for{UINT32_MAX};
 };
 
-// Fetches copies for the calling worker, complete through `needed`.
+// Fetches copies for the calling worker that have all updates up to and including clock `needed`.
 struct FetchCall : TableCall {
   FetchCall() : TableCall(TableOp::fetch) {}
   TableId table;
@@ -60,7 +60,9 @@ struct IntendCall : TableCall {
 struct TickCall : TableCall {
   TickCall() : TableCall(TableOp::tick) {}
   Clock clock;
-  uint64_t unlinkings = 0;  // TableSet::unlinkings, read when the worker held no pointers
+  // How many rows had been evicted (TableSet::unlinkings) at a moment when the worker held no
+  // pointers. The memory of those rows may be used again once all workers have said so.
+  uint64_t unlinkings = 0;
   std::vector<DirtyKeys> dirty;
   std::vector<Intent> intents;
 };
