@@ -134,9 +134,9 @@ def compare(cases: Sequence[str], report: Report, quick: bool) -> None:
             fastest = workers[0] if case == "speeds" else solo.measure(case, cycle)[0]
             _report_share(report, f"{case}_fastest_alone", fastest, _sum(workers))
 
-        # The two systems whose comparison has a budget are measured for twice as long.
+        # Where a figure may be close to its budget, it is measured for twice as long.
         short = dict.fromkeys(cases, cycle)
-        long = dict.fromkeys(cases, 2 * cycle)
+        long = {case: cycle if case == "changes" else 2 * cycle for case in cases}
         # The leader answers once for each micro-batch, so it matters which worker leads.
         slow_leader = {"speeds_slow_leader": cycle} if "speeds" in cases else {}
         systems = {
