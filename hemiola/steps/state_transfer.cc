@@ -52,22 +52,20 @@ void StateSender::on_chunk_received(NodeId receiver, Outbox& out) {
 
 std::optional<Snapshot> StateReceiver::on_chunk(NodeId sender, const Bytes& body, Outbox& out) {
   if (state_) {
-    require_well_formed(!body.empty() && body.size() <= state_->size() - received_);
-    std::memcpy(state_->data() + received_, body.data(), body.size());
+    require_well_formed(!body.empty() && body.size() <= size_ - received_);
+    std::memcpy(state_.get() + received_, body.data(), body.size());
     received_ += body.size();
   } else {
     Reader in(body);
-    const auto size = in.get<uint64_t>();
+    size_ = in.get<uint64_t>();
     note_ = in.get_text();
     require_well_formed(in.finished());
-    state_.emplace(size);
+    state_ = std::make_shared_for_overwrite<std::byte[]>(size_);
     received_ = 0;
   }
   out.send(sender, Kind::state_chunk_received, {});
-  if (received_ < state_->size()) return std::nullopt;
-  Snapshot snapshot{std::move(*state_).freeze(), std::move(note_)};
-  state_.reset();
-  return snapshot;
+  if (received_ < size_) return std::nullopt;
+  return Snapshot{Bytes(std::exchange(state_, nullptr), 0, size_), std::move(note_)};
 }
 
 }  // namespace hemiola::steps

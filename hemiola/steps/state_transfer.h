@@ -8,6 +8,7 @@
 
 #include <cstddef>
 #include <map>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -56,7 +57,9 @@ class StateReceiver {
   std::optional<Snapshot> on_chunk(NodeId sender, const Bytes& body, Outbox& out);
 
  private:
-  std::optional<MutableBytes> state_;
+  // Not a MutableBytes, whose cache would keep this memory while the first step needs its own.
+  std::shared_ptr<std::byte[]> state_;
+  size_t size_ = 0;
   std::string note_;
   size_t received_ = 0;
 };
