@@ -13,6 +13,9 @@ constexpr double kClearlyFaster = 1.25;
 constexpr double kSmoothing = 0.3;
 // A stall counts as at most this many times the estimate, so that the node is soon trusted again.
 constexpr double kLongestMeasurement = 3;
+// A node that was too slow for a whole step is not measured, so its estimate shrinks by this factor
+// until it gets another chance.
+constexpr double kTrustRegained = 0.8;
 constexpr size_t kUpcoming = 8;
 
 }  // namespace
@@ -27,6 +30,7 @@ void MicroBatchScheduler::open(uint64_t step, std::vector<bool> accepted) {
   unassigned_ = 0;
   for (Node& node : nodes_) {
     node.is_idle = false;
+    if (!std::exchange(node.has_had_work, false)) node.seconds *= kTrustRegained;
     node.share.clear();
     for (uint32_t index = node.next_share.first; index < node.next_share.second; ++index) {
       if (!accepted_[index]) node.share.push_back(index);
@@ -79,12 +83,36 @@ bool MicroBatchScheduler::claim(NodeId claimant, uint64_t step, uint32_t index, 
 MicroBatchScheduler::Decisions MicroBatchScheduler::assign(Instant now) {
   Decisions decisions;
   for (Node& node : nodes_) {
-    if (!node.is_idle) continue;
-    if (const auto index = take_unassigned(node)) give(node, *index, now, decisions);
+    if (!node.is_idle || unassigned_ == 0) continue;
+    if (const auto until = others_are_sooner(node, now)) {
+      decisions.ask_again = std::min(*until, decisions.ask_again.value_or(*until));
+    } else if (const auto index = take_unassigned(node))
+      give(node, *index, now, decisions);
   }
   while (unassigned_ == 0 && duplicate_one(now, decisions)) {
   }
   return decisions;
+}
+
+// A node that is overdue is expected to need as long again as it is overdue.
+Duration MicroBatchScheduler::time_left(const Node& node, Instant now) const {
+  if (!node.task) return {};
+  const Instant due = node.task->since + seconds(seconds_of(node));
+  return std::max(due - now, now - due);
+}
+
+std::optional<Instant> MicroBatchScheduler::others_are_sooner(const Node& node, Instant now) const {
+  if (node.seconds == 0) return std::nullopt;
+  double micro_batches = 0, fastest = node.seconds;
+  for (const Node& other : nodes_) {
+    const bool takes_part = other.is_idle || (other.task && other.task->step == step_);
+    if (!takes_part || other.seconds == 0 || other.seconds >= node.seconds) continue;
+    const double spare = node.seconds - time_left(other, now).seconds();
+    micro_batches += std::max(0.0, std::floor(spare / other.seconds));
+    fastest = std::min(fastest, other.seconds);
+  }
+  if (micro_batches < unassigned_) return std::nullopt;
+  return now + seconds(fastest) + nanoseconds(1);
 }
 
 std::optional<uint32_t> MicroBatchScheduler::take_unassigned(Node& node) {
@@ -111,7 +139,6 @@ bool MicroBatchScheduler::duplicate_one(Instant now, Decisions& decisions) {
   if (!fastest || typical_ == 0) return false;
   const Duration needed = seconds(kClearlyFaster * seconds_of(*fastest));
 
-  // A node that is overdue is expected to need as long again as it is overdue.
   struct Outlook {
     Duration left;
     Instant late_at;
@@ -120,7 +147,7 @@ bool MicroBatchScheduler::duplicate_one(Instant now, Decisions& decisions) {
   for (const Node& node : nodes_) {
     if (!node.task || node.task->step != step_ || accepted_[node.task->index]) continue;
     const Instant due = node.task->since + seconds(seconds_of(node));
-    const Outlook own{std::max(due - now, now - due), due + needed + nanoseconds(1)};
+    const Outlook own{time_left(node, now), due + needed + nanoseconds(1)};
     Outlook& best = outlooks.try_emplace(node.task->index, own).first->second;
     best = {std::min(best.left, own.left), std::max(best.late_at, own.late_at)};
   }
@@ -135,6 +162,7 @@ bool MicroBatchScheduler::duplicate_one(Instant now, Decisions& decisions) {
 
 void MicroBatchScheduler::give(Node& node, uint32_t index, Instant now, Decisions& decisions) {
   node.is_idle = false;
+  node.has_had_work = true;
   node.task = {step_, index, now};
   Assignment assignment{index, {}};
   auto& upcoming = assignment.upcoming;

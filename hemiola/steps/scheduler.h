@@ -5,6 +5,7 @@
 // both. One step ahead it plans a share for each node, in proportion to the measured speeds. A node
 // works through its own share, and then takes from the end of the share that would take longest.
 //
+// Near the end of a step, a slow node gets no micro-batch that the faster ones would reach sooner.
 // When nothing is left to assign, an idle node duplicates a micro-batch that another node is
 // computing, if it would clearly finish first. The first node to claim a micro-batch adds it.
 #pragma once
@@ -49,6 +50,7 @@ class MicroBatchScheduler {
   };
   struct Node {
     bool is_idle = false;
+    bool has_had_work = false;  // in the open step
     std::optional<Task> task;
     std::deque<uint32_t> share;  // of the open step: planned for this node, and not assigned yet
     std::pair<uint32_t, uint32_t> next_share;  // of the next step: the first index and the end
@@ -58,6 +60,10 @@ class MicroBatchScheduler {
   double seconds_of(const Node& node) const { return node.seconds > 0 ? node.seconds : typical_; }
   void plan_next_step(uint32_t count);
   void measure(Node& node, double seconds);
+  Duration time_left(const Node& node, Instant now) const;
+  // If faster nodes would finish all unassigned micro-batches before this node finishes one,
+  // returns when to check that again.
+  std::optional<Instant> others_are_sooner(const Node& node, Instant now) const;
   std::optional<uint32_t> take_unassigned(Node& node);
   bool duplicate_one(Instant now, Decisions& decisions);
   void give(Node& node, uint32_t index, Instant now, Decisions& decisions);

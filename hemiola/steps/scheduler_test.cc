@@ -52,5 +52,21 @@ TEST_F(TwoNodes, A_claim_for_an_earlier_step_is_refused) {
   EXPECT_FALSE(scheduler_.claim(kSecond, 0, 3, at_ms(50)));
 }
 
+TEST(MicroBatchScheduler,
+     A_slow_node_leaves_the_last_micro_batch_to_a_fast_one_unless_that_stalls) {
+  MicroBatchScheduler scheduler(2);
+  scheduler.open(0, std::vector<bool>(4));
+  scheduler.set_idle(kFirst);
+  scheduler.set_idle(kSecond);
+  scheduler.assign(at_ms(0));
+  scheduler.claim(kFirst, 0, 0, at_ms(10));
+  scheduler.assign(at_ms(25));
+  scheduler.claim(kSecond, 0, 2, at_ms(30));
+  const auto refused = scheduler.assign(at_ms(30));
+  EXPECT_TRUE(refused.assignments.empty());
+  EXPECT_TRUE(refused.ask_again);
+  EXPECT_FALSE(scheduler.assign(at_ms(60)).assignments.empty());
+}
+
 }  // namespace
 }  // namespace hemiola::steps

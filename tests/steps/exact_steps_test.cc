@@ -163,7 +163,9 @@ TEST(ExactSteps, Nodes_of_unequal_speed_deliver_most_of_their_summed_throughput)
   config.simulation.speeds = {0.25, 0.5, 1};
   config.simulation.spread = 0.1;
   const double ideal = 50 * 32 * 0.01 / 1.75;
-  EXPECT_GT(ideal / seconds_of_steps(config, 50, 32), 0.9);
+  const double share = ideal / seconds_of_steps(config, 50, 32);
+  std::printf("  %.1f %% of the summed throughput\n", 100 * share);
+  EXPECT_GT(share, 0.9);
 }
 
 TEST(ExactSteps, A_stall_shorter_than_a_step_costs_little_more_than_the_time_of_its_node) {
