@@ -30,10 +30,12 @@ class Parameters:
         self._optimizers = optimizers
         self._optimized_count = self._count_optimized()
         self.by_name = {name: parameter for parameter, name in names.items() if parameter.numel()}
-        # Those that have a gradient now, or may get one later.
+        # Those that have a gradient now, and then those that may get one later. The engine skips
+        # unused tensors in chunks and pages, so the frozen ones cost nothing if they lie together.
         self.trainable = {name: parameter for name, parameter in self.by_name.items()
-                          if parameter.requires_grad
-                          or (parameter in optimized and parameter.is_floating_point())}
+                          if parameter.requires_grad}
+        self.trainable |= {name: parameter for name, parameter in self.by_name.items()
+                           if parameter in optimized and parameter.is_floating_point()}
         # The names of those that have never required a gradient, and so have their first values.
         self.never_trained = {name for name, parameter in self.by_name.items()
                               if not parameter.requires_grad}
