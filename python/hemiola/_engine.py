@@ -74,6 +74,8 @@ class Engine:
         self._release, self._process = release, os.getpid()
         self._history: list[dict[str, float]] = []  # kept when the worker is gone
         self._ending: BaseException | None = None
+        # By `break` or by an exception, which look the same to a generator.
+        self.has_left_a_loop = False
 
     @property
     def is_open(self) -> bool:
@@ -104,7 +106,11 @@ class Engine:
         number = self.call(method, *arguments)
         try:
             while (value := self.call("next", number)) is not None:
+                self.has_left_a_loop = False
                 yield value
+        except GeneratorExit:
+            self.has_left_a_loop = True
+            raise
         finally:
             if self._worker and self.is_open:
                 self._worker.leave(number)

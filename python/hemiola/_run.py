@@ -203,6 +203,10 @@ class Run:
 
     def checkpoint(self) -> None:
         """Writes a checkpoint now, in addition to those of the setting checkpoint.every."""
+        if self._engine.is_open and self._engine.has_left_a_loop and sys.exception():
+            raise Error("checkpoint() cannot follow an exception that has left the training loop, "
+                        "because the model may be half updated; remove it from `except` and "
+                        "`finally`, and resume from the last regular checkpoint")
         self._engine.call("checkpoint")
 
     def save(self, path: str | os.PathLike) -> None:

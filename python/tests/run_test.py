@@ -30,6 +30,17 @@ def test_epochs_blocks_and_logs_reach_the_runs_folder():
         run.checkpoint()
 
 
+def test_a_checkpoint_after_an_exception_does_not_record_the_loop_as_finished():
+    with pytest.raises(hemiola.Error) as refusal, hemiola.join(name="crash", quiet=True) as run:
+        try:
+            for _ in run.epochs(3):
+                raise ZeroDivisionError
+        finally:
+            run.checkpoint()
+    assert isinstance(refusal.value.__context__, ZeroDivisionError)
+    assert not list(Path("runs/crash").glob("*/checkpoints/*/manifest.json"))
+
+
 def test_means_and_sums():
     data = np.arange(25.0)
     with hemiola.join(quiet=True) as run:
