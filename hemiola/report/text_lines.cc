@@ -89,7 +89,10 @@ std::string epoch_text(uint32_t epoch, uint32_t epochs) {
 // How far a run got that has ended early, and whether it can be resumed.
 std::string early_lines(const Summary& s) {
   const PartialEpoch& beyond = s.totals.beyond;
-  std::string text = fmt::format("\nended early, with {} whole epochs", s.epochs.size());
+  std::string text = "\nended early";
+  // Otherwise the program has hardly begun, or does not count its work in epochs.
+  if (!s.epochs.empty() || beyond.share > 0)
+    text += fmt::format(", with {} whole epochs", s.epochs.size());
   if (beyond.share > 0) text += fmt::format(" and {:.0f} % of the next", 100 * beyond.share);
   if (beyond.saved && beyond.metrics.empty()) text += "; the saved model is not measured";
   if (!s.checkpoints || !s.checkpoints->has_last) return text + "; no checkpoint has this state";

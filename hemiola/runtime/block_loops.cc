@@ -416,6 +416,7 @@ void BlockLoops::step(size_t examples) {
 
 // An estimate from this node's own examples, which needs no message.
 void BlockLoops::report_progress(WorkerGeneration& generation, size_t examples) {
+  if (generation.node.steps) return;  // with exact steps, loops over blocks do not train
   const uint64_t done =
       generation.node.examples_done.fetch_add(examples, std::memory_order_relaxed) + examples;
   RunReport* report = generation.report();

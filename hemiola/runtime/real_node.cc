@@ -121,7 +121,8 @@ void RealNode::take_order(const Config& config) {
   output.quiet = output.quiet || order.flags.quiet;
   output.verbose = output.verbose || order.flags.verbose;
   output.json = output.json || order.flags.json;
-  output.terminal = order.flags.terminal;
+  // A user's program prints lines of its own, which would run into a line that is being redrawn.
+  output.terminal = order.flags.terminal && (config.frontend || output.terminal);
   output.colour = order.flags.colour;
   if (!order.flags.events_file.empty()) output.events_file = order.flags.events_file;
   setup_ = setup_of(merged, settings);

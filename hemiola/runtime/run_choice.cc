@@ -121,8 +121,10 @@ ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from
   const Manifest& manifest = good->manifest;
   let_frontend_check(setup, manifest);
 
-  std::string text = fmt::format("resumes from {}, epoch {}", good->path, manifest.epoch());
+  std::string text = "resumes from " + good->path;
   const auto& frontend = setup.config.frontend;
+  // A user's program need not have epochs.
+  if (frontend || manifest.epoch() > 0) text += fmt::format(", epoch {}", manifest.epoch());
   if (frontend && frontend->epochs > 0) text += fmt::format(" of {}", frontend->epochs);
   if (const size_t blocks = manifest.unfinished_blocks(); blocks > 0) {
     text += fmt::format(" and {} block{}", blocks, blocks == 1 ? "" : "s");
