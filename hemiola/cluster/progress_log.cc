@@ -55,6 +55,11 @@ void ProgressLog::add(const RestartPoint& point) {
   if (stored.pass < point.pass) {
     totals_.erase(totals_.lower_bound(stored.pass), totals_.lower_bound(point.pass));
   }
+  auto inner = restart_points_.lower_bound(RestartPoint::kFirstInnerLoop);
+  while (point.loop < RestartPoint::kFirstInnerLoop && inner != restart_points_.end()) {
+    const bool is_past = stored.pass <= inner->second.pass && inner->second.pass < point.pass;
+    inner = is_past ? restart_points_.erase(inner) : std::next(inner);
+  }
   stored.pass = point.pass;
   stored.state = point.state;
   stored.records += point.records;

@@ -32,6 +32,9 @@ struct BlockDone {
 
 // The state from which a replacement process continues a loop of the user's program.
 struct RestartPoint {
+  // Loops from this number on lie within one iteration of another loop, and are forgotten with it.
+  static constexpr uint32_t kFirstInnerLoop = 3u << 30;
+
   uint32_t loop = 0;
   uint32_t pass = 0;    // the first pass after the point
   std::string state;    // opaque bytes; they replace those of the loop's previous point
@@ -77,8 +80,8 @@ class ProgressLog {
 
   // Records a finished block, unless `pass` is not the current one or the block is known already.
   void add(uint32_t pass, const BlockDone& done);
-  // Replaces the older point `old` of the same loop, if there is one: forgets the totals of the
-  // passes in [old.pass, point.pass), and appends point.records to old.records.
+  // Replaces the older point `old` of the same loop, if there is one: forgets the totals and the
+  // inner loops of the passes in [old.pass, point.pass), and appends point.records to old.records.
   void add(const RestartPoint& point);
   // Adds what another node knows. The log at the later pass wins; if both are at the same pass, the
   // result has the finished blocks of both.

@@ -76,6 +76,13 @@ void RestartableLoops::make_restart_point(uint32_t loop, LoopState state) {
   unsent.push_back(std::move(point));
 }
 
+void RestartableLoops::keeping_variables(const std::function<void()>& action) {
+  std::map<std::string, std::string> saved;
+  for (const auto& [name, variable] : variables_) saved[name] = variable.save();
+  action();
+  for (const auto& [name, variable] : variables_) variable.load(saved[name]);
+}
+
 std::optional<int> RestartableLoops::first_epoch(int count) {
   operations_.require_outside_blocks("epochs()");
   if (position_.epoch) throw Error("epochs() cannot be nested; use a plain loop inside an epoch");
@@ -91,7 +98,11 @@ std::optional<int> RestartableLoops::first_epoch(int count) {
     state.left = restored->left && restored->count == wanted;
     // A resumed run may have another number of epochs. What followed the point is then void.
     if (state.left || (!restored->left && state.iteration < wanted)) return;
-    if (generation.log().restart_points().contains(loops_entered_)) {
+    const auto& points = generation.log().restart_points();
+    const auto has_later_steps = [&](const auto& entry) {
+      return decode_loop_state(entry.second.state).counters.steps > position_.counters.steps;
+    };
+    if (points.contains(loops_entered_) || std::ranges::any_of(points, has_later_steps)) {
       throw Error(
           fmt::format("the checkpoint was written after this loop of {} epochs had ended; "
                       "resume with the same number, or start from the saved model",

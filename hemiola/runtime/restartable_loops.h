@@ -19,9 +19,6 @@
 
 namespace hemiola::runtime {
 
-// Loops of exact steps may lie within other loops, so they are numbered apart, from here on.
-inline constexpr uint32_t kFirstLoopOfSteps = 1u << 31;
-
 // Thread safety: belongs to the thread that runs one worker's program (worker_slot.h).
 class RestartableLoops {
  public:
@@ -52,6 +49,8 @@ class RestartableLoops {
   // Returns the loop's state if the job has been in it before, and restores that.
   std::optional<LoopState> restore(WorkerGeneration& generation, uint32_t loop);
   void make_restart_point(uint32_t loop, LoopState state);
+  // Calls `action`, and then undoes what it has done to the registered variables.
+  void keeping_variables(const std::function<void()>& action);
 
  private:
   std::optional<LoopState> enter_loop(WorkerGeneration& generation) {
@@ -61,9 +60,7 @@ class RestartableLoops {
     make_restart_point(loops_entered_ - 1, std::move(state));
   }
   std::optional<RestartPoint> latest_point(WorkerGeneration& generation, uint32_t loop) const;
-  bool is_inner_loop(uint32_t loop) const {
-    return loop >= kFirstLoopOfSteps && position_.in_restartable_loop;
-  }
+  static bool is_inner_loop(uint32_t loop) { return loop >= RestartPoint::kFirstInnerLoop; }
   std::optional<int> begin_epoch(uint32_t index, uint32_t count);
   void complete_epoch(bool leaves_loop);
 

@@ -13,6 +13,8 @@
 namespace hemiola::runtime {
 namespace {
 
+// The restart points of loops of steps are numbered apart from those of epochs() and commit().
+constexpr uint32_t kFirstLoopOfSteps = 2u << 30;
 constexpr uint32_t kMaxMicroBatches = 1 << 20;
 
 // Tells the job itself instead of throwing into the program, so that the error keeps its code
@@ -50,7 +52,7 @@ StepLoops::StepLoops(ExactModel model, WorkerSlot& slot, ProgramPosition& positi
     require_outside_step("a collective operation");
     meet(generation);
   };
-  position.after_replay = [this] { load_checkpoint_if_reached(); };
+  position.after_replay = [this] { load_state_if_reached(); };
   files.program_state = [this] {
     StateNote note = note_of_position();
     note.restart_points.clear();  // they are in the checkpoint's progress log
@@ -70,7 +72,7 @@ void StepLoops::fetch_state(WorkerGeneration& generation) {
   pending_ = {std::move(fetch.snapshot->state), decode_state_note(fetch.snapshot->note),
               fetch.snapshot->is_checkpoint};
   position_.inherited_restart_points = pending_->note.restart_points;
-  load_checkpoint_if_reached();
+  load_state_if_reached();
 }
 
 bool StepLoops::is_up_to_date() {
@@ -88,12 +90,19 @@ StateNote StepLoops::note_of_position() const {
           .restart_points = position_.unsent_restart_points};
 }
 
-void StepLoops::load_checkpoint_if_reached() {
-  if (!pending_ || !pending_->note.follows_operation) return;
-  if (position_.pass != pending_->note.pass || steps_done() != pending_->note.open.step) return;
-  model_.load(pending_->state.span());
-  outcome_ = std::move(pending_->note.last_step);
-  pending_.reset();
+void StepLoops::load_state_if_reached() {
+  if (!pending_ || steps_done() != pending_->note.open.step) return;
+  if (pending_->note.follows_operation && position_.pass == pending_->note.pass) {
+    model_.load(pending_->state.span());
+    outcome_ = std::move(pending_->note.last_step);
+    pending_.reset();
+    return;
+  }
+  // No step is left to replay, so the code that follows, such as that after the training loop,
+  // expects the trained model. It gets a preview, and the state is loaded again at its position.
+  const bool is_in_step = pending_->note.micro_batches > 0;
+  if (is_in_step || std::exchange(pending_->was_previewed, true)) return;
+  loops_.keeping_variables([this] { model_.load(pending_->state.span()); });
 }
 
 void StepLoops::load_pending_state(WorkerGeneration& generation) {
@@ -188,18 +197,21 @@ std::optional<uint64_t> StepLoops::first_step(Cursor& loop, uint64_t count) {
     throw Error(fmt::format("a loop may have at most {} steps, not {}", UINT32_MAX, count));
   }
   loop = {.number = position_.counters.step_loops++, .count = static_cast<uint32_t>(count)};
+  loop.id = loop.number +
+            (position_.in_restartable_loop ? RestartPoint::kFirstInnerLoop : kFirstLoopOfSteps);
   bool was_left = false;
   slot_.until_done([&](WorkerGeneration& generation) {
-    const auto restored = loops_.restore(generation, kFirstLoopOfSteps + loop.number);
-    if (!restored) return;
+    const auto restored = loops_.restore(generation, loop.id);
+    if (!restored) return extend_resumed_run(generation);
     loop.index = restored->iteration;
     was_left = restored->left;
+    skipped_a_break_ = restored->left && restored->iteration < restored->count;
     // A resumed run may have more steps. What followed the end of the shorter loop is then void.
     if (restored->left && restored->iteration == restored->count && count > restored->count) {
       was_left = false;
       position_.pass = generation.log().pass();
     }
-    load_checkpoint_if_reached();
+    load_state_if_reached();
   });
   loop.epoch_records = position_.records.size();
   current_ = loop;
@@ -208,7 +220,26 @@ std::optional<uint64_t> StepLoops::first_step(Cursor& loop, uint64_t count) {
   return std::nullopt;
 }
 
+// A loop that the checkpoint does not know, although the program has not reached the checkpoint
+// yet, is additional training. What the earlier run did in its place, such as saving, is then void.
+void StepLoops::extend_resumed_run(WorkerGeneration& generation) {
+  if (!pending_ || !pending_->is_checkpoint) return;
+  if (skipped_a_break_) {
+    throw Error(
+        "the checkpoint is from after the program had left its last loop of steps early, so there "
+        "is nothing to resume; to train for longer, write the outer loop with epochs()",
+        ErrorCode::incompatible);
+  }
+  position_.pass = generation.log().pass();
+}
+
 std::optional<uint64_t> StepLoops::next_step(Cursor& loop) {
+  // Restart points could not describe the position in both.
+  if (current_.number > loop.number && current_.is_open) {
+    throw Error(
+        "two loops of steps take turns, as with zip(); use one loop, over a data set that combines "
+        "both");
+  }
   operations_.require_outside_blocks("the next step");
   require_outside_step("the next step");
   ++loop.index;
@@ -226,7 +257,7 @@ std::optional<uint64_t> StepLoops::begin_step(Cursor& loop) {
 }
 
 void StepLoops::make_restart_point(const Cursor& loop) {
-  loops_.make_restart_point(kFirstLoopOfSteps + loop.number,
+  loops_.make_restart_point(loop.id,
                             {.iteration = loop.index, .count = loop.count, .left = !loop.is_open});
 }
 
@@ -250,6 +281,7 @@ void StepLoops::leave_steps(Cursor& loop) {
   const bool is_current = loop.number == current_.number &&
                           (!position_.epoch || position_.records.size() == loop.epoch_records);
   if (!std::exchange(loop.is_open, false) || !is_current) return;
+  current_.is_open = false;
   if (micro_batches_ == 0 && std::uncaught_exceptions() == 0) make_restart_point(loop);
 }
 

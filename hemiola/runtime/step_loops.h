@@ -31,6 +31,7 @@ class StepLoops {
   // One loop of steps().
   struct Cursor {
     uint32_t number = 0;  // as ExactSteps::loop_number()
+    uint32_t id = 0;      // of its restart points
     uint32_t count = 0;
     uint32_t index = 0;
     bool is_open = false;
@@ -68,8 +69,10 @@ class StepLoops {
     Bytes state;
     StateNote note;
     bool is_checkpoint = false;
+    bool was_previewed = false;
   };
 
+  void extend_resumed_run(WorkerGeneration& generation);
   std::optional<uint64_t> begin_step(Cursor& loop);
   void make_restart_point(const Cursor& loop);
   void pause(const Cursor& loop);
@@ -84,7 +87,7 @@ class StepLoops {
   steps::Arrival arrival(WorkerGeneration& generation) const;
   void give_state(WorkerGeneration& generation);
   void load_pending_state(WorkerGeneration& generation);
-  void load_checkpoint_if_reached();
+  void load_state_if_reached();
   StateNote note_of_position() const;
   uint64_t model_hash() const;
 
@@ -98,6 +101,9 @@ class StepLoops {
   std::optional<Pending> pending_;
   bool has_compared_model_ = false;  // with the other nodes, since this process began
   double last_pause_ = 0;            // in seconds since the job began
+
+  // The last loop that this process has skipped had been left early, by code that it has not run.
+  bool skipped_a_break_ = false;
 
   Cursor current_;
   uint32_t micro_batches_ = 0;         // of the step that the program is in; 0 outside of steps

@@ -31,7 +31,8 @@ std::string Meeting::on_arrival(NodeId node, const Arrival& arrival) {
       arrival.micro_batches != position_->micro_batches) {
     return fmt::format(
         "node {} has come to {}, but node {} to {}; all nodes must run the same program with the "
-        "same data and batch sizes",
+        "same data and batch sizes, and must not count steps themselves, as enumerate() does, "
+        "because a node that joins skips some",
         names_[node.value].value, position_text(arrival), names_[first_to_arrive_.value].value,
         position_text(*position_));
   }
@@ -51,11 +52,12 @@ void Meeting::order_transfer(NodeId donor, Outbox& out) {
   out.send(donor, Kind::send_state, encode(SendState{{need_state_.begin(), need_state_.end()}}));
 }
 
-// Of equally large groups, the one with the most senior node wins.
+// Of equally large groups, the one with the most senior node wins. Before the first step that node
+// wins anyway, because it may be the only one that has loaded pretrained weights.
 void Meeting::compare_models(Outbox& out) {
   std::map<uint64_t, size_t> votes;
   for (const auto& hash : hashes_) {
-    if (hash) ++votes[*hash];
+    if (hash) votes[*hash] = position_->steps_done == 0 ? 1 : votes[*hash] + 1;
   }
   if (votes.size() <= 1) return;
   const auto winner = std::ranges::max_element(

@@ -2,9 +2,12 @@
 #include <gtest/gtest.h>
 
 #include <cmath>
+#include <filesystem>
 #include <list>
 
+#include "hemiola/cluster/progress_log.h"
 #include "hemiola/io/temp_folder.h"
+#include "hemiola/storage/checkpoint_folder.h"
 #include "tests/steps/training.h"
 
 namespace hemiola::test {
@@ -103,6 +106,24 @@ TEST_F(ExactCheckpoints, A_checkpoint_of_a_model_with_other_frozen_parameters_is
             ErrorCode::incompatible);
 }
 
+TEST_F(ExactCheckpoints, After_a_loop_that_had_stopped_early_a_resumed_job_has_the_trained_model) {
+  const Training training{.stops_early_in_epoch = 1};
+  const float trained = run_job(job(2, false), training).seen.front().weight_after_loop;
+  ASSERT_NE(trained, 0);
+  const Job resumed = run_job(job(2, true), training);
+  ASSERT_EQ(resumed.error, std::nullopt);
+  for (const Observations& seen : resumed.seen) EXPECT_EQ(seen.weight_after_loop, trained);
+}
+
+TEST_F(ExactCheckpoints, A_checkpoint_keeps_no_restart_points_of_earlier_epochs) {
+  ASSERT_EQ(run_job(job(1, false), Training{.epochs = 30}).error, std::nullopt);
+  for (const auto& checkpoint :
+       std::filesystem::directory_iterator(folder_.path("run/checkpoints"))) {
+    if (!checkpoint.is_directory()) continue;
+    EXPECT_LE(read_manifest(checkpoint.path()).progress_log->restart_points().size(), 2u);
+  }
+}
+
 TEST_F(ExactCheckpoints, Checkpoints_by_time_are_written_between_the_steps_of_an_epoch) {
   Training training{.epochs = 1, .steps_per_epoch = 200};
   training.after_step = [](hemiola::Run&, uint64_t steps, float&) {
@@ -139,6 +160,71 @@ ExactSteps declare_value(Run& run, float& value) {
       {.tensors = {{"value", 1}},
        .save = [bytes] { return std::vector<std::span<const std::byte>>{bytes}; },
        .load = [bytes](auto saved) { std::ranges::copy(saved, bytes.begin()); }});
+}
+
+// Adds 1 to the value in each step, and leaves the loop when the value reaches `limit`.
+void count_steps(ExactSteps& exact, float& value, uint64_t steps, float limit = INFINITY) {
+  for ([[maybe_unused]] const uint64_t step : exact.steps(steps)) {
+    const float one = 1;
+    for ([[maybe_unused]] const uint32_t index : exact.micro_batches(2)) {
+      exact.contribute({.tensors = {{&one, 1}}, .examples = 1});
+    }
+    value += exact.result(0)[0];
+    if (value >= limit) break;
+  }
+}
+
+TEST_F(ExactCheckpoints, More_loops_in_a_resumed_run_void_what_had_followed_the_last_one) {
+  for (const int loops : {1, 3}) {
+    float saved = 0;
+    simulate(job(2, loops > 1), [&](hemiola::Run& run) {
+      float value = 0;
+      ExactSteps exact = declare_value(run, value);
+      for (int loop = 0; loop < loops; ++loop) count_steps(exact, value, 4);
+      run.once([&] { saved = value; });
+      run.finish();
+    });
+    EXPECT_EQ(saved, 4 * loops);
+  }
+}
+
+TEST_F(ExactCheckpoints, A_resumed_run_takes_no_step_that_the_finished_one_had_decided_against) {
+  const auto work = [](hemiola::Run& run, Observations&) {
+    float value = 0;
+    ExactSteps exact = declare_value(run, value);
+    for (bool is_done = false; !is_done; is_done = exact.is_up_to_date() && value >= 6) {
+      count_steps(exact, value, 4, 6);
+    }
+    run.finish();
+  };
+  ASSERT_EQ(run_job(job(1, false), work).error, std::nullopt);
+  EXPECT_EQ(run_job(job(1, true), work).error, ErrorCode::incompatible);
+}
+
+TEST_F(ExactCheckpoints, More_epochs_are_refused_if_steps_had_followed_them) {
+  for (const int epochs : {1, 2}) {
+    const Job done = run_job(job(1, epochs > 1), [&](hemiola::Run& run, Observations&) {
+      float value = 0;
+      ExactSteps exact = declare_value(run, value);
+      for ([[maybe_unused]] const int epoch : run.epochs(epochs)) count_steps(exact, value, 4);
+      count_steps(exact, value, 4);
+      run.finish();
+    });
+    EXPECT_EQ(done.error.has_value(), epochs > 1);
+  }
+}
+
+TEST(ExactSteps, Two_loops_that_take_turns_are_refused) {
+  const Job job = run_job(quiet_job(1), [](hemiola::Run& run, Observations&) {
+    float value = 0;
+    ExactSteps exact = declare_value(run, value);
+    auto first = exact.steps(3), second = exact.steps(3);
+    auto in_first = first.begin();
+    second.begin();
+    ++in_first;
+    run.finish();
+  });
+  EXPECT_EQ(job.error, ErrorCode::invalid_input);
 }
 
 double seconds_of_steps(const Config& config, uint64_t steps, uint32_t micro_batches) {
@@ -188,7 +274,7 @@ TEST(ExactSteps, A_kill_costs_less_than_one_step) {
 
 TEST(ExactSteps, Nodes_with_different_initial_values_start_from_those_of_the_first) {
   simulate(quiet_job(3), [](hemiola::Run& run) {
-    auto value = static_cast<float>(7 + run.id());
+    float value = run.id() == 0 ? 7 : 8;
     declare_value(run, value);
     run.barrier();
     EXPECT_EQ(value, 7);

@@ -43,7 +43,9 @@ class Trainer {
       model_.learning_rate *= 1.05F;
       evaluate();
       model_.learning_rate *= 1.01F;
+      if (epoch == training_.stops_early_in_epoch) break;
     }
+    seen_.weight_after_loop = model_.weights[0];
     run_.barrier();
     observe("the end", hash_bytes(bytes()));
     for (const EpochRecord& record : run_.history()) {

@@ -22,6 +22,7 @@ struct Training {
   uint32_t micro_batches = 7;
   SumPrecision precision = SumPrecision::fixed64;
   bool checkpoints_in_epoch = false;
+  int stops_early_in_epoch = -1;
   std::string identity = {};
   // Called after each update, with the number of steps so far and the first weight.
   std::function<void(Run&, uint64_t, float&)> after_step = {};
@@ -35,6 +36,7 @@ struct Observations {
   std::string wrong;                    // what the process has noticed itself
   uint64_t computed = 0, rejected = 0;  // micro-batches
   uint32_t replayed_steps = 0;
+  float weight_after_loop = 0;  // whether or not the model was up to date
   bool finished = false;
 };
 
