@@ -172,9 +172,7 @@ void RealNode::find_place(const Config& config) {
   } else if (!launched->later) {
     fetch_checkpoint(setup_, false);
   }
-  if (!launched) return;
-  place_ = external_place(*launched, engine, *setup_.events);
-  if (launched->rank == 0) warn_if_job_depends_on_node_0(engine, *setup_.events);
+  if (launched) place_ = external_place(*launched, engine, *setup_.events);
 }
 
 void RealNode::take_signals() {
@@ -232,6 +230,10 @@ void RealNode::connect() {
   driver_ = std::make_unique<net::Node>(
       std::move(options), std::move(listener), std::move(core), [this](WorkerPort& port) {
         if (is_alone()) return node_->serve(port);
+        // Only when training begins, so that a job that cannot start says nothing but the reason.
+        if (!supervisor_ && port.worker() == WorkerId{0} && !std::exchange(has_trained_, true)) {
+          warn_if_job_depends_on_node_0(setup_.engine(), *setup_.events);
+        }
         cluster_->run(port, [this](WorkerPort& measured) { node_->serve(measured); });
       });
   if (is_alone()) return;

@@ -81,6 +81,7 @@ class RealNode {
   std::shared_ptr<NodeFileExchange> exchange_;
   std::optional<RunOffer> offer_;
   std::optional<RemoteRun> located_run_;
+  bool has_trained_ = false;  // used only by worker 0
 
   std::mutex mutex_;  // keeps attaching the node and ending it apart
   std::optional<JobOver> over_;
