@@ -165,6 +165,9 @@ steps::Arrival StepLoops::arrival(WorkerGeneration& generation) const {
 bool StepLoops::meet(WorkerGeneration& generation) {
   using Answer = steps::Arrive::Answer;
   if (position_.met_in_generation == generation.node.number) return true;
+  // The job has stopped in a generation whose end this program has missed, so nobody else will
+  // come.
+  if (generation.was_concluded) operations_.conclude(generation, generation.node.concluded);
   if (pending_) load_pending_state(generation);
   steps::Arrive arrive;
   arrive.arrival = arrival(generation);

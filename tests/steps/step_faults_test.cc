@@ -223,6 +223,12 @@ TEST(StepFaults, Every_node_sees_the_bits_of_one_worker_whatever_fails) {
   EXPECT_GT(tally.duplicates, todo.size());
 }
 
+// A node once went on to the next step, and waited there for nodes that had finished.
+TEST(StepFaults, A_failure_at_the_end_of_a_stopped_job_leaves_nobody_in_a_step) {
+  Tally tally;
+  EXPECT_EQ(FaultyJob(1658, Sabotage::none, false).run(train_alone({}), tally), "");
+}
+
 TEST(StepFaults, Each_deliberate_defect_is_caught) {
   const Observations expected = train_alone({});
   for (const Sabotage sabotage : {Sabotage::accepts_duplicates, Sabotage::forgets_added,
