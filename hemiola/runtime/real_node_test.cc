@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <stdexcept>
 
+#include "hemiola/net/stop_signals.h"
 #include "hemiola/runtime/programs_for_test.h"
 
 namespace hemiola::runtime {
@@ -20,6 +21,7 @@ int open_files(std::string_view kind = "") {
 }
 
 TEST(RealNode, Jobs_follow_each_other_and_leave_nothing) {
+  net::StopSignals();  // its pipe is opened once, and stays for the life of the process
   const int files = open_files();
   testing::internal::CaptureStderr();
   for (const int workers : {1, 3, 1, 2}) {
