@@ -64,7 +64,7 @@ StepLoops::StepLoops(ExactModel model, WorkerSlot& slot, ProgramPosition& positi
 
 void StepLoops::fetch_state(WorkerGeneration& generation) {
   node_ = generation.node.steps;
-  // Then no program will come to a position at which it could give its state.
+  // The programs of a concluded job reach no position at which they could send their state.
   if (generation.was_concluded) operations_.conclude(generation, generation.node.concluded);
   steps::FetchState fetch;
   call_steps(generation, fetch);
@@ -237,7 +237,7 @@ void StepLoops::extend_resumed_run(WorkerGeneration& generation) {
 }
 
 std::optional<uint64_t> StepLoops::next_step(Cursor& loop) {
-  // Restart points could not describe the position in both.
+  // A new process could not restore its position in two loops that are open at once.
   if (current_.number > loop.number && current_.is_open) {
     throw Error(
         "two loops of steps take turns, as with zip(); use one loop, over a data set that combines "
@@ -296,7 +296,7 @@ std::optional<uint32_t> StepLoops::first_micro_batch(uint32_t count) {
   if (count == 0 || count > kMaxMicroBatches) {
     throw Error(fmt::format("a step has 1 to {} micro-batches, not {}", kMaxMicroBatches, count));
   }
-  if (!current_.is_open) throw Error("micro_batches() belongs into the body of a loop of steps()");
+  if (!current_.is_open) throw Error("call micro_batches() in the body of a loop of steps()");
   if (pending_ && steps_done() < pending_->note.open.step) {
     end_step(pending_->note.last_step);
     return std::nullopt;
@@ -328,8 +328,7 @@ std::optional<uint32_t> StepLoops::next_micro_batch() {
 }
 
 void StepLoops::require_valid(const Contribution& contribution) const {
-  if (!computing_)
-    throw Error("contribute() belongs into the loop of micro_batches(), once in each");
+  if (!computing_) throw Error("call contribute() once in each iteration of micro_batches()");
   if (contribution.tensors.size() != model_.tensors.size()) {
     throw Error(fmt::format("a contribution has {} tensors, but the model has declared {}",
                             contribution.tensors.size(), model_.tensors.size()));

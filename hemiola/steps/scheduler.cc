@@ -11,11 +11,11 @@ namespace {
 constexpr double kClearlyFaster = 1.25;
 // The weight of a new measurement in a node's estimate.
 constexpr double kSmoothing = 0.3;
-// A stall counts as at most this many times the estimate, so that the node is soon trusted again.
+// A stall counts as at most this many times the estimate, so that the estimate soon recovers.
 constexpr double kLongestMeasurement = 3;
 // A node that was too slow for a whole step is not measured, so its estimate shrinks by this factor
 // until it gets another chance.
-constexpr double kTrustRegained = 0.8;
+constexpr double kDecayWhileUnmeasured = 0.8;
 constexpr size_t kUpcoming = 8;
 
 }  // namespace
@@ -30,7 +30,7 @@ void MicroBatchScheduler::open(uint64_t step, std::vector<bool> accepted) {
   unassigned_ = 0;
   for (Node& node : nodes_) {
     node.is_idle = false;
-    if (!std::exchange(node.has_had_work, false)) node.seconds *= kTrustRegained;
+    if (!std::exchange(node.has_had_work, false)) node.seconds *= kDecayWhileUnmeasured;
     node.share.clear();
     for (uint32_t index = node.next_share.first; index < node.next_share.second; ++index) {
       if (!accepted_[index]) node.share.push_back(index);
@@ -86,8 +86,9 @@ MicroBatchScheduler::Decisions MicroBatchScheduler::assign(Instant now) {
     if (!node.is_idle || unassigned_ == 0) continue;
     if (const auto until = others_are_sooner(node, now)) {
       decisions.ask_again = std::min(*until, decisions.ask_again.value_or(*until));
-    } else if (const auto index = take_unassigned(node))
-      give(node, *index, now, decisions);
+    } else {
+      give(node, take_unassigned(node), now, decisions);
+    }
   }
   while (unassigned_ == 0 && duplicate_one(now, decisions)) {
   }
@@ -115,8 +116,7 @@ std::optional<Instant> MicroBatchScheduler::others_are_sooner(const Node& node, 
   return now + seconds(fastest) + nanoseconds(1);
 }
 
-std::optional<uint32_t> MicroBatchScheduler::take_unassigned(Node& node) {
-  if (unassigned_ == 0) return std::nullopt;
+uint32_t MicroBatchScheduler::take_unassigned(Node& node) {
   --unassigned_;
   if (!node.share.empty()) {
     const uint32_t index = node.share.front();

@@ -64,7 +64,7 @@ class MicroBatchScheduler {
   // If faster nodes would finish all unassigned micro-batches before this node finishes one,
   // returns when to check that again.
   std::optional<Instant> others_are_sooner(const Node& node, Instant now) const;
-  std::optional<uint32_t> take_unassigned(Node& node);
+  uint32_t take_unassigned(Node& node);  // REQUIRES: unassigned_ > 0
   bool duplicate_one(Instant now, Decisions& decisions);
   void give(Node& node, uint32_t index, Instant now, Decisions& decisions);
 

@@ -7,8 +7,7 @@
 //   1. Each program arrives at the step (meeting.h), and the leader assigns it micro-batches one at
 //      a time (scheduler.h).
 //   2. A micro-batch may be computed on two nodes, but a sum cannot be taken apart. So a node
-//   claims
-//      it from the leader before it adds it to its own sum (accumulator.h).
+//      claims it from the leader before it adds it to its own sum (accumulator.h).
 //   3. When all micro-batches are added, the leader checks that the values fit their fixed-point
 //      ranges (fixed_point.h). The nodes then add up their sums (chunked_sum.h).
 //   4. Each node tells the leader that it has the whole result. When all have, the leader opens the

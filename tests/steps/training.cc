@@ -53,7 +53,7 @@ class Trainer {
       for (const Metric& metric : record.metrics) sum += metric.value;
       observe(fmt::format("the record of epoch {}", record.epoch), std::bit_cast<uint64_t>(sum));
     }
-    seen_.finished = run_.finish().took_part;
+    run_.finish();
   }
 
  private:

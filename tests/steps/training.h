@@ -37,7 +37,6 @@ struct Observations {
   uint64_t computed = 0, rejected = 0;  // micro-batches
   uint32_t replayed_steps = 0;
   float weight_after_loop = 0;  // whether or not the model was up to date
-  bool finished = false;
 };
 
 inline constexpr uint64_t kExamplesPerMicroBatch = 10;
