@@ -106,7 +106,8 @@ Duration RollCall::time_to_wait(const Survivors& survivors, const LinkReport& ow
   const bool seen_here = std::ranges::all_of(survivors.removed, [&](NodeId node) {
     return state_in(own, node).inbound == Reception::failed;
   });
-  const bool clear = survivors.only_unreachable_removed && seen_here && !recovering_;
+  const bool clear = survivors.only_unreachable_removed && seen_here && !recovering_ &&
+                     !survivors.follows_its_neighbour;
   return clear ? Duration{} : options_.link_patience;
 }
 

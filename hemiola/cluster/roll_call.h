@@ -11,6 +11,8 @@
 //  - Whenever the caller's own failed links change, earlier answers no longer count.
 //  - The caller decides at once only if nobody, itself included, hears the nodes to be removed.
 //    Otherwise it waits until no link has failed or recovered for ClusterOptions::link_patience.
+//    It also waits that long before it removes the neighbour of a node that has just gone, because
+//    answers from under the previous membership may hide that others still reach it.
 //  - Before it removes both a node and the holder of its backups, it gives them longer to return.
 //    It waits as long if a link that it cannot see may force that later.
 //  - A side that has a quorum only because the other members closed their connections waits longer,

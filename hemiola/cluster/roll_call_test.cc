@@ -77,6 +77,16 @@ TEST_F(RollCallTest, Silent_neighbours_get_longer_to_return_because_rows_would_g
   EXPECT_EQ(result(seconds(1)), "without 2 3");
 }
 
+TEST_F(RollCallTest, The_neighbour_of_a_node_that_has_just_gone_is_removed_only_after_a_while) {
+  Membership earlier = membership_;
+  earlier.members.push_back({NodeId{4}, "", 1, WorkerId{4}, 4});
+  links_.begin_work(earlier);
+  lose(3, Cause::closed);
+  answer(1, {3}), answer(2, {3});
+  EXPECT_EQ(result(), "undecided");
+  EXPECT_EQ(result(options_.link_patience), "without 3");
+}
+
 TEST_F(RollCallTest, Nobody_is_removed_while_the_links_of_other_nodes_are_returning) {
   lose(2, Cause::broken), lose(3, Cause::broken);
   answer(1, {2, 3});

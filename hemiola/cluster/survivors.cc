@@ -49,6 +49,7 @@ class CoverSearch {
       survivors.waiting_may_save_rows |= node != next && !both_ended;
     }
     survivors.waiting_may_save_rows |= relies_on_unseen_link(best_);
+    survivors.follows_its_neighbour = has_former_neighbours(best_) && neighbours_in(best_).empty();
     return survivors;
   }
 

@@ -47,6 +47,8 @@ struct Survivors {
   // Two neighbours are removed, which loses rows, and one of them may still be running. Or that
   // would follow if a link has failed that the deciding node cannot see.
   bool waiting_may_save_rows = false;
+  // The neighbour of a removed node has gone since the members last worked, so rows are lost too.
+  bool follows_its_neighbour = false;
   uint32_t staying = 0;           // members
   uint32_t possibly_running = 0;  // members that are not known to have ended
 
