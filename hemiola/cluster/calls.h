@@ -16,7 +16,7 @@
 
 namespace hemiola {
 
-enum class ClusterOp : uint8_t { begin, next_block, reduce, finish, fail };
+enum class ClusterOp : uint8_t { begin, next_block, reduce, defer_rebalancing, finish, fail };
 
 struct ClusterCall : Call {
   explicit ClusterCall(ClusterOp o) : Call(StateMachineId::cluster), op(o) {}
@@ -73,6 +73,15 @@ struct Reduce : ClusterCall {
   PassTotals totals;  // out, if a pass is closed
   // Out, the same for all workers: the job is shutting down, so no further pass may begin.
   bool shutting_down = false;
+};
+
+// On the leader: begins or ends a period in which the job does not rebalance its tables, because a
+// new generation would interrupt the saving of results. Periods may be nested, and all of them end
+// with the generation.
+struct DeferRebalancing : ClusterCall {
+  explicit DeferRebalancing(bool begins_period)
+      : ClusterCall(ClusterOp::defer_rebalancing), begins(begins_period) {}
+  bool begins;
 };
 
 // Reports that the worker has done its part. Completes when all workers of all nodes have.

@@ -55,6 +55,9 @@ class Coordinator {
   // Takes the result of a roll call: the nodes to remove, and why. This node may be among them. The
   // result replaces earlier ones that have not been stored yet.
   void exclude(const std::map<NodeId, std::string>& nodes, Instant now, Outbox& out);
+  // Proposes a membership with the same members, unless the job is ending, leaving nodes are still
+  // needed, or another change is under way. The caller repeats this until the membership changes.
+  void rebalance(Instant now, Outbox& out);
   // Ends the job because machines or links have failed.
   void give_up(const std::string& reason, Instant now, Outbox& out,
                ErrorCode code = ErrorCode::job_failed);

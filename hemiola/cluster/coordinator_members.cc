@@ -64,6 +64,11 @@ void Coordinator::propose_membership(Instant now, Outbox& out) {
   if (phase_ == Phase::running) planner_.propose(Stage::running, now, out);
 }
 
+void Coordinator::rebalance(Instant now, Outbox& out) {
+  if (phase_ != Phase::running || is_shutting_down() || !membership_.leaving.empty()) return;
+  planner_.propose_rebalancing(now, out);
+}
+
 void Coordinator::exclude(const std::map<NodeId, std::string>& nodes, Instant now, Outbox& out) {
   planner_.retract_exclusions_except(nodes);
   planner_.set_held(true);  // so that all of them are removed in one change

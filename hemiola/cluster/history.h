@@ -15,7 +15,7 @@ class History {
  public:
   // Over all nodes.
   struct Counts {
-    uint32_t changes = 0;  // of the membership, after all nodes had met
+    uint32_t changes = 0;  // generations after all nodes had met, including those that rebalance
     uint32_t lost = 0;     // nodes: killed, silent, or cut off
     uint32_t left = 0;     // nodes that left gracefully
     uint32_t joined = 0;   // including failed nodes that were restarted

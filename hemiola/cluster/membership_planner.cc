@@ -42,6 +42,7 @@ void MembershipPlanner::on_membership_changed(Outbox& out) {
   approved_to_leave_.clear();
   std::erase_if(leave_requests_,
                 [&](const auto& entry) { return !membership_.rank_of(entry.first); });
+  logged_rebalancing_ = false;
   held_ = false;
   proposed_at_.reset();
 }
@@ -85,6 +86,16 @@ void MembershipPlanner::propose(Stage stage, Instant now, Outbox& out) {
       are_same_processes(next.leaving, membership_.leaving)) {
     return;
   }
+  submit(std::move(next), now, out);
+}
+
+void MembershipPlanner::propose_rebalancing(Instant now, Outbox& out) {
+  if (is_blocked()) return;
+  if (!std::exchange(logged_rebalancing_, true)) out.log(Level::warning, "rebalancing the tables");
+  submit(next_membership(Stage::running), now, out);
+}
+
+void MembershipPlanner::submit(Membership next, Instant now, Outbox& out) {
   proposed_at_ = now;
   if (options_.sabotage == ClusterSabotage::leaves_at_once) next.leaving.clear();
   if (options_.membership_storage == MembershipStorage::store) {

@@ -30,6 +30,8 @@ class MembershipPlanner {
   void on_membership_changed(Outbox& out);
   // Proposes the next membership, unless nothing would change, or proposals are blocked.
   void propose(Stage stage, Instant now, Outbox& out);
+  // Proposes the next membership although nothing changes, unless proposals are blocked.
+  void propose_rebalancing(Instant now, Outbox& out);
   bool is_pending() const { return proposed_at_.has_value(); }
   bool is_blocked() const { return is_pending() || held_; }
   void set_held(bool held) { held_ = held; }
@@ -79,6 +81,7 @@ class MembershipPlanner {
   };
 
   Membership next_membership(Stage stage) const;
+  void submit(Membership next, Instant now, Outbox& out);
 
   const ClusterOptions& options_;
   const Membership& membership_;
@@ -88,6 +91,7 @@ class MembershipPlanner {
   std::set<NodeId> interrupted_;
   std::map<NodeId, LeaveRequest> leave_requests_;
   std::set<NodeId> approved_to_leave_;
+  bool logged_rebalancing_ = false;
   bool held_ = false;                   // see Coordinator::hold_membership()
   std::optional<Instant> proposed_at_;  // while a proposal is pending
 };

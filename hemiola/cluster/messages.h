@@ -26,6 +26,7 @@ namespace hemiola {
 struct DataFingerprint {
   uint64_t digest = 0;
   uint64_t examples = 0;
+  uint64_t state_machines = 0;  // as in Prepared
 };
 
 // node → leader: a request to join.

@@ -118,6 +118,7 @@ void ClusterStateMachine::tick(Instant now, Outbox& out) {
   review_links(now, out);
   wait_while_blocked(now, out);
   if (phase_ == Phase::over) return;
+  rebalance_if_due(now, out);
   for (const NodeId peer : connections_.dialled_peers()) {
     if (const auto lost = connections_.check_timeout(peer, now, out))
       on_dial_failed(*lost, now, out);
@@ -255,12 +256,16 @@ void ClusterStateMachine::on_call(ClusterCall& call, Instant now, Outbox& out) {
     coordinator_->on_plan(next.pass, next.plan, now, out);
   } else if (call.op == ClusterOp::reduce) {
     calls_.reduce(static_cast<Reduce&>(call), now, out);
+  } else if (call.op == ClusterOp::defer_rebalancing) {
+    rebalancing_.deferrals += static_cast<DeferRebalancing&>(call).begins ? 1 : -1;
+    out.complete(call);
   } else {
     calls_.finish(call, now, out);
   }
 }
 
 void ClusterStateMachine::on_notice(const Notice& notice, Instant now, Outbox& out) {
+  if (std::holds_alternative<RebalanceReady>(notice)) rebalancing_.wanted = true;
   const auto* ready = std::get_if<StateReady>(&notice);
   // A second StateReady means that the leaving nodes are no longer needed.
   if (ready && readiness_.sent) return out.send(leader(), Kind::ready, Ready{}.encode());

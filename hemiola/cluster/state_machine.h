@@ -20,6 +20,9 @@
 // decides which nodes have failed, and the next membership leaves them out. Otherwise a broken
 // connection ends the job, unless there is no membership yet; then the connection is made again.
 //
+// After the notice RebalanceReady, the leader proposes a membership with the same members. That is
+// never urgent, so it waits while anything else is going on, and any other membership replaces it.
+//
 // The leader decides why a job ends, so that all nodes give the same reason. Other nodes report
 // what they observe and wait briefly for its answer. A node ends on its own only if it has lost the
 // leader and no member can take over, which requires a membership store outside of the nodes.
@@ -100,6 +103,11 @@ class ClusterStateMachine : public StateMachine {
     Ready message;
     bool sent = false;
   };
+  // On the leader, under the current membership.
+  struct Rebalancing {
+    bool wanted = false;
+    int deferrals = 0;  // open periods of DeferRebalancing
+  };
   // A failure with which this node ends if nothing else has happened by the deadline.
   struct PendingFailure {
     Failed failed;
@@ -137,6 +145,7 @@ class ClusterStateMachine : public StateMachine {
   void adopt(Membership membership, Instant now, Outbox& out);
   void send_ready_if_due(Outbox& out);
   void start(const Start& start, Outbox& out);
+  void rebalance_if_due(Instant now, Outbox& out);
   void on_stored(const Membership& membership, Instant now, Outbox& out);
   void form_first_membership(Instant now, Outbox& out);
   void restore_membership(Generation stored, Outbox& out);
@@ -187,6 +196,7 @@ class ClusterStateMachine : public StateMachine {
 
   Joining joining_;
   Readiness readiness_;
+  Rebalancing rebalancing_;
   DataFingerprint data_;  // of this node
   std::vector<Envelope>
       future_messages_;  // sent under memberships that this node does not have yet

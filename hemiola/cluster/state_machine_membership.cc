@@ -66,7 +66,7 @@ void ClusterStateMachine::log_wait_to_join(Instant now, Outbox& out) {
 
 void ClusterStateMachine::on_prepared(const Prepared& prepared, Instant now, Outbox& out) {
   status_.set_loading(options_.self, false);
-  data_ = {prepared.digest, prepared.examples};
+  data_ = {prepared.digest, prepared.examples, prepared.state_machines};
   if (!prepared.error.empty()) {
     load_failure_ = {{Failed::What::worker, kNoWorker.value, prepared.error, prepared.code},
                      now + kWaitToReportLoadFailure};
@@ -123,6 +123,7 @@ void ClusterStateMachine::adopt(Membership membership, Instant now, Outbox& out)
   joining_.waiting_since = now;
   joining_.logged_wait = {};
   readiness_ = {};
+  rebalancing_ = {};
   out.notify(MembershipChanged{membership_});
   // Of two nodes, the one with the higher number makes the connection. The address is compared
   // because a new process may have replaced the one that this node is still dialling.
@@ -153,7 +154,8 @@ void ClusterStateMachine::send_ready_if_due(Outbox& out) {
     if (node != options_.self && !connections_.is_connected(node)) return;
   }
   if (!std::exchange(readiness_.connected, true)) out.notify(Connected{});
-  const bool has_state = readiness_.state_machines >= options_.state_machines;
+  const uint64_t needed = data_.state_machines > 0 ? data_.state_machines : options_.state_machines;
+  const bool has_state = readiness_.state_machines >= needed;
   if (readiness_.sent || status_.is_loading() || !has_state) return;
   readiness_.sent = true;
   readiness_.message.progress_log = calls_.log();
@@ -180,6 +182,13 @@ void ClusterStateMachine::start(const Start& start, Outbox& out) {
   calls_.start_work(start.progress_log);
   if (coordinates()) coordinator_->work_has_begun();
   out.notify(JobStarted{});
+}
+
+void ClusterStateMachine::rebalance_if_due(Instant now, Outbox& out) {
+  if (!rebalancing_.wanted || rebalancing_.deferrals > 0) return;
+  if (phase_ != Phase::running || !coordinates() || !options_.survives_failures) return;
+  if (store_.unreachable_since() || store_.belongs_to_other_run()) return;
+  coordinator_->rebalance(now, out);
 }
 
 void ClusterStateMachine::on_stored(const Membership& membership, Instant now, Outbox& out) {

@@ -559,6 +559,99 @@ TEST_F(InTheMembership, A_node_that_was_asked_to_leave_and_then_leads_does_not_s
   EXPECT_TRUE(end_of(out_)->left);
 }
 
+// Node 0 leads, and its tables have asked for rebalancing before the work began.
+class Rebalancing : public InTheMembership {
+ protected:
+  void ask(const Membership& membership = three(Generation{2})) {
+    be(0);
+    link({1, 2});
+    on(MembershipStored{membership});
+    on(Notice{RebalanceReady{}});
+    wait(seconds(1), {1, 2});
+    EXPECT_TRUE(out_.proposals.empty()) << "the work has not begun";
+    start(membership);
+  }
+  void start(const Membership& membership) {
+    Ready ready;
+    ready.needs_leaving_nodes = !membership.leaving.empty();
+    for (uint32_t n = 0; n < 3; ++n) tell(n, Kind::ready, ready.encode());
+    tell(0, Kind::start, Start{.needs_leaving_nodes = ready.needs_leaving_nodes}.encode());
+  }
+  void tell(uint32_t from, Kind kind, Bytes body) {
+    on(MessageArrived{{NodeId{from}, NodeId{0}, generation_, kind, std::move(body)}});
+  }
+  // What is proposed within the next seconds.
+  std::string proposed() {
+    out_.proposals.clear();
+    wait(seconds(3), {1, 2});
+    EXPECT_EQ(end_of(out_), nullptr);
+    return wanted();
+  }
+  void defer(bool begins) {
+    DeferRebalancing call(begins);
+    on(CallPosted{&call});
+  }
+
+  static constexpr const char* kSameMembers = "0.10 1.11 2.12";
+};
+
+TEST_F(Rebalancing, It_takes_one_generation_with_the_same_members) {
+  ask();
+  ASSERT_EQ(proposed(), kSameMembers);
+  const Membership next = out_.proposals.back().membership;
+  EXPECT_EQ(next.generation, Generation{3});
+  EXPECT_TRUE(next.begun);
+  on(MembershipStored{next});
+  on(WorkersStopped{});
+  EXPECT_EQ(out_.lines.size(), 1u) << "although the proposal was repeated";
+  EXPECT_TRUE(said("rebalancing the tables"));
+  start(three(Generation{3}));
+  EXPECT_EQ(proposed(), "");
+}
+
+TEST_F(Rebalancing, Another_change_of_the_membership_replaces_it) {
+  ask();
+  on(MembershipStored{three(Generation{3})});
+  on(WorkersStopped{});
+  start(three(Generation{3}));
+  EXPECT_EQ(proposed(), "");
+}
+
+TEST_F(Rebalancing, It_waits_for_the_store_without_ever_ending_the_job) {
+  ask();
+  on(StoreLost{"no answer"});
+  wait(ClusterOptions().patience, {1, 2});
+  EXPECT_EQ(proposed(), "");
+  EXPECT_FALSE(machine_->take_blocked_job());
+  on(MembershipStored{three(Generation{2})});
+  EXPECT_EQ(proposed(), kSameMembers);
+}
+
+TEST_F(Rebalancing, It_waits_while_results_are_saved) {
+  ask();
+  defer(true), defer(true), defer(false);
+  EXPECT_EQ(proposed(), "");
+  defer(false);
+  EXPECT_EQ(proposed(), kSameMembers);
+}
+
+TEST_F(Rebalancing, It_waits_while_leaving_nodes_are_needed) {
+  Membership membership = three(Generation{2});
+  membership.leaving = {membership.members.back()};
+  membership.members.pop_back();
+  ask(membership);
+  EXPECT_EQ(proposed(), "");
+  for (uint32_t n = 0; n < 3; ++n) tell(n, Kind::ready, Ready{}.encode());
+  ASSERT_EQ(proposed(), "0.10 1.11");
+  EXPECT_TRUE(out_.proposals.back().membership.leaving.empty());
+}
+
+TEST_F(Rebalancing, A_job_that_is_shutting_down_does_without_it) {
+  ask();
+  tell(1, Kind::ask_leave, AskLeave{.whole_job = true}.encode());
+  EXPECT_EQ(proposed(), "");
+}
+
 TEST_F(InTheMembership, When_only_those_are_left_who_have_not_worked_the_job_ends) {
   be(1);
   Membership membership{Generation{3}, {{NodeId{1}, "tcp:a:1", 1, WorkerId{0}, 11}}};

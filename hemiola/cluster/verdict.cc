@@ -37,7 +37,14 @@ bool is_retryable(const Failed& failed) {
 
 std::string judge_data(NodeId node, const DataFingerprint& there, NodeId self,
                        const DataFingerprint& here) {
-  if (there.digest == 0 || here.digest == 0 || there.digest == here.digest) return "";
+  if (there.digest == 0 || here.digest == 0) return "";
+  if (there.digest == here.digest) {
+    if (there.state_machines == here.state_machines) return "";
+    return fmt::format(
+        "replicas of the model fit into the memory of only one of {} and {}, so they have chosen "
+        "different schemes; set sync.scheme=essp(3)",
+        name_of(node), name_of(self));
+  }
   // A program that does not describe its data has only its declarations in the digest.
   if (there.examples == 0 && here.examples == 0) {
     return fmt::format(
