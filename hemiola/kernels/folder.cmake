@@ -25,6 +25,8 @@ endfunction()
 
 hemiola_simd(kernels)
 
-# A row starts with the same bits on every machine, so products are not fused into sums.
+# Initial values and steps of optimizers have the same bits on every machine, so products are not
+# fused into sums.
 set_source_files_properties(hemiola/kernels/fill.cc hemiola/kernels/fill_simd.cc
+  hemiola/kernels/optimizer_simd.cc
   PROPERTIES SKIP_PRECOMPILE_HEADERS ON COMPILE_OPTIONS -ffp-contract=off)

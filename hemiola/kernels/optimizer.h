@@ -1,0 +1,29 @@
+// One step of a row optimizer (core/row_optimizer.h) on one row.
+//
+// The owner of a row applies each gradient, and a node with a cached copy applies the same step to
+// its copy. Both must get the same bits on any machine, so products are not fused into sums and
+// the order of every sum is fixed.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+#include "hemiola/core/row_optimizer.h"
+
+namespace hemiola {
+
+// The part of an optimizer that changes during training. It travels with each push.
+struct OptimizerStep {
+  float learning_rate = 0;
+  float step_size = 0;  // the learning rate, for Adam multiplied by the correction of its bias
+};
+
+// The step for a worker's push number `push` to a table, counted from 1.
+OptimizerStep optimizer_step(const RowOptimizer& optimizer, float learning_rate, uint64_t push);
+
+// `row` has `dim` values followed by the optimizer's state, and `gradient` has `dim` floats. Other
+// threads may read the row meanwhile. REQUIRES: !optimizer.adds().
+void apply_gradient(const RowOptimizer& optimizer, OptimizerStep step, float* row,
+                    const float* gradient, size_t dim);
+
+}  // namespace hemiola

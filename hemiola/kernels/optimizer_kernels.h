@@ -1,0 +1,23 @@
+// The row optimizers of one instruction set; optimizer.cc selects them. This header must not
+// contain inline functions (see vec_kernels.h).
+#pragma once
+
+#include <cstddef>
+
+namespace hemiola {
+
+// Each kernel takes one step on a row of `dim` values, which its state follows. All instruction
+// sets give the same bits. The constants are those of RowOptimizer and OptimizerStep.
+struct OptimizerKernels {
+  static const OptimizerKernels baseline, avx2, avx512;  // kernels/vec.h
+
+  struct Constants {
+    float learning_rate, step_size, weight_decay, epsilon, beta1, beta2;
+  };
+  using Kernel = void (*)(const Constants& constants, float* row, const float* gradient,
+                          size_t dim);
+
+  Kernel sgd, adagrad, rowwise_adagrad, adam;
+};
+
+}  // namespace hemiola
