@@ -22,6 +22,12 @@ class Diverged(Failed):
     """The rate was too high."""
 
 
+def failure_codes(events):
+    """The error codes in a file of events (docs/reference/events.md), which may be missing."""
+    lines = events.read_text(encoding="utf-8").splitlines() if events.exists() else []
+    return {event["code"] for event in map(json.loads, lines) if event["event"] == "run_failed"}
+
+
 def curve(summary, metric):
     """(seconds, value) after each epoch that was evaluated."""
     return [(e["elapsed"], e["metrics"][metric]) for e in summary["epochs"] if e["metrics"]]
@@ -72,10 +78,13 @@ class Lab:
         def simulate():
             command = [str(self.program), "sim", str(HERE / f"{job}.toml"), *words]
             with tempfile.TemporaryDirectory() as out:
-                done = subprocess.run([*command, "--json", "--quiet", "--out", out], cwd=out,
-                                      capture_output=True, check=False)
+                events = Path(out) / "events.jsonl"
+                done = subprocess.run(
+                    [*command, "--json", "--quiet", "--out", f"{out}/run", "--events", events],
+                    cwd=out, capture_output=True, check=False)
+                codes = failure_codes(events)
             if done.returncode != 0:
-                kind = Diverged if b"diverged" in done.stderr else Failed
+                kind = Diverged if "diverged" in codes else Failed
                 raise kind(f"{shlex.join(command)}\n{done.stderr.decode().strip()}")
             return done.stdout
 
