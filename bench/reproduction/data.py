@@ -74,3 +74,65 @@ def images(lab, kind):
     cut(first_of_idx, "t10k-labels-idx1-ubyte", TEST)
     return [f"data.train={cut(first_of_idx, 'train-images-idx3-ubyte', TRAIN)}",
             f"data.test={cut(first_of_idx, 't10k-images-idx3-ubyte', TEST)}"]
+
+
+def pooled_digits(lab, count):
+    """The first MNIST images, reduced to the means of 7 x 7 squares of pixels and centred. Each is
+    written as 49 floats and its label."""
+    def make():
+        pixels = first_of_idx(lab.data / "mnist", "train-images-idx3-ubyte", count)[16:]
+        labels = first_of_idx(lab.data / "mnist", "train-labels-idx1-ubyte", count)[8:]
+        view = memoryview(pixels)
+        corners = [28 * y + x for y in range(0, 28, 4) for x in range(0, 28, 4)]
+        pooled = [[sum(sum(view[start + corner + 28 * y:][:4]) for y in range(4)) / (16 * 255)
+                   for corner in corners] for start in range(0, len(pixels), 28 * 28)]
+        means = [sum(column) / count for column in zip(*pooled)]
+        return b"".join(struct.pack("50f", *(x - mean for x, mean in zip(image, means)), label)
+                        for image, label in zip(pooled, labels))
+
+    return lab.file(f"pooled-digits-{count}", make)
+
+
+def large_graph(lab, entities=2_000_000, facts=4_000_000, tests=512):
+    """A graph that is skewed as Wikidata is: most entities have one or two facts, and a few hubs
+    are the tails of most facts.
+
+    Each entity belongs to one of 1,000 kinds, whose sizes follow Zipf's law. Each kind has a hub for
+    each of 8 relations. The tail of a fact is that hub with a probability of 0.8, and otherwise an
+    entity of the same kind, so one fact about an entity predicts its others. Every entity is the
+    head of one fact, and the other heads follow a power law with the exponent 0.5."""
+    kinds, relations = 1000, 8
+    made = []
+
+    def make():
+        chance = random.Random(1)
+        zipf = list(itertools.accumulate(1 / rank for rank in range(1, kinds + 1)))
+        kind_of = chance.choices(range(kinds), cum_weights=zipf, k=entities)
+        members = [[] for _ in range(kinds)]
+        for entity, kind in enumerate(kind_of):
+            members[kind].append(entity)
+        seen = set()
+
+        def fact(head):
+            own = members[kind_of[head]]
+            relation = int(chance.random() * relations)
+            tail = own[relation if chance.random() < 0.8 else int(chance.random() * len(own))]
+            return f"{head}\tr{relation}\t{tail}\n"
+
+        seen.update(map(fact, range(entities)))
+        while len(seen) < facts:
+            seen.add(fact(int(entities * chance.random() ** 2)))
+        train, test = sorted(seen), []
+        chance.shuffle(train)
+        while len(test) < tests:
+            if (line := fact(chance.randrange(entities))) not in seen:
+                seen.add(line)
+                test.append(line)
+        return "".join(train).encode(), "".join(test).encode()
+
+    def part(which):
+        made.extend([] if made else make())
+        return made[which]
+
+    return [f"data.train={lab.file('large-graph-train', lambda: part(0))}",
+            f"data.test={lab.file('large-graph-test', lambda: part(1))}"]
