@@ -88,6 +88,9 @@ std::vector<double> KgeRanking::ranks(std::span<const KgeTriple> triples, Parame
   score_answers();
   std::vector<Key> keys;
   std::vector<float*> rows;
+  // The entities are copied piece by piece, because all of them may not fit into this node.
+  const bool in_place = params.direct(kKgeEntities).has_value();
+  std::vector<float> copies(in_place ? 0 : kEntitiesAtOnce * shape_.values);
   for (uint32_t begin = 0; begin < shape_.entities; begin += kEntitiesAtOnce) {
     keys.clear();
     for (uint32_t e = begin; e < std::min<uint32_t>(shape_.entities, begin + kEntitiesAtOnce);
@@ -95,7 +98,13 @@ std::vector<double> KgeRanking::ranks(std::span<const KgeTriple> triples, Parame
       keys.push_back(Key{e});
     }
     rows.resize(keys.size());
-    kge_fetch(kKgeEntities, keys, Access::read, params, rows);
+    if (in_place) {
+      kge_fetch(kKgeEntities, keys, Access::read, params, rows);
+    } else {
+      params.copy_rows(kKgeEntities, keys, shape_.values,
+                       {&copies[0], keys.size() * shape_.values});
+      for (size_t i = 0; i < rows.size(); ++i) rows[i] = &copies[i * shape_.values];
+    }
     pack(rows.data(), rows.size());
     for (size_t first = 0; first < counts_.size(); first += kQuestionsAtOnce) {
       const size_t n = std::min(kQuestionsAtOnce, counts_.size() - first);
