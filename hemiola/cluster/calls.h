@@ -1,5 +1,8 @@
 // The calls that a worker makes to the cluster state machine of its node.
 //
+// A *membership* is the current set of nodes, and a *pass* visits each *block* (part) of the
+// training data once. Fields marked "out" are results.
+//
 // Under each membership, a worker starts with Begin. In each pass it calls NextBlock until it gets
 // no block, and then closes the pass with Reduce. It ends with Finish or Fail. When the membership
 // changes, the workers of all nodes are stopped, and new ones start with Begin again.
@@ -16,7 +19,7 @@
 
 namespace hemiola {
 
-enum class ClusterOp : uint8_t { begin, next_block, reduce, defer_rebalancing, finish, fail };
+enum class ClusterOp : uint8_t { begin, next_block, reduce, defer_rebalancing, stop, finish, fail };
 
 struct ClusterCall : Call {
   explicit ClusterCall(ClusterOp o) : Call(StateMachineId::cluster), op(o) {}
@@ -26,7 +29,8 @@ struct ClusterCall : Call {
 // Asks how far the job has come.
 struct Begin : ClusterCall {
   Begin() : ClusterCall(ClusterOp::begin) {}
-  // Out: a copy of this node's log. Only the leader's is sure to have all finished blocks.
+  // Out: a copy of this node's record of finished work. Only that of the leader, the node that
+  // coordinates the job, is sure to have all finished blocks.
   ProgressLog log;
   Duration elapsed;  // out, on the leader: how long the job has run
 };
@@ -66,8 +70,8 @@ struct Reduce : ClusterCall {
   bool cut = false;                // this worker was refused a block of the pass
   std::vector<BlockDone> done;     // as in NextBlock
   std::vector<double> values;      // in, and out
-  // The points made since the previous pass. They count only if the call closes a pass, and only
-  // worker 0's are sent, because all workers make the same ones.
+  // The restart points (progress_log.h) made since the previous pass. They count only if the call
+  // closes a pass, and only worker 0's are sent, because all workers make the same ones.
   std::vector<RestartPoint> restart_points;
 
   PassTotals totals;  // out, if a pass is closed
@@ -82,6 +86,11 @@ struct DeferRebalancing : ClusterCall {
   explicit DeferRebalancing(bool begins_period)
       : ClusterCall(ClusterOp::defer_rebalancing), begins(begins_period) {}
   bool begins;
+};
+
+// Asks the whole job to shut down gracefully, as a user's signal does.
+struct StopJob : ClusterCall {
+  StopJob() : ClusterCall(ClusterOp::stop) {}
 };
 
 // Reports that the worker has done its part. Completes when all workers of all nodes have.

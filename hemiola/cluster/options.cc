@@ -61,6 +61,9 @@ void declare(Settings& s, ClusterOptions& o) {
         "train this long, then shut down; --resume continues: none, N s, N min, N h");
   s.add("cluster.nodes", o.nodes, "nodes (processes)").from(1, 4096);
   s.add("cluster.workers", o.workers, "worker threads per node").from(1, 1024);
+  s.add("cluster.memory_mb", o.memory_mb,
+        "memory that each node may use; 0: its share of the machine or of its control group")
+      .from(0, 1e9);
   s.add("cluster.join_timeout_s", o.join_timeout, "the job ends when a node has not joined by then")
       .from(0.1, 1e6)
       .unit("s");

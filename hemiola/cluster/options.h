@@ -1,4 +1,5 @@
-// The options of one node's cluster state machine.
+// The options of one node's cluster state machine (state_machine.h), which joins the job, detects
+// failed nodes and hands out work.
 #pragma once
 
 #include <cstdint>
@@ -12,9 +13,9 @@ namespace hemiola {
 // What to do about a connected but silent peer: wait and log it, end the job, or drop the peer.
 enum class OnSilence : uint8_t { wait, end, remove };
 
-// Where the membership is stored, so that it changes only by compare-and-swap: in the leader, whose
-// failure then ends the job, or in a membership store outside of the nodes (the launcher's service,
-// or etcd).
+// Where the membership (the list of the job's nodes) is stored, so that it changes only by
+// compare-and-swap: in the leader, which is the first of these nodes and whose failure then ends
+// the job, or in a membership store outside of the nodes (the launcher's service, or etcd).
 enum class MembershipStorage : uint8_t { leader, store };
 
 // Deliberate defects. Tests enable them as negative controls, to show that their checks work.
@@ -39,6 +40,7 @@ struct ClusterOptions {
   uint32_t nodes = 1;      // at the start
   uint32_t max_nodes = 0;  // NodeIds are below this; 0: below `nodes`
   uint32_t workers = 1;    // on this node
+  double memory_mb = 0;    // what this node may use; 0: what its machine or control group has
   std::string address;     // where the peers of this node reach it
   std::string rendezvous;  // where node 0 listens
 
@@ -70,8 +72,8 @@ struct ClusterOptions {
   // How long a failed link may take to recover if both its ends are running.
   Duration link_patience = seconds(1);
   Duration connect_patience = seconds(10);  // how long the first connection to a member may take
-  uint32_t state_machines = 0;              // how many state machines of this node emit StateReady
-  bool reads = false;  // the node starts by loading its data, and a Prepared event follows
+  uint32_t state_machines = 0;  // how many others must report StateReady before work starts
+  bool reads = false;           // the node starts by loading its data, and a Prepared event follows
 
   std::string run;  // Membership::run, if this node creates the first membership
 

@@ -256,6 +256,9 @@ void ClusterStateMachine::on_call(ClusterCall& call, Instant now, Outbox& out) {
     coordinator_->on_plan(next.pass, next.plan, now, out);
   } else if (call.op == ClusterOp::reduce) {
     calls_.reduce(static_cast<Reduce&>(call), now, out);
+  } else if (call.op == ClusterOp::stop) {
+    on_leave_requested({.whole_job = true}, out);
+    out.complete(call);
   } else if (call.op == ClusterOp::defer_rebalancing) {
     rebalancing_.deferrals += static_cast<DeferRebalancing&>(call).begins ? 1 : -1;
     out.complete(call);

@@ -175,6 +175,8 @@ std::string WorkerCalls::describe_wait(const ClusterCall& call,
       subject = "the others to finish";
       break;
     case ClusterOp::begin:
+    case ClusterOp::defer_rebalancing:
+    case ClusterOp::stop:
     case ClusterOp::fail:
       break;
   }
