@@ -29,7 +29,7 @@ int run_node(const Processes& job, NodeId self, const std::string& folder,
              std::span<double> figures) {
   const auto address = [&](uint32_t n) { return "unix:" + folder + "/" + std::to_string(n); };
   const Place place{self, job.nodes, job.workers};
-  TableSet tables(job.tables, place);
+  TableSet tables(job.setup, place);
   auto core = std::make_unique<NodeCore>(self);
   ClusterOptions cluster;
   cluster.self = self;

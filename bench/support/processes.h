@@ -16,7 +16,7 @@ namespace hemiola::bench {
 struct Processes {
   uint32_t nodes = 2;
   uint32_t workers = 1;  // on each node
-  std::vector<TableOptions> tables;
+  TableSetup setup;
   // For schemes of averages: the tables of which each worker has a replica, and the rule.
   std::vector<TableSpec> replica;
   AverageOptions average;

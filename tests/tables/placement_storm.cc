@@ -4,6 +4,7 @@
 #include <map>
 
 #include "hemiola/kernels/vec.h"
+#include "tests/tables/numbered_rows.h"
 
 namespace hemiola::storm {
 namespace {
@@ -27,8 +28,9 @@ class Worker {
         seen_(start_.size()),
         own_(storm.rows),
         told_(storm.rows) {
+    const TableSpec& spec = tables.options(kTable).spec;
     for (uint32_t k = 0; k < storm.rows; ++k) {
-      initialise_row(tables.rows(kTable).options().spec, Key{k},
+      initialise_row(spec, oracle::key_of(spec, k),
                      {start_.data() + size_t{k} * storm.cells(), storm.cells()});
     }
     seen_ = start_;
@@ -61,7 +63,7 @@ class Worker {
 
   [[noreturn]] void violation(const std::string& what) const {
     throw Violation("worker " + std::to_string(port_.worker().value) + " at clock " +
-                    std::to_string(client_.clock().value) + " " + what);
+                    std::to_string(client_->clock().value) + " " + what);
   }
   float* start(Key key) { return start_.data() + size_t{key.value} * storm_.cells(); }
 
@@ -102,7 +104,7 @@ class Worker {
   TableSet& tables_;
   const Storm& storm_;
   Ledger& ledger_;
-  Client client_;
+  oracle::NumberedClient client_;
   Random random_;
   uint32_t cell_;
   std::vector<float> start_;  // by key and cell
@@ -132,19 +134,19 @@ void Worker::half(bool taking_back) {
     one_clock();
     const size_t rest = left.size() * (storm_.clocks - 1 - clock) / storm_.clocks;
     for (; left.size() > rest; left.pop_back()) take_back(left.back());
-    if (clock + 1 < storm_.clocks) client_.tick();
+    if (clock + 1 < storm_.clocks) client_->tick();
     if (!random_.chance(storm_.burst_chance)) continue;
-    for (int32_t i = 0; i < storm_.early; ++i) client_.tick();
+    for (int32_t i = 0; i < storm_.early; ++i) client_->tick();
   }
   tell();
-  client_.barrier();
+  client_->barrier();
   check_totals(taking_back);
-  client_.barrier();  // nobody adds before all have read
+  client_->barrier();  // nobody adds before all have read
   if (taking_back) seen_ = start_;
 }
 
 void Worker::one_clock() {
-  const Clock now = client_.clock();
+  const Clock now = client_->clock();
   now_wanted_.clear();
   std::erase_if(progress_log_, [&](const Intended& intended) {
     if (intended.first > now) return false;
@@ -174,7 +176,7 @@ void Worker::one_call() {
   if (kind == 1) return pull_later(keys);
   if (kind == 2) return look(keys);
   if (kind == 3) return client_.prefetch(kTable, keys);
-  if (kind <= 5) return change_in_place();
+  if (kind <= 5 && client_.writes_in_place(kTable)) return change_in_place();
   push(keys, 1);
   if (kind >= 8) pull(keys);  // a worker sees its own writes at once
 }
@@ -223,14 +225,14 @@ void Worker::check_totals(bool at_start) {
 
 // Waits until all intents with an end have ended, and nothing is in flight.
 void Worker::drain() {
-  while (client_.clock() < last_intended_) client_.tick();
+  while (client_->clock() < last_intended_) client_->tick();
   for (int i = 0; i < 4; ++i) {
-    client_.tick();
+    client_->tick();
     port_.sleep(storm_.calm);
   }
-  client_.barrier();
+  client_->barrier();
   for (int i = 0; i < 2; ++i) {
-    client_.tick();
+    client_->tick();
     port_.sleep(storm_.calm);
   }
 }
@@ -240,7 +242,7 @@ Key Worker::draw_key() {
     return now_wanted_[random_.below(now_wanted_.size())];
   }
   const uint32_t among = random_.chance(0.5) ? std::min(storm_.hot, storm_.rows) : storm_.rows;
-  return Key{static_cast<uint32_t>(random_.below(among))};
+  return Key{random_.below(among)};
 }
 
 std::vector<Key> Worker::draw(uint32_t count) {
@@ -251,7 +253,7 @@ std::vector<Key> Worker::draw(uint32_t count) {
 
 // Mostly right and in time. Others are late, not used, far too early, empty, or long.
 void Worker::intend() {
-  const Clock now = client_.clock();
+  const Clock now = client_->clock();
   const auto upto = [&](uint64_t n) { return static_cast<int32_t>(random_.below(n)); };
   auto keys = draw(1 + static_cast<uint32_t>(random_.below(2 * storm_.keys_per_call)));
   const uint64_t kind = random_.below(10);
@@ -274,23 +276,23 @@ void Worker::say(std::vector<Key> keys, Clock first, Clock last, bool will_use) 
   ++ledger_.intents;
   client_.intend(kTable, keys, first, last);
   if (last != kClockNever) last_intended_ = std::max(last_intended_, last);
-  if (will_use) progress_log_.push_back({client_.clock(), first, last, std::move(keys)});
+  if (will_use) progress_log_.push_back({client_->clock(), first, last, std::move(keys)});
 }
 
 void Worker::announce() {
   const auto count = 1 + static_cast<uint32_t>(random_.below(6));
-  const Clock first = client_.clock() + static_cast<int32_t>(random_.below(3));
+  const Clock first = client_->clock() + static_cast<int32_t>(random_.below(3));
   const Clock last = first + (1 + static_cast<int32_t>(random_.below(2)));
-  announced_.push_back({client_.prepare_sample(0, count, first, last), first, count});
+  announced_.push_back({client_->prepare_sample(0, count, first, last), first, count});
   last_intended_ = std::max(last_intended_, last);
 }
 
 // Uses some of the samples that are due, perhaps not all of them, and not in order.
 void Worker::use_samples() {
   for (Announced& announced : announced_) {
-    if (announced.first > client_.clock() || random_.chance(0.7)) continue;
+    if (announced.first > client_->clock() || random_.chance(0.7)) continue;
     std::vector<Key> keys(1 + random_.below(announced.left));
-    client_.sample(announced.samples, keys);
+    client_->sample(announced.samples, keys);
     announced.left -= static_cast<uint32_t>(keys.size());
     random_.chance(0.5) || taking_back_ ? pull(keys) : push(keys, 1);
   }
@@ -318,7 +320,7 @@ void Worker::push(const std::vector<Key>& keys, float times) {
 void Worker::change(Key key, float* row) {
   note(key, 1);
   const float one = 1;
-  LatchGuard guard(client_.latches(kTable), row);
+  LatchGuard guard(client_->latches(kTable), row);
   vec().add(row + kShared, &one, 1);
   vec().add(row + cell_, &one, 1);
 }
@@ -403,23 +405,20 @@ void Worker::check(Key key, const float* from, const float* at_least, float own_
 
 }  // namespace
 
-std::vector<TableOptions> Storm::make_tables() const {
+TableSetup Storm::make_setup() const {
   TableOptions under_test = table;
   under_test.spec = {.name = "storm", .rows = rows, .row_length = cells()};
   under_test.spec.init = {.kind = Initialiser::Kind::uniform,
                           .a = kIntegersFrom + 1'000'000,
                           .b = kIntegersFrom + 2'000'000,
                           .seed = seed};
+  variation.apply(under_test);
   TableOptions told;
   told.spec = {.name = "told", .rows = workers(), .row_length = rows};
   told.staleness = table.staleness;
-  return {under_test, told};
-}
-
-Sampling Storm::make_sampling() const {
-  if (sampling.empty()) return {};
+  if (sampling.empty()) return variation.setup({under_test, told});
   SamplerSpec spec{.name = "draws", .table = kTable, .first = Key{0}, .count = rows};
-  return Sampling({spec}, parse_sampling(sampling), seed);
+  return variation.setup({under_test, told}, Sampling({spec}, parse_sampling(sampling), seed));
 }
 
 void work(WorkerPort& port, TableSet& tables, const Storm& storm, Ledger& ledger) {

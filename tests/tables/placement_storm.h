@@ -41,14 +41,14 @@ struct Storm {
   Duration work = microseconds(200);
   Duration calm = milliseconds(40);  // workers sleep for this long several times before the end
   bool sleeps = false;               // workers sleep instead of computing
-  TableOptions table;                // make_tables() fills in its shape
+  TableOptions table;                // make_setup() fills in its shape
+  oracle::Variation variation;
 
   uint32_t workers() const { return nodes * workers_per_node; }
   uint32_t cells() const { return 2 + workers(); }
 
-  Sampling make_sampling() const;
   // The tested table, and one with fixed placement that has what each worker has added.
-  std::vector<TableOptions> make_tables() const;
+  TableSetup make_setup() const;
 };
 
 // Notes about all workers. `added`: by key and cell, what workers have added, counted just before.

@@ -14,6 +14,7 @@ struct Case {
   const char* scheme;
   uint32_t nodes;
   uint32_t workers;
+  oracle::Variation variation = {};
 };
 
 std::string case_name(const testing::TestParamInfo<Case>& info) {
@@ -27,17 +28,16 @@ TableOptions options(const Case& c, uint32_t rows, uint32_t length) {
   table.spec = {.name = "rows", .rows = rows, .row_length = length};
   table.spec.init = {.kind = Initialiser::Kind::uniform, .a = -1, .b = 1, .seed = 9};
   table.placement = parse_placement(c.placement);
-  if (table.placement.rotates()) table.large_bytes = 0;  // rows are long, like partitions
   table.staleness = parse_staleness(c.scheme);
   return table;
 }
 
-void run(const Case& c, std::vector<TableOptions> tables,
+void run(const Case& c, TableSetup setup,
          const std::function<void(WorkerPort&, TableSet&, std::span<double>)>& work) {
   bench::Processes job;
   job.nodes = c.nodes;
   job.workers = c.workers;
-  job.tables = std::move(tables);
+  job.setup = std::move(setup);
   job.work = work;
   const auto figures = bench::try_run(job);
   ASSERT_EQ(figures.size(), c.nodes) << "a node failed: its reason stands above";
@@ -62,7 +62,8 @@ TEST_P(PlacementStress, Monotone_pushes_are_never_seen_to_go_back_and_can_be_tak
   storm.work = microseconds(300);
   storm.sleeps = true;
   storm.table = options(c, 0, 0);
-  run(c, storm.make_tables(), [&](WorkerPort& port, TableSet& tables, std::span<double> figures) {
+  storm.variation = c.variation;
+  run(c, storm.make_setup(), [&](WorkerPort& port, TableSet& tables, std::span<double> figures) {
     Ledger ledger;
     work(port, tables, storm, ledger);
     if (port.worker().value % c.workers == 0) figures[0] = static_cast<double>(ledger.reads);
@@ -72,16 +73,16 @@ TEST_P(PlacementStress, Monotone_pushes_are_never_seen_to_go_back_and_can_be_tak
 // Idea (a): rows that nobody changes have the right values wherever they are.
 void read_and_move(WorkerPort& port, TableSet& tables, std::span<double> figures, uint32_t rounds) {
   Client client(tables, port);
-  const TableSpec& spec = tables.rows(TableId{0}).options().spec;
+  const TableSpec& spec = tables.options(TableId{0}).spec;
   Random random(mix(5, port.worker().value));
   std::vector<float> right(spec.row_length), values;
   for (uint32_t round = 0; round < rounds; ++round) {
     std::vector<Key> wanted, keys;
-    for (int i = 0; i < 20; ++i) wanted.push_back(Key{uint32_t(random.below(spec.rows))});
+    for (int i = 0; i < 20; ++i) wanted.push_back(Key{random.below(spec.rows)});
     client.intend(TableId{0}, wanted, client.clock() + 1, client.clock() + 2);
     for (int i = 0; i < 10; ++i) {
       keys.push_back(random.chance(0.5) ? wanted[random.below(wanted.size())]
-                                        : Key{uint32_t(random.below(spec.rows))});
+                                        : Key{random.below(spec.rows)});
     }
     values.assign(keys.size() * spec.row_length, 0);
     client.pull(TableId{0}, keys, values);
@@ -99,7 +100,7 @@ void read_and_move(WorkerPort& port, TableSet& tables, std::span<double> figures
 
 TEST_P(PlacementStress, Values_are_right_under_random_pulls_and_random_moves) {
   const Case& c = GetParam();
-  run(c, {options(c, 2000, 50)},
+  run(c, c.variation.setup({options(c, 2000, 50)}),
       [&](WorkerPort& port, TableSet& tables, std::span<double> figures) {
         read_and_move(port, tables, figures, 1500);
       });
@@ -110,7 +111,7 @@ void hammer(WorkerPort& port, TableSet& tables, std::span<double> figures) {
   Client client(tables, port);
   const TableId row{0}, told{1};
   const Key key{0};
-  const std::vector<float> one(tables.rows(row).row_length(), 1);
+  const std::vector<float> one(tables.options(row).spec.row_length, 1);
   std::vector<float> seen[4];
   for (auto& values : seen) values.resize(one.size());
   const Instant end = port.now() + seconds(2);
@@ -147,7 +148,7 @@ TEST_P(PlacementStress, Many_workers_on_one_row_end_at_the_exact_total) {
   TableOptions row = options(c, 3, 20), told = options({"static", c.scheme, 0, 0}, 1, 1);
   row.spec.init = told.spec.init = {};
   told.spec.name = "told";
-  run(c, {row, told}, hammer);
+  run(c, c.variation.setup({row, told}), hammer);
 }
 
 std::vector<Case> all_cases() {
@@ -156,6 +157,9 @@ std::vector<Case> all_cases() {
        {"relocate", "replicate", "replicate(3)", "nups", "nups(3)", "intent", "rotate"}) {
     cases.push_back({placement, "async", 2, 2});
     cases.push_back({placement, "essp(2)", 4, 1});
+  }
+  for (size_t i = 0; i < cases.size(); ++i) {
+    cases[i].variation = {.tiny_cache = i % 3 == 1, .sparse = i % 5 < 2, .optimizer = i % 7 == 3};
   }
   return cases;
 }

@@ -31,10 +31,10 @@ std::string name_of(const Case& c) { return letters(c.placement) + "_" + letters
 std::string case_name(const testing::TestParamInfo<Case>& info) { return name_of(info.param); }
 
 // The number of copies that a node may still have when all intents have ended.
-uint32_t copies_left(const TableOptions& table) {
-  const Placement& placement = table.placement;
+uint32_t copies_left(const Storm& storm) {
+  const Placement& placement = storm.table.placement;
   if (!placement.replicates()) return 0;
-  return placement.hot == Placement::kCounted ? table.spec.rows : placement.hot;
+  return placement.hot == Placement::kCounted ? storm.rows : placement.hot;
 }
 
 Storm random_storm(uint64_t seed, const Case& c) {
@@ -61,10 +61,20 @@ Storm random_storm(uint64_t seed, const Case& c) {
   if (random.chance(0.3)) storm.sampling = rules[random.below(4)];
   storm.table.placement = parse_placement(c.placement);
   storm.table.staleness = parse_staleness(c.scheme);
-  if (seed % 2 == 1) storm.table.large_bytes = 0;  // rows are long
-  storm.table.migration_hysteresis =
-      static_cast<uint8_t>(random.chance(0.4) ? 0 : 1 + random.below(3));
   storm.table.pace = random.chance(0.4) ? Duration{} : microseconds(random.below(20'000));
+  return storm;
+}
+
+Storm varied_storm(uint64_t seed, const Case& c) {
+  Storm storm = random_storm(seed, c);
+  storm.variation = oracle::random_variation(seed);
+  if (!storm.sampling.empty()) storm.variation.sparse = false;  // samplers draw from a range
+  if (storm.variation.many_nodes == 0) return storm;
+  storm.nodes = storm.variation.many_nodes;
+  storm.workers_per_node = storm.rounds = 1;
+  storm.rows = std::min(storm.rows, 24U);
+  storm.calls = 2;
+  storm.early = std::min(storm.early, 10);
   return storm;
 }
 
@@ -78,18 +88,17 @@ struct Seen {
 Seen run(const Storm& storm, sim::WorldOptions world) {
   Seen seen;
   seen.ledger.added.resize(size_t{storm.rows} * storm.cells());
-  Watch watch(TableId{0});
   SimulatedJob job;
   job.nodes = storm.nodes;
   job.workers_per_node = storm.workers_per_node;
-  job.tables = storm.make_tables();
-  job.sampling = storm.make_sampling();
+  job.setup = storm.make_setup();
+  Watch watch(TableId{0}, job.setup.tables[0].spec, storm.rows);
   job.work = [&](WorkerPort& port, TableSet& tables) { work(port, tables, storm, seen.ledger); };
   job.after_event = [&](const SimulatedJob::Nodes& nodes) { watch.after_event(nodes); };
   job.at_end = [&](const SimulatedJob::Nodes& nodes) {
-    watch.one_owner_each(nodes);
+    watch.one_holder_each(nodes);
     if (storm.table.placement.adapts() && !storm.for_good)
-      watch.copies_at_most(nodes, copies_left(job.tables[0]));
+      watch.copies_at_most(nodes, copies_left(storm));
   };
   seen.outcome = oracle::simulate(job, std::move(world));
   seen.moves = watch.moves();
@@ -104,9 +113,11 @@ TEST_P(PlacementSweep, A_storm_of_moves_loses_doubles_and_rewinds_nothing) {
   const Seeds all = seeds(200, 270);
   for (const uint64_t seed : all) {
     const std::string again = replay(seed);
-    const Storm storm = random_storm(seed, GetParam());
+    const Storm storm = varied_storm(seed, GetParam());
     const Seen seen = run(storm, oracle::random_world(seed, storm.nodes));
-    ASSERT_EQ(seen.outcome.violation, "") << again;
+    ASSERT_EQ(seen.outcome.violation, "") << storm.nodes << " nodes x " << storm.workers_per_node
+                                          << " workers, " << storm.variation.describe() << "\n"
+                                          << again;
     reads += seen.ledger.reads;
     moves += seen.moves;
     copies += seen.copies;
@@ -126,7 +137,7 @@ TEST_P(PlacementSweep, Every_read_sees_what_the_scheme_promises_wherever_rows_ar
   const Seeds all = seeds(200, 270);
   for (const uint64_t seed : all) {
     const std::string again = replay(seed);
-    oracle::Plan plan = oracle::random_plan(seed, GetParam().scheme);
+    oracle::Plan plan = oracle::varied_plan(seed, GetParam().scheme);
     plan.intents = Random(mix(seed, 4)).uniform();
     for (auto& table : plan.tables) {
       table.placement = parse_placement(GetParam().placement);
@@ -154,7 +165,7 @@ INSTANTIATE_TEST_SUITE_P(All, PlacementSweep, testing::ValuesIn(all_cases()), ca
 
 TEST(PlacementSeeds, One_seed_gives_the_same_storm_bit_by_bit) {
   for (uint64_t seed = 1; seed <= 20; ++seed) {
-    const Storm storm = random_storm(seed, {"intent", "async"});
+    const Storm storm = varied_storm(seed, {"intent", "async"});
     const Seen once = run(storm, oracle::random_world(seed, storm.nodes));
     const Seen again = run(storm, oracle::random_world(seed, storm.nodes));
     EXPECT_EQ(once.outcome.world.trace_hash, again.outcome.world.trace_hash) << seed;
@@ -193,10 +204,12 @@ INSTANTIATE_TEST_SUITE_P(
     Controls, PlacementControl,
     testing::Values(
         Control{Sabotage::refresh_overwrites, {"intent", "async"}, "overwriting_refresh"},
-        Control{Sabotage::moved_without_own_updates, {"relocate", "async"}, "moved_without_own"},
-        Control{Sabotage::moved_and_added_twice, {"relocate", "async"}, "moved_and_added_twice"},
-        Control{Sabotage::lost_when_moved, {"relocate", "ssp(2)"}, "lost_when_moved"},
-        Control{Sabotage::two_owners, {"intent", "async"}, "two_owners"},
+        Control{Sabotage::replay_skipped, {"intent", "async"}, "replay_skipped"},
+        Control{Sabotage::write_back_lost, {"relocate", "async"}, "write_back_lost"},
+        Control{Sabotage::write_back_lost, {"relocate", "ssp(2)"}, "write_back_lost_ssp"},
+        Control{Sabotage::write_back_lost, {"rotate", "async"}, "write_back_lost_rotate"},
+        Control{Sabotage::write_back_twice, {"relocate", "async"}, "write_back_twice"},
+        Control{Sabotage::recall_skipped, {"intent", "async"}, "recall_skipped"},
         Control{Sabotage::never_released, {"intent", "async"}, "never_released"}),
     [](const auto& control) { return control.param.name; });
 

@@ -2,64 +2,59 @@
 
 #include <algorithm>
 
-namespace hemiola::storm {
-namespace {
+#include "tests/tables/numbered_rows.h"
 
-uint32_t held(const Rows& rows) {
-  uint32_t copies = 0;
-  for (uint32_t k = 0; k < rows.options().spec.rows; ++k) {
-    for (uint32_t v = 0; v < rows.copy_sets() && !rows.owns(Key{k}); ++v) {
-      copies += rows.copy_set(v).find(Key{k}) != Copies::kNone ? 1 : 0;
-    }
-  }
-  return copies;
+namespace hemiola::storm {
+
+Watch::Watch(TableId table, const TableSpec& spec, uint32_t rows) : table_(table), holders_(rows) {
+  for (uint32_t row = 0; row < rows; ++row) keys_.push_back(oracle::key_of(spec, row));
 }
 
-}  // namespace
+std::optional<NodeId> Watch::exclusive_holder(const Nodes& nodes, uint32_t row) const {
+  std::optional<NodeId> holder;
+  for (const TableSet* node : nodes) {
+    if (node->holding(table_, keys_[row]) != TableSet::Holding::exclusive) continue;
+    if (holder) {
+      throw oracle::Violation("row " + std::to_string(row) + " is held exclusively by node " +
+                              std::to_string(holder->value) + " and by node " +
+                              std::to_string(node->place().self.value));
+    }
+    holder = node->place().self;
+  }
+  return holder;
+}
 
-void Watch::after_event(const oracle::SimulatedJob::Nodes& nodes) {
-  const uint32_t keys = nodes[0]->rows(table_).options().spec.rows;
-  if (owners_.empty()) {
-    for (uint32_t k = 0; k < keys; ++k) {
-      owners_.push_back(nodes[0]->rows(table_).partition().owner(Key{k}));
-    }
+uint32_t Watch::copies_on(const TableSet& node) const {
+  return static_cast<uint32_t>(std::ranges::count_if(
+      keys_, [&](Key key) { return node.holding(table_, key) == TableSet::Holding::copy; }));
+}
+
+void Watch::after_event(const Nodes& nodes) {
+  const size_t rows = std::min({kRowsPerEvent, kLookupsPerEvent / nodes.size(), keys_.size()});
+  for (size_t i = 0; i < rows; ++i) {
+    const uint32_t row = next_row_;
+    next_row_ = row + 1 < keys_.size() ? row + 1 : 0;
+    const std::optional<NodeId> holder = exclusive_holder(nodes, row);
+    if (!holder) continue;
+    moves_ += holders_[row] && holders_[row] != holder ? 1 : 0;
+    holders_[row] = holder;
   }
-  for (uint32_t i = 0; i < std::min(kRowsAtOnce, keys); ++i) {
-    hand_ = hand_ + 1 < keys ? hand_ + 1 : 0;
-    const TableSet* owner = nullptr;
-    for (const TableSet* node : nodes) {
-      if (!node->rows(table_).owns(Key{hand_})) continue;
-      if (owner != nullptr) {
-        throw oracle::Violation("row " + std::to_string(hand_) + " is owned by node " +
-                                std::to_string(owner->place().self.value) + " and by node " +
-                                std::to_string(node->place().self.value));
-      }
-      owner = node;
-    }
-    if (owner == nullptr || owner->place().self == owners_[hand_]) continue;
-    owners_[hand_] = owner->place().self;
-    ++moves_;
-  }
-  if (++events_ % kEventsBetweenCounts != 0) return;
+  if (++events_ % (16 * nodes.size()) != 0) return;
   uint64_t copies = 0;
-  for (const TableSet* node : nodes) copies += held(node->rows(table_));
+  for (const TableSet* node : nodes) copies += copies_on(*node);
   copies_ = std::max(copies_, copies);
 }
 
-void Watch::one_owner_each(const oracle::SimulatedJob::Nodes& nodes) const {
-  for (uint32_t k = 0; k < nodes[0]->rows(table_).options().spec.rows; ++k) {
-    const auto owners = std::count_if(nodes.begin(), nodes.end(), [&](const TableSet* node) {
-      return node->rows(table_).owns(Key{k});
-    });
-    if (owners == 1) continue;
-    throw oracle::Violation("at the end row " + std::to_string(k) + " has " +
-                            std::to_string(owners) + " owners");
+void Watch::one_holder_each(const Nodes& nodes) const {
+  for (uint32_t row = 0; row < keys_.size(); ++row) {
+    if (exclusive_holder(nodes, row)) continue;
+    throw oracle::Violation("at the end no node holds row " + std::to_string(row) + " exclusively");
   }
 }
 
-void Watch::copies_at_most(const oracle::SimulatedJob::Nodes& nodes, uint32_t most) const {
+void Watch::copies_at_most(const Nodes& nodes, uint32_t most) const {
   for (const TableSet* node : nodes) {
-    const uint32_t copies = held(node->rows(table_));
+    const uint32_t copies = copies_on(*node);
     if (copies <= most) continue;
     throw oracle::Violation("at the end node " + std::to_string(node->place().self.value) +
                             " holds " + std::to_string(copies) + " copies, " +

@@ -1,8 +1,9 @@
-// Inspects the tables of all simulated nodes after every event. Each row must have one owner, and
-// replicas may exist only as long as their placement allows.
+// Inspects the tables of all simulated nodes after every event. At most one node at a time may
+// change a row without telling others, and copies may exist only as long as their placement allows.
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "tests/tables/sweep.h"
@@ -11,26 +12,34 @@ namespace hemiola::storm {
 
 class Watch {
  public:
-  explicit Watch(TableId table) : table_(table) {}
+  using Nodes = oracle::SimulatedJob::Nodes;
 
-  // Throws Violation if two nodes own a row. For large tables each call checks a part.
-  void after_event(const oracle::SimulatedJob::Nodes& nodes);
+  // Watches the rows with the numbers below `rows` (numbered_rows.h).
+  Watch(TableId table, const TableSpec& spec, uint32_t rows);
 
-  // Call it when nothing is in flight: each row has exactly one owner.
-  void one_owner_each(const oracle::SimulatedJob::Nodes& nodes) const;
+  // Throws Violation if two nodes hold a row exclusively. For large jobs each call checks a part.
+  void after_event(const Nodes& nodes);
+
+  // Call it when nothing is in flight: exactly one node holds each row exclusively.
+  void one_holder_each(const Nodes& nodes) const;
   // No node has more than `most` copies.
-  void copies_at_most(const oracle::SimulatedJob::Nodes& nodes, uint32_t most) const;
+  void copies_at_most(const Nodes& nodes, uint32_t most) const;
 
   uint64_t moves() const { return moves_; }
   uint64_t copies() const { return copies_; }  // the largest number on all nodes together
 
  private:
-  static constexpr uint32_t kRowsAtOnce = 16;
-  static constexpr uint32_t kEventsBetweenCounts = 32;
+  static constexpr size_t kLookupsPerEvent = 64;
+  static constexpr size_t kRowsPerEvent = 16;
+
+  // Throws Violation if there are two.
+  std::optional<NodeId> exclusive_holder(const Nodes& nodes, uint32_t row) const;
+  uint32_t copies_on(const TableSet& node) const;
 
   TableId table_;
-  std::vector<NodeId> owners_;  // by key: the last owner
-  uint32_t hand_ = 0;
+  std::vector<Key> keys_;                       // by row
+  std::vector<std::optional<NodeId>> holders_;  // by row: the last exclusive holder
+  uint32_t next_row_ = 0;
   uint64_t events_ = 0;
   uint64_t moves_ = 0;
   uint64_t copies_ = 0;

@@ -31,7 +31,7 @@ void check(const Plan& plan) {
   bench::Processes job;
   job.nodes = plan.nodes;
   job.workers = plan.workers_per_node;
-  job.tables = plan.make_tables();
+  job.setup = plan.make_setup();
   job.work = [&](WorkerPort& port, TableSet& tables, std::span<double> figures) {
     Ledger ledger;
     work(port, tables, plan, expected, ledger);
@@ -52,6 +52,14 @@ TEST(RealOracleThreads, Workers_of_one_node_share_copies_without_losing_an_updat
   Plan plan = plan_for("essp(2)", 2, 3);
   plan.phases = 2;
   plan.work = microseconds(100);
+  check(plan);
+}
+
+TEST(RealOracleThreads, Workers_of_one_node_share_a_cache_of_two_rows_of_a_sparse_table) {
+  Plan plan = plan_for("ssp(2)", 2, 3);
+  plan.phases = 1;
+  plan.work = microseconds(100);
+  plan.variation = {.tiny_cache = true, .sparse = true, .copies = 2};
   check(plan);
 }
 

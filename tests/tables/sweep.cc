@@ -1,6 +1,6 @@
 #include "tests/tables/sweep.h"
 
-#include "hemiola/table/state_machine.h"
+#include <fmt/core.h>
 
 namespace hemiola::oracle {
 
@@ -19,6 +19,19 @@ Plan random_plan(uint64_t seed, const std::string& scheme) {
     table.staleness = parse_staleness(scheme);
     plan.tables.push_back(table);
   }
+  return plan;
+}
+
+Plan varied_plan(uint64_t seed, const std::string& scheme) {
+  Plan plan = random_plan(seed, scheme);
+  plan.variation = random_variation(seed);
+  if (plan.variation.many_nodes == 0) return plan;
+  plan.nodes = plan.variation.many_nodes;
+  plan.workers_per_node = 1;
+  plan.rows *= 3;
+  plan.tables.resize(1);
+  plan.pushes = 3;
+  plan.reads = 1;
   return plan;
 }
 
@@ -52,20 +65,28 @@ SimulatedOutcome simulate(const SimulatedJob& job, sim::WorldOptions options) {
   SimulatedOutcome result;
   std::vector<std::unique_ptr<TableSet>> sets;
   SimulatedJob::Nodes nodes;
-  if (job.after_event) options.after_event = [&] { job.after_event(nodes); };
+  std::vector<const TableStateMachine*> machines;
+  uint64_t events = 0;
+  options.after_event = [&] {
+    if (job.after_event) job.after_event(nodes);
+    if (!job.sample || ++events % 8 != 0) return;
+    for (uint32_t n = 0; n < job.nodes; ++n) job.sample(*nodes[n], *machines[n]);
+  };
   sim::World world(std::move(options));
   Membership membership{Generation{1}, {}};
   for (uint32_t n = 0; n < job.nodes; ++n) {
     const Place place{NodeId{n}, job.nodes, job.workers_per_node};
-    sets.push_back(std::make_unique<TableSet>(job.tables, place, job.sampling));
+    sets.push_back(std::make_unique<TableSet>(job.setup, place));
     TableSet& tables = *sets.back();
     nodes.push_back(&tables);
     auto core = std::make_unique<NodeCore>(NodeId{n});
-    core->add(StateMachineId::table, std::make_unique<TableStateMachine>(tables));
+    auto machine = std::make_unique<TableStateMachine>(tables);
+    machines.push_back(machine.get());
+    core->add(StateMachineId::table, std::move(machine));
     world.add_node(std::move(core), [&](WorkerPort& port) { job.work(port, tables); });
     membership.members.push_back({NodeId{n}, "", job.workers_per_node, place.first_worker()});
   }
-  world.start_without_cluster(membership);
+  world.start_without_cluster(membership, true);
   try {
     result.world = world.run();
     if (!result.world.finished) {
@@ -76,8 +97,10 @@ SimulatedOutcome simulate(const SimulatedJob& job, sim::WorldOptions options) {
   } catch (const std::exception& thrown) {
     result.violation = thrown.what();
   }
-  for (uint32_t n = 0; n < job.nodes; ++n)
+  for (uint32_t n = 0; n < job.nodes; ++n) {
     result.bytes_sent += world.counters(NodeId{n}).bytes_sent;
+    result.messages_sent.push_back(world.counters(NodeId{n}).messages_sent);
+  }
   return result;
 }
 
@@ -89,13 +112,15 @@ Outcome run(const Plan& plan, sim::WorldOptions options) {
   SimulatedJob job;
   job.nodes = plan.nodes;
   job.workers_per_node = plan.workers_per_node;
-  job.tables = plan.make_tables();
+  job.setup = plan.make_setup();
   job.work = [&](WorkerPort& port, TableSet& tables) {
     work(port, tables, plan, expected, result.ledger);
   };
   SimulatedOutcome outcome = simulate(job, std::move(options));
   result.world = outcome.world;
-  result.violation = outcome.violation;
+  if (outcome.violation.empty()) return result;
+  result.violation = fmt::format("{} ({} nodes x {} workers, {})", outcome.violation, plan.nodes,
+                                 plan.workers_per_node, plan.variation.describe());
   return result;
 }
 

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "hemiola/sim/world.h"
+#include "hemiola/table/state_machine.h"
 #include "tests/tables/visibility_oracle.h"
 
 namespace hemiola::oracle {
@@ -16,17 +17,19 @@ struct SimulatedJob {
 
   uint32_t nodes = 1;
   uint32_t workers_per_node = 1;
-  std::vector<TableOptions> tables;
-  Sampling sampling;
+  TableSetup setup;
   std::function<void(WorkerPort&, TableSet&)> work;
   std::function<void(const Nodes&)> after_event;  // may be empty; throws Violation
   std::function<void(const Nodes&)> at_end;       // called if all workers have finished
+  // May be empty. It is called for each node every few events.
+  std::function<void(const TableSet&, const TableStateMachine&)> sample;
 };
 
 struct SimulatedOutcome {
   sim::Outcome world;
   std::string violation;  // empty: all workers have finished, and nothing was thrown
   uint64_t bytes_sent = 0;
+  std::vector<uint64_t> messages_sent;  // by node
 };
 SimulatedOutcome simulate(const SimulatedJob& job, sim::WorldOptions options);
 
@@ -36,8 +39,10 @@ struct Outcome {
   std::string violation;  // empty: every check has passed
 };
 
-// The job and the world of a seed. Everything that can vary varies.
+// The job and the world of a seed. random_plan() has a few nodes, dense tables and a large cache.
+// varied_plan() is the same job with the Variation of the seed.
 Plan random_plan(uint64_t seed, const std::string& scheme);
+Plan varied_plan(uint64_t seed, const std::string& scheme);
 sim::WorldOptions random_world(uint64_t seed, uint32_t nodes);
 
 Outcome run(const Plan& plan, sim::WorldOptions world);

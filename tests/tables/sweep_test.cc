@@ -21,7 +21,7 @@ TEST_P(Sweep, Every_read_sees_what_the_scheme_promises) {
   const Seeds all = seeds(100, 1700);
   for (const uint64_t seed : all) {
     const std::string again = replay(seed);
-    const Plan plan = random_plan(seed, GetParam());
+    const Plan plan = varied_plan(seed, GetParam());
     const Outcome result = run(plan, random_world(seed, plan.nodes));
     ASSERT_EQ(result.violation, "") << again;
     const StalenessRule rule = plan.tables[0].staleness;
@@ -48,7 +48,7 @@ INSTANTIATE_TEST_SUITE_P(Schemes, Sweep,
 
 TEST(SweepSeeds, One_seed_gives_the_same_run_bit_by_bit) {
   for (uint64_t seed = 1; seed <= 20; ++seed) {
-    const Plan plan = random_plan(seed, "essp(2)");
+    const Plan plan = varied_plan(seed, "essp(2)");
     const Outcome once = run(plan, random_world(seed, plan.nodes));
     const Outcome again = run(plan, random_world(seed, plan.nodes));
     EXPECT_EQ(once.world.trace_hash, again.world.trace_hash) << seed;
@@ -58,7 +58,7 @@ TEST(SweepSeeds, One_seed_gives_the_same_run_bit_by_bit) {
 
 TEST(SweepStrict, Strict_bsp_reads_the_same_bits_whatever_the_delays) {
   for (uint64_t seed = 1; seed <= 30; ++seed) {
-    Plan plan = random_plan(seed, "bsp strict");
+    Plan plan = varied_plan(seed, "bsp strict");
     plan.nodes = 3;
     const Outcome one = run(plan, random_world(seed, plan.nodes));
     const Outcome other = run(plan, random_world(seed + 1000, plan.nodes));
@@ -120,6 +120,8 @@ INSTANTIATE_TEST_SUITE_P(
     Controls, NegativeControl,
     testing::Values(Control{Sabotage::refresh_overwrites, "ssp(2)", "overwriting_refresh_ssp"},
                     Control{Sabotage::refresh_overwrites, "essp(2)", "overwriting_refresh_essp"},
+                    Control{Sabotage::replay_skipped, "essp(2)", "replay_skipped_essp"},
+                    Control{Sabotage::replay_skipped, "async", "replay_skipped_async"},
                     Control{Sabotage::bound_off_by_one, "bsp", "bound_off_by_one_bsp"},
                     Control{Sabotage::bound_off_by_one, "ssp(2)", "bound_off_by_one_ssp"},
                     Control{Sabotage::bound_off_by_one, "essp(1)", "bound_off_by_one_essp"},

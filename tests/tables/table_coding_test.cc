@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "tests/tables/numbered_rows.h"
 #include "tests/tables/sweep.h"
 
 namespace hemiola::oracle {
@@ -35,6 +36,7 @@ struct Work {
   double pushes = 0.2;
   bool together = false;  // a clock fetches its rows in one call, as models do
   TableOptions table;
+  Variation variation;
   std::vector<double> truth;    // by row and column: the sum of all that was added
   std::vector<double> largest;  // by row: the largest value it ever had
   double furthest_read = 0;  // error of reads after a barrier, relative to the row's largest value
@@ -42,10 +44,10 @@ struct Work {
   size_t at(Key key) const { return size_t{key.value} * length; }
 };
 
-void one_clock(Client& client, Work& job, Random& random) {
+void one_clock(NumberedClient& client, Work& job, Random& random) {
   std::vector<float> delta(job.length);
   std::vector<Key> keys(job.rows_per_clock);
-  for (Key& key : keys) key = Key{static_cast<uint32_t>(random.below(job.rows))};
+  for (Key& key : keys) key = Key{random.below(job.rows)};
   std::vector<float*> rows(keys.size());
   if (job.together) client.rows(kTable, keys, Access::read, rows);
   for (const Key key : keys) {
@@ -61,13 +63,13 @@ void one_clock(Client& client, Work& job, Random& random) {
       continue;
     }
     float* const row = client.row(kTable, key);
-    LatchGuard guard(client.latches(kTable), row);
+    LatchGuard guard(client->latches(kTable), row);
     for (uint32_t c = 0; c < job.length; ++c) row[c] += delta[c];
   }
 }
 
 // Call it after a barrier. Nobody adds before all have read.
-void look(Client& client, Work& job) {
+void look(NumberedClient& client, Work& job) {
   std::vector<float> row(job.length);
   for (uint32_t k = 0; k < job.rows; ++k) {
     client.pull(kTable, {{Key{k}}}, row);
@@ -80,21 +82,20 @@ void look(Client& client, Work& job) {
 }
 
 void work(WorkerPort& port, TableSet& tables, Work& job) {
-  Client client(tables, port);
+  NumberedClient client(tables, port);
   Random random(mix(job.seed, port.worker().value));
   for (uint32_t phase = 0; phase < job.phases; ++phase) {
     for (uint32_t clock = 0; clock < job.clocks; ++clock) {
       std::vector<Key> soon;
-      for (int i = 0; i < 3; ++i)
-        soon.push_back(Key{static_cast<uint32_t>(random.below(job.rows))});
-      client.intend(kTable, soon, client.clock() + 1, client.clock() + 3);
+      for (int i = 0; i < 3; ++i) soon.push_back(Key{random.below(job.rows)});
+      client.intend(kTable, soon, client->clock() + 1, client->clock() + 3);
       port.spend(microseconds(static_cast<int64_t>(random.below(300))));
       one_clock(client, job, random);
-      if (clock + 1 < job.clocks) client.tick();
+      if (clock + 1 < job.clocks) client->tick();
     }
-    client.barrier();
+    client->barrier();
     look(client, job);
-    client.barrier();
+    client->barrier();
   }
 }
 
@@ -110,25 +111,22 @@ Ending run(Work& job, sim::WorldOptions world) {
   job.table.spec.rows = job.rows;
   job.table.spec.row_length = job.length;
   job.table.spec.value_columns = job.values;
+  job.variation.apply(job.table);
   job.truth.assign(size_t{job.rows} * job.length, 0);
   job.largest.assign(job.rows, 0);
   Ending ending;
-  uint32_t owned = 0;
   SimulatedJob simulated;
   simulated.nodes = job.nodes;
   simulated.workers_per_node = job.workers_per_node;
-  simulated.tables = {job.table};
+  simulated.setup = job.variation.setup({job.table});
   simulated.work = [&](WorkerPort& port, TableSet& tables) { work(port, tables, job); };
   simulated.at_end = [&](const SimulatedJob::Nodes& nodes) {
-    for (const TableSet* node : nodes) {
-      node->rows(kTable).for_each_owned([&](Key key, const float* row) {
-        ++owned;
-        for (uint32_t c = 0; c < job.length; ++c) {
-          ending.off = std::max(ending.off, std::abs(row[c] - job.truth[job.at(key) + c]));
-        }
-      });
+    const auto rows = owned_rows(nodes, kTable, job.rows);
+    for (uint32_t k = 0; k < job.rows; ++k) {
+      for (uint32_t c = 0; c < job.length; ++c) {
+        ending.off = std::max(ending.off, std::abs(rows[k][c] - job.truth[job.at(Key{k}) + c]));
+      }
     }
-    if (owned != job.rows) throw Violation("a row has not one owner");
   };
   ending.outcome = simulate(simulated, std::move(world));
   return ending;
@@ -149,6 +147,16 @@ Work random_work(uint64_t seed, const Setting& setting, const char* coding) {
   return job;
 }
 
+Work varied_work(uint64_t seed, const Setting& setting, const char* coding) {
+  Work job = random_work(seed, setting, coding);
+  job.variation = random_variation(seed);
+  job.variation.optimizer = false;  // these rows have state of their own
+  if (job.variation.many_nodes == 0) return job;
+  job.nodes = job.variation.many_nodes;
+  job.workers_per_node = job.phases = 1;
+  return job;
+}
+
 class TableCoding : public testing::TestWithParam<Setting> {};
 INSTANTIATE_TEST_SUITE_P(Settings, TableCoding, testing::ValuesIn(kSettings), [](const auto& at) {
   std::string name = std::string(at.param.scheme) + "_" + at.param.placement;
@@ -159,7 +167,7 @@ INSTANTIATE_TEST_SUITE_P(Settings, TableCoding, testing::ValuesIn(kSettings), []
 TEST_P(TableCoding, Behind_a_barrier_rows_are_the_sum_of_all_that_was_added) {
   for (uint64_t seed = 1; seed <= 60; ++seed) {
     const char* coding = kCodings[seed % std::size(kCodings)];
-    Work job = random_work(seed, GetParam(), coding);
+    Work job = varied_work(seed, GetParam(), coding);
     const Ending ending = run(job, random_world(seed, job.nodes));
     ASSERT_EQ(ending.outcome.violation, "") << seed;
     ASSERT_EQ(ending.off, 0) << coding << ", seed " << seed;
@@ -169,11 +177,11 @@ TEST_P(TableCoding, Behind_a_barrier_rows_are_the_sum_of_all_that_was_added) {
   }
 }
 
-TEST_P(TableCoding, A_rest_that_is_forgotten_is_noticed) {
+TEST_P(TableCoding, A_residual_that_is_forgotten_is_noticed) {
   int caught = 0;
   for (uint64_t seed = 1; seed <= 12; ++seed) {
     Work job = random_work(seed, GetParam(), "quantise(4)");
-    job.table.sabotage = Sabotage::rest_forgotten;
+    job.table.sabotage = Sabotage::residual_forgotten;
     job.pushes = 0;
     job.clocks = 40;  // without a bound, changes are held back until they are worth sending
     caught += run(job, random_world(seed, job.nodes)).off > 0;

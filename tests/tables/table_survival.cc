@@ -1,84 +1,70 @@
 #include "tests/tables/table_survival.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
-#include <optional>
+#include <map>
 
 #include "hemiola/kernels/vec.h"
-#include "hemiola/table/client.h"
-#include "hemiola/table/survival/generation.h"
+#include "hemiola/table/store/partitioning.h"
+#include "tests/tables/numbered_rows.h"
 
 namespace hemiola::survival {
 namespace {
 
 constexpr TableId kTable{0};
+constexpr Instant kNoEnd{seconds(600).ns};
+constexpr uint32_t kNoOwner = UINT32_MAX;
 
-// Tells the cluster when a push is handled.
-class Watched : public StateMachine {
+}  // namespace
+
+// Runs a node's state machine, and treats its notices as the cluster's protocol would.
+class SimulatedCluster::Observer : public StateMachine {
  public:
-  Watched(std::unique_ptr<TableStateMachine> machine, SimulatedCluster& cluster,
-          uint32_t first_cell, WorkerId first_worker)
-      : machine_(std::move(machine)),
-        town_(cluster),
-        first_cell_(first_cell),
-        first_worker_(first_worker) {}
+  Observer(SimulatedCluster& cluster, TableSet& tables)
+      : cluster_(cluster), machine_(tables), leaves_(tables.place().leaves()) {}
 
   void on(Event& event, Instant now, Outbox& out) override {
-    if (auto* posted = std::get_if<CallPosted>(&event)) {
-      const auto& call = static_cast<const TableCall&>(*posted->call);
-      if (call.op == TableOp::push) {
-        const uint32_t cell = first_cell_ + call.worker.value - first_worker_.value;
-        for (const Key key : static_cast<const PushCall&>(call).keys) {
-          --town_.count(cell, key).under_way;
-        }
-      }
-    }
-    if (const auto* notice = std::get_if<Notice>(&event)) {
-      if (std::holds_alternative<JobStarted>(*notice)) town_.has_started();
-    }
-    machine_->on(event, now, out);
+    const auto* notice = std::get_if<Notice>(&event);
+    const bool starts = notice && std::holds_alternative<JobStarted>(*notice);
+    if (starts && !cluster_.progress_.started) cluster_.note_start();
+    if (leaves_ && (starts || cluster_.leavers_released())) return;
+    const auto before = static_cast<ptrdiff_t>(out.notices.size());
+    machine_.on(event, now, out);
+    out.notices.erase(std::remove_if(out.notices.begin() + before, out.notices.end(),
+                                     [&](const Notice& emitted) { return consumes(emitted); }),
+                      out.notices.end());
   }
-  TableStateMachine& machine() { return *machine_; }
+  TableStateMachine& machine() { return machine_; }
 
  private:
-  std::unique_ptr<TableStateMachine> machine_;
-  SimulatedCluster& town_;
-  uint32_t first_cell_;
-  WorkerId first_worker_;
-};
-
-// Tells the cluster when a push is posted.
-class WatchedPort : public WorkerPort {
- public:
-  WatchedPort(WorkerPort& port, SimulatedCluster& cluster, uint32_t cell)
-      : port_(port), town_(cluster), cell_(cell) {}
-
-  WorkerId worker() const override { return port_.worker(); }
-  void post(Call& call) override {
-    if (static_cast<TableCall&>(call).op == TableOp::push) {
-      for (const Key key : static_cast<PushCall&>(call).keys) ++town_.count(cell_, key).under_way;
-    }
-    port_.post(call);
+  // The simulator counts the notices StateReady, so it must get only the first of each node.
+  bool consumes(const Notice& notice) {
+    Progress& progress = cluster_.progress_;
+    progress.rebalance_asked |= std::holds_alternative<RebalanceReady>(notice);
+    const auto* ready = std::get_if<StateReady>(&notice);
+    if (!ready) return false;
+    cluster_.lost_ += ready_ ? 0 : ready->rows.lost();
+    progress.need_leavers += ready->needs_leaving_nodes;
+    progress.need_leavers -= std::exchange(needs_leavers_, ready->needs_leaving_nodes);
+    return std::exchange(ready_, true);
   }
-  void wait(Call& call) override { port_.wait(call); }
-  Instant now() override { return port_.now(); }
-  void spend(Duration cost) override { port_.spend(cost); }
-  void sleep(Duration time) override { port_.sleep(time); }
 
- private:
-  WorkerPort& port_;
-  SimulatedCluster& town_;
-  uint32_t cell_;
+  SimulatedCluster& cluster_;
+  TableStateMachine machine_;
+  const bool leaves_;
+  bool ready_ = false;
+  bool needs_leavers_ = false;
 };
 
-class Worker {
+class SimulatedCluster::Worker {
  public:
-  Worker(WorkerPort& port, TableSet& tables, SimulatedCluster& cluster, uint32_t cell,
-         uint64_t seed)
-      : port_(port, cluster, cell),
-        town_(cluster),
+  Worker(WorkerPort& port, TableSet& tables, SimulatedCluster& cluster, uint32_t cell)
+      : port_(port),
+        cluster_(cluster),
         scenario_(cluster.scenario()),
-        client_(tables, port_),
-        random_(seed),
+        client_(tables, port),
+        random_(mix(scenario_.seed, cluster.generation_, cell)),
         cell_(cell) {}
 
   void run() {
@@ -88,32 +74,37 @@ class Worker {
         port_.spend(microseconds(static_cast<int64_t>(random_.below(300))));
       }
       if (scenario_.barrier_every != 0 && clock % scenario_.barrier_every == 1) {
-        client_.barrier();
+        client_->barrier();
       } else {
-        client_.tick();
+        client_->tick();
       }
+      if (scenario_.secures) secure();
     }
-    client_.barrier();
+    client_->barrier();
     for (int i = 0; i < 8; ++i) {
       port_.sleep(milliseconds(15));
-      client_.tick();
+      client_->tick();
     }
-    client_.await_rows();
-    client_.barrier();
+    const Instant deadline = port_.now() + seconds(30);
+    while (!cluster_.is_at_rest()) {
+      if (port_.now() > deadline) throw Violation("the partitions never get all their copies");
+      port_.sleep(milliseconds(15));
+    }
+    client_->barrier();
   }
 
  private:
   void one_call() {
     std::vector<Key> keys(1 + random_.below(3));
-    for (Key& key : keys) key = Key{static_cast<uint32_t>(random_.below(scenario_.rows))};
+    for (Key& key : keys) key = Key{random_.below(scenario_.rows)};
     const uint64_t kind = random_.below(8);
     if (kind == 0) {
-      const Clock first = client_.clock() + static_cast<int32_t>(random_.below(3));
+      const Clock first = client_->clock() + static_cast<int32_t>(random_.below(3));
       return client_.intend(kTable, keys, first,
                             first + 1 + static_cast<int32_t>(random_.below(4)));
     }
     if (kind <= 2) return pull(keys);
-    if (kind <= 4) return change(keys);
+    if (kind <= 4 && client_.writes_in_place(kTable)) return change(keys);
     push(keys);
   }
 
@@ -121,43 +112,67 @@ class Worker {
     std::vector<float> out(keys.size() * scenario_.cells());
     client_.pull(kTable, keys, out);
     for (size_t i = 0; i < keys.size(); ++i) {
-      town_.check_read(cell_, keys[i], out.data() + i * scenario_.cells());
+      cluster_.check_read(cell_, keys[i], out.data() + i * scenario_.cells());
     }
   }
 
-  void change(std::vector<Key>& keys) {
+  void change(const std::vector<Key>& keys) {
     std::vector<float*> rows(keys.size());
     client_.rows(kTable, keys, Access::write, rows);
     for (size_t i = 0; i < keys.size(); ++i) {
-      town_.check_read(cell_, keys[i], rows[i]);
+      cluster_.check_read(cell_, keys[i], rows[i]);
       const float one = 1;
       vec().add(rows[i] + cell_, &one, 1);
-      town_.added(cell_, keys[i], port_.now());
+      note_added(keys[i]);
     }
   }
 
+  // A push that throws has changed nothing, so it does not count.
   void push(const std::vector<Key>& keys) {
     std::vector<float> deltas(keys.size() * scenario_.cells());
     for (size_t i = 0; i < keys.size(); ++i) deltas[i * scenario_.cells() + cell_] = 1;
-    for (const Key key : keys) ++town_.count(cell_, key).in_doubt;
+    for (const Key key : keys) ++cluster_.count(cell_, key).in_call;
     client_.push(kTable, keys, deltas);
     for (const Key key : keys) {
-      --town_.count(cell_, key).in_doubt;
-      town_.added(cell_, key, port_.now());
+      --cluster_.count(cell_, key).in_call;
+      note_added(key);
     }
   }
 
-  WatchedPort port_;
-  SimulatedCluster& town_;
+  void note_added(Key key) {
+    Count& count = cluster_.count(cell_, key);
+    ++count.added;
+    if (scenario_.lag < seconds(1e6)) count.when.push_back(port_.now());
+  }
+
+  // Keeps one safe point open at a time, and notes what it covers once it has been reached.
+  void secure() {
+    if (point_ == 0 && random_.chance(0.5)) {
+      const bool wait = random_.chance(0.2);
+      point_ = client_->secure(wait);
+      if (wait && client_->safe_point() < point_) throw Violation("secure() returned too soon");
+      covered_.clear();
+      for (uint32_t k = 0; k < scenario_.rows; ++k) {
+        covered_.push_back(cluster_.count(cell_, Key{k}).added);
+      }
+    }
+    if (point_ == 0 || client_->safe_point() < point_) return;
+    point_ = 0;
+    for (uint32_t k = 0; k < scenario_.rows; ++k)
+      cluster_.count(cell_, Key{k}).secured = covered_[k];
+  }
+
+  WorkerPort& port_;
+  SimulatedCluster& cluster_;
   const Scenario& scenario_;
-  Client client_;
+  oracle::NumberedClient client_;
   Random random_;
   uint32_t cell_;
+  uint64_t point_ = 0;            // the open safe point; 0: none
+  std::vector<int64_t> covered_;  // by row: what this worker had added before it
 };
 
-}  // namespace
-
-std::vector<TableOptions> Scenario::make_tables() const {
+TableSetup Scenario::make_setup() const {
   TableOptions storm = table;
   storm.spec = {.name = "storm", .rows = rows, .row_length = cells()};
   if (seed % 2 == 0 && !table.coding.lossy()) {
@@ -166,219 +181,300 @@ std::vector<TableOptions> Scenario::make_tables() const {
                        .b = 8'388'608 + 2'000'000,
                        .seed = seed};
   }
-  return {storm};
+  variation.apply(storm);
+  return variation.setup({storm});
 }
 
 SimulatedCluster::SimulatedCluster(Scenario scenario)
     : scenario_(std::move(scenario)),
+      setup_(scenario_.make_setup()),
       counts_(size_t{scenario_.cells()} * scenario_.rows),
       start_(size_t{scenario_.rows} * scenario_.cells()) {
-  const auto tables = scenario_.make_tables();
+  const TableSpec& spec = setup_.tables[0].spec;
   for (uint32_t k = 0; k < scenario_.rows; ++k) {
-    initialise_row(tables[0].spec, Key{k},
+    initialise_row(spec, oracle::key_of(spec, k),
                    {start_.data() + size_t{k} * scenario_.cells(), scenario_.cells()});
   }
-  for (uint32_t n = 0; n < scenario_.nodes; ++n) join(n);
+  for (uint32_t n = 0; n < scenario_.nodes; ++n) join();
 }
 
-void SimulatedCluster::work(WorkerPort& port, TableSet& tables, uint32_t cell) {
-  Worker(port, tables, *this, cell, mix(scenario_.seed, generation_, cell)).run();
+// ---- the membership
+
+void SimulatedCluster::join() { rejoin(next_name_); }
+
+void SimulatedCluster::rejoin(uint32_t number) { members_.push_back({next_name_++, number, {}}); }
+
+void SimulatedCluster::leave(uint32_t name) {
+  const auto leaver = members_.begin() + rank_of(name);
+  if (leaver->tables) leavers_.push_back(std::move(*leaver));
+  members_.erase(leaver);
 }
 
-void SimulatedCluster::check_read(uint32_t cell, Key key, const float* row) {
-  ++reads_;
-  for (uint32_t c = 0; c < scenario_.cells(); ++c) {
-    const Count& count = this->count(c, key);
-    const auto in = static_cast<int64_t>(row[c] - start(key, c));
-    // The node's loop may note a push before its worker does.
-    const int64_t most = count.added + count.in_doubt;
-    const int64_t least = c == cell ? std::max<int64_t>(0, count.added - count.may_lack) : 0;
-    if (in >= least && in <= most) continue;
-    throw Violation("generation " + std::to_string(generation_) + ": the worker of cell " +
-                    std::to_string(cell) + " reads " + std::to_string(in) + " in cell " +
-                    std::to_string(c) + " of row " + std::to_string(key.value) + ", not " +
-                    std::to_string(least) + " to " + std::to_string(most));
-  }
+ClusterNode& SimulatedCluster::party(uint32_t position) {
+  return position < members_.size() ? members_[position] : leavers_[position - members_.size()];
 }
 
 uint32_t SimulatedCluster::rank_of(uint32_t name) const {
-  const auto at = std::find_if(present_nodes_.begin(), present_nodes_.end(),
-                               [&](const ClusterNode& c) { return c.name == name; });
-  return static_cast<uint32_t>(at - present_nodes_.begin());
+  const auto at = std::ranges::find(members_, name, &ClusterNode::name);
+  return static_cast<uint32_t>(at - members_.begin());
+}
+
+Roster SimulatedCluster::roster() const {
+  Roster made{{}, scenario_.nodes, generation_};
+  for (const ClusterNode& member : members_) made.nodes.push_back(member.number);
+  return made;
 }
 
 bool SimulatedCluster::is_needed(uint32_t name) const {
-  const auto dead = [&](uint32_t n) { return n == name || rank_of(n) == present_nodes_.size(); };
+  const auto gone = [&](uint32_t n) { return n == name || rank_of(n) == members_.size(); };
   for (const auto& ring : rings_) {
     for (size_t n = 0; n < ring.size(); ++n) {
-      if (dead(ring[n]) && dead(ring[(n + 1) % ring.size()])) return true;
+      if (gone(ring[n]) && gone(ring[(n + 1) % ring.size()])) return true;
     }
   }
   return false;
+}
+
+// ---- a generation
+
+// The simulator knows no leaving nodes, so for it they are members without workers.
+void SimulatedCluster::add_parties(sim::World& world) {
+  const uint32_t each = scenario_.workers_per_node;
+  Membership membership{Generation{generation_}, {}};
+  machines_.clear();
+  for (uint32_t position = 0; position < parties(); ++position) {
+    ClusterNode& node = party(position);
+    const Place place{NodeId{position}, static_cast<uint32_t>(members_.size()), each,
+                      static_cast<uint32_t>(leavers_.size())};
+    if (node.tables) {
+      node.tables->begin_generation(place, roster());
+    } else {
+      const auto start = generation_ == 1 ? TableSet::Start::with_job : TableSet::Start::as_joiner;
+      node.tables = std::make_unique<TableSet>(setup_, place, roster(), start);
+    }
+    auto observer = std::make_unique<Observer>(*this, *node.tables);
+    machines_.push_back(&observer->machine());
+    auto core = std::make_unique<NodeCore>(place.self);
+    core->add(StateMachineId::table, std::move(observer));
+    world.add_node(std::move(core), [this, &node, each](WorkerPort& port) {
+      Worker(port, *node.tables, *this, node.name * each + port.worker().value % each).run();
+    });
+    membership.members.push_back({place.self, "", place.leaves() ? 0 : each, place.first_worker()});
+  }
+  world.start_without_cluster(membership, true);
 }
 
 SimulatedCluster::Ending SimulatedCluster::run_generation(sim::WorldOptions options,
                                                           const std::vector<Kill>& kills,
                                                           Instant end) {
   ++generation_;
-  const auto nodes = static_cast<uint32_t>(present_nodes_.size());
-  const uint32_t each = scenario_.workers_per_node;
-  const bool first = generation_ == 1;
-  started_ = false;
+  progress_ = {};
   options.deadline = end;
-  sets_.clear();
-  std::vector<TableStateMachine*> machines;
-  Homes homes{{}, scenario_.nodes, !first};
-  for (const ClusterNode& node_state : present_nodes_) homes.nodes.push_back(node_state.name);
-  for (uint32_t rank = 0; rank < nodes; ++rank) {
-    const Place place{NodeId{rank}, nodes, each};
-    sets_.push_back(std::make_unique<TableSet>(scenario_.make_tables(), place, Sampling{},
-                                               scenario_.copies, homes,
-                                               tables_of(present_nodes_[rank].handover_state)));
-  }
   std::vector<Kill> due = kills;
   sim::World* running = nullptr;
   uint32_t events = 0;
   options.after_event = [&] {
-    if (++events % 8 == 0) count_remembered(machines, *running, most_);
+    if (++events % 8 == 0) note_bookkeeping(*running, most_);
     std::erase_if(due, [&](const Kill& kill) {
-      if (running->now() < kill.at || (kill.once_started && !started_)) return false;
-      sim::Fault fault;
-      fault.kind = sim::Fault::Kind::kill;
-      fault.at = running->now();
-      fault.a = NodeId{rank_of(kill.name)};
-      running->inject(fault);
-      failed_at_ = fault.at;
+      if (running->now() < kill.at || (kill.once_started && !progress_.started)) return false;
+      failed_at_ = running->now();
+      running->inject(sim::kill(failed_at_, NodeId{rank_of(kill.name)}));
       return true;
     });
   };
   sim::World world(std::move(options));
   running = &world;
-  Membership membership{Generation{static_cast<uint32_t>(generation_)}, {}};
-  for (uint32_t rank = 0; rank < nodes; ++rank) {
-    ClusterNode& node_state = present_nodes_[rank];
-    TableSet& tables = *sets_[rank];
-    auto machine =
-        first
-            ? std::make_unique<TableStateMachine>(tables)
-            : std::make_unique<TableStateMachine>(
-                  tables, TableRestore{std::move(node_state.handover_state), ranks_now_, nullptr});
-    machines.push_back(machine.get());
-    auto core = std::make_unique<NodeCore>(NodeId{rank});
-    const uint32_t first_cell = node_state.name * each;
-    const WorkerId first_worker = tables.place().first_worker();
-    core->add(StateMachineId::table,
-              std::make_unique<Watched>(std::move(machine), *this, first_cell, first_worker));
-    world.add_node(std::move(core), [&tables, first_cell, first_worker, this](WorkerPort& port) {
-      work(port, tables, first_cell + port.worker().value - first_worker.value);
-    });
-    membership.members.push_back({NodeId{rank}, "", each, first_worker});
-  }
-  world.start_without_cluster(membership, true);
+  add_parties(world);
   const sim::Outcome outcome = world.run();
   left_ = {};
-  count_remembered(machines, world, left_);
-  whole_ = started_ && std::ranges::all_of(machines, &TableStateMachine::whole_backups);
-  moving_ = started_ && std::ranges::any_of(sets_, &TableSet::any_due);
-  if (scenario_.copies == 1) count_lost_rows(machines, world);
-  settle(world, machines);
+  note_bookkeeping(world, left_);
+  replicated_ = progress_.started && is_replicated();
+  if (outcome.finished && scenario_.clocks == 0) check_owned_rows();
+  if (setup_.copies == 1) allow_loss_of_rows(world);
+  end_generation(world);
   return {outcome.finished, outcome.stuck_reason, outcome.events};
 }
 
-void SimulatedCluster::count_remembered(const std::vector<TableStateMachine*>& machines,
-                                        sim::World& world,
-                                        TableStateMachine::Remembered& most) const {
-  for (uint32_t n = 0; n < machines.size(); ++n) {
-    if (!world.alive(NodeId{n})) continue;
-    const auto now = machines[n]->remembered();
-    most.units = std::max(most.units, now.units);
-    most.journal_bytes = std::max(most.journal_bytes, now.journal_bytes);
-    most.migrations = std::max(most.migrations, now.migrations);
+// No worker has run yet, so no row is leased out.
+void SimulatedCluster::note_start() {
+  progress_.started = progress_.balanced = true;
+  const TableOptions& table = setup_.tables[0];
+  const table::Partitioning partitioning(table.spec);
+  const auto homes = table::homes_of(partitioning.count(), members_[0].tables->place(), roster());
+  owners_.assign(scenario_.rows, kNoOwner);
+  for (uint32_t k = 0; k < scenario_.rows; ++k) {
+    const Key key = oracle::key_of(table.spec, k);
+    for (uint32_t rank = 0; rank < members_.size(); ++rank) {
+      if (members_[rank].tables->holding(kTable, key) != TableSet::Holding::exclusive) continue;
+      if (std::exchange(owners_[k], rank) == kNoOwner) continue;
+      throw Violation(fmt::format("generation {}: row {} has two owners", generation_, k));
+    }
+    if (table.placement.rotates()) continue;  // its partitions have no homes
+    progress_.balanced &= owners_[k] == homes[partitioning.partition_of(key)].value;
   }
 }
 
-// The node's last updates may be lost.
-void SimulatedCluster::count_out(uint32_t name, Instant failed_at) {
+uint32_t SimulatedCluster::rows_owned(uint32_t rank) const {
+  return static_cast<uint32_t>(std::ranges::count(owners_, rank));
+}
+
+bool SimulatedCluster::is_replicated() const {
+  return std::ranges::all_of(std::span(machines_).first(members_.size()),
+                             &TableStateMachine::is_replicated);
+}
+
+// The tables have done all that they can do in this generation.
+bool SimulatedCluster::is_at_rest() const {
+  return progress_.rebalance_asked || (progress_.balanced && leavers_released() && is_replicated());
+}
+
+void SimulatedCluster::note_bookkeeping(const sim::World& world,
+                                        TableStateMachine::Bookkeeping& most) const {
+  for (uint32_t rank = 0; rank < members_.size(); ++rank) {
+    if (!world.alive(NodeId{rank})) continue;
+    const TableStateMachine::Bookkeeping now = machines_[rank]->bookkeeping();
+    most.log_bytes = std::max(most.log_bytes, now.log_bytes);
+    most.directory_entries = std::max(most.directory_entries, now.directory_entries);
+    most.retained_partitions = std::max(most.retained_partitions, now.retained_partitions);
+  }
+}
+
+// The failed node may have lost the updates that were neither secured nor older than the lag.
+void SimulatedCluster::allow_loss_of_updates(uint32_t name) {
   for (uint32_t w = 0; w < scenario_.workers_per_node; ++w) {
     for (uint32_t k = 0; k < scenario_.rows; ++k) {
       Count& count = this->count(name * scenario_.workers_per_node + w, Key{k});
-      const auto old = std::count_if(count.when.begin(), count.when.end(),
-                                     [&](Instant at) { return at + scenario_.lag < failed_at; });
-      count.may_lack = std::max(count.may_lack, count.added - old);
+      const int64_t old = std::ranges::count_if(
+          count.when, [&](Instant at) { return at + scenario_.lag < failed_at_; });
+      count.may_lack = std::max(count.may_lack, count.added - std::max(old, count.secured));
     }
   }
 }
 
-// Rows that no survivor has may lack any update.
-void SimulatedCluster::count_lost_rows(const std::vector<TableStateMachine*>& machines,
-                                       sim::World& world) {
+// Without backups, the rows of a failed node may lack any update.
+void SimulatedCluster::allow_loss_of_rows(const sim::World& world) {
+  std::vector<const TableSet*> survivors;
+  for (uint32_t rank = 0; rank < members_.size(); ++rank) {
+    if (world.alive(NodeId{rank})) survivors.push_back(members_[rank].tables.get());
+  }
+  if (survivors.size() == members_.size()) return;
   for (uint32_t k = 0; k < scenario_.rows; ++k) {
-    bool here = false;
-    for (uint32_t n = 0; n < machines.size(); ++n) {
-      here |= world.alive(NodeId{n}) && sets_[n]->rows(kTable).owns(Key{k});
-    }
-    for (uint32_t c = 0; c < scenario_.cells() && !here; ++c) count(c, Key{k}).may_lack = 1'000'000;
+    const Key key = oracle::key_of(setup_.tables[0].spec, k);
+    const auto holds = [&](const TableSet* node) {
+      return node->holding(kTable, key) == TableSet::Holding::exclusive;
+    };
+    const bool survives = scenario_.table.placement.rotates()
+                              ? std::ranges::any_of(survivors, holds)
+                              : owners_[k] != kNoOwner && world.alive(NodeId{owners_[k]});
+    if (survives) continue;
+    for (uint32_t c = 0; c < scenario_.cells(); ++c) count(c, Key{k}).may_lack = 1'000'000;
   }
 }
 
-// Decides which updates of each survivor must be there from now on, and takes its handover state.
-// Updates of failed nodes may be lost.
-void SimulatedCluster::settle(sim::World& world, const std::vector<TableStateMachine*>& machines) {
-  const uint32_t each = scenario_.workers_per_node;
-  std::vector<ClusterNode> left;
-  if (started_ || generation_ == 1) {
-    if (whole_) rings_.clear();
+// Removes the nodes that have failed or have left.
+void SimulatedCluster::end_generation(const sim::World& world) {
+  if (progress_.started || generation_ == 1) {
+    if (replicated_) rings_.clear();
     rings_.emplace_back();
-    for (const ClusterNode& node_state : present_nodes_) rings_.back().push_back(node_state.name);
+    for (const ClusterNode& member : members_) rings_.back().push_back(member.name);
   }
-  ranks_now_.assign(present_nodes_.size(), std::nullopt);
-  for (uint32_t rank = 0; rank < machines.size(); ++rank) {
-    ClusterNode& node_state = present_nodes_[rank];
-    const bool lives = world.alive(NodeId{rank});
-    lost_ +=
-        machines[rank]->rows_recovered().initial + machines[rank]->rows_recovered().from_checkpoint;
-    for (uint32_t w = 0; w < each; ++w) {
-      for (uint32_t k = 0; k < scenario_.rows; ++k) {
-        Count& count = this->count(node_state.name * each + w, Key{k});
-        count.added -= std::exchange(count.under_way, 0);
-        // An interrupted push may have arrived in part.
-        count.added += count.in_doubt;
-        count.may_lack += std::exchange(count.in_doubt, 0);
-        if (lives) std::fill(count.when.begin(), count.when.end(), Instant{INT64_MIN / 2});
-      }
+  for (Count& count : counts_) count.in_call = 0;
+  departed_.clear();
+  std::vector<ClusterNode> members, leavers;
+  for (uint32_t position = 0; position < parties(); ++position) {
+    ClusterNode& node = party(position);
+    const bool leaves = position >= members_.size();
+    const bool failed = !world.alive(NodeId{position});
+    if (failed) allow_loss_of_updates(node.name);
+    if (failed || (leaves && leavers_released())) {
+      departed_.push_back(std::move(node));
+      continue;
     }
-    if (!lives) count_out(node_state.name, failed_at_);
-    if (!lives) continue;
-    node_state.handover_state = machines[rank]->handover_state();
-    ranks_now_[rank] = NodeId{static_cast<uint32_t>(left.size())};
-    left.push_back(std::move(node_state));
+    machines_[position]->end_generation();
+    (leaves ? leavers : members).push_back(std::move(node));
   }
-  present_nodes_ = std::move(left);
+  members_ = std::move(members);
+  leavers_ = std::move(leavers);
+  // Each generation has a clock of its own, and updates of earlier ones count as old.
+  for (Count& count : counts_) std::ranges::fill(count.when, Instant{INT64_MIN / 2});
+}
+
+void SimulatedCluster::run_until_balanced(const sim::WorldOptions& world) {
+  for (int extra = 0; extra <= 1; ++extra) {
+    sim::WorldOptions options = world;
+    std::erase_if(options.faults, [&](const sim::Fault& fault) {
+      return std::max(fault.a, fault.b).value >= parties();  // a node that has left since
+    });
+    const Ending ending = run_generation(std::move(options), {}, kNoEnd);
+    if (!ending.finished) {
+      throw Violation(fmt::format("generation {} is stuck: {}", generation_, ending.stuck));
+    }
+    if (!progress_.rebalance_asked) return;
+  }
+  throw Violation("the generation that RebalanceReady has asked for asks for another");
+}
+
+// ---- the checks
+
+// The reader's own cell is exact, and the others are not too large.
+void SimulatedCluster::check_read(uint32_t cell, Key row, const float* values) {
+  ++reads_;
+  for (uint32_t c = 0; c < scenario_.cells(); ++c) {
+    const Count& count = this->count(c, row);
+    const auto in = static_cast<int64_t>(values[c] - start(row, c));
+    const int64_t most = count.added + count.in_call;
+    const int64_t least = c == cell ? std::max<int64_t>(0, count.added - count.may_lack) : 0;
+    if (in >= least && in <= most) continue;
+    throw Violation(fmt::format(
+        "generation {}: the worker of cell {} reads {} in cell {} of row {}, not {} to {}",
+        generation_, cell, in, c, row.value, least, most));
+  }
 }
 
 void SimulatedCluster::check_rows(sim::WorldOptions world) {
   scenario_.clocks = 0;
-  const Ending rest = run_generation(std::move(world), {}, Instant{seconds(600).ns});
-  if (!rest.finished) throw Violation("stuck at the end: " + rest.stuck);
+  run_until_balanced(world);
+}
+
+void SimulatedCluster::check_owned_rows() {
+  std::vector<TableSet*> nodes;
+  for (const ClusterNode& member : members_) nodes.push_back(member.tables.get());
+  const auto rows = oracle::owned_rows(nodes, kTable, scenario_.rows);
   for (uint32_t k = 0; k < scenario_.rows; ++k) {
-    const Key key{k};
-    const float* row = nullptr;
-    for (const ClusterNode& node_state : present_nodes_) {
-      const Rows& rows = *node_state.handover_state.generations.back()->tables[0];
-      if (!rows.owns(key)) continue;
-      if (row != nullptr) throw Violation("row " + std::to_string(k) + " has two owners");
-      row = rows.adapts() ? rows.row_slots().value(rows.row_slots().find(key)) : rows.owned(key);
-    }
-    if (row == nullptr) throw Violation("row " + std::to_string(k) + " has no owner");
     for (uint32_t c = 0; c < scenario_.cells(); ++c) {
-      const Count& count = this->count(c, key);
-      const auto in = static_cast<int64_t>(row[c] - start(key, c));
-      const int64_t least = std::max<int64_t>(0, count.added - count.may_lack);
-      if (in >= least && in <= count.added) continue;
-      throw Violation("at the end cell " + std::to_string(c) + " of row " + std::to_string(k) +
-                      " holds " + std::to_string(in) + ", where " + std::to_string(count.added) +
-                      " were added, of which " + std::to_string(count.may_lack) + " may lack");
+      const Count& count = this->count(c, Key{k});
+      const auto in = static_cast<int64_t>(rows[k][c] - start(Key{k}, c));
+      if (in >= std::max<int64_t>(0, count.added - count.may_lack) && in <= count.added) continue;
+      throw Violation(fmt::format(
+          "at the end cell {} of row {} holds {}, where {} were added, of which {} may lack", c, k,
+          in, count.added, count.may_lack));
     }
+  }
+  if (!progress_.rebalance_asked) check_backups(rows);
+}
+
+// Each row that has changed is on as many nodes as the table has copies, with the same values.
+void SimulatedCluster::check_backups(const std::vector<std::vector<float>>& rows) const {
+  std::map<Key, uint32_t> numbers;
+  for (uint32_t k = 0; k < scenario_.rows; ++k) {
+    numbers[oracle::key_of(setup_.tables[0].spec, k)] = k;
+  }
+  std::vector<uint32_t> equal_copies(scenario_.rows);
+  for (const ClusterNode& member : members_) {
+    for (const TableSet::PartitionCopy& copy : member.tables->partition_copies(kTable)) {
+      for (uint32_t i = 0; i < copy.view.rows; ++i) {
+        const uint32_t k = numbers.at(copy.view.key(i));
+        equal_copies[k] += std::ranges::equal(copy.view.row(i), rows[k]) ? 1 : 0;
+      }
+    }
+  }
+  const uint32_t wanted = members_[0].tables->copies();
+  for (uint32_t k = 0; k < scenario_.rows; ++k) {
+    const auto initial =
+        std::span(start_).subspan(size_t{k} * scenario_.cells(), scenario_.cells());
+    if (equal_copies[k] == wanted || std::ranges::equal(rows[k], initial)) continue;
+    throw Violation(
+        fmt::format("at the end row {} is on {} nodes, not on {}", k, equal_copies[k], wanted));
   }
 }
 

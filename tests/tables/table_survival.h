@@ -1,13 +1,13 @@
-// Runs random updates on tables whose nodes fail and join, one membership generation after another,
-// and checks afterwards which updates the rows contain.
+// Runs random updates on tables whose nodes fail, leave and join, one generation after another, and
+// checks afterwards which updates the rows contain.
 //
 // A row has a cell for each worker that ever exists. A worker adds 1 to its own cell, by pushes and
-// in place. So each cell shows how many updates by which worker are in; each must be there once.
+// in place, so each cell shows how many updates of that worker the row contains. All updates of a
+// node that has not failed must be there once. A failed node may lose those that were not secured.
 #pragma once
 
 #include <cstdint>
 #include <memory>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -25,30 +25,32 @@ struct Scenario {
   uint32_t newcomers = 0;
   uint32_t workers_per_node = 1;
   uint32_t rows = 12;
-  uint32_t copies = 2;
   uint32_t clocks = 8;  // of each worker per generation
   uint32_t calls = 6;   // of each worker per clock
   uint32_t barrier_every = 0;
+  bool secures = false;  // workers call Client::secure() now and then
   // Updates that a node's workers made at least this long before it failed must survive.
   Duration lag = seconds(1e6);
-  TableOptions table;  // make_tables() fills in its shape
+  TableOptions table;  // make_setup() fills in its shape
+  oracle::Variation variation = {.copies = 2};
 
   uint32_t cells() const { return (nodes + newcomers) * workers_per_node; }
-  std::vector<TableOptions> make_tables() const;
+  TableSetup make_setup() const;
 };
 
-// A node through all generations: its name stays, its rank changes.
+// A process through all generations: its name stays, and its rank changes.
 struct ClusterNode {
-  uint32_t name = 0;
-  TableHandoverState handover_state;  // from the last generation
+  uint32_t name = 0;    // no other process has it; it determines the workers' cells
+  uint32_t number = 0;  // in the Roster; a node that rejoins has its old number and a new name
+  std::unique_ptr<TableSet> tables;  // null before its first generation
 };
 
 // What was added to a cell of a row, and how much of it may be missing.
 struct Count {
   int64_t added = 0;
-  int64_t under_way = 0;      // in calls that were posted but not handled yet
-  int64_t in_doubt = 0;       // by a call that was interrupted
-  int64_t may_lack = 0;       // because the worker's node has failed
+  int64_t in_call = 0;        // by a push that has not returned yet
+  int64_t secured = 0;        // this much of `added` survives the failure of the worker's node
+  int64_t may_lack = 0;       // because a node has failed
   std::vector<Instant> when;  // times of `added`, if Scenario::lag is set
 };
 
@@ -61,76 +63,99 @@ class SimulatedCluster {
     std::string stuck;
     uint64_t events = 0;
   };
-  // Runs one generation of all present nodes, with these failures. It ends at `end` even if the
-  // workers have not finished, and then the failed nodes are removed. Throws Violation.
   struct Kill {
     uint32_t name = 0;
     Instant at;
     bool once_started = false;  // not before workers run
   };
+  // Runs one generation of all present nodes, with these failures. It ends at `end` even if the
+  // workers have not finished, and then the failed nodes are removed. Throws Violation.
   Ending run_generation(sim::WorldOptions world, const std::vector<Kill>& kills, Instant end);
-  // True if this node must not fail, because a neighbour has failed since all rows last had two
-  // copies, and rows do not survive the loss of both.
-  bool is_needed(uint32_t name) const;
-  void shorten(uint32_t clocks) { scenario_.clocks = clocks; }
-  void join(uint32_t name) { present_nodes_.push_back({name, {}}); }
-
-  // Runs one more generation without work. Then every row must have one owner and the right values.
+  // Runs a generation to its end, and those that RebalanceReady asks for. Afterwards every
+  // partition is at its home and has all its copies. Throws Violation.
+  void run_until_balanced(const sim::WorldOptions& world);
+  // Runs one more generation without work. Then every row must have one owner and the right values,
+  // and its backup must be equal to it.
   void check_rows(sim::WorldOptions world);
 
-  const std::vector<ClusterNode>& present_nodes() const { return present_nodes_; }
+  // These change the membership of the next generation.
+  void join();
+  void rejoin(uint32_t number);
+  void leave(uint32_t name);  // gracefully: it takes part until it has handed over its rows
+
+  // True if this node must not fail, because a neighbour has gone since all rows last had two
+  // copies, and rows do not survive the loss of both.
+  bool is_needed(uint32_t name) const;
+  bool has_newcomer() const { return next_name_ < scenario_.nodes + scenario_.newcomers; }
+  void shorten(uint32_t clocks) { scenario_.clocks = clocks; }
+
+  const Scenario& scenario() const { return scenario_; }
+  const std::vector<ClusterNode>& members() const { return members_; }  // by rank
+  uint32_t parties() const { return static_cast<uint32_t>(members_.size() + leavers_.size()); }
+  uint32_t generations() const { return generation_; }
   uint64_t lost() const { return lost_; }  // rows that no node had, in total
   uint64_t reads() const { return reads_; }
-  // The peak of the recovery state on any node, and what remains of it when the job is idle.
-  const TableStateMachine::Remembered& most() const { return most_; }
-  const TableStateMachine::Remembered& left() const { return left_; }
-  const Scenario& scenario() const { return scenario_; }
-  Count& count(uint32_t cell, Key key) {
-    return counts_[size_t{cell} * scenario_.rows + key.value];
-  }
-  const Count& count(uint32_t cell, Key key) const {
-    return counts_[size_t{cell} * scenario_.rows + key.value];
-  }
-  float start(Key key, uint32_t cell) const {
-    return start_[size_t{key.value} * scenario_.cells() + cell];
-  }
-  // At the end of the last generation: workers ran while rows were due.
-  bool moving() const { return moving_; }
-  bool started() const { return started_; }
-  void added(uint32_t cell, Key key, Instant when) {
-    Count& count = this->count(cell, key);
-    ++count.added;
-    if (scenario_.lag < seconds(1e6)) count.when.push_back(when);
-  }
-  void has_started() { started_ = true; }
-  // Checks a row that a worker has read: its own cell is exact, the others are not too large.
-  void check_read(uint32_t cell, Key key, const float* row);
+  // The peak on any node, and what remained at the end of the last generation.
+  const TableStateMachine::Bookkeeping& most() const { return most_; }
+  const TableStateMachine::Bookkeeping& left() const { return left_; }
+
+  // These describe the last generation.
+  bool started() const { return progress_.started; }
+  // Workers ran, and it ended before all partitions were at their homes with all their copies.
+  bool cut_short() const { return progress_.started && !(replicated_ && progress_.balanced); }
+  // How many rows the member of this rank owned when the workers started.
+  uint32_t rows_owned(uint32_t rank) const;
 
  private:
-  void work(WorkerPort& port, TableSet& tables, uint32_t cell);
+  class Worker;
+  class Observer;
+
+  // What the cluster's protocol would know about a generation.
+  struct Progress {
+    bool started = false;          // workers have run
+    bool balanced = false;         // they have started with all partitions at their homes
+    bool rebalance_asked = false;  // by the notice RebalanceReady
+    uint32_t need_leavers = 0;     // how many nodes still need the leaving ones
+  };
+
+  Count& count(uint32_t cell, Key row) { return counts_[cell * scenario_.rows + row.value]; }
+  float start(Key row, uint32_t cell) const { return start_[row.value * scenario_.cells() + cell]; }
+  ClusterNode& party(uint32_t position);
   uint32_t rank_of(uint32_t name) const;
-  void count_remembered(const std::vector<TableStateMachine*>& machines, sim::World& world,
-                        TableStateMachine::Remembered& most) const;
-  void count_out(uint32_t name, Instant failed_at);
-  void count_lost_rows(const std::vector<TableStateMachine*>& machines, sim::World& world);
-  void settle(sim::World& world, const std::vector<TableStateMachine*>& machines);
+  Roster roster() const;
+
+  void add_parties(sim::World& world);
+  void note_start();
+  bool leavers_released() const { return progress_.started && progress_.need_leavers == 0; }
+  bool is_replicated() const;
+  bool is_at_rest() const;
+  void note_bookkeeping(const sim::World& world, TableStateMachine::Bookkeeping& most) const;
+  void check_read(uint32_t cell, Key row, const float* values);
+  void check_owned_rows();
+  void check_backups(const std::vector<std::vector<float>>& rows) const;
+  void allow_loss_of_updates(uint32_t name);
+  void allow_loss_of_rows(const sim::World& world);
+  void end_generation(const sim::World& world);
 
   Scenario scenario_;
-  uint64_t generation_ = 0;
-  std::vector<ClusterNode> present_nodes_;        // by rank
-  std::vector<std::optional<NodeId>> ranks_now_;  // by rank in the last generation
-  std::vector<Count> counts_;
-  std::vector<float> start_;
-  Instant failed_at_;                            // the last failure
-  bool started_ = false;                         // workers have run in this generation
-  std::vector<std::vector<uint32_t>> rings_;     // names in each generation since whole_
-  std::vector<std::unique_ptr<TableSet>> sets_;  // of the last generation, by rank
-  bool whole_ = true;                            // all rows were on two nodes
-  bool moving_ = false;
+  const TableSetup setup_;
+  uint32_t generation_ = 0;
+  uint32_t next_name_ = 0;
+  std::vector<ClusterNode> members_;
+  std::vector<ClusterNode> leavers_;
+  std::vector<ClusterNode> departed_;         // their tables must outlive their state machines
+  std::vector<TableStateMachine*> machines_;  // of the running generation, by position
+  Progress progress_;                         // of the last generation
+  std::vector<uint32_t> owners_;              // by row: its owner's rank when the workers started
+  bool replicated_ = true;                    // at the end of the last generation
+  std::vector<std::vector<uint32_t>> rings_;  // names in each generation since replicated_
+  Instant failed_at_;                         // the last failure
+  std::vector<Count> counts_;                 // by cell and row
+  std::vector<float> start_;                  // by row and cell: the initial values
   uint64_t lost_ = 0;
   uint64_t reads_ = 0;
-  TableStateMachine::Remembered most_;
-  TableStateMachine::Remembered left_;
+  TableStateMachine::Bookkeeping most_;
+  TableStateMachine::Bookkeeping left_;
 };
 
 }  // namespace hemiola::survival

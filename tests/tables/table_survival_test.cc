@@ -1,8 +1,9 @@
 // Runs many seeds for each placement and scheme. A node fails at a random moment during updates and
-// its rows are restored from backups, while another node may fail and new nodes join. Negative
-// controls check that the oracle notices deliberate defects.
+// its rows are restored from backups, while another node may fail and nodes leave and join.
+// Negative controls check that the oracle notices deliberate defects.
 #include "tests/tables/table_survival.h"
 
+#include <fmt/core.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -43,7 +44,30 @@ Scenario random_scenario(uint64_t seed, const Case& c, Random& random) {
   const bool coded =
       !scenario.table.staleness.strict && scenario.rows >= 6 && mix(seed, 13) % 3 == 0;
   if (coded) scenario.table.coding = parse_row_coding("bf16");
+  scenario.secures = mix(seed, 16) % 2 == 0;
   return scenario;
+}
+
+Scenario varied_scenario(uint64_t seed, const Case& c, Random& random) {
+  Scenario scenario = random_scenario(seed, c, random);
+  scenario.variation = oracle::random_variation(seed);
+  scenario.variation.copies = 2;
+  if (scenario.variation.many_nodes == 0) return scenario;
+  scenario.nodes = scenario.variation.many_nodes;
+  scenario.workers_per_node = 1;
+  scenario.clocks = std::min(scenario.clocks, 8U);
+  return scenario;
+}
+
+std::string describe(const SimulatedCluster& cluster) {
+  const Scenario& scenario = cluster.scenario();
+  return fmt::format("in generation {}; began with {} nodes x {} workers, {} rows, {}\n",
+                     cluster.generations(), scenario.nodes, scenario.workers_per_node,
+                     scenario.rows, scenario.variation.describe());
+}
+
+uint32_t random_member(const SimulatedCluster& cluster, Random& random) {
+  return cluster.members()[random.below(cluster.members().size())].name;
 }
 
 Instant soon(Random& random, int64_t most_us) {
@@ -54,6 +78,7 @@ struct FaultPlan {
   uint32_t changes = 1;       // of the membership
   bool kill = true;           // a node fails at each change
   bool once_started = false;  // but never before workers run
+  double leave_chance = 0;    // that a node also leaves gracefully at a change
 };
 
 struct Totals {
@@ -65,61 +90,77 @@ struct Totals {
 
 constexpr Instant kNoEnd{seconds(600).ns};
 
+// The last generations have no failures, and then everything is counted.
+void finish(SimulatedCluster& cluster, uint64_t seed) {
+  cluster.run_until_balanced(oracle::random_world(mix(seed, 6), cluster.parties()));
+  cluster.check_rows(oracle::random_world(mix(seed, 7), cluster.parties()));
+}
+
 // Runs generations: one with all nodes, then one without the failed node, perhaps with a new one,
-// in which another node fails. The last one has no failures, and then everything is counted.
-Totals run_generations(SimulatedCluster& cluster, uint64_t seed, Random& random,
-                       const FaultPlan& fault_plan) {
-  Totals totals;
-  uint32_t newcomer = cluster.scenario().nodes;
-  for (uint32_t failure = 0; failure < fault_plan.changes; ++failure) {
-    const auto nodes = static_cast<uint32_t>(cluster.present_nodes().size());
-    auto world = oracle::random_world(mix(seed, 5, failure), nodes);
+// in which another node fails. Returns the number of failures.
+uint64_t run_generations(SimulatedCluster& cluster, uint64_t seed, Random& random,
+                         const FaultPlan& fault_plan) {
+  uint64_t failures = 0;
+  for (uint32_t change = 0; change < fault_plan.changes; ++change) {
+    const size_t nodes = cluster.members().size();
+    auto world = oracle::random_world(mix(seed, 5, change), cluster.parties());
     std::vector<SimulatedCluster::Kill> kills;
     const Instant at = soon(random, 30'000);
     const Instant end = at + microseconds(static_cast<int64_t>(random.below(30'000)));
-    const uint32_t victim = cluster.present_nodes()[random.below(nodes)].name;
+    const uint32_t victim = random_member(cluster, random);
     const bool once_started =
         fault_plan.once_started || cluster.is_needed(victim) || random.chance(0.5);
     if (nodes > 1 && fault_plan.kill) kills.push_back({victim, at, once_started});
     cluster.run_generation(world, kills, once_started ? end + milliseconds(80) : end);
-    ++totals.generations;
-    totals.failures += nodes - cluster.present_nodes().size();
-    if (newcomer < cluster.scenario().nodes + cluster.scenario().newcomers)
-      cluster.join(newcomer++);
+    failures += nodes - cluster.members().size();
+    if (cluster.has_newcomer()) cluster.join();
+    if (random.chance(fault_plan.leave_chance) && cluster.members().size() > 1) {
+      cluster.leave(random_member(cluster, random));
+    }
   }
-  const auto nodes = static_cast<uint32_t>(cluster.present_nodes().size());
-  const auto last = cluster.run_generation(oracle::random_world(mix(seed, 6), nodes), {}, kNoEnd);
-  if (!last.finished) throw Violation("stuck: " + last.stuck);
-  cluster.check_rows(oracle::random_world(mix(seed, 7), nodes));
-  totals.reads = cluster.reads();
-  totals.lost = cluster.lost();
-  return totals;
+  finish(cluster, seed);
+  return failures;
 }
 
 class Survival : public testing::TestWithParam<Case> {
  protected:
-  // Runs all seeds. `shape` adapts the random scenario and returns what will happen.
-  template <class F>
-  Totals sweep(F&& shape) {
+  // Calls run(cluster, random) for all seeds, after shape(scenario, random) has adapted the random
+  // scenario. `run` returns the number of failures.
+  template <class Shape, class Run>
+  Totals sweep(const Seeds& some, Shape&& shape, Run&& run) {
     Totals all;
-    for (const uint64_t seed : seeds_) {
+    for (const uint64_t seed : some) {
       const std::string again = replay(seed);
       Random random(mix(seed, 11));
-      Scenario scenario = random_scenario(seed, GetParam(), random);
-      const FaultPlan fault_plan = shape(scenario, random);
+      Scenario scenario = varied_scenario(seed, GetParam(), random);
+      shape(scenario, random);
+      SimulatedCluster cluster(scenario);
       try {
-        SimulatedCluster cluster(scenario);
-        const Totals totals = run_generations(cluster, seed, random, fault_plan);
-        all.reads += totals.reads, all.failures += totals.failures;
-        all.lost += totals.lost, all.generations += totals.generations;
+        all.failures += run(cluster, random);
+        const bool may_lose = scenario.variation.copies == 1 && all.failures > 0;
+        if (cluster.lost() > 0 && !may_lose) throw Violation("rows were lost");
       } catch (const std::exception& violation) {
-        ADD_FAILURE() << violation.what() << "\n" << again;
+        ADD_FAILURE() << violation.what() << "\n" << describe(cluster) << again;
         return all;
       }
+      all.reads += cluster.reads();
+      all.lost += cluster.lost();
+      all.generations += cluster.generations();
     }
     std::cout << all.failures << " failures in " << all.generations << " generations, " << all.reads
               << " rows read, " << all.lost << " lost\n";
     return all;
+  }
+
+  // The same for run_generations(). `shape` also returns what will happen.
+  template <class Shape>
+  Totals sweep(Shape&& shape) {
+    FaultPlan fault_plan;
+    return sweep(
+        seeds_, [&](Scenario& scenario, Random& random) { fault_plan = shape(scenario, random); },
+        [&](SimulatedCluster& cluster, Random& random) {
+          return run_generations(cluster, cluster.scenario().seed, random, fault_plan);
+        });
   }
 
   const Seeds seeds_ = seeds(40, 70);
@@ -127,9 +168,8 @@ class Survival : public testing::TestWithParam<Case> {
 
 TEST_P(Survival, With_two_copies_one_failure_at_a_time_loses_and_doubles_nothing) {
   const Totals totals = sweep([](Scenario& scenario, Random& random) {
-    scenario.copies = 2;
     scenario.newcomers = static_cast<uint32_t>(random.below(3));
-    return FaultPlan{.changes = 1 + static_cast<uint32_t>(random.below(3))};
+    return FaultPlan{.changes = 1 + static_cast<uint32_t>(random.below(3)), .leave_chance = 0.2};
   });
   EXPECT_EQ(totals.lost, 0u);
   if (seeds_.size() > 10) {
@@ -137,18 +177,20 @@ TEST_P(Survival, With_two_copies_one_failure_at_a_time_loses_and_doubles_nothing
   }
 }
 
-TEST_P(Survival, Nodes_that_come_at_any_moment_lose_and_double_nothing_with_one_copy) {
+TEST_P(Survival, Nodes_that_join_or_leave_at_any_moment_lose_and_double_nothing_with_one_copy) {
   const Totals totals = sweep([](Scenario& scenario, Random& random) {
-    scenario.copies = 1;
+    scenario.variation.copies = 1;
     scenario.newcomers = 2;
-    return FaultPlan{.changes = 1 + static_cast<uint32_t>(random.below(3)), .kill = false};
+    if (random.chance(0.4)) scenario.table.large_bytes = random.below(200);
+    return FaultPlan{
+        .changes = 1 + static_cast<uint32_t>(random.below(3)), .kill = false, .leave_chance = 0.4};
   });
   EXPECT_EQ(totals.lost, 0u);
 }
 
 TEST_P(Survival, With_one_copy_only_the_rows_of_a_failed_node_are_reset) {
   const Totals totals = sweep([](Scenario& scenario, Random& random) {
-    scenario.copies = 1;
+    scenario.variation.copies = 1;
     scenario.newcomers = static_cast<uint32_t>(random.below(2));
     return FaultPlan{.changes = 1, .once_started = true};
   });
@@ -157,53 +199,64 @@ TEST_P(Survival, With_one_copy_only_the_rows_of_a_failed_node_are_reset) {
   }
 }
 
-// The table counts as large, so its rows move behind the training in many slices. Generations end
-// meanwhile. A node may fail at any time, unless it has the last copy of rows. Returns how many
-// generations ended with due rows.
-uint32_t run_with_migrations(uint64_t seed, const Case& c, Sabotage sabotage = Sabotage::none) {
-  Random random(mix(seed, 14));
-  Scenario scenario = random_scenario(seed, c, random);
-  scenario.nodes = 3 + static_cast<uint32_t>(random.below(3));
+// The table counts as large, so its partitions are copied behind the training.
+void make_large(Scenario& scenario, Random& random) {
+  scenario.nodes =
+      std::max(scenario.variation.many_nodes, 3 + static_cast<uint32_t>(random.below(3)));
   scenario.newcomers = 2;
   scenario.rows = 40 + static_cast<uint32_t>(random.below(200));
   scenario.table.large_bytes = random.below(800);
-  scenario.table.sabotage = sabotage;
-  SimulatedCluster cluster(scenario);
-  uint32_t newcomer = scenario.nodes, cut_short = 0;
+}
+
+// Generations end while partitions are being copied. A node may fail at any time, unless it has the
+// last copy of rows. Returns the number of failures, and counts the generations that ended before
+// the copying did.
+uint64_t run_with_migrations(SimulatedCluster& cluster, Random& random, uint32_t& cut_short) {
+  const uint64_t seed = cluster.scenario().seed;
+  uint64_t failures = 0;
   for (uint32_t change = 0; change < 6; ++change) {
-    const auto nodes = static_cast<uint32_t>(cluster.present_nodes().size());
+    const size_t nodes = cluster.members().size();
     const int64_t most_us = random.chance(0.2) ? 900'000 : random.chance(0.5) ? 60'000 : 10'000;
     const Instant end = soon(random, most_us);
     std::vector<SimulatedCluster::Kill> kills;
-    const uint32_t victim = cluster.present_nodes()[random.below(nodes)].name;
-    if (!cluster.is_needed(victim) && random.chance(0.7))
+    const uint32_t victim = random_member(cluster, random);
+    if (!cluster.is_needed(victim) && nodes > 1 && random.chance(0.7)) {
       kills.push_back({victim, Instant{end.ns / 10 * 9}});
-    cluster.run_generation(oracle::random_world(mix(seed, 5, change), nodes), kills, end);
-    cut_short += cluster.moving();
-    if (newcomer < scenario.nodes + scenario.newcomers && random.chance(0.4))
-      cluster.join(newcomer++);
+    }
+    const auto world = oracle::random_world(mix(seed, 5, change), cluster.parties());
+    cluster.run_generation(world, kills, end);
+    failures += nodes - cluster.members().size();
+    cut_short += cluster.cut_short();
+    if (cluster.has_newcomer() && random.chance(0.4)) cluster.join();
+    if (cluster.members().size() > 2 && random.chance(0.1)) {
+      cluster.leave(random_member(cluster, random));
+    }
   }
-  if (run_generations(cluster, seed, random, {.changes = 0}).lost != 0)
-    throw Violation("rows were lost");
-  return cut_short;
+  finish(cluster, seed);
+  return failures;
 }
 
 TEST_P(Survival, Rows_that_move_behind_the_training_lose_and_double_nothing) {
   const Seeds some = seeds(20, 70);
   uint32_t cut_short = 0;
-  for (const uint64_t seed : some) {
-    const std::string again = replay(seed);
-    ASSERT_NO_THROW(cut_short += run_with_migrations(seed, GetParam())) << again;
-  }
+  sweep(some, make_large, [&](SimulatedCluster& cluster, Random& random) {
+    return run_with_migrations(cluster, random, cut_short);
+  });
   EXPECT_GE(cut_short, some.size() / 4);
 }
 
 TEST(SurvivalOnTheMove, Defects_are_caught) {
-  for (const Sabotage sabotage : {Sabotage::due_rows_used, Sabotage::freed_too_soon}) {
-    uint32_t caught = 0;
+  for (const Sabotage sabotage : {Sabotage::handover_incomplete, Sabotage::dropped_too_soon}) {
+    uint32_t caught = 0, cut_short = 0;
     for (uint64_t seed = 1; seed <= 20; ++seed) {
+      Random random(mix(seed, 14));
+      Scenario scenario = random_scenario(seed, {"static", "async"}, random);
+      make_large(scenario, random);
+      scenario.table.sabotage = sabotage;
       try {
-        run_with_migrations(seed, {"static", "async"}, sabotage);
+        SimulatedCluster cluster(scenario);
+        run_with_migrations(cluster, random, cut_short);
+        caught += cluster.lost() > 0;
       } catch (const Violation&) {
         ++caught;
       }
@@ -212,12 +265,86 @@ TEST(SurvivalOnTheMove, Defects_are_caught) {
   }
 }
 
+// One node fails while workers run. It then rejoins twice, and each time it fails again within
+// milliseconds. Returns the number of failures, and counts those that came before it had its rows.
+uint64_t fail_repeatedly(SimulatedCluster& cluster, Random& random, uint32_t& during_restore) {
+  const uint64_t seed = cluster.scenario().seed;
+  const uint32_t number = random_member(cluster, random);
+  uint32_t generation = 0;
+  const auto run = [&](const std::vector<SimulatedCluster::Kill>& kills, Instant end) {
+    const size_t nodes = cluster.members().size();
+    const auto world = oracle::random_world(mix(seed, 5, generation++), cluster.parties());
+    cluster.run_generation(world, kills, end);
+    return cluster.members().size() < nodes;
+  };
+  const Instant first = soon(random, 30'000);
+  if (!run({{number, first, true}}, first + milliseconds(80))) return 0;
+  uint64_t failures = 1;
+  for (bool failed = true; failed && cluster.has_newcomer(); failures += failed) {
+    if (random.chance(0.5)) run({}, soon(random, 20'000));  // the others have noticed its absence
+    cluster.rejoin(number);
+    const Instant at = soon(random, random.chance(0.5) ? 3'000 : 15'000);
+    failed = run({{cluster.members().back().name, at}}, at + milliseconds(5));
+    during_restore += failed && (!cluster.started() || cluster.cut_short());
+  }
+  finish(cluster, seed);
+  return failures;
+}
+
+TEST_P(Survival, A_node_that_fails_rejoins_and_fails_again_during_the_restore_loses_no_row) {
+  const Seeds some = seeds(8, 16);
+  uint32_t during_restore = 0;
+  const auto shape = [](Scenario& scenario, Random& random) {
+    scenario.newcomers = 2;
+    if (random.chance(0.5)) make_large(scenario, random);
+  };
+  const Totals totals = sweep(some, shape, [&](SimulatedCluster& cluster, Random& random) {
+    return fail_repeatedly(cluster, random, during_restore);
+  });
+  EXPECT_EQ(totals.lost, 0u);
+  EXPECT_GE(during_restore, some.size() / 4);
+}
+
+// Each member owns between two thirds and four thirds of an equal share.
+void expect_equal_shares(const SimulatedCluster& cluster) {
+  const auto nodes = static_cast<uint32_t>(cluster.members().size());
+  const double share = static_cast<double>(cluster.scenario().rows) / nodes;
+  for (uint32_t rank = 0; rank < nodes; ++rank) {
+    EXPECT_NEAR(cluster.rows_owned(rank), share, share / 3)
+        << "rank " << rank << " " << describe(cluster);
+  }
+}
+
+TEST(SurvivalBalance, A_joiner_takes_its_share_and_that_of_a_leaver_is_spread_over_the_others) {
+  for (uint64_t seed = 0; seed < 8; ++seed) {
+    const bool large = seed & 1;
+    Scenario scenario{.seed = seed, .nodes = 3, .newcomers = 1, .rows = 1000, .clocks = 20};
+    scenario.variation = {.sparse = (seed & 2) != 0, .copies = seed & 4 ? 2U : 1U};
+    scenario.table.staleness = parse_staleness("ssp(2)");
+    if (large) scenario.table.large_bytes = 0;
+    SimulatedCluster cluster(scenario);
+    const sim::WorldOptions world{.seed = seed};
+    cluster.run_until_balanced(world);
+    cluster.join();
+    cluster.run_until_balanced(world);
+    EXPECT_EQ(cluster.generations(), large ? 3u : 2u) << seed;
+    expect_equal_shares(cluster);
+    cluster.leave(1);
+    cluster.run_until_balanced(world);
+    EXPECT_EQ(cluster.parties(), 3u) << seed;
+    expect_equal_shares(cluster);
+    cluster.check_rows(world);
+    EXPECT_EQ(cluster.lost(), 0u) << seed;
+  }
+}
+
 // The network is calm, so the test knows which changes belong to the last round.
 TEST_P(Survival, Of_a_failed_node_only_the_last_changes_are_lost) {
   for (const uint64_t seed : seeds(11, 11)) {
     const std::string again = replay(seed);
     Random random(mix(seed, 12));
-    Scenario scenario = random_scenario(seed, GetParam(), random);
+    Scenario scenario = varied_scenario(seed, GetParam(), random);
+    scenario.secures = false;
     scenario.table.pace = milliseconds(2);
     scenario.clocks = 150;
     scenario.lag = milliseconds(50);
@@ -229,18 +356,17 @@ TEST_P(Survival, Of_a_failed_node_only_the_last_changes_are_lost) {
       world.seed = seed;
       cluster.run_generation(world, {{victim, at, false}}, at + milliseconds(5));
       cluster.shorten(5);
-      ASSERT_EQ(cluster.present_nodes().size(), scenario.nodes - 1);
-      const auto last = cluster.run_generation(world, {}, kNoEnd);
-      ASSERT_TRUE(last.finished) << last.stuck;
+      ASSERT_EQ(cluster.members().size(), scenario.nodes - 1);
+      cluster.run_until_balanced(world);
       cluster.check_rows(world);
     } catch (const std::exception& violation) {
-      FAIL() << violation.what() << "\n" << again;
+      FAIL() << violation.what() << "\n" << describe(cluster) << again;
     }
   }
 }
 
-TEST_P(Survival, What_is_remembered_does_not_grow_with_time) {
-  TableStateMachine::Remembered most[2];
+TEST_P(Survival, The_bookkeeping_does_not_grow_with_time) {
+  TableStateMachine::Bookkeeping most[2];
   for (const uint32_t longer : {0, 1}) {
     Random random(5);
     Scenario scenario = random_scenario(7, GetParam(), random);
@@ -253,12 +379,12 @@ TEST_P(Survival, What_is_remembered_does_not_grow_with_time) {
     world.seed = 7;
     ASSERT_TRUE(cluster.run_generation(world, {}, kNoEnd).finished);
     most[longer] = cluster.most();
-    EXPECT_EQ(cluster.left().journal_bytes, 0u);
-    EXPECT_EQ(cluster.left().migrations, 0u);
+    EXPECT_EQ(cluster.left().log_bytes, 0u);
+    EXPECT_EQ(cluster.left().retained_partitions, 0u);
   }
-  EXPECT_LT(most[1].units, 2 * most[0].units + 200);
-  EXPECT_LT(most[1].journal_bytes, 2 * most[0].journal_bytes + 10'000);
-  EXPECT_LT(most[1].migrations, 2 * most[0].migrations + 30);
+  EXPECT_LT(most[1].directory_entries, 2 * most[0].directory_entries + 200);
+  EXPECT_LT(most[1].log_bytes, 2 * most[0].log_bytes + 10'000);
+  EXPECT_LT(most[1].retained_partitions, 2 * most[0].retained_partitions + 30);
 }
 
 struct Control {
@@ -280,6 +406,7 @@ TEST_P(SurvivalControl, Is_caught_by_a_storm) {
     try {
       SimulatedCluster cluster(scenario);
       run_generations(cluster, seed, random, {.changes = 2, .once_started = true});
+      if (cluster.lost() > 0) throw Violation("rows were lost");
     } catch (const std::exception& violation) {
       ++caught;
       example = violation.what();
@@ -294,9 +421,12 @@ INSTANTIATE_TEST_SUITE_P(
     testing::Values(
         Control{Sabotage::backup_skipped, {"static", "ssp(2)"}, "backup_skipped"},
         Control{Sabotage::backup_skipped, {"intent", "async"}, "backup_skipped_of_moving_rows"},
-        Control{Sabotage::units_forgotten, {"static", "ssp(2)"}, "units_forgotten"},
-        Control{Sabotage::units_forgotten, {"relocate", "async"}, "units_forgotten_of_moving_rows"},
-        Control{Sabotage::stale_copy_wins, {"relocate", "async"}, "stale_copy_wins"}),
+        Control{Sabotage::backup_skipped, {"rotate", "async"}, "backup_skipped_rotate"},
+        Control{Sabotage::resent_push_repeated, {"static", "ssp(2)"}, "push_repeated"},
+        Control{Sabotage::resent_push_repeated, {"relocate", "async"}, "push_repeated_relocate"},
+        Control{Sabotage::resend_skipped, {"static", "ssp(2)"}, "resend_skipped"},
+        Control{Sabotage::stale_copy_wins, {"relocate", "async"}, "stale_copy_wins"},
+        Control{Sabotage::stale_copy_wins, {"rotate", "async"}, "stale_copy_wins_rotate"}),
     [](const auto& control) { return control.param.name; });
 
 const Case kCases[] = {

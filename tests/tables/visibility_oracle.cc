@@ -4,6 +4,7 @@
 #include <bit>
 
 #include "hemiola/kernels/vec.h"
+#include "tests/tables/numbered_rows.h"
 
 namespace hemiola::oracle {
 
@@ -12,17 +13,18 @@ std::vector<Key> Plan::pushed(uint32_t table, WorkerId worker, uint32_t clock) c
   Random random(mix(mix(seed, table), worker.value, clock));
   const uint64_t count = random.below(pushes + 1);
   for (uint64_t i = 0; i < count; ++i) {
-    keys.push_back(Key{static_cast<uint32_t>(random.below(rows))});
+    keys.push_back(Key{random.below(rows)});
   }
   return keys;
 }
 
-std::vector<TableOptions> Plan::make_tables() const {
+TableSetup Plan::make_setup() const {
   std::vector<TableOptions> made = tables;
   for (uint32_t t = 0; t < made.size(); ++t) {
     made[t].spec = {.name = "table" + std::to_string(t), .rows = rows, .row_length = cells()};
+    variation.apply(made[t]);
   }
-  return made;
+  return variation.setup(std::move(made));
 }
 
 Expected::Expected(const Plan& plan)
@@ -58,23 +60,23 @@ class Worker {
 
   void run() {
     for (phase_ = 0; phase_ < plan_.phases; ++phase_) {
-      base_ = client_.clock();
+      base_ = client_->clock();
       for (uint32_t tick = 0; tick <= plan_.ticks; ++tick) {
         if (tick > 0) {
           finish_clock();
-          client_.tick();
+          client_->tick();
         }
         start_clock();
         one_clock();
       }
       finish_clock();
-      client_.barrier();
+      client_->barrier();
       at_barrier_ = true;
       for (uint32_t t = 0; t < tables_.size(); ++t) read_all(t);
-      client_.barrier();  // nobody adds before all have read
+      client_->barrier();  // nobody adds before all have read
       at_barrier_ = false;
     }
-    for (const TableStats& stats : client_.stats()) {
+    for (const TableStats& stats : client_->stats()) {
       ledger_.staleness_count += stats.staleness.count();
       ledger_.staleness_sum += static_cast<uint64_t>(
           stats.staleness.mean() * static_cast<double>(stats.staleness.count()) + 0.5);
@@ -84,7 +86,7 @@ class Worker {
  private:
   uint32_t plan_clock() const {
     return phase_ * plan_.clocks_in_phase() +
-           static_cast<uint32_t>(client_.clock().value - base_.value);
+           static_cast<uint32_t>(client_->clock().value - base_.value);
   }
   WorkerId self() const { return port_.worker(); }
   const StalenessRule& rule(uint32_t table) const { return plan_.tables[table].staleness; }
@@ -122,7 +124,7 @@ class Worker {
   const Plan& plan_;
   const Expected& expected_;
   Ledger& ledger_;
-  Client client_;
+  NumberedClient client_;
   Random random_;
   std::vector<std::vector<float>> own_;   // by table and row: what was added in the present clock
   std::vector<std::vector<Key>> wanted_;  // by table: the last intent for reads
@@ -166,7 +168,7 @@ void Worker::one_clock() {
 std::vector<Key> Worker::draw() {
   std::vector<Key> keys;
   for (uint32_t i = 0; i < plan_.rows_per_read; ++i) {
-    keys.push_back(Key{static_cast<uint32_t>(random_.below(plan_.rows))});
+    keys.push_back(Key{random_.below(plan_.rows)});
   }
   return keys;
 }
@@ -175,7 +177,7 @@ std::vector<Key> Worker::draw() {
 // too long, or for rows that are not used.
 void Worker::intend(uint32_t table) {
   const TableId id{table};
-  const Clock now = client_.clock();
+  const Clock now = client_->clock();
   for (int32_t ahead = 0; ahead < 4; ++ahead) {
     if (!random_.chance(plan_.intents)) continue;
     const auto keys = plan_.pushed(table, self(), plan_clock() + static_cast<uint32_t>(ahead));
@@ -198,9 +200,9 @@ void Worker::add(uint32_t table, Key key) {
   const TableId id{table};
   const uint32_t cell = plan_.cell(self(), plan_clock());
   own_[table][key.value] += 1;
-  if (random_.chance(0.5)) {
+  if (random_.chance(0.5) && client_.writes_in_place(id)) {
     float* row = client_.row(id, key);
-    LatchGuard guard(client_.latches(id), row);
+    LatchGuard guard(client_->latches(id), row);
     const float one = 1;
     vec().add(row + cell, &one, 1);
     return;
@@ -221,7 +223,8 @@ void Worker::read(uint32_t table) {
   if (random_.chance(0.2)) client_.prefetch(id, keys);
   if (random_.chance(0.4)) {
     std::vector<float*> pointers(keys.size());
-    client_.rows(id, keys, random_.chance(0.5) ? Access::read : Access::write, pointers);
+    const bool reads_only = random_.chance(0.5) || !client_.writes_in_place(id);
+    client_.rows(id, keys, reads_only ? Access::read : Access::write, pointers);
     for (size_t i = 0; i < keys.size(); ++i) check(table, keys[i], pointers[i]);
     return;
   }

@@ -13,6 +13,7 @@
 
 #include "hemiola/core/random.h"
 #include "hemiola/table/client.h"
+#include "tests/tables/variation.h"
 
 namespace hemiola::oracle {
 
@@ -31,7 +32,8 @@ struct Plan {
   Duration stall = milliseconds(40);
   bool sleeps = false;  // workers sleep instead of computing
   double intents = 0;   // probability that a worker announces a use, rightly or wrongly
-  std::vector<TableOptions> tables;  // make_tables() fills in their shapes
+  std::vector<TableOptions> tables;  // make_setup() fills in their shapes
+  Variation variation;
 
   // A phase has ticks + 1 clocks of work. Cells are numbered through all phases.
   uint32_t clocks_in_phase() const { return ticks + 1; }
@@ -40,10 +42,10 @@ struct Plan {
   uint32_t cells() const { return workers() * clocks(); }
   uint32_t cell(WorkerId worker, uint32_t clock) const { return worker.value * clocks() + clock; }
 
-  // The keys to which a worker adds at a clock, in order. Keys may repeat.
+  // The numbers of the rows to which a worker adds at a clock, in order. They may repeat.
   std::vector<Key> pushed(uint32_t table, WorkerId worker, uint32_t clock) const;
 
-  std::vector<TableOptions> make_tables() const;
+  TableSetup make_setup() const;
 };
 
 // The final counts, by table, row and cell.

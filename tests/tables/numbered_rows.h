@@ -1,0 +1,68 @@
+// Lets one oracle run on dense and sparse tables, with or without an optimizer.
+//
+// The oracles number their rows from 0 and count by adding to them. In a dense table a row's number
+// is its key. For a sparse table, these classes translate the numbers to scattered 64-bit keys. For
+// a table with SGD, they turn an addition into the gradient that has the same effect.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <vector>
+
+#include "hemiola/table/client.h"
+
+namespace hemiola::oracle {
+
+// The key of row `number`. The sparse keys include the smallest and the largest one, keys that
+// differ only in their upper half, and keys that share a partition.
+Key key_of(const TableSpec& spec, uint64_t number);
+
+// The rows with the numbers below `count`, as their owners have them. A row that a sparse table has
+// not created has its initial value. Throws Violation if a row has two owners, if a row of a dense
+// table has none, or if there are other rows. REQUIRES: nothing has changed since a barrier.
+std::vector<std::vector<float>> owned_rows(const std::vector<TableSet*>& nodes, TableId table,
+                                           uint32_t count);
+
+// A Client whose calls take the numbers of rows instead of their keys.
+class NumberedClient {
+ public:
+  using Numbers = std::span<const Key>;
+
+  NumberedClient(TableSet& tables, WorkerPort& port) : client_(tables, port) {}
+
+  // For the calls that name no rows.
+  Client* operator->() { return &client_; }
+  const Client* operator->() const { return &client_; }
+
+  // Rows may be changed in place only if the table has no optimizer.
+  bool writes_in_place(TableId table) { return spec(table).optimizer.adds(); }
+
+  void pull(TableId table, Numbers numbers, std::span<float> out) {
+    client_.pull(table, keys(table, numbers), out);
+  }
+  // Adds `deltas` to the rows.
+  void push(TableId table, Numbers numbers, std::span<const float> deltas);
+  void rows(TableId table, Numbers numbers, Access access, std::span<float*> out) {
+    client_.rows(table, keys(table, numbers), access, out);
+  }
+  float* row(TableId table, Key number) {
+    return client_.row(table, key_of(spec(table), number.value));
+  }
+  void intend(TableId table, Numbers numbers, Clock first, Clock last) {
+    client_.intend(table, keys(table, numbers), first, last);
+  }
+  void prefetch(TableId table, Numbers numbers) { client_.prefetch(table, keys(table, numbers)); }
+  bool here(TableId table, Key number) {
+    return client_.here(table, key_of(spec(table), number.value));
+  }
+
+ private:
+  const TableSpec& spec(TableId table) { return client_.tables().options(table).spec; }
+  // The result is valid until the next call.
+  std::span<const Key> keys(TableId table, Numbers numbers);
+
+  Client client_;
+  std::vector<Key> keys_;
+};
+
+}  // namespace hemiola::oracle

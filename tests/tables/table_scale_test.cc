@@ -1,0 +1,175 @@
+// What a table costs as a job grows. The messages that only carry clocks must not grow faster than
+// the logarithm of the number of nodes, and a node's memory must not grow with the number of steps.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <cmath>
+#include <iostream>
+
+#include "tests/tables/sweep.h"
+
+namespace hemiola::oracle {
+namespace {
+
+constexpr TableId kTable{0};
+
+std::string letters(std::string text) {
+  std::erase_if(text, [](char c) { return !std::isalnum(c); });
+  return text;
+}
+
+// The messages that each node sends in a job whose steps use only rows of their own node.
+std::vector<uint64_t> messages_of(const char* scheme, uint32_t nodes, uint32_t steps) {
+  TableOptions table;
+  table.spec = {.name = "rows", .rows = 1024, .row_length = 1};
+  table.staleness = parse_staleness(scheme);
+  SimulatedJob job;
+  job.nodes = nodes;
+  job.setup.tables = {table};
+  job.work = [&](WorkerPort& port, TableSet& tables) {
+    Client client(tables, port);
+    Key own{0};
+    while (tables.holding(kTable, own) != TableSet::Holding::exclusive) ++own.value;
+    for (uint32_t step = 0; step < steps; ++step) {
+      *client.row(kTable, own) += 1;
+      port.spend(milliseconds(1));
+      client.tick();
+    }
+    client.barrier();
+  };
+  const SimulatedOutcome outcome = simulate(job, {.stack_bytes = 128 << 10});
+  EXPECT_EQ(outcome.violation, "");
+  return outcome.messages_sent;
+}
+
+struct MessagesPerStep {
+  double mean = 0;     // of a node
+  double busiest = 0;  // of the node that sends the most
+};
+
+// The difference between a long and a short job leaves out the messages of the start and the end.
+MessagesPerStep messages_per_step(const char* scheme, uint32_t nodes) {
+  constexpr uint32_t kSteps = 30;
+  const auto shorter = messages_of(scheme, nodes, 10);
+  const auto longer = messages_of(scheme, nodes, 10 + kSteps);
+  MessagesPerStep result;
+  for (uint32_t n = 0; n < nodes; ++n) {
+    const double sent = (static_cast<double>(longer[n]) - static_cast<double>(shorter[n])) / kSteps;
+    result.mean += sent / nodes;
+    result.busiest = std::max(result.busiest, sent);
+  }
+  std::cout << scheme << " on " << nodes << " nodes: " << result.mean
+            << " messages per node and step, at most " << result.busiest << "\n";
+  return result;
+}
+
+class ControlMessages : public testing::TestWithParam<const char*> {};
+
+TEST_P(ControlMessages, Grow_at_most_as_the_logarithm_of_the_number_of_nodes) {
+  const MessagesPerStep of_4 = messages_per_step(GetParam(), 4);
+  const MessagesPerStep of_16 = messages_per_step(GetParam(), 16);
+  const MessagesPerStep of_64 = messages_per_step(GetParam(), 64);
+  // Under async the steps send nothing, but the jobs may differ by a few acknowledgements.
+  constexpr double kNoise = 0.2;
+  EXPECT_LE(of_16.mean, of_4.mean * std::log2(16) / std::log2(4) + kNoise);
+  EXPECT_LE(of_64.mean, of_4.mean * std::log2(64) / std::log2(4) + kNoise);
+  EXPECT_LE(of_64.busiest, of_16.busiest * std::log2(64) / std::log2(16) + kNoise);
+}
+
+INSTANTIATE_TEST_SUITE_P(Schemes, ControlMessages, testing::Values("bsp", "ssp(3)", "async"),
+                         [](const auto& scheme) { return letters(scheme.param); });
+
+struct Case {
+  const char* placement;
+  const char* scheme;
+};
+
+constexpr uint32_t kRowLength = 32;
+constexpr uint32_t kKeysPerStep = 32;
+constexpr uint32_t kStepsAhead = 2;
+constexpr size_t kCacheBytes = 256 << 10;
+
+// A quarter of a step's keys are among a few hot ones, and the others are never used again.
+std::vector<Key> keys_of_step(WorkerId worker, uint32_t step) {
+  Random random(mix(worker.value, step));
+  std::vector<Key> keys;
+  for (uint32_t i = 0; i < kKeysPerStep; ++i) {
+    keys.push_back(Key{i % 4 == 0 ? random.below(20) : random()});
+  }
+  return keys;
+}
+
+struct Peak {
+  uint64_t cache_bytes = 0;
+  uint64_t cached_rows = 0;  // at the end, by TableSet::holding()
+  TableStateMachine::Bookkeeping bookkeeping;
+};
+
+Peak peak_of(const Case& c, uint32_t steps) {
+  TableOptions table;
+  table.spec = {.name = "rows", .rows = 0, .row_length = kRowLength};
+  table.placement = parse_placement(c.placement);
+  table.staleness = parse_staleness(c.scheme);
+  table.pace = milliseconds(2);
+  SimulatedJob job;
+  job.nodes = 3;
+  job.setup = {.tables = {table}, .copies = 2, .cache_bytes = kCacheBytes};
+  Peak peak;
+  job.work = [&](WorkerPort& port, TableSet& tables) {
+    Client client(tables, port);
+    std::vector<float> values(kKeysPerStep * kRowLength), ones(values.size(), 1);
+    for (uint32_t step = 0; step < steps; ++step) {
+      const Clock then = client.clock() + kStepsAhead;
+      client.intend(kTable, keys_of_step(port.worker(), step + kStepsAhead), then, then + 1);
+      const std::vector<Key> keys = keys_of_step(port.worker(), step);
+      client.pull(kTable, keys, values);
+      port.spend(microseconds(500));
+      client.push(kTable, keys, ones);
+      client.tick();
+    }
+    uint64_t cached = 0;
+    for (uint32_t step = 0; step < steps; ++step) {
+      for (const Key key : keys_of_step(port.worker(), step)) {
+        cached += key.value >= 20 && tables.holding(kTable, key) == TableSet::Holding::copy;
+      }
+    }
+    peak.cached_rows = std::max(peak.cached_rows, cached);
+    client.barrier();
+  };
+  job.sample = [&](const TableSet& tables, const TableStateMachine& machine) {
+    peak.cache_bytes = std::max(peak.cache_bytes, tables.memory().cache_bytes);
+    const TableStateMachine::Bookkeeping now = machine.bookkeeping();
+    TableStateMachine::Bookkeeping& most = peak.bookkeeping;
+    most.log_bytes = std::max(most.log_bytes, now.log_bytes);
+    most.directory_entries = std::max(most.directory_entries, now.directory_entries);
+  };
+  EXPECT_EQ(simulate(job, {}).violation, "");
+  return peak;
+}
+
+class BoundedMemory : public testing::TestWithParam<Case> {};
+
+// Even in the short job, each node uses more rows of other nodes than its cache can hold.
+TEST_P(BoundedMemory, The_cache_keeps_its_budget_and_the_bookkeeping_does_not_grow_with_time) {
+  const Peak shorter = peak_of(GetParam(), 150);
+  const Peak longer = peak_of(GetParam(), 750);
+  constexpr size_t kRowBytes = kRowLength * sizeof(float);
+  // The rows of the current step may exceed the budget, each with its unsent changes and its entry.
+  constexpr size_t kInUse = kKeysPerStep * 3 * kRowBytes;
+  EXPECT_GT(longer.cache_bytes, 0u);
+  EXPECT_LE(longer.cache_bytes, kCacheBytes + kInUse);
+  EXPECT_LE(longer.cached_rows, kCacheBytes / kRowBytes + kKeysPerStep);
+  EXPECT_LE(longer.bookkeeping.log_bytes, 2 * shorter.bookkeeping.log_bytes);
+  EXPECT_LE(longer.bookkeeping.directory_entries, 2 * shorter.bookkeeping.directory_entries);
+}
+
+INSTANTIATE_TEST_SUITE_P(Placements, BoundedMemory,
+                         testing::Values(Case{"static", "ssp(2)"}, Case{"static", "essp(2)"},
+                                         Case{"relocate", "async"}, Case{"replicate", "ssp(2)"},
+                                         Case{"nups", "async"}, Case{"intent", "async"}),
+                         [](const auto& c) {
+                           return letters(c.param.placement) + "_" + letters(c.param.scheme);
+                         });
+
+}  // namespace
+}  // namespace hemiola::oracle

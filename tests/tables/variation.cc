@@ -1,0 +1,38 @@
+#include "tests/tables/variation.h"
+
+#include "hemiola/core/random.h"
+
+namespace hemiola::oracle {
+
+void Variation::apply(TableOptions& table) const {
+  if (sparse && !table.placement.rotates()) table.spec.rows = 0;
+  if (optimizer) table.spec.optimizer = sgd(1);
+}
+
+TableSetup Variation::setup(std::vector<TableOptions> tables, Sampling sampling) const {
+  TableSetup made{std::move(tables), std::move(sampling), copies};
+  if (tiny_cache) made.cache_bytes = 0;
+  return made;
+}
+
+std::string Variation::describe() const {
+  std::string text = tiny_cache ? "tiny cache, " : "";
+  if (sparse) text += "sparse, ";
+  if (optimizer) text += "optimizer, ";
+  return text + (copies == 1 ? "1 copy" : "2 copies");
+}
+
+Variation random_variation(uint64_t seed) {
+  Random random(mix(seed, 15));
+  Variation variation;
+  variation.tiny_cache = random.chance(1.0 / 3);
+  variation.sparse = random.chance(0.25);
+  variation.optimizer = random.chance(0.2);
+  variation.copies = random.chance(0.2) ? 2 : 1;
+  if (random.chance(0.04)) variation.many_nodes = 9 + static_cast<uint32_t>(random.below(12));
+  // Such a job takes as long as a hundred others, so its share is not left to chance.
+  if (seed % 256 == 99) variation.many_nodes = 64;
+  return variation;
+}
+
+}  // namespace hemiola::oracle

@@ -1,0 +1,32 @@
+// The choices by which every sweep varies its jobs, besides their work and their faults.
+//
+// They lead the tables into rare paths: evictions at every step, hashed keys, a tree of clocks, and
+// optimizers. A seed determines them through a random stream of their own, so a failing job can be
+// run again with one of them turned off and everything else unchanged.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "hemiola/table/table_set.h"
+
+namespace hemiola::oracle {
+
+struct Variation {
+  bool tiny_cache = false;  // the smallest cache, which has two rows
+  bool sparse = false;      // rows have scattered 64-bit keys (numbered_rows.h)
+  bool optimizer = false;   // SGD with rate 1, which counts as exactly as addition does
+  uint32_t copies = 1;
+  uint32_t many_nodes = 0;  // if not 0, the job has this many nodes with one worker each
+
+  // Makes the table sparse and gives it the optimizer, if these were chosen.
+  void apply(TableOptions& table) const;
+  TableSetup setup(std::vector<TableOptions> tables, Sampling sampling = {}) const;
+  // For the message of a failure: "tiny cache, sparse, 2 copies".
+  std::string describe() const;
+};
+
+Variation random_variation(uint64_t seed);
+
+}  // namespace hemiola::oracle
