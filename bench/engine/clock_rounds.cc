@@ -23,7 +23,7 @@ void work(WorkerPort& port, TableSet& tables, int clocks, std::span<double> figu
   const std::vector<float> delta(kLength, 1e-3f);
   float sum = 0;
   const auto one_clock = [&] {
-    for (Key& key : keys) key = Key{uint32_t(random.below(kRows))};
+    for (Key& key : keys) key = Key{random.below(kRows)};
     client.rows(table, keys, Access::write, rows);
     for (float* row : rows) {
       sum += row[0];
@@ -50,7 +50,7 @@ void measure(const char* scheme, const char* name, const char* rate, const char*
   TableOptions table;
   table.spec = {"rows", kRows, kLength, 0, {}};
   table.staleness = parse_staleness(scheme);
-  job.tables = {table};
+  job.setup.tables = {table};
   job.work = [&](WorkerPort& port, TableSet& tables, std::span<double> figures) {
     work(port, tables, kClocks, figures);
   };

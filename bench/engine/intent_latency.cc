@@ -55,20 +55,18 @@ double one(Client& client, const Question& question, const std::vector<Key>& key
 void ask(Client& client, WorkerPort& port, const Question& question, std::span<double> figures) {
   std::vector<double> times;
   uint32_t fresh = 0;
-  double local = 0;
   const double cpu = cpu_seconds();
   for (uint32_t i = 0; i < kTries; ++i) {
     std::vector<Key> keys;  // rows of node 1 that were never used before
     for (uint32_t k = 0; k < question.keys; ++k) keys.push_back(Key{2 * fresh++ + 1});
     times.push_back(one(client, question, keys));
-    local += client.tables().rows(kTable).owns(keys[0]) ? 1 : 0;
     port.sleep(milliseconds(2));
     client.tick();
   }
   std::sort(times.begin(), times.end());
   figures[0] = times[kTries / 2];
   figures[1] = times[kTries * 95 / 100];
-  figures[2] = local / kTries;
+  figures[2] = static_cast<double>(client.tables().relocations(kTable)) / fresh;
   figures[3] = (cpu_seconds() - cpu) * 1e6 / kTries;
 }
 
@@ -78,7 +76,7 @@ Processes two_nodes() {
   table.spec = {"rows", kRows, kLength, 0, {}};
   table.staleness = parse_staleness("async");
   table.placement = parse_placement("intent");
-  job.tables = {table};
+  job.setup.tables = {table};
   return job;
 }
 
@@ -91,8 +89,8 @@ void measure(const Question& question) {
     client.barrier();
   };
   const auto figures = run(job)[0];
-  std::printf("%s: p50 %.3f ms, p95 %.3f ms, %.0f %% became owned, %.0f us CPU each\n",
-              question.name, figures[0], figures[1], 100 * figures[2], figures[3]);
+  std::printf("%s: p50 %.3f ms, p95 %.3f ms, %.0f %% relocated, %.0f us CPU each\n", question.name,
+              figures[0], figures[1], 100 * figures[2], figures[3]);
   result(std::string(question.name) + "_p50", figures[0], "ms", question.budget);
   result(std::string(question.name) + "_p95", figures[1], "ms");
 }

@@ -137,8 +137,8 @@ void work(WorkerPort& port, TableSet& tables, std::span<double> figures, Where w
     for (uint32_t i = 0; i < access.keys; ++i) {  // fetches rows that did not arrive
       const Key key = key_at(where, i);
       client.pull(kTable, {&key, 1}, row);
-      figures[2] += tables.rows(kTable).owns(key) ? 1.0 / access.keys : 0;
     }
+    figures[2] = static_cast<double>(tables.relocations(kTable)) / access.keys;
     figures[0] = client_ns(client, where, access);
   }
   client.barrier();
@@ -152,12 +152,12 @@ void measure(Where where, const OneKey& access, double plain) {
   table.spec.init = {Initialiser::Kind::constant, 1, 0, 0, 0};
   table.staleness = parse_staleness("async");
   table.placement = parse_placement("intent");
-  job.tables = {table};
+  job.setup.tables = {table};
   job.work = [&](WorkerPort& port, TableSet& tables, std::span<double> figures) {
     work(port, tables, figures, where, access);
   };
   const auto figures = run(job)[0];
-  std::printf("%s of %s rows: %.1f ns, on an array %.1f ns; %.0f %% came, %.0f %% are owned\n",
+  std::printf("%s of %s rows: %.1f ns, on an array %.1f ns; %.0f %% came, %.0f %% relocated\n",
               access.name, name_of(where), figures[0], plain, 100 * figures[1], 100 * figures[2]);
   result(std::string(access.name) + "_" + name_of(where), figures[0], "ns", access.budget);
 }

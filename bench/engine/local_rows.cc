@@ -39,7 +39,7 @@ struct Keys {
   std::vector<Key> keys;
   explicit Keys(uint32_t rows, size_t count, uint64_t seed) {
     Random random(seed);
-    for (size_t i = 0; i < count; ++i) keys.push_back(Key{uint32_t(random.below(rows))});
+    for (size_t i = 0; i < count; ++i) keys.push_back(Key{random.below(rows)});
   }
 };
 
@@ -99,7 +99,7 @@ void one_thread(const char* name, uint32_t rows, size_t count, const char* budge
   const std::vector<float> delta(kLength, 1e-6f);
   Arena<float> plain(size_t{rows} * kLength);
   for (size_t i = 0; i < plain.size(); ++i) plain[i] = 1;
-  TableSet tables({options(rows, true)}, {NodeId{0}, 1, 1});
+  TableSet tables({.tables = {options(rows, true)}}, {NodeId{0}, 1, 1});
   NoPort port;
   Client client(tables, port);
   double reference = 1e300, table = 1e300, ahead = 1e300;
@@ -117,7 +117,7 @@ void one_thread(const char* name, uint32_t rows, size_t count, const char* budge
 void two_threads(uint32_t rows, size_t count) {
   const std::vector<float> delta(kLength, 1e-6f);
   for (const bool exact : {false, true}) {
-    TableSet tables({options(rows, exact)}, {NodeId{0}, 1, 2});
+    TableSet tables({.tables = {options(rows, exact)}}, {NodeId{0}, 1, 2});
     std::vector<Keys> keys;
     for (uint32_t t = 0; t < 2; ++t) {
       keys.emplace_back(rows / 2, count, 11 + t);

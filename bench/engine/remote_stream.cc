@@ -43,7 +43,7 @@ TableOptions table(const char* placement) {
 void keys_of(uint32_t worker, int32_t clock, std::vector<Key>& keys) {
   Random random(mix(23, worker, static_cast<uint64_t>(clock)));
   keys.resize(kPerClock);
-  for (Key& key : keys) key = Key{static_cast<uint32_t>(random.below(kRows))};
+  for (Key& key : keys) key = Key{random.below(kRows)};
 }
 
 void work(WorkerPort& port, TableSet& tables, std::span<double> figures, const Stream& stream) {
@@ -79,7 +79,7 @@ void work(WorkerPort& port, TableSet& tables, std::span<double> figures, const S
 Cost measure(const Stream& stream) {
   Processes job;
   job.nodes = stream.nodes;
-  job.tables = {table(stream.placement)};
+  job.setup.tables = {table(stream.placement)};
   job.work = [&](WorkerPort& port, TableSet& tables, std::span<double> figures) {
     work(port, tables, figures, stream);
   };
@@ -115,8 +115,8 @@ double early_over_late() {
 void batch(bool push) {
   constexpr int kCalls = 20'000;
   Processes job;
-  job.tables = {table("static")};
-  job.tables[0].staleness = parse_staleness("bsp");  // each clock fetches anew
+  job.setup.tables = {table("static")};
+  job.setup.tables[0].staleness = parse_staleness("bsp");  // each clock fetches anew
   job.work = [&](WorkerPort& port, TableSet& tables, std::span<double> figures) {
     Client client(tables, port);
     Random random(3);
@@ -125,10 +125,7 @@ void batch(bool push) {
     client.barrier();
     const double cpu = cpu_seconds();
     for (int i = 0; port.worker().value == 0 && i < kCalls; ++i) {
-      for (Key& key : keys) {
-        do key = Key{static_cast<uint32_t>(random.below(kRows))};
-        while (tables.rows(kTable).owns(key));
-      }
+      for (Key& key : keys) key = Key{random.below(kRows) | 1};  // node 1 owns the odd keys
       push ? client.push(kTable, keys, rows) : client.pull(kTable, keys, rows);
       if (!push) client.tick();
     }

@@ -65,7 +65,8 @@ void measure(const SamplerSpec& spec, const std::string& rule, uint32_t nodes) {
   TableOptions table;
   table.spec = {"rows", spec.count, 1, 0, {}};
   table.staleness = parse_staleness("async");
-  TableSet tables({table}, {NodeId{0}, nodes, 1}, {{spec}, parse_sampling(rule), 1});
+  TableSet tables({.tables = {table}, .sampling = {{spec}, parse_sampling(rule), 1}},
+                  {NodeId{0}, nodes, 1});
   NoPort port;
   Client client(tables, port);
   draw_ns(client);

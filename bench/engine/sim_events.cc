@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "bench/support/report.h"
+#include "hemiola/core/kinds_for_test.h"
 #include "hemiola/core/wire.h"
 #include "hemiola/sim/world.h"
 
@@ -33,11 +34,11 @@ class Responder : public StateMachine {
       Writer writer(8);
       writer.put(asked_.size());
       asked_.push_back(static_cast<Request*>(posted->call));
-      out.send(asked_.back()->to, Kind::ask, std::move(writer).take());
+      out.send(asked_.back()->to, kToyRequest, std::move(writer).take());
     } else if (auto* arrived = std::get_if<MessageArrived>(&event)) {
       Envelope& envelope = arrived->envelope;
-      if (envelope.kind == Kind::ask) {
-        out.send(envelope.from, Kind::give, std::move(envelope.body));
+      if (envelope.kind == kToyRequest) {
+        out.send(envelope.from, kToyAnswer, std::move(envelope.body));
       } else {
         out.complete(*asked_[Reader(envelope.body).get<size_t>()]);
       }

@@ -54,7 +54,7 @@ double work(WorkerPort& port, TableSet& tables, int work_ms) {
   client.barrier();
   const Instant start = port.now();
   for (int c = 0; c < kClocks; ++c) {
-    for (Key& key : keys) key = Key{static_cast<uint32_t>(keys_random.below(kRows))};
+    for (Key& key : keys) key = Key{keys_random.below(kRows)};
     client.rows(table, keys, Access::write, rows);
     for (float* row : rows) {
       LatchGuard guard(client.latches(table), row);
@@ -76,7 +76,7 @@ TableOptions table_for(const char* scheme) {
 
 double real_seconds(const Case& c) {
   Processes job;
-  job.tables = {table_for(c.scheme)};
+  job.setup.tables = {table_for(c.scheme)};
   job.work = [&](WorkerPort& port, TableSet& tables, std::span<double> figures) {
     figures[0] = work(port, tables, c.work_ms);
   };
@@ -92,7 +92,7 @@ double simulated_seconds(const Case& c) {
   double seconds = 0;
   for (uint32_t n = 0; n < 2; ++n) {
     const Place place{NodeId{n}, 2, 1};
-    sets.push_back(std::make_unique<TableSet>(std::vector{table_for(c.scheme)}, place));
+    sets.push_back(std::make_unique<TableSet>(TableSetup{{table_for(c.scheme)}}, place));
     TableSet& tables = *sets.back();
     auto core = std::make_unique<NodeCore>(NodeId{n});
     core->add(StateMachineId::table, std::make_unique<TableStateMachine>(tables));
@@ -100,7 +100,7 @@ double simulated_seconds(const Case& c) {
                    [&](WorkerPort& port) { seconds = work(port, tables, c.work_ms); });
     membership.members.push_back({NodeId{n}, "", 1, WorkerId{n}});
   }
-  world.start_without_cluster(membership);
+  world.start_without_cluster(membership, true);
   world.run();
   return seconds;
 }

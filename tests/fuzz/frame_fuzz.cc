@@ -40,7 +40,7 @@ void parse(const uint8_t* data, size_t size) {
   std::vector<std::byte> stream;
   const auto rest = std::as_bytes(std::span(data + 1, size - 1));
   if (data[0] & 1) {
-    const auto header = encode_header(Kind::ask, NodeId{0}, Generation{1}, rest);
+    const auto header = encode_header(Kind::table_frame, NodeId{0}, Generation{1}, rest);
     stream.insert(stream.end(), header.begin(), header.end());
   }
   stream.insert(stream.end(), rest.begin(), rest.end());
