@@ -12,11 +12,15 @@ import re
 import sys
 from pathlib import Path
 
-from reproduction.claims import WORKS
+from reproduction import claims
+from reproduction.fixed_partitions import fixed_partitions
 from reproduction.lab import Failed, Lab
+from reproduction.large_graph import large_graph
 
 ROOT = Path(__file__).resolve().parent.parent
 PAGE = ROOT / "docs" / "reference" / "reproduction.md"
+# The last two take minutes each, so the test suite has no short form of them.
+WORKS = claims.WORKS | {"fixed_partitions": fixed_partitions, "large_graph": large_graph}
 
 
 def cell(value):

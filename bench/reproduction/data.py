@@ -1,11 +1,13 @@
 """The data of the experiments. Each function returns the settings that name them."""
 
+import functools
 import gzip
 import itertools
 import random
 import shutil
 import struct
 import subprocess
+from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
 from .lab import Failed
@@ -93,46 +95,44 @@ def pooled_digits(lab, count):
     return lab.file(f"pooled-digits-{count}", make)
 
 
-def large_graph(lab, entities=2_000_000, facts=4_000_000, tests=512):
-    """A graph that is skewed as Wikidata is: most entities have one or two facts, and a few hubs
-    are the tails of most facts.
+def large_graph_facts(entities=2_000_000, facts=2_500_000, tests=512):
+    """The training and test file of a graph in which most entities have one or two facts, and a few
+    hubs are the tails of most facts.
 
-    Each entity belongs to one of 1,000 kinds, whose sizes follow Zipf's law. Each kind has a hub for
-    each of 8 relations. The tail of a fact is that hub with a probability of 0.8, and otherwise an
+    Each entity belongs to one of 200 kinds, whose sizes follow Zipf's law. Each kind has a hub for
+    each of 4 relations. The tail of a fact is that hub with a probability of 0.8, and otherwise an
     entity of the same kind, so one fact about an entity predicts its others. Every entity is the
     head of one fact, and the other heads follow a power law with the exponent 0.5."""
-    kinds, relations = 1000, 8
-    made = []
+    kinds, relations = 200, 4
+    chance = random.Random(1)
+    zipf = list(itertools.accumulate(1 / rank for rank in range(1, kinds + 1)))
+    kind_of = chance.choices(range(kinds), cum_weights=zipf, k=entities)
+    members = [[] for _ in range(kinds)]
+    for entity, kind in enumerate(kind_of):
+        members[kind].append(entity)
 
-    def make():
-        chance = random.Random(1)
-        zipf = list(itertools.accumulate(1 / rank for rank in range(1, kinds + 1)))
-        kind_of = chance.choices(range(kinds), cum_weights=zipf, k=entities)
-        members = [[] for _ in range(kinds)]
-        for entity, kind in enumerate(kind_of):
-            members[kind].append(entity)
-        seen = set()
+    def fact(head):
+        own = members[kind_of[head]]
+        relation = int(chance.random() * relations)
+        tail = own[relation if chance.random() < 0.8 else int(chance.random() * len(own))]
+        return f"{head}\tr{relation}\t{tail}\n"
 
-        def fact(head):
-            own = members[kind_of[head]]
-            relation = int(chance.random() * relations)
-            tail = own[relation if chance.random() < 0.8 else int(chance.random() * len(own))]
-            return f"{head}\tr{relation}\t{tail}\n"
+    seen = dict.fromkeys(map(fact, range(entities)))
+    while len(seen) < facts:
+        seen[fact(int(entities * chance.random() ** 2))] = None
+    train = list(seen)
+    chance.shuffle(train)
+    while len(seen) < facts + tests:
+        seen[fact(chance.randrange(entities))] = None
+    return "".join(train).encode(), "".join(list(seen)[facts:]).encode()
 
-        seen.update(map(fact, range(entities)))
-        while len(seen) < facts:
-            seen.add(fact(int(entities * chance.random() ** 2)))
-        train, test = sorted(seen), []
-        chance.shuffle(train)
-        while len(test) < tests:
-            if (line := fact(chance.randrange(entities))) not in seen:
-                seen.add(line)
-                test.append(line)
-        return "".join(train).encode(), "".join(test).encode()
 
-    def part(which):
-        made.extend([] if made else make())
-        return made[which]
+def large_graph(lab):
+    @functools.cache
+    def both():
+        # In another process, because this one's peak memory would count as that of its children.
+        with ProcessPoolExecutor(1) as pool:
+            return pool.submit(large_graph_facts).result()
 
-    return [f"data.train={lab.file('large-graph-train', lambda: part(0))}",
-            f"data.test={lab.file('large-graph-test', lambda: part(1))}"]
+    return [f"data.train={lab.file('large-graph-train', lambda: both()[0])}",
+            f"data.test={lab.file('large-graph-test', lambda: both()[1])}"]

@@ -1,8 +1,9 @@
-"""Simulates the jobs of this folder, caches the results, and records the best learning rates."""
+"""Runs the jobs of this folder, caches the results, and records the best learning rates."""
 
 import hashlib
 import json
 import math
+import os
 import re
 import shlex
 import subprocess
@@ -15,7 +16,11 @@ BEST = re.compile(r"^# best for (.+): train\.learning_rate=(\S+)\n", re.MULTILIN
 
 
 class Failed(Exception):
-    """With a sentence for the user."""
+    """With a sentence for the user, and the error codes of the run if one has failed."""
+
+    def __init__(self, sentence, codes=()):
+        super().__init__(sentence)
+        self.codes = codes
 
 
 class Diverged(Failed):
@@ -26,6 +31,23 @@ def failure_codes(events):
     """The error codes in a file of events (docs/reference/events.md), which may be missing."""
     lines = events.read_text(encoding="utf-8").splitlines() if events.exists() else []
     return {event["code"] for event in map(json.loads, lines) if event["event"] == "run_failed"}
+
+
+def execute(command):
+    """The run's summary, with the CPU time of all its processes and the memory of the largest."""
+    with tempfile.TemporaryDirectory() as folder:
+        output, errors, events = (Path(folder) / name for name in ("output", "errors", "events"))
+        with output.open("wb") as stdout, errors.open("wb") as stderr, subprocess.Popen(
+                [*command, "--json", "--quiet", "--out", f"{folder}/run", "--events", events],
+                cwd=folder, stdout=stdout, stderr=stderr) as process:
+            _, status, usage = os.wait4(process.pid, 0)
+        if status != 0:
+            codes = failure_codes(events)
+            kind = Diverged if "diverged" in codes else Failed
+            reason = errors.read_text(errors="replace").strip()
+            raise kind(f"{shlex.join(command)}\n{reason}", codes)
+        return json.loads(output.read_bytes()) | {"cpu_seconds": usage.ru_utime + usage.ru_stime,
+                                                  "peak_mb": usage.ru_maxrss * 1024e-6}
 
 
 def curve(summary, metric):
@@ -69,27 +91,22 @@ class Lab:
 
     def run(self, job, words):
         """The summary. The job file's lines `# world:` have the flags of the simulator."""
-        text = BEST.sub("", (HERE / f"{job}.toml").read_text())
-        world = " ".join(re.findall(r"^# world: (.+)", text, re.MULTILINE)).split()
+        world = re.findall(r"^# world: (.+)", (HERE / f"{job}.toml").read_text(), re.MULTILINE)
         if self.without:
             words = filter(None, (re.sub(*self.without, word) for word in words))
-        words = ["--workers=1", "train.save=false", *world, *words]
+        return self.summary("sim", job, [*" ".join(world).split(), *words])
 
-        def simulate():
-            command = [str(self.program), "sim", str(HERE / f"{job}.toml"), *words]
-            with tempfile.TemporaryDirectory() as out:
-                events = Path(out) / "events.jsonl"
-                done = subprocess.run(
-                    [*command, "--json", "--quiet", "--out", f"{out}/run", "--events", events],
-                    cwd=out, capture_output=True, check=False)
-                codes = failure_codes(events)
-            if done.returncode != 0:
-                kind = Diverged if "diverged" in codes else Failed
-                raise kind(f"{shlex.join(command)}\n{done.stderr.decode().strip()}")
-            return done.stdout
+    def run_real(self, job, words):
+        """The summary of a run with real processes."""
+        return self.summary("train", job, words)
 
-        key = hashlib.sha256(repr((self.version, text, words)).encode()).hexdigest()[:16]
-        return json.loads(self.file(f"{job}-{key}.json", simulate).read_bytes())
+    def summary(self, verb, job, words):
+        path = HERE / f"{job}.toml"
+        command = [str(self.program), verb, str(path), "--workers=1", "train.save=false", *words]
+        identity = repr((self.version, BEST.sub("", path.read_text()), command[1], command[3:]))
+        key = hashlib.sha256(identity.encode()).hexdigest()[:16]
+        cached = self.file(f"{job}-{key}.json", lambda: json.dumps(execute(command)).encode())
+        return json.loads(cached.read_bytes())
 
     def rate(self, job, case, badness, most=math.inf):
         """The setting with the best rate for a case. A search walks from the job's rate both ways,

@@ -1,0 +1,83 @@
+"""Which placement trains graph embeddings fastest, when no node can hold all of them?
+
+The target and the claims below were fixed before the first run on several nodes.
+"""
+
+import itertools
+
+from . import data
+from .claims import Finding
+from .lab import Failed, reaches
+from .picture import lines, svg
+
+JOB = "large_graph"
+PLACEMENTS = ["static", "relocate", "replicate(1000)", "nups", "intent"]
+LIMIT_MB, CACHE_MB = 350, 32  # of each node; the single node of the baseline has no limit
+SIMULATED_NODES, REAL_NODES = [4, 16], 4
+# The target is this share of the MRR that one node has after so many epochs.
+TARGET_SHARE, TARGET_EPOCHS = 0.9, 2
+
+
+def training_curve(summary):
+    """(seconds, MRR) after each epoch. The time leaves out the evaluations."""
+    seconds = itertools.accumulate(epoch["seconds"] for epoch in summary["epochs"])
+    return [(0, 0), *zip(seconds, (epoch["metrics"]["mrr"] for epoch in summary["epochs"]))]
+
+
+def is_refused(lab, words):
+    try:
+        lab.run(JOB, words)
+    except Failed as failure:
+        if "out_of_memory" in failure.codes:
+            return True
+        raise
+    return False
+
+
+def large_graph(lab):
+    graph = data.large_graph(lab)
+    limited = [*graph, f"cluster.memory_mb={LIMIT_MB}"]
+
+    def sharded(placement, nodes):
+        return [*limited, f"--nodes={nodes}", "sync.scheme=async", "sync.copies=1",
+                f"sync.cache_mb={CACHE_MB}", f"sync.placement={placement}"]
+
+    alone, real_alone = lab.run(JOB, graph), lab.run_real(JOB, graph)
+    target = TARGET_SHARE * training_curve(alone)[TARGET_EPOCHS][1]
+    simulated = {n: {p: lab.run(JOB, sharded(p, n)) for p in PLACEMENTS} for n in SIMULATED_NODES}
+    real = {p: lab.run_real(JOB, sharded(p, REAL_NODES)) for p in PLACEMENTS}
+
+    def seconds(run):
+        return reaches(training_curve(run), target, True)
+
+    def row(name, run):
+        total, mrr = training_curve(run)[-1]
+        return [name, seconds(run), total / len(run["epochs"]), f"{mrr:.3f}",
+                f"{run['bytes_sent'] / run['samples']:.0f}"]
+
+    def real_row(name, run):
+        return [*row(name, run), f"{run['cpu_seconds']:.0f}", f"{run['peak_mb']:.0f}"]
+
+    columns = [f"seconds to MRR {target:.3f}", "seconds per epoch", "final MRR", "bytes per fact"]
+    tables = [
+        [["simulated", *columns], row("1 node, no limit", alone),
+         *(row(f"{n} nodes, `{p}`", run) for n in simulated for p, run in simulated[n].items())],
+        [["real processes", *columns, "CPU seconds", "peak MB of a node"],
+         real_row("1 node, no limit", real_alone),
+         *(real_row(f"{REAL_NODES} nodes, `{p}`", run) for p, run in real.items())]]
+    over_nodes = {p: [(1, seconds(alone)), *((n, seconds(simulated[n][p])) for n in simulated)]
+                  for p in PLACEMENTS}
+    panels = [lines("time to the target", "nodes", "seconds", over_nodes, log="xy")] + [
+        lines(f"{n} simulated nodes", "seconds", "MRR",
+              {p: training_curve(run) for p, run in runs.items()}, target)
+        for n, runs in simulated.items()]
+    most = {p: seconds(run) for p, run in simulated[16].items()}
+    return Finding(svg([panels]), tables, {
+        f"with {LIMIT_MB} MB, one node and the replicas of `merge` are refused":
+            is_refused(lab, limited)
+            and is_refused(lab, [*limited, "--nodes=4", "sync.scheme=merge"]),
+        f"no real node takes more than {LIMIT_MB} MB":
+            all(run["peak_mb"] <= LIMIT_MB for run in real.values()),
+        **{f"16 nodes: {p} reaches the target sooner than static, relocate and one node":
+           most[p] < min(most["static"], most["relocate"], seconds(alone))
+           for p in ("nups", "intent")}})
