@@ -18,7 +18,9 @@
 namespace hemiola {
 namespace {
 
-constexpr size_t kMaxAtOnce = 1 << 30;
+// A large file is written back to the disk in windows of this size. Pages that wait to be written
+// count against the memory limit of a control group, and the kernel cannot reclaim them.
+constexpr off_t kWindowBytes = 16 << 20;
 
 class DiskFile final : public FileStore::File {
  public:
@@ -31,10 +33,14 @@ class DiskFile final : public FileStore::File {
 
   int write(std::span<const std::byte> bytes) override {
     while (!bytes.empty()) {
-      const ssize_t n = ::write(fd_, bytes.data(), std::min(bytes.size(), kMaxAtOnce));
+      const auto rest_of_window = static_cast<size_t>(kWindowBytes - size_ % kWindowBytes);
+      const ssize_t n = ::write(fd_, bytes.data(), std::min(bytes.size(), rest_of_window));
       if (n < 0 && errno == EINTR) continue;
       if (n <= 0) return n < 0 ? errno : ENOSPC;
       bytes = bytes.subspan(static_cast<size_t>(n));
+      size_ += n;
+      if (size_ % kWindowBytes != 0) continue;
+      if (const int error = write_back(); error != 0) return error;
     }
     return 0;
   }
@@ -46,7 +52,22 @@ class DiskFile final : public FileStore::File {
   }
 
  private:
+  // Begins to write the last window, and drops the one that was begun two windows earlier.
+  int write_back() const {
+    ::sync_file_range(fd_, size_ - kWindowBytes, kWindowBytes, SYNC_FILE_RANGE_WRITE);
+    const off_t old = size_ - 3 * kWindowBytes;
+    if (old < 0) return 0;
+    constexpr unsigned kWait =
+        SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
+    // The kernel reports a failed write only once, so fsync() would not report it again.
+    const bool failed = ::sync_file_range(fd_, old, kWindowBytes, kWait) != 0;
+    if (failed && errno != ENOSYS && errno != EINVAL && errno != EPERM) return errno;
+    ::posix_fadvise(fd_, old, kWindowBytes, POSIX_FADV_DONTNEED);
+    return 0;
+  }
+
   int fd_;
+  off_t size_ = 0;
 };
 
 class Disk final : public FileStore {

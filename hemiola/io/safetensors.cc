@@ -32,10 +32,9 @@ struct NamedType {
   uint64_t bytes;
 };
 // The format's types. Those that can be read come first, in order of DType.
-constexpr NamedType kTypes[] = {{"F32", 4},  {"U32", 4},     {"BOOL", 1}, {"U8", 1},
-                                {"I8", 1},   {"F8_E5M2", 1}, {"F16", 2},  {"F8_E4M3", 1},
-                                {"BF16", 2}, {"I16", 2},     {"U16", 2},  {"I32", 4},
-                                {"F64", 8},  {"I64", 8},     {"U64", 8}};
+constexpr NamedType kTypes[] = {{"F32", 4}, {"U32", 4},     {"U64", 8}, {"BOOL", 1},    {"U8", 1},
+                                {"I8", 1},  {"F8_E5M2", 1}, {"F16", 2}, {"F8_E4M3", 1}, {"BF16", 2},
+                                {"I16", 2}, {"U16", 2},     {"I32", 4}, {"F64", 8},     {"I64", 8}};
 
 std::string header_text(const std::vector<TensorInfo>& tensors, const TextPairs& metadata) {
   Json::Object header;
@@ -130,7 +129,7 @@ uint32_t crc32(std::span<const std::byte> bytes, uint32_t before) {
 }
 
 uint64_t TensorInfo::bytes() const {
-  uint64_t bytes = 4;
+  uint64_t bytes = kTypes[static_cast<size_t>(dtype)].bytes;
   for (const uint64_t n : shape) bytes *= n;
   return bytes;
 }
@@ -246,7 +245,7 @@ void SafetensorsFile::read_header() {
   }
   if (const auto wrong = gap_or_overlap(entries, data_bytes); !wrong.empty()) fail(wrong);
   for (Entry& e : entries) {
-    for (const DType known : {DType::f32, DType::u32}) {
+    for (const DType known : {DType::f32, DType::u32, DType::u64}) {
       if (kTypes[static_cast<size_t>(known)].name != e.type.name) continue;
       tensors_.push_back({std::move(e.name), known, std::move(e.shape)});
       begin_.push_back(e.begin);
@@ -254,7 +253,20 @@ void SafetensorsFile::read_header() {
   }
 }
 
-uint32_t SafetensorsFile::crc32() const { return hemiola::crc32({map_, size_}); }
+uint32_t SafetensorsFile::crc32() const {
+  constexpr uint64_t kMappedBytes = 16 << 20;
+  uint32_t sum = 0;
+  for (uint64_t at = 0; at < size_; at += kMappedBytes) {
+    if (at > 0) release_pages();
+    sum = hemiola::crc32({map_ + at, std::min(kMappedBytes, size_ - at)}, sum);
+  }
+  return sum;
+}
+
+// The pages stay in the kernel's cache, which it reclaims before it runs out of memory.
+void SafetensorsFile::release_pages() const {
+  ::madvise(const_cast<std::byte*>(map_), size_, MADV_DONTNEED);
+}
 
 const TensorInfo* SafetensorsFile::find(std::string_view name) const {
   for (const TensorInfo& t : tensors_) {

@@ -21,7 +21,7 @@
 
 namespace hemiola {
 
-enum class DType : uint8_t { f32, u32 };  // both have four bytes
+enum class DType : uint8_t { f32, u32, u64 };
 
 struct TensorInfo {
   std::string name;
@@ -88,6 +88,9 @@ class SafetensorsFile {
   const TensorInfo& tensor(std::string_view name, DType dtype, size_t dimensions) const;
   // Returns the tensor's bytes, which may be unaligned. REQUIRES: `tensor` is from this file.
   std::span<const std::byte> data(const TensorInfo& tensor) const;
+  // Gives back the memory of the pages that were read so far, so that a file of any size can be
+  // read in bounded memory. All data stay valid, and are read again when they are used.
+  void release_pages() const;
 
  private:
   [[noreturn]] void fail(const std::string& what) const;
