@@ -97,6 +97,7 @@ class Exporter {
   void run() {
     const std::string& format = options_.format;
     const auto tables = chosen_tables();
+    for (const StoredTable* table : tables) require_dense(*table);
     const bool one = tables.size() == 1 || format == "safetensors";
     if (options_.table.empty() && !is_word2vec()) {
       write_inputs(fs::path(output_path(one, file_stem(tables))).replace_filename("inputs.csv"));
@@ -124,6 +125,14 @@ class Exporter {
 
  private:
   bool is_word2vec() const { return options_.format.starts_with("word2vec"); }
+
+  void require_dense(const StoredTable& table) const {
+    if (!table.sparse()) return;
+    throw Error("table `" + table.name +
+                "` is sparse, and export writes only dense tables (choose one with --table); its "
+                "ids and rows are the tensors `keys` and `values` of its safetensors files in " +
+                model_.folder());
+  }
 
   std::vector<const StoredTable*> chosen_tables() const {
     if (!options_.table.empty()) return {&model_.table(options_.table)};

@@ -54,7 +54,10 @@ void write_run(const Manifest& m, std::ostream& out) {
 
 void write_tables(const Manifest& m, std::ostream& out) {
   for (const StoredTable& table : m.tables) {
-    out << "  " << table.name << "  " << table.rows << " x " << table.columns;
+    out << "  " << table.name << "  " << (table.sparse() ? table.rows_in_shards() : table.rows)
+        << " x " << table.columns;
+    if (table.sparse()) out << ", sparse";
+    if (!table.optimizer.empty()) out << ", optimizer " << shown(table.optimizer);
     if (table.state_columns > 0) out << ", optimiser's state " << table.state_columns;
     out << (table.names.name.empty() ? "" : ", rows have names") << "\n";
   }

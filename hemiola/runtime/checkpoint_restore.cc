@@ -6,7 +6,6 @@
 #include <array>
 
 #include "hemiola/core/check.h"
-#include "hemiola/kernels/vec.h"
 #include "hemiola/runtime/program_position.h"
 #include "hemiola/runtime/state_note.h"
 
@@ -69,6 +68,48 @@ void require_same_kind_of_state(const CheckpointReader& checkpoint, const Declar
                           path),
               ErrorCode::incompatible);
 }
+
+// The rows of a checkpoint, without the stamps that Resumed::without_stamps drops.
+class ResumedRows final : public RowSource {
+ public:
+  ResumedRows(const CheckpointReader& checkpoint, const TableSet& tables,
+              std::span<const uint32_t> without_stamps)
+      : checkpoint_(checkpoint), tables_(tables), without_stamps_(without_stamps) {}
+
+  std::string open(uint32_t) override { return checkpoint_.path(); }
+
+  bool fill(TableId table, Key key, std::span<float> row) override {
+    if (!drops_stamps(table)) return checkpoint_.row(table, key, row), true;
+    buffer_.resize(checkpoint_.manifest().tables[table.value].row_length());
+    checkpoint_.row(table, key, buffer_);
+    copy_without_stamps(table, buffer_, row);
+    return true;
+  }
+
+  void each_in_partition(TableId table, uint32_t partition, const Visit& visit) override {
+    if (!drops_stamps(table)) return checkpoint_.each_in_partition(table, partition, visit);
+    buffer_.resize(tables_.model_spec(table).row_length);
+    checkpoint_.each_in_partition(table, partition, [&](Key key, std::span<const float> stored) {
+      copy_without_stamps(table, stored, buffer_);
+      visit(key, buffer_);
+    });
+  }
+
+ private:
+  bool drops_stamps(TableId table) const {
+    return !without_stamps_.empty() && without_stamps_[table.value] > 0;
+  }
+  void copy_without_stamps(TableId table, std::span<const float> stored,
+                           std::span<float> row) const {
+    std::fill(std::copy_n(stored.begin(), without_stamps_[table.value], row.begin()), row.end(),
+              0.0F);
+  }
+
+  const CheckpointReader& checkpoint_;
+  const TableSet& tables_;
+  const std::span<const uint32_t> without_stamps_;
+  std::vector<float> buffer_;
+};
 
 }  // namespace
 
@@ -142,32 +183,8 @@ ResumePlan resume_plan(const Manifest& manifest, const EngineConfig& config) {
 
 void restore_tables(const CheckpointReader& checkpoint, TableSet& tables,
                     std::span<const uint32_t> without_stamps) {
-  const NodeId self = tables.place().self;
-  for (uint32_t t = 0; t < tables.size(); ++t) {
-    const Rows& rows = tables.rows(TableId{t});
-    const uint32_t length = rows.row_length();
-    const TableId table = tables.model_table_of(TableId{t});
-    const uint32_t kept = without_stamps.empty() ? 0 : without_stamps[table.value];
-    std::vector<float> stored(checkpoint.manifest().tables[table.value].row_length());
-    const auto fill = [&](Key key, float* row) {
-      rows.options().each_in(key, row, [&](Key k, std::span<float> one) {
-        checkpoint.row(table, k, kept > 0 ? std::span(stored) : one);
-        std::copy_n(stored.begin(), kept, one.begin());
-      });
-    };
-    if (!rows.adapts()) {
-      rows.partition().each_of(self, [&](Key key) { fill(key, rows.owned(key)); });
-      continue;
-    }
-    // Copies that were made in advance have initial values too, so restore them as well.
-    for (uint32_t k = 0; k < rows.partition().rows(); ++k) {
-      const Copies::Found found = rows.row_slots().look(Key{k});
-      if (found.slot == Copies::kNone) continue;
-      float* value = rows.row_slots().value(found.slot);
-      fill(Key{k}, value);
-      if (!found.owned) vec().copy(rows.row_slots().base(found.slot), value, length);
-    }
-  }
+  ResumedRows rows(checkpoint, tables, without_stamps);
+  tables.load(rows);
 }
 
 void restore_replicas(const CheckpointReader& checkpoint, Resuming what, ReplicaSet& replicas,

@@ -14,7 +14,7 @@
 #include "hemiola/cluster/progress_log.h"
 #include "hemiola/runtime/declarations.h"
 #include "hemiola/storage/checkpoint_reader.h"
-#include "hemiola/table/rows/table_set.h"
+#include "hemiola/table/table_set.h"
 
 namespace hemiola::runtime {
 
@@ -45,8 +45,8 @@ std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
                                                const Declarations& declared,
                                                const std::string& path);
 
-// Every node calls one of these, right after it has made the state machine of its tables or, under
-// an averaging scheme, of its replicas.
+// Every node calls one of these: restore_tables() before it makes the first state machine of its
+// tables or, under an averaging scheme, restore_replicas() after it has made that of its replicas.
 void restore_tables(const CheckpointReader& checkpoint, TableSet& tables,
                     std::span<const uint32_t> without_stamps = {});
 void restore_replicas(const CheckpointReader& checkpoint, Resuming what, ReplicaSet& replicas,

@@ -5,8 +5,8 @@
 #include <filesystem>
 
 #include "hemiola/runtime/node_setup.h"
+#include "hemiola/runtime/programs_for_test.h"
 #include "hemiola/storage/checkpoint_for_test.h"
-#include "hemiola/table/state_machine.h"
 
 namespace hemiola::runtime {
 namespace {
@@ -30,11 +30,9 @@ TEST(CheckpointRestore, What_n_nodes_wrote_any_number_of_nodes_read) {
         const auto set = test_tables(CheckpointedJob::shapes(), n, readers);
         restore_tables(checkpoint, *set);
         for (uint32_t t = 0; t < set->size(); ++t) {
-          set->rows(TableId{t}).for_each_owned([&](Key key, const float* row) {
+          for_each_owned_row(*set, t, [&](Key key, std::span<const float> row) {
             ++rows_read;
-            for (uint32_t i = 0; i < set->rows(TableId{t}).row_length(); ++i) {
-              ASSERT_EQ(row[i], CheckpointedJob::value(key.value, 1));
-            }
+            for (const float value : row) ASSERT_EQ(value, CheckpointedJob::value(key.value, 1));
           });
         }
       }
@@ -43,18 +41,20 @@ TEST(CheckpointRestore, What_n_nodes_wrote_any_number_of_nodes_read) {
   }
 }
 
-// A table whose rows may move, on one of several nodes.
-std::unique_ptr<TableSet> moving(uint32_t self, uint32_t nodes, const std::string& placement) {
+// A table with two copies, on one of several nodes.
+std::unique_ptr<TableSet> backed_up(uint32_t self, uint32_t nodes, const std::string& placement) {
   TableOptions options;
   options.spec.name = "t";
   options.spec.rows = 50;
   options.spec.row_length = 3;
   options.spec.init = {Initialiser::Kind::uniform, -1, 1, 0, 5};
   options.placement = parse_placement(placement);
-  return std::make_unique<TableSet>(std::vector{options}, Place{NodeId{self}, nodes, 1});
+  return std::make_unique<TableSet>(TableSetup{.tables = {options}, .copies = 2},
+                                    Place{NodeId{self}, nodes, 1});
 }
 
-TEST(CheckpointRestore, Rows_that_had_moved_are_found_and_copies_hold_what_their_owners_do) {
+TEST(CheckpointRestore,
+     Rows_that_had_moved_in_an_old_checkpoint_are_found_and_backups_hold_what_their_owners_do) {
   const TempFolder folder;
   const std::string path = folder.path("c/ckpt-000001");
   std::filesystem::create_directories(path);
@@ -81,29 +81,82 @@ TEST(CheckpointRestore, Rows_that_had_moved_are_found_and_copies_hold_what_their
   }
   const CheckpointReader checkpoint(good);
   for (const char* placement : {"static", "relocate", "replicate"}) {
+    std::vector<int> copies(50);
     for (uint32_t n = 0; n < 3; ++n) {
-      const auto set = moving(n, 3, placement);
-      const TableStateMachine machine(*set);
+      const auto set = backed_up(n, 3, placement);
       restore_tables(checkpoint, *set);
-      const Rows& rows = set->rows(TableId{0});
-      uint32_t owned = 0, copies = 0;
-      rows.for_each_owned([&](Key key, const float* row) {
-        ++owned;
-        EXPECT_EQ(row[2], static_cast<float>(key.value));
-      });
-      for (uint32_t k = 0; rows.adapts() && k < 50; ++k) {
-        const auto found = rows.row_slots().look(Key{k});
-        if (found.slot == Copies::kNone || found.owned) continue;
-        ++copies;
-        EXPECT_EQ(rows.row_slots().value(found.slot)[1], static_cast<float>(k));
-        EXPECT_EQ(rows.row_slots().base(found.slot)[1], static_cast<float>(k));
+      for (const auto& [id, version, view] : set->partition_copies(TableId{0})) {
+        for (uint32_t i = 0; i < view.rows; ++i) {
+          ++copies.at(view.key(i).value);
+          EXPECT_EQ(view.row(i)[2], static_cast<float>(view.key(i).value));
+        }
       }
-      uint32_t homes = 0;
-      rows.partition().each_of(NodeId{n}, [&](Key) { ++homes; });
-      EXPECT_EQ(owned, homes);
-      EXPECT_EQ(copies, std::string(placement) == "replicate" ? 50 - owned : 0);
     }
+    EXPECT_EQ(copies, std::vector<int>(50, 2));
   }
+}
+
+// The optimizer's state is restored if the run gives the same bits as one that was not interrupted.
+TEST(CheckpointRestore, Tables_resume_with_their_optimizers_state_on_another_number_of_nodes) {
+  for (const size_t rows : {0, 3000}) {
+    SCOPED_TRACE(rows);
+    RowOptimizer optimizer = adagrad(0.5F);
+    int epochs = 4;
+    std::vector<uint64_t> ids;
+    for (uint64_t i = 0; i < 200; ++i) ids.push_back(rows > 0 ? 15 * i : mix(i));
+    const auto trained = [&](const Config& config) {
+      std::vector<float> values(2 * ids.size());
+      simulate(config, [&](hemiola::Run& run) {
+        const Table table = run.table("t", {.rows = rows, .dim = 2, .optimizer = optimizer});
+        for (const int epoch : run.epochs(epochs)) {
+          if (run.id() == 0) table.push(ids, std::vector<float>(values.size(), 1.0F + epoch));
+          run.barrier();
+        }
+        run.once([&] {
+          const Pulled pulled = table.pull(ids);
+          for (size_t i = 0; i < ids.size(); ++i) std::ranges::copy(pulled[i], &values[2 * i]);
+        });
+      });
+      return values;
+    };
+    const std::vector<float> expected = trained(silent());
+    const TempFolder folder;
+    epochs = 2;
+    trained(in_folder(folder, {.nodes = 3, .scheme = "bsp"}));
+    epochs = 4;
+    const Config later = resuming(in_folder(folder, {.nodes = 2, .scheme = "bsp"}));
+    EXPECT_EQ(trained(later), expected);
+    optimizer = sgd(0.5F);
+    expect_error(ErrorCode::incompatible, [&] { trained(later); });
+  }
+}
+
+TEST(CheckpointRestore, A_saved_model_gives_only_its_values_to_another_optimizer) {
+  const TempFolder folder;
+  TestTable items = example_sparse_table(20);
+  hemiola::save_model(folder.path("model"), {}, {items}, 2);
+  items.optimizer = {};
+  const CheckpointReader model({folder.path("model"), read_manifest(folder.path("model"))},
+                               test_data({items}));
+  const auto set = initial_tables({items}, 0, 1);
+  restore_tables(model, *set);
+  size_t rows = 0;
+  for_each_owned_row(*set, 0, [&](Key key, std::span<const float> row) {
+    ++rows;
+    EXPECT_EQ(key.value, items.ids.at(static_cast<size_t>(row[0])));
+    EXPECT_EQ(row[3], 0);
+  });
+  EXPECT_EQ(rows, 20U);
+}
+
+TEST(CheckpointRestore, Another_optimizer_is_named) {
+  Manifest m;
+  m.sequence = 1;
+  m.tables = {{"items", 0, 2, 2, {}, {}, {}, "adam"}};
+  EXPECT_EQ(refusal_of([&] { require_fits(m, test_data({example_sparse_table(1)})); }),
+            "table `items` has the optimizer `adam` in the checkpoint, but the optimizer `adagrad` "
+            "here; declare the same, or start from the values of a saved model with --resume "
+            "RUN/model");
 }
 
 TEST(CheckpointRestore, A_row_that_is_there_twice_is_refused) {

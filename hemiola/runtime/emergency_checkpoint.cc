@@ -4,53 +4,45 @@
 #include <chrono>
 #include <cstdio>
 #include <thread>
+#include <utility>
 
 #include "hemiola/cluster/block_scheduler.h"
 #include "hemiola/storage/survivor_rows.h"
-#include "hemiola/table/state_machine.h"
 
 namespace hemiola::runtime {
 namespace {
 
-// Collects the rows that this node owns, and the backups that may be the only copy left. A row that
-// is migrating between two nodes is still among the backups of its previous owner.
-SurvivorRows survivor_rows_of(const TableSet& tables, const BackupStore* backups,
-                              bool backs_up_lost_node) {
-  const uint32_t nodes_covered = tables.any_due() ? 0 : backs_up_lost_node && backups ? 2 : 1;
-  SurvivorRows held{std::vector<SurvivorRows::Table>(tables.in_model()), nodes_covered};
-  for (TableId t{0}; t.value < tables.size(); ++t.value) {
-    const Rows& rows = tables.rows(t);
-    SurvivorRows::Table& table = held.tables[tables.model_table_of(t).value];
-    const auto add = [&](Key key, uint32_t freshness, const float* row) {
-      rows.options().each_in(key, row, [&](Key k, auto one) { table.add(k, freshness, one); });
-    };
-    for (Key k{0}; k.value < rows.partition().rows(); ++k.value) {
-      if (const float* own = rows.if_owned(k)) {
-        add(k, UINT32_MAX, own);
-      } else if (backups && (backs_up_lost_node || rows.adapts())) {
-        const auto found = backups->find(t, k);
-        if (found.row) add(k, found.moves, found.row);
-      }
-    }
+constexpr uint64_t kLargestCopiedBytes = 64 << 20;
+
+std::vector<SurvivorTable> survivor_tables_of(const TableSet& tables) {
+  std::vector<SurvivorTable> held;
+  for (TableId t{0}; t.value < tables.in_model(); ++t.value) {
+    held.push_back({tables.partition_count(t), tables.partition_copies(t)});
   }
   return held;
 }
 
 // A replica may be in the middle of an averaging round, so the model's values are taken from the
 // last mean. Only the optimiser state comes from this node's first replica.
-SurvivorRows survivor_rows_of(const ReplicaSet& replicas) {
+std::vector<SurvivorTable> survivor_tables_of(const ReplicaSet& replicas) {
   const ReplicaLayout& layout = replicas.layout();
   const float* own = replicas.of(replicas.place().first_worker()).rows();
-  SurvivorRows held{std::vector<SurvivorRows::Table>(layout.tables().size()),
-                    replicas.place().nodes};
-  for (TableId t{0}; t.value < held.tables.size(); ++t.value) {
+  std::vector<SurvivorTable> held;
+  for (TableId t{0}; t.value < layout.tables().size(); ++t.value) {
     const TableSpec& spec = layout.tables()[t.value];
-    SurvivorRows::Table& table = held.tables[t.value];
-    for (Key k{0}; k.value < spec.rows; ++k.value) {
-      const size_t at = layout.table_at(t) + k.value * layout.stride(t);
-      table.add(k, 0, {own + at, spec.row_length});
-      std::copy_n(replicas.mean() + at, spec.values(), table.rows.end() - spec.row_length);
+    auto rows = std::make_shared<std::vector<float>>(size_t{spec.rows} * spec.row_length);
+    const PartitionView view{.rows = spec.rows,
+                             .row_length = spec.row_length,
+                             .chunks = {rows->data()},
+                             .stride = spec.row_length,
+                             .key_step = 1,
+                             .memory = rows};
+    for (uint32_t k = 0; k < spec.rows; ++k) {
+      const size_t at = layout.table_at(t) + k * layout.stride(t);
+      std::copy_n(own + at, spec.row_length, view.row(k).begin());
+      std::copy_n(replicas.mean() + at, spec.values(), view.row(k).begin());
     }
+    held.push_back({1, {{.view = view}}});
   }
   return held;
 }
@@ -78,9 +70,8 @@ void await_files(const std::vector<std::string>& files) {
 
 }  // namespace
 
-Background::Work emergency_checkpoint(BlockedJob blocked, NodeCore& core,
-                                      const NodeGeneration& generation,
-                                      const Declarations& declared, EventStream& events) {
+void EmergencyCheckpoints::write(BlockedJob blocked, const NodeGeneration& generation,
+                                 const Declarations& declared, EventStream& events) {
   const JobData data = declared.job_data();
   const Place& place = generation.tables.place();
   const std::string folder = generation.checkpoints->folder();
@@ -94,20 +85,27 @@ Background::Work emergency_checkpoint(BlockedJob blocked, NodeCore& core,
   }
   const std::string own = file_of(place.self.value);
   if (generation.replicas) {  // all nodes have the same mean
-    if (own != files[0]) return [](const auto&) {};
+    if (own != files[0]) return;
     files.resize(1);
   }
-  const bool backs_up_lost_node = blocked.lost[(place.self.value + place.nodes - 1) % place.nodes];
-  const auto* table = static_cast<TableStateMachine*>(core.machine(StateMachineId::table));
-  SurvivorRows held =
-      generation.replicas
-          ? survivor_rows_of(*generation.replicas)
-          : survivor_rows_of(generation.tables, table->whole_backups(), backs_up_lost_node);
-  return [=, &events, held = std::move(held),
-          manifest = manifest_at(std::move(blocked.progress_log), generation,
-                                 declared.description().examples)](const auto&) {
+  auto held = generation.replicas ? survivor_tables_of(*generation.replicas)
+                                  : survivor_tables_of(generation.tables);
+  uint64_t bytes = 0;
+  for (const SurvivorTable& table : held) bytes += table.bytes();
+  auto use = std::make_shared<TableUse>();
+  if (!generation.replicas && bytes <= kLargestCopiedBytes) {
+    for (SurvivorTable& table : held) table.detach();
+  } else if (!generation.replicas) {
+    use = in_place_;
+  }
+  writer_.post([=, &events, held = std::move(held),
+                manifest = manifest_at(std::move(blocked.progress_log), generation,
+                                       declared.description().examples)](const auto&) {
     try {
-      write_survivor_rows(own, held);
+      {
+        const std::lock_guard lock(use->mutex);
+        write_survivor_rows(own, held, use->cancelled);
+      }
       if (own != files[0]) return;
       await_files(files);
       events.log(Level::warning, "an emergency checkpoint of epoch " +
@@ -117,7 +115,13 @@ Background::Work emergency_checkpoint(BlockedJob blocked, NodeCore& core,
       events.log(Level::warning, std::string("no emergency checkpoint: ") + error.what());
     }
     for (const std::string& file : files) std::remove(file.c_str());
-  };
+  });
+}
+
+void EmergencyCheckpoints::release_tables() {
+  const auto use = std::exchange(in_place_, std::make_shared<TableUse>());
+  use->cancelled = true;
+  const std::lock_guard lock(use->mutex);
 }
 
 }  // namespace hemiola::runtime

@@ -19,7 +19,6 @@ namespace {
 // The first and the longest interval between checks for another node's part.
 constexpr std::chrono::milliseconds kFirstPoll(1), kLongestPoll(32);
 constexpr std::chrono::duration<double> kWarnAfter(10);
-constexpr int kTries = 1000;  // attempts to find every migrating row on exactly one node
 
 void write_text(const std::string& path, const std::string& text, const FileStore& store) {
   Publisher file(path, store);
@@ -191,40 +190,25 @@ bool Checkpoints::copy(const Point& point, uint32_t sequence, WorkerPort& port, 
 }
 
 // Returns what this node has to write, which is empty for all workers but the node's first. Returns
-// nothing if rows keep migrating, so that no consistent snapshot can be found.
+// nothing if partitions keep moving, so that no consistent snapshot can be found.
 std::optional<Checkpoints::Contents> Checkpoints::content(const Point& point, WorkerPort& port,
                                                           const Sum& sum) {
-  const bool acts_for_node = port.worker() == point.tables.place().first_worker();
-  const bool alike = point.replicas && replicas_are_equal(*point.replicas, port.worker(), sum);
-  for (int tries = 0; tries < kTries; ++tries) {
-    Contents contents;
-    if (acts_for_node && point.replicas) {
-      contents.emplace_back(
-          *point.replicas,
-          [&](StateFields& fields) {
-            KeepCall keep;
-            keep.fields = &fields;
-            port.call(keep);
-          },
-          alike);
+  if (!point.replicas) {
+    auto contents = tables_at_rest(point.tables, port, sum);
+    if (!contents && port.worker().value == 0) {
+      log_(Level::warning,
+           fmt::format("no checkpoint of epoch {}: rows keep moving between nodes", point.epoch));
     }
-    for (uint32_t t = 0; acts_for_node && !point.replicas && t < point.tables.in_model(); ++t) {
-      contents.emplace_back(point.tables, TableId{t});
-    }
-    if (!point.moves()) return contents;
-    std::vector<double> found(2 * point.tables.in_model());
-    for (size_t t = 0; t < contents.size(); ++t) {
-      found[2 * t] = contents[t].rows();
-      found[2 * t + 1] = contents[t].key_sum();
-    }
-    if (point.all_there(sum(std::move(found)))) return contents;
-    port.sleep(milliseconds(1));
+    return contents;
   }
-  if (port.worker().value == 0) {
-    log_(Level::warning,
-         fmt::format("no checkpoint of epoch {}: rows keep moving between nodes", point.epoch));
-  }
-  return std::nullopt;
+  const bool alike = replicas_are_equal(*point.replicas, port.worker(), sum);
+  if (port.worker() != point.tables.place().first_worker()) return Contents();
+  const auto keep = [&](StateFields& fields) {
+    CheckpointCall call;
+    call.fields = &fields;
+    port.call(call);
+  };
+  return Contents{ShardContent(*point.replicas, keep, alike)};
 }
 
 void Checkpoints::begin_writing(const Point& point, uint32_t sequence, const Contents& contents) {
@@ -357,23 +341,6 @@ CheckpointTotals Checkpoints::totals() const {
   totals.bytes = bytes_;
   totals.has_last = has_last_;
   return totals;
-}
-
-bool Checkpoints::Point::moves() const {
-  for (uint32_t t = 0; !replicas && t < tables.size(); ++t) {
-    if (tables.rows(TableId{t}).adapts()) return true;
-  }
-  return false;
-}
-
-// `found` has two numbers per table: the rows on all nodes, and the sum of their key_sum().
-bool Checkpoints::Point::all_there(std::span<const double> found) const {
-  for (uint32_t t = 0; t < tables.in_model(); ++t) {
-    const uint32_t rows = tables.model_spec(TableId{t}).rows;
-    if (found[2 * t] != rows) return false;
-    if (found[2 * t + 1] != ShardContent::key_sum_of_all(rows)) return false;
-  }
-  return true;
 }
 
 }  // namespace hemiola

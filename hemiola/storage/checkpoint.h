@@ -1,5 +1,6 @@
-// Writes consistent checkpoints of a distributed run, while pausing training only for the time that
-// it takes to copy the state into memory.
+// Writes consistent checkpoints of a distributed run, in bounded memory. Training pauses while the
+// state is copied into a pool of buffers. A node whose state is larger than the pool waits for its
+// disk until the rest fits.
 //
 // A checkpoint is taken at a point where no worker trains, usually between epochs:
 //
@@ -34,7 +35,7 @@
 #include "hemiola/storage/manifest.h"
 #include "hemiola/storage/program_state.h"
 #include "hemiola/storage/shard.h"
-#include "hemiola/table/rows/table_set.h"
+#include "hemiola/table/table_set.h"
 
 namespace hemiola {
 
@@ -75,14 +76,11 @@ class Checkpoints {
     // If set, worker 0 calls it when a checkpoint is really taken. at() no longer reads the parts
     // once it has returned.
     std::function<ProgramState()> program_state;
-
-    bool moves() const;  // rows may move between nodes at any time
-    bool all_there(std::span<const double> found) const;
   };
   // Takes a checkpoint if one is due. This is a collective: every worker of the job must call it at
   // the same points. REQUIRES: no worker trains, all updates have been applied to the tables, and
   // no averaging of replicas is in progress.
-  using Sum = std::function<std::vector<double>(std::vector<double>)>;  // over all workers
+  using Sum = WorkerSum;
   void at(const Point& point, WorkerPort& port, const Sum& sum);
   // A collective like at(), which copies the state into memory for later use as Point::held.
   std::optional<Contents> hold(const Point& point, WorkerPort& port, const Sum& sum);

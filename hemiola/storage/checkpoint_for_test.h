@@ -100,7 +100,7 @@ struct CheckpointedJob {
   static JobData data() {
     return {{{{"words", 23, 5, 3, {}}, {}, {}}, {{"plain", 5, 1, 0, {}}, {}, {}}}};
   }
-  static float value(uint32_t key, uint32_t epoch) {
+  static float value(uint64_t key, uint32_t epoch) {
     return static_cast<float>(key + 1000 * epoch);
   }
 
@@ -112,9 +112,8 @@ struct CheckpointedJob {
     const uint32_t now = progress_log.pass() / 2;
     for (const auto& set : sets) {
       for (uint32_t t = 0; t < set->size(); ++t) {
-        const Rows& rows = set->rows(TableId{t});
-        rows.for_each_owned([&](Key key, const float* row) {
-          std::fill_n(const_cast<float*>(row), rows.row_length(), value(key.value, now));
+        for_each_owned_row(*set, t, [&](Key key, std::span<float> row) {
+          std::ranges::fill(row, value(key.value, now));
         });
       }
     }

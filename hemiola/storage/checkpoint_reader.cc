@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "hemiola/core/check.h"
+#include "hemiola/core/text/human.h"
 #include "hemiola/core/text/number_text.h"
 #include "hemiola/storage/names_file.h"
 
@@ -55,6 +56,10 @@ class SavedStrategyState final : public StateFields {
 };
 
 std::string shape_text(const StoredTable& table) {
+  if (table.sparse()) {
+    return fmt::format("table `{}` is sparse, with rows of {} + {} floats", table.name,
+                       table.columns, table.state_columns);
+  }
   return fmt::format("table `{}` has {}{}{} + {} floats", table.name, table.rows,
                      table.rows == 1 ? " row of " : " rows of ", table.columns,
                      table.state_columns);
@@ -62,9 +67,20 @@ std::string shape_text(const StoredTable& table) {
 
 // The number of rows may differ where it depends on the data.
 bool same_shape(const StoredTable& a, const StoredTable& b) {
-  return a.name == b.name && a.columns == b.columns && (a.rows == b.rows || !a.kinds.empty()) &&
+  return a.name == b.name && a.columns == b.columns && a.sparse() == b.sparse() &&
+         (a.rows == b.rows || !a.kinds.empty()) &&
          std::equal(a.kinds.begin(), a.kinds.end(), b.kinds.begin(), b.kinds.end(),
                     [](const RowKind& x, const RowKind& y) { return x.name == y.name; });
+}
+
+[[noreturn]] void refuse_other_optimizer(const StoredTable& then, const StoredTable& now) {
+  const auto text_of = [](const StoredTable& table) {
+    return table.optimizer.empty() ? "no optimizer" : "the optimizer " + shown(table.optimizer);
+  };
+  throw Error(fmt::format("table `{}` has {} in the checkpoint, but {} here; declare the same, or "
+                          "start from the values of a saved model with --resume RUN/model",
+                          then.name, text_of(then), text_of(now)),
+              ErrorCode::incompatible);
 }
 
 }  // namespace
@@ -83,6 +99,9 @@ void require_fits(const Manifest& manifest, const JobData& now) {
     const StoredTable& then = manifest.tables[t];
     // A saved model may lack the optimiser's state, which then starts from its initial values.
     const bool is_model = manifest.sequence == 0 && !manifest.averages;
+    if (!is_model && same_shape(then, tables[t]) && then.optimizer != tables[t].optimizer) {
+      refuse_other_optimizer(then, tables[t]);
+    }
     const bool state_fits = is_model || then.state_columns == tables[t].state_columns;
     if (!same_shape(then, tables[t]) || !state_fits)
       refuse(shape_text(then), shape_text(tables[t]));
@@ -93,9 +112,12 @@ CheckpointReader::CheckpointReader(GoodCheckpoint checkpoint, const JobData& now
     : CheckpointReader(std::move(checkpoint)) {
   require_fits(good_.manifest, now);
   now_ = now;
+  const auto wanted = stored_tables(now);
   bool finds_any = false;
   for (size_t t = 0; t < tables_.size(); ++t) {
-    match_rows(t);
+    tables_[t].only_values = spec(t).state_columns != wanted[t].state_columns ||
+                             spec(t).optimizer != wanted[t].optimizer;
+    if (!spec(t).sparse()) match_rows(t);
     finds_any = finds_any || !tables_[t].match.matches_no_rows();
   }
   if (!finds_any) {
@@ -137,7 +159,7 @@ std::string CheckpointReader::changes() const {
 }
 
 bool CheckpointReader::find(TableId table, Key& key, std::span<float> row) const {
-  const uint32_t saved = tables_[table.value].match.saved(key.value);
+  const uint32_t saved = tables_[table.value].match.saved(static_cast<uint32_t>(key.value));
   if (saved == RowMatch::kNew) {
     initialise_row(now_.tables[table.value].spec, key, row);
     return false;
@@ -192,14 +214,12 @@ void CheckpointReader::open_replicas(size_t table) {
 void CheckpointReader::row(TableId table, Key key, std::span<float> row) const {
   const Table& t = tables_[table.value];
   const StoredTable& s = spec(table.value);
-  if (row.size() != s.row_length()) {
-    HEMIOLA_CHECK(good_.manifest.sequence == 0 && t.rows);
-    initialise_row(now_.tables[table.value].spec, key, row);
-    if (find(table, key, row)) t.rows->copy(key.value, row.first(s.columns));
-    return;
-  }
+  if (t.only_values) initialise_row(now_.tables[table.value].spec, key, row);
   if (!find(table, key, row)) return;
-  if (t.rows) return t.rows->copy(key.value, row);
+  if (t.rows) {
+    return t.rows->copy(static_cast<uint32_t>(key.value),
+                        t.only_values ? row.first(s.columns) : row);
+  }
   t.mean.copy(key.value, row.first(s.columns));
   const std::span<float> state = row.subspan(s.columns);
   if (state.empty()) return;
@@ -212,6 +232,19 @@ void CheckpointReader::row(TableId table, Key key, std::span<float> row) const {
   for (size_t i = 0; i < sum.size(); ++i) {
     state[i] = static_cast<float>(sum[i] / static_cast<double>(t.replicas.size()));
   }
+}
+
+void CheckpointReader::each_in_partition(TableId table, uint32_t partition,
+                                         const RowSource::Visit& visit) const {
+  const Table& t = tables_[table.value];
+  const StoredTable& s = spec(table.value);
+  std::vector<float> row(s.row_length());
+  if (t.only_values) {
+    const TableSpec& now = now_.tables[table.value].spec;
+    row.assign(now.row_length, now.init.state);
+  }
+  t.rows->each_in_partition(partition, std::span(row).first(t.only_values ? s.columns : row.size()),
+                            [&](Key key) { visit(key, row); });
 }
 
 void CheckpointReader::replica_row(WorkerId worker, TableId table, Key key,

@@ -19,15 +19,16 @@
 #include "hemiola/storage/program_state.h"
 #include "hemiola/storage/row_match.h"
 #include "hemiola/storage/stored_rows.h"
+#include "hemiola/table/recovery/row_source.h"
 
 namespace hemiola {
 
-// Throws Error if the checkpoint's tables have other shapes than the job's. Tables whose rows
-// depend on the data may have more rows or fewer.
+// Throws Error if the checkpoint's tables have other shapes or optimizers than the job's. Tables
+// whose rows depend on the data may have more rows or fewer.
 void require_fits(const Manifest& manifest, const JobData& now);
 
-// The files are memory-mapped, so only the rows that are read take memory. If the data have
-// changed, the mapping of rows takes another 4 bytes per row.
+// Tables are read in bounded memory (stored_rows.h), and by one thread at a time. Only if the data
+// have changed does the mapping of rows take 4 bytes per row.
 class CheckpointReader {
  public:
   // REQUIRES: the checkpoint is verified. Throws Error if its files contradict the manifest.
@@ -47,8 +48,12 @@ class CheckpointReader {
   std::string changes() const;
 
   // Copies a row's values followed by its optimiser state. If the checkpoint holds replicas, the
-  // result is their mean. REQUIRES: row.size() is the table's row length.
+  // result is their mean. REQUIRES: the table is dense, and row.size() is its row length.
   void row(TableId table, Key key, std::span<float> row) const;
+
+  // Visits the rows of one partition of a sparse table, always in the same order. Throws Error if
+  // their ids are invalid.
+  void each_in_partition(TableId table, uint32_t partition, const RowSource::Visit& visit) const;
 
   // Copies a row of one worker's replica. REQUIRES: manifest().averages.
   void replica_row(WorkerId worker, TableId table, Key key, std::span<float> row) const;
@@ -81,6 +86,7 @@ class CheckpointReader {
     std::vector<RowsIn> replicas;
     RowsIn mean;
     RowMatch match;
+    bool only_values = false;  // a saved model lacks the state that the job's optimizer needs
   };
 
   const StoredTable& spec(size_t table) const { return good_.manifest.tables[table]; }

@@ -99,4 +99,9 @@ bool CheckpointRows::fill(TableId table, Key key, std::span<float> row) {
   return true;
 }
 
+void CheckpointRows::each_in_partition(TableId table, uint32_t partition, const Visit& visit) {
+  HEMIOLA_CHECK(reader_);
+  reader_->each_in_partition(table, partition, visit);
+}
+
 }  // namespace hemiola

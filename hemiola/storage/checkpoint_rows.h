@@ -10,7 +10,7 @@
 
 #include "hemiola/core/state_machine.h"
 #include "hemiola/storage/checkpoint_reader.h"
-#include "hemiola/table/survival/handover_state.h"
+#include "hemiola/table/recovery/row_source.h"
 
 namespace hemiola {
 
@@ -29,6 +29,7 @@ class CheckpointRows final : public RowSource {
   uint32_t newest() override;
   std::string open(uint32_t number) override;
   bool fill(TableId table, Key key, std::span<float> row) override;
+  void each_in_partition(TableId table, uint32_t partition, const Visit& visit) override;
   void close() override { reader_.reset(); }
 
  private:

@@ -46,6 +46,15 @@ template <class F>
 void fields(F& f, StoredTable& v) {
   f("name", v.name), f("rows", v.rows);
   f("columns", v.columns), f("state_columns", v.state_columns);
+  bool sparse = !F::kReads && v.sparse();
+  f.maybe("sparse", sparse, sparse);
+  if constexpr (F::kReads) {
+    if (sparse != v.sparse()) {
+      f.fail("table `" + v.name + "` has " +
+             (sparse ? "`rows`, but is sparse" : "no rows or no columns"));
+    }
+  }
+  f.maybe("optimizer", v.optimizer, !v.optimizer.empty());
   f.maybe("kinds", v.kinds, !v.kinds.empty());
   f.maybe("names", v.names, !v.names.name.empty());
   f("shards", v.shards);
@@ -231,6 +240,11 @@ void fields(F& f, Head& v) {
   f("format", v.format), f("version", v.version);
 }
 
+const char* stored_name(RowOptimizer::Kind kind) {
+  constexpr const char* kNames[] = {"", "sgd", "adagrad", "rowwise_adagrad", "adam"};
+  return kNames[static_cast<size_t>(kind)];
+}
+
 bool has_right_checksum(std::string_view text) {
   const size_t at = std::min(text.rfind(kChecksum), text.size());
   const uint32_t sum = crc32(std::as_bytes(std::span(text.substr(0, at))));
@@ -251,14 +265,17 @@ void check(const Manifest& m, bool part, const JsonReader& f) {
     const std::string quoted = "table `" + t.name + "` ";
     check_file_name(t.name, f);
     if (!names.insert(t.name).second) f.fail("it has " + quoted + "twice");
-    if (t.rows == 0 || t.columns == 0) f.fail(quoted + "has no rows or no columns");
-    uint64_t rows = 0, of_kinds = 0;
-    for (const Shard& s : t.shards) rows += s.rows;
+    if (t.columns == 0) f.fail(quoted + "has no rows or no columns");
+    if (t.sparse() && (m.averages || !t.names.name.empty() || !t.kinds.empty())) {
+      f.fail(quoted + "is sparse, so it can have neither replicas nor named rows");
+    }
+    const uint64_t rows = t.rows_in_shards();
+    uint64_t of_kinds = 0;
     for (const RowKind& k : t.kinds) of_kinds += k.rows;
     if (!t.kinds.empty() && of_kinds != t.rows) {
       f.fail(quoted + "has another number of rows than its kinds");
     }
-    if (m.averages || part || rows == t.rows) continue;
+    if (m.averages || part || t.sparse() || rows == t.rows) continue;
     f.fail(fmt::format("{}has {} rows, but its shards have {}", quoted, t.rows, rows));
   }
   // Otherwise one small file, listed many times, could stand for a table of any size.
@@ -284,6 +301,12 @@ StoredProgress& StoredProgress::operator=(const StoredProgress& other) {
 
 StoredProgress::~StoredProgress() = default;
 
+uint64_t StoredTable::rows_in_shards() const {
+  uint64_t sum = 0;
+  for (const Shard& shard : shards) sum += shard.rows;
+  return sum;
+}
+
 size_t Manifest::unfinished_blocks() const { return progress_log->done().size(); }
 
 std::vector<StoredFile> Manifest::files() const {
@@ -307,7 +330,14 @@ std::vector<StoredTable> stored_tables(const JobData& data) {
   std::vector<StoredTable> tables;
   for (const JobTable& t : data.tables) {
     const TableSpec& s = t.spec;
-    tables.push_back({s.name, s.rows, s.values(), s.row_length - s.values(), t.kinds, {}, {}});
+    tables.push_back({s.name,
+                      s.rows,
+                      s.values(),
+                      s.row_length - s.values(),
+                      t.kinds,
+                      {},
+                      {},
+                      stored_name(s.optimizer.kind)});
   }
   return tables;
 }

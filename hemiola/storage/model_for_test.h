@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <fstream>
 #include <iterator>
@@ -15,6 +16,7 @@
 #include "hemiola/io/temp_folder.h"
 #include "hemiola/storage/model_reader.h"
 #include "hemiola/storage/model_saver.h"
+#include "hemiola/table/store/partitioning.h"
 
 namespace hemiola {
 
@@ -23,7 +25,19 @@ struct TestTable {
   std::vector<std::vector<float>> rows;  // the values
   std::vector<std::string> names;        // empty: none
   uint32_t state_columns = 0;            // row k's are all -k
+  std::vector<uint64_t> ids = {};        // of the rows of a sparse table; empty: it is dense
+  RowOptimizer optimizer = {};
 };
+
+// Row k has the values k and 0.5, and an id that needs 64 bits.
+inline TestTable example_sparse_table(uint32_t rows) {
+  TestTable items{"items", {}, {}, 2, {}, adagrad(0.1F)};
+  for (uint32_t k = 0; k < rows; ++k) {
+    items.rows.push_back({static_cast<float>(k), 0.5F});
+    items.ids.push_back(UINT64_MAX - k * 0x1'0000'0001ULL);
+  }
+  return items;
+}
 
 inline std::vector<TestTable> example_model(uint32_t rows = 7) {
   TestTable words{"words", {}, {}, 2};
@@ -44,35 +58,64 @@ inline Manifest example_manifest() {
   return m;
 }
 
-// The tables as one node of several holds them.
+inline TableSpec spec_of(const TestTable& table) {
+  const auto values = static_cast<uint32_t>(table.rows[0].size());
+  const auto rows = static_cast<uint32_t>(table.ids.empty() ? table.rows.size() : 0);
+  return {table.name, rows, values + table.state_columns, values, {}, table.optimizer};
+}
+
+class TestRows final : public RowSource {
+ public:
+  explicit TestRows(const std::vector<TestTable>& tables) : tables_(tables) {}
+
+  std::string open(uint32_t) override { return "a test"; }
+  bool fill(TableId table, Key key, std::span<float> row) override {
+    const auto state = std::ranges::copy(tables_[table.value].rows[key.value], row.begin()).out;
+    std::fill(state, row.end(), -static_cast<float>(key.value));
+    return true;
+  }
+  void each_in_partition(TableId table, uint32_t partition, const Visit& visit) override {
+    const TestTable& t = tables_[table.value];
+    std::vector<float> row(spec_of(t).row_length);
+    for (size_t k = 0; k < t.ids.size(); ++k) {
+      if (table::Partitioning(spec_of(t)).partition_of(Key{t.ids[k]}) != partition) continue;
+      fill(table, Key{k}, row);
+      visit(Key{t.ids[k]}, row);
+    }
+  }
+
+ private:
+  const std::vector<TestTable>& tables_;
+};
+
+// The tables as one node of several holds them, with their initial values.
+inline std::unique_ptr<TableSet> initial_tables(const std::vector<TestTable>& tables, uint32_t self,
+                                                uint32_t nodes) {
+  TableSetup setup;
+  for (const TestTable& t : tables) setup.tables.emplace_back().spec = spec_of(t);
+  return std::make_unique<TableSet>(std::move(setup), Place{NodeId{self}, nodes, 1});
+}
+
+// The same with the given rows.
 inline std::unique_ptr<TableSet> test_tables(const std::vector<TestTable>& tables, uint32_t self,
                                              uint32_t nodes) {
-  std::vector<TableOptions> options;
-  for (const TestTable& t : tables) {
-    TableOptions o;
-    o.spec.name = t.name;
-    o.spec.rows = static_cast<uint32_t>(t.rows.size());
-    o.spec.value_columns = static_cast<uint32_t>(t.rows[0].size());
-    o.spec.row_length = o.spec.value_columns + t.state_columns;
-    options.push_back(o);
-  }
-  auto set = std::make_unique<TableSet>(options, Place{NodeId{self}, nodes, 1});
-  for (uint32_t t = 0; t < tables.size(); ++t) {
-    const Rows& rows = set->rows(TableId{t});
-    rows.partition().each_of(NodeId{self}, [&](Key key) {
-      float* row = rows.owned(key);
-      for (const float v : tables[t].rows[key.value]) *row++ = v;
-      std::fill_n(row, tables[t].state_columns, -static_cast<float>(key.value));
-    });
-  }
+  auto set = initial_tables(tables, self, nodes);
+  TestRows rows(tables);
+  set->load(rows);
   return set;
+}
+
+template <class Visit>
+void for_each_owned_row(const TableSet& tables, uint32_t table, const Visit& visit) {
+  for (const PartitionView& view : tables.owned_partitions(TableId{table})) {
+    for (uint32_t i = 0; i < view.rows; ++i) visit(view.key(i), view.row(i));
+  }
 }
 
 inline JobData test_data(const std::vector<TestTable>& tables) {
   JobData data;
-  const auto set = test_tables(tables, 0, 1);
   for (uint32_t t = 0; t < tables.size(); ++t) {
-    data.tables.push_back({set->rows(TableId{t}).options().spec, {}, {}});
+    data.tables.push_back({spec_of(tables[t]), {}, {}});
     if (tables[t].names.empty()) continue;
     data.tables[t].names = [list = tables[t].names](uint32_t row) {
       return std::string_view(list[row]);

@@ -1,5 +1,6 @@
 #include "hemiola/storage/model_reader.h"
 
+#include <algorithm>
 #include <filesystem>
 #include <vector>
 
@@ -11,6 +12,14 @@
 #include "hemiola/storage/stored_rows.h"
 
 namespace hemiola {
+namespace {
+
+StoredRows verified_rows(const std::string& folder, const StoredTable& table) {
+  for (const Shard& shard : table.shards) verify_file(folder + "/" + shard.file.name, shard.file);
+  return StoredRows(folder, table);
+}
+
+}  // namespace
 
 ModelReader::ModelReader(const std::string& folder) : folder_(folder), run_folder_(folder) {
   const std::string manifest(kManifestFile);
@@ -53,11 +62,27 @@ const StoredTable& ModelReader::table(std::string_view name) const {
 }
 
 Matrix ModelReader::values(const StoredTable& table) const {
-  for (const Shard& s : table.shards) verify_file(folder_ + "/" + s.file.name, s.file);
-  const StoredRows rows(folder_, table);
+  if (table.sparse()) {
+    throw Error("table `" + table.name +
+                "` is sparse, so its rows form no matrix; read the tensors `keys` and `values` of "
+                "its safetensors files in " +
+                folder_ + ", or call ModelReader::each_row()");
+  }
+  // The files come first, because a forged manifest could ask for a matrix of any size.
+  const StoredRows rows = verified_rows(folder_, table);
   Matrix matrix(table.rows, table.columns);
-  for (uint32_t r = 0; r < table.rows; ++r) rows.copy(r, matrix.row(r));
+  std::vector<float> row(table.columns);
+  rows.each(row, [&](Key key) {
+    std::ranges::copy(row, matrix.row(static_cast<uint32_t>(key.value)).begin());
+  });
   return matrix;
+}
+
+void ModelReader::each_row(const StoredTable& table, const RowVisitor& visit) const {
+  const StoredRows rows = verified_rows(folder_, table);
+  if (table.rows_in_shards() == 0) return;  // then no file vouches for the number of columns
+  std::vector<float> row(table.columns);
+  rows.each(row, [&](Key key) { visit(key.value, row); });
 }
 
 std::string ModelReader::known() const {

@@ -12,7 +12,6 @@
 #include "hemiola/io/publish.h"
 #include "hemiola/storage/checkpoint_folder.h"
 #include "hemiola/storage/names_file.h"
-#include "hemiola/storage/shard.h"
 
 namespace hemiola {
 namespace {
@@ -133,13 +132,14 @@ void ModelSaver::finish(std::span<const double> sums) {
 }
 
 void ModelSaver::write_shards(std::span<double> out) {
+  const std::vector<ShardContent> given = std::exchange(contents_, {});
   std::error_code error;
   fs::create_directories(folder_, error);
   if (error)
     throw DiskError("cannot make the folder " + folder_ + ": " + error.message(), error.value());
   const uint32_t rank = tables_.place().self.value;
   for (uint32_t t = 0; t < tables_.in_model(); ++t) {
-    const ShardContent content(tables_, TableId{t});
+    const ShardContent content = given.empty() ? ShardContent(tables_, TableId{t}) : given[t];
     const std::string path = folder_ + "/" + shard_of(t, rank);
     shards_.push_back(
         std::make_unique<SafetensorsWriter>(path, content.tensors(), content.metadata(), store_));
@@ -164,7 +164,7 @@ void ModelSaver::take_shards(std::span<const double> sums) {
           {{shard_of(t, n), static_cast<uint64_t>(numbers[1]), static_cast<uint32_t>(numbers[2])},
            static_cast<uint32_t>(numbers[0])});
     }
-    if (rows != table.rows) {
+    if (!table.sparse() && rows != table.rows) {
       throw Error(fmt::format("the nodes own {} rows of table `{}`, which has {}", rows, table.name,
                               table.rows));
     }

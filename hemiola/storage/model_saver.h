@@ -15,7 +15,8 @@
 #include "hemiola/io/safetensors.h"
 #include "hemiola/storage/manifest.h"
 #include "hemiola/storage/names_file.h"
-#include "hemiola/table/rows/table_set.h"
+#include "hemiola/storage/shard.h"
+#include "hemiola/table/table_set.h"
 
 namespace hemiola {
 
@@ -45,6 +46,10 @@ class ModelSaver {
   void set_epoch(uint32_t epoch);
   // On node 0: returns the set_epoch() value of the model in the folder, or 0 if there is none.
   uint32_t epoch_there() const;
+
+  // Sets what the next first step writes, from tables_at_rest(). Without this call it writes the
+  // partitions that the node owns at that time.
+  void set_shards(std::vector<ShardContent> shards) { contents_ = std::move(shards); }
 
   // Call this on node 0 before any node takes the first step. A node that was removed from the job
   // in the middle of saving may still be running; after this call it can no longer change the
@@ -83,7 +88,8 @@ class ModelSaver {
   const KnownText known_;
   const FileStore& store_;
   uint32_t epoch_ = 0;
-  std::vector<std::string> old_;  // files that no model needs once the new one is published
+  std::vector<ShardContent> contents_;  // by table; see set_shards()
+  std::vector<std::string> old_;        // files that no model needs once the new one is published
   std::vector<std::unique_ptr<SafetensorsWriter>> shards_;  // by table, until committed
   Drafts drafts_;  // on node 0: the remaining files, with the manifest last
   std::string failure_;

@@ -44,6 +44,26 @@ TEST(ModelSaver, What_any_number_of_nodes_wrote_is_read_as_one) {
   }
 }
 
+TEST(ModelSaver, A_sparse_table_is_read_row_by_row) {
+  const TestTable items = example_sparse_table(300);
+  for (const uint32_t nodes : {1U, 3U}) {
+    const test::TempFolder folder;
+    save_model(folder.path("model"), example_manifest(), {items}, nodes);
+    const ModelReader model(folder.path(""));
+    const StoredTable& stored = model.table("items");
+    EXPECT_TRUE(stored.sparse());
+    EXPECT_EQ(stored.optimizer, "adagrad");
+    EXPECT_EQ(stored.rows_in_shards(), 300U);
+    std::vector<uint64_t> ids(300);
+    model.each_row(stored, [&](uint64_t id, std::span<const float> values) {
+      ASSERT_EQ(values.size(), 2U);
+      ids.at(static_cast<size_t>(values[0])) = id;
+    });
+    EXPECT_EQ(ids, items.ids);
+    EXPECT_THROW(model.values(stored), Error);
+  }
+}
+
 TEST(ModelSaver, What_was_known_in_training_is_kept_and_goes_with_its_model) {
   const test::TempFolder folder;
   save_model(folder.path("model"), example_manifest(), example_model(), 2, "3 5\n\n7\n");

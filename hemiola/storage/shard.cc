@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <utility>
 
@@ -10,11 +11,33 @@
 #include "hemiola/core/text/number_text.h"
 #include "hemiola/io/publish.h"
 #include "hemiola/storage/checkpoint_folder.h"
+#include "hemiola/table/store/partitioning.h"
 
 namespace hemiola {
 namespace {
 
-double checksum_term(Key key) { return static_cast<double>(mix(key.value) >> 40); }
+double checksum_term(Key key) { return static_cast<double>(mix(key.value) >> 44); }
+
+// On a single node the rows of a dense partition are far apart, so they are fetched ahead.
+template <class Visit>
+void for_each_row(const std::vector<PartitionView>& views, const Visit& visit) {
+  constexpr uint32_t kAhead = 8;
+  for (const PartitionView& view : views) {
+    for (uint32_t i = 0; i < view.rows; ++i) {
+      if (view.rows - i > kAhead) __builtin_prefetch(view.row(i + kAhead).data());
+      visit(view, i);
+    }
+  }
+}
+
+bool rotates(const TableSet& tables, TableId model_table) {
+  for (TableId t{0}; t.value < tables.size(); ++t.value) {
+    const TableOptions& options = tables.options(t);
+    if (tables.model_table_of(t) != model_table) continue;
+    if (options.rotated || options.placement.rotates()) return tables.place().nodes > 1;
+  }
+  return false;
+}
 
 // Collects the state of a strategy, by name.
 class StrategyState final : public StateFields {
@@ -49,39 +72,41 @@ double hash_of_values(float* replica, const ReplicaLayout& layout) {
   return static_cast<double>(hash >> 11);
 }
 
-// Records the current addresses of rows that may migrate. A row stays readable at that address
-// until the workers advance their clocks, even if another node becomes its owner.
-ShardContent::ShardContent(const TableSet& tables, TableId table) {
-  const Rows& rows = *tables.holding(table).front();
-  const TableSpec& spec = rows.options().model();
-  const bool by_key = !rows.adapts() && !rows.options().rotated;
-  auto keys = std::make_shared<std::vector<Key>>();
-  auto places = std::make_shared<std::vector<const float*>>();
-  const auto note = [&](Key key, std::span<const float> row) {
-    keys->push_back(key);
-    if (!by_key) places->push_back(row.data());
-    key_sum_ += checksum_term(key);
-  };
-  for (const auto& held : tables.holding(table)) {
-    held->for_each_owned(
-        [&](Key key, const float* row) { held->options().each_in(key, row, note); });
+ShardContent::ShardContent(const TableSpec& spec, std::vector<PartitionView> partitions) {
+  std::ranges::stable_sort(partitions, {}, &PartitionView::number);
+  uint64_t rows = 0;
+  for (const PartitionView& view : partitions) rows += view.rows;
+  if (rows > UINT32_MAX) {
+    throw Error(fmt::format("a node has {} rows of `{}`, but a file can hold {}; use more nodes",
+                            rows, spec.name, UINT32_MAX));
   }
-  rows_ = static_cast<uint32_t>(keys->size());
+  rows_ = static_cast<uint32_t>(rows);
+  partitions_ = std::make_shared<const std::vector<PartitionView>>(std::move(partitions));
   metadata_ = {{"table", spec.name}};
-  add("keys", DType::u32, {rows_},
-      [keys](const Sink& sink) { sink(std::as_bytes(std::span(*keys))); });
+  add("keys", spec.sparse() ? DType::u64 : DType::u32, {rows_},
+      [views = partitions_,
+       size = spec.sparse() ? sizeof(uint64_t) : sizeof(uint32_t)](const Sink& sink) {
+        for_each_row(*views, [&](const PartitionView& view, uint32_t i) {
+          const Key key = view.key(i);  // little-endian, so its low half comes first
+          sink(std::as_bytes(std::span(&key.value, 1)).first(size));
+        });
+      });
   const auto add_columns = [&](const char* name, size_t from, size_t count) {
-    add(name, DType::f32, {rows_, count}, [=, &rows, n = rows_](const Sink& sink) {
-      for (uint32_t i = 0; i < n; ++i) {
-        const float* row = by_key ? rows.owned((*keys)[i]) : (*places)[i];
-        sink(std::as_bytes(std::span(row + from, count)));
-      }
+    add(name, DType::f32, {rows_, count}, [=, views = partitions_](const Sink& sink) {
+      for_each_row(*views, [&](const PartitionView& view, uint32_t i) {
+        sink(std::as_bytes(view.row(i).subspan(from, count)));
+      });
     });
   };
   add_columns("values", 0, spec.values());
   if (spec.row_length > spec.values()) {
     add_columns("state", spec.values(), spec.row_length - spec.values());
   }
+  if (!spec.sparse()) return;
+  std::vector<uint32_t> counts(table::kMaxPartitions);
+  for (const PartitionView& view : *partitions_) counts.at(view.number) = view.rows;
+  add("partition_rows", DType::u32, {counts.size()},
+      [counts](const Sink& sink) { sink(std::as_bytes(std::span(counts))); });
 }
 
 ShardContent::ShardContent(const ReplicaSet& replicas,
@@ -128,6 +153,20 @@ void ShardContent::add(std::string name, DType type, std::vector<uint64_t> shape
   feeds_.push_back(std::move(feed));
 }
 
+uint64_t ShardContent::bytes() const {
+  uint64_t sum = 0;
+  for (const TensorInfo& tensor : tensors_) sum += tensor.bytes();
+  return sum;
+}
+
+double ShardContent::key_sum() const {
+  double sum = 0;
+  for (const PartitionView& view : *partitions_) {
+    for (uint32_t i = 0; i < view.rows; ++i) sum += checksum_term(view.key(i));
+  }
+  return sum;
+}
+
 double ShardContent::key_sum_of_all(uint32_t rows) {
   double sum = 0;
   for (uint32_t k = 0; k < rows; ++k) sum += checksum_term(Key{k});
@@ -135,16 +174,38 @@ double ShardContent::key_sum_of_all(uint32_t rows) {
 }
 
 void ShardContent::detach() {
-  size_t size = 0;
-  for (const TensorInfo& tensor : tensors_) size += tensor.bytes();
   auto copy = std::make_shared<std::vector<std::byte>>();
-  copy->reserve(size);
+  copy->reserve(bytes());
   feed([&](std::span<const std::byte> b) { copy->insert(copy->end(), b.begin(), b.end()); });
   feeds_ = {[copy](const Sink& sink) { sink(*copy); }};
+  partitions_.reset();
 }
 
 void ShardContent::feed(const Sink& sink) const {
   for (const Feed& feed : feeds_) feed(sink);
+}
+
+std::optional<std::vector<ShardContent>> tables_at_rest(const TableSet& tables, WorkerPort& port,
+                                                        const WorkerSum& sum) {
+  // Together the waits take about a minute, because a partition may be large and its link slow.
+  constexpr int kTries = 350;
+  const bool acts_for_node = port.worker() == tables.place().first_worker();
+  for (int tries = 1; tries <= kTries; ++tries) {
+    std::vector<ShardContent> shards;
+    std::vector<double> missing;  // for each rotated table: of its rows, and of their checksum
+    for (TableId t{0}; t.value < tables.in_model(); ++t.value) {
+      if (acts_for_node) shards.emplace_back(tables, t);
+      if (!rotates(tables, t)) continue;
+      const uint32_t all = port.worker().value == 0 ? tables.model_spec(t).rows : 0;
+      missing.push_back(static_cast<double>(all) - (acts_for_node ? shards.back().rows() : 0));
+      missing.push_back(ShardContent::key_sum_of_all(all) -
+                        (acts_for_node ? shards.back().key_sum() : 0));
+    }
+    if (!missing.empty()) missing = sum(std::move(missing));
+    if (std::ranges::all_of(missing, [](double number) { return number == 0; })) return shards;
+    port.sleep(milliseconds(tries));
+  }
+  return std::nullopt;
 }
 
 void ShardFile::send(const std::shared_ptr<ShardFile>& file, const ShardContent& content,

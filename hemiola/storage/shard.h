@@ -1,6 +1,6 @@
 // The files that one node contributes to a model or a checkpoint. ShardContent describes the
-// tensors of a file and streams their bytes directly from the tables or replicas. ShardFile writes
-// such a stream in the background.
+// tensors of a file and streams their bytes directly from the tables or replicas, so it keeps
+// nothing for each row. ShardFile writes such a stream in the background.
 #pragma once
 
 #include <cstdint>
@@ -13,10 +13,11 @@
 
 #include "hemiola/average/replicas/replica.h"
 #include "hemiola/core/state_fields.h"
+#include "hemiola/core/worker_port.h"
 #include "hemiola/io/safetensors.h"
 #include "hemiola/storage/background.h"
 #include "hemiola/storage/manifest.h"
-#include "hemiola/table/rows/table_set.h"
+#include "hemiola/table/table_set.h"
 
 namespace hemiola {
 
@@ -29,12 +30,17 @@ double hash_of_values(float* replica, const ReplicaLayout& layout);
 // The tensors of a file. REQUIRES: no worker trains from the constructor until feed() has returned.
 class ShardContent {
  public:
-  // The rows of a table that this node owns:
+  // The rows of these partitions of a table, one partition after the other, so that a node which
+  // loads a partition reads one range of each tensor:
   //
-  //   keys     u32 [rows]
-  //   values   f32 [rows, columns]
-  //   state    f32 [rows, state columns], if there are any
-  ShardContent(const TableSet& tables, TableId table);
+  //   keys             u32 [rows], or u64 for a sparse table
+  //   values           f32 [rows, columns]
+  //   state            f32 [rows, state columns], if there are any
+  //   partition_rows   u32 [1024]  only for a sparse table: the rows of each partition in this file
+  ShardContent(const TableSpec& spec, std::vector<PartitionView> partitions);
+  // The partitions that this node owns.
+  ShardContent(const TableSet& tables, TableId table)
+      : ShardContent(tables.model_spec(table), tables.owned_partitions(table)) {}
 
   // The replicas of this node's workers, and the averaging scheme's state, whose fields `keep`
   // visits:
@@ -60,11 +66,13 @@ class ShardContent {
   const std::vector<TensorInfo>& tensors() const { return tensors_; }
   const TextPairs& metadata() const { return metadata_; }
 
+  uint64_t bytes() const;
+
   // For a table: the number of rows, and a checksum of their keys that a double represents exactly.
-  // If the checksums of all nodes add up to key_sum_of_all(), then almost certainly every row is on
-  // exactly one node, even though rows may migrate.
+  // If the checksums of all nodes add up to key_sum_of_all(), then almost certainly every row of a
+  // dense table is on exactly one node.
   uint32_t rows() const { return rows_; }
-  double key_sum() const { return key_sum_; }
+  double key_sum() const;
   static double key_sum_of_all(uint32_t rows);
 
   void feed(const Sink& sink) const;
@@ -81,8 +89,15 @@ class ShardContent {
   std::vector<Feed> feeds_;
   TextPairs metadata_;
   uint32_t rows_ = 0;
-  double key_sum_ = 0;
+  std::shared_ptr<const std::vector<PartitionView>> partitions_;  // null for replicas and copies
 };
+
+// Returns the content of this node's shard of each table, or an empty list in all workers but the
+// node's first. It waits until no rotated partition is on its way between two nodes, and returns
+// nothing if that never happens. All workers of the job call it, and `sum` adds over them.
+using WorkerSum = std::function<std::vector<double>(std::vector<double>)>;
+std::optional<std::vector<ShardContent>> tables_at_rest(const TableSet& tables, WorkerPort& port,
+                                                        const WorkerSum& sum);
 
 // Writes `content` to `path` in the background.
 class ShardFile {

@@ -30,7 +30,7 @@ TEST(ShardContent, A_second_rotated_table_is_saved_with_its_own_name_and_rows) {
   second.spec = {"second", 5, 3, 0, {.a = 7}};
   std::vector<TableOptions> tables = in_partitions(first, {{"a", 0, 4, 2}, {"b", 4, 5, 2}});
   tables.push_back(in_partitions(second, {{"second", 0, 5, 2}}).at(0));
-  const TableSet set(tables, {NodeId{0}, 1, 1});
+  const TableSet set({tables}, {NodeId{0}, 1, 1});
   EXPECT_EQ(ShardContent(set, TableId{0}).rows(), 9U);
 
   const ShardContent content(set, TableId{1});
@@ -41,8 +41,8 @@ TEST(ShardContent, A_second_rotated_table_is_saved_with_its_own_name_and_rows) {
     bytes.insert(bytes.end(), more.begin(), more.end());
   });
   std::vector<float> values(5 * 3);
-  ASSERT_EQ(bytes.size(), 5 * sizeof(Key) + values.size() * sizeof(float));
-  std::memcpy(values.data(), &bytes[5 * sizeof(Key)], values.size() * sizeof(float));
+  ASSERT_EQ(bytes.size(), 5 * sizeof(uint32_t) + values.size() * sizeof(float));
+  std::memcpy(values.data(), &bytes[5 * sizeof(uint32_t)], values.size() * sizeof(float));
   EXPECT_EQ(values, std::vector<float>(5 * 3, 7));
 }
 

@@ -1,42 +1,64 @@
-// Looks up the rows of a saved table by key, whichever shard they are in.
+// Reads the rows of a saved table, whichever shard they are in, in bounded memory.
+//
+// The files are memory-mapped, and their pages are given back after every few megabytes. A dense
+// table is read by key (key_runs.h), and a sparse one by partition. shard.h describes the files.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <span>
 #include <string>
 #include <vector>
 
+#include "hemiola/core/types.h"
 #include "hemiola/io/safetensors.h"
+#include "hemiola/storage/key_runs.h"
 #include "hemiola/storage/manifest.h"
 
 namespace hemiola {
 
-// The files are memory-mapped, so only the rows that are read take memory. Unless the rows are
-// distributed round-robin over the shards, an index takes another 8 bytes per row.
+// A stored row has the values and then the optimiser's state. The methods copy as long a prefix of
+// it as `row` has room for. Not thread-safe.
 class StoredRows {
  public:
   // REQUIRES: the files are verified. Throws Error if they contradict the manifest.
   StoredRows(const std::string& folder, const StoredTable& table);
 
-  // Fills `row` with a prefix of the stored row, which has the values and then the optimiser's
-  // state.
+  // REQUIRES: the table is dense.
   void copy(uint32_t key, std::span<float> row) const;
 
+  // These copy one row after the other to `row`, and call `visit` for each. For a sparse table they
+  // throw Error if an id occurs twice or is in the wrong partition.
+  using Visit = std::function<void(Key)>;
+  void each(std::span<float> row, const Visit& visit) const;
+  // REQUIRES: the table is sparse.
+  void each_in_partition(uint32_t partition, std::span<float> row, const Visit& visit) const;
+
  private:
+  using Position = KeyRuns::Position;
   struct OpenShard {
+    std::string path;
     std::unique_ptr<SafetensorsFile> file;
     std::span<const std::byte> keys, values, state;
+    // Sparse tables: partition p has the rows from partition_starts[p] to partition_starts[p + 1].
+    std::vector<uint64_t> partition_starts;
   };
 
   OpenShard open(const std::string& path, const Shard& shard) const;
-  bool is_round_robin() const;
-  void index(const std::string& folder);
+  bool find_runs();
+  void index_each_key();
+  Key key_at(Position position) const;
+  void copy_from(Position position, std::span<float> row) const;
+  void count_read(size_t bytes) const;
 
   StoredTable table_;
   std::vector<OpenShard> shards_;
-  std::vector<uint64_t>
-      where_;  // by key: shard << 32 | row; empty: key k is row k / n of shard k % n
+  KeyRuns runs_;
+  // By key, and only if there are no runs. Small tables and the files of earlier versions, whose
+  // rows moved between nodes, may need it.
+  std::vector<Position> positions_;
+  mutable size_t bytes_since_release_ = 0;
 };
 
 }  // namespace hemiola

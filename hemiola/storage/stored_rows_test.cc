@@ -21,5 +21,36 @@ TEST(StoredRows, The_optimisers_state_comes_behind_the_values_of_its_row) {
   }
 }
 
+// A sparse table whose shards have the given ids, all of which claim to be in one partition.
+std::string refusal_of_sparse_shards(const std::vector<std::vector<uint64_t>>& shards,
+                                     uint32_t partition, uint32_t extra_rows = 0) {
+  const test::TempFolder folder;
+  StoredTable stored{.name = "t", .columns = 1};
+  for (const auto& ids : shards) {
+    const std::string name = shard_name("t", static_cast<uint32_t>(stored.shards.size()));
+    std::vector<uint32_t> counts(table::kMaxPartitions);
+    counts[partition] = static_cast<uint32_t>(ids.size()) + extra_rows;
+    SafetensorsWriter file(folder.path(name), {{"keys", DType::u64, {ids.size()}},
+                                               {"values", DType::f32, {ids.size(), 1}},
+                                               {"partition_rows", DType::u32, {counts.size()}}});
+    file.write(std::as_bytes(std::span(ids)));
+    file.write(std::vector<float>(ids.size()));
+    file.write(counts);
+    file.commit();
+    stored.shards.push_back({{name}, static_cast<uint32_t>(ids.size())});
+  }
+  float value = 0;
+  return refusal_of([&] { StoredRows(folder.path(""), stored).each({&value, 1}, [](Key) {}); });
+}
+
+TEST(StoredRows, Forged_shards_of_a_sparse_table_are_refused) {
+  const uint32_t home = table::partition_of_hash(table::hash_of(Key{7}));
+  EXPECT_EQ(refusal_of_sparse_shards({{7}, {}}, home), "no error");
+  EXPECT_NE(refusal_of_sparse_shards({{7, 7}}, home), "no error");
+  EXPECT_NE(refusal_of_sparse_shards({{7}, {7}}, home), "no error");
+  EXPECT_NE(refusal_of_sparse_shards({{7}}, home ^ 1), "no error");
+  EXPECT_NE(refusal_of_sparse_shards({{7}}, home, 1000), "no error");
+}
+
 }  // namespace
 }  // namespace hemiola

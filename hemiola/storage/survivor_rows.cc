@@ -4,105 +4,152 @@
 
 #include <cstring>
 #include <deque>
+#include <map>
 
 #include "hemiola/cluster/progress_log.h"
 #include "hemiola/core/check.h"
 #include "hemiola/io/safetensors.h"
 #include "hemiola/storage/checkpoint_folder.h"
 #include "hemiola/storage/names_file.h"
+#include "hemiola/storage/shard.h"
 
 namespace hemiola {
 namespace {
 
-uint32_t number_at(std::span<const std::byte> numbers, size_t at) {
-  uint32_t number = 0;
-  std::memcpy(&number, &numbers[at * sizeof number], sizeof number);
-  return number;
+// For table T a survivor's file has the tensors `copies.T`, with one CopyRecord for each copy, and
+// `rows.T`, with the copies' packed rows one after the other.
+struct CopyRecord {
+  uint64_t id, version, number, rows, first_key, key_step;
+};
+constexpr uint64_t kNumbersInRecord = sizeof(CopyRecord) / sizeof(uint64_t);
+
+// The floats of a packed row. As in a PartitionView, the key of a sparse table precedes its row.
+size_t packed_length(const PartitionView& view) {
+  return view.row_length + (view.key_step == 0 ? sizeof(Key) / sizeof(float) : 0);
 }
 
-// Returns the freshest copy of each row by key, or nullptr if no survivor holds it.
-std::vector<const std::byte*> freshest_rows(const std::deque<SafetensorsFile>& files, size_t table,
-                                            const TableSpec& spec) {
-  std::vector<const std::byte*> best(spec.rows);
-  std::vector<uint32_t> freshest(spec.rows);
+std::span<const float> packed_row(const PartitionView& view, uint32_t i) {
+  const size_t length = packed_length(view);
+  return {view.row(i).data() + view.row_length - length, length};
+}
+
+// Makes the view show the packed rows at `rows`.
+void point_to(const float* rows, PartitionView& view) {
+  view.stride = packed_length(view);
+  view.chunks = {const_cast<float*>(rows) + view.stride - view.row_length};
+  view.chunk_shift = PartitionView().chunk_shift;
+}
+
+std::vector<TableSet::PartitionCopy> copies_in(const SafetensorsFile& file, size_t table,
+                                               const TableSpec& spec) {
+  const auto records = file.data(file.tensor(fmt::format("copies.{}", table), DType::u64, 2));
+  auto rows = file.data(file.tensor(fmt::format("rows.{}", table), DType::f32, 1));
+  std::vector<TableSet::PartitionCopy> copies;
+  for (size_t at = 0; at + sizeof(CopyRecord) <= records.size(); at += sizeof(CopyRecord)) {
+    CopyRecord record{};
+    std::memcpy(&record, &records[at], sizeof record);
+    PartitionView view{.number = static_cast<uint32_t>(record.number),
+                       .rows = static_cast<uint32_t>(record.rows),
+                       .row_length = spec.row_length,
+                       .first_key = record.first_key,
+                       .key_step = record.key_step};
+    const size_t bytes = view.rows * packed_length(view) * sizeof(float);
+    if (bytes > rows.size()) throw Error("a survivor has rows of another shape");
+    point_to(reinterpret_cast<const float*>(rows.data()), view);
+    rows = rows.subspan(bytes);
+    copies.push_back({static_cast<uint32_t>(record.id), record.version, std::move(view)});
+  }
+  return copies;
+}
+
+ShardContent newest_copies(const std::deque<SafetensorsFile>& files, size_t table,
+                           const TableSpec& spec) {
+  std::map<uint32_t, TableSet::PartitionCopy> newest;
   for (const SafetensorsFile& file : files) {
-    const auto tensor = [&](const char* name, DType type) {
-      return file.data(file.tensor(name + std::to_string(table), type, 1));
-    };
-    const auto keys = tensor("keys.", DType::u32), fresh = tensor("freshness.", DType::u32);
-    const auto rows = tensor("rows.", DType::f32);
-    if (fresh.size() != keys.size() || rows.size() != keys.size() * spec.row_length) {
-      throw Error("a survivor has rows of another shape");
-    }
-    for (size_t i = 0; i < keys.size() / sizeof(uint32_t); ++i) {
-      const uint32_t key = number_at(keys, i);
-      if (best.at(key) && freshest[key] >= number_at(fresh, i)) continue;
-      freshest[key] = number_at(fresh, i);
-      best[key] = &rows[i * spec.row_length * sizeof(float)];
+    for (const TableSet::PartitionCopy& copy : copies_in(file, table, spec)) {
+      const auto [known, is_new] = newest.emplace(copy.id, copy);
+      if (!is_new && known->second.version < copy.version) known->second = copy;
     }
   }
-  return best;
+  if (std::to_string(newest.size()) !=
+      files[0].metadata().at(fmt::format("partitions.{}", table))) {
+    throw Error("some rows were only on lost nodes");
+  }
+  std::vector<PartitionView> views;
+  for (const auto& [id, copy] : newest) views.push_back(copy.view);
+  return ShardContent(spec, std::move(views));
 }
 
-Shard write_all_rows(const std::string& folder, const TableSpec& spec,
-                     const std::vector<const std::byte*>& rows) {
-  const uint32_t values = spec.values(), state = spec.row_length - values;
-  std::vector<TensorInfo> tensors = {{"keys", DType::u32, {spec.rows}},
-                                     {"values", DType::f32, {spec.rows, values}}};
-  if (state > 0) tensors.push_back({"state", DType::f32, {spec.rows, state}});
-  const std::string name = shard_name(spec.name, 0);
-  SafetensorsWriter file(folder + "/" + name, tensors, {{"table", spec.name}});
-  for (uint32_t k = 0; k < spec.rows; ++k) file.write(std::span<const uint32_t>(&k, 1));
-  std::vector<float> row(spec.row_length);
-  const std::span<const float> whole(row);
-  for (const auto part : {whole.first(values), whole.last(state)}) {
-    for (uint32_t k = 0; k < spec.rows && !part.empty(); ++k) {
-      if (rows[k]) {
-        std::memcpy(row.data(), rows[k], whole.size_bytes());
-      } else {
-        initialise_row(spec, Key{k}, row);
-      }
-      file.write(part);
-    }
-  }
+Shard write_merged_shard(const std::string& folder, const std::string& table,
+                         const ShardContent& content, const std::deque<SafetensorsFile>& sources) {
+  // Reading the keys of a sparse table touches whole rows, so this counts calls and not bytes.
+  const size_t calls_per_release = 1 + (size_t{16} << 20) * content.rows() / (1 + content.bytes());
+  const std::string name = shard_name(table, 0);
+  SafetensorsWriter file(folder + "/" + name, content.tensors(), content.metadata());
+  size_t calls = 0;
+  content.feed([&](std::span<const std::byte> bytes) {
+    file.write(bytes);
+    if (++calls % calls_per_release != 0) return;
+    for (const SafetensorsFile& source : sources) source.release_pages();
+  });
   file.commit();
-  return {{name, file.bytes(), file.crc32()}, spec.rows};
+  return {{name, file.bytes(), file.crc32()}, content.rows()};
 }
 
 }  // namespace
 
-void SurvivorRows::Table::add(Key key, uint32_t fresh, std::span<const float> row) {
-  keys.push_back(key.value);
-  freshness.push_back(fresh);
-  rows.insert(rows.end(), row.begin(), row.end());
+uint64_t SurvivorTable::bytes() const {
+  uint64_t floats = 0;
+  for (const auto& copy : copies) floats += copy.view.rows * packed_length(copy.view);
+  return floats * sizeof(float);
 }
 
-void write_survivor_rows(const std::string& path, const SurvivorRows& remains) {
+void SurvivorTable::detach() {
+  for (TableSet::PartitionCopy& copy : copies) {
+    if (copy.view.rows == 0) continue;
+    auto rows = std::make_shared<std::vector<float>>();
+    rows->reserve(copy.view.rows * packed_length(copy.view));
+    for (uint32_t i = 0; i < copy.view.rows; ++i) {
+      const auto row = packed_row(copy.view, i);
+      rows->insert(rows->end(), row.begin(), row.end());
+    }
+    point_to(rows->data(), copy.view);
+    copy.view.memory = std::move(rows);
+  }
+}
+
+void write_survivor_rows(const std::string& path, std::span<const SurvivorTable> tables,
+                         const std::atomic<bool>& cancelled) {
   std::vector<TensorInfo> tensors;
-  for (size_t t = 0; t < remains.tables.size(); ++t) {
-    const SurvivorRows::Table& table = remains.tables[t];
-    tensors.push_back({fmt::format("keys.{}", t), DType::u32, {table.keys.size()}});
-    tensors.push_back({fmt::format("freshness.{}", t), DType::u32, {table.keys.size()}});
-    tensors.push_back({fmt::format("rows.{}", t), DType::f32, {table.rows.size()}});
+  TextPairs metadata;
+  for (size_t t = 0; t < tables.size(); ++t) {
+    tensors.push_back(
+        {fmt::format("copies.{}", t), DType::u64, {tables[t].copies.size(), kNumbersInRecord}});
+    tensors.push_back({fmt::format("rows.{}", t), DType::f32, {tables[t].bytes() / sizeof(float)}});
+    metadata[fmt::format("partitions.{}", t)] = std::to_string(tables[t].partitions);
   }
   make_folders(folder_of(path), disk());
-  SafetensorsWriter file(path, tensors, {{"speaks_for", std::to_string(remains.nodes_covered)}});
-  for (const SurvivorRows::Table& table : remains.tables) {
-    file.write(std::span(table.keys));
-    file.write(std::span(table.freshness));
-    file.write(std::span(table.rows));
+  SafetensorsWriter file(path, tensors, metadata);
+  for (const SurvivorTable& table : tables) {
+    for (const auto& [id, version, view] : table.copies) {
+      const CopyRecord record{id, version, view.number, view.rows, view.first_key, view.key_step};
+      file.write(std::as_bytes(std::span(&record, 1)));
+    }
+    for (const TableSet::PartitionCopy& copy : table.copies) {
+      if (cancelled) throw Error("the job has continued");
+      for (uint32_t i = 0; i < copy.view.rows; ++i) file.write(packed_row(copy.view, i));
+    }
   }
   file.commit();
 }
 
 std::string merge_survivor_rows(const std::string& folder, const std::vector<std::string>& files,
                                 Manifest manifest, const JobData& data) {
-  std::deque<SafetensorsFile> remains;
-  uint64_t nodes = 0;
-  for (const std::string& file : files) {
-    nodes += std::stoul(remains.emplace_back(file).metadata().at("speaks_for"));
+  const std::deque<SafetensorsFile> remains(files.begin(), files.end());
+  std::vector<ShardContent> contents;
+  for (size_t t = 0; t < data.tables.size(); ++t) {
+    contents.push_back(newest_copies(remains, t, data.tables[t].spec));
   }
-  if (nodes < manifest.nodes) throw Error("some rows were only on lost nodes");
   const auto newest = newest_good(folder, [](const std::string&) {});
   if (newest && newest->manifest.data == manifest.data &&
       newest->manifest.progress_log->pass() > manifest.progress_log->pass()) {
@@ -115,9 +162,9 @@ std::string merge_survivor_rows(const std::string& folder, const std::vector<std
     throw DiskError("cannot make the folder " + path + ": " + error_text(error), error);
   }
   for (size_t t = 0; t < data.tables.size(); ++t) {
-    const TableSpec& spec = data.tables[t].spec;
-    manifest.tables[t].shards = {write_all_rows(path, spec, freshest_rows(remains, t, spec))};
-    manifest.tables[t].names = write_names(path, data.tables[t]);
+    StoredTable& table = manifest.tables[t];
+    table.shards = {write_merged_shard(path, table.name, contents[t], remains)};
+    table.names = write_names(path, data.tables[t]);
   }
   if (const int error = disk().sync_folder(folder); error != 0) {
     throw DiskError("cannot sync " + folder + ": " + error_text(error), error);

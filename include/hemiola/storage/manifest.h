@@ -5,7 +5,8 @@
 //
 //   manifest.json            this structure, as JSON
 //   TABLE.N.safetensors      a shard: keys (row numbers), values (rows x columns) and optimiser
-//                            state (rows x state columns, if any); each row is in one shard
+//                            state (rows x state columns, if any); each row is in one shard.
+//                            The keys of a sparse table are 64-bit ids, grouped by partition.
 //   names.TABLE.txt          one line per row, if the rows have names
 //   known.txt                training examples that predictions should exclude, if any
 //   workers.N.safetensors    replaces the shards in checkpoints of schemes that average replicas
@@ -48,13 +49,17 @@ struct Shard {
 
 struct StoredTable {
   std::string name;
-  uint32_t rows = 0;
+  uint32_t rows = 0;           // 0 for a sparse table, as in TableSpec
   uint32_t columns = 0;        // floats of a row that belong to the model
   uint32_t state_columns = 0;  // floats of a row that belong to the optimiser
   std::vector<RowKind> kinds;  // as in JobTable
   StoredFile names;            // has an empty name if the rows are only numbered
   std::vector<Shard> shards;
+  // The optimizer that the state belongs to, such as "adagrad". It is empty for a table that adds.
+  std::string optimizer = {};
 
+  bool sparse() const { return rows == 0; }
+  uint64_t rows_in_shards() const;
   uint32_t row_length() const { return columns + state_columns; }
   bool operator==(const StoredTable&) const = default;
 };

@@ -6,9 +6,15 @@
 //   const StoredTable& table = model.table("factors");
 //   const Matrix factors = model.values(table);
 //   const Dictionary names = model.names(table);
+//
+// A sparse table has ids instead of row numbers, and any table may be larger than the memory.
+// each_row() reads those:
+//
+//   model.each_row(model.table("items"), [&](uint64_t id, std::span<const float> values) { ... });
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -43,8 +49,12 @@ class ModelReader {
   // Throws Error, listing the existing tables, if there is no table with this name.
   const StoredTable& table(std::string_view name) const;
 
-  // Returns the rows in key order, without the optimiser's state.
+  // Returns the rows in key order, without the optimiser's state. Throws Error for a sparse table.
   Matrix values(const StoredTable& table) const;
+  // Visits each stored row once, in no particular order and in bounded memory. `values` lacks the
+  // optimiser's state, and is valid only during the call.
+  using RowVisitor = std::function<void(uint64_t id, std::span<const float> values)>;
+  void each_row(const StoredTable& table, const RowVisitor& visit) const;
   // Maps row names to row numbers. The result is empty if the rows have no names.
   Dictionary names(const StoredTable& table) const;
   // The content of known.txt (see manifest.h), or an empty string if the model has none.

@@ -1,0 +1,45 @@
+// Finds a row of a saved dense table without keeping anything for each key.
+//
+// A shard lists its rows partition by partition, and the keys of a partition are evenly spaced, for
+// example 5, 1029, 2053. A few thousand such runs therefore describe a table of any size.
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+namespace hemiola {
+
+class KeyRuns {
+ public:
+  struct Position {
+    uint32_t shard = 0;
+    uint32_t row = 0;  // within the shard
+  };
+
+  // Takes the keys in the order of the files. Returns false if there are too many runs.
+  bool add(uint32_t key, Position position);
+  // Call it after the last add(). Returns whether it has proved that all keys are distinct and
+  // below `rows`. Keys in an irregular order may fail although they are.
+  bool finish(uint32_t rows);
+
+  // REQUIRES: finish() has returned true, and the key was added.
+  Position find(uint32_t key) const;
+
+ private:
+  struct Run {
+    uint32_t first = 0, last = 0;
+    uint32_t step = 1;
+    uint32_t remainder = 0;  // first % step
+    Position position;       // of the first key
+  };
+  // The runs [begin, end) have the same step, and only they have keys in [first, last].
+  struct Group {
+    uint32_t first = 0, last = 0;
+    size_t begin = 0, end = 0;
+  };
+
+  std::vector<Run> runs_;      // after finish(): ordered by step, remainder and first key
+  std::vector<Group> groups_;  // ordered by key
+};
+
+}  // namespace hemiola
