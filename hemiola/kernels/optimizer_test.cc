@@ -71,7 +71,7 @@ void expect_reference_steps(const RowOptimizer& optimizer, size_t dim) {
   EXPECT_EQ(row.back(), kGuard);
 }
 
-TEST(RowOptimizers, FollowTheFormulasOfPyTorch) {
+TEST(RowOptimizers, Follow_the_formulas_of_PyTorch) {
   for (const auto make : {sgd, adagrad, rowwise_adagrad, adam}) {
     for (const float weight_decay : {0.0F, 0.1F}) {
       for (const size_t dim : {1, 3, 16, 31, 100}) {
@@ -84,7 +84,7 @@ TEST(RowOptimizers, FollowTheFormulasOfPyTorch) {
   }
 }
 
-TEST(RowOptimizers, AGradientOfZerosLeavesANewRowAsItIs) {
+TEST(RowOptimizers, A_gradient_of_zeros_leaves_a_new_row_as_it_is) {
   for (const auto make : {sgd, adagrad, rowwise_adagrad, adam}) {
     const RowOptimizer optimizer = make(0.1F, 0);
     std::vector<float> row(5, 2), zeros(5);
@@ -95,7 +95,7 @@ TEST(RowOptimizers, AGradientOfZerosLeavesANewRowAsItIs) {
   }
 }
 
-TEST(RowOptimizers, AllInstructionSetsGiveTheSameBits) {
+TEST(RowOptimizers, All_instruction_sets_give_the_same_bits) {
   using K = OptimizerKernels;
   const auto train = [](K::Kernel kernel, size_t dim) {
     Random random(dim);
