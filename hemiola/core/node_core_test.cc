@@ -4,6 +4,8 @@
 
 #include <functional>
 
+#include "hemiola/core/kinds_for_test.h"
+
 namespace hemiola {
 namespace {
 
@@ -72,7 +74,7 @@ Envelope envelope(Kind kind, uint32_t generation) {
 
 TEST_F(NodeCoreTest, A_message_goes_to_the_machine_of_its_kind) {
   on(MessageArrived{envelope(Kind::heartbeat, 0)});
-  on(MessageArrived{envelope(Kind::ask, 0)});
+  on(MessageArrived{envelope(kToyRequest, 0)});
   EXPECT_EQ(log_, (Log{"cluster message at 9", "table message at 9"}));
 }
 
@@ -92,7 +94,7 @@ TEST_F(NodeCoreTest, What_a_node_sends_to_itself_arrives_before_the_event_is_ove
   cluster_->script = [](Event& event, Outbox& out) {
     if (!std::holds_alternative<TimerFired>(event)) return;
     out.send(kOther, Kind::heartbeat, {});
-    out.send(kSelf, Kind::ask, Bytes::copy_of("own"));
+    out.send(kSelf, kToyRequest, Bytes::copy_of("own"));
   };
   on(TimerFired{StateMachineId::cluster, 0});
   EXPECT_EQ(log_, (Log{"cluster timer at 9", "table message at 9"}));
@@ -113,7 +115,7 @@ TEST_F(NodeCoreTest, Machines_answer_each_other_until_nobody_has_anything_to_say
   int rounds = 3;
   auto again = [&](Event& event, Outbox& out) {
     if (std::holds_alternative<TimerFired>(event) || rounds-- > 0) {
-      out.send(kSelf, rounds % 2 ? Kind::ask : Kind::heartbeat, {});
+      out.send(kSelf, rounds % 2 ? kToyRequest : Kind::heartbeat, {});
     }
   };
   cluster_->script = again;
@@ -125,17 +127,17 @@ TEST_F(NodeCoreTest, Machines_answer_each_other_until_nobody_has_anything_to_say
 
 TEST_F(NodeCoreTest, A_message_of_another_epoch_changes_nothing_and_is_said) {
   set_epoch(4);
-  on(MessageArrived{envelope(Kind::ask, 3)});
-  on(MessageArrived{envelope(Kind::ask, 5)});
+  on(MessageArrived{envelope(kToyRequest, 3)});
+  on(MessageArrived{envelope(kToyRequest, 5)});
   EXPECT_TRUE(log_.empty());
   EXPECT_EQ(out_.lines.size(), 1u);
-  on(MessageArrived{envelope(Kind::ask, 4)});
+  on(MessageArrived{envelope(kToyRequest, 4)});
   EXPECT_EQ(log_, (Log{"table message at 9"}));
 }
 
 TEST_F(NodeCoreTest, A_message_of_an_epoch_to_come_waits_for_it) {
   set_epoch(4);
-  on(MessageArrived{envelope(Kind::ask, 5)});
+  on(MessageArrived{envelope(kToyRequest, 5)});
   EXPECT_TRUE(log_.empty());
   set_epoch_and_keep_log(5);
   EXPECT_EQ(log_.back(), "table message at 9");
@@ -159,7 +161,7 @@ TEST_F(NodeCoreTest, While_workers_part_shared_state_gets_no_events_and_then_new
   };
   on(TimerFired{StateMachineId::cluster, 1});
   log_.clear();
-  on(MessageArrived{envelope(Kind::ask, 0)});
+  on(MessageArrived{envelope(kToyRequest, 0)});
   EXPECT_TRUE(log_.empty());
   on(TimerFired{StateMachineId::cluster, 2});
   EXPECT_TRUE(renewed);
@@ -191,13 +193,13 @@ TEST_F(NodeCoreTest, Shared_state_knows_nodes_by_their_rank) {
   NodeId from{99}, to{99};
   table_->script = [&](Event& event, Outbox& out) {
     const auto* came = std::get_if<MessageArrived>(&event);
-    if (!came || came->envelope.kind != Kind::ask) return;
+    if (!came || came->envelope.kind != kToyRequest) return;
     from = came->envelope.from;
     to = came->envelope.to;
-    out.send(NodeId{0}, Kind::give, {});
-    out.send(NodeId{1}, Kind::give, {});
+    out.send(NodeId{0}, kToyAnswer, {});
+    out.send(NodeId{1}, kToyAnswer, {});
   };
-  on(MessageArrived{envelope(Kind::ask, 5)});
+  on(MessageArrived{envelope(kToyRequest, 5)});
   EXPECT_EQ(from, NodeId{0});
   EXPECT_EQ(to, NodeId{1});
   ASSERT_EQ(out_.sends.size(), 1u);  // the node has received the other itself
@@ -213,7 +215,7 @@ TEST_F(NodeCoreTest, The_clusters_own_messages_pass_in_every_epoch) {
 TEST_F(NodeCoreTest, A_new_membership_counts_for_what_is_sent_in_the_same_event) {
   cluster_->script = [](Event& event, Outbox& out) {
     if (!std::holds_alternative<TimerFired>(event)) return;
-    out.send(kSelf, Kind::ask, {});
+    out.send(kSelf, kToyRequest, {});
     out.notify(MembershipChanged{{Generation{2}, {}}});
   };
   on(TimerFired{StateMachineId::cluster, 0});
@@ -237,9 +239,9 @@ TEST_F(NodeCoreTest, While_it_reads_its_data_shared_state_misses_nothing_of_the_
         {generation, {{kOther, "", 1, WorkerId{0}}, {kSelf, "", 1, WorkerId{1}}}}});
   };
   on(TimerFired{StateMachineId::cluster, 4});
-  on(MessageArrived{envelope(Kind::ask, 4)});
+  on(MessageArrived{envelope(kToyRequest, 4)});
   on(TimerFired{StateMachineId::cluster, 5});
-  on(MessageArrived{envelope(Kind::ask, 5)});
+  on(MessageArrived{envelope(kToyRequest, 5)});
   on(PeerLost{kOther, "reset"});
   EXPECT_TRUE(made.empty());
   log_.clear();

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "hemiola/core/kinds_for_test.h"
 #include "hemiola/core/random.h"
 
 namespace hemiola {
@@ -17,12 +18,12 @@ class StreamsTest : public testing::Test {
     writer.put(StreamHead{});
     writer.skip(bytes);
     Outbox out;
-    from.send(to, Kind::change, std::move(writer), out);
+    from.send(to, kToyUpdate, std::move(writer), out);
     EXPECT_EQ(out.sends.size(), 1u);
     EXPECT_EQ(out.sends[0].to, to);
     return out.sends[0].body;
   }
-  bool accept(Streams& at, NodeId from, const Bytes& body, Kind kind = Kind::change) {
+  bool accept(Streams& at, NodeId from, const Bytes& body, Kind kind = kToyUpdate) {
     return at.accept({from, NodeId{1 - from.value}, Generation{1}, kind, body});
   }
   std::vector<Outbox::Send> acknowledge(Streams& at, NodeId to, bool now = true) {
@@ -266,8 +267,8 @@ TEST_F(StreamsTest, A_node_that_sends_nothing_again_or_admits_everything_is_caug
 TEST_F(StreamsTest, A_body_is_kept_without_a_copy_and_not_at_all_for_this_node) {
   const Bytes body = Bytes::copy_of("a mean");
   Outbox out;
-  out.send(kThere, Kind::total, body);
-  out.send(kHere, Kind::total, body);
+  out.send(kThere, Kind::chunk_mean, body);
+  out.send(kHere, Kind::chunk_mean, body);
   here_.send_all(kHere, 0, out);
   EXPECT_EQ(out.sends[0].body.data(), body.data());
   EXPECT_EQ(here_.unacked(kThere).at(0).body.data(), body.data());

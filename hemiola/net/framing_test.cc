@@ -5,6 +5,7 @@
 #include <cstring>
 #include <vector>
 
+#include "hemiola/core/kinds_for_test.h"
 #include "hemiola/core/random.h"
 
 namespace hemiola::net {
@@ -14,7 +15,7 @@ constexpr NodeId kPeer{3};
 constexpr NodeId kSelf{0};
 constexpr size_t kMax = 1 << 20;
 
-std::string frame(const std::string& body, Kind kind = Kind::ask, NodeId from = kPeer) {
+std::string frame(const std::string& body, Kind kind = kToyRequest, NodeId from = kPeer) {
   const auto span = std::as_bytes(std::span(body));
   const auto header = encode_header(kind, from, Generation{7}, span, {5, 9});
   return std::string(reinterpret_cast<const char*>(header.data()), header.size()) + body;
@@ -45,7 +46,7 @@ std::string text(const Bytes& bytes) {
 
 TEST(Framing, A_message_comes_out_as_it_went_in) {
   FrameParser parser(kPeer, kSelf, kMax);
-  const std::string stream = frame("hello", Kind::change);
+  const std::string stream = frame("hello", kToyUpdate);
   const auto space = parser.space();
   std::memcpy(space[0].data(), stream.data(), stream.size());
   parser.filled(stream.size());
@@ -54,7 +55,7 @@ TEST(Framing, A_message_comes_out_as_it_went_in) {
   EXPECT_EQ(envelope->from, kPeer);
   EXPECT_EQ(envelope->to, kSelf);
   EXPECT_EQ(envelope->generation, Generation{7});
-  EXPECT_EQ(envelope->kind, Kind::change);
+  EXPECT_EQ(envelope->kind, kToyUpdate);
   EXPECT_EQ(envelope->stream.number, 5u);
   EXPECT_EQ(envelope->stream.acked, 9u);
   EXPECT_EQ(text(envelope->body), "hello");
@@ -109,7 +110,7 @@ TEST(Framing, Each_kind_of_wrong_frame_has_its_sentence) {
     return parser.error();
   };
   EXPECT_EQ(error("GET / HTTP/1.1\r\nHost: example\r\n\r\n"), "it sent bytes that are no frame");
-  EXPECT_EQ(error(frame("x", Kind::ask, NodeId{5})), "it sent a frame in the name of node 5");
+  EXPECT_EQ(error(frame("x", kToyRequest, NodeId{5})), "it sent a frame in the name of node 5");
   EXPECT_EQ(error(frame(std::string(101, 'x')), 100),
             "it sent a frame of 101 bytes, allowed are 100");
   std::string damaged = frame("body");

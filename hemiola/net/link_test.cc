@@ -4,6 +4,7 @@
 #include <poll.h>
 #include <sys/socket.h>
 
+#include "hemiola/core/kinds_for_test.h"
 #include "hemiola/net/socket.h"
 
 namespace hemiola::net {
@@ -65,8 +66,8 @@ TEST(Link, Messages_of_all_sizes_arrive_in_order_plain_or_encrypted) {
     ASSERT_TRUE(pair.links[0]->ready() && pair.links[1]->ready());
     const size_t sizes[] = {0, 10, 5000, 20'000, 3'000'000, 1, 100'000};
     for (const size_t size : sizes) {
-      pair.links[0]->add(Kind::give, Generation{4}, filled(size, 'x'));
-      pair.links[1]->add(Kind::ask, Generation{4}, filled(size, 'y'));
+      pair.links[0]->add(kToyAnswer, Generation{4}, filled(size, 'x'));
+      pair.links[1]->add(kToyRequest, Generation{4}, filled(size, 'y'));
     }
     for (int i = 0; i < 10'000 && (pair.got[0].size() < 7 || pair.got[1].size() < 7); ++i) {
       pair.exchange();
@@ -87,7 +88,7 @@ TEST(Link, Messages_of_all_sizes_arrive_in_order_plain_or_encrypted) {
 
 TEST(Link, A_full_socket_blocks_and_says_so_until_the_peer_reads) {
   Joined pair(false);
-  pair.links[0]->add(Kind::give, Generation{1}, filled(8'000'000, 'x'));
+  pair.links[0]->add(kToyAnswer, Generation{1}, filled(8'000'000, 'x'));
   pair.links[0]->flush();
   EXPECT_TRUE(pair.links[0]->blocked());
   EXPECT_GT(pair.links[0]->backlog(), 0u);
@@ -135,7 +136,7 @@ TEST(Link, A_heartbeat_overtakes_model_data_which_keep_their_order) {
 
 TEST(Link, The_end_comes_after_the_last_message_and_sending_to_a_dead_peer_kills_nobody) {
   Joined pair(false);
-  pair.links[0]->add(Kind::give, Generation{1}, filled(100, 'x'));
+  pair.links[0]->add(kToyAnswer, Generation{1}, filled(100, 'x'));
   pair.links[0]->flush();
   pair.links[0].reset();
   pair.ends[0].reset();
@@ -145,7 +146,7 @@ TEST(Link, The_end_comes_after_the_last_message_and_sending_to_a_dead_peer_kills
   EXPECT_EQ(left.broken(), "it closed the connection");
   Joined other(false);
   other.ends[1].reset();
-  other.links[0]->add(Kind::give, Generation{1}, filled(100, 'x'));
+  other.links[0]->add(kToyAnswer, Generation{1}, filled(100, 'x'));
   other.links[0]->flush();
   EXPECT_EQ(other.links[0]->broken(), "the connection was reset");
 }

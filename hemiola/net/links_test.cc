@@ -10,6 +10,7 @@
 #include <mutex>
 
 #include "hemiola/core/check.h"
+#include "hemiola/core/kinds_for_test.h"
 #include "hemiola/core/random.h"
 #include "hemiola/core/timed_for_test.h"
 #include "hemiola/net/node.h"
@@ -330,7 +331,7 @@ struct Flood : ToyCluster {
       out.notify(MembershipChanged{{Generation{1}, {{NodeId{0}, "", 1, WorkerId{0}}}}});
       out.notify(JobStarted{});
     } else if (auto* posted = std::get_if<CallPosted>(&event)) {
-      out.send(NodeId{1}, Kind::change, std::move(MutableBytes(100'000)).freeze());
+      out.send(NodeId{1}, kToyUpdate, std::move(MutableBytes(100'000)).freeze());
       out.complete(*posted->call);
     } else if (std::holds_alternative<PeerLost>(event)) {
       ToyCluster::on(event, now, out);

@@ -1,4 +1,5 @@
-// For tests and benches: machines that connect, echo and end, and several nodes in one process.
+// For tests and benchmarks of the network layer: minimal state machines that connect, echo messages
+// and end, and a way to run several nodes in one process.
 #pragma once
 
 #include <unistd.h>
@@ -10,6 +11,7 @@
 #include <thread>
 #include <vector>
 
+#include "hemiola/core/kinds_for_test.h"
 #include "hemiola/core/wire.h"
 #include "hemiola/net/node.h"
 
@@ -92,13 +94,13 @@ class ToyEcho : public StateMachine {
     if (auto* posted = std::get_if<CallPosted>(&event)) {
       auto& echo = static_cast<Echo&>(*posted->call);
       calls_[++id_] = &echo;
-      for (uint32_t i = 1; i < echo.copies; ++i) out.send(echo.peer, Kind::change, echo.body);
-      out.send(echo.peer, Kind::ask, with_id(id_, echo.body));
+      for (uint32_t i = 1; i < echo.copies; ++i) out.send(echo.peer, kToyUpdate, echo.body);
+      out.send(echo.peer, kToyRequest, with_id(id_, echo.body));
     } else if (auto* arrived = std::get_if<MessageArrived>(&event)) {
       auto& envelope = arrived->envelope;
-      if (envelope.kind == Kind::ask) {
-        out.send(envelope.from, Kind::give, envelope.body);
-      } else if (envelope.kind == Kind::give) {
+      if (envelope.kind == kToyRequest) {
+        out.send(envelope.from, kToyAnswer, envelope.body);
+      } else if (envelope.kind == kToyAnswer) {
         const auto id = Reader(envelope.body).get<uint32_t>();
         Echo& echo = *calls_.at(id);
         calls_.erase(id);

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "hemiola/core/kinds_for_test.h"
 #include "hemiola/core/wire.h"
 #include "hemiola/sim/world.h"
 
@@ -31,17 +32,17 @@ class Echo : public StateMachine {
       Writer writer;
       writer.put(next++).put(call->value);
       std::memset(writer.skip(call->padding), 0, call->padding);
-      out.send(call->to, Kind::ask, std::move(writer).take());
+      out.send(call->to, kToyRequest, std::move(writer).take());
     } else if (auto* arrived = std::get_if<MessageArrived>(&event)) {
       Reader reader(arrived->envelope.body);
       const auto id = reader.get<uint64_t>();
       const auto value = reader.get<uint64_t>();
-      if (arrived->envelope.kind == Kind::ask) {
+      if (arrived->envelope.kind == kToyRequest) {
         seen.emplace_back(arrived->envelope.from, value);
         arrivals.push_back(now);
         Writer writer;
         writer.put(id).put(value + 1);
-        out.send(arrived->envelope.from, Kind::give, std::move(writer).take());
+        out.send(arrived->envelope.from, kToyAnswer, std::move(writer).take());
       } else {
         EchoCall* call = waiting.at(id);
         waiting.erase(id);
