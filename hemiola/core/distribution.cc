@@ -10,7 +10,7 @@
 namespace hemiola {
 
 Distribution::Distribution(const SamplerSpec& spec)
-    : first_(spec.first.value), count_(spec.count), weights_(spec.weights) {
+    : first_(static_cast<uint32_t>(spec.first.value)), count_(spec.count), weights_(spec.weights) {
   if (count_ == 0) throw Error("sampler `" + spec.name + "` has no keys to draw from");
   if (!weights_) return;
   if (weights_->size() != count_) {

@@ -19,7 +19,7 @@ TEST(Id, Two_kinds_of_number_cannot_be_mixed_up) {
 }
 
 TEST(Id, Costs_no_more_than_its_number) {
-  static_assert(sizeof(Key) == 4 && std::is_trivially_copyable_v<Key>);
+  static_assert(sizeof(Key) == 8 && std::is_trivially_copyable_v<Key>);
   static_assert(sizeof(Instant) == 8 && std::is_trivially_copyable_v<Instant>);
 }
 

@@ -84,7 +84,7 @@ struct Evaluation {
   uint32_t parts = 1;
   size_t sums = 1;  // how many numbers a part gives
   // Evaluates one part: reads rows and adds to `sums`, which start as zeros. It must not change a
-  // row.
+  // row. Pointers to rows are valid until it returns.
   std::function<void(uint32_t part, Parameters& rows, std::span<double> sums)> evaluate;
   // Computes the metrics from the sums over all parts.
   std::function<std::vector<Metric>(std::span<const double> sums)> metrics;

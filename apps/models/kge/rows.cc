@@ -16,7 +16,7 @@ uint32_t KgeRows::slot(Key key) {
   for (size_t p = mix(key.value) & mask;; p = (p + 1) & mask) {
     Place& place = places_[p];
     if (place.round != round_) {
-      place = {key.value, static_cast<uint32_t>(keys_.size()), round_};
+      place = {static_cast<uint32_t>(key.value), static_cast<uint32_t>(keys_.size()), round_};
       keys_.push_back(key);
       uses_.push_back(0);
       return place.slot;
@@ -31,7 +31,7 @@ void KgeRows::grow() {
   for (uint32_t s = 0; s < keys_.size(); ++s) {
     size_t p = mix(keys_[s].value) & mask;
     while (places_[p].round == round_) p = (p + 1) & mask;
-    places_[p] = {keys_[s].value, s, round_};
+    places_[p] = {static_cast<uint32_t>(keys_[s].value), s, round_};
   }
 }
 

@@ -36,7 +36,7 @@ class KgeRows {
  private:
   // Open addressing; a place is in use if its round is the current one.
   struct Place {
-    uint32_t key = 0;
+    uint32_t key = 0;  // the tables of this model are dense, so their keys have 32 bits
     uint32_t slot = 0;
     uint64_t round = 0;
   };

@@ -9,7 +9,7 @@ namespace {
 
 std::vector<Key> keys_between(uint64_t begin, uint64_t end) {
   std::vector<Key> keys;
-  for (uint64_t k = begin; k < end; ++k) keys.push_back(Key{static_cast<uint32_t>(k)});
+  for (uint64_t k = begin; k < end; ++k) keys.push_back(Key{k});
   return keys;
 }
 

@@ -46,6 +46,7 @@ void LinearTask::for_scores(const SparseSpans& data, size_t begin, size_t end, P
           direct ? data.index.data() + data.offset[batch[i]] : fetch.places(i);
       use(batch[i], pass.score(batch[i], numbers, rows));
     }
+    params.release_rows();
   }
 }
 
@@ -57,11 +58,12 @@ void LinearTask::for_weights(size_t begin, size_t end, Parameters& params, Use u
   for (; begin < end; begin += keys.size()) {
     keys.clear();
     for (size_t j = begin; j < std::min(end, begin + kAtOnce); ++j) {
-      keys.push_back(Key{static_cast<uint32_t>(j)});
+      keys.push_back(Key{j});
     }
     rows.resize(keys.size());
     params.rows(kLinearWeights, keys, Access::read, rows);
     for (const float* row : rows) use(*row);
+    params.release_rows();
   }
 }
 

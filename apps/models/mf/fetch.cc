@@ -33,7 +33,7 @@ void MfFetch::fetch(Parameters& params) {
   for (size_t i = 0; i < keys_.size(); ++i) {
     const MfGroup& group = i < users_found_ ? users_ : items_;
     auto& at = i < users_found_ ? user_at_ : item_at_;
-    at[(keys_[i].value - group.first) / group.apart] = rows_[i];
+    at[(static_cast<uint32_t>(keys_[i].value) - group.first) / group.apart] = rows_[i];
   }
 }
 

@@ -61,6 +61,7 @@ LeastSquares& AlsTask::squares_for(uint32_t epoch, Parameters& params) const {
     }
     find_rows(keys, Access::read, params, rows);
     squares->add_others(rows);
+    params.release_rows();
   }
   squares->epoch = epoch;
   params.scratch = squares;

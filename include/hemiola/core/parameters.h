@@ -22,6 +22,7 @@
 // Thread safety: each worker has its own Parameters and uses it from one thread.
 #pragma once
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <span>
@@ -62,9 +63,24 @@ class Parameters {
   // Sets out[i] to the row of keys[i]; keys may repeat. Blocks until all these rows are on this
   // node and as fresh as the synchronisation scheme requires. The pointers are valid until the next
   // step(). With Access::write the rows may be changed in place, and other workers receive the
-  // difference as an additive update.
+  // difference as an additive update. The rows of a table with an optimizer can only be read.
   virtual void rows(TableId table, std::span<const Key> keys, Access access,
                     std::span<float*> out) = 0;
+
+  // Ends the validity of all pointers from rows() without ending the step. A copy of another node's
+  // row stays in memory while a pointer to it is valid, so code that reads a large table without
+  // taking steps, such as an evaluation, calls this between its batches.
+  virtual void release_rows() {}
+
+  // Copies the first `columns` floats of each key's row to `out`, one row after the other. Unlike
+  // rows(), this does not keep the rows on this node until the next step, so it suits a scan of a
+  // table that is larger than the node's memory. REQUIRES: `out` has keys.size() * columns floats.
+  virtual void copy_rows(TableId table, std::span<const Key> keys, size_t columns,
+                         std::span<float> out) {
+    std::vector<float*> found(keys.size());
+    rows(table, keys, Access::read, found);
+    for (size_t i = 0; i < keys.size(); ++i) std::copy_n(found[i], columns, &out[i * columns]);
+  }
 
   // Hints that steps first .. last - 1 will need these rows, where step 0 is the current one. Keys
   // may repeat. Never blocks. It does no harm to call this early, because the engine decides when

@@ -13,6 +13,7 @@
 #include <span>
 #include <string>
 
+#include "hemiola/core/row_optimizer.h"
 #include "hemiola/core/types.h"
 
 namespace hemiola {
@@ -36,12 +37,17 @@ enum class Access : uint8_t { read, write };
 
 struct TableSpec {
   std::string name;
+  // A dense table has the keys 0 .. rows - 1. With 0 the table is sparse: every 64-bit number is a
+  // key, and a row takes memory only once it has been used.
   uint32_t rows = 0;
   uint32_t row_length = 0;  // floats in a row, optimiser state included
   // How many of these floats are the model's values; 0 means all.
   uint32_t value_columns = 0;
   Initialiser init;
+  // Unless it adds, the columns after the values are its state, and rows change only by pushes.
+  RowOptimizer optimizer = {};
 
+  bool sparse() const { return rows == 0; }
   uint32_t values() const { return value_columns == 0 ? row_length : value_columns; }
 };
 

@@ -34,7 +34,7 @@ struct Id {
 using NodeId = Id<struct NodeTag, uint32_t>;            // a node process; stable while it runs
 using WorkerId = Id<struct WorkerTag, uint32_t>;        // index of a worker in the whole job
 using TableId = Id<struct TableTag, uint32_t>;          // index in the job's list of tables
-using Key = Id<struct KeyTag, uint32_t>;                // row of a table, dense from 0
+using Key = Id<struct KeyTag, uint64_t>;                // the id of a row in a table
 using Generation = Id<struct GenerationTag, uint32_t>;  // the version of the membership
 
 // A worker's logical clock, which advances with its steps. Staleness bounds are measured in it.
