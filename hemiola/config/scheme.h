@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "hemiola/average/replicas/rule.h"
-#include "hemiola/table/rows/staleness.h"
+#include "hemiola/table/options/staleness.h"
 
 namespace hemiola {
 

@@ -15,9 +15,9 @@
 #include "hemiola/config/scheme.h"
 #include "hemiola/core/text/settings.h"
 #include "hemiola/engine_settings.h"
-#include "hemiola/table/rows/placement.h"
-#include "hemiola/table/rows/sampling.h"
-#include "hemiola/table/rows/staleness.h"
+#include "hemiola/table/options/placement.h"
+#include "hemiola/table/options/sampling.h"
+#include "hemiola/table/options/staleness.h"
 
 namespace hemiola {
 
@@ -29,7 +29,8 @@ struct SyncOptions {
   std::optional<Placement> placement;
   std::optional<SamplingRule> sampling;
   Updates updates = Updates::chosen;
-  uint32_t copies = 0;  // nodes that store each row; by default 2 if a node may be lost
+  uint32_t copies = 0;    // nodes that store each row; by default 2 if a node may be lost
+  double cache_mb = 256;  // the memory of each node for copies of other nodes' rows
 
   bool strict = false;                          // two runs give the same result bit by bit
   std::map<std::string, StalenessRule> tables;  // overrides the scheme for single tables
@@ -41,6 +42,7 @@ struct SyncOptions {
   // Whether partitions rotate. If single tables have placements of their own, only those count,
   // which is exact for a workload with one table; otherwise ask placement_of() for each table.
   bool rotates() const;
+  size_t cache_bytes() const { return static_cast<size_t>(cache_mb * (1 << 20)); }
   StalenessRule staleness_of(const std::string& table) const;
   Placement placement_of(const std::string& table) const;
 };

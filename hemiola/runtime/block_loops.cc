@@ -103,9 +103,11 @@ std::shared_ptr<const BlockPlan> BlockLoops::plan_for(WorkerGeneration& generati
   plan.stays = !config_.sync.averages() || config_.sync.average.rule.merges();
   // After a failure the scheduler must not send the partitions of the surviving nodes around.
   const TableSet& tables = generation.node.tables;
-  if (tables.rotated() && tables.homes().begun) {
-    const Partition& owners = tables.rows(TableId{0}).partition();
-    for (Key k{0}; k.value < owners.rows(); ++k.value) plan.homes.push_back(owners.owner(k).value);
+  if (tables.rotated() && tables.recovers()) {
+    const uint32_t partitions = tables.options(TableId{0}).spec.rows;
+    for (const NodeId home : table::homes_of(partitions, tables.place(), tables.roster())) {
+      plan.homes.push_back(home.value);
+    }
   }
   return std::make_shared<const BlockPlan>(std::move(plan));
 }
@@ -164,12 +166,9 @@ std::optional<Work> BlockLoops::ask_for_block(WorkerGeneration& generation) {
   if (joined_in_pass_ == position_.pass && !on_leader) return std::nullopt;
   if (!finished_.empty()) generation.state->secure(true);
   const auto work = generation.blocks.next();
-  // The leader's report is durable once its successor has it. A later backup on the same link
+  // The leader's report is durable once its successor has it. A later round trip on the same link
   // confirms that.
-  if (work && on_leader) {
-    rows_.touch_own_row(generation);
-    generation.state->secure(true);
-  }
+  if (work && on_leader) generation.state->secure(true);
   return work;
 }
 
@@ -211,6 +210,7 @@ void BlockLoops::finish_block(WorkerGeneration& generation, double examples) {
   if (kind_ == Kind::evaluation) return;
   finished_.back().safe_point = UINT64_MAX;
   finished_.back().safe_point = generation.state->secure(false);
+  generation.watch_memory();
   own_totals_.examples += examples;
   own_totals_.sums = {own_totals_[0] + (added_.empty() ? 0 : added_[0])};
   if (!block.timed) return;
@@ -350,7 +350,7 @@ PartitionRows BlockLoops::partition(const Block& block, TableId table) {
     rows.base_ = direct->base + partition.value * direct->stride;
     rows.stride_ = count * direct->stride;
   } else {
-    std::vector<Key> keys(ranges[0].rows_in(partition.value));
+    std::vector<Key> keys(ranges[0].rows_in(static_cast<uint32_t>(partition.value)));
     for (uint32_t i = 0; i < keys.size(); ++i) keys[i] = Key{i * count + partition.value};
     rows.scattered_.resize(keys.size());
     parameters.rows(table, keys, Access::write, rows.scattered_);
@@ -364,6 +364,7 @@ void BlockLoops::evaluate_parts(WorkerGeneration& generation, const Evaluation& 
     const Duration blocked = generation.blocked();
     added_.assign(evaluation.sums, 0);
     evaluation.evaluate(part, generation.state->evaluation(), added_);
+    generation.state->evaluation().release_rows();
     generation.evaluating =
         generation.evaluating + (generation.port.now() - start) - (generation.blocked() - blocked);
     in_hand_ = {Work{.block = part}};

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <cmath>
 #include <fstream>
 #include <utility>
 
@@ -29,6 +30,13 @@ std::string initial_values_text(const DeclaredTable& table) {
   if (init.kind == Initialiser::Kind::uniform)
     return fmt::format("uniform({}, {})", init.a, init.b);
   return fmt::format("{}", init.a);
+}
+
+std::string optimizer_text(const RowOptimizer& optimizer) {
+  constexpr const char* kNames[] = {"add", "sgd", "adagrad", "rowwise_adagrad", "adam"};
+  return fmt::format("{}(learning rate {}, weight decay {}, epsilon {}, betas {} and {})",
+                     kNames[static_cast<size_t>(optimizer.kind)], optimizer.learning_rate,
+                     optimizer.weight_decay, optimizer.epsilon, optimizer.beta1, optimizer.beta2);
 }
 
 template <class T>
@@ -69,6 +77,46 @@ void require_exact_scheme(const std::string& name, const SyncOptions& sync) {
       "`{0}` is exact, so its rows must not move: set sync.placements.{0}=static", name));
 }
 
+void require_valid_optimizer(const DeclaredTable& table) {
+  const TableSpec& spec = table.spec;
+  const RowOptimizer& optimizer = spec.optimizer;
+  const auto is_below = [](float x, float limit) { return x >= 0 && x < limit; };
+  if (!is_below(optimizer.learning_rate, INFINITY) || !is_below(optimizer.weight_decay, INFINITY) ||
+      !is_below(optimizer.epsilon, INFINITY) || optimizer.epsilon == 0 ||
+      !is_below(optimizer.beta1, 1) || !is_below(optimizer.beta2, 1)) {
+    throw Error(fmt::format(
+        "`{}` has the optimizer {}, but these numbers must be finite and not negative, epsilon "
+        "above 0, and the betas below 1",
+        spec.name, optimizer_text(optimizer)));
+  }
+  const uint64_t length = spec.values() + optimizer.state_length(spec.values());
+  if (spec.row_length != length) {
+    throw Error(fmt::format("`{}` has {} values and an optimizer, so its row_length must be {}",
+                            spec.name, spec.values(), length));
+  }
+}
+
+// Only the tables of a parameter server can be sparse or have an optimizer. Replicas and rotated
+// partitions are plain arrays, which the workers change in place.
+void require_parameter_server(const DeclaredTable& table, const SyncOptions& sync) {
+  const TableSpec& spec = table.spec;
+  const std::string subject =
+      fmt::format("`{}` {}", spec.name,
+                  spec.sparse() ? "has no `rows` and is therefore sparse" : "has an optimizer");
+  if (sync.averages() || sync.placement_of(spec.name).rotates()) {
+    throw Error(fmt::format("{}, which \"{}\" does not allow; choose a scheme such as ssp(3)",
+                            subject, sync.averages() ? sync.scheme->name() : "rotate"));
+  }
+  if (!table.details.partitions.empty()) throw Error(subject + ", so it cannot have partitions");
+  if (!spec.sparse()) return;
+  if (spec.init.kind == Initialiser::Kind::given) {
+    throw Error(subject + ", so it cannot start from given values; push them, or give it `rows`");
+  }
+  if (!table.details.kinds.empty() || table.details.names) {
+    throw Error(subject + ", so its rows are known by their keys and cannot have names or kinds");
+  }
+}
+
 }  // namespace
 
 void Declarations::require_open(const std::string& what) const {
@@ -78,22 +126,29 @@ void Declarations::require_open(const std::string& what) const {
 
 TableId Declarations::add_table(const std::string& name, const TableShape& shape) {
   const uint64_t length = shape.dim + shape.state_dim;
-  if (shape.rows - 1 >= kMaxRows || shape.dim == 0 || length > kMaxRowLength ||
-      shape.dim > length) {
-    throw Error(fmt::format("`{}` has {} rows of {} floats, but may have 1 to {} rows of 1 to {}",
-                            name, shape.rows, length, kMaxRows, kMaxRowLength));
+  if (shape.rows > kMaxRows || shape.dim == 0 || length > kMaxRowLength || shape.dim > length) {
+    throw Error(
+        fmt::format("`{}` has {} rows of {} floats, but may have up to {} rows of 1 to {}; leave "
+                    "`rows` out for a table with any 64-bit keys",
+                    name, shape.rows, length, kMaxRows, kMaxRowLength));
   }
   const auto& given = shape.init.values;
-  if (given && given->size() != shape.rows * shape.dim) {
+  if (given && shape.rows > 0 && given->size() != shape.rows * shape.dim) {
     throw Error(fmt::format("`{}` has {} rows of {} floats, but {} initial values", name,
                             shape.rows, shape.dim, given->size()));
+  }
+  if (!shape.optimizer.adds() && (shape.exact || shape.state_dim > 0)) {
+    throw Error(
+        fmt::format("`{}` has an optimizer, so leave out `{}`, which is for tables that add", name,
+                    shape.exact ? "exact" : "state_dim"));
   }
   if (shape.exact) require_exact_scheme(name, config_.sync);
   const uint32_t stamps =
       shape.exact && config_.survives() ? 2 * config_.max_nodes() * config_.cluster.workers : 0;
   const auto rows = static_cast<uint32_t>(shape.rows);
-  DeclaredTable table{.spec = {name, rows, static_cast<uint32_t>(length) + stamps,
-                               static_cast<uint32_t>(shape.dim), shape.init.rule},
+  const uint64_t hidden = stamps + shape.optimizer.state_length(shape.dim);
+  DeclaredTable table{.spec = {name, rows, static_cast<uint32_t>(length + hidden),
+                               static_cast<uint32_t>(shape.dim), shape.init.rule, shape.optimizer},
                       .length = static_cast<uint32_t>(length),
                       .exact = shape.exact,
                       .initial_values = given};
@@ -104,7 +159,7 @@ TableId Declarations::add_table(const std::string& name, const TableShape& shape
 }
 
 TableId Declarations::add_table(TableSpec spec, TableDetails details) {
-  const uint32_t length = spec.row_length;
+  const uint32_t length = spec.optimizer.adds() ? spec.row_length : spec.values();
   return add({std::move(spec), std::move(details), length});
 }
 
@@ -121,9 +176,12 @@ TableId Declarations::add(DeclaredTable table) {
   for (const DeclaredTable& other : tables_) {
     if (other.spec.name == spec.name) throw Error(fmt::format("`{}` is declared twice", spec.name));
   }
+  if (spec.sparse() || !spec.optimizer.adds()) require_parameter_server(table, config_.sync);
+  if (!spec.optimizer.adds()) require_valid_optimizer(table);
   text_ += fmt::format("table {} = {}, {} rows of {} from {}{}", tables_.size() + 1, spec.name,
-                       spec.rows, table.length, initial_values_text(table),
-                       table.exact ? ", exact" : "");
+                       spec.sparse() ? "sparse" : std::to_string(spec.rows), table.length,
+                       initial_values_text(table), table.exact ? ", exact" : "");
+  if (!spec.optimizer.adds()) text_ += ", " + optimizer_text(spec.optimizer);
   for (const RowPartitions& range : table.details.partitions) {
     if (range.count == 0 || range.count > range.rows) {
       throw Error(fmt::format("`{}` has {} rows, so it can have 1 to {} partitions, not {}",
@@ -138,6 +196,11 @@ TableId Declarations::add(DeclaredTable table) {
 
 uint32_t Declarations::add_sampler(SamplerSpec spec) {
   require_open("a sampler");
+  if (spec.table.value < tables_.size() && table(spec.table).spec.sparse()) {
+    throw Error(fmt::format(
+        "`{}` is sparse, so a sampler cannot know its keys; draw them yourself, or give it `rows`",
+        table(spec.table).spec.name));
+  }
   samplers_.push_back(std::move(spec));
   return static_cast<uint32_t>(samplers_.size() - 1);
 }
@@ -208,7 +271,8 @@ JobData Declarations::job_data() const {
 }
 
 bool Declarations::has_stamps() const {
-  return std::ranges::any_of(tables_, [](auto& t) { return t.length < t.spec.row_length; });
+  return std::ranges::any_of(tables_,
+                             [](auto& t) { return t.exact && t.length < t.spec.row_length; });
 }
 
 bool Declarations::rotates() const {
@@ -220,16 +284,12 @@ std::vector<TableOptions> Declarations::table_options() const {
   const SyncOptions& sync = config_.sync;
   require_known_tables("sync.tables", sync.tables, *this);
   require_known_tables("sync.placements", sync.placements, *this);
-  // With more nodes another one wants a row sooner. Two nodes send 1.05 kB for a triple of WN18
-  // with a hysteresis of 3, and 0.98 kB with 0; 16 nodes send a fourth of the bytes with 3.
-  const auto hysteresis = static_cast<uint8_t>(std::min(config_.cluster.nodes / 4, 3u));
   std::vector<TableOptions> all;
   for (const DeclaredTable& table : tables_) {
     TableOptions options;
     options.spec = table.spec;
     options.staleness = sync.staleness_of(table.spec.name);
     options.placement = sync.placement_of(table.spec.name);
-    options.migration_hysteresis = hysteresis;
     options.exact = sync.updates == SyncOptions::Updates::exact;
     options.coding = sync.coding;
     const bool partitioned = !table.details.partitions.empty();
@@ -240,6 +300,8 @@ std::vector<TableOptions> Declarations::table_options() const {
                       table.spec.name));
     }
     if (!rotates() || !partitioned) {
+      // Only partitions rotate. Should nodes join a job of one node, its rows move one by one.
+      if (options.placement.rotates()) options.placement = parse_placement("relocate");
       all.push_back(std::move(options));
       continue;
     }
@@ -252,7 +314,7 @@ std::vector<TableOptions> Declarations::table_options() const {
 
 std::unique_ptr<ReplicaSet> Declarations::make_replicas(const Place& place) const {
   if (!config_.sync.averages()) return nullptr;
-  check_memory(config_, specs(), memory_of_machine());
+  check_memory(config_, specs(), memory_limit(config_));
   AverageOptions options = config_.sync.average;
   options.edges = edges_of_topology(options.topology);
   options.seed = config_.seed;

@@ -12,7 +12,7 @@
 #include "hemiola/core/distribution.h"
 #include "hemiola/description.h"
 #include "hemiola/steps/options.h"
-#include "hemiola/table/rows/options.h"
+#include "hemiola/table/options/options.h"
 
 namespace hemiola::runtime {
 
@@ -20,7 +20,7 @@ struct DeclaredTable {
   TableSpec spec;
   TableDetails details = {};
   // The floats of a row that the program sees. The rest of spec.row_length are the stamps of an
-  // exact table (row_copies.h).
+  // exact table (row_copies.h), or the state of the table's optimizer.
   uint32_t length = 0;
   bool exact = false;
   std::shared_ptr<const std::vector<float>> initial_values = {};  // spec.init may point into them

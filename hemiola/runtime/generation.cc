@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "hemiola/runtime/memory_limit.h"
+
 namespace hemiola::runtime {
 
 void RecordArchive::update(std::span<const EpochRecord> records, uint32_t pass) {
@@ -37,9 +39,11 @@ void WorkerGeneration::begin() {
   require_same_start();
   was_concluded = !node.first_pass && learn_whether_concluded();
   if (was_concluded) return;
+  watch_memory();
+  if (node.memory && !node.first_pass) watch_new_share();
   state->barrier();
   state->run_hooks(Hook::When::start);
-  // Nobody may take a step while others still count as being at rest.
+  // Nobody may take a step while others still count as idle.
   if (node.replicas) sum({});
 }
 
@@ -64,10 +68,40 @@ bool WorkerGeneration::learn_whether_concluded() {
   return true;
 }
 
+void WorkerGeneration::watch_memory(uint64_t coming) {
+  if (!node.memory) return;
+  const TableSet::Memory used = node.tables.memory();
+  const MemoryWatch::Rows rows{used.owned_bytes + used.backup_bytes, coming};
+  if (!node.memory->runs_short(rows, place().nodes, port.now())) return;
+  StopJob stop;
+  port.call(stop);
+}
+
+// After the loss of a node, the others copy its share behind the training. If they cannot hold it,
+// they must not even begin, because writing the last checkpoint takes longer than copying.
+void WorkerGeneration::watch_new_share() {
+  const TableSet::Memory used = node.tables.memory();
+  const double owned = sum({is_first_of_node() ? static_cast<double>(used.owned_bytes) : 0})[0];
+  const uint64_t share =
+      TableLoad{static_cast<uint64_t>(owned), node.tables.copies(), place().nodes}.bytes_per_node();
+  watch_memory(share - std::min(share, used.owned_bytes + used.backup_bytes));
+  if (any(node.memory->is_short())) node.tables.pause_copying = true;
+}
+
 std::pair<ProgressLog, Duration> WorkerGeneration::current_log() {
   Begin now;
   port.call(now);
   return {std::move(now.log), now.elapsed};
+}
+
+void WorkerGeneration::defer_rebalancing() {
+  DeferRebalancing call(true);
+  if (is_leader()) port.call(call);
+}
+
+void WorkerGeneration::allow_rebalancing() {
+  DeferRebalancing call(false);
+  if (is_leader()) port.call(call);
 }
 
 std::vector<double> WorkerGeneration::sum(std::vector<double> values) {
@@ -82,6 +116,7 @@ std::vector<double> WorkerGeneration::sum(std::vector<double> values) {
 
 std::optional<PassTotals> WorkerGeneration::close_pass(std::vector<double> values,
                                                        std::vector<BlockDone> done) {
+  watch_memory();
   reduce_.closes = position_.pass;
   reduce_.done = std::move(done);
   reduce_.cut = blocks.take_was_refused();
@@ -115,7 +150,7 @@ RunTotals totals_of_all_workers(WorkerGeneration& generation) {
   NodeCounters node;
   if (generation.is_first_of_node()) {
     for (uint32_t t = 0; t < spent.tables.tables.size(); ++t) {
-      spent.tables.tables[t].moved_rows = tables.moves(TableId{t}).moved;
+      spent.tables.tables[t].moved_rows = tables.relocations(TableId{t});
     }
     if (generation.node.counters) node = generation.node.counters();
   }

@@ -1,13 +1,30 @@
 #include "hemiola/runtime/node_state.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "hemiola/average/leaver.h"
 #include "hemiola/average/state_machine.h"
+#include "hemiola/runtime/memory_limit.h"
 #include "hemiola/runtime/state_note.h"
-#include "hemiola/table/leaver.h"
 
 namespace hemiola::runtime {
+namespace {
+
+// By default the cache leaves most of a small node's memory to the rows that it owns.
+size_t cache_bytes_of(const EngineConfig& config) {
+  const size_t bytes = config.sync.cache_bytes();
+  if (config.has_named("sync.cache_mb")) return bytes;
+  return std::min<size_t>(bytes, memory_limit(config) / 8);
+}
+
+Roster roster_of(const Membership& membership, uint32_t first_nodes) {
+  Roster roster{.first = first_nodes, .generation = membership.generation.value};
+  for (const Member& member : membership.members) roster.nodes.push_back(member.node.value);
+  return roster;
+}
+
+}  // namespace
 
 NodeState::NodeState(const EngineConfig& config, const Declarations& declared, NodeId self,
                      size_t large_bytes, const steps::Tuning& tuning)
@@ -20,31 +37,53 @@ NodeState::NodeState(const EngineConfig& config, const Declarations& declared, N
     options->tuning = tuning;
     steps_ = std::make_unique<steps::NodeSteps>(std::move(*options));
   }
-  // A node that joins later has another rank. It makes its tables when it knows that.
   const Place place{self, config.cluster.nodes, config.cluster.workers};
-  if (self.value < config.cluster.nodes) make_tables(place);
   replicas_ = declared.make_replicas(place);
+  // A node that joins later has another rank. It makes its tables when it knows that.
+  if (self.value < config.cluster.nodes) {
+    make_tables(place, {.first = place.nodes}, TableSet::Start::with_job);
+  }
 }
 
-void NodeState::make_tables(const Place& place, const Membership& membership,
-                            const TableHandoverState& before) {
-  const uint32_t copies = !trains_tables() || place.nodes == 1 ? 1 : config_.sync.copies;
-  Homes homes{{}, config_.cluster.nodes, membership.begun && trains_tables()};
-  for (const Member& member : membership.members) homes.nodes.push_back(member.node.value);
-  auto options = declared_.table_options();
-  for (TableOptions& table : options) table.large_bytes = large_bytes_;
-  tables_ = std::make_unique<TableSet>(std::move(options), place, sampling_, copies,
-                                       std::move(homes), tables_of(before));
+void NodeState::make_tables(const Place& place, Roster roster, TableSet::Start start) {
+  TableSetup setup{declared_.table_options(), sampling_, trains_tables() ? config_.sync.copies : 1,
+                   cache_bytes_of(config_)};
+  for (TableOptions& table : setup.tables) table.large_bytes = large_bytes_;
+  tables_.reset();  // so that the old and the new rows are not in memory at once
+  tables_ = std::make_unique<TableSet>(std::move(setup), place, std::move(roster), start);
+}
+
+// REQUIRES: the last generation's state machine is destroyed.
+void NodeState::renew_tables(NodeCore& core, const Place& place, const Membership& membership,
+                             const Storage& storage) {
+  const bool is_new_node = membership_.members.empty();
+  const bool recovers = membership.begun && trains_tables();
+  Roster roster = roster_of(membership, config_.cluster.nodes);
+  bool as_assumed = is_new_node && !membership.begun && place.nodes == config_.cluster.nodes &&
+                    membership.leaving.empty() && roster.generation == Roster{}.generation;
+  for (uint32_t n = 0; n < place.nodes; ++n) as_assumed &= roster.nodes[n] == n;
+  if (recovers && !is_new_node) {
+    tables_->begin_generation(place, std::move(roster));
+  } else if (!as_assumed) {
+    make_tables(place, std::move(roster),
+                recovers ? TableSet::Start::as_joiner : TableSet::Start::with_job);
+  }
+  if (!membership.begun && storage.resumed && trains_tables() && !place.leaves()) {
+    restore_tables(storage.resumed->checkpoint, *tables_, storage.resumed->without_stamps);
+  }
+  lost_rows_ = recovers && storage.lost_rows ? storage.lost_rows() : nullptr;
+  core.replace(StateMachineId::table,
+               std::make_unique<TableStateMachine>(*tables_, lost_rows_.get()));
 }
 
 void NodeState::end_generation() {
   if (!generation_) return;
   concluded_ = generation_->concluded;
-  earlier_ = std::move(generation_->earlier);
-  auto& tables = earlier_[0].tables.tables;
+  finished_totals_ = std::move(generation_->earlier);
+  auto& tables = finished_totals_[0].tables.tables;
   tables.resize(tables_->size());
   for (uint32_t t = 0; t < tables.size(); ++t) {
-    tables[t].moved_rows += tables_->moves(TableId{t}).moved;
+    tables[t].moved_rows += tables_->relocations(TableId{t});
   }
   generation_.reset();
 }
@@ -56,48 +95,29 @@ void NodeState::renew(NodeCore& core, const Membership& membership, const Storag
                     static_cast<uint32_t>(membership.leaving.size())};
   // Until workers have run, all nodes start from the same initial values or checkpoint.
   const bool first = !membership.begun;
-  TableRestore restore;
-  auto* table = static_cast<TableSurvivor*>(core.machine(StateMachineId::table));
+  auto* table = static_cast<TableStateMachine*>(core.machine(StateMachineId::table));
   auto* average = dynamic_cast<AverageStateMachine*>(core.machine(StateMachineId::average));
-  if (table && trains_tables()) restore.handover_state = table->handover_state();
-  if (average) average->settle_replicas();
-  for (size_t i = 0; i < membership_.parties(); ++i) {
-    const Member& member = membership_.party(i);
-    restore.now.push_back(membership.has(member.node, member.instance)
-                              ? std::optional(NodeId{*membership.position_of(member.node)})
-                              : std::nullopt);
-  }
+  if (table && trains_tables()) table->end_generation();
+  if (average) average->prepare_handover();
   core.replace(StateMachineId::table, nullptr);
-  lost_rows_ = !first && trains_tables() && storage.lost_rows ? storage.lost_rows() : nullptr;
-  restore.lost_rows = lost_rows_.get();
   core.replace(StateMachineId::average, nullptr);
   core.replace(StateMachineId::steps, nullptr);
   end_generation();
   if (steps_ && first && !steps_->has_model) start_steps(storage.resumed);
-  if (first) earlier_.clear();
+  if (first) finished_totals_.clear();
 
-  bool tables_fit = first && membership_.members.empty() && place.nodes == config_.cluster.nodes;
-  for (uint32_t n = 0; n < place.nodes; ++n) tables_fit &= membership.members[n].node == NodeId{n};
-  if (!tables_fit) make_tables(place, membership, restore.handover_state);
+  renew_tables(core, place, membership, storage);
   if (place.leaves()) {
     membership_ = membership;
-    return leave(core, std::move(restore));
+    return leave(core);
   }
-  auto rows = first || !trains_tables()
-                  ? std::make_unique<TableStateMachine>(*tables_)
-                  : std::make_unique<TableStateMachine>(*tables_, std::move(restore));
-  if (first && storage.resumed && trains_tables()) {
-    restore_tables(storage.resumed->checkpoint, *tables_, storage.resumed->without_stamps);
-    rows->rows_were_loaded();
-  }
-  core.replace(StateMachineId::table, std::move(rows));
   if (replicas_) make_replicas(core, membership, storage.resumed);
   if (steps_) make_steps(core, membership, cluster);
   membership_ = membership;
 
   generation_ = std::make_unique<NodeGeneration>(*tables_, replicas_.get(), steps_.get());
-  earlier_.resize(config_.cluster.workers);
-  generation_->earlier = std::exchange(earlier_, {});
+  finished_totals_.resize(config_.cluster.workers);
+  generation_->earlier = std::exchange(finished_totals_, {});
   generation_->concluded = concluded_;
 }
 
@@ -133,18 +153,11 @@ void NodeState::make_steps(NodeCore& core, const Membership& membership,
                                           *steps_, tables_->place().self, members, cluster));
 }
 
-// No worker runs here any more. These state machines only hand the node's state to the others.
-void NodeState::leave(NodeCore& core, TableRestore restore) {
-  if (replicas_) {
-    replicas_->move_to(tables_->place());
-    core.replace(StateMachineId::table, std::make_unique<TableLeaver>(*tables_));
-    core.replace(StateMachineId::average, std::make_unique<AverageLeaver>(*replicas_));
-  } else if (steps_) {
-    core.replace(StateMachineId::table, std::make_unique<TableLeaver>(*tables_));
-  } else {
-    core.replace(StateMachineId::table,
-                 std::make_unique<TableLeaver>(*tables_, std::move(restore)));
-  }
+// No worker runs here any more. The state machines only hand the node's state to the others.
+void NodeState::leave(NodeCore& core) {
+  if (!replicas_) return;
+  replicas_->move_to(tables_->place());
+  core.replace(StateMachineId::average, std::make_unique<AverageLeaver>(*replicas_));
 }
 
 }  // namespace hemiola::runtime

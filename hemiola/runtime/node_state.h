@@ -1,10 +1,14 @@
-// What a node trains, and its state machines, across changes of the membership. That is either
-// tables, or replicas, or the sums of a model that the program holds (exact_steps.h).
+// Carries a node's part of the model from one membership of the job to the next.
 //
-// Each change of the membership begins a new *generation* (generation.h), in which the node gets
-// new tables and new state machines. This class takes from the old ones what must survive, gives it
-// to the new ones, and builds the NodeGeneration for the workers. Before the job has begun it fills
-// the tables with initial values or from a checkpoint instead.
+// A job keeps its model in one of three ways: in tables whose rows are spread over the nodes, in
+// replicas (whole copies that the workers average), or in the user's program, for which the engine
+// only sums gradients (exact_steps.h). Each way has a state machine that runs its protocol, and a
+// state machine is built for one fixed set of nodes.
+//
+// Whenever a node fails, leaves or joins, a new *generation* begins (generation.h). This class then
+// takes the model out of the old state machines, creates new ones with it, and builds the
+// NodeGeneration through which the workers use them. Before training has begun there is nothing to
+// carry over, so the model gets its initial values or those of a checkpoint.
 #pragma once
 
 #include <functional>
@@ -22,9 +26,9 @@ namespace hemiola::runtime {
 
 class NodeState {
  public:
-  // What is kept on disk; all may be unset.
+  // What can be read from checkpoints. Both members are optional.
   struct Storage {
-    const Resumed* resumed = nullptr;
+    const Resumed* resumed = nullptr;  // the checkpoint from which the job starts
     // Finds the rows that all nodes have lost. Without it they get their initial values.
     std::function<std::unique_ptr<RowSource>()> lost_rows = {};
   };
@@ -35,7 +39,8 @@ class NodeState {
   NodeState(const EngineConfig& config, const Declarations& declared, NodeId self,
             size_t large_bytes, const steps::Tuning& tuning);
 
-  // Replaces the state machines of shared state in `core`. REQUIRES: no worker runs.
+  // Begins a generation: replaces the state machines of the model in `core`.
+  // REQUIRES: no worker runs.
   void renew(NodeCore& core, const Membership& membership, const Storage& storage,
              const steps::ClusterLink& cluster);
 
@@ -46,14 +51,16 @@ class NodeState {
 
  private:
   void end_generation();
-  void make_tables(const Place& place, const Membership& membership = {},
-                   const TableHandoverState& before = {});
+  void make_tables(const Place& place, Roster roster, TableSet::Start start);
+  void renew_tables(NodeCore& core, const Place& place, const Membership& membership,
+                    const Storage& storage);
   void make_replicas(NodeCore& core, const Membership& membership, const Resumed* resumed);
   void start_steps(const Resumed* resumed);
   void make_steps(NodeCore& core, const Membership& membership, const steps::ClusterLink& cluster);
-  // If not, the tables only serve for barriers, and each generation starts with new ones.
+  // Whether the model is in tables. If it is not, the node still has tables, but uses them only for
+  // barriers, and each generation starts with new ones.
   bool trains_tables() const { return !replicas_ && !steps_; }
-  void leave(NodeCore& core, TableRestore restore);
+  void leave(NodeCore& core);
 
   const EngineConfig& config_;
   const Declarations& declared_;
@@ -67,7 +74,8 @@ class NodeState {
   std::unique_ptr<steps::NodeSteps> steps_;
   std::unique_ptr<RowSource> lost_rows_;
   std::unique_ptr<NodeGeneration> generation_;
-  std::vector<WorkerTotals> earlier_;  // by local worker
+  // For the summary: each local worker's times and counters from all finished generations.
+  std::vector<WorkerTotals> finished_totals_;
   Concluded concluded_ = Concluded::not_yet;
 };
 

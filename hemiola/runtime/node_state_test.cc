@@ -34,13 +34,14 @@ void expect_initial_rows(const std::string& placement,
       for (const uint32_t n : nodes) membership.members.push_back({NodeId{n}, "", 1, {}, n + 1});
       core.on(MembershipStored{membership}, {}, out);
     }
-    for (uint32_t k = 0; k < spec.rows; ++k) {
-      const float* row = state.generation()->tables.rows(TableId{0}).if_owned(Key{k});
-      if (row == nullptr) continue;
-      ++owners[k];
-      std::vector<float> initial(spec.row_length);
-      initialise_row(spec, Key{k}, initial);
-      ASSERT_EQ(std::vector(row, row + spec.row_length), initial) << placement << ", row " << k;
+    for (const PartitionView& owned : state.generation()->tables.owned_partitions(TableId{0})) {
+      for (uint32_t i = 0; i < owned.rows; ++i) {
+        const Key key = owned.key(i);
+        ++owners[key.value];
+        std::vector<float> initial(spec.row_length);
+        initialise_row(spec, key, initial);
+        ASSERT_TRUE(std::ranges::equal(owned.row(i), initial)) << placement << ", " << key.value;
+      }
     }
   }
   EXPECT_EQ(owners, std::vector(spec.rows, 1)) << placement;

@@ -3,12 +3,11 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <bit>
 #include <cstring>
+#include <limits>
 
 #include "hemiola/core/check.h"
 #include "hemiola/core/finite.h"
-#include "hemiola/core/random.h"
 #include "hemiola/kernels/vec.h"
 
 namespace hemiola::runtime {
@@ -21,13 +20,13 @@ constexpr size_t kLine = 16;  // floats in a cache line
 constexpr size_t kAhead = 4;
 
 void check_keys(const TableSpec& spec, const Keys& keys) {
-  const int64_t last = spec.rows - 1;
-  uint64_t signs = 0;
-  for (const int64_t key : keys.all) signs |= key | (last - static_cast<uint64_t>(key));
+  if (spec.sparse()) return;
+  const uint64_t last = spec.rows - 1;
+  uint64_t signs = 0;  // this loop has no branch, so the compiler vectorises it
+  for (const Key key : keys.all) signs |= key.value | (last - key.value);
   if (signs >> 63 == 0) return;
-  const auto [low, high] = std::ranges::minmax(keys.all);
-  throw Error("table `" + spec.name + "` has no row " + std::to_string(low < 0 ? low : high) +
-              ": its keys are 0 to " + std::to_string(last));
+  throw Error(fmt::format("table `{}` has no row {}: its keys are 0 to {}", spec.name,
+                          static_cast<int64_t>(std::ranges::max(keys.all).value), last));
 }
 
 void prefetch_row_ahead(std::span<float* const> rows, size_t i, size_t length) {
@@ -105,36 +104,9 @@ void RowCopies::locate_in_partitions(Parameters& from, TableId table, std::span<
   }
 }
 
-std::span<const Key> RowCopies::checked_keys(TableId table, const Keys& keys) {
-  check_keys(declared_.table(table).spec, keys);
-  keys_.clear();
-  for (const int64_t key : keys.all) keys_.push_back(Key{static_cast<uint32_t>(key)});
-  return keys_;
-}
-
-void RowCopies::find_distinct_keys(TableId table, const Keys& keys, Copies& into) {
-  check_keys(declared_.table(table).spec, keys);
-  const size_t n = keys.all.size(), count = declared_.table(table).spec.rows;
-  const bool hashes = count > 16 * n;
-  found_.assign(hashes ? std::bit_ceil(4 * n) : count, 0);
-  const size_t mask = found_.size() - 1;
-  into.keys.resize(n + 1);
-  into.places.resize(n);
-  uint32_t different = 0, place = 0, *found = found_.data(), *places = into.places.data();
-  Key* const each = into.keys.data();
-  const int64_t* const all = keys.all.data();
-  for (size_t i = 0; i < n; places[i++] = place) {
-    if (i > 0 && all[i] == all[i - 1]) continue;
-    const Key key{static_cast<uint32_t>(all[i])};
-    size_t at = hashes ? mix(key.value) & mask : key.value;
-    while (hashes && found[at] != 0 && each[found[at] - 1] != key) at = (at + 1) & mask;
-    // This avoids a branch, because the processor could not predict it.
-    const uint32_t before = found[at], first = before == 0;
-    each[different] = key;
-    different += first;
-    place = (found[at] = before + first * different) - 1;
-  }
-  into.keys.resize(different);
+// Returns nullptr unless the rows of the program's tables are rows of the distributed tables.
+Client* RowCopies::client_of(WorkerGeneration& generation) const {
+  return declared_.rotates() ? nullptr : generation.state->client();
 }
 
 // The last row of a replica may be longer than what is left of `into`.
@@ -153,6 +125,8 @@ void RowCopies::read(Parameters& from, TableId table, std::span<const Key> keys,
 // The mean of the replicas has no optimizer state, so that comes from this worker's own replica.
 void RowCopies::read_for_program(WorkerGeneration& generation, TableId table,
                                  std::span<const Key> keys, std::span<float> into) {
+  if (keys.empty()) return;
+  if (Client* client = client_of(generation)) return client->pull(table, keys, into);
   read(for_reading(generation), table, keys, into);
   const size_t length = declared_.table(table).length, dim = declared_.table(table).spec.values();
   if (!config_.sync.averages() || position_.changed || dim == length) return;
@@ -197,7 +171,7 @@ RowsOf<Float> RowCopies::take(TableId table, const Keys& keys) {
   const bool races =
       config_.max_nodes() == 1 && config_.sync.updates == SyncOptions::Updates::lockfree;
   const bool in_place = kEdits && !config_.sync.averages() && (is_alone() || races);
-  const TableSpec& spec = declared_.table(table).spec;
+  check_keys(declared_.table(table).spec, keys);
   RowsOf<Float> taken;
   taken.length_ = taken.stride_ = declared_.table(table).length;
   taken.size_ = keys.all.size();
@@ -205,19 +179,22 @@ RowsOf<Float> RowCopies::take(TableId table, const Keys& keys) {
     require_trustworthy_reads(generation);
     const auto copies = free_copies(generation, table);
     if (const auto own = in_place ? generation.state->training().direct(table) : std::nullopt) {
-      check_keys(spec, keys);
       position_.changed = true;
-      copies->places.assign(keys.all.begin(), keys.all.end());
+      copies->places.resize(keys.all.size());
+      std::ranges::transform(keys.all, copies->places.begin(),
+                             [](Key key) { return static_cast<uint32_t>(key.value); });
       taken.values_ = own->base;
       taken.stride_ = own->stride;
     } else {
-      find_distinct_keys(table, keys, *copies);
-      const size_t floats = copies->keys.size() * declared_.table(table).length;
+      distinct_.find(keys.all);
+      copies->places.assign(distinct_.places().begin(), distinct_.places().end());
+      if (kEdits) copies->keys.assign(distinct_.keys().begin(), distinct_.keys().end());
+      const size_t floats = distinct_.keys().size() * declared_.table(table).length;
       auto& memory = copies->memory;
       memory.resize(std::max(memory.size(), (kEdits ? 2 : 1) * floats + kLine));
       const size_t ahead = -reinterpret_cast<uintptr_t>(memory.data()) / sizeof(float) % kLine;
       copies->values = {&memory[ahead], floats};
-      read_for_program(generation, table, copies->keys, copies->values);
+      read_for_program(generation, table, distinct_.keys(), copies->values);
       if (kEdits) std::ranges::copy(copies->values, copies->base = &memory[ahead + floats]);
       taken.values_ = copies->values.data();
     }
@@ -230,25 +207,74 @@ RowsOf<Float> RowCopies::take(TableId table, const Keys& keys) {
 Pulled RowCopies::pull(TableId table, const Keys& keys) { return take<const float>(table, keys); }
 
 Edited RowCopies::edit(TableId table, const Keys& keys) {
-  if (!declared_.table(table).exact) return take<float>(table, keys);
-  throw Error("`" + declared_.table(table).spec.name + "` is exact: use push(), not edit()");
+  const DeclaredTable& declared = declared_.table(table);
+  if (!declared.exact && declared.spec.optimizer.adds()) return take<float>(table, keys);
+  throw Error(fmt::format("`{}` {}: use push(), not edit()", declared.spec.name,
+                          declared.exact ? "is exact" : "has an optimizer"));
 }
 
 std::vector<float> RowCopies::values(TableId table) {
   const TableSpec& spec = declared_.table(table).spec;
+  if (spec.sparse()) {
+    throw Error(fmt::format(
+        "`{}` is sparse, so it has no values(); pull() the keys that Run::owned_keys() returns",
+        spec.name));
+  }
   slot_.until_done([&](WorkerGeneration& generation) {
     require_trustworthy_reads(generation);
     push_edits(generation);
   });
-  std::vector<float> all(size_t{spec.rows} * declared_.table(table).length);
+  const size_t length = declared_.table(table).length;
+  std::vector<float> all(spec.rows * length);
   const size_t at_once = (size_t{1} << 20) / spec.row_length + 1;
+  std::vector<Key> keys;
   for (uint32_t k = 0; k < spec.rows;) {
-    const auto into = std::span(all).subspan(size_t{k} * declared_.table(table).length);
-    for (keys_.clear(); k < spec.rows && keys_.size() < at_once; ++k) keys_.push_back(Key{k});
-    slot_.until_done(
-        [&](WorkerGeneration& generation) { read_for_program(generation, table, keys_, into); });
+    const auto rest = std::span(all).subspan(k * length);
+    for (keys.clear(); k < spec.rows && keys.size() < at_once; ++k) keys.push_back(Key{k});
+    slot_.until_done([&](WorkerGeneration& generation) {
+      read_for_program(generation, table, keys, rest.first(keys.size() * length));
+    });
   }
   return all;
+}
+
+// The workers of a node take its partitions of a sparse table in turn.
+std::vector<PartitionView> RowCopies::own_partitions(WorkerGeneration& generation,
+                                                     TableId table) const {
+  const uint32_t workers = config_.cluster.workers;
+  std::vector<PartitionView> owned = generation.node.tables.owned_partitions(table), own;
+  for (size_t i = worker_ % workers; i < owned.size(); i += workers) {
+    own.push_back(std::move(owned[i]));
+  }
+  return own;
+}
+
+std::vector<int64_t> RowCopies::owned_keys(WorkerGeneration& generation, TableId table) const {
+  const TableSpec& spec = declared_.table(table).spec;
+  std::vector<int64_t> keys;
+  if (!spec.sparse()) {
+    const uint32_t workers = generation.place().workers();
+    for (int64_t k = generation.port.worker().value; k < spec.rows; k += workers) keys.push_back(k);
+    return keys;
+  }
+  keys.reserve(count_owned_keys(generation, table));
+  for (const PartitionView& partition : own_partitions(generation, table)) {
+    for (uint32_t i = 0; i < partition.rows; ++i) {
+      keys.push_back(static_cast<int64_t>(partition.key(i).value));
+    }
+  }
+  return keys;
+}
+
+uint64_t RowCopies::count_owned_keys(WorkerGeneration& generation, TableId table) const {
+  const TableSpec& spec = declared_.table(table).spec;
+  if (!spec.sparse()) {
+    return RowPartitions{.rows = spec.rows, .count = generation.place().workers()}.rows_in(
+        generation.port.worker().value);
+  }
+  uint64_t rows = 0;
+  for (const PartitionView& partition : own_partitions(generation, table)) rows += partition.rows;
+  return rows;
 }
 
 // Records the current push in the row's stamps. Returns false if the row already contains it,
@@ -290,26 +316,67 @@ void RowCopies::add(WorkerGeneration& generation, TableId table, std::span<const
   }
 }
 
-void RowCopies::push(TableId table, const Keys& keys, std::span<const float> deltas) {
+RowCopies::OptimizerProgress& RowCopies::progress_of(TableId table) {
+  if (table.value >= progress_.size()) progress_.resize(table.value + 1);
+  return progress_[table.value];
+}
+
+void RowCopies::set_learning_rate(TableId table, double rate) {
   const TableSpec& spec = declared_.table(table).spec;
-  if (deltas.size() != keys.all.size() * declared_.table(table).length) {
-    throw Error("a push of " + std::to_string(deltas.size()) + " floats to " +
-                std::to_string(keys.all.size()) + " rows of table `" + spec.name +
-                "`: each row needs " + std::to_string(declared_.table(table).length));
+  if (spec.optimizer.adds()) {
+    throw Error(fmt::format(
+        "`{}` has no optimizer, so it has no learning rate; declare it with one, such as sgd(0.1)",
+        spec.name));
   }
-  if (declared_.table(table).exact && !block_) {
-    throw Error("`" + spec.name + "` is exact, so push to it only in blocks() or in once()");
+  if (!(rate >= 0 && rate <= std::numeric_limits<float>::max())) {
+    throw Error(fmt::format("the learning rate of `{}` must be finite and not negative, but is {}",
+                            spec.name, rate));
   }
-  const auto checked = checked_keys(table, keys);
-  slot_.until_done(
-      [&](WorkerGeneration& generation) { add(generation, table, checked, deltas, nullptr); });
+  progress_of(table).learning_rate = rate;
+}
+
+// The gradients are checked here, because they would otherwise fail on the node that applies them.
+OptimizerStep RowCopies::next_step(TableId table, std::span<const float> gradients) {
+  const TableSpec& spec = declared_.table(table).spec;
+  if (spec.optimizer.adds()) return {};
+  if (!vec().all_finite(gradients.data(), gradients.size())) {
+    throw Error(fmt::format("training diverged: a gradient for `{}` is NaN or infinite; lower the "
+                            "learning rate, or look for extreme values in the data",
+                            spec.name),
+                ErrorCode::diverged);
+  }
+  OptimizerProgress& progress = progress_of(table);
+  const float rate = progress.learning_rate < 0 ? spec.optimizer.learning_rate
+                                                : static_cast<float>(progress.learning_rate);
+  return optimizer_step(spec.optimizer, rate, ++progress.pushes);
+}
+
+void RowCopies::push(TableId table, const Keys& keys, std::span<const float> updates) {
+  const DeclaredTable& declared = declared_.table(table);
+  if (updates.size() != keys.all.size() * declared.length) {
+    throw Error(fmt::format("a push of {} floats to {} rows of table `{}`: each row needs {}",
+                            updates.size(), keys.all.size(), declared.spec.name, declared.length));
+  }
+  if (declared.exact && !block_) {
+    throw Error(fmt::format("`{}` is exact, so push to it only in blocks() or in once()",
+                            declared.spec.name));
+  }
+  check_keys(declared.spec, keys);
+  const OptimizerStep step = next_step(table, updates);
+  slot_.until_done([&](WorkerGeneration& generation) {
+    Client* client = client_of(generation);
+    if (!client || declared.exact) return add(generation, table, keys.all, updates, nullptr);
+    if (generation.catching_up() || keys.all.empty()) return;
+    client->push(table, keys.all, updates, step);
+    position_.changed = true;
+  });
 }
 
 void RowCopies::prefetch(TableId table, const Keys& keys, uint32_t steps) {
-  const auto checked = checked_keys(table, keys);
+  check_keys(declared_.table(table).spec, keys);
   slot_.try_once([&](WorkerGeneration& generation) {
     if (!declared_.rotates())
-      generation.state->training().prefetch(table, checked, steps, steps + 1);
+      generation.state->training().prefetch(table, keys.all, steps, steps + 1);
   });
 }
 
@@ -320,7 +387,7 @@ std::vector<int64_t> RowCopies::draw(uint32_t sampler, uint32_t count) {
     if (count > 0) parameters.sample(parameters.prepare_sample(sampler, count, 0, 1), keys);
   });
   std::vector<int64_t> drawn;
-  for (const Key key : keys) drawn.push_back(key.value);
+  for (const Key key : keys) drawn.push_back(static_cast<int64_t>(key.value));
   return drawn;
 }
 
@@ -374,16 +441,6 @@ void RowCopies::end_generation() {
   for (Replica& replica : replicas_) {
     if (replica.shown)
       read(*std::exchange(replica.shown, nullptr), replica.table, replica.keys, replica.base);
-  }
-}
-
-void RowCopies::touch_own_row(WorkerGeneration& generation) {
-  for (TableId table{0}; table.value < declared_.tables().size(); ++table.value) {
-    const Rows& held = generation.node.tables.rows(table);
-    for (Key key{0}; !held.adapts() && key.value < held.partition().rows(); ++key.value) {
-      if (held.owns(key))
-        return void(locate(generation.state->training(), table, {&key, 1}, Access::write));
-    }
   }
 }
 

@@ -3,8 +3,8 @@
 // engine's rows.
 //
 // Where nodes may come or go, the program never gets a pointer into the engine, so rows may move
-// while it computes. A push first gets all its rows, which may wait, and then adds to them, which
-// does not. So a change of the membership finds it either done or not begun.
+// while it computes. A push first waits for all that it needs, and then changes the rows without
+// waiting. So a change of the membership finds it either done or not begun.
 //
 // A row of an exact table (TableShape::exact) ends with a *stamp* for each worker: the last block
 // in which that worker pushed to the row, and how many rows that block had pushed by then. Value
@@ -17,6 +17,7 @@
 // A *generation* is the time between two changes of the membership (generation.h).
 #pragma once
 
+#include <deque>
 #include <functional>
 #include <optional>
 #include <set>
@@ -27,6 +28,7 @@
 #include "hemiola/runtime/generation.h"
 #include "hemiola/runtime/worker_slot.h"
 #include "hemiola/table.h"
+#include "hemiola/table/store/distinct_keys.h"
 
 namespace hemiola::runtime {
 
@@ -49,10 +51,23 @@ class RowCopies {
   void add_replica(const std::string& name, std::span<float> values);
   Pulled pull(TableId table, const Keys& keys);
   Edited edit(TableId table, const Keys& keys);
-  void push(TableId table, const Keys& keys, std::span<const float> deltas);
+  void push(TableId table, const Keys& keys, std::span<const float> updates);
+  void set_learning_rate(TableId table, double rate);
   void prefetch(TableId table, const Keys& keys, uint32_t steps);
   std::vector<float> values(TableId table);
   std::vector<int64_t> draw(uint32_t sampler, uint32_t count);
+
+  // The keys of Run::owned_keys() for this worker, and their number. REQUIRES: no worker trains.
+  std::vector<int64_t> owned_keys(WorkerGeneration& generation, TableId table) const;
+  uint64_t count_owned_keys(WorkerGeneration& generation, TableId table) const;
+
+  // What changes in a table's optimizer during training. It is part of the program's state.
+  struct OptimizerProgress {
+    uint64_t pushes = 0;        // of this worker
+    double learning_rate = -1;  // negative: the one that the table was declared with
+  };
+  // The reference stays valid.
+  OptimizerProgress& progress_of(TableId table);
 
   // Adds the memory of this worker's replicas to `claimed`. Throws Error if it is there already.
   void claim_replica_memory(std::set<const float*>& claimed) const;
@@ -73,14 +88,12 @@ class RowCopies {
   // The block that the following pushes belong to, numbered through the whole job.
   void begin_block(uint64_t number) { block_ = number, pushed_in_block_ = 0; }
   void end_block() { block_.reset(); }
-  // Marks one row that this node owns as changed, so that a backup is sent.
-  void touch_own_row(WorkerGeneration& generation);
 
  private:
   // The rows of one pull() or edit().
   struct Copies {
-    std::vector<Key> keys;         // each once
-    std::vector<uint32_t> places;  // for each key of the call: its index in `keys`
+    std::vector<Key> keys;         // of edited rows, each once
+    std::vector<uint32_t> places;  // for each key of the call: its index among the distinct keys
     std::vector<float> memory;
     std::span<float> values;
     float* base = nullptr;  // for edited rows that are still to be pushed: their values before
@@ -105,8 +118,9 @@ class RowCopies {
   void locate(Parameters& from, TableId table, std::span<const Key> keys, Access access);
   void locate_in_partitions(Parameters& from, TableId table, std::span<const Key> keys,
                             Access access);
-  std::span<const Key> checked_keys(TableId table, const Keys& keys);
-  void find_distinct_keys(TableId table, const Keys& keys, Copies& into);
+  Client* client_of(WorkerGeneration& generation) const;
+  std::vector<PartitionView> own_partitions(WorkerGeneration& generation, TableId table) const;
+  OptimizerStep next_step(TableId table, std::span<const float> gradients);
   template <class Float>
   RowsOf<Float> take(TableId table, const Keys& keys);
   std::shared_ptr<Copies> free_copies(WorkerGeneration& generation, TableId table);
@@ -131,16 +145,16 @@ class RowCopies {
   // By table. Those that the program has let go are used again.
   std::vector<std::vector<std::shared_ptr<Copies>>> copies_;
   std::vector<Replica> replicas_;
+  std::deque<OptimizerProgress> progress_;  // by table
   bool has_replica_memory_ = true;
   std::optional<uint64_t> block_;
   uint32_t pushed_in_block_ = 0;  // rows of exact tables
 
   // Scratch space.
-  std::vector<Key> keys_;
+  table::DistinctKeys distinct_;
   std::vector<float> delta_;
   std::vector<float*> rows_;
   std::vector<float*> latched_;  // for partitioned rows: the start of each row's partition
-  std::vector<uint32_t> found_;  // a hash table: 1 + the index of a key among the distinct ones
 };
 
 }  // namespace hemiola::runtime

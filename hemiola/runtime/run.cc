@@ -9,6 +9,17 @@
 #include "hemiola/runtime/worker.h"
 
 namespace hemiola {
+namespace {
+
+// A process that resumes or replaces another continues with the leader's learning rate and count of
+// pushes.
+void register_optimizer(Run& run, runtime::Worker& worker, TableId table) {
+  const TableSpec& spec = worker.declared.table(table).spec;
+  if (spec.optimizer.adds()) return;
+  run.state("optimizer of " + spec.name, worker.rows.progress_of(table));
+}
+
+}  // namespace
 
 Init constant(double value) { return {{Initialiser::Kind::constant, static_cast<float>(value)}}; }
 Init uniform(double low, double high) {
@@ -24,12 +35,13 @@ Init values(std::vector<float> row_after_row) {
 
 Pulled Table::pull(const Keys& keys) const { return rows_->pull(id_, keys); }
 Edited Table::edit(const Keys& keys) const { return rows_->edit(id_, keys); }
-void Table::push(const Keys& keys, std::span<const float> deltas) const {
-  rows_->push(id_, keys, deltas);
+void Table::push(const Keys& keys, std::span<const float> updates) const {
+  rows_->push(id_, keys, updates);
 }
-void Table::push(const Keys& keys, std::initializer_list<float> deltas) const {
-  rows_->push(id_, keys, deltas);
+void Table::push(const Keys& keys, std::initializer_list<float> updates) const {
+  rows_->push(id_, keys, updates);
 }
+void Table::set_learning_rate(double rate) const { rows_->set_learning_rate(id_, rate); }
 void Table::prefetch(const Keys& keys, uint32_t steps) const { rows_->prefetch(id_, keys, steps); }
 std::vector<float> Table::values() const { return rows_->values(id_); }
 
@@ -52,10 +64,14 @@ Run::~Run() {
 }
 
 Table Run::table(const std::string& name, const TableShape& shape) {
-  return {worker_.rows, worker_.declared.add_table(name, shape)};
+  const TableId id = worker_.declared.add_table(name, shape);
+  register_optimizer(*this, worker_, id);
+  return {worker_.rows, id};
 }
 Table Run::table(TableSpec spec, TableDetails details) {
-  return {worker_.rows, worker_.declared.add_table(std::move(spec), std::move(details))};
+  const TableId id = worker_.declared.add_table(std::move(spec), std::move(details));
+  register_optimizer(*this, worker_, id);
+  return {worker_.rows, id};
 }
 void Run::replica(const std::string& name, std::span<float> values) {
   worker_.rows.add_replica(name, values);
@@ -159,6 +175,25 @@ std::vector<double> Run::sum(std::vector<double> values) {
       {.name = fmt::format("sum() of {}", values.size()), .values = std::move(values)});
 }
 void Run::barrier() { worker_.operations.run({"barrier()"}); }
+
+uint64_t Run::count_rows(const Table& table) {
+  runtime::Operations::Call call{"count_rows()", fmt::format(" of table {}", table.id().value + 1)};
+  call.work = [&](runtime::WorkerGeneration& generation) {
+    call.values = {static_cast<double>(worker_.rows.count_owned_keys(generation, table.id()))};
+  };
+  return static_cast<uint64_t>(worker_.operations.run(call)[0]);
+}
+
+std::vector<int64_t> Run::owned_keys(const Table& table) {
+  std::vector<int64_t> keys;
+  worker_.operations.run({.name = "owned_keys()",
+                          .arguments = fmt::format(" of table {}", table.id().value + 1),
+                          .work = [&](runtime::WorkerGeneration& generation) {
+                            keys = worker_.rows.owned_keys(generation, table.id());
+                          }});
+  return keys;
+}
+
 void Run::once(const std::function<void()>& action) { worker_.once(action); }
 void Run::checkpoint() { worker_.checkpoint(); }
 void Run::save() { worker_.save(); }
@@ -187,6 +222,9 @@ int Run::planned_workers() {
 }
 bool Run::is_leader() {
   return worker_.ask([](auto& now) { return now.is_leader(); });
+}
+double Run::now() {
+  return worker_.ask([](auto& current) { return (current.port.now() - Instant{}).seconds(); });
 }
 
 Run join(const Config& config) {

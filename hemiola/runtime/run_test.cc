@@ -276,7 +276,7 @@ TEST(UserProgram, A_mistake_gets_a_sentence_and_nobody_hangs) {
        [](hemiola::Run& run) {
          run.table("t", {4, 2}).push({0}, {1});
        }},
-      {"has 0 rows", [](hemiola::Run& run) { run.table("t", {}); }},
+      {"4 rows of 0", [](hemiola::Run& run) { run.table("t", {4, 0}); }},
       {"5 rows of 1", [](hemiola::Run& run) { run.table("t", {4U + (run.id() > 0)}); }},
       {"each worker needs its own", [&](hemiola::Run& run) { run.replica("r", common); }}};
   for (const char* scheme : {"bsp", "allreduce"}) {

@@ -23,6 +23,7 @@ class SharedTables final : public SharedState {
 
   Parameters& training() override { return params_; }
   Parameters& evaluation() override { return params_; }
+  Client* client() override { return &client_; }
   void barrier() override { client_.barrier(); }
   void run_hooks(Hook::When when) override {
     for (const DeclaredHook& hook : declared_.hooks()) {
@@ -41,17 +42,14 @@ class SharedTables final : public SharedState {
   uint64_t secure(bool wait) override { return client_.secure(wait); }
   uint64_t secured() const override { return client_.safe_point(); }
   void gather() override {
-    client_.await_rows();
     if (!std::exchange(gathered_, true)) run_hooks(Hook::When::save);
   }
   void copy_model_to_tables() override { gather(); }
   void require_finite_model() override {
     const TableSet& tables = client_.tables();
     for (TableId table{0}; table.value < tables.in_model(); ++table.value) {
-      for (const auto& rows : tables.holding(table)) {
-        rows->for_each_owned([&](Key, const float* row) {
-          require_finite({row, rows->row_length()});
-        });
+      for (const PartitionView& partition : tables.owned_partitions(table)) {
+        for (uint32_t i = 0; i < partition.rows; ++i) require_finite(partition.row(i));
       }
     }
   }
@@ -147,7 +145,7 @@ class SharedReplicas final : public SharedState {
 
   Parameters& training() override { return training_; }
   Parameters& evaluation() override { return evaluation_; }
-  void barrier() override { at_rest_ = at_rest_ + training_.timed(rest_); }
+  void barrier() override { idle_ = idle_ + training_.timed(idle_call_); }
   void begin_pass(uint32_t pass) override {
     if (pass > 0) training_.reseed(seed(pass));
   }
@@ -162,18 +160,18 @@ class SharedReplicas final : public SharedState {
 
   void copy_model_to_tables() override {
     if (port_.worker() != replicas_.place().first_worker()) return;
-    for (uint32_t t = 0; t < tables_.size(); ++t) {
-      const Rows& rows = tables_.rows(TableId{t});
-      const uint32_t values = rows.options().spec.values();
-      const NodeId self = replicas_.place().self;
-      rows.partition().each_of(self, [&](Key key) {
-        std::copy_n(mean_.row(TableId{t}, key).data(), values, rows.owned(key));
-      });
+    for (TableId table{0}; table.value < tables_.size(); ++table.value) {
+      const uint32_t values = tables_.model_spec(table).values();
+      for (const PartitionView& partition : tables_.owned_partitions(table)) {
+        for (uint32_t i = 0; i < partition.rows; ++i) {
+          std::copy_n(mean_.row(table, partition.key(i)).data(), values, partition.row(i).data());
+        }
+      }
     }
   }
 
   std::vector<TableStats> stats() const override { return std::vector<TableStats>(tables_.size()); }
-  Duration waited() const override { return averaged() + at_rest_; }
+  Duration waited() const override { return averaged() + idle_; }
   Duration averaged() const override { return training_.averaged() + averaging_; }
   Duration stalled() const override { return training_.stalled(); }
   Spread spread() const override { return {mean_call_.distance2, mean_call_.norm2}; }
@@ -196,9 +194,9 @@ class SharedReplicas final : public SharedState {
   LocalTables own_, mean_;
   ReplicaParameters training_;
   LocalParameters evaluation_;
-  RestCall rest_;
+  IdleCall idle_call_;
   MeanCall mean_call_;
-  Duration at_rest_, averaging_;
+  Duration idle_, averaging_;
 };
 
 }  // namespace

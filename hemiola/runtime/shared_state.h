@@ -21,7 +21,7 @@
 #include "hemiola/core/worker_port.h"
 #include "hemiola/runtime/declarations.h"
 #include "hemiola/runtime/step_cost.h"
-#include "hemiola/table/rows/table_set.h"
+#include "hemiola/table/client.h"
 
 namespace hemiola::runtime {
 
@@ -34,6 +34,8 @@ class SharedState {
   // step.
   virtual Parameters& training() = 0;
   virtual Parameters& evaluation() = 0;
+  // The worker's access to the tables; nullptr under the schemes that average replicas.
+  virtual Client* client() { return nullptr; }
 
   // Returns when all workers of the job have called it.
   virtual void barrier() = 0;

@@ -20,10 +20,14 @@ class TableParameters : public Parameters {
   TableParameters(Client& client, WorkerPort& port, const StepCost& cost,
                   std::function<void(size_t)> after_step);
 
-  std::optional<Direct> direct(TableId table) override;
+  std::optional<Direct> direct(TableId table) override { return client_.direct(table); }
   void rows(TableId table, std::span<const Key> keys, Access access,
             std::span<float*> out) override {
     client_.rows(table, keys, access, out);
+  }
+  void release_rows() override { client_.release_rows(); }
+  void copy_rows(TableId table, std::span<const Key> keys, size_t, std::span<float> out) override {
+    client_.pull(table, keys, out);
   }
   void prefetch(TableId table, std::span<const Key> keys, uint32_t first, uint32_t last) override {
     client_.intend(table, keys, from_now(first), from_now(last));

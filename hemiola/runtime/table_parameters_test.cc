@@ -9,10 +9,10 @@
 namespace hemiola::runtime {
 namespace {
 
-std::vector<TableOptions> two_rows() {
+TableSetup two_rows() {
   TableOptions options;
   options.spec = {"items", 2, 3, 3, {.a = 1.5F}};
-  return {options};
+  return {.tables = {options}};
 }
 
 TEST(TableParameters, Rows_of_a_lone_node_can_be_indexed_directly) {

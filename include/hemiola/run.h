@@ -22,8 +22,8 @@
 // it runs, that is, if a node fails, leaves or joins.
 //
 // *Collective operations* are the loops over blocks, evaluate(), sum(), barrier(), once(),
-// checkpoint(), save() and finish(). All workers must call them in the same order, and after each
-// of them all workers see the same values in the tables.
+// count_rows(), owned_keys(), checkpoint(), save() and finish(). All workers must call them in the
+// same order, and after each of them all workers see the same values in the tables.
 //
 // A process that replaces a failed one, or resumes from a checkpoint, starts the program from the
 // top and catches up with the job. When it reaches epochs() or commit(), the variables registered
@@ -188,6 +188,12 @@ class Run {
   double sum(double value);
   std::vector<double> sum(std::vector<double> values);
   void barrier();
+  // The number of rows of a table. A sparse table has those that were used so far.
+  uint64_t count_rows(const Table& table);
+  // Gives the key of each row to one worker, for a sparse table to one on the node that owns the
+  // row. The workers can then pull their rows in batches, for example to export a large table. A
+  // process that is catching up with the job gets no keys.
+  std::vector<int64_t> owned_keys(const Table& table);
   // One worker runs `action` while the others wait. If its node fails, another worker repeats it.
   void once(const std::function<void()>& action);
   // Writes a checkpoint now, in addition to those of the setting checkpoint.every.
@@ -228,6 +234,8 @@ class Run {
   // Whether this is the first worker of the leader, the node that currently coordinates the job and
   // reports for it. When that node fails, another one takes over.
   bool is_leader();
+  // This node's time in seconds, from an arbitrary origin. In simulate() it is the virtual time.
+  double now();
 
  private:
   void state_in_place(const std::string& name, std::span<std::byte> bytes);
@@ -249,6 +257,7 @@ struct Preparation {
   std::shared_ptr<EventStream> events;
   bool first_node = true;       // node 0 at the start of the job
   bool on_one_machine = false;  // the job has several nodes, and all of them run on this machine
+  uint64_t memory_bytes = 0;    // that this node may use
 };
 
 struct Program {
@@ -256,6 +265,10 @@ struct Program {
   // the job ends meanwhile nobody waits for it, so it must own everything that it uses.
   std::function<void(const Preparation&)> prepare;
   std::function<void(Run&)> work;
+  // Optional: is called after `prepare`, and may return settings with another section [sync], for
+  // example because the model has turned out to be too large for replicas. Nodes that end up with
+  // different schemes refuse to train together.
+  std::function<std::optional<EngineSettings>()> revise_settings = {};
 };
 
 // Joins like join(), calls `work` in each of this node's workers, and finishes the run. If `work`

@@ -7,6 +7,12 @@
 //   Pulled rows = items.pull(keys);    // copies of the rows
 //   items.push(keys, deltas);          // adds to the rows
 //
+// A table without `rows` is *sparse*: any 64-bit number is a key, and a row takes memory only once
+// it is used. A table with an optimizer takes gradients, which the owner of each row applies:
+//
+//   Table users = run.table("users", {.dim = 64, .init = normal(0.1), .optimizer = adagrad(0.05)});
+//   users.push(ids, gradients);
+//
 // This is the copying level of the API: the program works on copies of rows. Its calls are never
 // aborted. When a node fails, leaves or joins, they wait for the new membership and then continue.
 // The alternative is the zero-copy level, Run::for_each_block(), which gives pointers to the
@@ -42,12 +48,20 @@ Init normal(double deviation);
 // All rows, one after the other. Every worker must give the same values.
 Init values(std::vector<float> row_after_row);
 
+// Sparse tables and tables with an optimizer need a scheme that keeps rows in tables, such as the
+// default ones, and cannot have partitions.
 struct TableShape {
+  // The keys are 0 to rows - 1. With 0 the table is sparse, and any 64-bit number is a key.
   uint64_t rows = 0;
   uint64_t dim = 1;  // parameters in a row
   Init init = {};
-  // Further floats at the end of each row for the optimizer, such as AdaGrad's sums. They start as
-  // zeros and are part of checkpoints, but schemes that average replicas do not average them.
+  // How a push changes a row: sgd(), adagrad(), rowwise_adagrad() or adam() of
+  // core/row_optimizer.h. By default it is added. The optimizer's state is hidden from the program,
+  // and is part of checkpoints.
+  RowOptimizer optimizer = {};
+  // Further floats at the end of each row, for a program that applies an optimizer itself. They
+  // start as zeros and are part of checkpoints, but schemes that average replicas do not average
+  // them.
   uint64_t state_dim = 0;
   // The number of partitions, for a grid of blocks (Run::grid); 0: no grid. Row r belongs to
   // partition r % partitions, and has the index r / partitions in it. Under the scheme "rotate"
@@ -71,20 +85,21 @@ struct TableDetails {
   std::vector<RowPartitions> partitions = {};
 };
 
-// Row numbers, from any range of integers.
+// Keys of rows, from any range of integers. Signed and unsigned numbers with the same 64 bits are
+// the same key.
 struct Keys {
-  Keys(std::initializer_list<int64_t> keys) : all(keys) {}
+  Keys(std::initializer_list<int64_t> keys) : Keys(std::span(keys)) {}
   template <std::integral Number>
-  Keys(std::initializer_list<Number> keys) : all(keys.begin(), keys.end()) {}
+  Keys(std::initializer_list<Number> keys) : Keys(std::span(keys)) {}
   template <class Range>
   requires std::integral<std::iter_value_t<decltype(std::declval<Range&>().begin())>> Keys(
       Range&& keys)
       : all(static_cast<size_t>(std::ranges::distance(keys))) {
-    int64_t* to = all.data();
-    for (const auto key : keys) *to++ = static_cast<int64_t>(key);
+    Key* to = all.data();
+    for (const auto key : keys) *to++ = Key{static_cast<uint64_t>(key)};
   }
 
-  std::vector<int64_t> all;
+  std::vector<Key> all;
 };
 
 // The rows of a list of keys: rows[i] is the row of the i-th key, with dim + state_dim floats.
@@ -111,17 +126,24 @@ using Edited = RowsOf<float>;
 class Table {
  public:
   // Returns copies of the rows, after waiting until they are as fresh as the scheme demands. They
-  // always contain this worker's own pushes.
+  // always contain this worker's own pushes. The state of the table's optimizer is left out.
   Pulled pull(const Keys& keys) const;
-  // Adds `deltas` to the rows, one row after the other. Keys may repeat.
-  void push(const Keys& keys, std::span<const float> deltas) const;
-  void push(const Keys& keys, std::initializer_list<float> deltas) const;
+  // Adds `updates` to the rows, one row after the other. Keys may repeat. If the table has an
+  // optimizer, `updates` are gradients of `dim` floats, and each row takes one step with the sum of
+  // its gradients.
+  void push(const Keys& keys, std::span<const float> updates) const;
+  void push(const Keys& keys, std::initializer_list<float> updates) const;
+  // Changes the optimizer's learning rate for the later pushes of this worker. Like a variable of
+  // Run::state(), it is restored in a process that resumes or replaces another.
+  void set_learning_rate(double rate) const;
   // Returns rows that may be changed in place. The changes are pushed by the next Run::step() or
-  // collective operation at the latest. Exact tables do not allow this.
+  // collective operation at the latest. Exact tables and tables with an optimizer do not allow
+  // this.
   Edited edit(const Keys& keys) const;
   // A hint that this worker will pull these rows after so many steps. Returns at once.
   void prefetch(const Keys& keys, uint32_t steps = 1) const;
-  // Copies of all rows, one after the other.
+  // Copies of all rows of a dense table, one after the other. For a sparse table see
+  // Run::owned_keys().
   std::vector<float> values() const;
 
   // The table's number in calls of Parameters. Tables are numbered in the order of declaration.
