@@ -52,7 +52,7 @@ Parallelism parallelism_of(const Job& job) {
           .scales = job.train.scaling};
 }
 
-void complete(Settings& settings, Model& model, Job& job) {
+void complete(Settings& settings, Model& model, Job& job, bool replicas_fit) {
   const Setting &kind = *settings.find("data.kind").setting,
                 &generator = *settings.find("data.generator").setting;
   const bool generated = job.data.kind == DataOptions::Kind::synthetic;
@@ -70,7 +70,8 @@ void complete(Settings& settings, Model& model, Job& job) {
                        .can_average = model.can_average(),
                        .is_dense = model.is_dense(),
                        .has_partitions = model.rotates(),
-                       .needs_exact_sums = model.is_exact()});
+                       .needs_exact_sums = model.is_exact(),
+                       .replicas_fit = replicas_fit});
   model.check(parallelism_of(job));
   if (job.train.epochs == 0) job.train.epochs = model.usual_epochs();
 }
@@ -147,7 +148,7 @@ Settings settings_of(Job& job, Model& model) {
   return s;
 }
 
-Job make_job(const JobText& text) {
+Job make_job(const JobText& text, bool replicas_fit) {
   const WrittenSettings written(text.entries());
   Job job;
   // Read the model and the kind of data first, because they decide which other settings exist.
@@ -172,13 +173,21 @@ Job make_job(const JobText& text) {
         "job.name = \"" + job.engine.name() +
         "\" does not name a folder in runs/; use another name, or choose a folder by --out");
   }
-  complete(settings, *model, job);
+  complete(settings, *model, job, replicas_fit);
   refuse_unused(written, settings, job);
   job.engine.record_values(settings);
   job.in_force = in_force_text(settings, [](const Setting&) { return true; });
   job.unusual = unusual_text(settings, job);
   job.model = model;
   return job;
+}
+
+Job without_replicas(const Job& job) {
+  JobText text;
+  for (const NamedSetting& s : job.engine.named()) text.add({s.key, s.text, false, s.where, ""});
+  Job spread = job;
+  spread.engine = make_job(text, /*replicas_fit=*/false).engine;
+  return spread;
 }
 
 std::string data_settings(const Job& job) {

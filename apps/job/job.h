@@ -43,7 +43,11 @@ struct Job {
 
 // Throws Error for an unknown key, an impossible value, or settings that contradict each other.
 // The message says where the setting was written and what would be right.
-Job make_job(const JobText& text);
+// `replicas_fit`: as in Workload.
+Job make_job(const JobText& text, bool replicas_fit = true);
+// The same job for a model whose replicas do not fit into a node. Unless the user has named a
+// scheme, it then has one that spreads the rows over the nodes.
+Job without_replicas(const Job& job);
 
 // The settings that decide what is read, as lines "key = value".
 std::string data_settings(const Job& job);

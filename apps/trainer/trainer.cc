@@ -11,6 +11,7 @@
 
 #include "data/cache/remote_cache.h"
 #include "data/files/thread_runner.h"
+#include "hemiola/core/text/human.h"
 #include "hemiola/storage/run_folder.h"
 #include "trainer/early_stopping.h"
 #include "trainer/resume.h"
@@ -23,7 +24,7 @@ constexpr uint32_t kMaxEpochs = 300, kEpochsWithoutEvaluation = 10;
 
 // How the workers share what they learn, where the user has left that open, and what steps they
 // take.
-std::string sharing_text(const Job& job, const Task& task, bool on_one_machine) {
+std::string sharing_text(const Job& job, const Task& task, const TrainerNotes& notes) {
   const EngineSettings& engine = job.engine;
   const std::string steps = task.step_scaling_note().empty() ? "" : task.step_scaling_note() + "\n";
   if (engine.nodes() == 1 || engine.has_named("sync.scheme")) return steps;
@@ -31,8 +32,9 @@ std::string sharing_text(const Job& job, const Task& task, bool on_one_machine) 
                     : engine.merges()   ? "nodes merge what they have changed now and then"
                     : engine.averages() ? "nodes take the mean of their models now and then"
                                         : "nodes share rows in tables";
-  const std::string text = fmt::format("{}: {}\n{}", engine.scheme(), how, steps);
-  if (!on_one_machine) return text;
+  const std::string text =
+      fmt::format("{}: {}{}\n{}", engine.scheme(), how, notes.why_tables, steps);
+  if (!notes.on_one_machine || !notes.why_tables.empty()) return text;
   return text + fmt::format(
                     "all nodes are on this machine: one process would be faster, --nodes 1 "
                     "--workers {}\n",
@@ -51,17 +53,16 @@ Evaluation evaluation_of(const Task& task) {
 Description description_of(const Job& job, const LoadedTask& loaded, const TrainerNotes& notes) {
   const Task& task = *loaded.task;
   const TrainingPlan plan = training_plan(job, loaded);
-  Description about{
-      .kind = job.model_name,
-      .settings = loaded.chosen_settings,
-      .facts = task.facts(),
-      .known = [&task](const auto& write) { task.known(write); },
-      .data_digest = loaded.digest,
-      .examples = task.plan(job.engine.nodes() * job.engine.workers()).examples(),
-      .text = loaded.description + "\n" + sharing_text(job, task, notes.on_one_machine),
-      .load_seconds = notes.load_seconds,
-      .stops_early = plan.stops_early,
-      .final_evaluation = evaluation_of(task)};
+  Description about{.kind = job.model_name,
+                    .settings = loaded.chosen_settings,
+                    .facts = task.facts(),
+                    .known = [&task](const auto& write) { task.known(write); },
+                    .data_digest = loaded.digest,
+                    .examples = task.plan(job.engine.nodes() * job.engine.workers()).examples(),
+                    .text = loaded.description + "\n" + sharing_text(job, task, notes),
+                    .load_seconds = notes.load_seconds,
+                    .stops_early = plan.stops_early,
+                    .final_evaluation = evaluation_of(task)};
   about.facts.insert(loaded.facts.begin(), loaded.facts.end());
   about.evaluated_on = [&job, &loaded, plan](std::span<const EpochRecord> records) {
     const bool test_data_decide = std::ranges::any_of(records, [](const EpochRecord& record) {
@@ -135,29 +136,53 @@ void warn_of_poor_result(Run& run, const Job& job, const Task& task, const Train
 // A node's data. The thread that loads them shares the ownership, because it may outlive the run.
 struct NodeData {
   Job job;
-  bool on_one_machine = false;
+  TrainerNotes notes = {};
   std::unique_ptr<RemoteCache> remote = nullptr;
   LoadedTask loaded = {};
-  double seconds = 0;
 
   void load(const Preparation& node) {
     const auto begun = std::chrono::steady_clock::now();
-    on_one_machine = node.on_one_machine;
+    notes.on_one_machine = node.on_one_machine;
     std::optional<ScopedActivity> loading;
     if (node.first_node)
       loading.emplace(*node.events, ActivityStarted::Kind::loading, file_bytes());
     if (node.files) {
-      remote =
-          std::make_unique<RemoteCache>(node.files, job.data, [this, from = node.resumed_from] {
-            load_task(job, in_order, {.from_bytes = 0, .peers = remote.get()}, learnt_before(from));
+      remote = std::make_unique<RemoteCache>(
+          node.files, job.data, [this, first = job, from = node.resumed_from] {
+            load_task(first, in_order, {.from_bytes = 0, .peers = remote.get()},
+                      learnt_before(from));
           });
     }
     const auto say = [events = node.events](const std::string& line) { events->text(line + "\n"); };
-    loaded = load_task(job, thread_runner(job.engine.workers()),
-                       {.say = say, .peers = remote.get()}, learnt_before(node.resumed_from));
+    const auto load_job = [&] {
+      loaded = {};
+      loaded = load_task(job, thread_runner(job.engine.workers()),
+                         {.say = say, .peers = remote.get()}, learnt_before(node.resumed_from));
+    };
+    load_job();
+    // Only the data tell how large the model is, and a task is made for one scheme.
+    if (switch_to_tables(node.memory_bytes)) load_job();
     ::malloc_trim(0);  // what reading has freed would stay beside the tables
     if (remote) remote->finish_loading();
-    seconds = std::chrono::duration<double>(std::chrono::steady_clock::now() - begun).count();
+    notes.load_seconds =
+        std::chrono::duration<double>(std::chrono::steady_clock::now() - begun).count();
+  }
+
+  // Changes the job's scheme if the user has left it open and its replicas need more than `memory`.
+  bool switch_to_tables(uint64_t memory) {
+    uint64_t model = 0;
+    for (const TableSpec& table : loaded.task->tables()) {
+      model += uint64_t{table.rows} * table.row_length * sizeof(float);
+    }
+    const uint64_t needed = job.engine.replica_bytes(model);
+    if (needed <= memory) return false;
+    Job spread = without_replicas(job);
+    if (spread.engine.averages()) return false;
+    job = std::move(spread);
+    notes.why_tables =
+        fmt::format(", because replicas of the model ({}) would need {} on a node that has {}",
+                    human_bytes(model), human_bytes(needed), human_bytes(memory));
+    return true;
   }
 
   uint64_t file_bytes() const {
@@ -221,9 +246,11 @@ void train(Run& run, const Job& job, const LoadedTask& loaded, const TrainerNote
 Program training_program(const Job& job) {
   const auto data = std::make_shared<NodeData>(job);
   return {.prepare = [data](const Preparation& node) { data->load(node); },
-          .work =
-              [data](Run& run) {
-                train(run, data->job, data->loaded, {data->seconds, data->on_one_machine});
+          .work = [data](Run& run) { train(run, data->job, data->loaded, data->notes); },
+          .revise_settings =
+              [data] {
+                return data->notes.why_tables.empty() ? std::nullopt
+                                                      : std::optional(data->job.engine);
               }};
 }
 

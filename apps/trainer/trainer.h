@@ -1,5 +1,6 @@
 // Trains a built-in model. This is an ordinary program on the public API: it declares the tables of
-// a Task, and then trains, evaluates and stops early in a loop over Run::epochs().
+// a Task, which is a model with its data (models/task.h), and then trains, evaluates and stops
+// early in a loop over Run::epochs().
 #pragma once
 
 #include <cstdint>
@@ -29,7 +30,8 @@ Config config_for(const Job& job, Config config = {});
 
 struct TrainerNotes {
   double load_seconds = 0;
-  bool on_one_machine = false;  // all nodes are, so one process would be faster
+  bool on_one_machine = false;  // all nodes share a machine, so one process would be faster
+  std::string why_tables = {};  // a clause, if the model was too large for the usual scheme
 };
 
 // The work of one worker. `job` and `loaded` must live until the run has ended.

@@ -1,9 +1,12 @@
 // The messages of the cluster protocol.
 //
-// A node sends Join to the leader, which answers with a membership. Each member connects to the
-// others and sends Ready, and once all have, the leader sends Start. Workers then use WantBlock,
-// BlocksDone, ReducePart and Finished, until a new membership repeats the cycle or End ends the
-// job.
+// A node sends Join to the *leader*, the node that coordinates the job, which answers with a
+// *membership*, the list of the job's nodes. Each member connects to the others and sends Ready,
+// and once all have, the leader sends Start. Workers then use WantBlock, BlocksDone, ReducePart and
+// Finished, until a new membership repeats the cycle or End ends the job.
+//
+// A *pass* visits each *block* (part) of the training data once. An *instance* is a number that
+// identifies one process, and so tells a restarted node from its predecessor.
 //
 // decode() returns nullopt unless the bytes are exactly one message of that type. It checks only
 // the form; the receiver must check that the content makes sense.
@@ -113,7 +116,7 @@ struct Failed {
     lost,         // subject: the node whose link broke
     silent,       // subject: the silent node
     unreachable,  // subject: the node that cannot be connected to
-    nonsense,     // subject: the node that sent it
+    nonsense,     // subject: the node that sent an invalid message
     alone,        // subject: the worker; only its node needs to leave
   };
   What what{};

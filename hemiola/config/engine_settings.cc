@@ -190,6 +190,13 @@ bool EngineSettings::averages() const { return config_->sync.averages(); }
 bool EngineSettings::rotates() const { return config_->sync.rotates(); }
 bool EngineSettings::strict() const { return config_->sync.strict; }
 
+// Besides the rows of the node, or of each worker, there are the mean and the messages. Nodes that
+// merge also have the lists of their rounds.
+uint64_t EngineSettings::replica_bytes(uint64_t model_bytes) const {
+  if (!averages()) return 0;
+  return model_bytes * (merges() ? 4 : 2 + uint64_t{workers()});
+}
+
 bool EngineSettings::merges() const {
   return averages() && config_->sync.scheme->average->merges();
 }

@@ -80,7 +80,7 @@ void complete_average(SyncOptions& o, const SyncContext& context) {
         "fastest node decides; write sync.scheme = \"local(64)\"");
   }
   o.average.rule = *o.scheme->average;
-  o.average.rest_counts = context.workload.is_dense;
+  o.average.idle_workers_count = context.workload.is_dense;
   if (!o.average.topology.empty()) parse_topology(o.average.topology);
   if (o.updates == Updates::chosen) o.updates = Updates::lockfree;
   o.sampling = SamplingRule{};
@@ -177,6 +177,11 @@ void declare(Settings& s, SyncOptions& o) {
         "survives lost nodes")
       .from(1, 2)
       .automatic();
+  s.add("sync.cache_mb", o.cache_mb,
+        "memory of each node for copies of other nodes' rows; the rows of the current step may "
+        "exceed it")
+      .from(0, 1e7)
+      .only(tables);
   s.add("sync.compress", o.average.codec, parse_codec,
         "codec for messages between nodes: none, bf16, quantise(2|4|8); for replicas also "
         "topk(SHARE), sign, lowrank(R)");
@@ -186,17 +191,20 @@ void declare(Settings& s, SyncOptions& o) {
 namespace {
 
 constexpr std::string_view kOfTables[] = {"sync.updates",    "sync.tables",   "sync.placement",
-                                          "sync.placements", "sync.sampling", "sync.copies"};
+                                          "sync.placements", "sync.sampling", "sync.copies",
+                                          "sync.cache_mb"};
 
 // A single node shares its memory. Several nodes use tables if the user has written a setting for
 // tables or if replicas cannot be averaged. Otherwise they rotate partitions where the workload has
-// them, and merge their changes where it has not. Rotation cannot compress, and a dense workload
-// that is compressed or strict needs a fixed number of steps between averages.
+// them. Where it has not, they merge their changes, unless replicas do not fit into a node.
+// Rotation cannot compress, and a dense workload that is compressed or strict needs a fixed number
+// of steps between averages.
 std::string default_scheme(const SyncOptions& o, const SyncContext& context) {
   if (context.nodes == 1) return "shared";
   if (context.asks_for_tables || !context.workload.can_average) return "essp(3)";
   const bool compresses = o.average.codec != CodecRule::Kind::none;
   if (context.workload.has_partitions) return compresses ? "essp(3)" : "rotate";
+  if (!context.workload.replicas_fit) return o.strict ? "bsp" : "essp(3)";
   return context.workload.is_dense && (compresses || o.strict) ? "local(8)" : "merge";
 }
 

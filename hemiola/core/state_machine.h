@@ -87,6 +87,9 @@ struct Prepared {
   uint64_t digest = 0;
   uint64_t examples = 0;
   ErrorCode code = ErrorCode::invalid_input;  // of the error
+  // Set if the scheme was chosen only after loading. It replaces ClusterOptions::state_machines,
+  // and nodes compare it too.
+  uint32_t state_machines = 0;
 };
 // The user or the system asks this node, or the whole job, to shut down gracefully.
 struct LeaveAsked {
@@ -153,6 +156,10 @@ struct StateReady {
   // Rows are still migrating from leaving nodes. The notice is sent again when they have arrived.
   bool needs_leaving_nodes = false;
 };
+// Only on the leader: partitions of the tables have been copied to the nodes that should own them.
+// Owners change only at the start of a generation, so the same members should begin a new one.
+struct RebalanceReady {};
+
 // All nodes are ready: workers may start.
 struct JobStarted {};
 // The job has ended for this node, and the waits of its workers throw JobEnded. `ok` means that
@@ -172,8 +179,8 @@ struct JobOver {
   // If not ok: the specific cause, if one is known. Read it with code_of() in core/exit_status.h.
   ErrorCode code = ErrorCode::job_failed;
 };
-using Notice =
-    std::variant<MembershipChanged, JobStarted, JobOver, StopWorkers, Connected, StateReady>;
+using Notice = std::variant<MembershipChanged, JobStarted, JobOver, StopWorkers, Connected,
+                            StateReady, RebalanceReady>;
 
 using Event =
     std::variant<MessageArrived, TimerFired, CallPosted, PeerUp, PeerLost, Notice, WorkersStopped,

@@ -62,12 +62,21 @@ NodeSetup setup_of(const Config& config, const std::vector<NamedSetting>& from_l
   return setup;
 }
 
+void revise_settings(NodeSetup& setup, const EngineSettings& revised) {
+  EngineConfig& config = setup.settings.config();
+  config.sync = revised.config().sync;
+  config.values = revised.values();
+}
+
+uint32_t state_machines_of(const EngineConfig& config) { return config.sync.averages() ? 2 : 1; }
+
 std::string agreement_text(const EngineConfig& config) {
   std::string text;
   for (const auto& [key, value] : config.values) {
     const bool own = key == "cluster.secret_file" || key == "cluster.rendezvous" ||
                      key == "cluster.cert" || key == "cluster.key" || key == "cluster.ca" ||
-                     key == "cluster.membership_dir" || key.starts_with("cluster.etcd_");
+                     key == "cluster.memory_mb" || key == "cluster.membership_dir" ||
+                     key.starts_with("cluster.etcd_");
     if (!own) text += key + " = " + value + "\n";
   }
   return text;
@@ -80,7 +89,7 @@ ClusterOptions cluster_options(const EngineConfig& config, NodeId self, uint64_t
   options.survives_failures = config.survives();
   if (options.survives_failures) options.on_silence = OnSilence::remove;
   options.max_nodes = config.max_nodes();
-  options.state_machines = config.sync.averages() ? 2 : 1;
+  options.state_machines = state_machines_of(config);
   return options;
 }
 

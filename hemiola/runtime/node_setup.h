@@ -31,6 +31,12 @@ Flags flags_of(const Config& config);
 // it. Throws Error.
 NodeSetup setup_of(const Config& config, const std::vector<NamedSetting>& from_launcher = {});
 
+// Applies Program::revise_settings. Only the section [sync] changes, and the settings stay at
+// their address.
+void revise_settings(NodeSetup& setup, const EngineSettings& revised);
+
+// How many state machines keep the model, as in ClusterOptions::state_machines.
+uint32_t state_machines_of(const EngineConfig& config);
 // The settings that must be equal on all nodes, as lines "key = value".
 std::string agreement_text(const EngineConfig& config);
 // The part of the cluster's options that real and simulated nodes have in common.

@@ -20,6 +20,7 @@
 #include "hemiola/net/membership/external_store.h"
 #include "hemiola/net/membership/membership_store.h"
 #include "hemiola/net/node.h"
+#include "hemiola/runtime/memory_limit.h"
 #include "hemiola/runtime/preparation.h"
 #include "hemiola/runtime/run_choice.h"
 #include "hemiola/runtime/watched_cluster.h"
@@ -207,8 +208,9 @@ void RealNode::connect() {
   core_ = core.get();
   auto watched = std::make_unique<WatchedCluster>(cluster, *setup_.events);
   cluster_ = watched.get();
+  cluster_->reports_stop_request = !supervisor_;
   cluster_->on_blocked = [this](BlockedJob blocked) {
-    node_->write_emergency_checkpoint(std::move(blocked), *core_);
+    node_->write_emergency_checkpoint(std::move(blocked));
   };
   core->add(StateMachineId::cluster, std::move(watched));
   core->add(StateMachineId::files, std::make_unique<FileStateMachine>(cluster.instance));
@@ -330,9 +332,10 @@ void RealNode::on_ready(const std::exception* failure) {
                    .sees_run_folder = located_run_->sees_folder,
                    .before_summary = [this] { cluster_->reports_stragglers = false; }});
     const Description& description = node_->declared().description();
-    driver_->post_event(Prepared{"",
-                                 mix(description.data_digest, hash_bytes(node_->declared().text())),
-                                 description.examples});
+    driver_->post_event(
+        Prepared{.digest = mix(description.data_digest, hash_bytes(node_->declared().text())),
+                 .examples = description.examples,
+                 .state_machines = state_machines_of(setup_.engine())});
     if (is_alone()) start_loop();
   } catch (const std::exception& error) {
     refuse(error);
@@ -365,12 +368,20 @@ bool RealNode::prepare(const Program& program) {
     if (!program.prepare) return true;
     // With an external store a node may hear only when it joins from what the run resumes.
     const Preparation preparation{
-        setup_.engine().has_external_store() ? "" : located_run_->flags.resume.path, exchange_,
-        setup_.events, place_.self.value == 0 && !place_.comes_later,
-        !is_alone() && place_.host.empty()};
-    if (is_alone()) return program.prepare(preparation), true;
-    return run_unless_stopped([work = program.prepare, preparation] { work(preparation); },
-                              ended_.get_token());
+        setup_.engine().has_external_store() ? "" : located_run_->flags.resume.path,
+        exchange_,
+        setup_.events,
+        place_.self.value == 0 && !place_.comes_later,
+        !is_alone() && place_.host.empty(),
+        memory_limit(setup_.engine())};
+    const auto work = [prepare = program.prepare, preparation] { prepare(preparation); };
+    if (is_alone()) work();
+    if (!is_alone() && !run_unless_stopped(work, ended_.get_token())) return false;
+    if (const auto revised = program.revise_settings ? program.revise_settings() : std::nullopt) {
+      const std::lock_guard lock(mutex_);
+      revise_settings(setup_, *revised);
+    }
+    return true;
   } catch (const std::exception& error) {
     refuse(error);
     return false;

@@ -8,6 +8,7 @@
 
 #include "hemiola/core/exit_status.h"
 #include "hemiola/run.h"
+#include "hemiola/runtime/memory_limit.h"
 #include "hemiola/runtime/run_choice.h"
 #include "hemiola/runtime/simulated_node.h"
 #include "hemiola/sim/world.h"
@@ -247,7 +248,14 @@ Result simulate(const Config& config, const Program& program) {
   runtime::NodeSetup setup = runtime::setup_of(config);
   const std::optional<RunFolder> folder = runtime::choose_run(setup, /*simulated=*/true);
   if (folder) runtime::announce_folder(setup);
-  if (program.prepare) program.prepare({setup.flags.resume.path, nullptr, setup.events});
+  if (program.prepare) {
+    program.prepare({.resumed_from = setup.flags.resume.path,
+                     .events = setup.events,
+                     .memory_bytes = runtime::memory_limit(setup.engine())});
+    if (const auto revised = program.revise_settings ? program.revise_settings() : std::nullopt) {
+      runtime::revise_settings(setup, *revised);
+    }
+  }
   return runtime::Simulator(setup, program.work).run();
 }
 

@@ -45,6 +45,7 @@ struct Workload {
   bool is_dense = false;              // every step changes all parameters
   bool has_partitions = false;        // each block of data needs only a few partitions of the rows
   bool needs_exact_sums = false;      // no update may be lost or rounded, as for counts
+  bool replicas_fit = true;           // a node has the memory for whole replicas of the model
 };
 
 // A value type: a copy shares nothing with the original. All functions that check settings throw
@@ -88,6 +89,8 @@ class EngineSettings {
   bool has_outer_optimizer() const;  // "outer(H)"
   bool rotates() const;              // partitions of rows move to the node that works on them
   bool strict() const;               // two runs give the same result bit by bit
+  // The memory that each node needs for its replicas of a model; 0 under schemes with tables.
+  uint64_t replica_bytes(uint64_t model_bytes) const;
 
   // The functions below cover the application's settings as well as the engine's.
   // The value of a setting as text, such as "ssp(3)"; empty if the job has no such setting.
