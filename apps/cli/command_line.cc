@@ -450,7 +450,7 @@ std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv
   for (CLI::App* a : {train, tune, sim, calibrate}) add_run_options(*a, command, raw);
   add_out(*train, command, "runs/NAME/7, the next number");
   add_out(*sim, command, "runs/NAME/sim/7, the next number");
-  for (CLI::App* a : {train, run, sim}) add_events(*a, command);
+  for (CLI::App* a : {train, run, tune, sim}) add_events(*a, command);
   for (CLI::App* a : {train, sim}) add_stalls(*a, command, raw);
   add_launching(*train, command, raw);
   for (CLI::App* starter : {train, run}) add_ray(*starter, command);

@@ -130,11 +130,16 @@ class Trials {
         job, loaded, [&](auto epochs) { return should_continue(epochs, passed_() - begun); },
         events_);
     if (!run.failed.empty() && failed_.empty()) failed_ = run.failed;
-    if (!run.result) return kNoValue;
+    if (!run.result) {
+      events_.emit(TrialFinished{tuned_.trials, settings, {}, false});
+      return kNoValue;
+    }
     const Tuned::Trial trial{settings, deciding(run.result->metrics)};
     if (settings.empty()) tuned_.first = trial;
     const double error = error_of(trial.quality);
-    if (!is_less(error, least_)) return error;
+    const bool is_best = is_less(error, least_);
+    events_.emit(TrialFinished{tuned_.trials, settings, run.result->metrics, is_best});
+    if (!is_best) return error;
     least_ = error;
     best_epochs_ = std::move(run.epochs);
     tuned_.best = trial;

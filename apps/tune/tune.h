@@ -31,8 +31,8 @@ struct Tuned {
 using TimePassed = std::function<double()>;
 
 // Searches the settings that the user has not written. Trials run in this process, whatever the job
-// says about nodes. They write no files, and print one line for each new best result. Throws Error
-// if there is nothing to search, no held-out data, or no result.
+// says about nodes. They write no files. Each emits TrialFinished, and each new best result prints
+// a line. Throws Error if there is nothing to search, no held-out data, or no result.
 Tuned tune(const JobText& text, const TimePassed& passed, EventStream& events);
 
 // The same job with the best settings.

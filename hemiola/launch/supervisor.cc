@@ -54,8 +54,9 @@ using StartCounts = std::map<uint32_t, uint32_t>;
 class Supervisor {
  public:
   Supervisor(const EngineConfig& config, const Flags& flags, const LaunchOptions& options,
-             StartCounts& starts)
+             StartCounts& starts, const EventListener& listener)
       : config_(config),
+        listener_(listener),
         places_(config, flags, options),
         on_hosts_(!options.hosts.empty()),
         starts_(starts),
@@ -67,13 +68,13 @@ class Supervisor {
   ~Supervisor() { kill_all(); }
 
   // Returns the job's exit code, or nothing if all nodes that had the job's state were lost.
-  std::optional<int> run(const EventListener& on_failure) {
+  std::optional<int> run() {
     for (uint32_t n = 0; n < config_.cluster.nodes; ++n) start_node(n, false);
     while (any_running()) handle_events();
     for (const auto& p : processes_) output_.write(p->take_output());
     if (!killed_on_request_) output_.drain();
     if (state_lost_) return std::nullopt;
-    return conclude(result_, processes_, on_failure);
+    return conclude(result_, processes_, listener_);
   }
 
  private:
@@ -211,6 +212,7 @@ class Supervisor {
           "now\n",
           stderr);
       for (const auto& p : processes_) p->interrupt(result_.interrupt_signal);
+      listener_(StopRequested{});
     }
   }
 
@@ -418,6 +420,7 @@ class Supervisor {
   }
 
   const EngineConfig& config_;
+  const EventListener& listener_;
   LaunchPlaces places_;
   const bool on_hosts_;
   StartCounts& starts_;
@@ -441,14 +444,14 @@ class Supervisor {
   bool store_unanswered_ = false;  // so it is unknown whether the state is lost: ask again
 };
 
-// Prints a RunFailed event, and appends it to the events file if there is one. This is not an
-// EventStream, whose terminal listener may start a thread.
-EventListener failure_listener(const Flags& flags) {
+// Appends the supervisor's events to the events file if there is one, and prints failures. This is
+// not an EventStream, whose terminal listener may start a thread.
+EventListener supervisor_listener(const Flags& flags) {
   const EventListener file =
       flags.events_file.empty() ? EventListener() : json_lines_listener(flags.events_file);
   return [file](const RunEvent& event) {
     if (file) file(event);
-    print_notice(std::get<RunFailed>(event).text);
+    if (const auto* failed = std::get_if<RunFailed>(&event)) print_notice(failed->text);
   };
 }
 
@@ -467,19 +470,19 @@ ResumeFlags newer_checkpoint(const FindCheckpoint& newest, uint32_t known,
 
 int supervise(const EngineConfig& config, const Flags& flags, const LaunchOptions& options,
               const FindCheckpoint& newest) {
-  const EventListener on_failure = failure_listener(flags);
+  const EventListener listener = supervisor_listener(flags);
   Flags attempt = flags;
   StartCounts starts;
   const uint32_t known = next_sequence(checkpoint_folder(config, flags)) - 1;
   for (int without_progress = 0;;) {
-    if (const auto status = Supervisor(config, attempt, options, starts).run(on_failure))
+    if (const auto status = Supervisor(config, attempt, options, starts, listener).run())
       return *status;
     std::fputs("hemiola: all working nodes have failed\n", stderr);
     const ResumeFlags next = newer_checkpoint(newest, known, attempt.resume);
     without_progress = next.path == attempt.resume.path ? without_progress + 1 : 0;
     attempt.resume = next;
     if (without_progress == kMaxAttemptsWithoutProgress) {
-      on_failure(RunFailed{
+      listener(RunFailed{
           ErrorCode::state_lost,
           fmt::format("the job ends: all nodes have failed {} times without a new checkpoint",
                       kMaxAttemptsWithoutProgress)});

@@ -133,6 +133,24 @@ Json::Object event_json(const CheckpointSaved& e) {
   return {{"event", "checkpoint_saved"}, {"folder", e.folder}};
 }
 
+Json::Object event_json(const WaitingForDiskSpace& e) {
+  return {{"event", "waiting_for_disk_space"}, {"seconds", e.seconds}};
+}
+
+Json::Object event_json(const StopRequested&) {
+  Json::Object json;
+  json.emplace_back("event", "stop_requested");
+  return json;
+}
+
+Json::Object event_json(const TrialFinished& e) {
+  return {{"event", "trial_finished"},
+          {"trial", e.trial},
+          {"settings", Json::Array(e.settings.begin(), e.settings.end())},
+          {"metrics", metrics_json(e.metrics)},
+          {"best", e.best}};
+}
+
 Json::Object event_json(const RunFinished& e) {
   return {{"event", "run_finished"},
           {"folder", e.folder},

@@ -73,6 +73,11 @@ class TerminalPrinter {
   void operator()(const RunStarted&) {}
   void operator()(const CheckpointSaved&) {}
   void operator()(const NodesChanged&) {}  // the leader's log message also gives the reason
+  // The sources of these events print a line of their own, which says more.
+  void operator()(const WaitingForDiskSpace&) {}
+  void operator()(const StopRequested&) {}
+  void operator()(const TrialFinished&) {}
+
   void operator()(const TextOutput& event) { print(event.text); }
   void operator()(const ActivityEnded&) { ticker_.reset(); }
 

@@ -1,5 +1,7 @@
 #include "hemiola/runtime/watched_cluster.h"
 
+#include <utility>
+
 namespace hemiola::runtime {
 
 class WatchedCluster::Port final : public WorkerPort {
@@ -33,7 +35,9 @@ void WatchedCluster::run(WorkerPort& port, const std::function<void(WorkerPort&)
 
 void WatchedCluster::on(Event& event, Instant now, Outbox& out) {
   if (std::holds_alternative<TimerFired>(event)) sample_waits(now);
+  const bool asked_to_stop = std::holds_alternative<LeaveAsked>(event);
   ClusterStateMachine::on(event, now, out);
+  if (asked_to_stop && std::exchange(reports_stop_request, false)) events_.emit(StopRequested{});
   if (auto blocked = take_blocked_job(); blocked && on_blocked) on_blocked(std::move(*blocked));
 }
 

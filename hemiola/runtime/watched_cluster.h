@@ -30,6 +30,9 @@ class WatchedCluster final : public ClusterStateMachine {
 
   std::function<void(BlockedJob)> on_blocked;  // called in the event loop's thread
   std::atomic<bool> reports_stragglers{true};
+  // Whether the next request to stop is emitted as StopRequested. The thread that receives signals
+  // must not do that, because a listener may block, and a second signal must still end the process.
+  bool reports_stop_request = false;
 
  private:
   // A worker's total waiting time, encoded in one number so that the event loop can read it

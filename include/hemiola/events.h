@@ -108,6 +108,23 @@ struct CheckpointSaved {
   std::string folder;  // of this one checkpoint
 };
 
+// The disk is full, and the run waits for free space before it tries again to save its results.
+struct WaitingForDiskSpace {
+  double seconds = 0;  // how long it waits at most (the setting cluster.patience_s)
+};
+
+// This process was asked to stop, for example with Ctrl-C, and has begun to shut down gracefully.
+// If a supervisor has started the job's processes, the supervisor emits this event.
+struct StopRequested {};
+
+// A search for hyperparameters, such as `hemiola tune`, has trained and evaluated one candidate.
+struct TrialFinished {
+  uint32_t trial = 0;                 // counted from 1
+  std::vector<std::string> settings;  // those that differ from the job's, as "key=value"
+  std::vector<Metric> metrics;        // empty if training failed
+  bool best = false;                  // no earlier trial was as good
+};
+
 // The run has ended without a failure, and its results are written.
 struct RunFinished {
   std::string folder;        // which holds summary.json; empty if the user does not know it
@@ -140,7 +157,8 @@ struct TextOutput {
 
 using RunEvent =
     std::variant<RunStarted, Progress, EpochFinished, NodesChanged, ActivityStarted, ActivityEnded,
-                 ModelSaved, CheckpointSaved, RunFinished, RunFailed, LogMessage, TextOutput>;
+                 ModelSaved, CheckpointSaved, WaitingForDiskSpace, StopRequested, TrialFinished,
+                 RunFinished, RunFailed, LogMessage, TextOutput>;
 
 using EventListener = std::function<void(const RunEvent&)>;
 

@@ -31,7 +31,8 @@ def write_script(text, name="train.py"):
 class Job:
     """A script that runs in the background. Without `nodes` it runs without a launcher.
 
-    `options` are options and settings of `hemiola run`. Only launched jobs have events.
+    `options` are options and settings of `hemiola run`. A script without a launcher has events
+    only if it writes them to the file in TEST_EVENTS_FILE.
     """
 
     def __init__(self, script, *arguments, nodes=None, options=(), env=None):
@@ -42,6 +43,8 @@ class Job:
         if nodes:
             command = [sys.executable, "-m", "hemiola", "run", "-n", str(nodes), "--events",
                        str(self._events), *map(str, options), *command]
+        else:
+            env = {"TEST_EVENTS_FILE": str(self._events)} | (env or {})
         with open(self._output, "w") as output:
             self.process = subprocess.Popen(
                 command, stdin=subprocess.DEVNULL, stdout=output, stderr=subprocess.STDOUT,

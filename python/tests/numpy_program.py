@@ -67,7 +67,8 @@ def train(faults=(), **options):
     def errors(x, y):
         return (x * weights).sum(axis=1) - y
 
-    run = hemiola.join(**options)
+    events = os.environ.get("TEST_EVENTS_FILE")
+    run = hemiola.Run(**options, _events_file=events) if events else hemiola.join(**options)
     exact = run._exact_steps([("weights", FEATURES, True)], save=lambda: [weights],
                              load=lambda view: np.copyto(weights, np.frombuffer(view, np.float32)))
     scores = run.state("scores", {})

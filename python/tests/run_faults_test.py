@@ -55,7 +55,7 @@ def test_ctrl_c_stops_the_job_and_its_checkpoint_resumes_alone(solo, nodes):
     job = Job(PROGRAM, "0:10:wait", nodes=nodes)
     job.wait_until(Path("waiting").exists)
     job.signal(signal.SIGINT)
-    job.wait_until(lambda: "gracefully" in job.output)
+    job.wait_for("stop_requested")
     Path("continue").touch()
     assert job.wait() == 130 and "Traceback" not in job.output and not results()
     assert Job(PROGRAM, env={"RESUME": "runs/numpy_program/1"}).wait() == 0

@@ -273,14 +273,14 @@ def test_the_first_interrupt_shuts_a_single_process_down_gracefully(hemiola):
 @pytest.mark.slow
 def test_a_signal_that_comes_twice_counts_once(hemiola, nodes):
     """As from `timeout`, which signals the process and its group."""
-    run = hemiola.start("train", hemiola.job, "--nodes", str(nodes), *LONG[:-1],
+    run = hemiola.start("train", hemiola.job, "--nodes", str(nodes), *LONG[:-1], EVENTS,
                         start_new_session=True)
     try:
         wait_until(lambda: trains(hemiola))
         run.send_signal(signal.SIGTERM)
         os.killpg(run.pid, signal.SIGTERM)
         said = run.communicate(timeout=20)[1]
-        assert run.returncode == 130 and said.count("shutting down gracefully") == 1, said
+        assert run.returncode == 130 and len(hemiola.events("stop_requested")) == 1, said
         ended_early(hemiola)
         assert (hemiola.run_in() / "model/manifest.json").exists()
     finally:
@@ -311,7 +311,7 @@ def test_a_second_interrupt_ends_a_run_now(hemiola, nodes):
     try:
         hemiola.wait_for_event(run, "progress")
         run.send_signal(signal.SIGINT)
-        assert any("a second signal ends it now" in line for line in run.stderr)
+        hemiola.wait_for_event(run, "stop_requested")
         with pytest.raises(subprocess.TimeoutExpired):
             run.wait(timeout=1.5)
         run.send_signal(signal.SIGINT)

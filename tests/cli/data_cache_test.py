@@ -62,7 +62,7 @@ def test_a_node_trains_on_more_data_than_it_has_memory(hemiola, ratings):
                               *SMALL, preexec_fn=enter)
         said, wrong = first.communicate(timeout=120)
     assert first.returncode == 0, (said[-500:], wrong)
-    assert "caching train.txt" in said
+    assert list((hemiola.folder / "runs/.packed").glob("*/*")), "the data were not cached"
 
 
 @pytest.mark.timed

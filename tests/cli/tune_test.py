@@ -6,7 +6,7 @@ import signal
 
 import pytest
 
-from conftest import wait_until
+from conftest import EVENTS, end
 
 pytestmark = pytest.mark.slow
 
@@ -61,14 +61,17 @@ def test_each_better_trial_has_a_line_and_the_last_ones_say_how_to_continue(hemi
 
 
 def test_a_signal_ends_the_search_and_the_best_settings_are_kept(hemiola):
-    process = hemiola.start("tune", hemiola.job, "data.examples=2000000", "--time", "1h")
-    assert "tries" in "".join(process.stdout.readline() for _ in range(2))
-    assert process.stdout.readline().startswith("trial 1")
-    process.send_signal(signal.SIGINT)
-    out, _ = process.communicate(timeout=60)
-    assert process.returncode == 130
-    assert "next:    hemiola train job.tuned.toml" in out
-    wait_until(lambda: (hemiola.folder / "job.tuned.toml").exists())
+    process = hemiola.start("tune", hemiola.job, "data.examples=2000000", "--time", "1h", EVENTS)
+    try:
+        hemiola.wait_for_event(process, "trial_finished")
+        process.send_signal(signal.SIGINT)
+        process.communicate(timeout=60)
+    finally:
+        end(process)
+    assert process.returncode == 130 and (hemiola.folder / "job.tuned.toml").exists()
+    first = hemiola.events("trial_finished")[0]
+    assert (first["trial"], first["settings"], first["best"]) == (1, [], True)
+    assert first["metrics"]["rmse"] > 0
 
 
 @pytest.mark.quick

@@ -229,8 +229,8 @@ def test_older_checkpoints_make_room_for_the_model(hemiola, disk):
 
 
 def test_a_model_that_does_not_fit_waits_for_room(hemiola, disk):
-    run = on_a_disk_that_fills(hemiola, disk)
-    assert any("waiting up to 600 s for room" in line for line in run.stderr)
+    run = on_a_disk_that_fills(hemiola, disk, EVENTS)
+    hemiola.wait_for_event(run, "waiting_for_disk_space")
     (disk / "fill").unlink()
     ended(run, 0)
     assert hemiola.run("inspect", "disk/run/model").returncode == 0

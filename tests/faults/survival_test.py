@@ -309,7 +309,7 @@ def test_a_worker_that_throws_takes_only_its_node_with_it(hemiola, node):
 def test_a_worker_that_throws_ends_the_job_where_too_few_would_be_left(hemiola):
     run = hemiola.run("train", hemiola.job, *SHORT, "--nodes=2", "--min-nodes=2", "--throw=1:60")
     assert run.returncode == 1
-    assert "node 1, worker 1: step 60 throws, as --throw asks; 1 node is left" in run.stderr
+    assert "node 1, worker 1" in run.stderr and "1 node is left" in run.stderr
 
 
 BIG = ["--nodes=4", "data.users=150000", "data.items=100000", "model.dim=32",

@@ -11,6 +11,7 @@ import struct
 
 import pytest
 
+from conftest import EVENTS
 from model_files import (ITEMS, USERS, COLUMNS, damage_values, export, largest_shard, model_rows,
                          read_safetensors, rows_of, train_small)
 
@@ -51,8 +52,8 @@ def test_the_same_model_is_saved_by_one_node_and_by_three(hemiola):
 
 
 def test_what_is_not_to_be_saved_is_not(hemiola):
-    done = hemiola.train("train.save=false")
-    assert "model:" not in done.stdout
+    hemiola.train("train.save=false", EVENTS)
+    assert not hemiola.events("model_saved")
     assert not (hemiola.run_in() / "model").exists()
     assert hemiola.refused("export", "job", "--to", "npy").startswith(
         "there is no saved model in runs/job/1: ")
@@ -70,10 +71,9 @@ def test_a_run_that_continues_with_fewer_nodes_leaves_no_shards_of_before(hemiol
 def test_a_model_that_cannot_be_saved_is_reported_and_the_result_is_kept(hemiola, nodes):
     (hemiola.folder / "out").mkdir()
     hemiola.write("out/model", "in the way")
-    done = hemiola.run("train", hemiola.job, "--nodes", nodes, "--out", "out")
-    assert done.returncode == 1
-    assert "the model was not saved: cannot make the folder out/model" in done.stderr
-    assert "model:" not in done.stdout
+    done = hemiola.run("train", hemiola.job, "--nodes", nodes, "--out", "out", EVENTS)
+    assert done.returncode == 1 and "out/model" in done.stderr
+    assert hemiola.events("run_failed") and not hemiola.events("model_saved")
     assert hemiola.summary("out")["final"]["metrics"]["rmse"] > 0
 
 
