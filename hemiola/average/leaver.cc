@@ -8,7 +8,7 @@ void AverageLeaver::on(Event& event, Instant, Outbox& out) {
   bool over = false;
   if (auto* arrived = std::get_if<MessageArrived>(&event)) {
     const Envelope& message = arrived->envelope;
-    if (message.kind != Kind::part && message.kind != Kind::total) return;
+    if (message.kind != Kind::chunk_part && message.kind != Kind::chunk_mean) return;
     over = mean_.on_message(message, out);
   } else if (const auto* notice = std::get_if<Notice>(&event)) {
     over = std::holds_alternative<Connected>(*notice) && mean_.begin(out);

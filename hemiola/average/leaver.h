@@ -1,7 +1,8 @@
-// The averaging state machine of a node that leaves the job gracefully.
+// The averaging state machine of a node that leaves the job gracefully. Under the averaging schemes
+// each worker trains a *replica*, which is its own copy of the whole model.
 //
-// Such a node no longer trains, but its progress should not be lost. It therefore contributes its
-// replicas to the mean with which the next membership begins (schemes/mean_at_start.h).
+// A leaving node no longer trains, but its progress should not be lost. It therefore contributes
+// its replicas to the mean with which the next membership begins (schemes/mean_at_start.h).
 #pragma once
 
 #include "hemiola/average/schemes/mean_at_start.h"
@@ -17,8 +18,8 @@ class AverageLeaver : public StateMachine {
         streams_(replicas.place().parties(), 0, Kind::average_acked),
         mean_(replicas) {}
 
-  // Reports StateReady when this node has the mean. It must keep running until all nodes have it,
-  // because they may need retransmissions.
+  // Tells the cluster state machine, with StateReady, when this node has the mean. It must keep
+  // running until all nodes have it, because they may need retransmissions.
   void on(Event& event, Instant now, Outbox& out) override;
 
  private:

@@ -35,9 +35,9 @@ AverageStateMachine::AverageStateMachine(ReplicaSet& replicas, bool membership_c
   if (membership_changed) at_start_.emplace(replicas_);
 }
 
-void AverageStateMachine::settle_replicas() {
+void AverageStateMachine::prepare_handover() {
   if (at_start_ && !ready_) return;  // unchanged since the last membership change
-  strategy_->settle();
+  strategy_->prepare_handover();
   for (const WorkerId w : replica_group_.local()) {
     replica_group_.update_rows(w, strategy_->mass(w));
     pack(replicas_.layout(), replicas_.of(w).rows(), replica_group_.values(w));
@@ -72,7 +72,7 @@ void AverageStateMachine::on(Event& event, Instant now, Outbox& out) {
   // The chunks of a mean travel in both directions and so acknowledge each other. An `accept` is
   // acknowledged at once, because no reply follows it and its sender would otherwise keep a whole
   // model in memory for each partner.
-  if (!arrived || kind == Kind::part || kind == Kind::total) return;
+  if (!arrived || kind == Kind::chunk_part || kind == Kind::chunk_mean) return;
   streams_.acknowledge(arrived->envelope.from, kind == Kind::accept, out);
 }
 
@@ -94,7 +94,7 @@ void AverageStateMachine::handle(Event& event, Instant now, Outbox& out) {
     return;
   }
   if (merging_all_ && strategy_->has_merged()) end_merge(out);
-  announce_resting(out);
+  announce_idle(out);
 }
 
 void AverageStateMachine::on_call(AverageCall& call, Instant now, Outbox& out) {
@@ -107,27 +107,27 @@ void AverageStateMachine::on_call(AverageCall& call, Instant now, Outbox& out) {
       state.step->delay = state.changes;
       if (mixes_during_steps(replica_group_.options().rule)) {
         replicas_.of(worker).collect_changes(
-            strategy_->times(worker) *
-            replica_group_.options().delay.times(state.changes, strategy_->usual_delay()));
+            strategy_->step_weight(worker) *
+            replica_group_.options().delay.weight(state.changes, strategy_->expected_delay()));
         require_finite(replica_group_.values(worker));
       }
       strategy_->stepped(worker, now, out);
       return;
-    case AverageOp::rest:
-      state.rest = static_cast<RestCall*>(&call);
-      state.rest_announced = false;
+    case AverageOp::idle:
+      state.idle = static_cast<IdleCall*>(&call);
+      state.idle_announced = false;
       if (!replicas_.shared()) {
         replicas_.of(worker).collect_changes();
         require_finite(replica_group_.values(worker));
       }
-      strategy_->rested(worker, now, out);
+      strategy_->became_idle(worker, now, out);
       return;
     case AverageOp::mean:
       state.mean = static_cast<MeanCall*>(&call);
       try_mean(out);
       return;
-    case AverageOp::keep:
-      strategy_->state(*static_cast<KeepCall&>(call).fields);
+    case AverageOp::checkpoint:
+      strategy_->state(*static_cast<CheckpointCall&>(call).fields);
       out.complete(call);
       return;
   }
@@ -152,8 +152,8 @@ void AverageStateMachine::resume(StateFields* fields) {
 
 void AverageStateMachine::on_message(const Envelope& message, Instant now, Outbox& out) {
   try {
-    if (message.kind == Kind::rested) return on_rested(message);
-    const bool chunk = message.kind == Kind::part || message.kind == Kind::total;
+    if (message.kind == Kind::idle) return on_idle(message);
+    const bool chunk = message.kind == Kind::chunk_part || message.kind == Kind::chunk_mean;
     Reader reader(message.body);
     const uint32_t lane = chunk ? reader.get<ChunkHead>().lane : 0;
     if (chunk && lane == MeanAtStart::kLane) {
@@ -172,51 +172,51 @@ void AverageStateMachine::on_message(const Envelope& message, Instant now, Outbo
   }
 }
 
-void AverageStateMachine::on_rested(const Envelope& message) {
+void AverageStateMachine::on_idle(const Envelope& message) {
   Reader reader(message.body);
-  const auto head = reader.get<RestedHead>();
+  const auto head = reader.get<IdleHead>();
   const bool all = head.worker == kNoWorker && message.from == NodeId{0};
   const bool one = head.worker.value < replica_group_.size() &&
                    replica_group_.node_of(head.worker) == message.from;
   if (!reader.finished() || !(all || one) || head.pass < pass_)
-    throw std::runtime_error("an invalid worker at rest");
-  rested_[head.pass].insert(head.worker);
+    throw std::runtime_error("an invalid idle worker");
+  idle_workers_[head.pass].insert(head.worker);
 }
 
-// Announces that a worker rests once no exchange that it began is in flight. A node that has
+// Announces that a worker is idle once no exchange that it began is in flight. A node that has
 // received this announcement for every worker therefore knows that nothing is in flight. Under
 // `merge` every round involves all nodes, so it is enough to inform node 0, which informs the
 // others.
-void AverageStateMachine::announce_resting(Outbox& out) {
+void AverageStateMachine::announce_idle(Outbox& out) {
   const NodeId self = replica_group_.place().self;
   const bool via_node_0 = replica_group_.options().rule.merges();
   const auto announce = [&](WorkerId worker, uint32_t nodes) {
-    const Bytes body = std::move(Writer().put(RestedHead{pass_, worker})).take();
+    const Bytes body = std::move(Writer().put(IdleHead{pass_, worker})).take();
     for (uint32_t n = 0; n < nodes; ++n) {
-      if (NodeId{n} != self) out.send(NodeId{n}, Kind::rested, body);
+      if (NodeId{n} != self) out.send(NodeId{n}, Kind::idle, body);
     }
   };
   for (const WorkerId w : replica_group_.local()) {
     ReplicaGroup::State& state = replica_group_.state(w);
-    if (!state.rest || state.rest_announced || !strategy_->settled(w)) continue;
-    state.rest_announced = true;
-    rested_[pass_].insert(w);
+    if (!state.idle || state.idle_announced || !strategy_->exchanges_complete(w)) continue;
+    state.idle_announced = true;
+    idle_workers_[pass_].insert(w);
     announce(w, via_node_0 ? 1 : replica_group_.place().nodes);
   }
-  const auto at = rested_.find(pass_);
-  if (at == rested_.end() || !strategy_->all_settled()) return;
+  const auto at = idle_workers_.find(pass_);
+  if (at == idle_workers_.end() || !strategy_->all_exchanges_complete()) return;
   if (at->second.size() < replica_group_.size() && !at->second.contains(kNoWorker)) return;
   if (via_node_0 && self == NodeId{0}) announce(kNoWorker, replica_group_.place().nodes);
   end_pass(out);
 }
 
 void AverageStateMachine::end_pass(Outbox& out) {
-  rested_.erase(pass_++);
-  strategy_->all_rest();
+  idle_workers_.erase(pass_++);
+  strategy_->all_idle();
   for (const WorkerId w : replica_group_.local()) {
     ReplicaGroup::State& state = replica_group_.state(w);
     if (!replicas_.shared()) replica_group_.update_rows(w, strategy_->mass(w));
-    out.complete(*std::exchange(state.rest, nullptr));
+    out.complete(*std::exchange(state.idle, nullptr));
   }
 }
 

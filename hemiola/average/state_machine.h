@@ -7,10 +7,10 @@
 //
 // - Steps. After each training step a worker posts a StepCall and blocks. The strategy exchanges
 //   messages as it needs to and then releases the worker, which continues from the averaged values.
-// - The end of a pass over the data. A worker that has no work left posts a RestCall; it is then
-//   said to rest. The pass ends when all workers of the job rest and no message is in flight.
+// - The end of a pass over the data. A worker that has no work left posts an IdleCall and is
+//   then *idle*. The pass ends when all workers of the job are idle and no message is in flight.
 // - The exact mean of all replicas (MeanCall), which is the model that is evaluated and saved.
-// - Reliable delivery. All messages go through Streams, so each arrives once and in order.
+// - Reliable delivery. All messages go through core/streams.h, so each arrives once and in order.
 //
 // When the membership changes, the replicas are kept and a new state machine is created. It
 // computes the mean of all replicas before any worker continues, and nodes that have joined start
@@ -42,7 +42,7 @@ class AverageStateMachine : public StateMachine {
   // Turns each replica into a self-contained model, by folding in state that only the strategy
   // knows, such as push-sum weights and codec residuals. Called before the membership changes,
   // while no worker runs.
-  void settle_replicas();
+  void prepare_handover();
 
   void on(Event& event, Instant now, Outbox& out) override;
 
@@ -62,8 +62,8 @@ class AverageStateMachine : public StateMachine {
   void handle(Event& event, Instant now, Outbox& out);
   void on_call(AverageCall& call, Instant now, Outbox& out);
   void on_message(const Envelope& message, Instant now, Outbox& out);
-  void on_rested(const Envelope& message);
-  void announce_resting(Outbox& out);
+  void on_idle(const Envelope& message);
+  void announce_idle(Outbox& out);
   void end_pass(Outbox& out);
   void get_ready(Outbox& out);
   void end_of_mean_at_start(Outbox& out);
@@ -80,7 +80,7 @@ class AverageStateMachine : public StateMachine {
   std::optional<MeanAtStart> at_start_;  // only after a membership change
   std::vector<float> sum_;               // the buffer of mean_
   uint32_t pass_ = 0;
-  std::map<uint32_t, std::set<WorkerId>> rested_;  // the workers known to rest, by pass
+  std::map<uint32_t, std::set<WorkerId>> idle_workers_;  // the workers known to be idle, by pass
   bool warning_timer_set_ = false;
   bool merging_all_ = false;  // Strategy::merge_all() has begun a round
   bool ready_ = false;

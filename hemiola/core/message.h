@@ -14,7 +14,7 @@ namespace hemiola {
 
 // Increase this whenever the layout or the meaning of a message or frame changes. Nodes with
 // different versions refuse each other and name both versions.
-inline constexpr uint16_t kWireVersion = 20;
+inline constexpr uint16_t kWireVersion = 21;
 
 // The state machine that a message, a timer or a call is for. It is the upper byte of a Kind.
 enum class StateMachineId : uint8_t {
@@ -47,44 +47,20 @@ enum class Kind : uint16_t {
   blocks_done = 0x0114,
   ask_leave = 0x0115,
 
-  // table/rows/messages.h
-  mark = 0x020f,
-  ask = 0x0210,
-  give = 0x0211,
-  change = 0x0212,
-  settled = 0x0213,
-  taken = 0x0214,
-  leave = 0x0215,
-  renew = 0x0216,
-  round = 0x0217,
-  located = 0x0218,
-  heat = 0x0219,
-  hot = 0x021a,
+  // table/messages.h
+  table_frame = 0x0201,
   acked = 0x021b,
 
-  // table/rows/survival_messages.h: backups of rows, and the start of a generation
-  backup = 0x0220,
-  backup_gone = 0x0221,
-  backup_end = 0x0222,
-  safe = 0x0223,
-  safe_migration = 0x0224,
-  survivor = 0x0228,
-  offer = 0x0229,
-  seek = 0x022a,
-  restore_acked = 0x022b,
-  add = 0x022c,
-  stepped = 0x022d,
-
   // average/replicas/messages.h
-  rested = 0x0301,
-  part = 0x0302,
-  total = 0x0303,
+  idle = 0x0301,
+  chunk_part = 0x0302,
+  chunk_mean = 0x0303,
   average_acked = 0x0305,
   mix = 0x0310,
   skip = 0x0311,
   done = 0x0312,
   close = 0x0313,
-  whole = 0x0314,
+  subtree_used = 0x0314,
   cycle = 0x0315,
   ask_ended = 0x0317,
   ended = 0x0318,
@@ -93,14 +69,14 @@ enum class Kind : uint16_t {
   busy = 0x0322,
   push = 0x0330,
   member_ready = 0x0340,
-  fuse = 0x0341,
+  begin_round = 0x0341,
   block = 0x0342,
   block_delta = 0x0343,
   trade = 0x0344,
   block_mean = 0x0345,
   regroup = 0x0346,
   speeds = 0x0347,
-  may_rest = 0x0348,
+  drained = 0x0348,
   regrouped = 0x034a,
 
   // transfer/calls.h

@@ -50,7 +50,7 @@ Trial troubled_gossip_trial(uint64_t seed) {
   return trial;
 }
 
-TEST(AverageGossip, The_mean_stays_whatever_is_busy_lost_doubled_or_at_rest) {
+TEST(AverageGossip, The_mean_stays_whatever_is_busy_lost_doubled_or_idle) {
   std::map<std::string, uint64_t> reasons;
   for (uint64_t seed = 1; seed <= 400; ++seed) {
     Trial trial = troubled_gossip_trial(seed);

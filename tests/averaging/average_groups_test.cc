@@ -92,7 +92,7 @@ TEST(AverageGroups, Workers_with_unequal_work_lose_nothing_and_hold_nobody_up) {
         << seed << " " << result.outcome.stuck_reason;
     for (const auto& [reason, times] : result.reasons) reasons[reason] += times;
   }
-  EXPECT_GT(reasons["all rest and another group asked"], 0u);
+  EXPECT_GT(reasons["all were idle and another group asked"], 0u);
 }
 
 TEST(AverageGroups, Links_that_fail_and_messages_that_come_twice_change_nothing) {
@@ -126,7 +126,7 @@ TEST(AverageGroups, Without_gradients_all_come_to_the_mean_of_what_they_started_
 }
 
 // A group without work left takes part as long as others ask it to.
-TEST(AverageGroups, Those_who_rest_come_to_the_mean_as_well) {
+TEST(AverageGroups, Idle_workers_come_to_the_mean_as_well) {
   Trial trial = plain_trial("groups(3, 2)", 9);
   trial.steps_of = [](WorkerId w) { return w.value < 3 ? 1u : 200u; };
   EXPECT_LT(consensus_of(trial).error, 1e-3);
@@ -200,7 +200,7 @@ TEST(AverageGroups, The_mean_is_taken_only_when_all_of_it_is_with_all) {
   two.deliver_all_but(Kind::close);
   EXPECT_EQ(two.value(0), 6);
   EXPECT_EQ(two.value(1), 8);
-  two.deliver_all_but(Kind::rested);
+  two.deliver_all_but(Kind::idle);
   EXPECT_EQ(two.value(1), 6);
 }
 

@@ -36,7 +36,7 @@ TEST(AverageMean, All_replicas_are_the_mean_of_the_starts) {
   }
 }
 
-// A worker with less work rests and delays nobody; its last changes are not lost.
+// A worker with less work becomes idle and delays nobody; its last changes are not lost.
 TEST(AverageMean, Workers_with_unequal_work_come_to_the_end_of_each_pass) {
   for (uint64_t seed = 1; seed <= 60; ++seed) {
     Trial trial = mean_trial(seed % 3 == 0   ? "allreduce"
@@ -80,7 +80,7 @@ TEST(AverageMean, The_steps_of_the_last_worker_count_no_more_than_others) {
   Trial trial = mean_trial("allreduce", 7);
   trial.nodes = 4;
   trial.workers_per_node = trial.passes = 1;
-  trial.options.rest_counts = true;
+  trial.options.idle_workers_count = true;
   trial.steps_of = [](WorkerId w) { return w.value == 2 ? 10 : 2; };
   trial.change = [](WorkerId, uint32_t, std::span<float> x) { x[0] += 1; };
   EXPECT_EQ(run(trial).means[0][0], (10 + 3 * 2) / 4);

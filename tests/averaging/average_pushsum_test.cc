@@ -93,7 +93,7 @@ Trial troubled_push_trial(uint64_t seed) {
   return trial;
 }
 
-TEST(AveragePushSum, No_mass_is_lost_or_made_whatever_is_late_lost_doubled_or_at_rest) {
+TEST(AveragePushSum, No_mass_is_lost_or_made_whatever_is_late_lost_doubled_or_idle) {
   std::map<std::string, uint64_t> reasons;
   for (uint64_t seed = 1; seed <= 300; ++seed) {
     Trial trial = troubled_push_trial(seed);
@@ -131,7 +131,7 @@ TEST(AveragePushSum, A_share_behind_one_that_was_lost_is_taken_when_both_come_ag
 }
 
 // However much longer the others work, and whichever of them do.
-TEST(AveragePushSum, Workers_at_rest_let_nobody_run_dry_or_wait_for_ever) {
+TEST(AveragePushSum, Idle_workers_let_nobody_run_dry_or_wait_for_ever) {
   for (const char* topology : {"", "exponential", "ring", "star", "complete"}) {
     for (const uint32_t nodes : {2u, 3u, 5u, 8u}) {
       for (const uint32_t long_ones : {1u, 2u, 7u}) {
@@ -231,7 +231,7 @@ TEST(AveragePushSum, A_worker_sends_its_values_to_each_out_neighbour_once_in_a_s
     Trial trial = push_trial(2, 8, topology);
     trial.floats = 10'000;
     trial.steps = 40;
-    // Equal speeds, since resting workers would push a few more times.
+    // Equal speeds, since idle workers would push a few more times.
     trial.time = [](WorkerId, uint32_t) { return milliseconds(5); };
     const Result result = run(trial);
     const double of_the_mean = 2 * 7;

@@ -29,7 +29,7 @@ void work(WorkerPort& port, ReplicaSet& replicas, std::span<double> figures) {
   Replica& replica = replicas.of(worker);
   Random random(worker.value);
   StepCall step;
-  RestCall rest;
+  IdleCall idle;
   MeanCall mean;
   for (size_t i = 0; i < kFloats; ++i) replica.rows()[i] += start_of(worker, i);
   for (uint32_t pass = 0; pass < kPasses; ++pass) {
@@ -38,7 +38,7 @@ void work(WorkerPort& port, ReplicaSet& replicas, std::span<double> figures) {
       if (random.chance(0.2)) port.sleep(microseconds(static_cast<int64_t>(random.below(800))));
       post(port, step);
     }
-    post(port, rest);
+    post(port, idle);
     post(port, mean);
   }
   double off = 0, mean_off = 0;
@@ -92,7 +92,7 @@ void descend(WorkerPort& port, ReplicaSet& replicas, std::span<double> figures) 
   float& x = replicas.of(port.worker()).rows()[0];
   Random random(port.worker().value);
   StepCall step;
-  RestCall rest;
+  IdleCall idle;
   MeanCall mean;
   double furthest = 0;
   for (uint32_t pass = 0; pass < kPasses; ++pass) {
@@ -103,7 +103,7 @@ void descend(WorkerPort& port, ReplicaSet& replicas, std::span<double> figures) 
       furthest = std::isfinite(off) ? std::max(furthest, off) : INFINITY;
       post(port, step);
     }
-    post(port, rest);
+    post(port, idle);
     post(port, mean);
   }
   const size_t at = 2 * (port.worker().value % kWorkers);

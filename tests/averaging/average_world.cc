@@ -39,7 +39,7 @@ void work(WorkerPort& port, Job& job, uint32_t node) {
   const std::span<float> rows(replica.rows(), trial.floats);
   const uint32_t steps = trial.steps_of ? trial.steps_of(worker) : trial.steps;
   StepCall step;
-  RestCall rest;
+  IdleCall idle;
   MeanCall mean;
   const auto call = [&](auto& c) {
     c.done.store(0);
@@ -54,7 +54,7 @@ void work(WorkerPort& port, Job& job, uint32_t node) {
       job.result.delays[worker.value].add(step.delay);
       job.result.step_ends[worker.value].push_back(port.now());
     }
-    call(rest);
+    call(idle);
     call(mean);
     job.result.distances[pass] += mean.distance2 / trial.workers();
     if (worker.value == 0) {

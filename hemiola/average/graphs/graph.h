@@ -42,7 +42,7 @@ std::vector<std::vector<uint32_t>> in_lists(const Graph& graph);
 
 inline constexpr uint32_t kUnreachable = std::numeric_limits<uint32_t>::max();
 
-// The length of the shortest path from `from` to each worker, ignoring directions, or kNoWay.
+// The length of the shortest path from `from` to each worker, ignoring directions, or kUnreachable.
 std::vector<uint32_t> hops_from(const Graph& graph, uint32_t from);
 
 // Ignores directions. A graph of at most one worker is connected.

@@ -1,3 +1,4 @@
+// Random regular graphs, in which averaging converges fast although each worker has few neighbours.
 #pragma once
 
 #include "hemiola/average/graphs/graph.h"

@@ -1,14 +1,16 @@
 // Compression of the messages within and between worker groups (groups.h).
 //
-// A member sends the owner of a block the difference from what the owner already knows of that
-// block. Both ends keep the decoded sum, as in schemes/link_copies.h, so the codec's error is part
-// of the next difference. The owner returns encoded deltas, and chooses its own delta so that all
-// add up to zero. The sum over the group is therefore preserved whatever the codec drops. There is
-// no error feedback on the way back, which is why require_codec_fits() allows only precise codecs.
+// The model is cut into *blocks*. Each member of a group averages one, as its *owner*, and returns
+// corrections (*deltas*) to the others. A member sends the owner of a block the difference from
+// what the owner already knows of that block. Both ends keep the decoded sum, as in
+// schemes/link_copies.h, so the codec's error is part of the next difference. The owner returns
+// encoded deltas, and chooses its own delta so that all add up to zero. The sum over the group is
+// therefore preserved whatever the codec drops. There is no error feedback on the way back, which
+// is why require_codec_fits() allows only precise codecs.
 //
-// In a trade, the difference between the two groups' means goes to all members of both. The two
-// owners of a range encode it with the same random numbers, so both groups apply the same
-// difference.
+// When two groups average with each other (a *trade*), the difference between the two groups' means
+// goes to all members of both. The two owners of a range encode it with the same random numbers, so
+// both groups apply the same difference.
 #pragma once
 
 #include <map>

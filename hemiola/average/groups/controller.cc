@@ -51,7 +51,7 @@ void GroupController::on_message(const GroupMessage& message, Instant now) {
   } else {
     refuse("not a message of a member to its controller");
   }
-  let_rest();
+  announce_drained();
 }
 
 void GroupController::on_ready(MemberState& member, const GroupMessage& message, Instant now) {
@@ -61,8 +61,8 @@ void GroupController::on_ready(MemberState& member, const GroupMessage& message,
     refuse("a repeated message of a worker");
   member.sequence = tail.sequence;
   member.pass = tail.pass;
-  member.rests = tail.rests > 0;
-  member.ready = !member.rests;
+  member.idle = tail.idle > 0;
+  member.ready = !member.idle;
   member.ready_since = now;
   if (member.ready && member.released) {
     member.computed = member.computed + (now - *member.released);
@@ -77,7 +77,7 @@ void GroupController::on_ready(MemberState& member, const GroupMessage& message,
 std::vector<uint32_t> GroupController::available_members() const {
   std::vector<uint32_t> in;
   for (uint32_t i = 0; i < size(); ++i) {
-    if (members_[i].ready || at_rest(members_[i])) in.push_back(i);
+    if (members_[i].ready || is_idle(members_[i])) in.push_back(i);
   }
   return in;
 }
@@ -86,7 +86,7 @@ GroupState GroupController::state(Instant now) const {
   GroupState s{.members = size(), .enough = settings_.enough};
   for (const MemberState& p : members_) {
     s.ready += p.ready;
-    s.resting += at_rest(p);
+    s.idle += is_idle(p);
     const bool late = settings_.patience.ns > 0 && now - p.ready_since >= settings_.patience;
     s.time_is_up = s.time_is_up || (p.ready && late);
   }
@@ -96,42 +96,42 @@ GroupState GroupController::state(Instant now) const {
 }
 
 void GroupController::try_close(Instant now) {
-  if (fuse_ || frozen_) return;
+  if (open_round_ || frozen_) return;
   CloseDecision decision = decide_close(state(now));
   if (!decision.close) return;
   reasons_.push_back(std::move(decision.reason));
   begin_round();
 }
 
-// Members that are ready or at rest take part; the values of others are not touched.
+// Members that are ready or idle take part; the values of others are not touched.
 void GroupController::begin_round() {
   ++round_;
-  fuse_ = Fuse{.taken = {}, .left = 0, .trades = trades_, .in_trade = running()};
+  open_round_ = OpenRound{.taken = {}, .left = 0, .trades = trades_, .in_trade = running()};
   meetings_.met(available_members());
   std::vector<Participant> participants;
   for (MemberState& p : members_) {
-    const bool in = p.ready || at_rest(p);
+    const bool in = p.ready || is_idle(p);
     if (!in && !settings_.model_to_all) continue;
     participants.push_back({p.worker, in ? p.sequence : GroupMember::kTakesAll});
     p.was_ready = p.ready;
     p.has_deltas = false;
     p.round = round_;
-    ++fuse_->left;
-    if (in) fuse_->taken.push_back(p.worker);
+    ++open_round_->left;
+    if (in) open_round_->taken.push_back(p.worker);
   }
   const Bytes tail = std::move(Writer().put_all(std::span<const Participant>(participants))).take();
   for (const Participant& s : participants) {
-    send(Kind::fuse, head_of(GroupWork::fuse, group_, round_), s.worker, tail.span());
+    send(Kind::begin_round, head_of(GroupWork::round, group_, round_), s.worker, tail.span());
   }
 }
 
 void GroupController::on_done(MemberState& member, const GroupHead& head, Instant now) {
-  if (head.work == GroupWork::fuse) {
-    if (!fuse_ || head.id != round_ || member.round != round_ || member.has_deltas) {
+  if (head.work == GroupWork::round) {
+    if (!open_round_ || head.id != round_ || member.round != round_ || member.has_deltas) {
       refuse("deltas of a round that is over");
     }
     member.has_deltas = true;
-    if (--fuse_->left == 0) end_round(now);
+    if (--open_round_->left == 0) end_round(now);
     return;
   }
   const bool fits = trade_ && trade_->stage == TradeStage::running && head.group == trade_->by &&
@@ -146,13 +146,13 @@ void GroupController::on_done(MemberState& member, const GroupHead& head, Instan
 // values included all deltas of the last trade. While this group proposes or runs a trade, the
 // owners keep their previous mean.
 void GroupController::end_round(Instant now) {
-  const Fuse fuse = std::move(*std::exchange(fuse_, std::nullopt));
+  const OpenRound round = std::move(*std::exchange(open_round_, std::nullopt));
   const bool open = trade_ && trade_->stage != TradeStage::wanted;
-  const uint32_t keep = !open && !fuse.in_trade && fuse.trades == trades_;
-  if (keep) mean_ = Mean{round_, fuse.taken};
+  const uint32_t keep = !open && !round.in_trade && round.trades == trades_;
+  if (keep) mean_ = Mean{round_, round.taken};
   for (MemberState& p : members_) {
     if (p.round != round_) continue;
-    send(Kind::close, head_of(GroupWork::fuse, group_, round_), p.worker,
+    send(Kind::close, head_of(GroupWork::round, group_, round_), p.worker,
          std::as_bytes(std::span(&keep, 1)));
     if (!p.was_ready) continue;
     p.ready = false;
@@ -174,8 +174,8 @@ void GroupController::freeze() {
 }
 
 void GroupController::on_ended(MemberState& member, const GroupHead& head) {
-  if (head.work == GroupWork::fuse) {
-    // A member at rest may be in the next round before this arrives.
+  if (head.work == GroupWork::round) {
+    // An idle member may be in the next round before this arrives.
     if (head.id > member.round || head.id <= member.taken)
       refuse("the end of a round that did not happen");
     member.taken = head.id;
@@ -189,27 +189,27 @@ void GroupController::on_ended(MemberState& member, const GroupHead& head) {
   try_end_trade();
 }
 
-bool GroupController::idle() const {
-  if (fuse_ || trade_) return false;
+bool GroupController::is_drained() const {
+  if (open_round_ || trade_) return false;
   return std::all_of(members_.begin(), members_.end(),
                      [](const MemberState& p) { return p.taken == p.round; });
 }
 
-// Members may rest only when nothing that this group began is in flight. When all workers rest,
-// nothing is therefore in flight anywhere.
-void GroupController::let_rest() {
-  if (!idle()) return;
+// Members get `drained` only when nothing that this group began is in flight. When all workers are
+// idle, nothing is therefore in flight anywhere.
+void GroupController::announce_drained() {
+  if (!is_drained()) return;
   for (MemberState& p : members_) {
-    if (!at_rest(p) || p.may_rest == p.sequence) continue;
-    p.may_rest = p.sequence;
-    send(Kind::may_rest, head_of(GroupWork::fuse, group_, p.sequence), p.worker);
+    if (!is_idle(p) || p.drained == p.sequence) continue;
+    p.drained = p.sequence;
+    send(Kind::drained, head_of(GroupWork::round, group_, p.sequence), p.worker);
   }
 }
 
 std::string GroupController::waits_for() const {
   std::string text;
   for (const MemberState& p : members_) {
-    if (p.ready || at_rest(p)) continue;
+    if (p.ready || is_idle(p)) continue;
     text += fmt::format("{}{}", text.empty() ? "worker " : ", ", p.worker.value);
   }
   return text.empty() ? "its group's exchange" : text;

@@ -1,6 +1,8 @@
 // The controller of a worker group (groups.h), which coordinates the group but holds no values.
 //
-// It decides when a round begins, who takes part, and with which other group to trade. Rounds and
+// In a *round* the members average with each other, and in a *trade* two groups do. Either ends
+// with each participant adding a correction, its *delta*, to its copy of the model. The controller
+// decides when a round begins, who takes part, and with which other group to trade. Rounds and
 // trades are committed in two phases, so that either all participants apply their deltas or none:
 // members send `done` when they have all deltas, the controller answers `close`, and they confirm
 // with `ended` when they have applied them.
@@ -21,7 +23,7 @@ struct GroupSettings {
   uint32_t trade_every = 1;  // in rounds; 0: never
   Duration patience{};       // after this time two ready members suffice; 0: no timeout
   uint64_t seed = 1;
-  bool model_to_all = false;  // sabotage: members that were not ready get the model too
+  bool model_to_all = false;  // a defect for tests: members that were not ready get the model too
 };
 
 class GroupController {
@@ -31,9 +33,9 @@ class GroupController {
     WorkerId worker;
     uint32_t sequence = 0;    // the number of its last member_ready
     bool ready = false;       // waits for a round
-    bool rests = false;       // in pass `pass`
+    bool idle = false;        // has no work left in pass `pass` over the data
     uint32_t pass = 0;        // of its last message
-    uint32_t may_rest = 0;    // the last sequence number answered with may_rest
+    uint32_t drained = 0;     // the last sequence number answered with drained
     bool was_ready = false;   // when the last round began
     bool has_deltas = false;  // in the current round
     uint32_t round = 0;       // the last one it took part in
@@ -50,14 +52,14 @@ class GroupController {
 
   // Throws std::runtime_error for an invalid message. REQUIRES: it belongs to this plan.
   void on_message(const GroupMessage& message, Instant now);
-  // Declines a proposed trade. Also used for proposals of an older plan, so that the other group
-  // does not wait for ever.
+  // Declines a proposed trade. Also used for proposals from before the last regrouping, so that the
+  // other group does not wait for ever.
   static void decline(GroupSender& sender, const GroupHead& proposal);
   void on_timer(Instant now) { try_close(now); }
 
-  // Starts no further rounds or trades. Once nothing is in flight, idle() stays true.
+  // Starts no further rounds or trades. Once nothing is in flight, is_drained() stays true.
   void freeze();
-  bool idle() const;
+  bool is_drained() const;
 
   uint32_t round() const { return round_; }
   const std::vector<MemberState>& members() const { return members_; }
@@ -68,7 +70,7 @@ class GroupController {
   std::string waits_for() const;
 
  private:
-  struct Fuse {
+  struct OpenRound {
     std::vector<WorkerId> taken;  // the participants, in ascending order
     size_t left = 0;              // members that lack deltas
     uint32_t trades = 0;          // the number of trades begun before this round
@@ -94,7 +96,7 @@ class GroupController {
   uint32_t size() const { return static_cast<uint32_t>(members_.size()); }
   WorkerId controller_of(uint32_t group) const { return plan_.controller(group); }
   MemberState* find(WorkerId worker);
-  bool at_rest(const MemberState& member) const { return member.rests && member.pass == pass_; }
+  bool is_idle(const MemberState& member) const { return member.idle && member.pass == pass_; }
   bool running() const { return trade_ && trade_->stage >= TradeStage::running; }
   GroupHead head_of(GroupWork work, uint32_t by, uint32_t id) const;
   void send(Kind kind, GroupHead head, WorkerId to, std::span<const std::byte> tail = {});
@@ -116,7 +118,7 @@ class GroupController {
   void run_trade();
   void try_close_trade();
   void try_end_trade();
-  void let_rest();
+  void announce_drained();
 
   GroupSender& sender_;
   const WorkerId self_;
@@ -125,13 +127,13 @@ class GroupController {
   const uint32_t group_;
   std::vector<MemberState> members_;
   GroupMeetings meetings_;
-  uint32_t pass_ = 0;  // the latest; members that rested in an earlier one work again
+  uint32_t pass_ = 0;  // the latest; members that were idle in an earlier one work again
   uint32_t round_ = 0;
   uint32_t rounds_ = 0;  // since the last trade
   uint32_t proposals_ = 0;
   uint32_t trades_ = 0;  // begun
   bool frozen_ = false;
-  std::optional<Fuse> fuse_;
+  std::optional<OpenRound> open_round_;
   std::optional<Trade> trade_;
   // The last mean that can be traded, which it cannot if only some members had applied a trade.
   std::optional<Mean> mean_;

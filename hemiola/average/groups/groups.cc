@@ -41,7 +41,7 @@ void GroupRounds::stepped(WorkerId worker, Instant, Outbox& out) {
   local_worker(worker).member.report_ready(false, pass_);
 }
 
-void GroupRounds::rested(WorkerId worker, Instant, Outbox& out) {
+void GroupRounds::became_idle(WorkerId worker, Instant, Outbox& out) {
   sender_.open(out);
   local_worker(worker).member.report_ready(true, pass_);
 }
@@ -81,9 +81,9 @@ void GroupRounds::handle_in_plan(LocalWorker& s, const GroupMessage& message, In
     case Kind::close:
       if (!of_my_controller) break;
       [[fallthrough]];
-    case Kind::fuse:
+    case Kind::begin_round:
     case Kind::trade:
-    case Kind::may_rest:
+    case Kind::drained:
     case Kind::block:
     case Kind::block_delta:
     case Kind::block_mean:
@@ -118,7 +118,7 @@ void GroupRounds::after_control(LocalWorker& s, Instant now, Outbox& out) {
   if (every > 0 && c.round() >= s.reported + every && s.member.plan().groups.size() > 1) {
     report(s, now);
   }
-  if (!s.next || !c.idle()) return;
+  if (!s.next || !c.is_drained()) return;
   const GroupPlan next = *std::exchange(s.next, std::nullopt);
   for (const auto& p : c.members()) {
     send_plan(Kind::regrouped, s.member.self(), p.worker, s.member.plan().number, next);

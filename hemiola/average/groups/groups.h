@@ -1,12 +1,13 @@
 // groups(M, S): synchronous averaging within small groups of workers, and asynchronous averaging
 // between the groups.
 //
-// Waiting for all workers is slow when some straggle, so workers form groups of about M, and a
-// group averages as soon as S of its members are ready. See Yan, Shao: Asynchronous Distributed
-// Data Parallelism for Machine Learning (LearningSys 2015). Each worker is a GroupMember, and the
-// first worker of each group also runs its GroupController.
+// Each worker trains its own copy of the model, whose floats are its *values*. It is *ready* when
+// it has finished a step. Waiting for all workers is slow when some straggle, so workers form
+// groups of about M, and a group averages as soon as S of its members are ready. See Yan, Shao:
+// Asynchronous Distributed Data Parallelism for Machine Learning (LearningSys 2015). Each worker is
+// a GroupMember, and the first worker of each group also runs its GroupController.
 //
-// A round within a group (`fuse`). Members report to the controller when they are ready, and it
+// A round within a group. Members report to the controller when they are ready, and it
 // announces who takes part. The model's values are cut into one slice per participant, as in US
 // patent 11,373,116, claim 1. The code calls a slice a *block*; it is unrelated to blocks of
 // training data. Each participant owns one block. The others send it their values of that block, it
@@ -14,18 +15,20 @@
 // When every participant has the deltas of all blocks, they add them to their values and continue.
 // The values of a late member are not touched.
 //
-// An exchange between two groups (`trade`), for which nobody waits. Each group's latest mean is
-// still spread over the owners of its blocks, and the two groups may have cut it differently. So
-// each owner exchanges values with those owners in the other group whose blocks overlap its own. It
-// computes the mean of both groups, weighted by their sizes, and sends the members of its own group
-// the delta from their group's mean to that. Either all members of both groups apply it, or none.
+// An exchange between two groups, called a *trade*, for which nobody waits. Each group's latest
+// mean is still spread over the owners of its blocks, and the two groups may have cut it
+// differently. So each owner exchanges values with those owners in the other group whose blocks
+// overlap its own. It computes the mean of both groups, weighted by their sizes, and sends the
+// members of its own group the delta from their group's mean to that. Either all members of both
+// groups apply it, or none.
 //
 // The deltas of a round or a trade add up to zero over the workers that apply them, whatever else
 // has changed the values meanwhile. The mean over all workers is therefore preserved.
 //
 // Regrouping by speed. Controllers report their members' step times to worker 0, which sends them a
-// new plan if that promises enough gain. A controller lets its members change groups once nothing
-// is in flight in its group. Messages that belong to an older plan are ignored.
+// new *plan* (an assignment of workers to groups) if that promises enough gain. A controller lets
+// its members change groups once nothing is in flight in its group. Messages that belong to an
+// older plan are ignored.
 #pragma once
 
 #include <memory>
@@ -44,13 +47,15 @@ class GroupRounds final : public Strategy {
   explicit GroupRounds(ReplicaGroup& replica_group);
 
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
-  // A worker *rests* when it has no steps left in this pass over the data (strategy.h).
-  void rested(WorkerId worker, Instant now, Outbox& out) override;
-  void all_rest() override { ++pass_; }
+  // A worker is *idle* when it has no steps left in this pass over the data.
+  void became_idle(WorkerId worker, Instant now, Outbox& out) override;
+  void all_idle() override { ++pass_; }
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
   void on_timer(uint64_t tag, Instant now, Outbox& out) override;
-  // Whether nothing that this resting worker or its group has begun is still in flight.
-  bool settled(WorkerId worker) const override { return local_worker(worker).member.settled(); }
+  // Whether nothing that this idle worker or its group has begun is still in flight.
+  bool exchanges_complete(WorkerId worker) const override {
+    return local_worker(worker).member.exchanges_complete();
+  }
   std::string waits_for(WorkerId worker) const override;
 
   WorkerId first() const { return replica_group_.local()[0]; }

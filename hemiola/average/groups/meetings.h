@@ -1,9 +1,9 @@
 // Detects when a worker group has split into parts that never average with each other.
 //
-// If half of a group is enough for a round, two halves may alternate for ever and drift apart.
-// Trades do not help, because they move both halves alike. The controller therefore tracks which
-// members have met in a round, directly or through others, and delays a round that would prolong a
-// split.
+// If half of a group is enough for a round of averaging, two halves may alternate for ever and
+// drift apart. Exchanges with other groups do not help, because they move both halves alike. The
+// controller therefore tracks which members have met in a round, directly or through others, and
+// delays a round that would prolong a split.
 #pragma once
 
 #include <cstdint>

@@ -38,8 +38,8 @@ GroupHead GroupMember::head_to(WorkerId to, const GroupHead& of) const {
   return head;
 }
 
-void GroupMember::report_ready(bool rests, uint32_t pass) {
-  last_report_ = {last_report_.sequence + 1, pass, rests};
+void GroupMember::report_ready(bool idle, uint32_t pass) {
+  last_report_ = {last_report_.sequence + 1, pass, idle};
   send_report();
 }
 
@@ -54,17 +54,17 @@ void GroupMember::enter(std::shared_ptr<const GroupPlan> plan) {
   group_ = plan_->group_of(self_);
   mean_ = {};
   if (codec_) codec_->forget();
-  if (replica_group_.waits(self_) || replica_group_.rests(self_)) send_report();
+  if (replica_group_.waits(self_) || replica_group_.is_idle(self_)) send_report();
 }
 
 void GroupMember::on_message(const GroupMessage& message, Outbox& out) {
   const GroupHead& head = message.head;
-  if (message.kind == Kind::may_rest) {
-    may_rest_ = head.id;
+  if (message.kind == Kind::drained) {
+    drained_ = head.id;
     return;
   }
   const WorkKey key{head.work, head.group, head.id};
-  const bool announces = message.kind == Kind::fuse || message.kind == Kind::trade;
+  const bool announces = message.kind == Kind::begin_round || message.kind == Kind::trade;
   const bool closes = message.kind == Kind::close;
   if (closes || announces) {
     if (head.from != controller()) refuse("a worker that is not the controller of its group");
@@ -82,7 +82,7 @@ void GroupMember::on_message(const GroupMessage& message, Outbox& out) {
   Work& work = works_[key];
   if (announces) {
     if (work.announced) refuse("a round that was announced before");
-    message.kind == Kind::fuse ? begin_fuse(work, message) : begin_trade(work, message);
+    message.kind == Kind::begin_round ? begin_round(work, message) : begin_trade(work, message);
   } else if (!work.announced) {
     work.early.push_back(message);
   } else if (message.kind == Kind::block_delta) {
@@ -100,7 +100,7 @@ void GroupMember::announce(Work& work) {
     work.deltas_left += block(b, work.owners).count > 0;
 }
 
-void GroupMember::begin_fuse(Work& work, const GroupMessage& message) {
+void GroupMember::begin_round(Work& work, const GroupMessage& message) {
   Reader reader(message.tail);
   const auto participants = reader.get_all<Participant>();
   for (const Participant& s : participants) {
@@ -332,7 +332,7 @@ Bytes GroupMember::trade_delta(const Work& work, uint32_t owner,
 
 void GroupMember::end(Work work, const GroupMessage& message, Outbox& out) {
   const auto values = replica_group_.values(self_);
-  const bool overwritten = message.head.work == GroupWork::fuse && work.index == kNobody;
+  const bool overwritten = message.head.work == GroupWork::round && work.index == kNobody;
   for (uint32_t b = 0; b < work.owners.size(); ++b) {
     const Block of = block(b, work.owners);
     const float* delta = floats_of(work.deltas[b]).data();

@@ -1,8 +1,10 @@
-// One worker's part in the rounds and trades of its group (groups.h).
+// One worker's part in averaging within its group (a *round*) and with another group (a *trade*).
+// groups.h describes the scheme.
 //
-// A member sends the blocks of its values to their owners, averages the block that it owns, and
-// collects the deltas that the owners return. It adds them to its values when the controller
-// commits the exchange.
+// The model's values are cut into *blocks*, and each participant owns one. A member sends the
+// blocks of its values to their owners, averages the block that it owns, and collects the *deltas*
+// (corrections towards the mean) that the owners return. It adds them to its values when the
+// controller commits the exchange.
 #pragma once
 
 #include <map>
@@ -20,7 +22,8 @@ namespace hemiola {
 
 class GroupMember {
  public:
-  // For sabotage only: the sequence number that marks a member whose values the mean overwrites.
+  // Only for a test's deliberate defect: the sequence number that marks a member whose values the
+  // mean overwrites.
   static constexpr uint32_t kTakesAll = UINT32_MAX;
 
   // `basis` must outlive this object, or be nullptr if values are not encoded.
@@ -28,15 +31,15 @@ class GroupMember {
               std::shared_ptr<const GroupPlan> plan, LinkBasis* basis);
 
   // Reports to the controller that the worker has finished a step, or all its work in this pass.
-  void report_ready(bool rests, uint32_t pass);
+  void report_ready(bool idle, uint32_t pass);
   // Joins its group in the next plan and repeats its last report to the new controller.
   // REQUIRES: nothing is in flight.
   void enter(std::shared_ptr<const GroupPlan> plan);
   // Throws std::runtime_error for an invalid message. REQUIRES: it belongs to this plan.
   void on_message(const GroupMessage& message, Outbox& out);
 
-  // Nothing that the worker or its group began is in flight. REQUIRES: it rests.
-  bool settled() const { return may_rest_ == last_report_.sequence; }
+  // Nothing that the worker or its group began is in flight. REQUIRES: it is idle.
+  bool exchanges_complete() const { return drained_ == last_report_.sequence; }
   const GroupPlan& plan() const { return *plan_; }
   uint32_t group() const { return group_; }
   WorkerId controller() const { return plan_->controller(group_); }
@@ -60,7 +63,7 @@ class GroupMember {
     Bytes mean;  // of this worker's block
     // Only in a round:
     uint32_t sequence = 0;              // of this worker's report when the round began
-    std::vector<WorkerId> overwritten;  // for sabotage only
+    std::vector<WorkerId> overwritten;  // only for a test's deliberate defect
     // Only in a trade:
     std::vector<WorkerId> others;  // the owners of the blocks in the other group
     double weight = 0;             // of the other group
@@ -80,7 +83,7 @@ class GroupMember {
   GroupHead head_to(WorkerId to, const GroupHead& of) const;
   void send_report();
   void announce(Work& work);
-  void begin_fuse(Work& work, const GroupMessage& message);
+  void begin_round(Work& work, const GroupMessage& message);
   void begin_trade(Work& work, const GroupMessage& message);
   void take_early(Work& work);
   void on_part(Work& work, const GroupMessage& message);
@@ -103,7 +106,7 @@ class GroupMember {
   std::shared_ptr<const GroupPlan> plan_;
   uint32_t group_ = 0;
   ReadyTail last_report_;
-  uint32_t may_rest_ = 0;
+  uint32_t drained_ = 0;
   std::map<WorkKey, Work> works_;
   Mean mean_;
 };

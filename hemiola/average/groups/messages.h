@@ -1,4 +1,8 @@
 // The messages of the scheme `groups` (groups.h), and how they are sent.
+//
+// Members of a group average by cutting the model into *blocks*. The owner of a block computes its
+// mean and returns a *delta*, which is the correction that leads there. The group's *controller*
+// coordinates this. A *plan* is an assignment of workers to groups, and a "tail" is a payload.
 #pragma once
 
 #include <span>
@@ -11,7 +15,7 @@ namespace hemiola {
 
 // What members of a group do together.
 enum class GroupWork : uint32_t {
-  fuse,   // a round: the ready members take their mean
+  round,  // a round: the ready members take their mean
   trade,  // the group's mean is averaged with another group's
 };
 
@@ -19,12 +23,12 @@ enum class GroupWork : uint32_t {
 //
 // Between the members and the controller of a group:
 //   member_ready  to the controller: a ReadyTail
-//   fuse          to members: a round begins; a Participant for each member in it
+//   begin_round   to members: a round begins; a Participant for each member in it
 //   trade         to members: a TradeTail, then the owners of blocks in this and the other group
 //   done          to the controller: the member has all deltas
 //   close         to members: apply the deltas
 //   ended         to the controller: the member has applied them
-//   may_rest      to a resting member: nothing is in flight; `id` is its sequence number
+//   drained       to an idle member: nothing is in flight; `id` is its sequence number
 //   regrouped     to members: the number of the new plan and the workers of all its groups
 //
 // Between members:
@@ -52,7 +56,7 @@ struct GroupHead {
 struct ReadyTail {
   uint32_t sequence = 0;  // counts a worker's member_ready messages
   uint32_t pass = 0;
-  uint32_t rests = 0;
+  uint32_t idle = 0;
 };
 
 struct Participant {

@@ -99,19 +99,19 @@ Regrouping decide_regrouping(const GroupPlan& plan, uint32_t enough,
 CloseDecision decide_close(const GroupState& s) {
   const uint32_t enough = std::min(s.enough, s.members);
   if (s.ready == 0) {
-    if (s.resting < s.members || !s.asked) return {false, "nobody is ready"};
-    return {true, "all rest and another group asked"};
+    if (s.idle < s.members || !s.asked) return {false, "nobody is ready"};
+    return {true, "all were idle and another group asked"};
   }
   if (s.ready == s.members) return {true, "all were ready"};
-  if (s.ready + s.resting == s.members) return {true, "all that had work left were ready"};
-  if (s.ready + s.resting >= enough && !s.apart) {
-    return {true, fmt::format("{} of {} were ready{}", s.ready + s.resting, s.members,
-                              s.resting > 0 ? " or at rest" : "")};
+  if (s.ready + s.idle == s.members) return {true, "all that had work left were ready"};
+  if (s.ready + s.idle >= enough && !s.apart) {
+    return {true, fmt::format("{} of {} were ready{}", s.ready + s.idle, s.members,
+                              s.idle > 0 ? " or idle" : "")};
   }
   if (s.time_is_up && s.ready >= 2) {
     return {true, fmt::format("{} of {} were ready when the time was up", s.ready, s.members)};
   }
-  if (s.ready + s.resting >= enough) {
+  if (s.ready + s.idle >= enough) {
     return {false,
             fmt::format("{} of {} are ready, but the others never meet them", s.ready, s.members)};
   }

@@ -1,5 +1,6 @@
 // The decisions of the scheme `groups` (groups.h) as pure functions: who is in which group, when a
-// group begins a round, with whom it trades, and whether regrouping by speed is worthwhile.
+// group begins a round of averaging, with which other group it averages (*trades*), and whether
+// regrouping by speed is worthwhile.
 #pragma once
 
 #include <cstdint>
@@ -55,8 +56,8 @@ Regrouping decide_regrouping(const GroupPlan& plan, uint32_t enough,
 // What a controller knows of its group when it decides.
 struct GroupState {
   uint32_t members = 0;
-  uint32_t ready = 0;    // have ended a step and wait
-  uint32_t resting = 0;  // have no work left
+  uint32_t ready = 0;  // have ended a step and wait
+  uint32_t idle = 0;   // have no work left
   uint32_t enough = 0;
   bool apart = false;       // the available members have split from the others (meetings.h)
   bool asked = false;       // another group waits for this one's mean
@@ -68,7 +69,7 @@ struct CloseDecision {
   std::string reason;
 };
 
-// Resting members take part in every round, but start one only when another group needs their mean.
+// Idle members take part in every round, but start one only when another group needs their mean.
 CloseDecision decide_close(const GroupState& state);
 
 // The group to trade with in this round, or `group` itself if there is none. Groups are paired at

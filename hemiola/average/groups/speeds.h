@@ -1,5 +1,5 @@
-// Collects on worker 0 the step times that the group controllers report, and decides when to
-// regroup the workers by speed.
+// Collects on worker 0 the step times that the groups of the scheme `groups` (groups.h) report, and
+// decides when to regroup the workers by speed.
 #pragma once
 
 #include <memory>

@@ -92,9 +92,9 @@ void GroupController::on_proposal(const GroupMessage& message, Instant now) {
     send_owners(Kind::accept, *trade_);
     return run_trade();
   }
-  const bool all_rest = std::all_of(members_.begin(), members_.end(),
-                                    [&](const MemberState& p) { return at_rest(p); });
-  if (!all_rest) return decline(sender_, message.head);
+  const bool all_idle = std::all_of(members_.begin(), members_.end(),
+                                    [&](const MemberState& p) { return is_idle(p); });
+  if (!all_idle) return decline(sender_, message.head);
   asked.stage = TradeStage::wanted;
   trade_ = std::move(asked);
   try_close(now);

@@ -1,6 +1,7 @@
 // The calls that a worker makes to the averaging state machine (average/state_machine.h).
 //
-// The worker is blocked during each call, so the event loop may use its replica without a lock.
+// The worker is blocked during each call, so the event loop may use its replica (its copy of the
+// model) without a lock. Fields marked "in" are arguments, and those marked "out" are results.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +15,7 @@ namespace hemiola {
 
 class StateFields;
 
-enum class AverageOp : uint8_t { step, rest, mean, keep };
+enum class AverageOp : uint8_t { step, idle, mean, checkpoint };
 
 struct AverageCall : Call {
   explicit AverageCall(AverageOp o) : Call(StateMachineId::average), op(o) {}
@@ -32,27 +33,28 @@ struct StepCall : AverageCall {
 };
 
 // The worker has no work left in this pass over the data, so nobody should wait for it. Completes
-// when all workers of the job rest and no message between them is in flight.
-struct RestCall : AverageCall {
-  RestCall() : AverageCall(AverageOp::rest) {}
+// when all workers of the job are idle and no message between them is in flight.
+struct IdleCall : AverageCall {
+  IdleCall() : AverageCall(AverageOp::idle) {}
 };
 
 // Posted by all workers of the job after a pass. Completes when the exact mean of all replicas is
-// in ReplicaSet::mean() on every node; the replicas do not change. Under `merge` the nodes merge
-// all rows once more instead.
+// in ReplicaSet::mean() on every node; the replicas do not change. Under the scheme `merge` the
+// nodes merge all rows once more instead.
 struct MeanCall : AverageCall {
   MeanCall() : AverageCall(AverageOp::mean) {}
   double distance2 = 0;      // out: |this worker's replica - mean|^2
   double norm2 = 0;          // out: |mean|^2
   uint64_t fingerprint = 0;  // out: hash of this worker's replica
-  // Out: how many rounds on this node have ended for each reason.
+  // Out, for the summary: how many exchanges on this node have ended for each reason, such as "the
+  // partner was free".
   std::map<std::string, uint64_t> reasons;
 };
 
-// For checkpoints, while all workers rest: lists the strategy's state in `fields`. The fields must
-// be read before any worker continues.
-struct KeepCall : AverageCall {
-  KeepCall() : AverageCall(AverageOp::keep) {}
+// For checkpoints, while all workers are idle: lists the strategy's state in `fields`. The fields
+// must be read before any worker continues.
+struct CheckpointCall : AverageCall {
+  CheckpointCall() : AverageCall(AverageOp::checkpoint) {}
   StateFields* fields = nullptr;
 };
 

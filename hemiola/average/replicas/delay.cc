@@ -31,10 +31,10 @@ uint64_t last_of(size_t bucket) {
 
 }  // namespace
 
-float DelayRule::times(uint32_t delay, double usual) const {
+float DelayRule::weight(uint32_t delay, double expected) const {
   switch (kind) {
     case Kind::adaptive:
-      return static_cast<float>(std::min(1.0, std::max(usual, 1.0) / std::max(delay, 1u)));
+      return static_cast<float>(std::min(1.0, std::max(expected, 1.0) / std::max(delay, 1u)));
     case Kind::drop:
       return delay > oldest ? 0 : 1;
     default:

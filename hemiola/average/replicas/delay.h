@@ -24,11 +24,11 @@ struct DelayRule {
   enum class Kind : uint8_t { fixed, adaptive, drop };
 
   Kind kind = Kind::fixed;
-  uint32_t oldest = 0;  // drop: a step with a longer delay is thrown away
+  uint32_t oldest = 0;  // R of drop(R): a step with a longer delay is thrown away
 
-  // The weight, from 0 to 1, of a step that has missed `delay` changes. `usual`: how many a step
+  // The weight, from 0 to 1, of a step that has missed `delay` changes. `expected`: how many a step
   // misses if all workers are equally fast.
-  float times(uint32_t delay, double usual) const;
+  float weight(uint32_t delay, double expected) const;
 
   std::string name() const;
   friend bool operator==(const DelayRule&, const DelayRule&) = default;

@@ -9,14 +9,14 @@ namespace {
 
 TEST(DelayRule, A_late_step_counts_in_inverse_proportion_to_its_delay_or_not_at_all) {
   const DelayRule fixed = parse_delay("fixed"), adaptive = parse_delay("adaptive");
-  for (const uint32_t delay : {0u, 1u, 7u, 1000u}) EXPECT_EQ(fixed.times(delay, 2), 1);
-  EXPECT_EQ(adaptive.times(0, 2), 1);
-  EXPECT_EQ(adaptive.times(2, 2), 1);
-  EXPECT_EQ(adaptive.times(8, 2), 0.25f);
-  EXPECT_EQ(adaptive.times(8, 0), 0.125f);
+  for (const uint32_t delay : {0u, 1u, 7u, 1000u}) EXPECT_EQ(fixed.weight(delay, 2), 1);
+  EXPECT_EQ(adaptive.weight(0, 2), 1);
+  EXPECT_EQ(adaptive.weight(2, 2), 1);
+  EXPECT_EQ(adaptive.weight(8, 2), 0.25f);
+  EXPECT_EQ(adaptive.weight(8, 0), 0.125f);
   const DelayRule drop = parse_delay("drop(5)");
-  EXPECT_EQ(drop.times(5, 2), 1);
-  EXPECT_EQ(drop.times(6, 2), 0);
+  EXPECT_EQ(drop.weight(5, 2), 1);
+  EXPECT_EQ(drop.weight(6, 2), 0);
 }
 
 TEST(DelayRule, What_is_written_wrongly_is_refused) {

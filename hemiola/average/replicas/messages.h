@@ -24,7 +24,7 @@ template <Packed Head>
 struct WorkerMessage {
   Kind kind{};
   Head head;
-  Bytes tail;
+  Bytes tail;  // the payload after the header
 
   // Parses a message. Rejects it unless it is from a worker of the sending node to a worker of this
   // node.
@@ -56,30 +56,31 @@ Bytes with_floats(const Head& head, std::span<const float> floats) {
   });
 }
 
-// Kind::rested: the worker has no work left in pass `pass` and no exchange in flight. kNoWorker
+// Kind::idle: the worker has no work left in pass `pass` and no exchange in flight. kNoWorker
 // stands for all workers.
-struct RestedHead {
+struct IdleHead {
   uint32_t pass = 0;
   WorkerId worker;
 };
 
-// Kind::part: a node's contribution to one chunk of a mean, sent to the owner of the chunk. It has
-// no floats if its weight is 0.
-// Kind::total: the mean of the chunk, sent by its owner to all nodes.
+// Kind::chunk_part: a node's contribution to one chunk of a mean, sent to the owner of the chunk.
+// It has no floats if its weight is 0.
+// Kind::chunk_mean: the mean of the chunk, sent by its owner to all nodes.
 struct ChunkHead {
   uint32_t lane = 0;  // distinguishes concurrent reductions
   uint32_t round = 0;
   uint32_t chunk = 0;
-  uint32_t zero = 0;
-  double weight = 0;  // part: the node's weight; total: the sum of all weights
+  uint32_t zero = 0;  // padding
+  double weight = 0;  // of the node in chunk_part, and of all nodes together in chunk_mean
 };
 
-// The header of a message between two workers, such as mix, skip, done, propose or accept.
+// The header of a message between two workers, as in schemes/gossip.h and
+// schemes/neighbour_rounds.h.
 struct PeerHead {
   WorkerId from;
   WorkerId to;
   uint32_t round = 0;
-  uint32_t extra = 0;
+  uint32_t extra = 0;  // a second number, for the kinds of message that need one
 };
 using PeerMessage = WorkerMessage<PeerHead>;
 

@@ -18,7 +18,7 @@ namespace hemiola {
 // Deliberate defects, used as negative controls: a test of an invariant must fail with them.
 enum class AverageSabotage : uint8_t {
   none,
-  pull_only,       // gossip: only the proposer takes the mean
+  pull_only,       // gossip: only the worker that proposes takes the mean
   hold_and_wait,   // gossip: a worker that awaits an answer answers nobody
   fastest_only,    // backup workers: each mixes with its fastest neighbour
   restarted_mass,  // pushsum: the mass is 1 again after every step
@@ -36,6 +36,8 @@ struct AverageOptions {
   uint64_t seed = 1;
 
   CodecRule codec;
+
+  // A comment that begins with the name of a scheme (rule.h) applies only to that scheme.
 
   // outer: learning rate and momentum of the outer optimiser (Nesterov's).
   double outer_rate = 0.7;
@@ -58,10 +60,10 @@ struct AverageOptions {
   bool correct_participation = false;
   double correction_most = 4;
 
-  // Whether resting workers count in an exact mean. If they do not, the steps of the last of n
+  // Whether idle workers count in an exact mean. If they do not, the steps of the last of n
   // workers have n times the usual weight at the end of an epoch. That harms a neural network, but
   // helps rarely used rows.
-  bool rest_counts = false;
+  bool idle_workers_count = false;
 
   // The scheme `merge`; see schemes/merging.h.
   MergePlan merge;

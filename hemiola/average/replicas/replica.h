@@ -22,6 +22,7 @@
 
 namespace hemiola {
 
+// Where each row of each table is, both in a replica and in the flat vector of values.
 class ReplicaLayout {
  public:
   // With `whole_rows` the optimiser state is averaged too.
@@ -111,8 +112,8 @@ class ReplicaSet {
   bool lacks_model() const { return lacks_model_; }
   void set_lacks_model(bool lacks) { lacks_model_ = lacks; }
 
-  // Values that all workers know, from which difference coding starts: the initial values, or the
-  // mean at the last membership change.
+  // Values that all workers know, from which the compression of differences starts
+  // (schemes/link_copies.h): the initial values, or the mean at the last membership change.
   std::span<const float> common_start() const { return common_start_; }
   void set_common_start(std::span<const float> values) {
     common_start_.assign(values.begin(), values.end());
@@ -125,7 +126,7 @@ class ReplicaSet {
   }
 
   bool here(WorkerId worker) const { return place_.node_of(worker) == place_.self; }
-  // Whether the workers of a node share one replica, as they do under `merge`.
+  // Whether the workers of a node share one replica, as they do under the scheme `merge`.
   bool shared() const { return options_.rule.merges(); }
   Replica& of(WorkerId worker) const {
     return *replicas_[shared() ? 0 : worker.value - place_.first_worker().value];
@@ -146,7 +147,7 @@ class ReplicaSet {
   Arena<float> mean_;
 };
 
-// A hash of the bits: other values nearly always have another one.
+// A hash of the values' bits, by which nodes check that their replicas are equal.
 uint64_t fingerprint_of(std::span<const float> values);
 
 // Whether under this scheme exchanges change a worker's values while it computes.

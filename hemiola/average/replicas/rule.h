@@ -18,15 +18,16 @@ struct AverageRule {
     groups,     // groups of `members` take their mean when `enough` of them are ready; groups
                 // average with each other asynchronously (Yan and Shao 2015)
     gossip,     // pairs, whenever a step ends (AD-PSGD, Lian et al. 2018)
-    pushsum,    // shares sent along a directed graph, with their mass (SGP, Assran et al. 2019)
+    pushsum,    // fractions of the values and of a weight travel along a directed graph (SGP,
+                // Assran et al. 2019)
     consensus,  // the weighted mean of all neighbours (D-PSGD, Lian et al. 2017)
     backup,     // the same among the neighbours that are ready in time (cb-DyBW, Xiong et al. 2021)
   };
 
   Kind kind = Kind::allreduce;
   uint32_t every = 1;    // local, outer, gossip: steps between two averages
-  uint32_t members = 4;  // groups
-  uint32_t enough = 4;   // groups
+  uint32_t members = 4;  // groups: the size of a group
+  uint32_t enough = 4;   // groups: how many members must be ready
   uint32_t late = 4;     // pushsum: how many steps a message may be behind
 
   // The scheme `merge`: nodes merge their changes now and then (schemes/merging.h).

@@ -10,10 +10,11 @@
 //   Strategy::stepped()       the worker has finished a step and is blocked
 //   ReplicaGroup::release()   the strategy lets it continue, at once or after an exchange
 //   ...
-//   Strategy::rested()        the worker has no work left in this pass over the data
+//   Strategy::became_idle()   the worker has no work left in this pass over the data
 //
-// A resting worker still takes part in rounds, so that nobody waits for it. It never starts a
-// round, so the rounds stop when all workers rest.
+// A *round* is one exchange of values among some or all workers. An idle worker still takes part in
+// rounds, so that nobody waits for it. It never starts a round, so the rounds stop when all workers
+// are idle.
 #pragma once
 
 #include <map>
@@ -55,18 +56,21 @@ class ReplicaGroup {
   Replica& replica(WorkerId worker) { return replicas_.of(worker); }
   // Whether the worker is blocked between stepped() and release().
   bool waits(WorkerId worker) const { return state(worker).step != nullptr; }
-  bool rests(WorkerId worker) const { return state(worker).rest != nullptr; }
+  bool is_idle(WorkerId worker) const { return state(worker).idle != nullptr; }
+  // When the worker made the call in which it is blocked.
   Instant since(WorkerId worker) const { return state(worker).since; }
   // The number of examples in the step that has just ended.
   uint64_t examples(WorkerId worker) const { return state(worker).step->examples; }
 
+  // Lets the worker process this many examples before it reports its next step.
   void may_skip(WorkerId worker, uint64_t examples) { state(worker).step->may_skip = examples; }
 
   // Records that an exchange has changed the worker's values, which adds one to the delay of the
   // step that it is computing.
   void others_changed(WorkerId worker) { ++state(worker).changes; }
 
-  // Lets the worker start its next step from the model values() / mass; see update_rows().
+  // Lets the worker start its next step from the model values() / mass. Only push-sum has a mass (a
+  // weight that travels with the values) other than 1; see update_rows().
   // REQUIRES: waits(worker).
   void release(WorkerId worker, Outbox& out, double mass = 1);
   // Lets the worker continue from its rows as they are, without copying.
@@ -78,9 +82,9 @@ class ReplicaGroup {
 
   struct State {
     StepCall* step = nullptr;
-    RestCall* rest = nullptr;
+    IdleCall* idle = nullptr;
     MeanCall* mean = nullptr;
-    bool rest_announced = false;  // other nodes know that it rests
+    bool idle_announced = false;  // other nodes know that it is idle
     uint32_t changes = 0;         // exchanges since the worker was released
     Instant since;                // when the current call was posted
     Instant warned_at;
@@ -107,9 +111,9 @@ class Strategy {
   // strategy calls Replica::collect_changes().
   virtual void stepped(WorkerId worker, Instant now, Outbox& out) = 0;
   // The worker has no steps left in this pass.
-  virtual void rested(WorkerId worker, Instant now, Outbox& out) = 0;
-  // All workers of the job rest; the next pass begins.
-  virtual void all_rest() {}
+  virtual void became_idle(WorkerId worker, Instant now, Outbox& out) = 0;
+  // All workers of the job are idle; the next pass begins.
+  virtual void all_idle() {}
   // Under `merge` a pass ends with a round over all rows instead of a mean. Begins that round and
   // returns true; has_merged() says when it is complete. All other schemes return false.
   virtual bool merge_all(Outbox&) { return false; }
@@ -117,27 +121,28 @@ class Strategy {
   virtual void on_message(const Envelope& message, Instant now, Outbox& out) = 0;
   virtual void on_timer(uint64_t, Instant, Outbox&) {}
 
-  // Whether all exchanges that this resting worker began are complete.
-  virtual bool settled(WorkerId) const { return true; }
+  // Whether all exchanges that this idle worker began are complete.
+  virtual bool exchanges_complete(WorkerId) const { return true; }
   // Whether this node has also completed the exchanges that others began. Called when all workers
-  // of the job are settled.
-  virtual bool all_settled() const { return true; }
+  // of the job are idle and have completed their own exchanges.
+  virtual bool all_exchanges_complete() const { return true; }
   // The worker's model is its values divided by this (push-sum's mass).
   virtual double mass(WorkerId) const { return 1; }
   // The factor by which the step that has just ended is multiplied.
   // REQUIRES: mixes_during_steps() is true for the scheme.
-  virtual float times(WorkerId) const { return 1; }
-  // How often others change a worker's values during a step if all workers are equally fast.
-  virtual double usual_delay() const { return 1; }
+  virtual float step_weight(WorkerId) const { return 1; }
+  // The *delay* of a step is how often others change the worker's values during it (delay.h).
+  // Returns the mean delay if all workers are equally fast.
+  virtual double expected_delay() const { return 1; }
   // Whom the worker waits for, as part of a sentence: "worker 3".
   virtual std::string waits_for(WorkerId) const = 0;
 
   // The last call before the membership changes, while no worker runs. Adds the residuals of codecs
   // to the values, and stores in the ReplicaGroup what the next strategy needs.
-  virtual void settle() {}
+  virtual void prepare_handover() {}
 
   // Lists the state that a checkpoint must hold in addition to the values. Called while all workers
-  // rest. Most strategies have none.
+  // are idle. Most strategies have none.
   virtual void state(StateFields&) {}
 
   // For the summary: how many rounds ended for each reason.
@@ -155,7 +160,7 @@ class Strategy {
 // Throws Error if workers cannot use this codec under the rule.
 void require_codec_fits(const AverageRule& rule, const CodecRule& codec);
 
-// Creates the strategy for the group's scheme. Throws Error for inconsistent options.
+// Creates the strategy for the scheme in the options. Throws Error for inconsistent options.
 std::unique_ptr<Strategy> make_strategy(ReplicaGroup& replica_group);
 
 }  // namespace hemiola

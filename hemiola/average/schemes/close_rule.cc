@@ -38,7 +38,7 @@ bool TreeRule::on_note(uint32_t from, Kind kind, uint32_t round, uint32_t extra)
   const auto edge = std::find_if(edges_.begin(), edges_.end(),
                                  [&](const TreeEdge& e) { return e.other == from; });
   if (edge == edges_.end()) return false;
-  if (kind == Kind::whole && !edge->up && round == cycle_ && extra > round) {
+  if (kind == Kind::subtree_used && !edge->up && round == cycle_ && extra > round) {
     edge->whole = true;
     edge->whole_before = extra;
     check_subtree();
@@ -67,7 +67,7 @@ void TreeRule::check_subtree() {
   }
   reported_ = true;
   for (const TreeEdge& e : edges_) {
-    if (e.up) notes_.push_back({e.other, Kind::whole, cycle_, before});
+    if (e.up) notes_.push_back({e.other, Kind::subtree_used, cycle_, before});
   }
 }
 

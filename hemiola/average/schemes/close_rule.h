@@ -1,16 +1,19 @@
 // The rule that decides when a round of `backup_workers` closes although not all workers are ready.
 //
-// Closing early avoids waiting for stragglers, but the replicas converge only if information keeps
-// flowing between all workers. Rounds are therefore grouped into cycles. A round closes as soon as
-// both ends of a spanning-tree edge are ready that has not yet been used in the cycle, and the
-// cycle ends when every tree edge has been used. With n workers a cycle lasts at most n - 1 rounds,
-// and a worker misses at most 2 n - 4 consecutive rounds.
+// In a round, each worker that has finished its step (is *ready*) averages its copy of the model
+// with its ready neighbours. Once the round is *closed*, no further worker joins it
+// (neighbour_rounds.h). Closing early avoids waiting for stragglers, but the copies converge only
+// if information keeps flowing between all workers. Rounds are therefore grouped into cycles. A
+// round closes as soon as both ends of a spanning-tree edge are ready that has not yet been used in
+// the cycle, and the cycle ends when every tree edge has been used. With n workers a cycle lasts at
+// most n - 1 rounds, and a worker misses at most 2 n - 4 consecutive rounds.
 //
 // This is a decentralised form of the threshold rule DTUR (Xiong, Yan, Singh, Li, arXiv 2102.06280,
 // 2021). Each worker has its own TreeRule and knows only when its own edges were last used. It
-// sends `whole` to its parent when all edges of its subtree have been used in the cycle. The root
-// then sends `cycle` down the tree to begin the next cycle with the round after the last of those
-// uses. Until then no unused edge is left, so no round of the new cycle can close prematurely.
+// sends `subtree_used` to its parent when all edges of its subtree have been used in the cycle. The
+// root then sends `cycle` down the tree to begin the next cycle with the round after the last of
+// those uses. Until then no unused edge is left, so no round of the new cycle can close
+// prematurely.
 #pragma once
 
 #include <cstdint>
@@ -24,7 +27,7 @@
 
 namespace hemiola {
 
-// A small message to another worker.
+// A control message to another worker. It carries no values of the model.
 struct Note {
   uint32_t to = 0;
   Kind kind{};
@@ -74,7 +77,7 @@ class TreeRule {
   std::vector<Note> notes_;
   bool root_ = false;
   uint32_t cycle_ = 0;
-  bool reported_ = false;  // `whole` has been sent in this cycle
+  bool reported_ = false;  // `subtree_used` has been sent in this cycle
 };
 
 }  // namespace hemiola

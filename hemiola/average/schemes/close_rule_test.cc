@@ -117,11 +117,11 @@ TEST(TreeRule, It_closes_whenever_an_edge_is_ready_that_the_epoch_has_not_used) 
 TEST(TreeRule, Notes_that_cannot_be_change_nothing) {
   Rules rules(path(4));
   TreeRule& rule = rules.rules[1];
-  EXPECT_FALSE(rule.on_note(3, Kind::whole, 0, 1));  // no edge
-  EXPECT_FALSE(rule.on_note(0, Kind::whole, 0, 1));  // from the parent
-  EXPECT_FALSE(rule.on_note(2, Kind::whole, 5, 6));  // of an cycle that has not begun
-  EXPECT_FALSE(rule.on_note(2, Kind::cycle, 5, 0));  // from a child
-  EXPECT_FALSE(rule.on_note(0, Kind::cycle, 0, 0));  // which has begun
+  EXPECT_FALSE(rule.on_note(3, Kind::subtree_used, 0, 1));  // no edge
+  EXPECT_FALSE(rule.on_note(0, Kind::subtree_used, 0, 1));  // from the parent
+  EXPECT_FALSE(rule.on_note(2, Kind::subtree_used, 5, 6));  // of an cycle that has not begun
+  EXPECT_FALSE(rule.on_note(2, Kind::cycle, 5, 0));         // from a child
+  EXPECT_FALSE(rule.on_note(0, Kind::cycle, 0, 0));         // which has begun
   EXPECT_EQ(rule.cycle(), 0u);
   EXPECT_TRUE(rule.take_notes().empty());
 }

@@ -1,10 +1,10 @@
 // Termination detection for neighbour_rounds.h: lets a worker learn that all workers have finished
 // all rounds before a given one.
 //
-// A pass may end only when no exchange is in flight, but each worker sees only its neighbours. A
-// worker that runs out of work therefore sends a query along a spanning tree. The receiver forwards
-// it to its other tree neighbours, and answers when the statement holds for itself and for all of
-// them.
+// A pass over the data may end only when no exchange is in flight, but each worker sees only its
+// neighbours. A worker that runs out of work therefore sends a query along a spanning tree. The
+// receiver forwards it to its other tree neighbours, and answers when the statement holds for
+// itself and for all of them.
 #pragma once
 
 #include <cstdint>

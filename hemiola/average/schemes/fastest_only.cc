@@ -18,7 +18,7 @@ void FastestOnly::stepped(WorkerId worker, Instant, Outbox& out) {
   if (graph_.neighbours[worker.value].empty()) replica_group_.release(worker, out);
 }
 
-void FastestOnly::rested(WorkerId, Instant, Outbox&) {}
+void FastestOnly::became_idle(WorkerId, Instant, Outbox&) {}
 
 void FastestOnly::on_message(const Envelope& message, Instant, Outbox& out) {
   const auto [kind, head, tail] = PeerMessage::of(message, replica_group_.place());

@@ -1,6 +1,6 @@
 // A deliberate defect (AverageSabotage::fastest_only), so that tests can show that they catch it:
-// each worker averages with the neighbour whose replica came first, and that neighbour does not
-// average with it. All replicas become equal, but not the mean of all.
+// each worker averages with the neighbour whose replica (copy of the model) came first, and that
+// neighbour does not average with it. All replicas become equal, but not the mean of all.
 #pragma once
 
 #include <string>
@@ -15,7 +15,7 @@ class FastestOnly final : public Strategy {
   explicit FastestOnly(ReplicaGroup& replica_group);
 
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
-  void rested(WorkerId worker, Instant now, Outbox& out) override;
+  void became_idle(WorkerId worker, Instant now, Outbox& out) override;
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
   std::string waits_for(WorkerId) const override { return "any neighbour"; }
 

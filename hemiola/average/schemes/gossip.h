@@ -1,8 +1,10 @@
 // gossip(H): asynchronous pairwise averaging, in which nobody waits for anybody.
 //
-// After every H steps a worker averages with one random neighbour, and goes on computing meanwhile.
-// See Lian, Zhang, Zhang, Liu: Asynchronous Decentralized Parallel Stochastic Gradient Descent
-// (ICML 2018), and for H > 1 Nadiradze et al., SwarmSGD (NeurIPS 2021). The messages are:
+// Each worker trains its own copy of the model, called its replica, whose floats are its *values*.
+// After every H steps it averages them with those of one random neighbour in the communication
+// graph, and goes on computing meanwhile. See Lian, Zhang, Zhang, Liu: Asynchronous Decentralized
+// Parallel Stochastic Gradient Descent (ICML 2018), and for H > 1 Nadiradze et al., SwarmSGD
+// (NeurIPS 2021). The messages are:
 //
 //   propose   the proposer's values
 //   accept    the partner's values from before the exchange
@@ -16,10 +18,11 @@
 // treats the other's proposal as the answer. This is safe because messages are ordered: had the
 // partner answered first, the answer would have arrived before its proposal.
 //
-// With a codec, values travel between nodes by difference coding (link_copies.h), in which both
-// ends of a link keep the same approximate copy of the sender's values. A proposal updates that
-// copy even if it is declined. Both workers mix the copies as they were after the proposal and its
-// answer, because a worker sends its partner nothing else until it has both.
+// With a codec (lossy compression), both ends of a link between nodes keep the same approximate
+// copy of the sender's values, and a message holds only the difference from that copy
+// (link_copies.h). A proposal updates that copy even if it is declined. Both workers mix the copies
+// as they were after the proposal and its answer, because a worker sends its partner nothing else
+// until it has both.
 #pragma once
 
 #include <optional>
@@ -38,12 +41,15 @@ class Gossip final : public Strategy {
   explicit Gossip(ReplicaGroup& replica_group);
 
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
-  void rested(WorkerId, Instant, Outbox&) override {}
+  // A worker that has no work left in this pass proposes nothing more, but still answers.
+  void became_idle(WorkerId, Instant, Outbox&) override {}
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
-  bool settled(WorkerId worker) const override { return !member(worker).asked; }
+  // True unless the worker waits for the answer to a proposal.
+  bool exchanges_complete(WorkerId worker) const override { return !member(worker).asked; }
   std::string waits_for(WorkerId) const override { return "nobody"; }
-  // The exchanges per step. In H steps a worker proposes one exchange and, on average, accepts one.
-  double usual_delay() const override { return 2.0 / replica_group_.options().rule.every; }
+  // How many exchanges change a worker's values during one step if all are equally fast. In H steps
+  // a worker proposes one exchange and, on average, accepts one.
+  double expected_delay() const override { return 2.0 / replica_group_.options().rule.every; }
 
   // For each step, how many exchanges changed the worker's values while it computed.
   const StalenessHistogram& staleness() const { return staleness_; }
@@ -54,11 +60,11 @@ class Gossip final : public Strategy {
     Random draws{0};
     uint32_t due = 0;  // steps until the next proposal
     uint32_t busy_in_a_row = 0;
-    std::optional<WorkerId> asked;  // the partner whose answer is awaited
-    Bytes sent;                     // the values in that proposal
-    std::optional<WorkerId> was_busy;
-    uint32_t mixes = 0;             // since the worker began its current step
-    std::vector<PeerMessage> held;  // proposals that a test's deliberate defect has queued
+    std::optional<WorkerId> asked;     // the partner whose answer is awaited
+    Bytes sent;                        // the values in that proposal
+    std::optional<WorkerId> was_busy;  // the partner that last declined
+    uint32_t mixes = 0;                // exchanges since the worker began its current step
+    std::vector<PeerMessage> held;     // proposals that a test's deliberate defect has queued
   };
 
   Member& member(WorkerId worker) {
@@ -67,6 +73,7 @@ class Gossip final : public Strategy {
   const Member& member(WorkerId w) const {
     return members_[w.value - replica_group_.local()[0].value];
   }
+  // The deliberate defect with which a test checks that it would notice one.
   AverageSabotage sabotage() const { return replica_group_.options().sabotage; }
 
   WorkerId draw_partner(Member& m);

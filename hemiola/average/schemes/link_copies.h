@@ -1,12 +1,14 @@
-// Compressed exchange of replicas between two workers, by difference coding.
+// Compressed exchange of replicas (the workers' copies of the model) between two workers, by
+// sending only differences.
 //
-// Mixing lossily compressed replicas directly would change the mean of all replicas. Instead, both
-// ends of a link keep a public copy of each end's values. A worker sends the encoded difference
-// between its values and its public copy, and both ends add the decoded difference to that copy.
-// The workers then mix the public copies. One end therefore gains exactly what the other loses, and
-// the codec's error stays in the difference and is sent later. See Koloskova, Stich, Jaggi:
-// Decentralized Stochastic Optimization and Gossip Algorithms with Compressed Communication (ICML
-// 2019; CHOCO), and Richtarik, Sokolov, Fatkhullin: EF21 (NeurIPS 2021).
+// Mixing (averaging) lossily compressed replicas directly would change the mean of all replicas.
+// Instead, both ends of a link keep the same approximation of each end's values, called its *public
+// copy*. A worker sends the encoded difference between its values and its public copy, and both
+// ends add the decoded difference to that copy. The workers then mix the public copies. One end
+// therefore gains exactly what the other loses, and the codec's error stays in the difference and
+// is sent later. See Koloskova, Stich, Jaggi: Decentralized Stochastic Optimization and Gossip
+// Algorithms with Compressed Communication (ICML 2019; CHOCO), and Richtarik, Sokolov, Fatkhullin:
+// EF21 (NeurIPS 2021).
 //
 // Two numbers are measured for each message and sent with it, so there is nothing to tune:
 //
@@ -14,8 +16,8 @@
 //   values under every codec, biased or not.
 // - The share s of |d|^2 that the message removes. A mix is weighted by s^2, using the smaller s of
 //   the two directions; see agreement(). With a larger weight, values that arrive late are
-//   exchanged repeatedly and overshoot: with s alone, topk(0.1) diverges on a complete graph of six
-//   workers.
+//   exchanged repeatedly and overshoot: with s alone, the codec topk(0.1), which sends the largest
+//   tenth of the differences, diverges on a complete graph of six workers.
 #pragma once
 
 #include <algorithm>

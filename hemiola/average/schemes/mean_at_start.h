@@ -1,4 +1,5 @@
-// The mean of all replicas with which a new membership begins, before any worker continues.
+// The mean of all replicas (the workers' copies of the model), which is computed whenever the set
+// of nodes has changed, before any worker continues.
 //
 // Nodes that have just joined need a model, and the progress of nodes that leave should not be
 // lost. All nodes, including those that leave, therefore run one all-reduce. New nodes take the
@@ -6,7 +7,8 @@
 //
 // Under the other schemes the replicas keep their differences. If a node leaves, each remaining
 // replica is shifted by the mean of all replicas minus the mean of the remaining ones, so that the
-// overall mean does not change. The momentum of outer(H) is averaged as well.
+// overall mean does not change. The momentum of the scheme outer(H) (mean_rounds.h) is averaged as
+// well.
 #pragma once
 
 #include <span>
@@ -22,7 +24,8 @@ class MeanAtStart {
   // `replicas` may belong to a node that stays or leaves, and must outlive this object.
   explicit MeanAtStart(ReplicaSet& replicas);
 
-  static constexpr uint32_t kLane = 2;  // of its messages part and total
+  // Distinguishes its messages from those of other all-reduces (reduction.h).
+  static constexpr uint32_t kLane = 2;
 
   // These return true once the mean is complete.
   bool begin(Outbox& out);

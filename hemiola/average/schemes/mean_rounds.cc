@@ -48,7 +48,7 @@ void MeanRounds::stepped(WorkerId worker, Instant, Outbox& out) {
   try_round(out);
 }
 
-void MeanRounds::rested(WorkerId, Instant, Outbox& out) { try_round(out); }
+void MeanRounds::became_idle(WorkerId, Instant, Outbox& out) { try_round(out); }
 
 void MeanRounds::on_message(const Envelope& message, Instant, Outbox& out) {
   Reader reader(message.body);
@@ -63,14 +63,14 @@ void MeanRounds::on_message(const Envelope& message, Instant, Outbox& out) {
 // the round or another node has begun it.
 void MeanRounds::try_round(Outbox& out) {
   if (reduction_.busy()) return;
-  size_t resting = 0;
-  for (const WorkerId w : replica_group_.local()) resting += replica_group_.rests(w);
-  if (due_.size() + resting < replica_group_.local().size()) return;
+  size_t idle = 0;
+  for (const WorkerId w : replica_group_.local()) idle += replica_group_.is_idle(w);
+  if (due_.size() + idle < replica_group_.local().size()) return;
   if (due_.empty() && !reduction_.wanted()) return;
 
   std::vector<WorkerId> parts = due_;
   for (const WorkerId w : replica_group_.local()) {
-    if (replica_group_.rests(w) && (steps(w) > 0 || replica_group_.options().rest_counts))
+    if (replica_group_.is_idle(w) && (steps(w) > 0 || replica_group_.options().idle_workers_count))
       parts.push_back(w);
   }
   std::sort(parts.begin(), parts.end());
@@ -122,7 +122,7 @@ void MeanRounds::step_outside(std::span<float> change) {
   }
 }
 
-void MeanRounds::settle() {
+void MeanRounds::prepare_handover() {
   for (const WorkerId w : replica_group_.local()) replica_group_.replica(w).collect_changes();
   if (!momentum_.empty()) replica_group_.save_momentum(momentum_);
   std::vector<float> owed(replica_group_.values());
@@ -148,7 +148,7 @@ void MeanRounds::state(StateFields& fields) {
 std::string MeanRounds::waits_for(WorkerId) const {
   if (const auto node = reduction_.waits_for()) return fmt::format("node {}", node->value);
   for (const WorkerId w : replica_group_.local()) {
-    if (!replica_group_.waits(w) && !replica_group_.rests(w))
+    if (!replica_group_.waits(w) && !replica_group_.is_idle(w))
       return fmt::format("worker {}", w.value);
   }
   return "nobody";

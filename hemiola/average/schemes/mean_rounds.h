@@ -1,8 +1,9 @@
 // The synchronous schemes allreduce, local(H) and outer(H).
 //
-// After every H steps (1 for allreduce) all workers replace their replicas by the exact mean. A
-// node first sums the replicas of its own workers and then takes part in an all-reduce
-// (reduction.h). After a round all replicas are bitwise equal, also with a codec.
+// After every H steps (1 for allreduce) all workers replace their replicas (their copies of the
+// model) by the exact mean. A node first sums the replicas of its own workers and then takes part
+// in an all-reduce (reduction.h). After a round all replicas are bitwise equal, also with a codec
+// (lossy compression).
 //
 // outer(H) treats the mean change since the last round as a gradient for Nesterov momentum
 // (Douillard et al., DiLoCo, 2023). With rate 1 and no momentum it equals local(H). With a codec,
@@ -19,17 +20,20 @@ namespace hemiola {
 
 class MeanRounds final : public Strategy {
  public:
+  // Distinguishes its messages from those of other all-reduces.
   static constexpr uint32_t kLane = 0;
 
   explicit MeanRounds(ReplicaGroup& replica_group);
 
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
-  void rested(WorkerId worker, Instant now, Outbox& out) override;
+  void became_idle(WorkerId worker, Instant now, Outbox& out) override;
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
-  // A third node's part of the last round may arrive after all workers are known to rest.
-  bool all_settled() const override { return !reduction_.busy() && !reduction_.wanted(); }
+  // A third node's part of the last round may arrive after all workers are known to be idle.
+  bool all_exchanges_complete() const override {
+    return !reduction_.busy() && !reduction_.wanted();
+  }
   std::string waits_for(WorkerId worker) const override;
-  void settle() override;
+  void prepare_handover() override;
   void state(StateFields& fields) override;
 
  private:

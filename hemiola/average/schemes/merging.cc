@@ -141,9 +141,9 @@ void Merging::release(WorkerId worker, Outbox& out) {
 // Nobody may change the rows while they are merged.
 void Merging::try_round(Outbox& out) {
   if (open_ > 0 || (due_.empty() && !wanted())) return;
-  size_t resting = 0;
-  for (const WorkerId w : replica_group_.local()) resting += replica_group_.rests(w);
-  if (due_.size() + resting < replica_group_.local().size()) return;
+  size_t idle = 0;
+  for (const WorkerId w : replica_group_.local()) idle += replica_group_.is_idle(w);
+  if (due_.size() + idle < replica_group_.local().size()) return;
   count_reason("a node had done its share");
   begin_round(out);
 }
@@ -187,21 +187,21 @@ void Merging::send_part(uint32_t chunk, Outbox& out) {
   require_finite_bf16(body.span().subspan(sizeof head));
   const NodeId to{chunk % replica_group_.place().nodes};
   if (to == replica_group_.place().self) return take_part(to, head, std::move(body), out);
-  out.send(to, Kind::part, std::move(body));
+  out.send(to, Kind::chunk_part, std::move(body));
 }
 
 void Merging::on_message(const Envelope& message, Instant, Outbox& out) {
   Reader reader(message.body);
   const auto head = reader.get<ChunkHead>();
   const NodeId merger{head.chunk % replica_group_.place().nodes};
-  const bool part = message.kind == Kind::part && merger == replica_group_.place().self;
-  const bool total =
-      message.kind == Kind::total && merger == message.from && open_ > 0 && head.round == round_;
+  const bool part = message.kind == Kind::chunk_part && merger == replica_group_.place().self;
+  const bool total = message.kind == Kind::chunk_mean && merger == message.from && open_ > 0 &&
+                     head.round == round_;
   if (!reader.ok() || !(part || total) || head.chunk >= list(head.round).chunks ||
       message.body.size() != bytes_of(head)) {
     refuse("changes that belong to no round");
   }
-  part ? take_part(message.from, head, message.body, out) : take_total(head, message.body, out);
+  part ? take_part(message.from, head, message.body, out) : take_mean(head, message.body, out);
   try_round(out);
 }
 
@@ -270,12 +270,12 @@ void Merging::take_part(NodeId from, const ChunkHead& head, Bytes body, Outbox& 
   });
   parts_.erase({head.round, head.chunk});
   for (uint32_t i = 1; i < place.nodes; ++i) {
-    out.send(NodeId{(place.self.value + i) % place.nodes}, Kind::total, total);
+    out.send(NodeId{(place.self.value + i) % place.nodes}, Kind::chunk_mean, total);
   }
-  take_total(answer, total, out);
+  take_mean(answer, total, out);
 }
 
-void Merging::take_total(const ChunkHead& head, const Bytes& body, Outbox& out) {
+void Merging::take_mean(const ChunkHead& head, const Bytes& body, Outbox& out) {
   for (const Slice& slice : slices(head)) {
     halves().changes_from_bf16(bytes_at(body, slice.at), rows_of(slice));
   }
@@ -299,7 +299,7 @@ void Merging::take_total(const ChunkHead& head, const Bytes& body, Outbox& out) 
 
 std::string Merging::waits_for(WorkerId) const {
   for (const WorkerId w : replica_group_.local()) {
-    if (!replica_group_.waits(w) && !replica_group_.rests(w))
+    if (!replica_group_.waits(w) && !replica_group_.is_idle(w))
       return fmt::format("worker {}", w.value);
   }
   for (uint32_t n = 0; n < replica_group_.place().nodes && !parts_.empty(); ++n) {

@@ -6,13 +6,13 @@
 // soon as their current steps end. Nobody therefore waits for a slow node to fill its quota.
 //
 // Frequently used rows are merged more often (MergePlan::times). The busiest take part in every
-// round, others in every second, fourth, ... round, and all in the round that ends a pass. Every
-// node derives the same lists of rows from the plan, so messages contain no keys.
+// round, others in every second, fourth, ... round, and all in the round that ends a pass over the
+// data. Every node derives the same lists of rows from the MergePlan, so messages contain no keys.
 //
 // The rows of a round are cut into chunks, which are assigned to the nodes in turn. Each node sends
 // its changes of a chunk, as bf16, to the chunk's node and gets one combined change back
-// (merge_rule.h). It adds that change to ReplicaSet::mean(), which thus stays bitwise equal on all
-// nodes, and continues from there.
+// (merge_rule.h). It adds that change to the model as of the last round (ReplicaSet::mean()), which
+// thus stays bitwise equal on all nodes, and continues from there.
 //
 // AdaGrad's steps shrink with the square root of time, so the interval between rounds grows at that
 // rate: half of the first pass's rounds fall in its first quarter, and the second pass has 0.4
@@ -42,14 +42,16 @@ class Merging final : public Strategy {
   explicit Merging(ReplicaGroup& replica_group);
 
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
-  void rested(WorkerId, Instant, Outbox& out) override { try_round(out); }
+  void became_idle(WorkerId, Instant, Outbox& out) override { try_round(out); }
   bool merge_all(Outbox& out) override;
   bool has_merged() const override { return open_ == 0; }
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
-  bool all_settled() const override { return open_ == 0 && !wanted(); }
+  bool all_exchanges_complete() const override { return open_ == 0 && !wanted(); }
   std::string waits_for(WorkerId worker) const override;
   // The next membership begins with the mean of the nodes' models.
-  void settle() override { replica_group_.replica(replica_group_.local()[0]).collect_changes(); }
+  void prepare_handover() override {
+    replica_group_.replica(replica_group_.local()[0]).collect_changes();
+  }
 
  private:
   // The id of a round is its number within the pass times kLists, plus the index of its list.
@@ -93,7 +95,7 @@ class Merging final : public Strategy {
   const float* merge(const Slice& slice, const std::map<NodeId, Bytes>& parts,
                      double& for_intercept);
   void take_part(NodeId from, const ChunkHead& head, Bytes body, Outbox& out);
-  void take_total(const ChunkHead& head, const Bytes& body, Outbox& out);
+  void take_mean(const ChunkHead& head, const Bytes& body, Outbox& out);
 
   MergeRule rule_;
   // For every round, every second, every fourth, ...; the last has all rows.

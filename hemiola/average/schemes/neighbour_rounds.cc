@@ -50,19 +50,19 @@ void NeighbourRounds::stepped(WorkerId worker, Instant, Outbox& out) {
   advance(member(worker), out);
 }
 
-void NeighbourRounds::rested(WorkerId worker, Instant, Outbox& out) {
+void NeighbourRounds::became_idle(WorkerId worker, Instant, Outbox& out) {
   Member& m = member(worker);
   m.wanted = m.round;
   m.ends->ask(m.wanted);
   advance(m, out);
 }
 
-bool NeighbourRounds::settled(WorkerId worker) const {
+bool NeighbourRounds::exchanges_complete(WorkerId worker) const {
   const Member& m = member(worker);
   return m.ends->all(m.wanted);
 }
 
-float NeighbourRounds::times(WorkerId worker) const {
+float NeighbourRounds::step_weight(WorkerId worker) const {
   const AverageOptions& options = replica_group_.options();
   if (!options.correct_participation) return 1;
   return static_cast<float>(std::min(1.0 + member(worker).missed, options.correction_most));
@@ -79,7 +79,7 @@ void NeighbourRounds::on_message(const Envelope& message, Instant, Outbox& out) 
     case Kind::ended:
       fits = m.ends->on_note(head.from.value, message.kind, head.round);
       break;
-    case Kind::whole:
+    case Kind::subtree_used:
     case Kind::cycle:
       fits = m.rule && m.rule->on_note(head.from.value, message.kind, head.round, head.extra);
       break;
@@ -147,10 +147,10 @@ void NeighbourRounds::advance(Member& m, Outbox& out) {
   send_notes(m, out);
 }
 
-// A resting worker becomes ready only when another worker needs it, so it never starts a round.
+// An idle worker becomes ready only when another worker needs it, so it never starts a round.
 bool NeighbourRounds::becomes_ready(const Member& m) const {
   if (replica_group_.waits(m.id)) return true;
-  if (!replica_group_.rests(m.id)) return false;
+  if (!replica_group_.is_idle(m.id)) return false;
   if (m.closed > m.round) return true;
   return std::any_of(m.neighbours.begin(), m.neighbours.end(), [&](const Neighbour& n) {
     const auto received = n.rounds.find(m.round);
@@ -186,7 +186,7 @@ void NeighbourRounds::ask_rule(Member& m, Outbox& out) {
 void NeighbourRounds::raise_closed(Member& m, uint32_t closed, WorkerId heard_from, Outbox& out) {
   if (closed <= m.closed) return;
   m.closed = closed;
-  if (m.round + 1 == closed && !m.ready && !replica_group_.rests(m.id)) return;
+  if (m.round + 1 == closed && !m.ready && !replica_group_.is_idle(m.id)) return;
   for (const Neighbour& n : m.neighbours) {
     if (n.id != heard_from) send_control(m, n.id, Kind::close, closed - 1, out);
   }

@@ -1,22 +1,24 @@
-// Decentralised SGD in rounds, in which each worker mixes its replica with those of its neighbours
-// in a graph.
+// Decentralised SGD in rounds, in which each worker *mixes* its replica (its copy of the model)
+// with those of its neighbours in a graph, which means that it takes their weighted mean.
 //
 // Under `consensus` (D-PSGD: Lian et al. 2017) a worker waits for all its neighbours in every
 // round, so one straggler slows down the whole graph.
 //
-// Under `backup_workers` (Xiong et al., arXiv 2102.06280, 2021) any worker's TreeRule may close a
-// round early, and the decision is flooded along the graph. The workers that are ready by then mix
-// with those of their neighbours that are also ready. The others continue computing on unchanged
-// replicas, and take part in the first round that closes after they finish. Once a round is closed,
-// nobody waits for a computation.
+// Under `backup_workers` (Xiong et al., arXiv 2102.06280, 2021) any worker may *close* a round
+// early, by the rule in close_rule.h, and the decision is flooded along the graph. The workers that
+// are *ready* by then, which means that they have finished their step, mix with those of their
+// neighbours that are also ready. The others continue computing on unchanged replicas, and take
+// part in the first round that closes after they finish. Once a round is closed, nobody waits for a
+// computation.
 //
 // Both ends of an edge must agree on whether it is used. In each round a worker therefore sends
 // each neighbour either `done` (it takes part) or `skip` (the round closed before it was ready). An
 // edge is used if both ends sent `done`, and only then do they send their replicas in `mix`.
 //
 // The weights are the Metropolis weights of the whole graph. Both ends keep the weight of an unused
-// edge, so every round preserves the mean of all replicas. With a codec, workers on different nodes
-// mix public copies instead of their values (link_copies.h).
+// edge, so every round preserves the mean of all replicas. With a codec (lossy compression),
+// workers on different nodes mix approximate copies of their values, which both ends know
+// (link_copies.h).
 #pragma once
 
 #include <deque>
@@ -39,7 +41,7 @@ Graph mixing_graph(const ReplicaGroup& replica_group);
 // A round in which a worker took part, as this worker saw it.
 struct MixRecord {
   uint32_t round = 0;
-  uint32_t cycle = 0;         // the first round of its cycle, as far as the worker knew
+  uint32_t cycle = 0;  // the first round of its cycle (close_rule.h), as far as the worker knew
   std::vector<uint8_t> used;  // by neighbour; 0 if the neighbour missed the round
   MixRow row;
 };
@@ -55,10 +57,10 @@ class NeighbourRounds final : public Strategy {
   explicit NeighbourRounds(ReplicaGroup& replica_group);
 
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
-  void rested(WorkerId worker, Instant now, Outbox& out) override;
+  void became_idle(WorkerId worker, Instant now, Outbox& out) override;
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
-  bool settled(WorkerId worker) const override;
-  float times(WorkerId worker) const override;
+  bool exchanges_complete(WorkerId worker) const override;
+  float step_weight(WorkerId worker) const override;
   std::string waits_for(WorkerId worker) const override;
 
   const Graph& graph() const { return graph_; }
@@ -97,7 +99,7 @@ class NeighbourRounds final : public Strategy {
     uint32_t round = 0;
     uint32_t closed = 0;
     uint32_t closed_by_self = 0;  // the round after the last that this worker closed
-    uint32_t wanted = 0;          // when resting: all workers must finish the rounds before this
+    uint32_t wanted = 0;          // when idle: all workers must finish the rounds before this
     bool ready = false;           // takes part in this round
     uint32_t missed = 0;          // rounds since it last took part
     Participation part;

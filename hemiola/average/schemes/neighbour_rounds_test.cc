@@ -105,7 +105,7 @@ TEST(NeighbourRounds, A_message_that_cannot_be_changes_nothing_and_leaves_a_line
   refused(Kind::done, 1u << 30);     // of a round that cannot have begun
   refused(Kind::done, 0, {}, 0);     // of this worker itself
   refused(Kind::done, 0, {}, 9);     // of nobody
-  refused(Kind::whole, 3);           // of an epoch that has not begun
+  refused(Kind::subtree_used, 3);    // of an epoch that has not begun
   refused(Kind::propose, 0);         // of another strategy
   one.hears(Kind::done, 0);
   refused(Kind::skip, 0);  // it has said `done`

@@ -34,9 +34,9 @@ PushSum::PushSum(ReplicaGroup& replica_group) : Strategy(replica_group), links_(
     }
   }
   for (const Graph& g : graphs_) {
-    for (const auto& to : g.out) usual_delay_ += static_cast<double>(to.size());
+    for (const auto& to : g.out) expected_delay_ += static_cast<double>(to.size());
   }
-  usual_delay_ /= static_cast<double>(graphs_.size() * replica_group.size());
+  expected_delay_ /= static_cast<double>(graphs_.size() * replica_group.size());
   members_.resize(replica_group.local().size());
   for (const Graph& g : graphs_) {
     const auto in = in_lists(g);
@@ -78,8 +78,8 @@ void PushSum::stepped(WorkerId worker, Instant, Outbox& out) {
   release(worker, out);
 }
 
-// Nothing is in flight when all workers rest, so the steps may count from 0 after a restart. The
-// values are saved because rounding prevents recomputing them exactly from the model.
+// Nothing is in flight when all workers are idle, so the steps may count from 0 after a restart.
+// The values are saved because rounding prevents recomputing them exactly from the model.
 void PushSum::state(StateFields& fields) {
   for (const WorkerId w : replica_group_.local()) {
     const std::string name = std::to_string(w.value);
@@ -88,7 +88,7 @@ void PushSum::state(StateFields& fields) {
   }
 }
 
-void PushSum::rested(WorkerId worker, Instant, Outbox& out) { push_as_asked(worker, out); }
+void PushSum::became_idle(WorkerId worker, Instant, Outbox& out) { push_as_asked(worker, out); }
 
 void PushSum::release(WorkerId worker, Outbox& out) {
   replica_group_.release(worker, out, member(worker).mass);
@@ -179,9 +179,9 @@ void PushSum::on_push(const Pushed& head, const Bytes& tail, Outbox& out) {
     count_reason("a missing message arrived");
     release(worker, out);
   }
-  const bool idle = m.open.empty();
-  if (replica_group_.rests(worker)) push_as_asked(worker, out);
-  if (idle && !m.open.empty()) {
+  const bool had_no_open_push = m.open.empty();
+  if (replica_group_.is_idle(worker)) push_as_asked(worker, out);
+  if (had_no_open_push && !m.open.empty()) {
     m.due = head;
   } else {
     ack(head, out);

@@ -13,24 +13,26 @@
 // so the data of all workers have the same weight.
 //
 // Bounded delay. A worker begins step t + 1 only when it has all messages of the steps up to t - N,
-// so it never sends much more mass than it receives. A resting worker takes no steps of its own,
-// but pushes up to the latest step for which it has received a message, under the same rule. The
-// others therefore neither run out of mass nor wait for it for ever.
+// so it never sends much more mass than it receives. A worker that has no work left in the pass
+// over the data is *idle*. It takes no steps of its own, but pushes up to the latest step for which
+// it has received a message, under the same rule. The others therefore neither run out of mass nor
+// wait for it for ever.
 //
 // No deadlock. Let s be the earliest step for whose message somebody waits. Workers that still
-// compute wait for nothing earlier, so they will push s. Let R be the resting workers that have not
+// compute wait for nothing earlier, so they will push s. Let R be the idle workers that have not
 // pushed s. If the message must come from R, an edge leaves R in the graph of step s. As many edges
 // enter R as leave it, so a worker in R receives a message of step s from outside. It then pushes s
 // too, since it waits for nothing earlier. R thus shrinks until the message is sent.
 //
-// Termination. If a message makes a resting worker push, the worker acknowledges it only after its
+// Termination. If a message makes an idle worker push, the worker acknowledges it only after its
 // own pushes have been acknowledged (Dijkstra, Scholten: Termination Detection for Diffusing
 // Computations, 1980). When no worker waits for an acknowledgement, nothing is in flight.
 //
-// Compression. With a codec a worker sends the difference between its model x / w and its public
-// copy c (link_copies.h). Mass m and values m c then move to the receiver, where m is the usual
-// share of the mass times share_sent() squared. Both sums are preserved, and the codec's error
-// stays with the sender.
+// Compression. With a codec a worker sends the difference between its model x / w and c, the
+// approximate copy of that model which both ends of the link know (link_copies.h). Mass m and
+// values m c then move to the receiver, where m is the usual share of the mass times the square of
+// the fraction of the difference that the codec has transmitted. Both sums are preserved, and the
+// codec's error stays with the sender.
 #pragma once
 
 #include <map>
@@ -51,13 +53,13 @@ class PushSum final : public Strategy {
   explicit PushSum(ReplicaGroup& replica_group);
 
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
-  void rested(WorkerId worker, Instant now, Outbox& out) override;
+  void became_idle(WorkerId worker, Instant now, Outbox& out) override;
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
   void state(StateFields& fields) override;
-  bool settled(WorkerId worker) const override { return member(worker).open.empty(); }
+  bool exchanges_complete(WorkerId worker) const override { return member(worker).open.empty(); }
   double mass(WorkerId worker) const override { return member(worker).mass; }
   std::string waits_for(WorkerId worker) const override;
-  double usual_delay() const override { return usual_delay_; }
+  double expected_delay() const override { return expected_delay_; }
 
   // How many steps a message was behind the worker that got it. At most N.
   const StalenessHistogram& lateness() const { return lateness_; }
@@ -68,7 +70,7 @@ class PushSum final : public Strategy {
   struct Pushed {
     WorkerId from, to;
     uint32_t step = 0;
-    uint32_t zero = 0;
+    uint32_t zero = 0;  // padding
     double mass = 0;
   };
   // Pushes of this node's workers that are not acknowledged.
@@ -113,7 +115,7 @@ class PushSum final : public Strategy {
   std::vector<Member> members_;  // of the local workers
   std::vector<float> model_;     // of the worker that pushes
   StalenessHistogram lateness_;
-  double usual_delay_ = 0;  // the mean number of shares received per step
+  double expected_delay_ = 0;  // the mean number of shares received per step
 };
 
 }  // namespace hemiola

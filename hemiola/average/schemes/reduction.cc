@@ -147,7 +147,7 @@ void Reduction::send_next_part(NodeId to, Outbox& out) {
   const uint32_t p = block.next++;
   const size_t count = own_weight_ == 0 ? 0 : chunks_[p].count;
   const ChunkHead head{lane_, round_, p, 0, own_weight_};
-  out.send(to, Kind::part, make_message(head, {&values_[chunks_[p].from], count}));
+  out.send(to, Kind::chunk_part, make_message(head, {&values_[chunks_[p].from], count}));
 }
 
 // Checks the size and weight of a message for this chunk. The codec checks the rest.
@@ -168,7 +168,7 @@ bool Reduction::on_message(const Envelope& message, Outbox& out) {
   if (!fits(chunk, message.body, head.weight)) {
     throw std::runtime_error("a chunk of a mean with a wrong size or weight");
   }
-  if (message.kind == Kind::total) return take_total(message, head, out);
+  if (message.kind == Kind::chunk_mean) return take_mean(message, head, out);
   const bool open =
       head.round == round_ ? !(busy_ && ended_[head.chunk]) : head.round == round_ + 1;
   if (!adds_up(chunk) || !open) {
@@ -182,7 +182,7 @@ bool Reduction::on_message(const Envelope& message, Outbox& out) {
   return ++gathered.present == place_.nodes && add_up(head.chunk, gathered, out);
 }
 
-bool Reduction::take_total(const Envelope& message, const ChunkHead& head, Outbox& out) {
+bool Reduction::take_mean(const Envelope& message, const ChunkHead& head, Outbox& out) {
   const Chunk& chunk = chunks_[head.chunk];
   const bool is_owner = !is_short_ && chunk.owner == message.from.value;
   if (!is_owner || head.weight == 0 || head.round != round_ || !busy_ || ended_[head.chunk]) {
@@ -220,7 +220,7 @@ bool Reduction::add_up(uint32_t p, Gathered& gathered, Outbox& out) {
   const Bytes total = codec_ ? encoded_mean(head, gathered, own) : mean(head, gathered, own);
   gathered.parts.clear();
   for (uint32_t step = 1; step < place_.nodes && !is_short_; ++step) {
-    out.send(NodeId{(place_.self.value + step) % place_.nodes}, Kind::total, total);
+    out.send(NodeId{(place_.self.value + step) % place_.nodes}, Kind::chunk_mean, total);
   }
   ended_[p] = true;
   return end_chunk();

@@ -1,21 +1,23 @@
 // All-reduce: computes the weighted mean of one vector per node, bitwise equal on every node.
 //
-// It is a reduce-scatter followed by an all-gather. Each node owns one block of the vector. It
-// receives every node's part of that block, adds the parts in the order of the nodes, and sends the
-// mean to all. With n nodes, each sends 2 (n - 1) / n times the vector, and the latency is two
-// hops. A short vector is instead sent whole to every node, in one hop.
+// It is a reduce-scatter followed by an all-gather. Each node owns one block of the vector. Every
+// node sends the owner its values of that block, called its *part* (the message `chunk_part`). The
+// owner adds the parts in the order of the nodes, and sends the mean to all (`chunk_mean`). With n
+// nodes, each sends 2 (n - 1) / n times the vector, and the latency is two hops. A short vector is
+// instead sent whole to every node, in one hop.
 //
 // Blocks are cut into chunks so that adding and sending overlap. Only a window of kAheadBytes is in
 // flight to each owner, and the next chunk is sent when the mean of an earlier one arrives. The
 // data in use thus stay in the CPU caches however long the vector is.
 //
-// A node that begins a round sends something to every other node. This is how a node whose workers
-// have all run out of work learns that it must take part; see wanted().
+// One all-reduce is called a *round*. A node that begins a round sends something to every other
+// node. This is how a node whose workers have all run out of work learns that it must take part;
+// see wanted().
 //
-// With a codec, both the parts and the means are encoded, so a value is encoded twice whatever the
-// number of nodes. The owner also uses the decoded mean, so that all nodes stay equal. The error of
-// a biased codec is added to the next round's message (error feedback). Short vectors are not
-// encoded.
+// With a codec (lossy compression), both the parts and the means are encoded, so a value is encoded
+// twice whatever the number of nodes. The owner also uses the decoded mean, so that all nodes stay
+// equal. The error of a biased codec is added to the next round's message (error feedback). Short
+// vectors are not encoded.
 #pragma once
 
 #include <map>
@@ -33,14 +35,14 @@ namespace hemiola {
 class Reduction {
  public:
   static constexpr size_t kChunk = 32 << 10;        // floats
-  static constexpr size_t kAheadBytes = 256 << 10;  // and at least one chunk
+  static constexpr size_t kAheadBytes = 256 << 10;  // the window, which holds at least one chunk
   // A vector is short if a node sends at most kShort floats of it to all others together; with a
   // codec, if it has at most kShortEncoded floats.
   static constexpr size_t kShort = 24 << 10;
   static constexpr size_t kShortEncoded = 2 << 10;
 
-  // `lane` distinguishes the reductions that may run at the same time. `codec` must outlive this
-  // object, or be nullptr for plain floats.
+  // `lane` is a number in each message that distinguishes reductions that run at the same time.
+  // `codec` must outlive this object, or be nullptr for plain floats.
   Reduction(const Place& place, uint32_t lane, size_t floats, const Codec* codec = nullptr,
             uint64_t seed = 0);
 
@@ -54,16 +56,17 @@ class Reduction {
   // Others have begun a round that this node has not begun.
   bool wanted() const { return !busy_ && rounds_.contains(round_); }
 
-  // For messages part and total of this lane. Returns true if this ends the round that the node has
-  // begun. Throws std::runtime_error for an invalid message.
+  // Handles a `chunk_part` or `chunk_mean` message of this lane. Returns true if this ends the
+  // round that the node has begun. Throws std::runtime_error for an invalid message.
   bool on_message(const Envelope& message, Outbox& out);
 
   // Lists the round number and the state of the codec for a checkpoint. REQUIRES: !busy().
   void state(StateFields& fields);
 
-  // Called when no further round follows. Adds the residuals of a biased codec to `sum`, which is
-  // laid out like the values. The residuals of means are multiplied by the sum of the weights. The
-  // messages of an incomplete round count as not sent. Returns false if there is no biased codec.
+  // Called when no further round follows. Adds the residuals of a biased codec, which are the
+  // errors that it has not sent yet, to `sum`, which is laid out like the values. The residuals of
+  // means are multiplied by the sum of the weights. The messages of an incomplete round count as
+  // not sent. Returns false if there is no biased codec.
   bool drain_residual(std::span<float> sum);
 
   uint32_t round() const { return round_; }  // the current one, or the next
@@ -94,7 +97,7 @@ class Reduction {
   bool fits(const Chunk& chunk, const Bytes& body, double weight) const;
   void send_parts(Outbox& out);
   void send_next_part(NodeId to, Outbox& out);
-  bool take_total(const Envelope& message, const ChunkHead& head, Outbox& out);
+  bool take_mean(const Envelope& message, const ChunkHead& head, Outbox& out);
   void take(const Bytes& body, bool first, std::span<float> sum) const;
   Bytes mean(const ChunkHead& head, const Gathered& gathered, double own_weight);
   Bytes encoded_mean(const ChunkHead& head, const Gathered& gathered, double own_weight);

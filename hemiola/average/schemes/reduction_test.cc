@@ -174,18 +174,19 @@ TEST(Reduction, Messages_that_cannot_be_are_refused_and_change_nothing) {
         std::runtime_error);
     EXPECT_TRUE(out.sends.empty());
   };
-  refused(Kind::part, {3, 0, 99, 0, 1}, 30'000);  // no such piece
-  refused(Kind::part, {3, 0, 0, 0, 1}, 17);       // too short
-  refused(Kind::part, {3, 0, 0, 0, 0}, 17);       // weight 0, but with floats
-  refused(Kind::part, {3, 0, 0, 0, -1}, 30'000);  // an invalid weight
-  refused(Kind::part, {3, 5, 0, 0, 1}, 30'000);   // of a round to come
-  refused(Kind::part, {3, 0, 1, 0, 1}, 30'000);   // another node adds this piece up
-  refused(Kind::total, {3, 0, 0, 0, 1}, 30'000);  // this node adds it up itself
-  refused(Kind::total, {3, 1, 1, 0, 1}, 30'000);  // of a round to come
+  refused(Kind::chunk_part, {3, 0, 99, 0, 1}, 30'000);  // no such piece
+  refused(Kind::chunk_part, {3, 0, 0, 0, 1}, 17);       // too short
+  refused(Kind::chunk_part, {3, 0, 0, 0, 0}, 17);       // weight 0, but with floats
+  refused(Kind::chunk_part, {3, 0, 0, 0, -1}, 30'000);  // an invalid weight
+  refused(Kind::chunk_part, {3, 5, 0, 0, 1}, 30'000);   // of a round to come
+  refused(Kind::chunk_part, {3, 0, 1, 0, 1}, 30'000);   // another node adds this piece up
+  refused(Kind::chunk_mean, {3, 0, 0, 0, 1}, 30'000);   // this node adds it up itself
+  refused(Kind::chunk_mean, {3, 1, 1, 0, 1}, 30'000);   // of a round to come
   Outbox out;
-  EXPECT_THROW(world.reductions[0]->on_message(
-                   {NodeId{1}, NodeId{0}, Generation{1}, Kind::part, Bytes::copy_of("short")}, out),
-               std::runtime_error);
+  EXPECT_THROW(
+      world.reductions[0]->on_message(
+          {NodeId{1}, NodeId{0}, Generation{1}, Kind::chunk_part, Bytes::copy_of("short")}, out),
+      std::runtime_error);
   // The refused messages have changed nothing.
   world.values[1].assign(60'000, 4);
   world.begin(1, 1);
