@@ -19,10 +19,10 @@ set(slow_tests
     network_partition_test.py reproduction_test.py ray torch_install ${torch_tests})
 
 # The two lists below have the longest tests in the order in which they start, so that none of them
-# starts last. Simulations only compute. They are assigned to the processors in turn and run at a
-# low priority, so that they use the time in which the tests with real processes wait.
-set(long_simulations same_learning_test swarm_test placement_sweep_test averages_test
-    partition_test table_survival_test every_scheme_test sweep_test)
+# starts last. Simulations only compute. At most one runs per processor, and at a low priority, so
+# that they use the time in which the tests with real processes wait.
+set(long_simulations swarm_test same_learning_test averages_test placement_sweep_test
+    step_faults_test partition_test table_survival_test every_scheme_test sweep_test)
 set(long_real_tests wheel torch_install ${torch_tests}
     survival_test.py library_test.py reproduction_test.py resume_test.py
     etcd_test.py network_partition_test.py edges_test.py command_line_test.py
@@ -103,19 +103,21 @@ function(hemiola_schedule_tests)
   endforeach()
 
   cmake_host_system_information(RESULT processors QUERY NUMBER_OF_LOGICAL_CORES)
+  file(WRITE ${CTEST_RESOURCE_SPEC_FILE} "{\"version\": {\"major\": 1, \"minor\": 0},
+       \"local\": [{\"processors\": [{\"id\": \"0\", \"slots\": ${processors}}]}]}")
   set(cost 10000)  # ctest starts the tests with the highest cost first
   foreach(name ${long_simulations} ${long_real_tests})
     math(EXPR cost "${cost} - 1")
     if(TEST ${name})
       set_tests_properties(${name} PROPERTIES COST ${cost})
       if(name IN_LIST long_simulations)
-        math(EXPR lane "${cost} % ${processors}")
-        set_tests_properties(${name} PROPERTIES RESOURCE_LOCK processor_${lane} TIMEOUT 5000)
+        set_tests_properties(${name} PROPERTIES RESOURCE_GROUPS processors:1 TIMEOUT 5000)
       endif()
     endif()
   endforeach()
 endfunction()
 
+set(CTEST_RESOURCE_SPEC_FILE ${PROJECT_BINARY_DIR}/test_resources.json)
 if(HEMIOLA_TESTS)
   add_library(hemiola_tests STATIC ${tests_folder}/support/seeds.cc)  # has main()
   hemiola_precompile(hemiola_tests tests)

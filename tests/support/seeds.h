@@ -22,6 +22,15 @@ Seeds seeds(uint64_t some, uint64_t all);
 // the program itself ends the process.
 std::string replay(uint64_t seed);
 
+// Divides the length of a test with real threads. The thread sanitizer makes such a test many times
+// slower, and needs few repetitions, because it detects a race even if the race does no harm. The
+// same test runs at full length without it.
+#ifdef HEMIOLA_SANITIZE_THREAD
+inline constexpr uint32_t kLengthDivisor = 3;
+#else
+inline constexpr uint32_t kLengthDivisor = 1;
+#endif
+
 // The value of the command-line flag `name`, such as "--for=".
 std::optional<std::string_view> flag(std::string_view name);
 

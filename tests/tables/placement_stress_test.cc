@@ -4,6 +4,7 @@
 
 #include "bench/support/processes.h"
 #include "hemiola/kernels/vec.h"
+#include "tests/support/seeds.h"
 #include "tests/tables/placement_storm.h"
 
 namespace hemiola::storm {
@@ -56,7 +57,7 @@ TEST_P(PlacementStress, Monotone_pushes_are_never_seen_to_go_back_and_can_be_tak
   storm.rows = 40;
   storm.hot = 4;
   storm.rounds = 2;
-  storm.clocks = 150;
+  storm.clocks = 150 / kLengthDivisor;
   storm.calls = 6;
   storm.early = 100;
   storm.work = microseconds(300);
@@ -102,7 +103,7 @@ TEST_P(PlacementStress, Values_are_right_under_random_pulls_and_random_moves) {
   const Case& c = GetParam();
   run(c, c.variation.setup({options(c, 2000, 50)}),
       [&](WorkerPort& port, TableSet& tables, std::span<double> figures) {
-        read_and_move(port, tables, figures, 1500);
+        read_and_move(port, tables, figures, 1500 / kLengthDivisor);
       });
 }
 

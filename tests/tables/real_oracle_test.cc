@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "bench/support/processes.h"
+#include "tests/support/seeds.h"
 #include "tests/tables/visibility_oracle.h"
 
 namespace hemiola::oracle {
@@ -14,7 +15,7 @@ Plan plan_for(const char* scheme, uint32_t nodes, uint32_t workers) {
   plan.nodes = nodes;
   plan.workers_per_node = workers;
   plan.rows = 12;
-  plan.phases = 6;
+  plan.phases = 6 / kLengthDivisor;
   plan.ticks = 60;
   plan.work = microseconds(1200);
   plan.sleeps = true;
