@@ -1,5 +1,6 @@
-// Renumbers the rows of a data set by frequency. Frequent rows then lie next to each other in
-// memory, and a range of row numbers corresponds to a range of frequencies.
+// Renumbers the users, items or other names of a data set by frequency. Each number is a row of the
+// model. Frequent rows then lie next to each other in memory, and a range of row numbers
+// corresponds to a range of frequencies.
 #pragma once
 
 #include <cstdint>

@@ -1,6 +1,6 @@
 // Training without a job file: `hemiola train ratings.csv`. The format of the data is detected from
-// their first lines, and decides the model and its preset settings. The result is an ordinary
-// JobText, which the run saves as its job file.
+// their first lines, and decides the model and its preset settings. The result is an ordinary list
+// of settings (job_text.h), which the run saves as its job file.
 #pragma once
 
 #include <string>

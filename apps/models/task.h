@@ -1,8 +1,10 @@
 // A Task is one model together with its training data, in the form that the trainer can run.
 //
 // The trainer knows no model, and a model knows nothing of nodes, synchronisation or recovery. The
-// task declares its tables and divides its data into blocks. The trainer then calls train() for
-// each block that is assigned to a worker, and evaluate() for each part of an evaluation:
+// task declares its tables and divides its data into *blocks*, the units of work that workers are
+// assigned. A *table* is a matrix of parameters whose rows the engine shares between the nodes. The
+// trainer then calls train() for each block that is assigned to a worker, and evaluate() for each
+// part of an evaluation:
 //
 //   for each epoch:
 //     for each block of plan():     train(work, params)

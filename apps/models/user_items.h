@@ -20,7 +20,7 @@
 
 namespace hemiola {
 
-// The facts of a model of ratings that give the range of its training ratings.
+// The names of the saved numbers (Task::facts()) that give the range of its training ratings.
 inline constexpr const char* kLowestRating = "lowest_rating";
 inline constexpr const char* kHighestRating = "highest_rating";
 

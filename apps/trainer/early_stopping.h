@@ -1,4 +1,5 @@
-// Where a run stands that ends by itself: which epoch was best, and whether it is worth going on.
+// Early stopping: finds the epoch with the best model so far, and decides from the evaluations
+// whether further epochs are worthwhile.
 #pragma once
 
 #include <cstdint>
@@ -11,18 +12,19 @@ namespace hemiola {
 
 struct EarlyStopping {
   uint32_t best = 0;    // the epoch with the best model, from 1; 0: none was evaluated
-  bool learnt = false;  // no epoch for some time was better by much: further ones are not worth it
+  bool learnt = false;  // the last epochs brought no real improvement, so training should stop
 };
 
-// The metric that decides: the first one, but one of validation data comes before one of test data.
+// The metric by which models are compared. It is the first metric of the validation data, or
+// without these the first of all.
 // REQUIRES: there is one.
 const Metric& deciding(const std::vector<Metric>& metrics);
 // How far a model is from a perfect one.
 double error_of(const Metric& metric);
 
-// A task that solves a problem with one answer has the metric to_gain: the share of its objective
-// that it can still gain. Then the last epoch is the best, and the run ends when next to nothing is
-// left.
+// A task with a unique optimum, such as the Lasso, has the metric `to_gain`, which is the fraction
+// by which its objective can still fall. Its last epoch is the best, and the run ends when that
+// metric is almost 0.
 bool is_unsolved(const EpochRecord& epoch);
 
 EarlyStopping early_stopping_of(std::span<const EpochRecord> epochs);

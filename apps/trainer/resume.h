@@ -1,5 +1,5 @@
 // Whether a built-in model may continue from a checkpoint or a saved model, and what it needs from
-// there to read its data in the same way as before.
+// that source to read its data in the same way as before.
 #pragma once
 
 #include <string>
@@ -11,7 +11,7 @@ namespace hemiola {
 
 // Throws Error, with one sentence that names the setting, if the checkpoint is of another model or
 // has other settings that decide what is learnt. The numbers of nodes, workers and epochs may
-// differ, and so may [sync]. A saved model only has to be of the same kind.
+// differ, and so may the settings of [sync]. A saved model only has to be of the same kind.
 void require_fits(const Manifest& manifest, const Job& job);
 
 // For Description::on_resume. It also checks the settings that were chosen from the data. These can
@@ -19,7 +19,8 @@ void require_fits(const Manifest& manifest, const Job& job);
 ResumeChoice choose_how_to_resume(const Manifest& checkpoint, bool other_data, const Job& job,
                                   const LoadedTask& loaded, const TrainingPlan& plan);
 
-// The names of rows, the facts and the settings in a checkpoint; nothing if the path is empty.
+// The names of rows, the saved numbers (Task::facts()) and the settings in a checkpoint; nothing if
+// the path is empty.
 Learnt learnt_before(const std::string& checkpoint);
 
 }  // namespace hemiola

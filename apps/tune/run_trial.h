@@ -1,5 +1,5 @@
-// One trial of a search: trains a job in this process, without leaving any file, to see how well
-// its settings learn.
+// One trial of a search for hyperparameters (tune.h): trains a job in this process, without leaving
+// any file, to see how well its settings learn.
 #pragma once
 
 #include <functional>

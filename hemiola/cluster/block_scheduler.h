@@ -1,4 +1,5 @@
-// Assigns the blocks of the training data to workers.
+// Assigns the blocks of the training data to workers. A *block* is a part of the data, a *pass*
+// visits every block once, and the *plan* (core/block_plan.h) describes the blocks.
 //
 // With dynamic assignment (BlockScheduler), a worker asks for its next block when it needs one, so
 // slow workers do fewer blocks. Which block it gets depends on the plan. If the blocks form a grid
@@ -11,7 +12,7 @@
 // reproducible. Only the order of a worker's blocks depends on the seed.
 //
 // Invariant: each pass assigns each block exactly once, except for the blocks that were finished
-// under an earlier membership.
+// before the set of nodes (the membership) last changed.
 #pragma once
 
 #include <cstdint>

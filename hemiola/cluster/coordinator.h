@@ -1,6 +1,7 @@
 // The coordinator makes the decisions that need a single authority: who is a member, when work
-// starts, and why the job ends. It runs in the process of the leader, which is the first member.
-// Before there is a membership, it runs on node 0.
+// starts, and why the job ends. The *membership* is the ordered list of the job's nodes, and each
+// new one has a higher number, its *generation*. The coordinator runs in the process of the
+// *leader*, which is the first member. Before there is a membership, it runs on node 0.
 //
 // It talks to all nodes by messages, including its own node. It delegates the next membership to
 // MembershipPlanner and the work to WorkCoordinator. It goes through these phases:
@@ -48,9 +49,9 @@ class Coordinator {
   void lead(const Membership& membership, Duration elapsed, Instant now, Outbox& out);
   // All members before this node have failed, so it takes their place. exclude() must follow.
   void take_over(const Membership& membership, Duration elapsed, Instant now);
-  // Links have failed, and the roll call has not found a side that may continue. No membership is
-  // proposed until exclude() is called, because a minority must not gain a quorum by admitting new
-  // nodes or by removing old ones after a timeout.
+  // Links have failed, and the roll call (roll_call.h) has not found a side that may continue. No
+  // membership is proposed until exclude() is called, because a minority must not gain a quorum by
+  // admitting new nodes or by removing old ones after a timeout.
   void hold_membership() { planner_.set_held(true); }
   // Takes the result of a roll call: the nodes to remove, and why. This node may be among them. The
   // result replaces earlier ones that have not been stored yet.
@@ -61,7 +62,8 @@ class Coordinator {
   // Ends the job because machines or links have failed.
   void give_up(const std::string& reason, Instant now, Outbox& out,
                ErrorCode code = ErrorCode::job_failed);
-  // This node's workers have started, possibly on the word of a leader that it took for failed.
+  // This node's workers have started, possibly at the command of a leader that it considered
+  // failed.
   void work_has_begun() { membership_.begun = true; }
 
   // Takes one of the messages that messages.h describes as "node → leader".

@@ -8,19 +8,12 @@
 //
 // With several nodes, a worker keeps its column, which is the smaller group, and combines it with
 // every row that is at its node. Rows therefore stay where they are, and a column visits each node
-// once per pass. With one node, a worker keeps its row instead, which then stays in the CPU caches.
+// once per pass over the data. With one node, a worker keeps its row instead, which then stays in
+// the CPU caches.
 //
 // To balance the load, a node that runs out of blocks takes rows from one that has many left, and
 // before the next pass the rows are redistributed in proportion to the measured speeds. A node that
 // is too slow for even one row sits out 1, 2, 4 and then 8 passes, and is tried again in between.
-//
-// Two workers never get blocks with a group in common, as long as others are left. Groups also have
-// places: a group is at the node that used it last. Between nodes a worker keeps its column, the
-// smaller group, and takes it through all rows that are at its node. So rows stay where they are,
-// and a column visits each node once in a pass. A node that has no blocks left takes rows of one
-// that has many; the next pass begins with rows for each node's speed. A node that is too slow for
-// one row rests for 1, 2, 4 and then 8 passes, and tries again between. In one process a worker
-// keeps its row, which is then warm in the caches.
 #pragma once
 
 #include <array>

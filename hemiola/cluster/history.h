@@ -1,5 +1,6 @@
 // Counts the membership changes of a job, the pauses that they caused, and the rows and work that
-// had to be recovered. It is part of the progress log, so that it survives a change of leader.
+// had to be recovered. It is part of the progress log (progress_log.h), of which every node has a
+// copy, so that it survives the failure of the node that counts.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +16,7 @@ class History {
  public:
   // Over all nodes.
   struct Counts {
-    uint32_t changes = 0;  // generations after all nodes had met, including those that rebalance
+    uint32_t changes = 0;  // after all nodes had met, including those that only move rows
     uint32_t lost = 0;     // nodes: killed, silent, or cut off
     uint32_t left = 0;     // nodes that left gracefully
     uint32_t joined = 0;   // including failed nodes that were restarted
@@ -34,7 +35,8 @@ class History {
   void begun(const Membership& membership, double paused, uint64_t blocks_again,
              const RowsRecovered& rows);
 
-  // Records the nodes that were members when all had met, but went before the work first began.
+  // Records the nodes that were members when all had met, but failed or left before the work first
+  // began.
   void went_before_work(uint32_t lost, uint32_t left);
 
   // What had become of rows before the job was resumed.

@@ -1,5 +1,6 @@
-// Follows the failed links between members in a job that survives failures, and holds the roll call
-// (roll_call.h) when this node is the one to decide who is removed.
+// Follows the failed links between members in a job that survives failures, and decides who is
+// removed when that falls to this node. It does so with a *roll call* (roll_call.h), in which it
+// asks all members which of their links work.
 //
 // It sends nothing itself. The cluster state machine calls review() whenever something may have
 // changed, and then sends the heartbeats and proposes the membership that the result calls for.

@@ -1,8 +1,9 @@
 // What one node knows about its links to the other members.
 //
 // A link can fail in one direction only, and the end that still hears cannot notice that by itself.
-// So every heartbeat carries the sender's LinkReport, and this class combines the node's own
-// observations with what each peer last said. It only keeps records; roll_call.h acts on them.
+// So every heartbeat carries the sender's LinkReport, which lists its bad links, and this class
+// combines the node's own observations with what each peer last said. It only keeps records;
+// roll_call.h acts on them.
 #pragma once
 
 #include <map>

@@ -1,4 +1,6 @@
-// Collects the changes that the next membership should make, and proposes that membership.
+// Collects the changes that the next membership (the list of the job's nodes) should make, and
+// proposes that membership. A proposal takes effect only if the membership store accepts it, which
+// it does by compare-and-swap.
 //
 // Nodes ask to join, ask to leave, or are removed after a failure. At most one proposal is pending
 // at a time; changes that come up in the meantime go into the next one. The Coordinator decides
@@ -51,7 +53,8 @@ class MembershipPlanner {
   void remove(NodeId node);
   // How many members would be left if `node` were removed too.
   size_t members_without(NodeId node) const;
-  // Notes that a roll call has named the node. A later result of the roll call may retract that.
+  // Notes that a roll call (roll_call.h) has chosen the node for removal. A later result of the
+  // roll call may retract that.
   void mark_excluded(NodeId node);
   bool is_excluded(NodeId node) const { return excluded_.contains(node); }
   void retract_exclusions_except(const std::map<NodeId, std::string>& nodes);
@@ -60,7 +63,8 @@ class MembershipPlanner {
   void mark_interrupted(NodeId node) { interrupted_.insert(node); }
   bool ignores(NodeId node) const { return removed_.contains(node) || interrupted_.contains(node); }
 
-  // `may_wait` is as in LeaveAsked. Returns true for the node's first request.
+  // `may_wait`: the node need not leave before the job can spare it. Returns true for the node's
+  // first request.
   bool request_leave(NodeId node, bool may_wait, Instant now);
   struct Departure {
     std::vector<NodeId> leaving;

@@ -1,6 +1,7 @@
 // The status that nodes share in their heartbeats: which of them are still loading their data, and
-// how long their workers have waited for others. The leader's heartbeats add the *leader status*:
-// how long the job has run, what it is waiting for, and whether it is shutting down.
+// how long their workers have waited for others. The heartbeats of the leader, which coordinates
+// the job, add the *leader status*: how long the job has run, what it is waiting for, and whether
+// it is shutting down.
 #pragma once
 
 #include <map>

@@ -1,7 +1,8 @@
 // The connections of one node: those that work, and those that it is still trying to make.
 //
 // An attempt that fails is repeated after a pause, which doubles each time. This class only keeps
-// the records and asks the driver to dial. The cluster state machine decides when to give up.
+// the records and asks the network layer, real or simulated, to *dial*, which means to open a
+// connection. The cluster state machine decides when to give up.
 #pragma once
 
 #include <map>

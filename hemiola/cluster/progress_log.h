@@ -2,9 +2,10 @@
 //
 // When a node fails or joins, the job must continue where it was: no block of training data may be
 // skipped, and none that is finished should be trained again. Work is organised in passes, which
-// run one after another, and each pass covers each of its blocks once. The log holds the results of
-// the closed passes and the finished blocks of the current one. Every node keeps a copy, so that
-// whichever node leads next can merge the copies and resume from them. Checkpoints store it too.
+// run one after another, and each pass covers each of its blocks once. A pass is *closed* when all
+// its blocks are finished and their results are summed. The log holds the results of the closed
+// passes and the finished blocks of the current one. Every node keeps a copy, so that whichever
+// node leads next can merge the copies and resume from them. Checkpoints store it too.
 //
 // A replacement process catches up by replaying the user's program against the logged results. To
 // keep the log small over millions of passes, the program can record a restart point in a loop. A

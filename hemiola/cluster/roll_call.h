@@ -1,22 +1,25 @@
-// Decides when nodes are removed from the membership after links have failed.
+// Decides when nodes are removed from the membership (the ordered list of the job's nodes) after
+// links have failed.
 //
 // A node that misses its peers cannot tell whether they have failed or it is cut off itself. So the
 // most senior node that can be reached (the earliest in the membership, usually the leader) first
 // holds a roll call: its heartbeats ask for an immediate answer, and each answer shows that the
-// link works in both directions and carries the peer's LinkReport. When every member has answered
-// or counts as failed, choose_survivors() picks the next membership. After a crash this takes one
-// round trip.
+// link works in both directions and carries the peer's LinkReport, which lists its bad links. When
+// every member has answered or counts as failed, choose_survivors() picks the next membership.
+// After a crash this takes one round trip.
 //
 // These rules keep outdated or incomplete reports from evicting healthy nodes:
 //  - Whenever the caller's own failed links change, earlier answers no longer count.
 //  - The caller decides at once only if nobody, itself included, hears the nodes to be removed.
 //    Otherwise it waits until no link has failed or recovered for ClusterOptions::link_patience.
-//    It also waits that long before it removes the neighbour of a node that has just gone, because
-//    answers from under the previous membership may hide that others still reach it.
+//    It also waits that long before it removes the neighbour of a node that has just gone
+//    (neighbours in the list hold each other's backups of rows), because answers from under the
+//    previous membership may hide that others still reach it.
 //  - Before it removes both a node and the holder of its backups, it gives them longer to return.
 //    It waits as long if a link that it cannot see may force that later.
-//  - A side that has a quorum only because the other members closed their connections waits longer,
-//    so that a majority behind a firewall that forges resets can propose first.
+//  - A side that has a quorum (half of the members that may be running) only because the other
+//    members closed their connections waits longer, so that a majority behind a firewall that
+//    forges resets can propose first.
 #pragma once
 
 #include <optional>

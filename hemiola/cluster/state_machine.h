@@ -1,8 +1,10 @@
 // The cluster state machine of one node. It makes a set of processes into one job: it joins the
 // job, connects to the other nodes, exchanges heartbeats, serves the calls of its workers, and ends
-// when the job ends. On the leader it also hosts the coordinator (coordinator.h).
+// when the job ends. The *membership* is the ordered list of the job's nodes, and the first of them
+// is the *leader*. On the leader this state machine also hosts the coordinator (coordinator.h).
 //
-// The driver starts it with TimerFired{cluster, 0}. It then emits these notices:
+// The event loop, real or simulated, starts it with TimerFired{cluster, 0}. It then emits these
+// notices, which are events for the rest of its own node:
 //
 //   MembershipChanged -> Connected -> JobStarted -> JobOver
 //          ^                              |
@@ -14,14 +16,16 @@
 //
 // A node can join while it is still loading its data (ClusterOptions::reads). The first members
 // wait for each other's data, however long that takes. A running job admits a node only after its
-// Prepared event, so that training never waits for a newcomer's data.
+// Prepared event, which says that the data are loaded, so that training never waits for a
+// newcomer's data.
 //
 // If the job survives failures (ClusterOptions::survives_failures), a roll call (roll_call.h)
 // decides which nodes have failed, and the next membership leaves them out. Otherwise a broken
 // connection ends the job, unless there is no membership yet; then the connection is made again.
 //
-// After the notice RebalanceReady, the leader proposes a membership with the same members. That is
-// never urgent, so it waits while anything else is going on, and any other membership replaces it.
+// When the tables are ready to move rows to other owners (the notice RebalanceReady), the leader
+// proposes a membership with the same members. That is never urgent, so it waits while anything
+// else is going on, and any other membership replaces it.
 //
 // The leader decides why a job ends, so that all nodes give the same reason. Other nodes report
 // what they observe and wait briefly for its answer. A node ends on its own only if it has lost the

@@ -1,4 +1,5 @@
-// What one node knows about the condition of the membership store.
+// What one node knows about the condition of the membership store, which is the service that holds
+// the list of the job's nodes (net/membership/membership_store.h).
 //
 // The store may stop answering, may lose the membership (for example when etcd restarts without its
 // data), or may be taken over by another run with the same name. Training continues in all three
@@ -32,8 +33,9 @@ class StoreMonitor {
   bool belongs_to_other_run() const { return belongs_to_other_run_; }
   void set_belongs_to_other_run(bool other) { belongs_to_other_run_ = other; }
 
-  // Chooses the generation under which node `self` stores a lost membership again. It is larger
-  // than any that may have followed `last` unnoticed, and no other node chooses the same one.
+  // Chooses the generation (the number of a membership) under which node `self` stores a lost
+  // membership again. It is larger than any that may have followed `last` unnoticed, and no other
+  // node chooses the same one.
   Generation next_restore_generation(NodeId self, uint32_t max_nodes, Generation last);
 
  private:

@@ -6,8 +6,9 @@
 //
 //  1. A node that has no good link to any reachable node is unreachable, and is removed.
 //  2. If failed links remain, one end of each is removed. In order of importance, the choice keeps
-//     a quorum, does not remove two neighbours in the membership (each holds the backup of the
-//     previous one's rows), removes few nodes, and keeps the deciding node and the oldest members.
+//     a quorum (see below), does not remove two neighbours in the membership (each holds the backup
+//     of the previous one's rows), removes few nodes, and keeps the deciding node and the oldest
+//     members.
 //
 // For example, if node 0 has lost nodes 2 and 3, but node 1 hears everybody, only node 0 goes.
 //

@@ -1,5 +1,5 @@
 // Decides what follows from a failure, and words the reason. The functions are pure, so the result
-// does not depend on the node on which the coordinator runs.
+// does not depend on the node that evaluates them.
 #pragma once
 
 #include <map>

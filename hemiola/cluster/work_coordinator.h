@@ -1,9 +1,10 @@
-// The leader's part in the work itself: it assigns blocks to workers, computes their sums, closes
-// passes, notices when all workers have finished, and measures how long the job has run.
+// What the leader, the node that coordinates the job, does for the work itself. It assigns blocks
+// (parts of the training data) to workers, computes sums over all workers, ends each pass over the
+// data, notices when all workers have finished, and measures how long the job has run.
 //
-// Its state is rebuilt under every membership from the progress logs in the members' Ready
-// messages, so a new leader needs nothing from the old one. It never ends the job: it returns
-// errors to the Coordinator, which does.
+// Its state is rebuilt whenever the set of nodes changes, from the records of finished work
+// (progress_log.h) in the members' Ready messages, so a new leader needs nothing from the old one.
+// It never ends the job: it returns errors to the Coordinator, which does.
 #pragma once
 
 #include <deque>

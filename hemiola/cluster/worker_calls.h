@@ -1,7 +1,9 @@
-// Serves the calls of one node's workers (calls.h), and keeps the node's copy of the progress log.
+// Serves the calls of one node's workers (calls.h), and keeps the node's copy of the progress log,
+// which records the finished work (progress_log.h).
 //
-// Most calls become a message to the leader and stay pending until its answer arrives. The log is
-// kept up to date from the blocks that workers finish and from the totals that the leader sends.
+// Most calls become a message to the leader, the node that coordinates the job, and stay pending
+// until its answer arrives. The log is kept up to date from the blocks that workers finish and from
+// the totals that the leader sends.
 #pragma once
 
 #include <map>

@@ -1,4 +1,5 @@
-// How `hemiola join` and `hemiola leave` reach the supervisor of a running job.
+// How `hemiola join` and `hemiola leave` reach the supervisor of a running job, which is the
+// process that starts and restarts its nodes.
 //
 // The supervisor listens on a Unix socket in its private folder, so only its user can connect, and
 // writes the socket's path into the file `launcher` in the run's folder. A client reads that file,

@@ -1,5 +1,5 @@
-// The table that the supervisor prints after a job in which nodes were lost, left or were
-// restarted. It has one line for each process.
+// The table that the supervisor (supervisor.h) prints after a job in which nodes were lost, left or
+// were restarted. It has one line for each process.
 #pragma once
 
 #include <cstdint>

@@ -1,7 +1,8 @@
 // Joining a job that an external launcher has started, such as Slurm, mpirun, torchrun or
-// Kubernetes. There is no supervisor to send an order then. Each process knows only its rank and
-// the address of node 0 (find_place() in hemiola/launch.h), and derives the rest of its NodePlace:
-// where to listen, under which name the others can reach it, and the job's secret.
+// Kubernetes. Hemiola's own supervisor, which would tell each process how to join, is then absent.
+// Each process knows only its rank and the address of node 0 (find_place() in hemiola/launch.h),
+// and derives the rest of its NodePlace: where to listen, under which name the others can reach it,
+// and the job's secret.
 #pragma once
 
 #include <string>

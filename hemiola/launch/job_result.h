@@ -1,8 +1,9 @@
 // The end of a supervised job: its exit code, and the explanation for the user.
 //
 // When a job fails, most of its processes end with an error, but usually one of them is the cause
-// and the others only follow. The supervisor records the facts below while the job runs. Once all
-// processes have ended, conclude() finds the cause and reports each distinct reason once.
+// and the others only follow. The supervisor, which has started them, records the facts below while
+// the job runs. Once all processes have ended, conclude() finds the cause and reports each distinct
+// reason once.
 #pragma once
 
 #include <string>

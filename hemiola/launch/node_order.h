@@ -1,6 +1,7 @@
-// The first message from the supervisor to a process that it has started: the job's settings and
-// the node's place in the job. It is sent over the node's control connection and not passed in
-// arguments or environment variables, because it contains the job's secret.
+// A node's *order* is the first message from the supervisor (supervisor.h) to a process that it has
+// started. It holds the job's settings and the node's place in the job. It is sent over the node's
+// control connection and not passed in arguments or environment variables, because it contains the
+// job's secret.
 //
 // On the connection an order is its size in four bytes, followed by encode(order). After it the
 // supervisor sends only single bytes, the requests of net/leave_requests.h. The messages in the
@@ -29,7 +30,8 @@ struct NodeOrder {
   std::string name;    // of the job
   uint32_t nodes = 1;  // at the start of the job
 
-  // These two are for whoever starts the process, which on another host is the remote wrapper.
+  // These two are for whoever starts the process, which on another host is the wrapper
+  // (remote_link.h).
   bool user_program = false;  // see LaunchOptions::command
   Environment environment;    // variables to add, such as RANK
 };

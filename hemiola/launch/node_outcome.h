@@ -1,4 +1,4 @@
-// What a node tells its supervisor.
+// What a node tells its supervisor, which is the process that has started it.
 //
 // The supervisor must know whether a process has finished the job, has left it, was removed from it
 // or has failed. An exit code cannot say this, because a user program has exit codes of its own and
@@ -8,8 +8,8 @@
 //   'f'                            it has seen the end of the job and is writing its results
 //   'r' status code size reason    its outcome: one byte each, four bytes, and `size` bytes of text
 //
-// Over ssh there is no connection in this direction. There the remote wrapper receives the outcome
-// and passes it on as an exit code from a reserved range.
+// Over ssh there is no connection in this direction. There a wrapper process on the node's host
+// (remote_link.h) receives the outcome and passes it on as an exit code from a reserved range.
 #pragma once
 
 #include <exception>

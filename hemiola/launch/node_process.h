@@ -1,8 +1,9 @@
-// One process of a node, as the supervisor sees it: a child on this machine, or an ssh client that
-// stands for a process on another one.
+// One process of a node, as the supervisor (supervisor.h) sees it: a child on this machine, or an
+// ssh client that stands for a process on another one.
 //
-// The class starts the process, sends it its order and later requests, and combines what it has
-// reported (node_outcome.h) with its exit status into one answer to "how has this node ended?":
+// The class starts the process, sends it its order (the job's settings, node_order.h) and later
+// requests, and combines what it has reported (node_outcome.h) with its exit status into one answer
+// to "how has this node ended?":
 //  - If it has reported an outcome, that counts, whatever its exit code is. The exception is a
 //    non-zero exit after a success, which is a failure of the program.
 //  - Otherwise a user program has succeeded if it exits with 0 and has never joined the job. It was

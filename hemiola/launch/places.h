@@ -1,9 +1,10 @@
 // Where the nodes of a supervised job run, listen and find each other.
 //
 // On one machine the nodes use Unix sockets in a private folder, and a helper process stores the
-// membership. On several hosts they use TCP, and the supervisor itself holds the membership
-// (remote_link.h). In both cases a job may name etcd or a shared folder instead. LaunchPlaces hides
-// this difference from the supervisor: it writes the order for each new process, and it reads the
+// membership, which is the list of the job's nodes. On several hosts they use TCP, and the
+// supervisor itself holds the membership (remote_link.h). In both cases a job may name etcd or a
+// shared folder instead. LaunchPlaces hides this difference from the supervisor: it writes the
+// *order* for each new process, which tells it how to join (node_order.h), and it reads the
 // membership wherever that is stored.
 #pragma once
 

@@ -1,16 +1,19 @@
-// The link between the supervisor and the wrapper of a node on another host.
+// The link between the supervisor and the *wrapper* of a node on another host. The wrapper is the
+// process that ssh starts there, and it starts the node.
 //
-// The supervisor holds the membership of a job on several hosts, so that the job survives the loss
-// of any node. The hosts may not be able to connect to the supervisor's machine, which can be a
-// laptop behind a firewall. Their proposals therefore travel over the ssh connection that has
-// started them, which is also authenticated and encrypted already:
+// The supervisor holds the membership (the list of nodes) of a job on several hosts, so that the
+// job survives the loss of any node. The hosts may not be able to connect to the supervisor's
+// machine, which can be a laptop behind a firewall. Their proposals to change the membership
+// therefore travel over the ssh connection that has started them, which is also authenticated and
+// encrypted already:
 //
 //   supervisor -- ssh -- wrapper -- Unix socket -- node
 //
-// ssh offers one stream in each direction. After the order (node_order.h), both carry frames: a
-// byte for the kind, the payload's size in four bytes, and the payload. The node's standard output
-// is one kind of frame. A login script may print text before the wrapper starts, so the wrapper
-// begins with a greeting, and whatever precedes that counts as output.
+// ssh offers one stream in each direction. After the message with the job's settings
+// (node_order.h), both carry frames: a byte for the kind, the payload's size in four bytes, and the
+// payload. The node's standard output is one kind of frame. A login script may print text before
+// the wrapper starts, so the wrapper begins with a greeting, and whatever precedes that counts as
+// output.
 //
 // Both ends send heartbeats, because ssh may take many minutes to notice that a machine is gone.
 // Neither end ever blocks on the other.

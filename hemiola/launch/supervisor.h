@@ -5,8 +5,8 @@
 // does that. It takes no part in training. It starts one process per node (node_process.h), sends
 // each a message with the job's settings and its place in the job (node_order.h), and then waits in
 // a single-threaded loop for reports, exits, signals and the user's requests to add or remove nodes
-// (control_socket.h). It also provides the membership store, so that the job survives the loss of
-// any node (places.h).
+// (control_socket.h). It also stores the *membership*, which is the list of the job's nodes, so
+// that the job survives the loss of any node (places.h).
 //
 // When a process ends, the supervisor acts on how it has ended:
 //
@@ -20,8 +20,8 @@
 //   - Any other failure: it gives the others a moment to report, and then kills them.
 //
 // The first SIGINT, SIGTERM, SIGHUP or SIGUSR1 asks the nodes to shut down gracefully; a second one
-// kills them. Every decision rests on typed outcomes, exit statuses and the stored membership, and
-// none on the text of a message.
+// kills them. Every decision is based on typed outcomes, exit statuses and the stored membership,
+// and none on the text of a message.
 #pragma once
 
 #include <functional>

@@ -8,7 +8,8 @@
 //     link->report(run_the_node(link->order(), requests));
 //   }
 //
-// A launched process takes part in one job: there is one order, and only one report counts.
+// A launched process takes part in one job: there is one order (the message with the job's
+// settings), and only one report counts.
 #pragma once
 
 #include <exception>

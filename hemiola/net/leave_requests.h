@@ -15,8 +15,9 @@
 
 namespace hemiola::net {
 
-// Treats signals in quick succession as one request. `timeout` sends its signal both to a process
-// and to its group, and some launchers forward a signal that the terminal has already sent.
+// Treats signals in quick succession as one request. The command `timeout` sends its signal both to
+// a process and to its group, and some launchers forward a signal that the terminal has already
+// sent.
 class SignalTimes {
  public:
   using Clock = std::chrono::steady_clock;

@@ -1,11 +1,12 @@
 // One authenticated connection to a peer, which sends and receives frames with or without TLS.
 //
-// Exact steps keep megabytes of model data in flight, and a heartbeat that waited behind them would
-// make a healthy node look silent. Their messages are therefore "bulk": they keep their order among
-// themselves, but they reach the socket only when no other message waits. Any other message waits
-// at most for the bulk frame that has been started, and for what the kernel holds unsent.
+// Synchronous training (hemiola/exact_steps.h) keeps megabytes of model data in flight, and a
+// heartbeat that waited behind them would make a healthy node look silent. Its messages are
+// therefore "bulk": they keep their order among themselves, but they reach the socket only when no
+// other message waits. Any other message waits at most for the bulk frame that has been started,
+// and for what the kernel holds unsent.
 //
-// Thread safety: only the holder of the node's loop lock may use it. It never blocks.
+// Thread safety: only the holder of the node's loop lock (loop_lock.h) may use it. It never blocks.
 #pragma once
 
 #include <cstdint>
@@ -48,9 +49,9 @@ class Link {
   // Bytes that wait to be sent, without bulk messages, whose sender has its own flow control.
   size_t backlog() const { return queue_.bytes(); }
 
-  // Receives up to about kTurnBytes and passes each message to `sink`. Returns true if there may be
-  // more. Set `to_the_end` if the socket has reported a hang-up; a short read then does not stop
-  // it.
+  // Receives a limited number of bytes, so that other links get their turn, and passes each message
+  // to `sink`. Returns true if there may be more. Set `to_the_end` if the socket has reported a
+  // hang-up; a short read then does not stop it.
   bool receive(bool to_the_end, const std::function<void(Envelope&&)>& sink);
   // Whether a bulk frame, or a part of one, has been received since the last call.
   bool take_bulk_progress() { return std::exchange(bulk_progress_, false); }

@@ -4,8 +4,9 @@
 // Until a connection has proved that it knows the job's secret, it costs only a file descriptor and
 // a few hundred bytes. At most `max_strangers` may try at once, for at most `hello_ms` each.
 //
-// Thread safety: only the holder of the node's loop lock may use it. The sink is called only from
-// ready(), read_on(), tick() and settle(), and may itself call send() and dial().
+// Thread safety: only the holder of the node's loop lock (loop_lock.h) may use it. The LinkSink,
+// which receives what happens, is called only from ready(), read_on(), tick() and settle(), and may
+// itself call send() and dial().
 #pragma once
 
 #include <functional>
@@ -58,7 +59,7 @@ class Links {
   Links(const LinksOptions& options, Listener listener, Poller& poller, LinkSink& sink);
   ~Links();
 
-  // peer_up or peer_lost follows, unless the link exists already.
+  // Opens a connection ("dials"). peer_up or peer_lost follows, unless the link exists already.
   void dial(NodeId peer, const std::string& address, Instant now);
 
   // Ends a dial, and closes the link once all queued bytes are sent. peer_lost may follow.

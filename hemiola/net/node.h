@@ -1,11 +1,12 @@
-// Runs the state machines of a NodeCore on real sockets, timers and worker threads. sim::World is
-// its simulated counterpart.
+// Runs a node's protocols, which are the state machines in its NodeCore (core/node_core.h), on real
+// sockets, timers and worker threads. sim::World is its simulated counterpart.
 //
 // Whichever thread holds the loop lock runs the event loop: it takes events from the poller, passes
-// them to the core, and carries out the effects. Usually that is the thread in run(). But a worker
-// that posts a call takes the lock if it is free, and runs the loop itself until the call is
-// complete, so that no thread has to wake another between a request and its answer. Such a worker
-// is called the driver, and there is at most one.
+// them to the core, and carries out the effects that it returns, such as messages to send. Usually
+// that is the thread in run(). But a worker that posts a call (a blocking request to a state
+// machine) takes the lock if it is free, and runs the loop itself until the call is complete, so
+// that no thread has to wake another between a request and its answer. Such a worker is called the
+// driver, and there is at most one.
 //
 // Threads sleep in the poller or on a futex. Only the driver may poll briefly first
 // (spin_policy.h).

@@ -7,7 +7,7 @@
 // events wake no other thread. The inner events are edge-triggered.
 //
 // Thread safety: any thread may call the kicks, wait_at_gate() and now(). The other methods are
-// called one at a time, by the holder of the loop lock or by the driver.
+// called one at a time, by the thread that runs the event loop (loop_lock.h) or by the driver.
 #pragma once
 
 #include <sys/epoll.h>

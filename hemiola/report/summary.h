@@ -1,9 +1,10 @@
 // The results of a run, and the two files in its folder that record them.
 //
 // metrics.jsonl gets a line after each epoch, so that a run can be followed and a failed run leaves
-// its history. summary.json is written once at the end and appears atomically. The leader writes
-// both. Since the leader can change, and a former one may only have been paused, both are written
-// in a way that keeps a former leader from overwriting its successor's file.
+// its history. summary.json is written once at the end and appears atomically. The leader, which is
+// the node that coordinates the job, writes both. Since the leader can change, and a former one may
+// only have been paused, both are written in a way that keeps a former leader from overwriting its
+// successor's file.
 #pragma once
 
 #include <cstdint>
@@ -34,7 +35,8 @@ struct TimeSpent {
   }
 };
 
-// The counters of one worker, or their sum over several workers or generations.
+// The counters of one worker, or their sum over several workers or generations. A generation lasts
+// from one change of the set of nodes to the next.
 struct WorkerTotals {
   TimeSpent time;  // without waits, which are in `tables`
   WorkerStats tables;

@@ -1,5 +1,6 @@
 // The faults that can be injected into a simulation. A test lists them in WorldOptions::faults, or
-// draws a random schedule from a seed with swizzle().
+// draws a random schedule from a seed with swizzle(), which is named after the same technique in
+// FoundationDB's simulator.
 #pragma once
 
 #include <cstdint>

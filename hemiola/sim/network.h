@@ -1,7 +1,7 @@
 // Models the network: whether a message can be sent, and when it arrives. The delay is made up of
 // queueing at the sender's network card, the bandwidth and latency of the link, and queueing at the
-// receiver's card. The model holds neither messages nor a clock; World consults it when a message
-// departs and when it arrives.
+// receiver's card. The model holds neither messages nor a clock; the simulator (world.h) consults
+// it when a message departs and when it arrives.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,6 @@
 // A worker of the simulated job. It runs the same blocking code as a real worker thread, but on a
-// fiber, and is the WorkerPort through which that code makes calls and spends virtual time.
+// fiber (a coroutine with its own stack, fiber.h), and is the WorkerPort through which that code
+// makes calls and spends virtual time.
 #pragma once
 
 #include <functional>

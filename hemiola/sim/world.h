@@ -39,11 +39,12 @@ struct WorldOptions {
   Instant deadline{seconds(1e6).ns};  // the run stops here, finished or not
   size_t max_events = SIZE_MAX;       // and after this many events
 
-  // The time that an event loop needs for an event or a send,.
+  // The time that an event loop needs for an event or a send,
   Duration loop_cost_per_message = microseconds(1);
   double loop_ns_per_byte = 0.1;          // and for each byte of their bodies
   Duration call_cost = nanoseconds(100);  // how long a worker needs to post a call
-  // From a worker to the loop or back; drawn from this to twice as much.
+  // The time to pass a call from a worker to the event loop, or back. Each is drawn between this
+  // and twice as much.
   Duration hand_over = microseconds(1);
   Duration start_spread = milliseconds(1);  // nodes and workers start within this time
 

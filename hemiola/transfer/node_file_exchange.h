@@ -1,4 +1,5 @@
-// Implements the public FileExchange on top of the file transfer protocol.
+// Implements the public FileExchange, with which a node that lacks a data file gets it from another
+// node, on top of the file transfer protocol.
 //
 // A download asks the peers in the order of their ranks and stays with the first one that answers.
 // If that peer fails, the download continues at the same offset from the next one.

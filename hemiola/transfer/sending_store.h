@@ -1,10 +1,12 @@
-// A run's model and checkpoints must end up in the leader's folder, even if other nodes cannot see
-// that folder. SendingStore is a FileStore that hides the difference: a file is written locally,
-// and the rename that would publish it uploads it to the leader instead. If the upload fails, for
-// example because the leader has left, the file is published locally.
+// A run's model and checkpoints must end up in the folder of the leader, the node that coordinates
+// the job, even if other nodes cannot see that folder. SendingStore is a FileStore that hides the
+// difference: a file is written locally, and the rename that would publish it uploads it to the
+// leader instead. If the upload fails, for example because the leader has left, the file is
+// published locally.
 //
-// To detect a shared folder, each node writes a marker file with its instance number into its run
-// folder. A node that finds the leader's marker in its own folder does not upload anything.
+// To detect a shared folder, each node writes a marker file with a number that identifies its
+// process into its run folder. A node that finds the leader's marker in its own folder does not
+// upload anything.
 //
 // Thread-safe.
 #pragma once

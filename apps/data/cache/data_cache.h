@@ -76,8 +76,8 @@ struct CacheOptions;
 class CachePeers {
  public:
   virtual ~CachePeers() = default;
-  // Fills the data set from another node's cache and returns its digest. Returns nothing if this
-  // node has to read the files itself.
+  // Fills the data set from another node's cache and returns its digest (a hash of the data).
+  // Returns nothing if this node has to read the files itself.
   virtual std::optional<uint64_t> fetch(const CacheOptions& options, const Runner& run,
                                         const VisitFields& visit) = 0;
   // Announces that this node has the data with this digest cached in `folder`.

@@ -1,10 +1,11 @@
 // Gets the training data to the nodes that cannot see its files.
 //
-// A node that sees the files parses them as usual and offers its cache (data_cache.h) to its peers.
-// A node that does not see them downloads the whole cache before it trains, verifies every page,
-// and publishes it by renaming a folder. It then offers the cache as well, and later runs reuse it
-// as long as the peers' data have the same digest. Data sets that are derived from the training
-// data are not transferred, because every node can compute them.
+// A node that sees the files parses them as usual and offers its cache, which holds the parsed
+// arrays (data_cache.h), to the other nodes. A node that does not see them downloads the whole
+// cache before it trains, verifies every page, and publishes it by renaming a folder. It then
+// offers the cache as well, and later runs reuse it as long as the peers' data have the same digest
+// (hash). Data sets that are derived from the training data are not transferred, because every node
+// can compute them.
 //
 //   RemoteCache remote(exchange, data, [&] { load({.from_bytes = 0, .peers = &remote}); });
 //   load({.peers = &remote});  // calls read_cached()

@@ -14,11 +14,12 @@ struct DetectedFormat {
   enum class Holds : uint8_t { ratings, clicks, triples, libsvm, text, table, unknown };
 
   Holds holds = Holds::unknown;
-  // The file could equally well hold triples or ratings.
+  // The file could equally well hold ratings, or the triples (head, relation, tail) of a graph.
   bool ambiguous = false;
   Columns columns;    // of ratings, clicks, triples and tables
   ColumnNames named;  // the data.columns settings that select these columns
-  // For clicks: why the numeric column was not taken for ratings, such as "is always 1".
+  // For clicks, which are pairs of user and item without a rating: why the numeric column was not
+  // taken for ratings, such as "is always 1".
   std::string no_ratings;
   std::vector<std::string> first;  // the first line's value for each role; for text, a common word
   bool two_classes = false;        // for LIBSVM: there are exactly two labels

@@ -1,7 +1,8 @@
 // Splits a text file into chunks of whole lines, which several threads can parse at once, and puts
 // the results together in order.
 //
-// No thread is started here: the caller's Runner spreads the tasks over its workers.
+// No thread is started here: the caller supplies a Runner (see below), which spreads the tasks over
+// its workers.
 #pragma once
 
 #include <cstdint>

@@ -1,8 +1,9 @@
 // Synthetic data sets, which are pure functions of their settings. Each is drawn from a known
-// ("planted") model, so the best achievable quality is known.
+// ("planted") model, so the best achievable quality is known. It is called the *floor*.
 //
-// Rows are independent; the last ones are the test set. The Runner affects only the speed.
-// Logarithms and exponentials come from the C library, and another one may give other last bits.
+// Rows are independent; the last ones are the test set. The Runner (files/lines.h), which supplies
+// threads, affects only the speed. Logarithms and exponentials come from the C library, and another
+// one may give other last bits.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // Reads WordNet's files in the format of wndb(5): data.noun, data.verb, data.adj, data.adv and
-// their indexes.
+// their indexes. A *synset* is a group of words with one meaning.
 #pragma once
 
 #include <array>

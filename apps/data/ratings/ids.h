@@ -1,4 +1,4 @@
-// Maps the user ids or item ids of a file to row numbers.
+// Maps the user ids or item ids of a file to the numbers of their rows in the model.
 #pragma once
 
 #include <cstdint>

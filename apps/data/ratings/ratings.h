@@ -57,7 +57,7 @@ struct RatingsOptions {
   uint32_t fold_column = 0;
   int32_t test_fold = 0;
   // For implicit feedback: a line may end after the item. Its value is then infinite, so that it
-  // exceeds any model.min_rating.
+  // exceeds any value of the setting model.min_rating.
   bool clicks = false;
   // For a file to be scored: the ratings may be missing even if `columns` names their column. Their
   // value is then infinite.

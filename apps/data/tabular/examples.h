@@ -10,8 +10,8 @@
 
 namespace hemiola {
 
-// Describes a file's labels and, for a table, its columns. It is saved with the model as text, so
-// that other files can later be read in the same way.
+// Describes a file's labels and, for a table such as a CSV file, its columns. It is saved with the
+// model as text, so that other files can later be read in the same way.
 struct ExamplesForm {
   std::vector<std::string> columns;  // of a table, in order: TableColumn::form()
   std::string label;                 // the name of its column

@@ -1,4 +1,5 @@
-// Reads examples from a table in which each line has a label and numeric or categorical columns.
+// Reads examples from a table, such as a CSV file, in which each line has a label and numeric or
+// categorical columns. This is input data, and unrelated to the engine's tables of parameters.
 // files/records.h describes the file formats, and table_plan.h how columns become features.
 #pragma once
 
@@ -21,7 +22,7 @@ struct TableFileOptions {
   // Without a test file, about this share of the examples is held out.
   double hold_out = 0;
   // When training continues from an earlier model: its features, so that numeric columns are
-  // encoded with the same knots. May be null.
+  // encoded with the same knots (the points between which table_plan.h interpolates). May be null.
   const Dictionary* before = nullptr;
   // Only for read_table_to_score().
   bool to_score = false;

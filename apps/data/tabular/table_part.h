@@ -1,4 +1,5 @@
-// Parses one chunk of a table. Chunks consist of whole lines and are parsed in parallel.
+// Parses one chunk of a table of input data, such as a CSV file. Chunks consist of whole lines and
+// are parsed in parallel.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +18,7 @@ struct TableForm {
   const TablePlan& plan;
   const TableFileOptions& options;
   Columns file;
-  std::vector<size_t> columns;  // for each column of the file, its index in the plan
+  std::vector<size_t> columns;  // for each column of the file, its index in the TablePlan
   const Dictionary& names;      // of the features so far
 };
 

@@ -1,11 +1,11 @@
-// Infers from the beginning of a table which column is the label and how each other column is
-// encoded as features.
+// Infers from the beginning of a table of input data, such as a CSV file, which column is the label
+// and how each other column is encoded as features.
 //
-// For a linear model, a numeric column is encoded by interpolating between knots: 27 becomes 0.3 of
-// the feature "age 20" and 0.7 of "age 30". The model thus learns a piecewise linear function,
-// which is robust to long tails and missing values. Values beyond the last knot are clamped. A
-// neural network takes numbers unchanged. A date becomes up to four numbers: the day, the month,
-// the day of the week and the hour.
+// For a linear model, a numeric column is encoded by interpolating between a few fixed values,
+// called *knots*: 27 becomes 0.3 of the feature "age 20" and 0.7 of "age 30". The model thus learns
+// a piecewise linear function, which is robust to long tails and missing values. Values beyond the
+// last knot are clamped. A neural network takes numbers unchanged. A date becomes up to four
+// numbers: the day, the month, the day of the week and the hour.
 //
 // Any other column is categorical, and each distinct value gets a feature of its own (one-hot
 // encoding). The code calls such a value a "word" (Kind::word), even if it is "New York". A column

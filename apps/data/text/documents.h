@@ -2,8 +2,8 @@
 //
 //   docword  UCI's: three lines with the numbers of documents, words and further lines; then
 //            `document word count`, from 1, in order of documents
-//   libsvm   a document a line: `label word:count word:count`; the label may be missing
-//   text     a document a line; its words become plain (data/text/text.h)
+//   libsvm   one document per line: `label word:count word:count`; the label may be missing
+//   text     one document per line; its words are lower-cased and lose their punctuation
 #pragma once
 
 #include <cstdint>

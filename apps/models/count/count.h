@@ -2,8 +2,9 @@
 // cluster loses updates. Each example adds 1 to a row of its own, and to one of kHot rows that all
 // workers contend for.
 //
-// Floats are exact for whole numbers up to 2^24. If a node fails within a block, the block is
-// repeated and part of it is counted twice, but no count may ever be missing.
+// Floats are exact for whole numbers up to 2^24. If a node fails within a block (a part of the
+// examples that a worker takes at once), the block is repeated and part of it is counted twice, but
+// no count may ever be missing.
 #pragma once
 
 #include "models/task.h"

@@ -1,9 +1,9 @@
 // The kernels of neural nets, for each instruction set. DenseKernels::plain is the scalar reference
 // for the tests.
 //
-// In a matrix product the left factor may lie anywhere (DenseCells), and the right one is packed.
-// So a convolution multiplies the image itself, without copying its patches. No inline functions
-// here, see kernels/vec_kernels.h.
+// In a matrix product the left factor may lie anywhere (DenseCells), and the right one is *packed*,
+// which means copied into the order in which the product reads it. So a convolution multiplies the
+// image itself, without copying its patches. No inline functions here, see kernels/vec_kernels.h.
 #pragma once
 
 #include <cstddef>

@@ -22,8 +22,8 @@ class DenseRows {
   // The rows for one step.
   std::span<const RowPlaces> fetch(Access access);
 
-  // Whether all rows are on this node and need no latches, so that a matrix product may update them
-  // in place.
+  // Whether all rows are on this node and need no latches (the locks of single rows), so that a
+  // matrix product may update them in place.
   bool plain() const { return plain_; }
 
   // Updates layer l by its gradient, which has rows of `outputs` floats.

@@ -1,5 +1,5 @@
-// Tables and sparse examples (LIBSVM's format) as inputs of a net: each feature is one input, with
-// mean 0 and deviation 1 over the training data.
+// Tables of input data, such as CSV files, and sparse examples (LIBSVM's format) as inputs of a
+// net: each feature is one input, with mean 0 and deviation 1 over the training data.
 #pragma once
 
 #include <string>

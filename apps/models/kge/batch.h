@@ -1,5 +1,6 @@
-// Trains on one batch of triples: computes the question vectors and their loss, and updates the
-// rows.
+// Trains on one batch of triples. Each triple gives two *questions*, (head, relation, ?) and (?,
+// relation, tail). This computes their vectors and their loss, and updates the rows. A *slot* is
+// the position of a row among the distinct rows of the batch (rows.h).
 #pragma once
 
 #include <span>

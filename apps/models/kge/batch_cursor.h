@@ -1,5 +1,6 @@
-// Iterates over the batches of a block of triples. It prefetches the rows and requests the
-// negatives of each batch several steps before they are needed, and near the end of a block it does
+// Iterates over the batches of a block of triples, which is the part of the data that a worker is
+// assigned at once. It prefetches the rows and requests the negatives (randomly drawn wrong
+// answers) of each batch several steps before they are needed, and near the end of a block it does
 // so for the worker's next block.
 #pragma once
 

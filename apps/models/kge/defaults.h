@@ -2,9 +2,9 @@
 //
 // No single set of values suits all graphs. A sparse graph, which says little about each entity,
 // overfits unless it is regularised strongly, while a dense one has many plausible answers to each
-// question and needs more negative samples to tell them apart. So these settings follow the number
-// of entities and the density, which is the number of triples per entity. docs/models/kge.md has
-// the formulas and the measurements behind them.
+// query, such as (head, relation, ?), and needs more negative samples to tell them apart. So these
+// settings follow the number of entities and the density, which is the number of triples per
+// entity. docs/models/kge.md has the formulas and the measurements behind them.
 //
 // A value that the user has set always wins. After that comes the value of the run that is resumed,
 // so that a graph may grow without changing the shape of its model.

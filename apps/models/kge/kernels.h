@@ -1,8 +1,9 @@
 // The inner loops of knowledge-graph embeddings, for each instruction set. No inline functions
 // here, see kernels/vec_kernels.h.
 //
-// A question is a row q. The score of an answer e is q.e, or minus the distance of q and e. Rows of
-// complex numbers have all real parts first, then all imaginary parts.
+// A *question*, such as (head, relation, ?), is a vector q, and an *answer* is an entity. The score
+// of an answer e is q.e, or minus the distance of q and e. Rows of complex numbers have all real
+// parts first, then all imaginary parts.
 #pragma once
 
 #include "hemiola/kernels/row_places.h"

@@ -5,7 +5,7 @@
 // question is a vector computed from the two known rows, and its answers are entities. Training
 // scores the true answer against sampled negatives; evaluation ranks it among all entities.
 //
-// With q(h, r) a row made of head and relation, and q'(r, t) one made of relation and tail:
+// The *scorer* is the formula for the score of a triple:
 //   complex   Re <h, r, conj t>     Trouillon et al., Complex Embeddings (ICML 2016)
 //   distmult  <h, r, t>             Yang et al., Embedding Entities and Relations (ICLR 2015)
 //   rescal    h' R t                Nickel et al., A Three-Way Model (ICML 2011)

@@ -1,6 +1,7 @@
-// The trainer for KgeSharing::own, in which each question has its own negatives. It updates the
-// rows in place after each triple, like stochastic gradient descent with batches of one. A batch
-// only determines which rows are fetched together.
+// The trainer for KgeSharing::own, in which each question, such as (head, relation, ?), has its own
+// negatives (randomly drawn wrong answers). It updates the rows in place after each triple, like
+// stochastic gradient descent with batches of one. A batch only determines which rows are fetched
+// together.
 #pragma once
 
 #include "models/kge/batch.h"

@@ -1,5 +1,5 @@
-// Computes a question vector from an entity and a relation (see kge.h), and propagates its gradient
-// back to these two rows.
+// Computes the vector of a question, such as (head, relation, ?), from its entity and its relation
+// (see kge.h), and propagates its gradient back to these two rows.
 #pragma once
 
 #include "models/kge/kernels.h"
@@ -7,7 +7,8 @@
 
 namespace hemiola {
 
-// All relations here are in spread form (see KgeShape::spread), which spread() makes.
+// All relations here are in *spread form*, which spread() makes. It differs from the stored row
+// only under RotatE, whose angles become complex numbers.
 class KgeQuestions {
  public:
   KgeQuestions(const KgeShape& shape, const KgeKernels& kernels)

@@ -1,5 +1,6 @@
-// Filtered ranking, the standard evaluation of link prediction: the true answer to a question is
-// ranked among all entities, except for the other answers that are known to be true.
+// Filtered ranking, the standard evaluation of link prediction: the true answer to a question, such
+// as (head, relation, ?), is ranked among all entities, except for the other answers that are known
+// to be true.
 #pragma once
 
 #include <cstdint>

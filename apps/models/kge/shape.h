@@ -1,5 +1,5 @@
 // The sizes of rows and the way that questions and answers are compared, which both follow from the
-// scorer.
+// scorer (the formula for a triple's score, kge.h).
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,6 @@
-// The trainer for KgeSharing::shared, in which all questions of a batch have the same negatives.
-// Scores and gradients are then matrix products, and each row is updated once in a batch.
+// The trainer for KgeSharing::shared, in which all questions of a batch, such as (head, relation,
+// ?), have the same negatives (randomly drawn wrong answers). Scores and gradients are then matrix
+// products, and each row is updated once in a batch.
 #pragma once
 
 #include "hemiola/core/memory/arena.h"

@@ -1,4 +1,5 @@
-// The kernels of knowledge graphs over many questions and many answers.
+// The kernels of knowledge graphs that score many questions, such as (head, relation, ?), against
+// many entities at once. kernels.h describes them.
 #pragma once
 
 #include "hemiola/kernels/simd_product.h"

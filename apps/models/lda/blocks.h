@@ -1,6 +1,6 @@
-// Divides a corpus into blocks for LDA. A block is a range of documents with its tokens sorted by
-// word, so that it needs the row of a word in only one step. Blocks start at different words, so
-// workers seldom use the same rows at the same time.
+// Divides a corpus into blocks for LDA. A block is a range of documents with its tokens
+// (occurrences of words) sorted by word, so that it needs the row of a word in only one step.
+// Blocks start at different words, so workers seldom use the same rows at the same time.
 #pragma once
 
 #include <span>

@@ -1,7 +1,8 @@
 // One worker's access to the tables of layout.h.
 //
-// Between two barriers, only one worker changes the topic of a given token. So however stale a row
-// is, it counts this worker's own tokens correctly, and no count in it is negative.
+// Between two barriers, only one worker changes the topic of a given token (an occurrence of a
+// word). So however stale a row is, it counts this worker's own tokens correctly, and no count in
+// it is negative.
 #pragma once
 
 #include <span>
@@ -17,7 +18,7 @@ class LdaCounts {
  public:
   LdaCounts(const LdaLayout& layout, Parameters& params) : layout_(layout), params_(params) {}
 
-  // These work on rows of any table. REQUIRES: the caller holds no latch.
+  // These work on rows of any table. REQUIRES: the caller holds no latch (the lock of a row).
   std::vector<float*> rows(TableId table, std::span<const Key> keys, Access access);
   void copy(TableId table, const float* row, std::span<float> into);
   void add(TableId table, float* row, std::span<const float> change);

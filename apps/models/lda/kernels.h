@@ -6,8 +6,8 @@
 
 namespace hemiola {
 
-// Entry i has the mass (document[topic of i] + alpha[i]) * weight[i]. Kernels use all arrays up to
-// the next multiple of kPad, where weights must be 0.
+// Entry i has the *mass*, or unnormalised probability, (document[topic of i] + alpha[i]) *
+// weight[i]. Kernels use all arrays up to the next multiple of kPad, where weights must be 0.
 struct LdaMasses {
   static constexpr size_t kPad = 8;
 

@@ -1,5 +1,5 @@
-// The tables of LDA. The primary state is the topic of each token, and all counts can be recomputed
-// from it. No table's shape depends on the number of workers.
+// The tables of LDA. The primary state is the topic of each token (an occurrence of a word), and
+// all counts can be recomputed from it. No table's shape depends on the number of workers.
 //
 //   words   A row for each word, with the number of its tokens in each topic. The rows of rare
 //           words are filled only when the model is saved.

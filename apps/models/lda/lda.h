@@ -1,9 +1,11 @@
 // Latent Dirichlet allocation (Blei, Ng and Jordan, JMLR 2003) by collapsed Gibbs sampling on
-// shared tables. An example is a token. layout.h describes the tables, and sampler.h the sampling.
+// shared tables. An example is a *token*, which is one occurrence of a word. layout.h describes the
+// tables, and sampler.h the sampling.
 //
 // A failure may leave any part of a block's updates in the tables, so that the counts no longer
 // match the tokens' topics. But any mixture of old and new topics is a valid state. So whenever
-// training starts or restarts, a hook recomputes all counts from the topics of the tokens.
+// training starts or restarts, a hook (work that runs while nobody trains) recomputes all counts
+// from the topics of the tokens.
 #pragma once
 
 #include "data/text/documents.h"

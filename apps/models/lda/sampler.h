@@ -1,5 +1,6 @@
 // Collapsed Gibbs sampling (Griffiths and Steyvers, "Finding scientific topics", PNAS 2004) on some
-// documents, word by word. Without the token itself in the counts, topic k has the mass
+// documents, word by word. Without the token itself in the counts, topic k has the unnormalised
+// probability
 //
 //   (document[k] + alpha[k]) * (word[k] + beta) / (total[k] + words * beta).
 //

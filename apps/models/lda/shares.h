@@ -24,7 +24,8 @@ class TopicShares {
 
   // The topic proportions of a document, which add up to 1.
   std::vector<float> of(std::span<const uint32_t> tokens) const;
-  // Fits shares to tokens 0, 2, 4 and so on; returns -log of the likelihood of the others.
+  // Fits the topic proportions to tokens 0, 2, 4 and so on; returns -log of the likelihood of the
+  // others.
   LossSum complete(std::span<const uint32_t> tokens) const;
   // The probability of the word in each topic.
   void probabilities(uint32_t word, float* into) const;

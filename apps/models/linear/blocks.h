@@ -1,4 +1,5 @@
-// How the training examples of a linear model are divided into blocks.
+// How the training examples of a linear model are divided into blocks, which are the units of work
+// that workers are assigned.
 //
 // The examples are cut into short runs of consecutive examples, and run r belongs to block
 // r % count(). Each block thus samples the whole data set, so a file that is sorted by label does

@@ -25,7 +25,7 @@ class LinearPass {
   void prefetch(uint32_t example, const uint32_t* numbers, const Rows& rows) const;
   float score(uint32_t example, const uint32_t* numbers, const Rows& rows);
   // Updates the weights for the example last scored. Changes by other threads are not lost if the
-  // latches are in use.
+  // latches (the locks of single rows) are in use.
   void learn(float slope, const Rows& rows, Latches& latches);
 
   // How many examples ahead to prefetch rows.

@@ -16,8 +16,9 @@ ScoredFile sparse_scores(LinearLoss loss, LibsvmOptions options, const ModelRead
 // The same for a table, under the logistic or the squared loss.
 ScoredFile table_scores(LinearLoss loss, const ModelReader& model, const ScoreRequest& wanted);
 
-// The name of the fact that holds the mean of a numeric column, which replaces missing values. Only
-// models that use such columns unscaled have these facts.
+// The name of the fact (a number that is saved with the model) that holds the mean of a numeric
+// column, which replaces missing values. Only models that use such columns unscaled have these
+// facts.
 inline std::string mean_fact(size_t feature) { return "mean_" + std::to_string(feature); }
 
 }  // namespace hemiola

@@ -1,5 +1,6 @@
-// Estimates how redundant the features are, from a sample of the examples. The scheme `merge` needs
-// this: when many weights correct the same error, adding up the nodes' updates would overshoot.
+// Estimates how redundant the features are, from a sample of the examples. The scheme `merge`, in
+// which nodes combine the changes that each has made to its own copy of the model, needs this: when
+// many weights correct the same error, adding up the nodes' updates would overshoot.
 #pragma once
 
 #include <span>

@@ -1,6 +1,6 @@
 // Fetches the rows of a block batch by batch, for tables that are not entirely on this node. Ids
-// within a block are small indices into its two groups, so duplicates are found with an array and
-// need no hashing.
+// within a block are small indices into its group of users and its group of items (cut.h), so
+// duplicates are found with an array and need no hashing.
 #pragma once
 
 #include <span>

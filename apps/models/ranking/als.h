@@ -1,6 +1,7 @@
-// Ranking by alternating least squares. Epochs alternate: one fits each user's row while the items
-// are fixed (least_squares.h), and the next fits each item's row while the users are fixed. No
-// worker reads a row that another one changes, so the result is the same for any number of workers.
+// Ranking by alternating least squares. A *click* is any sign that a user likes an item. Epochs
+// alternate: one fits each user's row while the items are fixed (least_squares.h), and the next
+// fits each item's row while the users are fixed. No worker reads a row that another one changes,
+// so the result is the same for any number of workers.
 #pragma once
 
 #include "models/ranking/least_squares.h"
@@ -13,8 +14,8 @@ class AlsTask final : public RankingTask {
   AlsTask(Clicks clicks, std::optional<Clicks> tested, const RankingOptions& options);
 
   std::map<std::string, double> facts() const override;
-  // This rule keeps an update that only one node has made. Nodes need not merge before the end of
-  // an epoch.
+  // Under the scheme `merge`, this keeps in full an update that only one node has made. Nodes need
+  // not merge before the end of an epoch.
   MergePlan merge_plan() const override {
     return {.rule = MergePlan::Rule::short_sum, .times = {std::vector<float>(users_ + items_)}};
   }

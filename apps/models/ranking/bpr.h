@@ -1,8 +1,9 @@
-// Ranking by a loss on pairs. Each click is set against a wrong item, and
-// -log sigmoid(score of the clicked one - score of the wrong one) is minimised:
-// Rendle et al., BPR: Bayesian Personalized Ranking from Implicit Feedback (UAI 2009).
-// Of several drawn items the one that scores highest is the wrong one: Zhang et al., Optimizing
-// Top-N Collaborative Filtering via Dynamic Negative Item Sampling (SIGIR 2013).
+// Ranking by a loss on pairs. Each click, which is any sign that a user likes an item, is compared
+// with an item that the user has not clicked (a *wrong* one), and -log sigmoid(score of the clicked
+// one - score of the wrong one) is minimised: Rendle et al., BPR: Bayesian Personalized Ranking
+// from Implicit Feedback (UAI 2009). Of several drawn items the one that scores highest is the
+// wrong one: Zhang et al., Optimizing Top-N Collaborative Filtering via Dynamic Negative Item
+// Sampling (SIGIR 2013).
 //
 // In each row, AdaGrad's sum of squared gradients follows the factors.
 #pragma once

@@ -1,4 +1,5 @@
 // The click matrix in compressed sparse row form: for each user, the sorted list of clicked items.
+// A *click* is any sign that a user likes an item.
 #pragma once
 
 #include <algorithm>

@@ -21,7 +21,7 @@ struct RankingKernels {
   void (*score)(const float* one, float* const* rows, size_t n, size_t factors,
                 float* out) = nullptr;
   // out[u * kRankedAtOnce + i] = users[u] . items[i], for m users and n <= kRankedAtOnce items;
-  // the same bits wherever they stand. `room`: for kRankedAtOnce rows.
+  // a result does not depend on its position. `room` is scratch memory for kRankedAtOnce rows.
   void (*score_all)(float* const* users, size_t m, float* const* items, size_t n, size_t factors,
                     float* room, float* out) = nullptr;
   // How many of n scores are at least `least`.

@@ -4,10 +4,11 @@
 //   sum over its clicks of weight * (1 - s)^2  +  unclicked * sum over the rest of s^2
 //     +  penalty * |row|^2
 //
-// The sum of the others' outer products stands for all of them, so the work grows only with the
+// The sum of the fixed rows' outer products stands for all of them, so the work grows only with the
 // clicks: Hu, Koren, Volinsky, Collaborative Filtering for Implicit Feedback Datasets (ICDM 2008).
-// A few conjugate gradients come near enough: Takacs, Pilaszy, Tikk, Applications of the Conjugate
-// Gradient Method for Implicit Feedback Collaborative Filtering (RecSys 2011).
+// A few steps of the conjugate gradient method are accurate enough: Takacs, Pilaszy, Tikk,
+// Applications of the Conjugate Gradient Method for Implicit Feedback Collaborative Filtering
+// (RecSys 2011).
 //
 // Thread safety: belongs to one thread.
 #pragma once

@@ -1,5 +1,6 @@
-// Chooses the words of a text to train on, and their windows: a pure function of seed, epoch and
-// position in the text, however the text is cut into blocks.
+// Chooses the words of a text to train on, and their windows (the neighbouring words with which
+// each is paired). This is a pure function of seed, epoch and position in the text, however the
+// text is cut into blocks.
 #pragma once
 
 #include <cstdint>

@@ -2,7 +2,8 @@
 //
 // Tables "input" (TableId 0), whose rows are the resulting vectors, and "output" (TableId 1) have a
 // row for each word. For two words that are near each other, a step increases input row . output
-// row. It decreases the products with the output rows of a few words drawn at random.
+// row. It decreases the products with the output rows of a few words drawn at random, which are
+// called *negatives*.
 //
 // Source: Mikolov, Sutskever, Chen, Corrado, Dean: "Distributed Representations of Words and
 // Phrases and their Compositionality", NIPS 2013, sections 2.2 (negative sampling) and 2.3
@@ -34,17 +35,17 @@ struct Word2VecOptions {
   uint32_t negatives = 5;
   Sharing sharing = Sharing::own;
   float power = 0.75f;      // words are drawn as negatives in proportion to count ^ power
-  float subsample = 1e-4f;  // words with a larger share of the text are thinned out, but none with
-                            // less than some 100 occurrences; 0: none
-  float init_scale = 4;     // input rows begin within +- init_scale / dim. The published program
-                            // has 0.5, gensim 1; docs/models/word2vec.md compares them
-  float rate = 0.025f;      // at the start
-  float rate_end = 1e-4f;   // `rate` falls linearly to this share of itself over all epochs
-  uint32_t epochs = 5;      // the rate depends on it
-  uint32_t batch = 2048;    // words of the text in a step
-  uint32_t lookahead = 8;   // rows and negatives are prefetched this many steps ahead
-  uint32_t block = 0;       // words in a block; 0: depends on `workers` and the text
-  uint32_t workers = 1;     // for block = 0
+  float subsample = 1e-4f;  // words with a larger share of the text are skipped at random, but none
+                            // with less than some 100 occurrences; 0: none
+  float init_scale = 4;    // input rows begin within +- init_scale / dim. The published program
+                           // has 0.5, gensim 1; docs/models/word2vec.md compares them
+  float rate = 0.025f;     // at the start
+  float rate_end = 1e-4f;  // `rate` falls linearly to this share of itself over all epochs
+  uint32_t epochs = 5;     // the rate depends on it
+  uint32_t batch = 2048;   // words of the text in a step
+  uint32_t lookahead = 8;  // rows and negatives are prefetched this many steps ahead
+  uint32_t block = 0;      // words in a block; 0: depends on `workers` and the text
+  uint32_t workers = 1;    // for block = 0
   uint32_t analogy_words = 30'000;  // analogies are limited to the most frequent words
   Parallelism parallelism;
   uint64_t seed = 1;

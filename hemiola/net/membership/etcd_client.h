@@ -18,9 +18,9 @@
 
 namespace hemiola::net {
 
-// Each call tries the members in turn and blocks until one answers. If all fail, it returns nullopt
-// and why() gives the reasons. Only one thread may use a client, but another may set *ended to
-// cancel a call.
+// Each call tries the members of the etcd cluster in turn and blocks until one answers. If all
+// fail, it returns nullopt and why() gives the reasons. Only one thread may use a client, but
+// another may set *ended to cancel a call.
 class EtcdClient {
  public:
   // Throws Error if the endpoints are no list of addresses.

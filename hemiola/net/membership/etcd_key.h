@@ -1,4 +1,5 @@
-// A shared key (shared_key.h) in an etcd cluster.
+// A shared key, which is one value that is replaced by compare-and-swap (shared_key.h), in an etcd
+// cluster.
 #pragma once
 
 #include <atomic>

@@ -1,11 +1,13 @@
-// The membership store (membership_store.h) in etcd or in a shared folder. It serves jobs that an
-// external launcher has started, where no process of ours outlives the nodes. The two differ only
-// in how they provide a key with compare-and-swap and leases (shared_key.h).
+// The membership store (membership_store.h), which holds the list of a job's nodes, in etcd or in a
+// shared folder. It serves jobs that an external launcher has started, where no process of ours
+// outlives the nodes. The two differ only in how they provide a key with compare-and-swap and
+// leases (shared_key.h).
 //
 // One key holds the membership in the form of encode_membership(), and is changed by
-// compare-and-swap on its revision. The members renew its lease, so when all of them have failed,
-// the key soon expires and the job can start afresh. After a graceful shutdown, the key records the
-// end for a day; the first membership of a new run may replace that.
+// compare-and-swap on its revision. The key has a *lease*, which deletes it unless somebody renews
+// it in time. The members do that, so when all of them have failed, the key soon expires and the
+// job can start afresh. After a graceful shutdown, the key records the end for a day; the first
+// membership of a new run may replace that.
 //
 // Values are signed with the job's secret (membership_signer.h). A value that is not authentic is
 // treated like a missing key, because whoever can write the key can also delete it. In both cases

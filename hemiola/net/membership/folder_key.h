@@ -1,16 +1,18 @@
-// A shared key (shared_key.h) in a folder that all machines of a job have mounted.
+// A shared key, which is one value that is replaced by compare-and-swap (shared_key.h), in a folder
+// that all machines of a job have mounted.
 //
 // Locks are unreliable on network file systems, but link() is atomic on them: it fails if the name
 // exists, and the server decides that. So each write of the key is a file whose name is its
 // revision, and the highest one counts. To replace revision 7, a process writes a temporary file
 // and links it to the name 8, which only one process can do. The files are never removed, because a
 // slow process could otherwise create a revision for the second time. A client's cache may delay
-// what a process reads, but a write that rests on an outdated read fails.
+// what a process reads, but a write that is based on an outdated read fails.
 //
-// A file begins with the duration of its lease, which runs from its modification time. Readers
-// compare that time with the one that the file system gives to a file of their own, so on NFS the
-// machines' clocks need not agree. A reader that finds the lease expired writes an empty value as
-// the next revision, which makes the expiry the same event for all processes.
+// A file begins with the duration of its lease, after which the value expires. The lease runs from
+// its modification time. Readers compare that time with the one that the file system gives to a
+// file of their own, so on NFS the machines' clocks need not agree. A reader that finds the lease
+// expired writes an empty value as the next revision, which makes the expiry the same event for all
+// processes.
 //
 // If files are deleted, a reader likewise writes an empty value after the highest revision that it
 // has seen, so it never returns to an older value. Unlike etcd, however, a folder lets a writer

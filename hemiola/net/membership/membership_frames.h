@@ -1,4 +1,6 @@
-// The messages on the Unix socket between a node and the launcher's membership store.
+// The messages on the Unix socket between a node and the launcher's membership store
+// (membership_store.h). A *membership* is the list of the job's nodes, and its *generation* is its
+// number.
 //
 // In both directions a frame consists of a length, a generation and a membership. In a proposal,
 // the generation is that of the membership to replace; otherwise it is the membership's own.

@@ -1,8 +1,8 @@
 // Authenticates what a job stores in etcd or in a shared folder.
 //
-// Others may be able to write to the same place, and a forged membership could end the job or
-// remove its nodes. Each value therefore begins with an HMAC-SHA256 that only processes with the
-// job's secret can compute.
+// Others may be able to write to the same place, and a forged membership (the list of the job's
+// nodes) could end the job or remove its nodes. Each value therefore begins with an HMAC-SHA256
+// that only processes with the job's secret can compute.
 //
 // An HMAC of the content alone would still let a stranger write back an authentic old value, such
 // as "the job is over" from an earlier run. So the HMAC also covers the key's name and the two

@@ -1,10 +1,11 @@
 // The membership store, which decides between competing changes of a job's membership.
 //
-// When the leader fails or the network is partitioned, several nodes may each want to continue
-// without the others. The store holds a single value, the membership, and changes it only by
-// compare-and-swap on its generation. Exactly one of the competing proposals wins, and a node that
-// cannot reach the store cannot form a membership. The store is needed only when nodes join, leave
-// or fail; otherwise training continues without it.
+// The *membership* is the list of the job's nodes, and its *generation* is a number that grows with
+// each change. When the node that leads the job fails or the network is partitioned, several nodes
+// may each want to continue without the others. The store holds a single value, the membership, and
+// changes it only by compare-and-swap on its generation. Exactly one of the competing proposals
+// wins, and a node that cannot reach the store cannot form a membership. The store is needed only
+// when nodes join, leave or fail; otherwise training continues without it.
 //
 // This file has the interface, and the implementation that Hemiola's launcher provides on a Unix
 // socket. external_store.h has the one in etcd or in a shared folder.
