@@ -1,53 +1,49 @@
 #include "hemiola/table/safe_points.h"
 
-namespace hemiola {
+#include <algorithm>
+
+namespace hemiola::table {
 
 uint64_t SafePoints::add(bool waited_for) {
-  points_.push_back({++last_, keeper_.batches(), keeper_.last_fixed()});
-  if (waited_for) waited_for_ = last_;
-  return last_;
+  if (waited_for) waited_for_ = last_ + 1;
+  return ++last_;
 }
 
-void SafePoints::settle() {
-  for (; settled_ < last_; ++settled_) {
-    Point& point = points_[settled_ - safe_];
-    if (!keeper_.settled(point.batch) || keeper_.holds_back(point.batch)) return;
-    point.catch_up = backups_.catch_up_of_now();
+void SafePoints::begin_commit() {
+  if (!context_.tables.has_backups || context_.place.leaves()) return;
+  const bool hurry = waited_for_ > begun_;
+  if (!hurry) {
+    if (!commits_.empty()) return;
+    if (last_ == begun_ && std::ranges::none_of(services_, &TableService::holds_back_updates))
+      return;
+    Duration distance;
+    for (const auto& service : services_)
+      distance = std::max(distance, service->time_between_commits());
+    if (!last_commit_) last_commit_ = context_.now;
+    if (context_.now < *last_commit_ + distance) return context_.wake_at(*last_commit_ + distance);
+  }
+  // The answer confirms that the next node has everything that was sent to it earlier, which
+  // includes a leader's copy of the progress log.
+  if (hurry) {
+    context_.frames.open(backup_node_of(context_.place.self, context_.place), Section::ping);
+    ++pings_;
+  }
+  Commit& commit = commits_.emplace_back(Commit{.point = last_, .pings = pings_});
+  for (const auto& service : services_) commit.of_tables.push_back(service->begin_commit(hurry));
+  begun_ = last_;
+  last_commit_ = context_.now;
+}
+
+void SafePoints::end_commits() {
+  for (; !commits_.empty() && pongs_ >= commits_.front().pings; commits_.pop_front()) {
+    const Commit& commit = commits_.front();
+    for (size_t table = 0; table < services_.size(); ++table) {
+      if (!services_[table]->is_committed(commit.of_tables[table])) return;
+    }
+    safe_ = commit.point;
+    context_.tables.safe_point.store(safe_, std::memory_order_release);
+    if (last_ > begun_) context_.wake_at(context_.now);  // the next commit may be due
   }
 }
 
-bool SafePoints::is_safe(const Point& point) const {
-  return backups_.sweeps() >= point.sweep && keeper_.migrations_safe(point.migration) &&
-         (point.fixed == 0 || keeper_.journal().done_through(point.fixed));
-}
-
-bool SafePoints::advance() {
-  for (; queued_ < settled_; ++queued_) {
-    Point& point = points_[queued_ - safe_];
-    if (!backups_.has_caught_up(point.catch_up)) break;
-    point.sweep = backups_.sweep_of_now();
-    point.migration = keeper_.last_migration();
-  }
-  const uint64_t before = safe_;
-  while (safe_ < queued_ && is_safe(points_.front())) {
-    safe_ = points_.front().number;
-    points_.pop_front();
-  }
-  if (safe_ == before) return false;
-  tables_.safe_point.store(safe_, std::memory_order_release);
-  return true;
-}
-
-std::string SafePoints::why() const {
-  if (points_.empty()) return "they are by now";
-  const Point& point = points_.front();
-  if (settled_ == safe_) return "some updates are not in their rows yet";
-  if (queued_ == safe_) return "the nodes still hand partitions over";
-  if (backups_.sweeps() < point.sweep) {
-    return "node " + std::to_string(backups_.kept_by().value) + " has not stored its backups yet";
-  }
-  if (!keeper_.migrations_safe(point.migration)) return "rows that it gave away have no backup yet";
-  return "other owners have not backed up its updates yet";
-}
-
-}  // namespace hemiola
+}  // namespace hemiola::table

@@ -1,60 +1,52 @@
 // Tracks when a worker's updates have become durable against the failure of one node.
 //
 // A block of data may be reported as done only when its updates cannot be lost any more. The worker
-// therefore asks for a numbered point that follows all changes made on this node so far. The point
-// becomes safe when the changes to this node's own rows have reached its backup, and the changes to
-// other rows have reached their owners and the owners' backups. Points become safe in order.
+// therefore asks for a numbered *point* that follows all its changes so far. A *commit* makes all
+// earlier points safe: every table sends what it holds back, and the commit ends when all of that,
+// and the changes of this node's own rows, have reached the backups. Commits can be expensive, so
+// they keep a distance unless a worker is waiting.
 #pragma once
 
-#include <cstdint>
 #include <deque>
-#include <string>
+#include <memory>
+#include <span>
 #include <vector>
 
-#include "hemiola/table/keeper/keeper.h"
-#include "hemiola/table/survival/backups.h"
+#include "hemiola/table/table_service.h"
 
-namespace hemiola {
+namespace hemiola::table {
 
 class SafePoints {
  public:
-  SafePoints(TableSet& tables, const Keeper& keeper, const Backups& backups)
-      : tables_(tables), keeper_(keeper), backups_(backups) {}
+  SafePoints(Context& context, std::span<const std::unique_ptr<TableService>> services)
+      : context_(context), services_(services) {}
 
-  // Sets a point after all changes that workers have handed over. waited_for: a worker waits for
-  // it, so backups hurry.
   uint64_t add(bool waited_for);
-  // After each event: this, then advance().
-  void settle();
-  // Publishes the latest safe point, if there is a new one.
-  bool advance();
+  bool is_safe(uint64_t point) const { return point <= safe_; }
 
-  bool safe(uint64_t point) const { return point <= safe_; }
-  // Somebody waits for a point that is not safe.
-  bool waited_for() const { return waited_for_ > safe_; }
-  // What the oldest point that is not safe waits for.
-  std::string why() const;
+  void on_pong() { ++pongs_; }
+  // Begins a commit if one is due. Call it before the services are polled.
+  void begin_commit();
+  // Publishes the points that have become safe.
+  void end_commits();
 
  private:
-  struct Point {
-    uint64_t number = 0;
-    uint32_t batch = 0;     // Keeper::batches()
-    uint32_t fixed = 0;     // Keeper::last_fixed()
-    uint64_t catch_up = 0;  // set once all changes are in rows or with their owners
-    uint64_t sweep = 0;     // set, with the next, once they are queued for their backups
-    uint64_t migration = 0;
+  struct Commit {
+    uint64_t point = 0;
+    uint64_t pings = 0;
+    std::vector<TableService::Commit> of_tables;
   };
 
-  bool is_safe(const Point& point) const;
-
-  TableSet& tables_;
-  const Keeper& keeper_;
-  const Backups& backups_;
-  std::deque<Point> points_;  // not safe yet
+  Context& context_;
+  const std::span<const std::unique_ptr<TableService>> services_;
   uint64_t last_ = 0;
-  // Through this point updates are in their rows; those are queued for their backups; are there.
-  uint64_t settled_ = 0, queued_ = 0, safe_ = 0;
   uint64_t waited_for_ = 0;
+  uint64_t begun_ = 0;  // the last point that a commit covers
+  uint64_t safe_ = 0;
+  std::deque<Commit> commits_;
+  std::optional<Instant> last_commit_;
+  uint64_t pings_ = 0;
+  uint64_t pongs_ = 0;
 };
 
-}  // namespace hemiola
+}  // namespace hemiola::table

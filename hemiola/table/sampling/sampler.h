@@ -1,4 +1,4 @@
-// Draws random keys from one distribution for one worker, under a rule of table/rows/sampling.h.
+// Draws random keys from one distribution for one worker, under a rule of table/options/sampling.h.
 //
 // The rows of the drawn keys may be on other nodes, so sampling has two phases. prepare() announces
 // how many keys the worker will need in a range of clocks, which lets the sampler choose them early
@@ -15,7 +15,7 @@
 
 #include "hemiola/core/distribution.h"
 #include "hemiola/core/types.h"
-#include "hemiola/table/rows/sampling.h"
+#include "hemiola/table/options/sampling.h"
 
 namespace hemiola {
 

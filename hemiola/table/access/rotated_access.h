@@ -1,0 +1,34 @@
+// A worker's access to a rotated table (rotation/rotation.h). A step uses only a few partitions, so
+// every access is a call to the event loop, which knows where they are.
+#pragma once
+
+#include "hemiola/table/access/table_access.h"
+#include "hemiola/table/store/distinct_keys.h"
+
+namespace hemiola::table {
+
+class RotatedAccess final : public TableAccess {
+ public:
+  RotatedAccess(NodeTable& table, CallPoster& calls, TableStats& stats);
+
+  void pull(ReadTime time, std::span<const Key> keys, std::span<float> out) override;
+  void push(ReadTime time, std::span<const Key> keys, std::span<const float> updates,
+            OptimizerStep step) override;
+  void rows(ReadTime time, std::span<const Key> keys, Access access,
+            std::span<float*> out) override;
+  void here(ReadTime time, std::span<const Key> keys, std::span<uint8_t> out) override;
+  std::vector<Key> keys_to_announce(std::span<const Key> keys) override;
+  void give_up_rows(RowUses&) override { holds_rows_ = false; }
+  bool holds_rows() const override { return holds_rows_; }
+
+ private:
+  NodeTable& table_;
+  CallPoster& calls_;
+  TableStats& stats_;
+  FetchCall fetch_;
+  bool holds_rows_ = false;
+  DistinctKeys distinct_;
+  std::vector<float*> pointers_;
+};
+
+}  // namespace hemiola::table

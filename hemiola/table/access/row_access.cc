@@ -1,0 +1,241 @@
+#include "hemiola/table/access/row_access.h"
+
+#include <algorithm>
+
+namespace hemiola::table {
+namespace {
+
+// A pull pins its rows, so a long one is done in parts of this size.
+constexpr size_t kPullPartBytes = size_t{4} << 20;
+
+}  // namespace
+
+RowAccess::RowAccess(TableSet& tables, NodeTable& table, CallPoster& calls, TableStats& stats)
+    : tables_(tables),
+      table_(table),
+      cache_(*table.caches[table.cache_of(calls.worker())]),
+      calls_(calls),
+      stats_(stats),
+      initial_(table.format.length()) {
+  const bool uses_own_rows = table.is_local || !table.options.staleness.strict;
+  for (const NodeId owner : table.owners)
+    in_place_.push_back(uses_own_rows && owner == tables.place().self);
+  fetch_.table = table.id;
+}
+
+RowAccess::~RowAccess() { table_.leave_unreported(uses_.owned, {}); }
+
+void RowAccess::find_own(std::span<const Key> keys, bool creates) {
+  own_.resize(keys.size());
+  const bool uses_own_rows = table_.is_local || !table_.options.staleness.strict;
+  creates&& uses_own_rows ? table_.store->find_or_create(keys, own_)
+                          : table_.store->find(keys, own_);
+}
+
+// Lists the remote keys, and in `fetch_` this node's rows that are leased out.
+void RowAccess::sort_keys(ReadTime time, std::span<const Key> keys) {
+  remote_keys_.resize(keys.size());
+  remote_positions_.resize(keys.size());
+  fetch_.leased_out.clear();
+  size_t remote = 0;
+  for (uint32_t i = 0; i < keys.size(); ++i) {
+    remote_keys_[remote] = keys[i];
+    remote_positions_[remote] = i;
+    remote += is_in_place(own_[i].partition) ? 0 : 1;
+  }
+  remote_keys_.resize(remote);
+  for (size_t i = 0; i < keys.size() && table_.policy.leases(); ++i) {
+    if (own_[i].flags && own_[i].has(OwnedRow::kLeased)) fetch_.leased_out.push_back(keys[i]);
+  }
+  // An owned row is as old as the slowest worker is behind.
+  const size_t local = keys.size() - remote - fetch_.leased_out.size();
+  stats_.local_rows += local;
+  if (!table_.is_local)
+    stats_.staleness.add(time.clock.value - tables_.slowest.load(std::memory_order_relaxed), local);
+}
+
+template <class Use>
+void RowAccess::find_copies(ReadTime time, Use&& use) {
+  fetch_.keys.clear();
+  fetched_positions_.clear();
+  if (remote_keys_.empty()) return;
+  calls_.wait_for_pushes();
+  const auto guard = cache_.lock_shared();
+  cache_.find(remote_keys_, slots_);
+  for (size_t i = 0; i < slots_.size(); ++i) {
+    cache_.prefetch_ahead(slots_, i);
+    CacheEntry* const copy = slots_[i] == RowCache::kNoSlot ? nullptr : &cache_.entry(slots_[i]);
+    if (copy == nullptr || !cache_.is_fresh(*copy, time.needed)) {
+      fetch_.keys.push_back(remote_keys_[i]);
+      fetched_positions_.push_back(remote_positions_[i]);
+      continue;
+    }
+    copy->used.store(true, std::memory_order_relaxed);
+    ++(copy->state == CacheEntry::State::leased ? stats_.local_rows : stats_.remote_rows);
+    stats_.staleness.add(time.clock.value - cache_.complete(*copy).value);
+    use(remote_positions_[i], slots_[i]);
+  }
+}
+
+void RowAccess::fetch_missing(ReadTime time) {
+  const size_t missing = fetch_.keys.size() + fetch_.leased_out.size();
+  if (missing == 0) return;
+  fetch_.needed = time.needed;
+  calls_.post(fetch_, time.clock);
+  calls_.wait(fetch_, table_.id, &TableStats::wait_rows);
+  stats_.missed_rows += missing;
+  stats_.remote_rows += missing;
+  stats_.pulled_rows += missing;
+  stats_.bytes_out += missing * table_.format.key_bytes();
+  const auto guard = cache_.lock_shared();
+  for (size_t i = 0; i < fetch_.keys.size(); ++i) {
+    stats_.staleness.add(time.clock.value - cache_.complete(cache_.entry(fetch_.slots[i])).value);
+  }
+}
+
+void RowAccess::pull(ReadTime time, std::span<const Key> keys, std::span<float> out) {
+  const size_t columns = out.size() / keys.size();
+  const size_t part = kPullPartBytes / table_.format.float_form().bytes() + 1;
+  for (size_t first = 0; first < keys.size(); first += part) {
+    pull_part(time, keys.subspan(first, std::min(part, keys.size() - first)), &out[first * columns],
+              columns);
+  }
+}
+
+void RowAccess::pull_part(ReadTime time, std::span<const Key> keys, float* out, size_t columns) {
+  const auto copy = vec().copy;
+  find_own(keys, false);
+  sort_keys(time, keys);
+  find_copies(time, [&](size_t position, uint32_t slot) {
+    copy(out + position * columns, cache_.value(slot), columns);
+  });
+  fetch_missing(time);
+  if (!fetch_.keys.empty()) {
+    const auto guard = cache_.lock_shared();
+    for (size_t i = 0; i < fetch_.keys.size(); ++i) {
+      copy(out + fetched_positions_[i] * columns, fetch_.rows[i], columns);
+      cache_.entry(fetch_.slots[i]).pins.fetch_sub(1, std::memory_order_release);
+    }
+  }
+  for (size_t i = 0; i < keys.size(); ++i) {
+    if (i + kPrefetchDistance < keys.size())
+      prefetch_row(own_[i + kPrefetchDistance].values, columns);
+    if (!is_in_place(own_[i].partition)) continue;
+    if (own_[i].values == nullptr) initialise_row(table_.options.spec, keys[i], initial_);
+    copy(out + i * columns, own_[i].values ? own_[i].values : initial_.data(), columns);
+  }
+}
+
+void RowAccess::rows(ReadTime time, std::span<const Key> keys, Access access,
+                     std::span<float*> out) {
+  find_own(keys, true);
+  sort_keys(time, keys);
+  std::vector<uint32_t>& pinned = access == Access::write ? uses_.written : uses_.read;
+  find_copies(time, [&](size_t position, uint32_t slot) {
+    cache_.entry(slot).pins.fetch_add(1, std::memory_order_relaxed);
+    pinned.push_back(slot);
+    out[position] = cache_.value(slot);
+  });
+  fetch_missing(time);
+  for (size_t i = 0; i < fetch_.keys.size(); ++i) {
+    pinned.push_back(fetch_.slots[i]);
+    out[fetched_positions_[i]] = fetch_.rows[i];
+  }
+  const bool reports = access == Access::write && reports_changes();
+  for (size_t i = 0; i < keys.size(); ++i) {
+    if (!is_in_place(own_[i].partition)) continue;
+    out[i] = own_[i].values;
+    if (reports) uses_.owned.push_back(own_[i]);
+  }
+}
+
+// The sums are in the order of distinct_.keys().
+std::span<const float> RowAccess::sum_repeated(std::span<const float> updates) {
+  const std::span<const uint32_t> places = distinct_.places();
+  if (distinct_.keys().size() == places.size()) return updates;
+  const size_t length = table_.format.pushed_length();
+  if (sums_.size() < distinct_.keys().size() * length)
+    sums_.resize(distinct_.keys().size() * length);
+  const VecKernels& kernels = vec();
+  for (size_t i = 0, begun = 0; i < places.size(); ++i) {
+    const bool is_first = places[i] == begun;
+    begun += is_first ? 1 : 0;
+    (is_first ? kernels.copy : kernels.add)(&sums_[places[i] * length], &updates[i * length],
+                                            length);
+  }
+  return sums_;
+}
+
+void RowAccess::push(ReadTime time, std::span<const Key> all_keys,
+                     std::span<const float> all_updates, OptimizerStep step) {
+  const RowFormat& format = table_.format;
+  const size_t length = format.pushed_length();
+  distinct_.find(all_keys);
+  const std::span<const Key> keys = distinct_.keys();
+  // A strict table's owner holds pushes back, so the worker needs a copy to see its own.
+  if (table_.options.staleness.strict && !table_.is_local) {
+    pointers_.resize(keys.size());
+    rows(time, keys, Access::read, pointers_);
+  }
+  PushCall* const call = table_.is_local ? nullptr : &calls_.next_push(table_.id);
+  const std::span<const float> updates = sum_repeated(all_updates);
+  find_own(keys, true);
+  const bool reports = reports_changes();
+  std::vector<float>* const remote_values = call ? &call->remote.values : nullptr;
+  if (call && remote_values->size() < keys.size() * length)
+    remote_values->resize(keys.size() * length);
+  const auto copy = vec().copy;
+  for (size_t i = 0; i < keys.size(); ++i) {
+    if (i + kPrefetchDistance < keys.size())
+      prefetch_row(own_[i + kPrefetchDistance].values, format.length());
+    if (!is_in_place(own_[i].partition)) {
+      copy(&(*remote_values)[call->remote.keys.size() * length], &updates[i * length], length);
+      call->remote.keys.push_back(keys[i]);
+      continue;
+    }
+    const LatchGuard guard(*table_.latches, own_[i].values);
+    format.apply(format.pushed_kind(), step, own_[i].values, &updates[i * length]);
+    if (reports) call->owned.push_back(own_[i]);
+  }
+  if (call == nullptr || (call->remote.keys.empty() && call->owned.empty())) return;
+  stats_.pushed_rows += call->remote.keys.size();
+  stats_.bytes_out += call->remote.keys.size() * (format.key_bytes() + length * sizeof(float));
+  call->remote.step = step;
+  calls_.post(*call, time.clock);
+}
+
+void RowAccess::here(ReadTime time, std::span<const Key> keys, std::span<uint8_t> out) {
+  // Under `replicate` a row comes with its first use, so a sampler must not shun it.
+  if (table_.is_local || (table_.policy.replicates_all() && table_.policy.fits())) {
+    std::fill_n(out.begin(), keys.size(), uint8_t{1});
+    return;
+  }
+  find_own(keys, false);
+  const auto guard = cache_.lock_shared();
+  cache_.find(keys, slots_);
+  for (size_t i = 0; i < keys.size(); ++i) {
+    if (is_in_place(own_[i].partition)) {
+      out[i] = !table_.policy.leases() || !own_[i].flags || !own_[i].has(OwnedRow::kLeased);
+    } else {
+      out[i] =
+          slots_[i] != RowCache::kNoSlot && cache_.is_fresh(cache_.entry(slots_[i]), time.needed);
+    }
+  }
+}
+
+std::vector<Key> RowAccess::keys_to_announce(std::span<const Key> keys) {
+  distinct_.find(keys);
+  std::vector<Key> announced(distinct_.keys().begin(), distinct_.keys().end());
+  // Where other nodes may lease this node's rows, it must know that it wants them itself.
+  if (table_.policy.follows_intents()) return announced;
+  const Partitioning& partitioning = table_.store->partitioning();
+  size_t count = 0;
+  for (const Key key : distinct_.keys()) {
+    announced[count] = key;
+    count += is_in_place(partitioning.partition_of(key)) ? 0 : 1;
+  }
+  announced.resize(count);
+  return announced;
+}
+
+}  // namespace hemiola::table

@@ -1,0 +1,67 @@
+// A worker's access to a table whose rows are cached one by one (row_service.h).
+//
+// The worker looks for each row in the node's own partitions, and then in the cache. Only the rest
+// goes into a call to the event loop. It applies its pushes to the node's own rows itself, so the
+// workers of a node do all that in parallel.
+#pragma once
+
+#include "hemiola/table/access/table_access.h"
+#include "hemiola/table/store/distinct_keys.h"
+
+namespace hemiola::table {
+
+class RowAccess final : public TableAccess {
+ public:
+  RowAccess(TableSet& tables, NodeTable& table, CallPoster& calls, TableStats& stats);
+  ~RowAccess() override;
+
+  void pull(ReadTime time, std::span<const Key> keys, std::span<float> out) override;
+  void push(ReadTime time, std::span<const Key> keys, std::span<const float> updates,
+            OptimizerStep step) override;
+  void rows(ReadTime time, std::span<const Key> keys, Access access,
+            std::span<float*> out) override;
+  void here(ReadTime time, std::span<const Key> keys, std::span<uint8_t> out) override;
+  std::vector<Key> keys_to_announce(std::span<const Key> keys) override;
+  void give_up_rows(RowUses& uses) override { std::swap(uses, uses_); }
+  bool holds_rows() const override {
+    return !uses_.owned.empty() || !uses_.written.empty() || !uses_.read.empty();
+  }
+
+ private:
+  // Workers use the rows of this partition where they lie.
+  bool is_in_place(uint32_t partition) const { return in_place_[partition] != 0; }
+  // Somebody must be told when this worker changes a row of this node.
+  bool reports_changes() const {
+    return tables_.place().nodes > 1 && (tables_.has_backups || table_.policy.has_subscriptions());
+  }
+  void find_own(std::span<const Key> keys, bool creates);
+  void sort_keys(ReadTime time, std::span<const Key> keys);
+  // Calls use(position, slot) for each remote key with a fresh copy. Lists the others in `fetch_`.
+  template <class Use>
+  void find_copies(ReadTime time, Use&& use);
+  void fetch_missing(ReadTime time);
+  void pull_part(ReadTime time, std::span<const Key> keys, float* out, size_t columns);
+  std::span<const float> sum_repeated(std::span<const float> updates);
+
+  TableSet& tables_;
+  NodeTable& table_;
+  RowCache& cache_;
+  CallPoster& calls_;
+  TableStats& stats_;
+  std::vector<uint8_t> in_place_;  // by partition
+  RowUses uses_;
+  FetchCall fetch_;
+
+  // Scratch space. Positions are those in the caller's list of keys.
+  std::vector<OwnedRow> own_;  // by position
+  std::vector<Key> remote_keys_;
+  std::vector<uint32_t> remote_positions_;
+  std::vector<uint32_t> slots_;
+  std::vector<uint32_t> fetched_positions_;
+  DistinctKeys distinct_;
+  std::vector<float> sums_;
+  std::vector<float> initial_;
+  std::vector<float*> pointers_;
+};
+
+}  // namespace hemiola::table

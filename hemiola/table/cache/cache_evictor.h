@@ -1,0 +1,62 @@
+// Decides which copies a cache keeps.
+//
+// A copy is dropped when it is no longer of use: a temporary copy after its steps, and a
+// subscription when nobody wants the row or it is refreshed again and again without being read.
+// When the cache exceeds its budget, the CLOCK algorithm evicts copies that were not used lately.
+// A copy's unsent changes go to the owner first, so dropping it costs only a later fetch.
+//
+// Time is counted in ticks of all workers that use the cache.
+#pragma once
+
+#include <map>
+#include <vector>
+
+#include "hemiola/table/cache/update_sender.h"
+#include "hemiola/table/cache/wanted_rows.h"
+#include "hemiola/table/records.h"
+
+namespace hemiola::table {
+
+// The caller holds the cache's exclusive lock, and ends each operation with finish() or
+// tell_owners().
+class CacheEvictor {
+ public:
+  CacheEvictor(Context& context, NodeTable& table, RowCache& cache, UpdateSender& sender,
+               const WantedRows& wanted);
+
+  // A temporary copy is needed for so many clocks from now.
+  void keep_for(uint32_t slot, int64_t clocks);
+  // Drops the copy as soon as possible, unless there is a reason to keep it.
+  void review(uint32_t slot);
+  // The owner has refreshed a subscribed copy.
+  void count_refresh(uint32_t slot);
+  void tick();
+
+  // The owner wants these leases back: sends their changes, and keeps only copies that are in use.
+  void end_leases(NodeId owner, std::span<const Key> keys);
+
+  // Sends the changes of the copies that were dropped, and ends their subscriptions.
+  void tell_owners();
+  // Evicts down to the budget, and tells the owners.
+  void finish();
+
+ private:
+  bool can_drop(const CacheEntry& copy) const;
+  bool is_useless(const CacheEntry& copy) const;
+  void schedule(uint32_t slot, int64_t tick);
+  void drop(uint32_t slot);
+
+  Context& context_;
+  NodeTable& table_;
+  RowCache& cache_;
+  UpdateSender& sender_;
+  const WantedRows& wanted_;
+  const int64_t ticks_per_clock_;
+  int64_t ticks_ = 0;
+  // Slots to review, by tick. A slot may have another copy by then, which does no harm.
+  std::map<int64_t, std::vector<uint32_t>> reviews_;
+  uint32_t hand_ = 0;  // of the CLOCK algorithm
+  KeyLists unsubscribed_;
+};
+
+}  // namespace hemiola::table

@@ -1,0 +1,62 @@
+// What the consistency model and the placement of a table mean for its cached copies. All of them
+// use the same protocol, and differ only in the answers below.
+#pragma once
+
+#include "hemiola/table/messages.h"
+#include "hemiola/table/options/options.h"
+
+namespace hemiola::table {
+
+class CachePolicy {
+ public:
+  // `fits`: the cache has room for the whole table.
+  CachePolicy(const TableOptions& options, bool fits)
+      : rule_(options.staleness),
+        placement_(options.placement),
+        lossy_(options.coding.lossy()),
+        fits_(fits) {}
+
+  bool fits() const { return fits_; }
+  bool replicates_all() const {
+    return placement_.kind == Placement::Kind::replicate && placement_.hot == Placement::kAll;
+  }
+  bool has_hot_rows() const { return placement_.replicates() && !replicates_all(); }
+  bool leases() const { return placement_.moves(); }
+  // Subscriptions end with the intents that caused them.
+  bool follows_intents() const { return placement_.adapts() && !replicates_all(); }
+  // A node that has announced a row keeps a copy when another node wants the row too.
+  bool shares_wanted_rows() const { return placement_.kind == Placement::Kind::intent; }
+
+  // For a row that a worker needs now, and has not announced.
+  CopyMode mode_on_demand() const {
+    const bool eager = placement_.adapts() ? replicates_all() : rule_.push;
+    return eager ? CopyMode::subscription : CopyMode::temporary;
+  }
+  // For an announced row. In a table that exceeds the cache most rows are evicted before their next
+  // use, so ssp fetches them for one step and spares their owners the directory.
+  CopyMode mode_on_intent() const {
+    if (leases()) return CopyMode::lease;
+    const bool subscribes = placement_.adapts() || rule_.push || (rule_.bound > 0 && fits_);
+    return subscribes ? CopyMode::subscription : CopyMode::temporary;
+  }
+  bool has_subscriptions() const { return mode_on_intent() != CopyMode::temporary; }
+  // A temporary copy that is requested earlier than this would be too stale when it is used.
+  int32_t longest_lead() const { return has_subscriptions() ? INT32_MAX : rule_.bound; }
+
+  // For how many clocks a temporary copy is kept; 0: until it is evicted. Under a lossy coding,
+  // dropping a copy costs a message with its rounding errors.
+  int32_t lifetime_of_temporary() const {
+    if (placement_.adapts()) return 1;
+    return fits_ || lossy_ ? 0 : rule_.bound + 1;
+  }
+  // Workers' changes of copies may wait for a few ticks, so that repeated changes travel together.
+  bool gathers_changes() const { return placement_.adapts() && !rule_.bounded(); }
+
+ private:
+  const StalenessRule rule_;
+  const Placement placement_;
+  const bool lossy_;
+  const bool fits_;
+};
+
+}  // namespace hemiola::table

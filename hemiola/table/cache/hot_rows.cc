@@ -1,0 +1,73 @@
+#include "hemiola/table/cache/hot_rows.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace hemiola::table {
+namespace {
+
+constexpr size_t kMostByThreshold = 16384;
+constexpr size_t kCountersPerHotRow = 4;
+constexpr size_t kFewestCounters = 4096;
+constexpr uint64_t kLongestWindow = 1 << 20;
+// Fewer uses than this may be chance, however few clocks have passed.
+constexpr double kFewestUses = 4;
+
+}  // namespace
+
+HotRows::HotRows(uint32_t wanted, size_t limit)
+    : by_threshold_(wanted == Placement::kCounted),
+      most_(std::min(by_threshold_ ? kMostByThreshold : wanted, limit)) {}
+
+void HotRows::count(std::span<const Key> keys) {
+  const size_t counters = std::max(kFewestCounters, kCountersPerHotRow * most_);
+  for (const Key key : keys) {
+    ++counts_.find_or_insert(key, 0);
+    if (counts_.size() <= counters) continue;
+    // Frees half of the counters at once, so that the cost per key stays constant.
+    std::vector<uint32_t> all;
+    counts_.for_each([&](Key, uint32_t count) { all.push_back(count); });
+    const auto median = all.begin() + static_cast<ptrdiff_t>(all.size() / 2);
+    std::ranges::nth_element(all, median);
+    lower_counts(*median, 1);
+  }
+  counted_ += keys.size();
+}
+
+void HotRows::lower_counts(uint32_t subtrahend, uint32_t divisor) {
+  std::vector<std::pair<Key, uint32_t>> remaining;
+  counts_.for_each([&](Key key, uint32_t count) {
+    if (count >= subtrahend + divisor) remaining.emplace_back(key, (count - subtrahend) / divisor);
+  });
+  counts_.clear();
+  for (const auto& [key, count] : remaining) counts_.find_or_insert(key, count);
+}
+
+HotRows::Change HotRows::reconsider() {
+  if (counted_ < window_) return {};
+  counted_ = 0;
+  window_ = std::min(2 * window_, std::max<uint64_t>(kLongestWindow, 16 * most_));
+  std::vector<std::pair<double, Key>> candidates;
+  counts_.for_each([&](Key key, uint32_t count) {
+    const double share = !by_threshold_ ? 0 : is_hot(key) ? kColdShare : kHotShare;
+    if (count < std::max(share * clocks_, by_threshold_ ? kFewestUses : 2)) return;
+    candidates.emplace_back(is_hot(key) ? 1.5 * count : count, key);
+  });
+  std::ranges::sort(candidates, std::greater{});
+  candidates.resize(std::min(candidates.size(), most_));
+
+  Change change;
+  KeyIndex chosen;
+  for (const auto& [count, key] : candidates) {
+    chosen.find_or_insert(key, 0);
+    if (!is_hot(key)) change.hot.push_back(key);
+  }
+  std::exchange(hot_, std::move(chosen)).for_each([&](Key key, uint32_t) {
+    if (!is_hot(key)) change.cold.push_back(key);
+  });
+  lower_counts(0, 2);
+  clocks_ /= 2;
+  return change;
+}
+
+}  // namespace hemiola::table

@@ -1,0 +1,50 @@
+// Finds the rows that this node uses so often that it should always have a copy of them.
+//
+// Counting every key would take memory in proportion to the table. This class uses the frequent
+// items algorithm of Misra and Gries instead: it has a fixed number of counters, and when they are
+// all taken, it lowers them and forgets those that reach zero. Counts also decay with time.
+#pragma once
+
+#include <span>
+#include <vector>
+
+#include "hemiola/table/options/placement.h"
+#include "hemiola/table/store/key_index.h"
+
+namespace hemiola::table {
+
+class HotRows {
+ public:
+  // With Placement::kCounted, the rows above a threshold are hot, and otherwise the `wanted` most
+  // used ones. There are never more than `limit`.
+  HotRows(uint32_t wanted, size_t limit);
+
+  void count(std::span<const Key> keys);
+  void tick() { ++clocks_; }
+  bool is_hot(Key key) const { return hot_.find(key) != KeyIndex::kAbsent; }
+
+  struct Change {
+    std::vector<Key> hot;
+    std::vector<Key> cold;
+  };
+  // Chooses the hot rows anew if enough has been counted since the last time.
+  Change reconsider();
+
+ private:
+  // A row becomes hot when it is used in this share of the clocks, and stays hot down to the lower
+  // share, so that rows near the threshold do not oscillate.
+  static constexpr double kHotShare = 0.02;
+  static constexpr double kColdShare = 0.005;
+
+  void lower_counts(uint32_t subtrahend, uint32_t divisor);
+
+  const bool by_threshold_;
+  const size_t most_;
+  KeyIndex counts_;
+  KeyIndex hot_;  // a set
+  double clocks_ = 0;
+  uint64_t counted_ = 0;
+  uint64_t window_ = 4096;  // so many keys are counted before the next choice
+};
+
+}  // namespace hemiola::table

@@ -1,0 +1,66 @@
+// Intents: the rows that the workers of a node have announced they will use, and when.
+//
+// Fetching a row too late makes a worker wait, and fetching it too early takes it from other nodes
+// or keeps a copy fresh for nothing. Workers may therefore announce rows as early as they like, and
+// this class decides when to act. An intent is active from shortly before its first clock until its
+// last. The lead is the number of clocks that the worker passes in two round trips, with 99.99 %
+// confidence (Renz-Wieland et al., CIKM 2023).
+#pragma once
+
+#include <map>
+#include <vector>
+
+#include "hemiola/core/place.h"
+#include "hemiola/core/types.h"
+
+namespace hemiola::table {
+
+struct Intent {
+  TableId table;
+  Clock first;
+  Clock last;  // the first clock at which it is over
+  std::vector<Key> keys;
+};
+
+// A close upper bound of the 0.9999 quantile of a Poisson variable.
+int32_t poisson_quantile(double mean);
+
+// The intents for one table.
+class Intents {
+ public:
+  // An intent becomes active at most `longest_lead` clocks before its first clock.
+  explicit Intents(const Place& place, int32_t longest_lead = INT32_MAX);
+
+  void add(WorkerId worker, Intent intent);
+  // The worker has reached `clock`. Returns the intents that become active.
+  std::vector<Intent> activate(WorkerId worker, Clock clock, Instant now);
+  // Keeps an active intent, so that expire() returns it when it is over.
+  void keep(WorkerId worker, Intent intent);
+  std::vector<Intent> expire(WorkerId worker, Clock clock);
+
+  // How many clocks before its first clock an intent of this worker becomes active.
+  int32_t lead(WorkerId worker) const;
+  // Reports the time from asking for a row to its arrival.
+  void took(Duration round_trip);
+
+ private:
+  using ByClock = std::map<int64_t, std::vector<Intent>>;
+  struct Worker {
+    Clock clock;
+    Instant since;
+    bool has_ticked = false;
+    double ns_per_tick = 0;
+    ByClock future;  // by first clock
+    ByClock active;  // by last clock
+  };
+
+  static std::vector<Intent> take_through(ByClock& intents, int64_t clock);
+  size_t local(WorkerId worker) const { return worker.value - first_worker_.value; }
+
+  const WorkerId first_worker_;
+  const int32_t longest_lead_;
+  std::vector<Worker> workers_;
+  double round_trip_ns_ = 0;
+};
+
+}  // namespace hemiola::table

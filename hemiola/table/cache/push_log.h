@@ -1,0 +1,72 @@
+// The pushes that this node has sent to one table, until their owners report them safe.
+//
+// The log has two uses. If an owner fails, its backup may lack the latest pushes, so they are sent
+// again. And a row that arrives from its owner may lack our pushes that were still in flight, so
+// they are applied to it once more, which lets a worker read its own writes.
+//
+// Pushes are numbered from 1, through all generations.
+#pragma once
+
+#include <deque>
+#include <vector>
+
+#include "hemiola/core/memory/bytes.h"
+#include "hemiola/table/messages.h"
+
+namespace hemiola::table {
+
+// A record in a push. The records of one row form a list, from the latest to the earliest.
+struct RecordRef {
+  uint64_t push = 0;  // 0: none
+  uint32_t index = 0;
+};
+
+class PushLog {
+ public:
+  struct Push {
+    PushHead head;
+    Bytes records;
+    std::vector<RecordRef> previous;  // for each record: the one before it for the same row
+    // The owners that have not confirmed it. After a failure its rows may have several owners.
+    uint32_t not_received_by = 0;
+    uint32_t not_safe_at = 0;
+  };
+
+  // Adds a push and gives it the next number. The reference is valid until the push is safe.
+  Push& append(PushHead head);
+  // `bytes` of the push have been sent to this owner. Call it in the order of the numbers.
+  void sent(Push& push, NodeId owner, size_t bytes);
+  void confirm(NodeId owner, PushStatus status);
+
+  // nullptr if the push is no longer needed.
+  const Push* find(uint64_t number) const;
+  uint64_t last_number() const { return first_ + pushes_.size() - 1; }
+  bool is_received_through(uint64_t number) const { return number < first_not_received_; }
+  bool is_safe_through(uint64_t number) const { return number < first_; }
+
+  size_t bytes() const { return bytes_; }  // that are not safe
+  // The owner that has the most of these.
+  NodeId slowest_owner() const;
+
+  // Forgets where the pushes were sent, and returns them so that they can be sent again.
+  std::deque<Push>& begin_generation(uint32_t nodes);
+
+ private:
+  struct Sent {
+    uint64_t number = 0;
+    size_t bytes = 0;
+  };
+  struct Owner {
+    std::deque<Sent> not_safe;
+    size_t received = 0;  // so many of them have arrived
+    size_t bytes = 0;
+  };
+
+  std::deque<Push> pushes_;
+  uint64_t first_ = 1;  // the number of pushes_.front()
+  uint64_t first_not_received_ = 1;
+  std::vector<Owner> owners_;
+  size_t bytes_ = 0;
+};
+
+}  // namespace hemiola::table

@@ -1,0 +1,67 @@
+#include "hemiola/table/cache/row_cache.h"
+
+#include <bit>
+
+namespace hemiola::table {
+namespace {
+
+constexpr size_t kCacheChunkFloats = size_t{1} << 16;
+constexpr size_t kIndexBytesPerRow = 48;
+constexpr size_t kDirectoryBytesPerRow = 96;
+
+size_t floats_per_copy(uint32_t row_length, bool with_base) {
+  return size_t{row_stride(row_length)} * (with_base ? 2 : 1);
+}
+
+}  // namespace
+
+size_t RowCache::bytes_per_row(uint32_t row_length, bool with_base) {
+  return floats_per_copy(row_length, with_base) * sizeof(float) + sizeof(CacheEntry) +
+         kIndexBytesPerRow + kDirectoryBytesPerRow;
+}
+
+RowCache::RowCache(uint32_t row_length, bool with_base, size_t capacity, uint32_t nodes)
+    : row_length_(row_length),
+      with_base_(with_base),
+      capacity_(capacity),
+      stride_(floats_per_copy(row_length, with_base)),
+      shift_(static_cast<uint32_t>(std::bit_width(
+          std::min(kCacheChunkFloats / stride_, std::clamp<size_t>(capacity, 16, 1024)) / 2))),
+      mask_((1U << shift_) - 1),
+      rounds_(nodes) {}
+
+void RowCache::find(std::span<const Key> keys, std::vector<uint32_t>& slots) const {
+  slots.resize(keys.size());
+  for (size_t i = 0; i < keys.size(); ++i) {
+    if (i + 2 * kPrefetchDistance < keys.size()) index_.prefetch(keys[i + 2 * kPrefetchDistance]);
+    slots[i] = index_.find(keys[i]);
+  }
+}
+
+uint32_t RowCache::find_or_insert(Key key, NodeId owner) {
+  const uint32_t next = free_slots_.empty() ? slots_ : free_slots_.back();
+  const uint32_t slot = index_.find_or_insert(key, next);
+  if (slot != next) return slot;
+  if (free_slots_.empty()) {
+    if (slots_++ >> shift_ == chunks_.size()) {
+      chunks_.push_back(
+          {std::make_unique<CacheEntry[]>(mask_ + 1), Arena<float>(stride_ << shift_)});
+    }
+  } else {
+    free_slots_.pop_back();
+  }
+  CacheEntry& made = *std::construct_at(&entry(slot));
+  made.key = key;
+  made.owner = owner;
+  made.state = CacheEntry::State::invalid;
+  return slot;
+}
+
+void RowCache::erase(uint32_t slot) {
+  index_.erase(entry(slot).key);
+  entry(slot).state = CacheEntry::State::free;
+  entry(slot).dirty = false;
+  free_slots_.push_back(slot);
+}
+
+}  // namespace hemiola::table

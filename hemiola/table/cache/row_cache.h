@@ -1,0 +1,131 @@
+// A node's copies of rows that other nodes own, which its workers share.
+//
+// A copy has a *value*, which workers read and change in place, and usually a *base*: the value
+// that its owner knows, or will know when our pushes have arrived. Their difference has not been
+// sent yet. A worker *pins* the copies to which it holds pointers, and these are not evicted.
+//
+// Thread safety: only the event loop changes the index and the entries, under the exclusive lock if
+// the change concerns what workers read: the index, `state`, `complete` and the rounds. Workers
+// take the shared lock once for a list of keys. Values are protected by latches.
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <shared_mutex>
+#include <vector>
+
+#include "hemiola/core/memory/arena.h"
+#include "hemiola/table/cache/push_log.h"
+#include "hemiola/table/store/key_index.h"
+
+namespace hemiola::table {
+
+struct CacheEntry {
+  enum class State : uint8_t {
+    free,
+    invalid,  // it must be fetched before it is read
+    temporary,
+    subscribed,
+    leased,
+  };
+
+  Key key;
+  RecordRef last_push;     // this node's last update of the row since the entry was made
+  int64_t keep_until = 0;  // in ticks of the node's workers (CacheEvictor)
+  Clock complete;          // it contains all updates of earlier clocks
+  Clock requested;         // the highest `needed` of the pulls in flight
+  NodeId owner;
+  uint32_t pulls_in_flight = 0;
+  std::atomic<uint32_t> pins{0};
+  std::atomic<bool> used{false};  // since the last refresh, or the last turn of the evictor
+  State state = State::free;
+  bool has_value = false;
+  bool dirty = false;        // it may have unsent changes, and is listed in the UpdateSender
+  bool announced = false;    // it was fetched for an intent, so its next use will be announced too
+  bool subscribing = false;  // a subscription or a lease has been requested
+  uint8_t unused_refreshes = 0;
+
+  bool is_subscribed() const { return state >= State::subscribed; }
+  bool is_busy() const { return pulls_in_flight > 0 || pins.load(std::memory_order_acquire) > 0; }
+};
+
+class RowCache {
+ public:
+  static constexpr uint32_t kNoSlot = KeyIndex::kAbsent;
+
+  // What a copy costs: its floats, its entry, the index, and the entry in its owner's directory.
+  static size_t bytes_per_row(uint32_t row_length, bool with_base);
+
+  RowCache(uint32_t row_length, bool with_base, size_t capacity, uint32_t nodes);
+
+  size_t capacity() const { return capacity_; }
+  size_t size() const { return index_.size(); }
+  size_t bytes() const { return size() * bytes_per_row(row_length_, with_base_); }
+  bool has_bases() const { return with_base_; }
+
+  [[nodiscard]] std::shared_lock<std::shared_mutex> lock_shared() const {
+    return std::shared_lock(mutex_);
+  }
+  [[nodiscard]] std::unique_lock<std::shared_mutex> lock() { return std::unique_lock(mutex_); }
+
+  uint32_t find(Key key) const { return index_.find(key); }
+  // The same for many keys, which is faster.
+  void find(std::span<const Key> keys, std::vector<uint32_t>& slots) const;
+
+  CacheEntry& entry(uint32_t slot) const { return chunks_[slot >> shift_].entries[slot & mask_]; }
+  float* value(uint32_t slot) const {
+    return chunks_[slot >> shift_].rows.data() + (slot & mask_) * stride_;
+  }
+  float* base(uint32_t slot) const { return value(slot) + stride_ / 2; }
+  // In a loop over `slots`, at position `i`.
+  [[gnu::always_inline]] void prefetch_ahead(std::span<const uint32_t> slots, size_t i) const {
+    if (i + kPrefetchDistance >= slots.size() || slots[i + kPrefetchDistance] == kNoSlot) return;
+    __builtin_prefetch(&entry(slots[i + kPrefetchDistance]));
+    prefetch_row(value(slots[i + kPrefetchDistance]), stride_);
+  }
+  [[gnu::always_inline]] void prefetch_for_erasing(std::span<const uint32_t> slots,
+                                                   size_t i) const {
+    if (i + 2 * kPrefetchDistance >= slots.size()) return;
+    __builtin_prefetch(&entry(slots[i + 2 * kPrefetchDistance]));
+    index_.prefetch(entry(slots[i + kPrefetchDistance]).key);
+  }
+  [[gnu::always_inline]] void prefetch_key(Key key) const { index_.prefetch(key); }
+
+  // The clock through which a copy is complete. The owner's last round counts for subscriptions.
+  Clock complete(const CacheEntry& copy) const {
+    return copy.is_subscribed() ? std::max(copy.complete, rounds_[copy.owner.value])
+                                : copy.complete;
+  }
+  bool is_fresh(const CacheEntry& copy, Clock needed) const {
+    return copy.state >= CacheEntry::State::temporary && complete(copy) >= needed;
+  }
+
+  // The following need the exclusive lock.
+  // Makes an invalid entry if the key has none.
+  uint32_t find_or_insert(Key key, NodeId owner);
+  void erase(uint32_t slot);
+  void set_round(NodeId owner, Clock clock) { rounds_[owner.value] = clock; }
+
+  // All slots below this number have entries, some of which are free.
+  uint32_t slots() const { return slots_; }
+
+ private:
+  struct Chunk {
+    std::unique_ptr<CacheEntry[]> entries;
+    Arena<float> rows;
+  };
+
+  const uint32_t row_length_;
+  const bool with_base_;
+  const size_t capacity_;
+  const size_t stride_;
+  const uint32_t shift_, mask_;
+  mutable std::shared_mutex mutex_;
+  KeyIndex index_;
+  std::vector<Chunk> chunks_;
+  uint32_t slots_ = 0;
+  std::vector<uint32_t> free_slots_;
+  std::vector<Clock> rounds_;  // by owner
+};
+
+}  // namespace hemiola::table

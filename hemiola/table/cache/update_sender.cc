@@ -1,0 +1,206 @@
+#include "hemiola/table/cache/update_sender.h"
+
+#include <algorithm>
+
+#include "hemiola/core/finite.h"
+
+namespace hemiola::table {
+namespace {
+
+// Changes are gathered until each row has been used so often on average, but for no more ticks than
+// this, because nodes that do not see each other's changes make training diverge.
+constexpr uint64_t kUsesPerSend = 8;
+constexpr uint32_t kMostTicksGathered = 16;
+
+}  // namespace
+
+UpdateSender::UpdateSender(Context& context, NodeTable& table, RowCache& cache)
+    : context_(context),
+      table_(table),
+      cache_(cache),
+      drafts_(context.place.nodes),
+      delta_(table.format.length()),
+      encoded_(std::max(table.format.float_form().bytes(),
+                        table.format.form_of(UpdateKind::coded_delta).bytes())) {}
+
+void UpdateSender::push(const RemoteUpdates& updates) {
+  const RowFormat& format = table_.format;
+  const UpdateKind kind = format.pushed_kind();
+  // Changes in place can be gathered, and can keep their rounding errors for later.
+  const bool prefers_in_place =
+      format.adds() && (table_.options.placement.adapts() || table_.options.coding.lossy());
+  step_ = updates.step;
+  expected_records_ = updates.keys.size() / context_.place.nodes;
+  cache_.find(updates.keys, slots_);
+  for (size_t i = 0; i < updates.keys.size(); ++i) {
+    cache_.prefetch_ahead(slots_, i);
+    const uint32_t slot = slots_[i];
+    const float* const update = updates.values.data() + i * format.pushed_length();
+    CacheEntry* const copy = slot == RowCache::kNoSlot ? nullptr : &cache_.entry(slot);
+    if (copy != nullptr && copy->has_value) {
+      const LatchGuard guard(*table_.latches, cache_.value(slot));
+      format.apply(kind, step_, cache_.value(slot), update);
+      if (prefers_in_place || copy->state == CacheEntry::State::leased) {
+        ++uses_of_dirty_;
+        mark_dirty(slot);
+        continue;
+      }
+      if (cache_.has_bases()) format.apply(kind, step_, cache_.base(slot), update);
+    }
+    const NodeId owner = copy ? copy->owner : table_.owner_of(updates.keys[i]);
+    packer_.put(format.form_of(kind), update, add_record(owner, kind, updates.keys[i], copy));
+  }
+}
+
+void UpdateSender::mark_dirty(std::span<const uint32_t> slots) {
+  uses_of_dirty_ += slots.size();
+  for (const uint32_t slot : slots) mark_dirty(slot);
+}
+
+void UpdateSender::mark_dirty(uint32_t slot) {
+  CacheEntry& copy = cache_.entry(slot);
+  if (std::exchange(copy.dirty, true)) return;
+  (copy.state == CacheEntry::State::leased ? dirty_leases_ : dirty_).push_back(slot);
+  if (dirty_leases_.size() <= 2 * cache_.size() + 64) return;
+  std::ranges::sort(dirty_leases_);
+  dirty_leases_.erase(std::ranges::unique(dirty_leases_).begin(), dirty_leases_.end());
+  std::erase_if(dirty_leases_, [&](uint32_t listed) { return !cache_.entry(listed).dirty; });
+}
+
+void UpdateSender::send_due() {
+  const bool gathers = table_.policy.gathers_changes() &&
+                       ++ticks_gathered_ < kMostTicksGathered * context_.place.workers_per_node &&
+                       uses_of_dirty_ < kUsesPerSend * (dirty_.size() + dirty_leases_.size());
+  if (!gathers) send_unleased();
+}
+
+void UpdateSender::send_unleased() {
+  expected_records_ = dirty_.size() / context_.place.nodes;
+  for (size_t i = 0; i < dirty_.size(); ++i) {
+    cache_.prefetch_ahead(dirty_, i);
+    const CacheEntry& copy = cache_.entry(dirty_[i]);
+    if (!copy.dirty) continue;
+    if (copy.state == CacheEntry::State::leased) {
+      dirty_leases_.push_back(dirty_[i]);
+    } else {
+      send_change(dirty_[i], false);
+    }
+  }
+  dirty_.clear();
+  uses_of_dirty_ = ticks_gathered_ = 0;
+}
+
+void UpdateSender::write_back() {
+  send_unleased();
+  for (size_t i = 0; i < dirty_leases_.size(); ++i) {
+    cache_.prefetch_ahead(dirty_leases_, i);
+    if (cache_.entry(dirty_leases_[i]).dirty) send_change(dirty_leases_[i], false);
+  }
+  dirty_leases_.clear();
+}
+
+void UpdateSender::write_back_exactly() {
+  for (uint32_t slot = 0; slot < cache_.slots(); ++slot) {
+    if (cache_.entry(slot).state != CacheEntry::State::free) send_exactly(slot);
+  }
+  dirty_.clear();
+  dirty_leases_.clear();
+}
+
+void UpdateSender::send_exactly(uint32_t slot) {
+  const CacheEntry& copy = cache_.entry(slot);
+  const bool may_differ = copy.dirty || (table_.format.adds() && copy.has_value &&
+                                         (table_.options.coding.lossy() || copy.pins > 0));
+  if (may_differ) send_change(slot, true);
+}
+
+void UpdateSender::send_change(uint32_t slot, bool exactly) {
+  const RowFormat& format = table_.format;
+  CacheEntry& copy = cache_.entry(slot);
+  copy.dirty = false;
+  {
+    const LatchGuard guard(*table_.latches, cache_.value(slot));
+    if (!vec().take_delta(cache_.value(slot), cache_.base(slot), delta_.data(), format.length()))
+      return;
+  }
+  if (format.adds() && table_.options.coding.lossy() && !exactly) {
+    const RowForm& form = format.form_of(UpdateKind::coded_delta);
+    require_finite(delta_);
+    const bool any = packer_.put_change(form, delta_.data(), cache_.base(slot), encoded_.data());
+    if (table_.options.sabotage == Sabotage::residual_forgotten) {
+      vec().copy(cache_.base(slot), cache_.value(slot), format.length());
+    }
+    if (!any) return;
+    std::memcpy(add_record(copy.owner, UpdateKind::coded_delta, copy.key, &copy), encoded_.data(),
+                form.bytes());
+    return;
+  }
+  const UpdateKind kind = format.adds() ? UpdateKind::delta : UpdateKind::write_back;
+  if (kind == UpdateKind::write_back) {
+    std::copy(cache_.base(slot) + format.values(), cache_.base(slot) + format.length(),
+              delta_.begin() + format.values());
+  }
+  packer_.put(format.float_form(), delta_.data(), add_record(copy.owner, kind, copy.key, &copy));
+}
+
+std::byte* UpdateSender::add_record(NodeId owner, UpdateKind kind, Key key, CacheEntry* copy) {
+  const RowFormat& format = table_.format;
+  const size_t record_bytes = format.key_bytes() + format.form_of(kind).bytes();
+  Draft& draft = drafts_[owner.value];
+  if (draft.push && (draft.push->head.kind != kind || draft.records.size() >= kSectionBytes))
+    close(owner);
+  if (draft.push == nullptr) {
+    const size_t expected =
+        std::min(expected_records_ * 9 / 8 + 4, kSectionBytes / record_bytes + 1);
+    draft.push =
+        &table_.log.append({.kind = kind, .clock = clock_, .worker = worker_, .step = step_});
+    draft.push->previous.reserve(expected);
+    draft.records = Writer(expected * record_bytes);
+    drafted_.push_back(owner);
+  }
+  std::vector<RecordRef>& previous = draft.push->previous;
+  const RecordRef added{draft.push->head.number, static_cast<uint32_t>(previous.size())};
+  previous.push_back(copy ? std::exchange(copy->last_push, added) : RecordRef{});
+  ++totals_.rows;
+  return format.put_key(key, draft.records.skip(record_bytes));
+}
+
+void UpdateSender::close(NodeId owner) {
+  Draft& draft = drafts_[owner.value];
+  if (draft.push == nullptr) return;
+  PushLog::Push& push = *std::exchange(draft.push, nullptr);
+  push.records = std::move(draft.records).take();
+  const size_t bytes = push.records.size();
+  Writer& writer = context_.frames.open(owner, Section::push, table_.id, sizeof push.head + bytes);
+  std::memcpy(writer.put(push.head).skip(bytes), push.records.data(), bytes);
+  table_.log.sent(push, owner, bytes);
+  totals_.bytes += bytes;
+}
+
+UpdateSender::Totals UpdateSender::finish() {
+  for (const NodeId owner : drafted_) close(owner);
+  drafted_.clear();
+  expected_records_ = 0;
+  return std::exchange(totals_, {});
+}
+
+void UpdateSender::replay(const CacheEntry& copy, uint64_t applied, float* row) {
+  missing_.clear();
+  for (RecordRef ref = copy.last_push; ref.push > applied;) {
+    const PushLog::Push* const push = table_.log.find(ref.push);
+    if (push == nullptr) break;
+    missing_.push_back(ref);
+    ref = push->previous[ref.index];
+  }
+  const RowFormat& format = table_.format;
+  for (auto ref = missing_.rbegin(); ref != missing_.rend(); ++ref) {
+    const PushLog::Push& push = *table_.log.find(ref->push);
+    const RowForm& form = format.form_of(push.head.kind);
+    const std::byte* const record =
+        push.records.data() + ref->index * (format.key_bytes() + form.bytes());
+    format.apply(push.head.kind, push.head.step, row,
+                 packer_.get(form, record + format.key_bytes()));
+  }
+}
+
+}  // namespace hemiola::table

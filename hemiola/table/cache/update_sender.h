@@ -1,0 +1,92 @@
+// Turns the updates of a node's workers into pushes to the rows' owners.
+//
+// Updates come in two ways. Client::push() names them, and they are sent at once and also applied
+// to the cached copy. Or workers change a copy in place, and the difference between its value and
+// its base is sent when they tick. The changes of a leased row wait until the lease ends or
+// write_back() is called.
+//
+// Every push is logged. Each copy knows the logged records of its row, so those that an arriving
+// row lacks can be replayed. A pull travels behind all earlier pushes, so an evicted copy needs no
+// such list.
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "hemiola/codec/row_packer.h"
+#include "hemiola/table/context.h"
+#include "hemiola/table/node_table.h"
+
+namespace hemiola::table {
+
+class UpdateSender {
+ public:
+  UpdateSender(Context& context, NodeTable& table, RowCache& cache);
+
+  // The following calls collect records, and finish() sends them. Call it before any other section
+  // about these rows is sent, and before the event ends.
+
+  // Strict tables apply the updates in the order of their authors.
+  void set_author(WorkerId worker, Clock clock) { worker_ = worker, clock_ = clock; }
+  void push(const RemoteUpdates& updates);
+  // A worker may have changed these copies in place.
+  void mark_dirty(std::span<const uint32_t> slots);
+  // At a tick: sends the changes of copies that are not leased, unless they are being gathered.
+  void send_due();
+  void send_unleased();
+  // Sends the changes of all dirty copies.
+  void write_back();
+  // Sends every unsent change, including rounding errors and those that no worker has reported.
+  void write_back_exactly();
+  // The same for one copy.
+  void send_exactly(uint32_t slot);
+
+  struct Totals {
+    uint64_t rows = 0;
+    uint64_t bytes = 0;
+  };
+  // Returns what was sent since the last call.
+  Totals finish();
+
+  bool holds_changes() const { return !dirty_.empty() || !dirty_leases_.empty(); }
+  // Applies to `row` our pushes of this copy's row that are later than push number `applied`.
+  void replay(const CacheEntry& copy, uint64_t applied, float* row);
+
+ private:
+  // A push that is being written.
+  struct Draft {
+    PushLog::Push* push = nullptr;
+    Writer records{0};
+  };
+
+  void mark_dirty(uint32_t slot);
+  void send_change(uint32_t slot, bool exactly);
+  // Returns where the update of a new record is to be written. `copy` may be nullptr.
+  std::byte* add_record(NodeId owner, UpdateKind kind, Key key, CacheEntry* copy);
+  void close(NodeId owner);
+
+  Context& context_;
+  NodeTable& table_;
+  RowCache& cache_;
+  WorkerId worker_;
+  Clock clock_;
+  OptimizerStep step_;
+  std::vector<Draft> drafts_;  // by owner
+  std::vector<NodeId> drafted_;
+  size_t expected_records_ = 0;  // in each draft
+  Totals totals_;
+
+  // Slots of dirty copies. These lists may have repetitions, and slots that are clean again.
+  std::vector<uint32_t> dirty_;
+  std::vector<uint32_t> dirty_leases_;
+  uint64_t uses_of_dirty_ = 0;
+  uint32_t ticks_gathered_ = 0;
+
+  RowPacker packer_;
+  std::vector<float> delta_;
+  std::vector<std::byte> encoded_;
+  std::vector<uint32_t> slots_;
+  std::vector<RecordRef> missing_;
+};
+
+}  // namespace hemiola::table

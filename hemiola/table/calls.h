@@ -1,0 +1,90 @@
+// What a worker's Client asks of its node's TableStateMachine.
+//
+// The state machine empties the lists of changes in a call when it has dealt with them. If a
+// generation ends first, the Client leaves what remains in the TableSet, so no update is lost.
+#pragma once
+
+#include <vector>
+
+#include "hemiola/core/state_machine.h"
+#include "hemiola/table/cache/intents.h"
+#include "hemiola/table/store/partition.h"
+#include "hemiola/table/store/row_format.h"
+
+namespace hemiola::table {
+
+struct TableCall : Call {
+  enum class Operation : uint8_t { fetch, push, intend, tick, barrier, secure, release };
+  explicit TableCall(Operation o) : Call(StateMachineId::table), operation(o) {}
+
+  Operation operation;
+  Clock clock;                    // of the worker
+  NodeId waited_for{UINT32_MAX};  // out: the node whose message ended the wait
+};
+
+// Asks for rows that the worker cannot use yet. Done when it can.
+struct FetchCall : TableCall {
+  FetchCall() : TableCall(Operation::fetch) {}
+
+  TableId table;
+  Clock needed;  // the rows must contain all updates of earlier clocks
+  Access access = Access::read;
+  std::vector<Key> keys;        // rows to cache, or rotated partitions
+  std::vector<Key> leased_out;  // rows of this node, which must be recalled from their holders
+
+  // Out, for each of `keys`: the row, and its slot in the cache, which is pinned for the worker.
+  std::vector<float*> rows;
+  std::vector<uint32_t> slots;
+  size_t fetched = 0;  // of a rotated table: how many partitions were not here
+  size_t missing = 0;  // the state machine's count of what the call still waits for
+};
+
+// Updates of rows that other nodes own; each key at most once.
+struct RemoteUpdates {
+  std::vector<Key> keys;
+  std::vector<float> values;
+  OptimizerStep step;
+};
+
+// Done when the updates are in the cached copies and on their way, unless too many are in flight.
+struct PushCall : TableCall {
+  PushCall() : TableCall(Operation::push) {}
+
+  TableId table;
+  RemoteUpdates remote;
+  std::vector<OwnedRow> owned;  // rows of this node that the worker has changed itself
+};
+
+// Done at once.
+struct IntendCall : TableCall {
+  IntendCall() : TableCall(Operation::intend) {}
+
+  std::vector<Intent> intents;
+};
+
+// What a worker has done with the pointers to one table's rows, which it now gives up.
+struct RowUses {
+  std::vector<OwnedRow> owned;    // rows of this node that it may have changed
+  std::vector<uint32_t> written;  // pinned slots of the cache that it may have changed
+  std::vector<uint32_t> read;     // other pinned slots
+  uint64_t sent_rows = 0;         // out
+  uint64_t sent_bytes = 0;        // out
+};
+
+// Passes on the worker's changes, and then does one of these things:
+//
+// tick:    The worker is at `clock` from now on. Done when the slowest worker is near enough.
+// barrier: Done when all workers have called it. `clock` is then the one at which all continue.
+// secure:  Sets `safe_point` (Client::secure). Done at once, or with `wait` when it is reached.
+// release: Nothing more. Done at once.
+struct FlushCall : TableCall {
+  FlushCall() : TableCall(Operation::tick) {}
+
+  std::vector<RowUses> uses;  // by table
+  std::vector<Intent> intents;
+  bool wait = false;
+  uint64_t safe_point = 0;
+  uint32_t barriers_before = 0;  // used by the state machine
+};
+
+}  // namespace hemiola::table

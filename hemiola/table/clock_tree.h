@@ -1,0 +1,66 @@
+// Finds the clock of the slowest worker of the job, and implements barriers.
+//
+// Bounded staleness needs to know which updates a row is certain to contain. Each node therefore
+// announces a *mark*: the clock of its slowest worker that is not waiting at a barrier.
+//
+// - With up to kFanOut nodes, every node sends its mark to every other. A mark travels behind the
+//   node's pushes, so a node's own rows contain all updates below the smallest mark that it has.
+// - With more nodes that would cost too many messages. The minimum then goes up a tree, and the
+//   result comes down again. A mark no longer follows the pushes, so the caller must report a
+//   worker's clock only when its pushes have arrived (needs_receipts()).
+//
+// Invariants: between two barriers marks only grow, and nodes are at most one barrier apart.
+#pragma once
+
+#include <vector>
+
+#include "hemiola/table/frames.h"
+
+namespace hemiola::table {
+
+class ClockTree {
+ public:
+  static constexpr uint32_t kFanOut = 8;
+  static bool needs_receipts(const Place& place) { return place.nodes > kFanOut; }
+
+  // With `only_barriers`, other nodes hear of this one only when it comes to a barrier.
+  ClockTree(const Place& place, Frames& frames, bool only_barriers);
+
+  // A worker of this node has begun `clock`, or has come to a barrier during it.
+  void worker_at(WorkerId worker, Clock clock);
+  void worker_at_barrier(WorkerId worker, Clock clock);
+  // Takes a `mark` or `progress`. False: it cannot be read.
+  bool take(const ReceivedSection& section);
+  // Acts on the calls above: tells other nodes, and passes the barrier if all workers are there.
+  void update();
+
+  Clock slowest() const { return job_.clock; }
+  NodeId slowest_node() const { return job_.slowest; }
+  uint32_t barriers() const { return job_.barriers; }
+  // The clock at which all workers continued after the last barrier.
+  Clock start() const { return job_.start; }
+
+ private:
+  struct Input {
+    NodeId node;
+    ClockMark mark;
+  };
+
+  ClockMark of_own_workers() const;
+  ClockMark with_inputs(ClockMark mark) const;
+  void announce(const ClockMark& mark);
+  void advance(const ClockMark& job);
+
+  const Place place_;
+  Frames& frames_;
+  const bool only_barriers_;
+  const bool is_tree_;
+  std::vector<Clock> workers_;  // of this node; kClockNever: at the barrier
+  Clock last_;                  // the highest clock at which one of them has come to the barrier
+  std::vector<Input> inputs_;   // all other nodes, or the children in the tree
+  ClockMark announced_;
+  ClockMark job_;  // its clock is never kClockNever
+  bool has_news_ = false;
+};
+
+}  // namespace hemiola::table

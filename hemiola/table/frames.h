@@ -1,0 +1,75 @@
+// Packs the tables' messages into frames, and delivers them reliably and in order.
+//
+// One event often produces several messages for a node, such as pushes to two tables, a pull and a
+// clock mark. They become sections of one frame, which is sent when the event has been handled.
+// Frames travel in a stream (core/streams.h), so no other part deals with broken connections.
+// A node may also send to itself.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <optional>
+#include <vector>
+
+#include "hemiola/core/place.h"
+#include "hemiola/core/streams.h"
+#include "hemiola/core/wire.h"
+#include "hemiola/table/messages.h"
+
+namespace hemiola::table {
+
+// Long lists of rows are cut into sections of about this size.
+inline constexpr size_t kSectionBytes = size_t{1} << 20;
+
+struct ReceivedSection {
+  NodeId from;
+  Section kind{};
+  TableId table;
+  Bytes body;
+};
+
+class Frames {
+ public:
+  explicit Frames(const Place& place);
+
+  // Frames that are completed until flush() go into `out`.
+  void begin_event(Outbox& out) { out_ = &out; }
+  // Starts a section. Write its body, a multiple of 4 bytes, before the next call for that node.
+  Writer& open(NodeId to, Section kind, TableId table = {}, size_t expected_bytes = 0);
+  // A frame to this node will be sent anyway, so another section costs no message.
+  bool is_open(NodeId to) const { return drafts_[to.value].writer.has_value(); }
+  void flush();
+
+  // Appends the sections of a frame to received(). False: the frame cannot be read.
+  bool receive(const Envelope& envelope);
+  // Does the same for what this node has sent to itself. Returns whether received() has anything.
+  bool receive_own();
+  std::deque<ReceivedSection>& received() { return received_; }
+
+  void link_restored(NodeId peer) { streams_.resend_unacked(peer, *out_); }
+  size_t unacknowledged_bytes(NodeId peer) const;
+
+ private:
+  struct SectionHead {
+    Section kind{};
+    uint16_t table = 0;
+    uint32_t bytes = 0;
+  };
+  struct Draft {
+    std::optional<Writer> writer;
+    size_t section_at = 0;  // where the last section begins
+  };
+
+  static void close_section(Draft& draft);
+  void send(NodeId to);
+  bool split(NodeId from, const Bytes& frame);
+
+  const NodeId self_;
+  Streams streams_;
+  Outbox* out_ = nullptr;
+  std::vector<Draft> drafts_;    // by node
+  std::vector<NodeId> touched_;  // nodes that may have a draft, or may be due an acknowledgement
+  std::deque<ReceivedSection> received_;
+};
+
+}  // namespace hemiola::table

@@ -1,0 +1,138 @@
+// The messages of the distributed tables. Each is a section of a frame (frames.h), and is handled
+// exactly once, in the order in which it was sent to that node.
+//
+// A "list" is a count followed by the elements. "Keys" and "records" fill the rest of the section.
+// A record is a key followed by a row or an update (store/row_format.h).
+#pragma once
+
+#include <cstdint>
+
+#include "hemiola/core/types.h"
+#include "hemiola/table/store/row_format.h"
+
+namespace hemiola::table {
+
+enum class Section : uint16_t {
+  // Clocks (clock_tree.h)
+  mark,      // ClockMark: the clock of the sender, or of its subtree
+  progress,  // ClockMark, from a parent in the tree: the clock of the whole job
+
+  // From a node that uses rows (cache/) to their owner (owner/)
+  pull,         // PullHead, keys
+  push,         // PushHead, records
+  unsubscribe,  // keys whose copies the sender has dropped
+  released,     // keys whose leases the sender has ended after a recall; their changes precede this
+  credit,       // nothing: the sender has ticked, and is ready for another round of refreshes
+
+  // From an owner
+  rows,         // RowsHead, then records, or rows without keys in the order of a pull
+  round,        // Clock through which the subscribed copies are complete
+  recall,       // keys whose leases must end
+  grant,        // keys whose subscriptions become leases
+  push_status,  // PushStatus
+
+  // Copies of partitions (recovery/replicator.h)
+  backup,      // the number of a batch, then snapshots (recovery/snapshot.h)
+  drop,        // the number of a batch, then a list of partitions that the receiver should drop
+  backup_ack,  // the number of a batch
+
+  // Rotated partitions (rotation/rotation.h)
+  partition_request,  // PartitionRequest
+  partition,          // PartitionHead, floats: the receiver is its new owner
+  partition_copy,     // PartitionHead, floats: for one worker to read
+  partition_arrived,  // PartitionHead, to the giver and the home
+  partition_backup,   // PartitionHead, floats
+  partition_safe,     // PartitionHead, to all: two neighbours have this version
+
+  // Safe points (safe_points.h)
+  ping,  // nothing; answered by `pong`
+  pong,
+
+  // The start of a generation (recovery/recovery.h)
+  inventory,    // InventoryHead, then a list of bytes for each table
+  handover,     // a snapshot of a partition that changes its owner
+  handed_over,  // nothing: the sender has sent all its `handover` sections
+  resent,       // the number of the sender's last push: it has resent all that were not safe
+  replicated,   // nothing, to the leader: the sender's partitions have all their copies
+};
+
+struct ClockMark {
+  uint32_t barriers = 0;  // how many the sender has passed
+  Clock start;            // the clock at which workers continued after the last one
+  Clock clock;            // of the slowest worker; kClockNever if all wait at the next barrier
+  Clock last;             // the highest clock at which a worker has come to that barrier
+  NodeId slowest;         // the node of the slowest worker
+};
+
+// What a node asks for, and what it gets. An owner may grant a subscription instead of a lease.
+enum class CopyMode : uint32_t {
+  temporary,     // the owner forgets that the copy exists
+  subscription,  // the owner refreshes the copy when other nodes change the row
+  lease,         // the only subscription of the row; its holder may delay its changes
+  refresh,       // only in `rows`: new values for a subscription or lease
+};
+
+struct PullHead {
+  uint32_t request = 0;  // not 0
+  uint32_t cache = 0;    // strict tables have a cache for each worker
+  CopyMode mode{};
+  Clock needed;  // the answer waits until the rows have all updates of earlier clocks
+};
+
+struct RowsHead {
+  uint64_t applied = 0;  // the receiver's last push that these rows contain
+  uint32_t request = 0;  // not 0: these are all rows of that pull, without their keys
+  uint32_t cache = 0;
+  CopyMode mode{};
+  Clock complete;  // the rows contain all updates of earlier clocks
+};
+
+struct PushHead {
+  uint64_t number = 0;  // counts the sender's pushes to this table, through all generations
+  UpdateKind kind{};
+  uint32_t resent = 0;  // 1: after a change of the membership; partitions may contain it already
+  Clock clock;          // strict tables apply pushes in the order of these two
+  WorkerId worker;
+  OptimizerStep step;
+};
+
+struct PushStatus {
+  uint64_t received = 0;  // the receiver's last push that has arrived
+  uint64_t safe = 0;      // and its last one that all copies of the sender's partitions contain
+};
+
+struct PartitionRequest {
+  uint32_t partition = 0;
+  NodeId origin;
+  WorkerId reader;  // who wants a copy; kNoWorker: the origin wants to own the partition
+};
+
+struct PartitionHead {
+  uint64_t version = 0;
+  uint32_t partition = 0;
+  WorkerId reader;  // of a copy
+};
+
+struct InventoryHead {
+  uint64_t identity = 0;
+  uint64_t newest_source = 0;  // RowSource::newest()
+};
+
+// A node's copy of a partition.
+struct CopyRecord {
+  uint32_t partition = 0;
+  uint32_t rows = 0;
+  uint64_t version = 0;
+  uint64_t base_version = 0;  // these two as in CopyState
+  uint64_t is_primary = 0;
+};
+
+// What a node knows of a rotated partition.
+struct RotatedRecord {
+  uint64_t has_copy = 0;
+  uint64_t version = 0;
+  uint64_t safe_version = 0;
+  uint64_t given_to = 0;  // without backups: the identity of the node that got it from the sender
+};
+
+}  // namespace hemiola::table

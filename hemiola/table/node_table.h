@@ -1,0 +1,72 @@
+// Everything that one node has of one table. Workers and the event loop share it, and it outlives
+// generations. A table either has a `store` with caches and a log, or it is `rotated`.
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <vector>
+
+#include "hemiola/core/memory/latches.h"
+#include "hemiola/table/cache/cache_policy.h"
+#include "hemiola/table/cache/push_log.h"
+#include "hemiola/table/cache/row_cache.h"
+#include "hemiola/table/calls.h"
+#include "hemiola/table/recovery/row_source.h"
+#include "hemiola/table/rotation/rotated_partitions.h"
+#include "hemiola/table/store/row_store.h"
+
+namespace hemiola::table {
+
+struct NodeTable {
+  // `cache_rows` is the capacity of each of its caches.
+  NodeTable(TableId table_id, const TableOptions& table_options, size_t cache_rows);
+
+  // Copies need a base unless they change only by pushes that are sent at once.
+  static bool copies_have_bases(const TableOptions& options) {
+    return options.spec.optimizer.adds() || options.placement.moves();
+  }
+  // The workers of a node share one cache, except in a strict table. There they must not see each
+  // other's updates early, so each has its own, which also holds copies of the node's own rows.
+  static uint32_t cache_count(const TableOptions& options, const Place& place) {
+    return options.staleness.strict ? place.workers_per_node : 1;
+  }
+  size_t cache_of(WorkerId worker) const { return worker.value % caches.size(); }
+
+  NodeId owner_of(Key key) const { return owners[store->partitioning().partition_of(key)]; }
+
+  const TableId id;
+  const TableOptions& options;
+  const RowFormat format;
+  const size_t cache_capacity;
+  const CachePolicy policy;
+
+  std::optional<RowStore> store;
+  PushLog log;
+  std::optional<RotatedPartitions> rotated;
+
+  // The following are set for each generation, before workers start.
+  std::vector<NodeId> homes;   // by partition (recovery/layout.h)
+  std::vector<NodeId> owners;  // by partition; not for rotated tables
+  std::vector<std::unique_ptr<RowCache>> caches;
+  std::unique_ptr<Latches> latches;
+  bool is_local = false;  // workers need no state machine, because all rows are here for good
+  std::atomic<uint64_t> relocations{0};
+
+  // What workers could not report before the generation ended.
+  void leave_unreported(std::span<const OwnedRow> owned, RemoteUpdates remote);
+  struct Unreported {
+    std::mutex mutex;
+    std::vector<OwnedRow> owned;
+    std::vector<RemoteUpdates> remote;
+  } unreported;
+};
+
+// Fills a partition that has its initial values. Returns how many of its rows the source had.
+uint64_t load_partition(Partition& partition, uint32_t number, const TableSpec& spec,
+                        TableId model_table, RowSource& source);
+// A rotated partition with its initial values.
+PartitionBuffer initial_buffer(const TableOptions& options, uint32_t partition);
+
+}  // namespace hemiola::table

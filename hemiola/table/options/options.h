@@ -1,0 +1,104 @@
+// The options of one distributed table: its shape, how stale a read may be (staleness.h), where its
+// rows live (placement.h), and how they are compressed. All nodes must use the same options.
+//
+// Under rotation the engine moves whole partitions of a table instead of single rows. It does so by
+// storing each partition as one long row of a physical table, and TableOptions::rotated describes
+// how such a row maps to the rows of the model.
+#pragma once
+
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "hemiola/codec/row_coding.h"
+#include "hemiola/core/place.h"
+#include "hemiola/core/table_spec.h"
+#include "hemiola/table/options/placement.h"
+#include "hemiola/table/options/staleness.h"
+
+namespace hemiola {
+
+// Deliberate defects: a test of the protocol must fail when it runs with one of them.
+enum class Sabotage : uint8_t {
+  none,
+  // Copies and updates:
+  refresh_overwrites,  // a row that arrives overwrites the unsent changes of its copy
+  replay_skipped,      // pushes in flight are not applied to a row that arrives
+  bound_off_by_one,    // a read accepts a copy that is one clock too old
+  applied_twice,       // some pushes are applied twice
+  acked_but_lost,      // some pushes are acknowledged but not applied
+  residual_forgotten,  // the part of an update that a lossy coding drops is never sent
+  // Leases and rotation:
+  recall_skipped,    // the owner serves a leased row, and leases it again, without recalling it
+  write_back_lost,   // a holder gives up a row without sending its changes
+  write_back_twice,  // a holder sends the changes of a recalled row twice
+  never_released,    // copies that nobody wants are never dropped
+  // Recovery:
+  backup_skipped,        // changed rows are not sent to their backup, but reported safe
+  resent_push_repeated,  // a partition applies resent pushes that it already contains
+  resend_skipped,        // pushes that were not safe are not sent again
+  stale_copy_wins,       // of two copies of a partition the older one becomes the owner's
+  handover_incomplete,   // a partition changes its owner without its last changes
+  dropped_too_soon,      // an old backup is dropped before the new one is complete
+};
+
+struct TableOptions {
+  TableSpec spec;
+  StalenessRule staleness;
+  Placement placement;
+
+  // true: a thread latches a row to change it, so no change is lost. false: no latches; when two
+  // threads change the same float at once, one change may be lost (Hogwild).
+  bool exact = true;
+
+  // How updates and fetched rows are packed. Strict staleness allows floats only.
+  RowCoding coding;
+
+  // The least time between two backups of changed rows, so that repeated changes of a row travel
+  // together. Under async it also separates the refreshes of copies, unless the placement is
+  // static. Keep it short: nodes that change a hot row without seeing each other's changes
+  // overshoot.
+  Duration pace = milliseconds(10);
+  // After a change of the membership, workers wait until a table of up to this size is balanced
+  // and backed up. The partitions of a larger table are copied while they train.
+  size_t large_bytes = size_t{16} << 20;
+  Sabotage sabotage = Sabotage::none;
+
+  // Set if this table is rotated. Each of its rows then holds one whole partition of a table of the
+  // model, that is, many of the model's rows one after the other. See in_partitions(), and
+  // rotation/rotation.h for how they move.
+  struct Rotated {
+    TableSpec of;
+    RowPartitions partitions;
+  };
+  std::optional<Rotated> rotated = {};
+
+  // The table of the model whose rows this table holds.
+  const TableSpec& model() const { return rotated ? rotated->of : spec; }
+  // How many rows of the model are in row `key` of this table.
+  uint32_t rows_in(Key key) const {
+    return rotated ? rotated->partitions.rows_in(static_cast<uint32_t>(key.value)) : 1;
+  }
+
+  // Calls f(key in the model, span) for each row of the model that is in row `key` of this table.
+  template <class Float, class F>
+  void each_in(Key key, Float* row, F&& f) const {
+    if (!rotated) return f(key, std::span(row, spec.row_length));
+    const uint32_t length = rotated->of.row_length;
+    for (uint64_t k = key.value; k < rotated->partitions.rows;
+         k += rotated->partitions.count, row += length) {
+      f(Key{rotated->partitions.first + k}, std::span(row, length));
+    }
+  }
+  void initialise(Key key, float* row) const {
+    each_in(key, row, [&](Key k, std::span<float> one) { initialise_row(model(), k, one); });
+  }
+};
+
+// Returns the rotated tables that hold the model's table `whole`, one for each element of `ranges`.
+// Row r of a range is in row r % count of its table, at offset (r / count) * row_length.
+// Throws Error unless the ranges cover each row of `whole` once.
+std::vector<TableOptions> in_partitions(const TableOptions& whole,
+                                        const std::vector<RowPartitions>& ranges);
+
+}  // namespace hemiola

@@ -1,0 +1,73 @@
+// What an owner knows about the copies of its rows: who has subscribed to each, who holds its
+// lease, and whose copy lacks a change. Only rows with subscribers have an entry, so the caches of
+// the other nodes bound its size.
+#pragma once
+
+#include <bit>
+#include <optional>
+#include <vector>
+
+#include "hemiola/table/store/key_index.h"
+#include "hemiola/table/store/partition.h"
+
+namespace hemiola::table {
+
+class Directory {
+ public:
+  using EntryId = uint32_t;
+  static constexpr EntryId kNoEntry = KeyIndex::kAbsent;
+
+  struct Entry {
+    Key key;
+    OwnedRow row;
+    uint32_t subscribers = 0;
+    std::optional<NodeId> holder;  // of the lease; it is the only subscriber
+    bool recalling = false;        // until the holder has answered the recall
+  };
+
+  explicit Directory(uint32_t nodes);
+
+  size_t size() const { return index_.size(); }
+  EntryId find(Key key) const { return index_.find(key); }
+  EntryId find_or_insert(Key key, const OwnedRow& row);
+  // Erases the entry if it has no subscribers and no recall is in flight.
+  void erase_if_unused(EntryId id);
+  Entry& operator[](EntryId id) { return entries_[id]; }
+
+  void subscribe(EntryId id, NodeId node);
+  // Also ends the node's lease.
+  void unsubscribe(EntryId id, NodeId node);
+  void set_holder(EntryId id, std::optional<NodeId> holder);
+  // REQUIRES: there is one.
+  NodeId first_subscriber(EntryId id) const;
+  bool has_subscriptions(NodeId node) const { return nodes_[node.value].subscriptions > 0; }
+
+  // The row has changed, which the copies of all subscribers but `author` lack.
+  void mark_stale(EntryId id, NodeId author);
+  bool has_stale_copies(NodeId node) const { return !nodes_[node.value].stale.empty(); }
+  // Returns the entries whose copies on this node are stale, and counts them as refreshed.
+  std::vector<EntryId> take_stale(NodeId node);
+
+ private:
+  struct Node {
+    size_t subscriptions = 0;
+    std::vector<EntryId> stale;  // some may have been unsubscribed since
+  };
+  // A bit for each of 64 nodes.
+  struct Bits {
+    uint64_t subscribed = 0;
+    uint64_t stale = 0;
+  };
+
+  Bits& bits(EntryId id, NodeId node) { return bits_[size_t{id} * words_ + node.value / 64]; }
+  static uint64_t bit(NodeId node) { return uint64_t{1} << (node.value % 64); }
+
+  const size_t words_;  // elements of bits_ for each entry
+  KeyIndex index_;
+  std::vector<Entry> entries_;
+  std::vector<Bits> bits_;
+  std::vector<EntryId> free_;
+  std::vector<Node> nodes_;
+};
+
+}  // namespace hemiola::table

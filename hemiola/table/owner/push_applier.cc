@@ -1,0 +1,115 @@
+#include "hemiola/table/owner/push_applier.h"
+
+#include <algorithm>
+#include <tuple>
+
+#include "hemiola/table/clock_tree.h"
+#include "hemiola/table/records.h"
+
+namespace hemiola::table {
+namespace {
+
+// A status that nobody waits for joins another frame, unless it frees this much of the sender's
+// log.
+constexpr size_t kBytesPerStatus = size_t{64} << 10;
+
+}  // namespace
+
+PushApplier::PushApplier(Context& context, NodeTable& table, OnChange on_change)
+    : context_(context),
+      table_(table),
+      on_change_(std::move(on_change)),
+      applied_(context.place.parties()),
+      senders_(context.place.parties()) {}
+
+bool PushApplier::on_push(NodeId from, const Bytes& body) {
+  Reader reader(body);
+  const auto head = reader.get<PushHead>();
+  if (!reader.ok() || !table_.format.accepts(head.kind)) return false;
+  Push push{from, head, body.slice(sizeof head, reader.left())};
+  Sender& sender = senders_[from.value];
+  sender.status.received = head.number;
+  sender.unreported_bytes += body.size();
+  add_news(from, ClockTree::needs_receipts(context_.place));
+  if (!table_.options.staleness.strict || head.resent != 0) return apply(push);
+  held_back_.push_back(std::move(push));
+  return true;
+}
+
+void PushApplier::on_resent(NodeId from, uint64_t number) {
+  applied_[from.value] = senders_[from.value].status.received = number;
+}
+
+void PushApplier::advance(Clock complete) {
+  std::ranges::stable_sort(held_back_, {}, [](const Push& push) {
+    return std::tuple(push.head.clock, push.head.worker);
+  });
+  std::erase_if(held_back_, [&](const Push& push) {
+    if (push.head.clock < complete) apply(push);
+    return push.head.clock < complete;
+  });
+}
+
+bool PushApplier::apply(const Push& push) {
+  const RowFormat& format = table_.format;
+  const RowForm& form = format.form_of(push.head.kind);
+  const auto records = Records::read(push.records.span(), format, form.bytes());
+  if (!records) return false;
+  rows_.resize(records->keys.size());
+  table_.store->find_or_create(records->keys, rows_);
+  if (std::ranges::any_of(rows_, [](const OwnedRow& row) { return row.values == nullptr; }))
+    return false;
+
+  const Sabotage sabotage = push.head.number % 5 == 3 ? table_.options.sabotage : Sabotage::none;
+  const int times = sabotage == Sabotage::applied_twice    ? 2
+                    : sabotage == Sabotage::acked_but_lost ? 0
+                                                           : 1;
+  for (size_t i = 0; i < rows_.size(); ++i) {
+    if (i + kPrefetchDistance < rows_.size())
+      prefetch_row(rows_[i + kPrefetchDistance].values, format.length());
+    if (push.head.resent != 0 && contains(rows_[i], push)) continue;
+    const float* const update = packer_.get(form, records->row(i));
+    const LatchGuard guard(*table_.latches, rows_[i].values);
+    for (int time = 0; time < times; ++time)
+      format.apply(push.head.kind, push.head.step, rows_[i].values, update);
+  }
+  applied_[push.from.value] = std::max(applied_[push.from.value], push.head.number);
+  on_change_(rows_, push.from);
+  return true;
+}
+
+bool PushApplier::contains(const OwnedRow& row, const Push& push) const {
+  const auto& watermarks = table_.store->owned(row.partition)->state.watermarks;
+  if (!watermarks || table_.options.sabotage == Sabotage::resent_push_repeated) return false;
+  const auto last = watermarks->find(context_.identities[push.from.value]);
+  return last != watermarks->end() && last->second >= push.head.number;
+}
+
+void PushApplier::set_safe(const std::vector<uint64_t>& safe) {
+  for (NodeId node{0}; node.value < safe.size(); ++node.value) {
+    Sender& sender = senders_[node.value];
+    if (std::exchange(sender.status.safe, safe[node.value]) == safe[node.value]) continue;
+    const bool is_leaving = node.value >= context_.place.nodes;
+    add_news(node, context_.tables.has_backups || is_leaving || node == context_.place.self ||
+                       sender.unreported_bytes >= kBytesPerStatus);
+  }
+}
+
+void PushApplier::add_news(NodeId node, bool urgent) {
+  Sender& sender = senders_[node.value];
+  sender.is_urgent |= urgent;
+  if (!std::exchange(sender.has_news, true)) with_news_.push_back(node);
+}
+
+void PushApplier::poll() {
+  std::erase_if(with_news_, [&](NodeId node) {
+    Sender& sender = senders_[node.value];
+    if (!sender.is_urgent && !context_.frames.is_open(node)) return false;
+    context_.frames.open(node, Section::push_status, table_.id).put(sender.status);
+    if (sender.status.safe == sender.status.received) sender.unreported_bytes = 0;
+    sender.has_news = sender.is_urgent = false;
+    return true;
+  });
+}
+
+}  // namespace hemiola::table

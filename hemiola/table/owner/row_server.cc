@@ -1,0 +1,226 @@
+#include "hemiola/table/owner/row_server.h"
+
+#include <algorithm>
+
+namespace hemiola::table {
+
+RowServer::RowServer(Context& context, NodeTable& table, const WantedRows& wanted,
+                     const std::vector<uint64_t>& applied)
+    : context_(context),
+      table_(table),
+      wanted_(wanted),
+      applied_(applied),
+      directory_(context.place.nodes),
+      subscribers_(context.place.nodes),
+      initial_(table.format.length()) {}
+
+bool RowServer::on_pull(NodeId from, const PullHead& head, std::vector<Key> keys) {
+  const bool may_ask = head.mode == CopyMode::temporary ||
+                       (head.mode == CopyMode::subscription && table_.policy.has_subscriptions()) ||
+                       (head.mode == CopyMode::lease && table_.policy.leases());
+  const auto is_ours = [&](Key key) { return table_.owner_of(key) == context_.place.self; };
+  if (!may_ask || head.request == 0 || !std::ranges::all_of(keys, is_ours)) return false;
+  Pull pull{from, head, std::move(keys)};
+  if (head.needed > complete_) {
+    early_pulls_.push_back(std::move(pull));
+  } else {
+    serve(pull);
+  }
+  return true;
+}
+
+void RowServer::serve(const Pull& pull) {
+  const CopyMode mode = pull.head.mode;
+  const bool is_static = !table_.options.placement.adapts();
+  found_.resize(pull.keys.size());
+  // Reading creates no row, but a subscription needs one.
+  mode == CopyMode::temporary ? table_.store->find(pull.keys, found_)
+                              : table_.store->find_or_create(pull.keys, found_);
+  outgoing_.clear();
+  for (size_t i = 0; i < found_.size(); ++i) {
+    const Key key = pull.keys[i];
+    const OwnedRow& row = found_[i];
+    if (is_static) {
+      if (mode != CopyMode::temporary)
+        directory_.subscribe(directory_.find_or_insert(key, row), pull.from);
+      outgoing_.push_back({key, row.values});
+    } else if (mode != CopyMode::temporary || (row.values && row.has(OwnedRow::kInDirectory))) {
+      serve_row(directory_.find_or_insert(key, row), pull.from, mode);
+    } else {
+      outgoing_.push_back({key, row.values});
+    }
+  }
+  send_rows(pull.from,
+            {.request = is_static ? pull.head.request : 0, .cache = pull.head.cache, .mode = mode},
+            outgoing_);
+  send_collected();
+}
+
+void RowServer::serve_row(Directory::EntryId id, NodeId to, CopyMode mode) {
+  Directory::Entry& entry = directory_[id];
+  const bool is_away = entry.recalling || (entry.holder && entry.holder != to);
+  if (is_away && table_.options.sabotage != Sabotage::recall_skipped) {
+    recall(id);
+    waiters_[id].push_back({to, mode});
+    return;
+  }
+  if (mode != CopyMode::temporary) {
+    directory_.subscribe(id, to);
+    const bool is_alone = (entry.subscribers == 1 || is_away) && !wanted_.must_share(entry.key);
+    if (mode == CopyMode::lease && is_alone) directory_.set_holder(id, to);
+    mode = entry.holder == to ? CopyMode::lease : CopyMode::subscription;
+  }
+  answers_[{to, mode}].push_back({entry.key, entry.row.values});
+}
+
+void RowServer::recall(Directory::EntryId id) {
+  Directory::Entry& entry = directory_[id];
+  if (!std::exchange(entry.recalling, true)) recalls_.add(*entry.holder, entry.key);
+}
+
+void RowServer::reclaim(std::span<const Key> keys, FetchCall* call) {
+  for (const Key key : keys) {
+    const Directory::EntryId id = directory_.find(key);
+    if (id == Directory::kNoEntry || !directory_[id].holder) continue;
+    recall(id);
+    if (call == nullptr) continue;
+    waiters_[id].push_back({.call = call});
+    ++call->missing;
+  }
+  send_collected();
+}
+
+void RowServer::on_released(NodeId from, std::span<const Key> keys) {
+  for (const Key key : keys) {
+    const Directory::EntryId id = directory_.find(key);
+    if (id == Directory::kNoEntry || !std::exchange(directory_[id].recalling, false)) continue;
+    directory_.set_holder(id, std::nullopt);
+    auto waiting = waiters_.extract(id);
+    if (!waiting.empty()) {
+      // Those who only read come first, because a new lease would make them wait again.
+      std::ranges::stable_sort(waiting.mapped(), {}, &Waiter::mode);
+      for (const Waiter& waiter : waiting.mapped()) {
+        if (waiter.call == nullptr) {
+          serve_row(id, waiter.node, waiter.mode);
+        } else {
+          --waiter.call->missing;
+          waiter.call->waited_for = from;
+        }
+      }
+    }
+    directory_.erase_if_unused(id);
+  }
+  send_collected();
+}
+
+void RowServer::on_unsubscribe(NodeId from, std::span<const Key> keys) {
+  for (const Key key : keys) {
+    const Directory::EntryId id = directory_.find(key);
+    if (id == Directory::kNoEntry) continue;
+    directory_.unsubscribe(id, from);
+    offer_lease(id);
+    directory_.erase_if_unused(id);
+  }
+  send_collected();
+}
+
+void RowServer::offer_leases(std::span<const Key> keys) {
+  for (const Key key : keys) {
+    if (const auto id = directory_.find(key); id != Directory::kNoEntry) offer_lease(id);
+  }
+  send_collected();
+}
+
+void RowServer::offer_lease(Directory::EntryId id) {
+  const Directory::Entry& entry = directory_[id];
+  if (!table_.policy.leases() || entry.subscribers != 1 || entry.holder || entry.recalling ||
+      wanted_.is_wanted(entry.key)) {
+    return;
+  }
+  directory_.set_holder(id, directory_.first_subscriber(id));
+  grants_.add(*entry.holder, entry.key);
+}
+
+void RowServer::send_collected() {
+  for (const auto& [to, rows] : answers_) send_rows(to.first, {.mode = to.second}, rows);
+  answers_.clear();
+  grants_.send(context_.frames, Section::grant, table_.id, table_.format);
+  recalls_.send(context_.frames, Section::recall, table_.id, table_.format);
+}
+
+void RowServer::send_rows(NodeId to, RowsHead head, std::span<const Outgoing> rows) {
+  const RowFormat& format = table_.format;
+  // The holder of a lease continues from these values, so they are not rounded.
+  const RowForm& form = head.mode == CopyMode::lease ? format.float_form() : format.read_form();
+  const bool with_keys = head.request == 0;
+  const size_t record_bytes = form.bytes() + (with_keys ? format.key_bytes() : 0);
+  head.applied = applied_[to.value];
+  head.complete = complete_;
+  while (!rows.empty()) {
+    const size_t count =
+        with_keys ? std::min(rows.size(), kSectionBytes / record_bytes + 1) : rows.size();
+    Writer& writer =
+        context_.frames.open(to, Section::rows, table_.id, sizeof head + count * record_bytes);
+    std::byte* at = writer.put(head).skip(count * record_bytes);
+    for (size_t i = 0; i < count; ++i, at += form.bytes()) {
+      if (i + kPrefetchDistance < count)
+        prefetch_row(rows[i + kPrefetchDistance].values, format.length());
+      if (with_keys) at = format.put_key(rows[i].key, at);
+      if (rows[i].values == nullptr) initialise_row(table_.options.spec, rows[i].key, initial_);
+      packer_.put(form, rows[i].values ? rows[i].values : initial_.data(), at);
+    }
+    rows = rows.subspan(count);
+  }
+}
+
+void RowServer::advance(Clock complete, bool at_barrier) {
+  complete_ = complete;
+  if (at_barrier) last_barrier_ = complete;
+  rounds_may_be_due_ = true;
+  std::erase_if(early_pulls_, [&](const Pull& pull) {
+    if (pull.head.needed <= complete_) serve(pull);
+    return pull.head.needed <= complete_;
+  });
+}
+
+void RowServer::on_credit(NodeId from) {
+  subscribers_[from.value].has_credit = true;
+  rounds_may_be_due_ = true;
+}
+
+void RowServer::poll() {
+  if (!std::exchange(rounds_may_be_due_, false) || directory_.size() == 0) return;
+  for (NodeId node{0}; node.value < subscribers_.size(); ++node.value) {
+    if (directory_.has_subscriptions(node) && is_round_due(node)) send_round(node);
+  }
+}
+
+bool RowServer::is_round_due(NodeId node) {
+  const Subscriber& subscriber = subscribers_[node.value];
+  const bool bounded = table_.options.staleness.bounded();
+  if (subscriber.told < (bounded ? complete_ : last_barrier_)) return true;
+  if (!subscriber.has_credit) return false;
+  // Without a bound, the clock alone only serves the statistics, so it gets no message of its own.
+  if (!directory_.has_stale_copies(node))
+    return subscriber.told < complete_ && context_.frames.is_open(node);
+  if (context_.now >= subscriber.next_round) return true;
+  context_.wake_at(subscriber.next_round);
+  rounds_may_be_due_ = true;
+  return false;
+}
+
+void RowServer::send_round(NodeId to) {
+  outgoing_.clear();
+  for (const Directory::EntryId id : directory_.take_stale(to)) {
+    outgoing_.push_back({directory_[id].key, directory_[id].row.values});
+  }
+  send_rows(to, {.mode = CopyMode::refresh}, outgoing_);
+  context_.frames.open(to, Section::round, table_.id).put(complete_);
+  Subscriber& subscriber = subscribers_[to.value];
+  subscriber.has_credit = false;
+  subscriber.told = complete_;
+  if (table_.policy.gathers_changes() && !outgoing_.empty())
+    subscriber.next_round = context_.now + table_.options.pace;
+}
+
+}  // namespace hemiola::table

@@ -1,0 +1,112 @@
+// Serves the rows that this node owns: answers pulls, keeps subscribed copies fresh, and grants and
+// recalls leases.
+//
+// A pull waits until the rows contain all updates of the clocks that it needs. Subscribers get the
+// rows that others have changed in *rounds*, each of which ends with the clock through which all
+// their copies are now complete. Under a staleness bound a round is sent whenever that clock
+// advances. In addition a subscriber gives a *credit* for one round when it ticks, so a slow node
+// is not flooded, and a row that changes often is sent once in each round.
+//
+// A lease relocates a row: its holder may delay its updates, even beyond the staleness bound.
+// Nobody can notice that, because the owner recalls the lease before anyone else reads the row.
+// Other nodes' pushes are still applied here and reach the holder as a refresh.
+#pragma once
+
+#include <map>
+#include <unordered_map>
+#include <vector>
+
+#include "hemiola/codec/row_packer.h"
+#include "hemiola/table/cache/wanted_rows.h"
+#include "hemiola/table/context.h"
+#include "hemiola/table/node_table.h"
+#include "hemiola/table/owner/directory.h"
+#include "hemiola/table/records.h"
+
+namespace hemiola::table {
+
+class RowServer {
+ public:
+  // `applied` has, by node, its last push that the rows contain.
+  RowServer(Context& context, NodeTable& table, const WantedRows& wanted,
+            const std::vector<uint64_t>& applied);
+
+  // These take the messages of other nodes. False: the keys are not this node's.
+  bool on_pull(NodeId from, const PullHead& head, std::vector<Key> keys);
+  void on_unsubscribe(NodeId from, std::span<const Key> keys);
+  void on_released(NodeId from, std::span<const Key> keys);
+  void on_credit(NodeId from);
+
+  // A row has changed, by a push of `author` or by this node's workers.
+  void note_change(const OwnedRow& row, NodeId author) {
+    if (!row.has(OwnedRow::kInDirectory)) return;
+    directory_.mark_stale(directory_.find(table_.store->key_of(row)), author);
+    rounds_may_be_due_ = true;
+  }
+  // This node's workers need these rows of its own, so their leases must end. If `call` is given,
+  // its `missing` counts the rows that have not come back yet.
+  void reclaim(std::span<const Key> keys, FetchCall* call);
+  // They no longer need these, so a single subscriber may get the lease.
+  void offer_leases(std::span<const Key> keys);
+
+  void advance(Clock complete, bool at_barrier);
+  void poll();
+
+  size_t directory_entries() const { return directory_.size(); }
+
+ private:
+  struct Pull {
+    NodeId from;
+    PullHead head;
+    std::vector<Key> keys;
+  };
+  // Somebody who waits for the end of a lease: another node, or a worker of this one.
+  struct Waiter {
+    NodeId node;
+    CopyMode mode{};
+    FetchCall* call = nullptr;
+  };
+  struct Subscriber {
+    bool has_credit = false;
+    Clock told;  // in the last round
+    Instant next_round;
+  };
+  // A row to send. Without values it has not been created, and has its initial ones.
+  struct Outgoing {
+    Key key;
+    const float* values = nullptr;
+  };
+
+  void serve(const Pull& pull);
+  void serve_row(Directory::EntryId id, NodeId to, CopyMode mode);
+  void recall(Directory::EntryId id);
+  void offer_lease(Directory::EntryId id);
+  void send_collected();
+  void send_rows(NodeId to, RowsHead head, std::span<const Outgoing> rows);
+  bool is_round_due(NodeId node);
+  void send_round(NodeId to);
+
+  Context& context_;
+  NodeTable& table_;
+  const WantedRows& wanted_;
+  const std::vector<uint64_t>& applied_;
+  Directory directory_;
+  Clock complete_;
+  Clock last_barrier_;
+  std::vector<Pull> early_pulls_;  // which need a later clock than `complete_`
+  std::unordered_map<Directory::EntryId, std::vector<Waiter>> waiters_;
+  std::vector<Subscriber> subscribers_;  // by node
+  bool rounds_may_be_due_ = false;
+
+  // What send_collected() will send, in this order.
+  std::map<std::pair<NodeId, CopyMode>, std::vector<Outgoing>> answers_;
+  KeyLists grants_;
+  KeyLists recalls_;
+
+  RowPacker packer_;
+  std::vector<OwnedRow> found_;
+  std::vector<Outgoing> outgoing_;
+  std::vector<float> initial_;
+};
+
+}  // namespace hemiola::table

@@ -1,0 +1,64 @@
+// Reads and writes the lists of keys and of records (a key with a row) in sections of frames.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "hemiola/table/frames.h"
+
+namespace hemiola::table {
+
+// A view of records in a message or in the log.
+class Records {
+ public:
+  // nullopt unless `bytes` are whole records with valid keys. `row_bytes` may be 0.
+  static std::optional<Records> read(std::span<const std::byte> bytes, const RowFormat& format,
+                                     size_t row_bytes) {
+    const size_t size = format.key_bytes() + row_bytes;
+    if (bytes.size() % size != 0) return std::nullopt;
+    Records records{bytes.data() + format.key_bytes(), size};
+    records.keys.resize(bytes.size() / size);
+    for (size_t i = 0; i < records.keys.size(); ++i) {
+      records.keys[i] = format.get_key(bytes.data() + i * size);
+      if (!format.is_valid(records.keys[i])) return std::nullopt;
+    }
+    return records;
+  }
+
+  const std::byte* row(size_t i) const { return first_row + i * record_bytes; }
+
+  const std::byte* first_row = nullptr;
+  size_t record_bytes = 0;
+  std::vector<Key> keys = {};
+};
+
+// What `reader` has not read yet.
+inline std::span<const std::byte> rest_of(Reader& reader) {
+  const size_t size = reader.left();
+  return {reader.skip(size), size};
+}
+
+inline void put_keys(Writer& writer, const RowFormat& format, std::span<const Key> keys) {
+  std::byte* to = writer.skip(keys.size() * format.key_bytes());
+  for (const Key key : keys) to = format.put_key(key, to);
+}
+
+// Collects keys for several nodes, and sends each its list in one section.
+class KeyLists {
+ public:
+  void add(NodeId to, Key key) { lists_[to].push_back(key); }
+
+  void send(Frames& frames, Section kind, TableId table, const RowFormat& format) {
+    for (const auto& [to, keys] : lists_) {
+      put_keys(frames.open(to, kind, table, keys.size() * format.key_bytes()), format, keys);
+    }
+    lists_.clear();
+  }
+
+ private:
+  std::map<NodeId, std::vector<Key>> lists_;
+};
+
+}  // namespace hemiola::table

@@ -1,0 +1,46 @@
+// Carries out one node's part of an OwnershipPlan: it sends partitions to their new owners, takes
+// over those that it will own, and reloads those that are lost.
+//
+// The generation may end at any point of this. Nothing is given up here, so the next generation
+// finds at least the copies that this one has found.
+#pragma once
+
+#include <vector>
+
+#include "hemiola/table/recovery/lost_rows.h"
+#include "hemiola/table/recovery/ownership_plan.h"
+#include "hemiola/table/recovery/replicator.h"
+
+namespace hemiola::table {
+
+class Handover {
+ public:
+  static void write_inventory(const NodeTable& table, Writer& writer);
+
+  Handover(Context& context, NodeTable& table) : context_(context), table_(table) {}
+
+  // Makes the plan, and sets NodeTable::owners. False: an inventory is unreadable.
+  bool plan(std::span<const Bytes> inventories);
+  const OwnershipPlan& planned() const { return plan_; }
+
+  // Does some of the work, and returns true if none is left.
+  bool proceed(LostRows& lost_rows);
+  // Takes a `handover`. False: unreadable.
+  bool take(const ReceivedSection& section);
+
+  // The other copies of each partition that this node owns, once all nodes have handed over.
+  std::vector<OtherCopies> other_copies() const;
+
+ private:
+  bool send(uint32_t number);
+  void reload(uint32_t number, LostRows& lost_rows);
+  void own(uint32_t number);
+
+  Context& context_;
+  NodeTable& table_;
+  OwnershipPlan plan_;
+  std::shared_ptr<Watermarks> last_pushes_;  // of all nodes, from their inventories
+  uint32_t next_ = 0;                        // the first partition that proceed() has not done
+};
+
+}  // namespace hemiola::table

@@ -1,0 +1,42 @@
+#include "hemiola/table/recovery/layout.h"
+
+#include <algorithm>
+#include <numeric>
+#include <optional>
+
+#include "hemiola/core/random.h"
+
+namespace hemiola::table {
+namespace {
+
+uint32_t rank_of_home(uint32_t partition, const std::vector<uint32_t>& nodes, uint32_t first) {
+  const auto newer = static_cast<size_t>(
+      std::ranges::count_if(nodes, [&](uint32_t node) { return node >= first; }));
+  const bool to_newer = mix(partition) % nodes.size() < newer;
+  const auto original = std::ranges::find(nodes, partition % std::max(first, 1U));
+  if (!to_newer && original != nodes.end()) return static_cast<uint32_t>(original - nodes.begin());
+  std::optional<uint32_t> best;
+  for (uint32_t rank = 0; rank < nodes.size(); ++rank) {
+    if ((nodes[rank] >= first) != to_newer) continue;
+    if (!best || mix(partition, nodes[rank]) > mix(partition, nodes[*best])) best = rank;
+  }
+  return best.value_or(0);
+}
+
+}  // namespace
+
+std::vector<NodeId> homes_of(uint32_t partitions, const Place& place, const Roster& roster) {
+  std::vector<uint32_t> nodes = roster.nodes;
+  if (nodes.empty()) {
+    nodes.resize(place.nodes);
+    std::iota(nodes.begin(), nodes.end(), 0U);
+  }
+  const uint32_t first = roster.nodes.empty() ? place.nodes : roster.first;
+  std::vector<NodeId> homes(partitions);
+  for (uint32_t partition = 0; partition < partitions; ++partition) {
+    homes[partition] = NodeId{rank_of_home(partition, nodes, first)};
+  }
+  return homes;
+}
+
+}  // namespace hemiola::table

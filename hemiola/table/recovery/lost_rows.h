@@ -1,0 +1,38 @@
+// Replaces rows that were lost with all nodes that had them, from a checkpoint if there is one, and
+// reports that.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <string>
+
+#include "hemiola/table/context.h"
+#include "hemiola/table/recovery/row_source.h"
+
+namespace hemiola::table {
+
+class LostRows {
+ public:
+  // `source` may be nullptr.
+  LostRows(Context& context, RowSource* source) : context_(context), source_(source) {}
+
+  uint32_t newest_source() const { return source_ ? source_->newest() : 0; }
+  // All nodes must use the same source: the newest that any of them knows.
+  void choose_source(uint32_t number) { chosen_ = number; }
+  // nullptr if there is none.
+  RowSource* source();
+
+  // Adds to TableSet::unreported_recovery.
+  void count(TableId table, const RowsRecovered& rows);
+  // Closes the source, and warns of each table that has lost rows.
+  void finish();
+
+ private:
+  Context& context_;
+  RowSource* const source_;
+  uint32_t chosen_ = 0;
+  std::optional<std::string> name_;  // once the source has been opened; empty: that has failed
+  std::map<std::string, RowsRecovered> by_table_;
+};
+
+}  // namespace hemiola::table

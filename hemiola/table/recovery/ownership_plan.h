@@ -1,0 +1,43 @@
+// Decides at the start of a generation who owns each partition of a table. It is a pure function of
+// the nodes' inventories, so all nodes come to the same result without further messages.
+//
+// The newest copy of a partition is its *source*. A partition goes to its home if that is quick:
+// because the table is small, or the home has a copy that lacks only the last changes. Otherwise
+// it stays where it is, so workers need not wait, and its home is filled while they train.
+#pragma once
+
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "hemiola/core/place.h"
+#include "hemiola/table/messages.h"
+
+namespace hemiola::table {
+
+struct PartitionPlan {
+  struct Copy {
+    NodeId node;
+    CopyRecord record;
+  };
+
+  NodeId owner;
+  std::optional<Copy> source;  // none: the partition is lost
+  std::vector<Copy> current;   // the other copies that the source's changed rows bring up to date
+  std::vector<NodeId> stale;   // the remaining copies
+  bool lost_its_owner = false;
+};
+
+struct OwnershipPlan {
+  std::vector<PartitionPlan> partitions;
+  uint64_t rows = 0;  // in all sources
+  bool is_large = false;
+  bool is_balanced = true;  // every partition goes to its home
+};
+
+// `inventories` has the copies of each member and leaving node. REQUIRES: their partitions exist.
+OwnershipPlan plan_ownership(std::span<const std::vector<CopyRecord>> inventories,
+                             std::span<const NodeId> homes, const Place& place,
+                             const TableOptions& options);
+
+}  // namespace hemiola::table

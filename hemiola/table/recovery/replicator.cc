@@ -1,0 +1,264 @@
+#include "hemiola/table/recovery/replicator.h"
+
+#include <algorithm>
+
+#include "hemiola/table/recovery/snapshot.h"
+
+namespace hemiola::table {
+namespace {
+
+// Repairs get a smaller window, so that they never keep a sweep from being sent.
+constexpr size_t kSweepWindowBytes = size_t{8} << 20;
+constexpr size_t kRepairWindowBytes = size_t{4} << 20;
+constexpr uint64_t kSweepsInFlight = 2;
+
+bool has_node(const std::vector<NodeId>& nodes, NodeId node) {
+  return std::ranges::find(nodes, node) != nodes.end();
+}
+
+}  // namespace
+
+Replicator::Replicator(Context& context, NodeTable& table, const std::vector<uint64_t>& applied)
+    : context_(context), table_(table), applied_(applied), copies_(table.homes.size()) {}
+
+void Replicator::set_copies(std::vector<OtherCopies> copies, bool is_large) {
+  copies_ = std::move(copies);
+  is_large_ = is_large;
+  Batch early_drops;
+  for (uint32_t number = 0; number < copies_.size(); ++number) {
+    Partition* const partition = table_.store->owned(number);
+    if (partition == nullptr) continue;
+    const OtherCopies& others = copies_[number];
+    if (!partition->state.changed.empty()) changed_partitions_.push_back(number);
+    if (table_.options.sabotage == Sabotage::dropped_too_soon) collect_drops(number, early_drops);
+    stale_copies_ += others.stale.size();
+    if (!others.stale.empty()) {
+      repairs_.push_front(number);  // nothing is safe before these are done
+    } else if (!std::ranges::is_permutation(others.followers, wanted_followers(number))) {
+      repairs_.push_back(number);
+    }
+  }
+}
+
+std::vector<NodeId> Replicator::wanted_followers(uint32_t partition) const {
+  std::vector<NodeId> wanted;
+  const NodeId self = context_.place.self, home = table_.homes[partition];
+  if (context_.tables.copies() > 1) wanted.push_back(backup_node_of(self, context_.place));
+  if (home != self && !has_node(wanted, home)) wanted.push_back(home);
+  return wanted;
+}
+
+uint64_t Replicator::request_sweep(bool hurry) {
+  requested_sweep_ = begun_.number + 1;
+  if (hurry) hurried_sweep_ = requested_sweep_;
+  return requested_sweep_;
+}
+
+void Replicator::poll() {
+  if (!started_) return;
+  retire_batches();
+  while (bytes_in_flight_ < kSweepWindowBytes && (sweep_ || may_begin_sweep())) continue_sweep();
+  while (bytes_in_flight_ < kRepairWindowBytes && !repairs_.empty()) {
+    if (context_.tables.pause_copying && copies_[repairs_.front()].stale.empty() && is_large_)
+      break;
+    send_repairs();
+  }
+  retire_batches();
+}
+
+bool Replicator::may_begin_sweep() {
+  if (changed_partitions_.empty())
+    return requested_sweep_ > begun_.number || applied_ != begun_.applied;
+  if (hurried_sweep_ > begun_.number) return true;
+  if (begun_.number >= arrived_.number + kSweepsInFlight) return false;
+  if (context_.now < next_sweep_) context_.wake_at(next_sweep_);
+  return context_.now >= next_sweep_;
+}
+
+void Replicator::continue_sweep() {
+  if (!sweep_) {
+    sweep_ = begun_ = {begun_.number + 1, applied_};
+    left_in_sweep_ = changed_partitions_.size();
+    if (left_in_sweep_ > 0) next_sweep_ = context_.now + table_.options.pace;
+  }
+  if (left_in_sweep_ > 0) {
+    Batch& batch = begin_batch();
+    for (; left_in_sweep_ > 0 && batch.bytes < kSectionBytes; --left_in_sweep_) {
+      const uint32_t partition = changed_partitions_.front();
+      changed_partitions_.pop_front();
+      if (!table_.store->owned(partition)->state.changed.empty())
+        send_snapshot(partition, {}, batch);
+    }
+    if (left_in_sweep_ > 0) return;
+  }
+  // Batches retire in order, so the sweep has arrived when the last one so far has.
+  if (batches_.empty()) {
+    arrived_ = *std::exchange(sweep_, std::nullopt);
+  } else {
+    batches_.back().ends_sweep = std::exchange(sweep_, std::nullopt);
+  }
+}
+
+// A partition is in `repairs_` twice: to get its new followers, and when these have arrived, to
+// lose the copies that are not wanted.
+void Replicator::send_repairs() {
+  Batch& batch = begin_batch();
+  while (!repairs_.empty() && batch.bytes < kSectionBytes) {
+    const uint32_t partition = repairs_.front();
+    repairs_.pop_front();
+    std::vector<NodeId> missing = wanted_followers(partition);
+    std::erase_if(missing,
+                  [&](NodeId node) { return has_node(copies_[partition].followers, node); });
+    if (missing.empty()) {
+      collect_drops(partition, batch);
+    } else {
+      send_snapshot(partition, missing, batch);
+      batch.filled.push_back(partition);
+    }
+  }
+  for (const auto& [node, partitions] : std::exchange(drops_, {})) {
+    context_.frames.open(node, Section::drop, table_.id)
+        .put(batch.number)
+        .put_all(std::span(partitions));
+    ++batch.missing_acks;
+  }
+  batch.repairs = true;
+  ++repairs_in_flight_;
+}
+
+void Replicator::collect_drops(uint32_t number, Batch& batch) {
+  OtherCopies& others = copies_[number];
+  const std::vector<NodeId> wanted = wanted_followers(number);
+  batch.stale_copies += others.stale.size();
+  for (const NodeId node : std::exchange(others.stale, {})) drops_[node].push_back(number);
+  std::erase_if(others.followers, [&](NodeId node) {
+    if (!has_node(wanted, node)) drops_[node].push_back(number);
+    return !has_node(wanted, node);
+  });
+  if (!others.followers.empty()) return;
+  // Changes are no longer listed, so no other copy may count as up to date again.
+  Partition& partition = *table_.store->owned(number);
+  const auto guard = table_.store->lock_shared();
+  partition.forget_changes();
+  partition.state.base_version = ++partition.state.version;
+}
+
+void Replicator::send_snapshot(uint32_t number, std::span<const NodeId> new_followers,
+                               Batch& batch) {
+  Partition& partition = *table_.store->owned(number);
+  OtherCopies& others = copies_[number];
+  SentSnapshot& sent =
+      batch.snapshots.emplace_back(number, ++partition.state.version, partition.state.changed);
+  {
+    const auto guard = table_.store->lock_shared();
+    partition.forget_changes();
+  }
+  // All followers must get the same values, even if workers change rows meanwhile.
+  const bool is_whole = !new_followers.empty();
+  const bool is_skipped = table_.options.sabotage == Sabotage::backup_skipped && !is_whole;
+  Writer writer(64 + sent.changed.size() * (table_.format.float_form().bytes() + sizeof(Key)));
+  others.known_rows =
+      write_snapshot(table_, number, is_whole ? std::nullopt : std::optional(others.known_rows),
+                     is_skipped ? std::span<const uint32_t>() : sent.changed, writer);
+  for (const NodeId node : new_followers) {
+    others.followers.push_back(node);
+    batch.stale_copies += std::erase(others.stale, node);
+  }
+  const Bytes snapshot = std::move(writer).take();
+  for (const NodeId node : others.followers) append_to_section(node, snapshot, batch);
+}
+
+void Replicator::append_to_section(NodeId to, const Bytes& snapshot, Batch& batch) {
+  Writer*& section = open_sections_[to];
+  if (section == nullptr) {
+    section = &context_.frames.open(to, Section::backup, table_.id, snapshot.size());
+    write_watermarks(watermarks(), section->put(batch.number));
+    ++batch.missing_acks;
+  }
+  std::memcpy(section->skip(snapshot.size()), snapshot.data(), snapshot.size());
+  batch.bytes += snapshot.size();
+  bytes_in_flight_ += snapshot.size();
+}
+
+Watermarks Replicator::watermarks() const {
+  Watermarks by_identity;
+  for (size_t node = 0; node < applied_.size(); ++node)
+    by_identity[context_.identities[node]] = applied_[node];
+  return by_identity;
+}
+
+Replicator::Batch& Replicator::begin_batch() {
+  open_sections_.clear();
+  return batches_.emplace_back(Batch{.number = ++last_batch_});
+}
+
+void Replicator::retire_batches() {
+  for (; !batches_.empty() && batches_.front().missing_acks == 0; batches_.pop_front()) {
+    Batch& batch = batches_.front();
+    bytes_in_flight_ -= batch.bytes;
+    for (const SentSnapshot& sent : batch.snapshots) {
+      CopyState& state = table_.store->owned(sent.partition)->state;
+      state.base_version = std::max(state.base_version, sent.version);
+    }
+    for (const uint32_t partition : batch.filled) repairs_.push_front(partition);
+    repairs_in_flight_ -= batch.repairs ? 1 : 0;
+    stale_copies_ -= batch.stale_copies;
+    if (batch.ends_sweep) arrived_ = std::move(*batch.ends_sweep);
+  }
+  if (stale_copies_ == 0 && safe_.number != arrived_.number) safe_ = arrived_;
+}
+
+bool Replicator::take(const ReceivedSection& section) {
+  Reader reader(section.body);
+  const auto number = reader.get<uint64_t>();
+  if (section.kind == Section::backup_ack) {
+    const auto batch = std::ranges::find(batches_, number, &Batch::number);
+    if (batch == batches_.end() || batch->missing_acks == 0) return false;
+    --batch->missing_acks;
+    return true;
+  }
+  if (section.kind == Section::drop) {
+    const auto guard = table_.store->lock();
+    for (const uint32_t partition : reader.get_all<uint32_t>()) {
+      if (partition >= copies_.size() || table_.store->owned(partition)) return false;
+      table_.store->drop(partition);
+    }
+  } else {
+    const auto of_owner = read_watermarks(reader);
+    while (reader.left() > 0) {
+      if (!apply_snapshot(table_, reader, of_owner)) return false;
+    }
+  }
+  context_.frames.open(section.from, Section::backup_ack, table_.id).put(number);
+  return reader.finished();
+}
+
+void Replicator::end_generation() {
+  for (const Batch& batch : batches_) {
+    for (const SentSnapshot& sent : batch.snapshots) {
+      std::vector<uint32_t>& changed = table_.store->owned(sent.partition)->state.changed;
+      changed.insert(changed.end(), sent.changed.begin(), sent.changed.end());
+    }
+  }
+  // Until all pushes have been resent, a partition may contain later ones than `applied_` says.
+  std::map<std::shared_ptr<const Watermarks>, std::shared_ptr<const Watermarks>> merged;
+  for (uint32_t number = 0; number < copies_.size(); ++number) {
+    Partition* const partition = table_.store->owned(number);
+    if (partition == nullptr) continue;
+    CopyState& state = partition->state;
+    auto& updated = merged[state.watermarks];
+    if (!updated) {
+      Watermarks all = watermarks();
+      for (auto& [identity, last] : all) {
+        if (state.watermarks && state.watermarks->contains(identity))
+          last = std::max(last, state.watermarks->at(identity));
+      }
+      updated = std::make_shared<const Watermarks>(std::move(all));
+    }
+    state.watermarks = updated;
+    ++state.version;
+    if (copies_[number].followers.empty()) state.base_version = state.version;
+  }
+}
+
+}  // namespace hemiola::table

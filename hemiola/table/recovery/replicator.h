@@ -1,0 +1,123 @@
+// Keeps copies of this node's partitions on other nodes, called their *followers*.
+//
+// A partition should have a follower on the next node of the ring if the job has backups, and one
+// at its home if that is not yet its owner (recovery/layout.h). Workers do not wait for them:
+//
+// - A *sweep* sends a snapshot of the changed rows of every changed partition to its followers.
+//   Sweeps are TableOptions::pace apart, so a row that changes often is sent once in each.
+// - A *repair* sends a whole partition to a missing follower. When that has arrived, the copies
+//   that are no longer wanted are dropped.
+//
+// Invariant: every copy of a partition, together with the senders' logs, contains all updates that
+// were reported safe. So pushes are safe only when all followers have acknowledged a later sweep,
+// and not while a partition still has a stale copy, which gets no snapshots.
+#pragma once
+
+#include <deque>
+#include <map>
+#include <vector>
+
+#include "hemiola/table/context.h"
+#include "hemiola/table/node_table.h"
+
+namespace hemiola::table {
+
+// The other copies of a partition that this node owns.
+struct OtherCopies {
+  std::vector<NodeId> followers;
+  std::vector<NodeId> stale;
+  uint32_t known_rows = 0;  // all followers have, or are being sent, the slots below this
+};
+
+class Replicator {
+ public:
+  // `applied` has, by node, its last push that the rows contain.
+  Replicator(Context& context, NodeTable& table, const std::vector<uint64_t>& applied);
+
+  // `copies` has an element for each partition of the table. The repairs of a large table obey
+  // TableSet::pause_copying.
+  void set_copies(std::vector<OtherCopies> copies, bool is_large);
+  // Begins to send. REQUIRES: `applied` is true for all owned partitions.
+  void start() { started_ = true; }
+
+  void note_change(const OwnedRow& row) {
+    if (copies_[row.partition].followers.empty() || row.has(OwnedRow::kChanged)) return;
+    row.set(OwnedRow::kChanged, true);
+    std::vector<uint32_t>& changed = table_.store->owned(row.partition)->state.changed;
+    if (changed.empty()) changed_partitions_.push_back(row.partition);
+    changed.push_back(row.slot);
+  }
+
+  // Returns the number of a sweep that will cover all changes so far.
+  uint64_t request_sweep(bool hurry);
+  // The last sweep that is safe.
+  struct Sweep {
+    uint64_t number = 0;
+    std::vector<uint64_t> applied;  // when it began
+  };
+  const Sweep& safe_sweep() const { return safe_; }
+  bool is_repaired() const { return started_ && repairs_.empty() && repairs_in_flight_ == 0; }
+
+  // Takes `backup`, `drop` or `backup_ack`. False: unreadable.
+  bool take(const ReceivedSection& section);
+  void poll();
+  // Leaves in each partition's CopyState what it contains, and what its followers may lack.
+  // REQUIRES: set_copies() was called.
+  void end_generation();
+
+ private:
+  struct SentSnapshot {
+    uint32_t partition = 0;
+    uint64_t version = 0;
+    std::vector<uint32_t> changed;
+  };
+  // What is sent in one go. Each receiver gets one section, and acknowledges it.
+  struct Batch {
+    uint64_t number = 0;
+    uint32_t missing_acks = 0;
+    size_t bytes = 0;
+    std::vector<SentSnapshot> snapshots;
+    bool repairs = false;
+    std::vector<uint32_t> filled;  // partitions that have got new followers
+    size_t stale_copies = 0;       // that it replaces or drops
+    std::optional<Sweep> ends_sweep;
+  };
+
+  std::vector<NodeId> wanted_followers(uint32_t partition) const;
+  Watermarks watermarks() const;
+  bool may_begin_sweep();
+  void continue_sweep();
+  void send_repairs();
+  void collect_drops(uint32_t partition, Batch& batch);
+  void send_snapshot(uint32_t partition, std::span<const NodeId> new_followers, Batch& batch);
+  void append_to_section(NodeId to, const Bytes& snapshot, Batch& batch);
+  Batch& begin_batch();
+  void retire_batches();
+
+  Context& context_;
+  NodeTable& table_;
+  const std::vector<uint64_t>& applied_;
+  std::vector<OtherCopies> copies_;  // by partition
+  bool is_large_ = false;
+  bool started_ = false;
+
+  std::deque<uint32_t> changed_partitions_;  // some may have been sent by a repair since
+  std::optional<Sweep> sweep_;               // that is being sent
+  size_t left_in_sweep_ = 0;                 // of changed_partitions_
+  Sweep begun_, arrived_, safe_;             // the last sweep of each kind
+  uint64_t requested_sweep_ = 0;
+  uint64_t hurried_sweep_ = 0;
+  Instant next_sweep_;
+
+  std::deque<uint32_t> repairs_;  // partitions whose copies are not the wanted ones
+  size_t repairs_in_flight_ = 0;  // batches
+  size_t stale_copies_ = 0;
+
+  std::deque<Batch> batches_;  // in flight
+  uint64_t last_batch_ = 0;
+  size_t bytes_in_flight_ = 0;
+  std::map<NodeId, Writer*> open_sections_;  // of the batch that is being written
+  std::map<NodeId, std::vector<uint32_t>> drops_;
+};
+
+}  // namespace hemiola::table

@@ -1,0 +1,34 @@
+// Rows that come from outside the nodes' memory: from a checkpoint when a job resumes, or when a
+// partition was lost with all nodes that had it.
+#pragma once
+
+#include <functional>
+#include <span>
+#include <string>
+
+#include "hemiola/core/types.h"
+
+namespace hemiola {
+
+// Tables and keys are those of the model, also under rotation (TableSet::model_table_of).
+class RowSource {
+ public:
+  using Visit = std::function<void(Key, std::span<const float> row)>;
+
+  virtual ~RowSource() = default;
+
+  // The newest source that this node has, by a growing number; 0: none.
+  virtual uint32_t newest() { return 0; }
+  // Opens the newest source that any node has, so that all use the same. Returns its name for
+  // people ("the checkpoint of epoch 3"); empty: there is none, and no rows are asked for.
+  virtual std::string open(uint32_t number) = 0;
+  // For a dense table. False: the source lacks the row, which then has its initial value.
+  virtual bool fill(TableId table, Key key, std::span<float> row) = 0;
+  // For a sparse table: visits each row of one partition (store/partitioning.h) once. The order
+  // must be the same on all nodes, because a backup must have its rows in its owner's order.
+  virtual void each_in_partition(TableId table, uint32_t partition, const Visit& visit) = 0;
+  // No more rows will be asked for.
+  virtual void close() {}
+};
+
+}  // namespace hemiola

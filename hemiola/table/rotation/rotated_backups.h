@@ -1,0 +1,65 @@
+// The backups of a rotated table's partitions (rotation.h).
+//
+// A partition is large and changes all the time, so it is backed up as a whole and seldom, in
+// *rounds*. For each partition this class knows the version that will contain the node's last
+// change. The change is safe when any node announces that version or a later one.
+#pragma once
+
+#include <deque>
+#include <set>
+#include <vector>
+
+#include "hemiola/table/context.h"
+#include "hemiola/table/node_table.h"
+
+namespace hemiola::table {
+
+// Sends a partition's values. Returns where they are in the frame, which is valid until the next
+// section is opened. Throws NonFiniteValue.
+const float* send_partition(Context& context, const NodeTable& table, NodeId to, Section kind,
+                            const PartitionHead& head, const float* values);
+
+// The caller holds the mutex of the partitions.
+class RotatedBackups {
+ public:
+  RotatedBackups(Context& context, NodeTable& table);
+
+  // This node has changed a partition that it owns, or has become its owner.
+  void note_change(uint32_t partition);
+  void note_arrival(uint32_t partition);
+  bool has_unsent_changes() const { return has_unsent_changes_; }
+
+  // Rounds are numbered from 1. A round covers the changes that were noted before it began.
+  uint64_t reserve_round() { return ++last_reserved_; }
+  void begin_round(uint64_t number);
+  bool is_complete(uint64_t round) const { return round <= last_complete_; }
+  Duration time_between_rounds() const;
+
+  void on_backup(const PartitionHead& head, const float* values);
+  void on_safe(const PartitionHead& head);
+  void poll();
+
+ private:
+  struct Round {
+    uint64_t number = 0;
+    std::vector<std::pair<uint32_t, uint64_t>> versions;  // that must be safe, by partition
+  };
+
+  RotatedPartition& partition(uint32_t number) const { return table_.rotated->all[number]; }
+  bool needs_sending(uint32_t number) const;
+
+  Context& context_;
+  NodeTable& table_;
+  const bool enabled_;
+  std::vector<uint64_t> needed_;  // by partition: the first version with this node's last change
+  std::vector<uint64_t> sent_;    // by partition: the last version that was sent to the backup
+  std::set<uint32_t> queue_;
+  std::deque<Round> rounds_;
+  uint64_t last_reserved_ = 0;
+  uint64_t last_complete_ = 0;
+  bool has_unsent_changes_ = false;
+  std::set<uint32_t> arrived_;  // since the last round
+  size_t bytes_of_last_round_ = 0;
+};
+
+}  // namespace hemiola::table

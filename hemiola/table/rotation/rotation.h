@@ -1,0 +1,113 @@
+// The protocol of a rotated table, whose few large partitions move to the node that needs them.
+//
+// Under rotation (DSGD, NOMAD) the scheduler gives a partition's blocks to one node at a time, so
+// the partition can travel to the updates and no update needs to travel. A node asks a partition's
+// home, which forwards the request to the last owner that it knows. The owner answers at once:
+// with the partition itself, or with a copy for a worker that only reads.
+//
+// If a partition leaves while workers still write to it, they continue on what is left behind. The
+// difference to the values that left, the *residue*, is added when the node has fetched the
+// partition again, and their clocks count only then. So nobody waits for another node's step.
+//
+// With backups, a giver retains its copy, and at each commit a node sends the partitions that it
+// has changed to the next node of the ring. That node announces the version as safe, and all nodes
+// drop their older copies. After a failure the newest surviving copy becomes the partition.
+#pragma once
+
+#include <deque>
+#include <map>
+#include <set>
+#include <vector>
+
+#include "hemiola/table/node_table.h"
+#include "hemiola/table/rotation/rotated_backups.h"
+#include "hemiola/table/table_service.h"
+
+namespace hemiola::table {
+
+class Rotation final : public TableService {
+ public:
+  Rotation(Context& context, NodeTable& table);
+
+  void write_inventory(Writer& writer) const override;
+  bool plan(std::span<const Bytes> inventories, LostRows& lost_rows) override;
+  bool hand_over(LostRows&) override { return true; }
+  void start() override;
+  bool is_ready_for_workers() const override;
+  bool is_replicated() const override;
+  void end_generation() override;
+
+  bool take(const ReceivedSection& section) override;
+  void poll() override;
+  void advance(Clock, bool) override {}
+
+  void fetch(FetchCall& call) override;
+  void push(PushCall&) override {}  // workers add to a partition themselves
+  void intend(const TableCall& call, std::vector<Intent>& intents) override;
+  void flush(const FlushCall& call, RowUses& uses) override;
+
+  uint64_t flushed() const override { return last_residue_; }
+  bool is_delivered(uint64_t flushed) const override;
+  Commit begin_commit(bool hurry) override;
+  bool is_committed(const Commit& commit) const override {
+    return backups_.is_complete(commit.round);
+  }
+  bool holds_back_updates() const override { return backups_.has_unsent_changes(); }
+  Duration time_between_commits() const override { return backups_.time_between_rounds(); }
+
+  void add_bookkeeping(TableStateMachine::Bookkeeping& sum) const override;
+
+ private:
+  // What this generation knows about a partition.
+  struct Whereabouts {
+    NodeId owner;  // the last one that is known here
+    uint64_t owner_version = 0;
+    bool requested = false;
+    uint32_t writers = 0;  // workers of this node that hold it for writing
+  };
+  // A partition to which a worker holds pointers.
+  struct Held {
+    std::vector<PartitionBuffer> buffers;
+    bool writes = false;
+    bool has_private_copy = false;  // the last buffer is a copy that only this worker reads
+  };
+  struct Waiting {
+    FetchCall* call = nullptr;
+    size_t index = 0;  // of the key
+    bool wants_copy = false;
+  };
+
+  RotatedPartition& partition(uint32_t number) const { return table_.rotated->all[number]; }
+  std::map<uint32_t, Held>& held_by(WorkerId worker) { return held_[worker.value % held_.size()]; }
+  void recover(uint32_t number, std::span<const RotatedRecord> by_node, LostRows& lost_rows);
+  void reload(uint32_t number, LostRows& lost_rows);
+
+  void request(uint32_t number, WorkerId reader);
+  void on_request(const PartitionRequest& request);
+  void give(uint32_t number, NodeId to);
+  void become_owner(uint32_t number, uint64_t version, const float* values);
+  void on_copy(const PartitionHead& head, const float* values);
+  void on_arrived(NodeId owner, const PartitionHead& head);
+  void hand_to_worker(FetchCall& call, size_t index);
+  void settle_residue(uint32_t number);
+  PartitionBuffer make_buffer(const float* values);
+
+  Context& context_;
+  NodeTable& table_;
+  Intents intents_;
+  RotatedBackups backups_;
+  bool started_ = false;
+  std::vector<Whereabouts> whereabouts_;              // by partition
+  std::vector<std::map<uint32_t, Held>> held_;        // by local worker
+  std::map<uint32_t, std::vector<Waiting>> waiting_;  // by partition
+  std::map<uint32_t, uint64_t> residues_;             // partitions with one, and its serial number
+  uint64_t last_residue_ = 0;
+  std::deque<Commit> commits_;  // that wait for residues
+  // Partitions that a leaving node gives to this one, or that this one has given while leaving.
+  std::set<uint32_t> in_transit_;
+  uint64_t first_round_ = 0;  // of backups in this generation
+  std::optional<std::pair<uint32_t, Instant>> timed_request_;
+  PartitionBuffer spare_;
+};
+
+}  // namespace hemiola::table

@@ -1,0 +1,359 @@
+#include "hemiola/table/row_service.h"
+
+#include <algorithm>
+
+#include "hemiola/table/clock_tree.h"
+
+namespace hemiola::table {
+namespace {
+
+// Workers wait while the log has more than this, which bounds the memory of updates in flight.
+constexpr size_t kMostLogBytes = size_t{24} << 20;
+// With backups, leased rows are written back after so many times TableOptions::pace.
+constexpr int64_t kPacesPerWriteBack = 10;
+
+}  // namespace
+
+RowService::CacheParts::CacheParts(RowService& service, uint32_t number)
+    : cache(*service.table_.caches[number]),
+      sender(service.context_, service.table_, cache),
+      evictor(service.context_, service.table_, cache, sender, service.wanted_),
+      fetcher(service.context_, service.table_, number, sender, evictor, service.wanted_,
+              service.intents_) {}
+
+RowService::RowService(Context& context, NodeTable& table)
+    : context_(context),
+      table_(table),
+      intents_(context.place, table.policy.longest_lead()),
+      wanted_(table.policy, table.options.placement,
+              table.policy.fits() ? SIZE_MAX : table.cache_capacity),
+      applier_(context, table, [this](auto rows, NodeId author) { note_changes(rows, author); }),
+      server_(context, table, wanted_, applier_.applied()),
+      replicator_(context, table, applier_.applied()) {
+  for (uint32_t number = 0; number < table.caches.size(); ++number) {
+    caches_.push_back(std::make_unique<CacheParts>(*this, number));
+  }
+}
+
+bool RowService::plan(std::span<const Bytes> inventories, LostRows&) {
+  if (!handover_.emplace(context_, table_).plan(inventories)) return false;
+  const OwnershipPlan& plan = handover_->planned();
+  is_balanced_ = plan.is_balanced;
+  if (!is_balanced_) context_.tables.has_backups = true;
+  // Without backups and rebalancing, all that is left to repair is to drop old copies.
+  repairs_before_start_ = !plan.is_large || (is_balanced_ && context_.tables.copies() == 1);
+  return true;
+}
+
+void RowService::start() {
+  started_ = true;
+  if (handover_) {
+    replicator_.set_copies(handover_->other_copies(), !repairs_before_start_);
+    handover_.reset();
+    nodes_resending_ = context_.place.leaves() ? 0 : context_.place.parties();
+    return resend_log();
+  }
+  std::vector<OtherCopies> copies(table_.homes.size());
+  for (uint32_t number = 0; number < copies.size() && context_.tables.copies() > 1; ++number) {
+    if (const Partition* partition = table_.store->owned(number)) {
+      copies[number] = {
+          {backup_node_of(context_.place.self, context_.place)}, {}, partition->size()};
+    }
+  }
+  replicator_.set_copies(std::move(copies), false);
+  replicator_.start();
+}
+
+// The rows of a push may have several owners by now.
+void RowService::resend_log() {
+  const RowFormat& format = table_.format;
+  for (PushLog::Push& push : table_.log.begin_generation(context_.place.nodes)) {
+    if (table_.options.sabotage == Sabotage::resend_skipped) break;
+    PushHead head = push.head;
+    head.resent = 1;
+    const size_t record_bytes = format.key_bytes() + format.form_of(head.kind).bytes();
+    std::map<NodeId, std::pair<Writer*, size_t>> sections;
+    for (size_t at = 0; at < push.records.size(); at += record_bytes) {
+      const std::byte* const record = push.records.data() + at;
+      const NodeId owner = table_.owner_of(format.get_key(record));
+      auto& [writer, bytes] = sections[owner];
+      if (writer == nullptr)
+        writer = &context_.frames.open(owner, Section::push, table_.id).put(head);
+      std::memcpy(writer->skip(record_bytes), record, record_bytes);
+      bytes += record_bytes;
+    }
+    for (const auto& [owner, section] : sections) table_.log.sent(push, owner, section.second);
+  }
+  table_.log.confirm(NodeId{0}, {});
+  for (NodeId node{0}; node.value < context_.place.nodes; ++node.value) {
+    context_.frames.open(node, Section::resent, table_.id).put(table_.log.last_number());
+  }
+}
+
+bool RowService::is_ready_for_workers() const {
+  if (!started_ || nodes_resending_ > 0) return false;
+  // A node that leaves takes its log with it.
+  if (context_.place.leaves()) return table_.log.is_safe_through(table_.log.last_number());
+  return !repairs_before_start_ || is_replicated();
+}
+
+bool RowService::is_replicated() const {
+  if (context_.place.leaves()) return started_;
+  return replicator_.is_repaired() && (!context_.tables.recovers() || reported_sweep_ > 0);
+}
+
+void RowService::end_generation() {
+  if (!started_) return;
+  for (const RemoteUpdates& updates : std::exchange(table_.unreported.remote, {})) {
+    caches_[0]->sender.push(updates);
+    caches_[0]->sender.finish();
+  }
+  for (const auto& parts : caches_) {
+    parts->sender.write_back_exactly();
+    parts->sender.finish();
+  }
+  note_changes(std::exchange(table_.unreported.owned, {}), context_.place.self);
+  applier_.advance(kClockNever);
+  replicator_.end_generation();
+}
+
+bool RowService::take(const ReceivedSection& section) {
+  Reader reader(section.body);
+  switch (section.kind) {
+    case Section::handover:
+      return handover_ && handover_->take(section);
+    case Section::backup:
+    case Section::drop:
+    case Section::backup_ack:
+      return replicator_.take(section);
+    case Section::push:
+      return applier_.on_push(section.from, section.body);
+    case Section::resent:
+      if (nodes_resending_ == 0) return false;
+      applier_.on_resent(section.from, reader.get<uint64_t>());
+      if (--nodes_resending_ > 0) return reader.finished();
+      replicator_.start();
+      replicator_.request_sweep(true);
+      return reader.finished();
+    default:
+      if (section.from.value >= context_.place.nodes) return false;
+      return section.kind <= Section::credit ? take_as_owner(section) : take_from_owner(section);
+  }
+}
+
+bool RowService::take_as_owner(const ReceivedSection& section) {
+  Reader reader(section.body);
+  const auto head = section.kind == Section::pull ? reader.get<PullHead>() : PullHead{};
+  auto records = reader.ok() ? Records::read(rest_of(reader), table_.format, 0) : std::nullopt;
+  if (!records) return false;
+  if (section.kind == Section::pull)
+    return server_.on_pull(section.from, head, std::move(records->keys));
+  if (section.kind == Section::unsubscribe) server_.on_unsubscribe(section.from, records->keys);
+  if (section.kind == Section::released) server_.on_released(section.from, records->keys);
+  if (section.kind == Section::credit) server_.on_credit(section.from);
+  return true;
+}
+
+bool RowService::take_from_owner(const ReceivedSection& section) {
+  Reader reader(section.body);
+  if (section.kind == Section::push_status) {
+    table_.log.confirm(section.from, reader.get<PushStatus>());
+    return reader.finished();
+  }
+  const auto head = section.kind == Section::rows ? reader.get<RowsHead>() : RowsHead{};
+  if (!reader.ok() || head.cache >= caches_.size() || head.mode > CopyMode::refresh) return false;
+  CacheParts& parts = *caches_[head.cache];
+  const auto guard = parts.cache.lock();
+  bool readable = true;
+  if (section.kind == Section::rows) {
+    readable = parts.fetcher.on_rows(section.from, head, rest_of(reader));
+  } else if (section.kind == Section::round) {
+    parts.fetcher.on_round(section.from, reader.get<Clock>());
+  } else {
+    const auto records = Records::read(rest_of(reader), table_.format, 0);
+    readable = records && table_.policy.leases() &&
+               (section.kind == Section::grant || section.kind == Section::recall);
+    if (readable && section.kind == Section::grant) parts.fetcher.on_grant(records->keys);
+    if (readable && section.kind == Section::recall)
+      parts.evictor.end_leases(section.from, records->keys);
+  }
+  parts.evictor.tell_owners();
+  return readable && reader.finished();
+}
+
+void RowService::note_changes(std::span<const OwnedRow> rows, NodeId author) {
+  if (context_.place.parties() == 1) return;
+  const bool backs_up = context_.tables.has_backups || !replicator_.is_repaired();
+  const bool refreshes = server_.directory_entries() > 0;
+  for (size_t i = 0; i < rows.size() && (backs_up || refreshes); ++i) {
+    if (i + kPrefetchDistance < rows.size()) __builtin_prefetch(rows[i + kPrefetchDistance].flags);
+    if (backs_up) replicator_.note_change(rows[i]);
+    if (refreshes) server_.note_change(rows[i], author);
+  }
+}
+
+void RowService::poll() {
+  server_.poll();
+  replicator_.poll();
+  const Replicator::Sweep& safe = replicator_.safe_sweep();
+  if (std::exchange(reported_sweep_, safe.number) != safe.number) applier_.set_safe(safe.applied);
+  applier_.poll();
+}
+
+void RowService::advance(Clock complete, bool at_barrier) {
+  applier_.advance(complete);
+  server_.advance(complete, at_barrier);
+  if (!at_barrier) return;
+  last_barrier_ = complete;
+  // Workers usually wait for the backups next.
+  if (context_.tables.has_backups) replicator_.request_sweep(true);
+}
+
+void RowService::fetch(FetchCall& call) {
+  CacheParts& parts = cache_of(call.worker);
+  if (wanted_.hot_rows) wanted_.hot_rows->count(call.keys);
+  server_.reclaim(call.leased_out, &call);
+  const auto guard = parts.cache.lock();
+  parts.fetcher.fetch(call);
+  parts.evictor.finish();
+}
+
+void RowService::push(PushCall& call) {
+  UpdateSender& sender = cache_of(call.worker).sender;
+  sender.set_author(call.worker, call.clock);
+  sender.push(call.remote);
+  sender.finish();
+  note_changes(call.owned, context_.place.self);
+  call.remote.keys.clear();
+  call.owned.clear();
+}
+
+void RowService::intend(const TableCall& call, std::vector<Intent>& intents) {
+  for (Intent& intent : intents) {
+    if (intent.table == table_.id) intents_.add(call.worker, std::move(intent));
+  }
+  CacheParts& parts = cache_of(call.worker);
+  const auto guard = parts.cache.lock();
+  act_on_intents(call.worker, call.clock);
+  parts.evictor.finish();
+}
+
+void RowService::flush(const FlushCall& call, RowUses& uses) {
+  using Operation = TableCall::Operation;
+  CacheParts& parts = cache_of(call.worker);
+  note_changes(uses.owned, context_.place.self);
+  parts.sender.set_author(call.worker,
+                          call.operation == Operation::tick ? call.clock + -1 : call.clock);
+  parts.sender.mark_dirty(uses.written);
+  if (call.operation == Operation::barrier) {
+    table_.options.coding.lossy() ? parts.sender.write_back_exactly() : parts.sender.write_back();
+  } else if (call.operation == Operation::secure) {
+    parts.sender.send_unleased();
+  } else {
+    parts.sender.send_due();
+  }
+  const UpdateSender::Totals sent = parts.sender.finish();
+  for (const auto* slots : {&uses.written, &uses.read}) {
+    for (const uint32_t slot : *slots)
+      parts.cache.entry(slot).pins.fetch_sub(1, std::memory_order_relaxed);
+  }
+  uses.owned.clear(), uses.written.clear(), uses.read.clear();
+  uses.sent_rows += sent.rows;
+  uses.sent_bytes += sent.bytes;
+
+  const auto guard = parts.cache.lock();
+  if (call.operation == Operation::tick) {
+    if (wanted_.hot_rows) wanted_.hot_rows->tick();
+    parts.fetcher.send_credits();
+  }
+  if (call.operation == Operation::tick || call.operation == Operation::barrier)
+    parts.evictor.tick();
+  parts.evictor.finish();
+}
+
+void RowService::act_on_intents(WorkerId worker, Clock clock) {
+  CacheParts& parts = cache_of(worker);
+  const CachePolicy& policy = table_.policy;
+  const CopyMode mode = policy.mode_on_intent();
+  for (Intent& intent : intents_.activate(worker, clock, context_.now)) {
+    // A subscription is kept fresh anyway, so its first values need not wait for a clock.
+    const Clock needed =
+        mode == CopyMode::temporary
+            ? table_.options.staleness.needed(std::max(intent.first, clock), last_barrier_)
+            : table_.options.staleness.needed(clock, last_barrier_);
+    if (wanted_.hot_rows) wanted_.hot_rows->count(intent.keys);
+    if (policy.follows_intents()) wanted_.begin_intent(intent.keys);
+    want(parts, intent.keys, mode, needed, int64_t{intent.last.value} - clock.value);
+    if (policy.follows_intents()) intents_.keep(worker, std::move(intent));
+  }
+  for (const Intent& intent : intents_.expire(worker, clock))
+    stop_wanting(parts, wanted_.end_intent(intent.keys));
+  if (!wanted_.hot_rows) return;
+  HotRows::Change change = wanted_.hot_rows->reconsider();
+  std::erase_if(change.cold, [&](Key key) { return wanted_.is_wanted(key); });
+  want(parts, change.hot, CopyMode::subscription, last_barrier_, 0);
+  stop_wanting(parts, change.cold);
+}
+
+void RowService::want(CacheParts& parts, std::span<const Key> keys, CopyMode mode, Clock needed,
+                      int64_t clocks) {
+  if (keys.empty()) return;
+  // Copies that were dropped earlier in this event must be unsubscribed before they are requested.
+  parts.evictor.tell_owners();
+  if (!table_.policy.follows_intents()) return parts.fetcher.prefetch(keys, mode, needed, clocks);
+  std::vector<Key> own, hot, others;
+  for (const Key key : keys) {
+    (table_.owner_of(key) == context_.place.self ? own
+     : wanted_.is_hot(key)                       ? hot
+                                                 : others)
+        .push_back(key);
+  }
+  server_.reclaim(own, nullptr);
+  parts.fetcher.prefetch(hot, CopyMode::subscription, needed, clocks);
+  parts.fetcher.prefetch(others, mode, needed, clocks);
+}
+
+void RowService::stop_wanting(CacheParts& parts, std::span<const Key> keys) {
+  for (const Key key : keys) {
+    if (const uint32_t slot = parts.cache.find(key); slot != RowCache::kNoSlot)
+      parts.evictor.review(slot);
+  }
+  if (table_.policy.leases()) server_.offer_leases(keys);
+}
+
+// A strict table's pushes stay in the log until their worker has ticked, so it must not wait.
+std::optional<NodeId> RowService::backlog() const {
+  if (table_.log.bytes() <= kMostLogBytes || table_.options.staleness.strict) return std::nullopt;
+  return table_.log.slowest_owner();
+}
+
+bool RowService::is_delivered(uint64_t flushed) const {
+  return !ClockTree::needs_receipts(context_.place) || table_.log.is_received_through(flushed);
+}
+
+TableService::Commit RowService::begin_commit(bool hurry) {
+  for (const auto& parts : caches_) {
+    parts->sender.write_back();
+    parts->sender.finish();
+  }
+  return {flushed(), replicator_.request_sweep(hurry)};
+}
+
+bool RowService::is_committed(const Commit& commit) const {
+  return table_.log.is_safe_through(commit.flushed) && reported_sweep_ >= commit.round;
+}
+
+bool RowService::holds_back_updates() const {
+  return table_.options.placement.adapts() && caches_[0]->sender.holds_changes();
+}
+
+Duration RowService::time_between_commits() const {
+  return Duration{table_.policy.leases() ? kPacesPerWriteBack * table_.options.pace.ns : 0};
+}
+
+void RowService::add_bookkeeping(TableStateMachine::Bookkeeping& sum) const {
+  sum.log_bytes += table_.log.bytes();
+  sum.directory_entries += server_.directory_entries();
+}
+
+}  // namespace hemiola::table

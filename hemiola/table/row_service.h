@@ -1,0 +1,93 @@
+// The protocol of a table whose rows have fixed owners and are cached one by one. It routes calls
+// and messages to the classes that do the work:
+//
+//   as a user of rows    RowFetcher, UpdateSender, CacheEvictor   (cache/)
+//   as their owner       RowServer, PushApplier                   (owner/)
+//   against failures     Replicator, Handover                     (recovery/)
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "hemiola/table/cache/row_fetcher.h"
+#include "hemiola/table/owner/push_applier.h"
+#include "hemiola/table/owner/row_server.h"
+#include "hemiola/table/recovery/handover.h"
+#include "hemiola/table/table_service.h"
+
+namespace hemiola::table {
+
+class RowService final : public TableService {
+ public:
+  RowService(Context& context, NodeTable& table);
+
+  void write_inventory(Writer& writer) const override { Handover::write_inventory(table_, writer); }
+  bool plan(std::span<const Bytes> inventories, LostRows& lost_rows) override;
+  bool hand_over(LostRows& lost_rows) override { return handover_->proceed(lost_rows); }
+  void start() override;
+  bool is_ready_for_workers() const override;
+  bool is_replicated() const override;
+  bool needs_rebalancing() const override { return !is_balanced_; }
+  void end_generation() override;
+
+  bool take(const ReceivedSection& section) override;
+  void poll() override;
+  void advance(Clock complete, bool at_barrier) override;
+
+  void fetch(FetchCall& call) override;
+  void push(PushCall& call) override;
+  void intend(const TableCall& call, std::vector<Intent>& intents) override;
+  void flush(const FlushCall& call, RowUses& uses) override;
+  std::optional<NodeId> backlog() const override;
+
+  uint64_t flushed() const override { return table_.log.last_number(); }
+  bool is_delivered(uint64_t flushed) const override;
+  Commit begin_commit(bool hurry) override;
+  bool is_committed(const Commit& commit) const override;
+  bool holds_back_updates() const override;
+  Duration time_between_commits() const override;
+
+  void add_bookkeeping(TableStateMachine::Bookkeeping& sum) const override;
+
+ private:
+  // The parts that work on one cache.
+  struct CacheParts {
+    CacheParts(RowService& service, uint32_t number);
+
+    RowCache& cache;
+    UpdateSender sender;
+    CacheEvictor evictor;
+    RowFetcher fetcher;
+  };
+
+  CacheParts& cache_of(WorkerId worker) { return *caches_[table_.cache_of(worker)]; }
+  bool take_as_owner(const ReceivedSection& section);
+  bool take_from_owner(const ReceivedSection& section);
+  void note_changes(std::span<const OwnedRow> rows, NodeId author);
+  void resend_log();
+  // The caller of these holds the cache's lock.
+  void act_on_intents(WorkerId worker, Clock clock);
+  void want(CacheParts& parts, std::span<const Key> keys, CopyMode mode, Clock needed,
+            int64_t clocks);
+  void stop_wanting(CacheParts& parts, std::span<const Key> keys);
+
+  Context& context_;
+  NodeTable& table_;
+  Intents intents_;
+  WantedRows wanted_;
+  PushApplier applier_;
+  RowServer server_;
+  Replicator replicator_;
+  std::vector<std::unique_ptr<CacheParts>> caches_;
+
+  std::optional<Handover> handover_;
+  bool started_ = false;
+  bool is_balanced_ = true;
+  bool repairs_before_start_ = false;  // workers wait until all copies are complete
+  uint32_t nodes_resending_ = 0;
+  uint64_t reported_sweep_ = 0;
+  Clock last_barrier_;
+};
+
+}  // namespace hemiola::table

@@ -1,0 +1,34 @@
+#include "hemiola/table/store/distinct_keys.h"
+
+#include <bit>
+
+namespace hemiola::table {
+
+void DistinctKeys::find(std::span<const Key> all) {
+  cells_.assign(std::bit_ceil(3 * all.size() + 2), 0);
+  const int shift = 64 - std::countr_zero(cells_.size());
+  const size_t mask = cells_.size() - 1;
+  // keys[0] stands for a free cell. It is set to the key that is being looked up, so that one
+  // comparison ends the search both at a free cell and at the key's own.
+  if (keys_.size() < all.size() + 2) keys_.resize(all.size() + 2);
+  places_.resize(all.size());
+  Key* const keys = keys_.data();
+  uint32_t* const cells = cells_.data();
+  uint32_t* const places = places_.data();
+  uint32_t count = 0;
+  for (size_t i = 0; i < all.size(); ++i) {
+    const Key key = all[i];
+    keys[0] = key;
+    size_t at = ((key.value ^ key.value >> 32) * 0x9e3779b97f4a7c15ULL) >> shift;
+    while (keys[cells[at]] != key) at = (at + 1) & mask;
+    // Whether a key is new cannot be predicted, so there is no branch on it.
+    const uint32_t is_new = cells[at] == 0;
+    keys[count + 1] = key;
+    count += is_new;
+    cells[at] += is_new * count;
+    places[i] = cells[at] - 1;
+  }
+  count_ = count;
+}
+
+}  // namespace hemiola::table

@@ -1,0 +1,71 @@
+// A hash table from keys to 32-bit numbers, for caches and directories.
+//
+// Tables look up thousands of keys at a time, and nearly every look-up misses the processor's
+// cache. The standard containers cannot overlap these misses. This table uses linear probing in one
+// array, so a loop can prefetch() the keys that it will need soon.
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "hemiola/table/store/partitioning.h"
+
+namespace hemiola::table {
+
+class KeyIndex {
+ public:
+  static constexpr uint32_t kAbsent = UINT32_MAX;
+
+  size_t size() const { return size_; }
+
+  [[gnu::always_inline]] void prefetch(Key key) const { __builtin_prefetch(&cells_[home_of(key)]); }
+  uint32_t find(Key key) const { return cells_[position_of(key)].value; }
+
+  // The value of a key, which gets `initial` if it is new. The reference is valid until the next
+  // insertion or removal. REQUIRES: no value is ever kAbsent.
+  uint32_t& find_or_insert(Key key, uint32_t initial);
+  // Does nothing if the key is absent.
+  void erase(Key key);
+  void clear() {
+    cells_.assign(cells_.size(), {});
+    size_ = 0;
+  }
+
+  template <class Visit>
+  void for_each(Visit&& visit) const {
+    for (const Cell& cell : cells_) {
+      if (cell.value != kAbsent) visit(cell.key, cell.value);
+    }
+  }
+
+ private:
+  struct Cell {
+    Key key;
+    uint32_t value = kAbsent;
+  };
+
+  size_t home_of(Key key) const { return hash_of(key) & (cells_.size() - 1); }
+  size_t after(size_t position) const { return (position + 1) & (cells_.size() - 1); }
+  // The cell of the key, or the free cell that it would get.
+  size_t position_of(Key key) const {
+    size_t at = home_of(key);
+    while (cells_[at].value != kAbsent && cells_[at].key != key) at = after(at);
+    return at;
+  }
+  void grow();
+
+  std::vector<Cell> cells_ = std::vector<Cell>(8);
+  size_t size_ = 0;
+};
+
+// How far ahead loops over keys or rows prefetch.
+inline constexpr size_t kPrefetchDistance = 8;
+
+[[gnu::always_inline]] inline void prefetch_row(const float* row, size_t floats) {
+  if (row == nullptr) return;
+  const size_t length = std::min<size_t>(floats, 128);
+  for (size_t column = 0; column < length; column += 16) __builtin_prefetch(row + column);
+  __builtin_prefetch(row + length - 1);
+}
+
+}  // namespace hemiola::table

@@ -1,0 +1,150 @@
+#include "hemiola/table/store/partition.h"
+
+#include <fmt/format.h>
+
+#include "hemiola/error.h"
+
+namespace hemiola::table {
+namespace {
+
+// Each sparse partition wastes half a chunk on average.
+constexpr size_t kSparseChunkFloats = 8192;
+
+uint32_t chunk_shift_for(const TableSpec& spec, size_t stride) {
+  if (!spec.sparse()) return 31;
+  return static_cast<uint32_t>(std::bit_width(std::max<size_t>(1, kSparseChunkFloats / stride))) -
+         1;
+}
+
+}  // namespace
+
+PartitionShape::PartitionShape(const TableSpec& table)
+    : spec(table),
+      partitioning(table),
+      key_floats(table.sparse() ? sizeof(Key) / sizeof(float) : 0),
+      stride(table.sparse() ? key_floats + table.row_length : row_stride(table.row_length)),
+      chunk_shift(chunk_shift_for(table, stride)),
+      pool(stride * (table.sparse() ? size_t{1} << chunk_shift : partitioning.rows_in(0))) {}
+
+Partition::Partition(PartitionShape& shape, uint32_t number)
+    : shape_(shape),
+      number_(number),
+      size_(shape.spec.sparse() ? 0 : shape.partitioning.rows_in(number)),
+      stride_(shape.stride) {}
+
+Partition::Partition(PartitionShape& shape, uint32_t number, float* table)
+    : Partition(shape, number) {
+  in_pool_ = false;
+  stride_ = shape.stride * shape.partitioning.count();
+  if (size_ > 0) chunks_.push_back(table + number * shape.stride);
+}
+
+Partition::~Partition() {
+  if (!in_pool_) return;
+  for (float* chunk : chunks_) shape_.pool.free(chunk - shape_.key_floats);
+}
+
+size_t Partition::bytes() const {
+  const size_t row_bytes = shape_.stride * sizeof(float) + (has_flags_ ? 1 : 0);
+  return size_ * row_bytes + index_.size() * sizeof(uint32_t);
+}
+
+void Partition::materialise() {
+  if (size_ == 0 || !chunks_.empty()) return;
+  chunks_.push_back(shape_.pool.allocate());
+  for (uint32_t slot = 0; slot < size_; ++slot) {
+    initialise_row(shape_.spec, key(slot), {row(slot), shape_.spec.row_length});
+  }
+}
+
+void Partition::become_owned(bool with_flags) {
+  materialise();
+  if (shape_.spec.sparse() && !owned_) rebuild_index();
+  owned_ = state.is_primary = true;
+  has_flags_ = with_flags;
+  flags_.clear();
+  if (!with_flags) return;
+  while (flags_.size() < chunks_.size()) add_flags();
+  // The list has repetitions if snapshots were lost with the last generation.
+  std::erase_if(state.changed, [&](uint32_t slot) {
+    const OwnedRow changed = owned_row(slot);
+    const bool repeated = changed.has(OwnedRow::kChanged);
+    changed.set(OwnedRow::kChanged, true);
+    return repeated;
+  });
+}
+
+void Partition::become_backup() {
+  owned_ = has_flags_ = false;
+  index_ = std::vector<uint32_t>();
+  flags_.clear();
+}
+
+void Partition::forget_changes() {
+  for (size_t i = 0; has_flags_ && i < state.changed.size(); ++i) {
+    owned_row(state.changed[i]).set(OwnedRow::kChanged, false);
+  }
+  state.changed.clear();
+}
+
+void Partition::add_flags() {
+  const size_t rows = shape_.spec.sparse() ? size_t{1} << shape_.chunk_shift : size_;
+  flags_.push_back(std::make_unique<std::atomic<uint8_t>[]>(rows));
+}
+
+PartitionView Partition::view() const {
+  PartitionView view{.number = number_,
+                     .rows = size_,
+                     .row_length = shape_.spec.row_length,
+                     .chunks = chunks_,
+                     .chunk_shift = shape_.chunk_shift,
+                     .stride = stride_};
+  if (!shape_.spec.sparse()) {
+    view.first_key = number_;
+    view.key_step = shape_.partitioning.count();
+  }
+  return view;
+}
+
+uint32_t Partition::find(Key wanted, uint64_t hash) const {
+  for (size_t at = home_of(hash); index_[at] != 0; at = after(at)) {
+    const uint32_t slot = (index_[at] & kSlotMask) - 1;
+    if ((index_[at] & ~kSlotMask) == tag_of(hash) && key(slot) == wanted) return slot;
+  }
+  return kNoSlot;
+}
+
+uint32_t Partition::append(Key new_key) {
+  if (size_ + 1 == kSlotMask) {
+    throw Error(fmt::format("table `{}` has reached the limit of {} rows in one partition",
+                            shape_.spec.name, size_));
+  }
+  const uint32_t slot = size_++;
+  if (in_chunk(slot) == 0) {
+    chunks_.push_back(shape_.pool.allocate() + shape_.key_floats);
+    if (has_flags_) add_flags();
+  }
+  std::memcpy(row(slot) - shape_.key_floats, &new_key.value, sizeof new_key.value);
+  initialise_row(shape_.spec, new_key, {row(slot), shape_.spec.row_length});
+  if (!owned_) return slot;
+  if (size_t{4} * size_ > 3 * index_.size()) {
+    rebuild_index();
+  } else {
+    insert_into_index(slot, hash_of(new_key));
+  }
+  return slot;
+}
+
+void Partition::insert_into_index(uint32_t slot, uint64_t hash) {
+  size_t at = home_of(hash);
+  while (index_[at] != 0) at = after(at);
+  index_[at] = tag_of(hash) | (slot + 1);
+}
+
+// The index is between half and three quarters full, so it costs 5 to 8 bytes for each row.
+void Partition::rebuild_index() {
+  index_ = std::vector<uint32_t>(size_t{2} * size_ + 4);
+  for (uint32_t slot = 0; slot < size_; ++slot) insert_into_index(slot, hash_of(key(slot)));
+}
+
+}  // namespace hemiola::table

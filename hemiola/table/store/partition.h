@@ -1,0 +1,150 @@
+// One node's copy of one partition of a table: as its owner, or as a backup.
+//
+// Rows have numbered slots. In a dense table the slot follows from the key. In a sparse table rows
+// get their slots in the order of their creation, each row is stored behind its key, and a hash
+// index finds the slot. All copies of a partition have the same slots, so a backup needs no index
+// until it becomes the owner.
+#pragma once
+
+#include <atomic>
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "hemiola/table/store/chunk_pool.h"
+#include "hemiola/table/store/partition_view.h"
+#include "hemiola/table/store/partitioning.h"
+
+namespace hemiola::table {
+
+// A row on its owner. The pointers are valid until the generation ends.
+struct OwnedRow {
+  // Bits of `flags`. Only the event loop writes them.
+  static constexpr uint8_t kChanged = 1;      // it is listed in CopyState::changed
+  static constexpr uint8_t kInDirectory = 2;  // other nodes may have subscribed to it
+  static constexpr uint8_t kLeased = 4;       // another node may have updates that it lacks
+
+  float* values = nullptr;  // nullptr: the row does not exist, or this node is not its owner
+  std::atomic<uint8_t>* flags = nullptr;  // nullptr if the job has no other node
+  uint32_t partition = 0;
+  uint32_t slot = 0;
+
+  bool has(uint8_t flag) const { return (flags->load(std::memory_order_acquire) & flag) != 0; }
+  void set(uint8_t flag, bool on) const {
+    const uint8_t before = flags->load(std::memory_order_relaxed);
+    flags->store(on ? before | flag : before & ~flag, std::memory_order_release);
+  }
+};
+
+// For each node, by TableSet::identity(), the number of its last push that some rows contain.
+using Watermarks = std::map<uint64_t, uint64_t>;
+
+// What recovery needs to know about a copy of a partition (recovery/replicator.h).
+struct CopyState {
+  // Grows whenever the owner takes a snapshot. Copies of equal version have equal rows.
+  uint64_t version = 0;
+  // A copy of this version or a later one differs from this one only in the `changed` slots and in
+  // new rows.
+  uint64_t base_version = 0;
+  std::vector<uint32_t> changed;
+  bool is_primary = false;  // its last changes were made here, and did not come in a snapshot
+  std::shared_ptr<const Watermarks> watermarks;  // nullptr: it contains no push
+};
+
+// What the partitions of a table share.
+struct PartitionShape {
+  explicit PartitionShape(const TableSpec& table);
+
+  const TableSpec& spec;
+  const Partitioning partitioning;
+  const uint32_t key_floats;   // the room for the key before each row
+  const size_t stride;         // floats from one row to the next
+  const uint32_t chunk_shift;  // a chunk has 2^chunk_shift rows
+  ChunkPool pool;
+};
+
+// Thread safety: RowStore's lock protects everything but the rows' values and flags, and `state`,
+// which belongs to the event loop.
+class Partition {
+ public:
+  // A dense partition gets memory for its rows only in materialise().
+  Partition(PartitionShape& shape, uint32_t number);
+  // A dense partition whose rows lie in an array of the whole table.
+  Partition(PartitionShape& shape, uint32_t number, float* table);
+  ~Partition();
+  Partition(const Partition&) = delete;
+  Partition& operator=(const Partition&) = delete;
+
+  uint32_t size() const { return size_; }
+  size_t bytes() const;
+
+  // Gives the rows of a dense partition their memory and initial values, unless they have them.
+  void materialise();
+  // Builds the index if there is none, and resets the rows' flags.
+  void become_owned(bool with_flags);
+  void become_backup();
+  // Empties `state.changed`, and clears the flags of these rows.
+  void forget_changes();
+
+  // REQUIRES for the following: materialise().
+  float* row(uint32_t slot) const {
+    return chunks_[slot >> shape_.chunk_shift] + in_chunk(slot) * stride_;
+  }
+  OwnedRow owned_row(uint32_t slot) const {
+    auto* flags = flags_.empty() ? nullptr : &flags_[slot >> shape_.chunk_shift][in_chunk(slot)];
+    return {row(slot), flags, number_, slot};
+  }
+  Key key(uint32_t slot) const;
+  PartitionView view() const;
+
+  // The following are for sparse partitions.
+  static constexpr uint32_t kNoSlot = UINT32_MAX;
+  [[gnu::always_inline]] void prefetch_index(uint64_t hash) const {
+    __builtin_prefetch(index_.data() + home_of(hash));
+  }
+  // A slot that very probably has the key with this hash, found without touching the rows.
+  uint32_t probable_slot(uint64_t hash) const;
+  uint32_t find(Key key, uint64_t hash) const;
+  // Adds a row with its initial value. REQUIRES: there is none with this key.
+  uint32_t append(Key key);
+
+  CopyState state;
+
+ private:
+  // An entry of the index has 8 bits of the hash above 1 + the slot. 0 is a free entry.
+  static constexpr uint32_t kSlotMask = (1U << 24) - 1;
+  static uint32_t tag_of(uint64_t hash) { return static_cast<uint32_t>(hash >> 16) & ~kSlotMask; }
+  size_t home_of(uint64_t hash) const { return (hash & UINT32_MAX) * index_.size() >> 32; }
+  size_t after(size_t at) const { return at + 1 == index_.size() ? 0 : at + 1; }
+  uint32_t in_chunk(uint32_t slot) const { return slot & ((1U << shape_.chunk_shift) - 1); }
+  void insert_into_index(uint32_t slot, uint64_t hash);
+  void rebuild_index();
+  void add_flags();
+
+  PartitionShape& shape_;
+  const uint32_t number_;
+  uint32_t size_;
+  size_t stride_;
+  std::vector<float*> chunks_;  // the first row of each
+  std::vector<uint32_t> index_;
+  std::vector<std::unique_ptr<std::atomic<uint8_t>[]>> flags_;  // by chunk
+  bool owned_ = false;
+  bool has_flags_ = false;
+  bool in_pool_ = true;
+};
+
+inline uint32_t Partition::probable_slot(uint64_t hash) const {
+  for (size_t at = home_of(hash); index_[at] != 0; at = after(at)) {
+    if ((index_[at] & ~kSlotMask) == tag_of(hash)) return (index_[at] & kSlotMask) - 1;
+  }
+  return kNoSlot;
+}
+
+inline Key Partition::key(uint32_t slot) const {
+  if (shape_.key_floats == 0) return shape_.partitioning.key_at(number_, slot);
+  uint64_t key = 0;
+  std::memcpy(&key, row(slot) - shape_.key_floats, sizeof key);
+  return Key{key};
+}
+
+}  // namespace hemiola::table

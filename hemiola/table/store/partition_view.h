@@ -1,0 +1,39 @@
+// A view of the rows that one partition had at some moment, for writing them to a file.
+#pragma once
+
+#include <cstring>
+#include <memory>
+#include <span>
+#include <vector>
+
+#include "hemiola/core/types.h"
+
+namespace hemiola {
+
+// It stays valid until the generation ends. Its values are constant while no worker trains.
+struct PartitionView {
+  uint32_t number = 0;  // as in store/partitioning.h, or the number of a rotated partition
+  uint32_t rows = 0;
+  uint32_t row_length = 0;
+
+  // Row i is at chunks[i >> chunk_shift] + (i & mask) * stride.
+  std::vector<float*> chunks;
+  uint32_t chunk_shift = 31;
+  size_t stride = 0;
+  // Row i has the key first_key + i * key_step. With key_step 0, each row is preceded by its key.
+  uint64_t first_key = 0;
+  uint64_t key_step = 0;
+  std::shared_ptr<const void> memory;  // keeps the rows of a rotated partition alive
+
+  std::span<float> row(uint32_t i) const {
+    return {chunks[i >> chunk_shift] + (i & ((1U << chunk_shift) - 1)) * stride, row_length};
+  }
+  Key key(uint32_t i) const {
+    if (key_step != 0) return Key{first_key + i * key_step};
+    uint64_t key = 0;
+    std::memcpy(&key, row(i).data() - sizeof key / sizeof(float), sizeof key);
+    return Key{key};
+  }
+};
+
+}  // namespace hemiola

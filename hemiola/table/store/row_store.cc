@@ -1,0 +1,112 @@
+#include "hemiola/table/store/row_store.h"
+
+#include <mutex>
+
+#include "hemiola/table/store/key_index.h"
+
+namespace hemiola::table {
+
+RowStore::RowStore(const TableSpec& spec)
+    : shape_(spec), partitions_(shape_.partitioning.count()), owned_(partitions_.size()) {}
+
+void RowStore::find(std::span<const Key> keys, std::span<OwnedRow> out) const {
+  if (partitioning().sparse()) return find_sparse(keys, out);
+  // An owned dense partition never changes its structure, so no lock is needed.
+  for (size_t i = 0; i < keys.size(); ++i) {
+    const uint32_t number = partitioning().partition_of(keys[i]);
+    const Partition* const rows = owned(number);
+    out[i] =
+        rows ? rows->owned_row(partitioning().slot_of(keys[i])) : OwnedRow{.partition = number};
+  }
+}
+
+// A look-up misses the processor's cache twice, in the index and in the row. Going over a group of
+// keys three times lets the misses of all its keys overlap.
+void RowStore::find_sparse(std::span<const Key> keys, std::span<OwnedRow> out) const {
+  constexpr size_t kGroup = 32;
+  const auto guard = lock_shared();
+  for (size_t first = 0; first < keys.size(); first += kGroup) {
+    const size_t count = std::min(kGroup, keys.size() - first);
+    uint64_t hashes[kGroup];
+    const Partition* partitions[kGroup];
+    for (size_t i = 0; i < count; ++i) {
+      hashes[i] = hash_of(keys[first + i]);
+      out[first + i] = {.partition = partition_of_hash(hashes[i])};
+      partitions[i] = owned(out[first + i].partition);
+      if (partitions[i]) partitions[i]->prefetch_index(hashes[i]);
+    }
+    for (size_t i = 0; i < count; ++i) {
+      const uint32_t slot =
+          partitions[i] ? partitions[i]->probable_slot(hashes[i]) : Partition::kNoSlot;
+      if (slot == Partition::kNoSlot) continue;
+      out[first + i] = partitions[i]->owned_row(slot);
+      prefetch_row(out[first + i].values - shape_.key_floats, shape_.stride);
+    }
+    for (size_t i = 0; i < count; ++i) {
+      OwnedRow& found = out[first + i];
+      if (found.values == nullptr || key_of(found) == keys[first + i]) continue;
+      const uint32_t slot = partitions[i]->find(keys[first + i], hashes[i]);
+      found = slot == Partition::kNoSlot ? OwnedRow{.partition = found.partition}
+                                         : partitions[i]->owned_row(slot);
+    }
+  }
+}
+
+void RowStore::find_or_create(std::span<const Key> keys, std::span<OwnedRow> out) {
+  find(keys, out);
+  if (!partitioning().sparse()) return;
+  std::unique_lock guard(mutex_, std::defer_lock);
+  for (size_t i = 0; i < keys.size(); ++i) {
+    Partition* const rows = out[i].values == nullptr ? owned(out[i].partition) : nullptr;
+    if (rows == nullptr) continue;
+    if (!guard) guard.lock();
+    // The key may repeat, or another thread may have been faster.
+    const uint32_t slot = rows->find(keys[i], hash_of(keys[i]));
+    out[i] = rows->owned_row(slot == Partition::kNoSlot ? rows->append(keys[i]) : slot);
+  }
+}
+
+Key RowStore::key_of(const OwnedRow& row) const {
+  if (!partitioning().sparse()) return partitioning().key_at(row.partition, row.slot);
+  uint64_t key = 0;
+  std::memcpy(&key, row.values - shape_.key_floats, sizeof key);
+  return Key{key};
+}
+
+std::optional<Parameters::Direct> RowStore::array() const {
+  if (array_.size() == 0) return std::nullopt;
+  return Parameters::Direct{array_.data(), shape_.stride};
+}
+
+void RowStore::own(uint32_t number, bool with_flags) {
+  owned_[number] = partition(number);
+  owned_[number]->become_owned(with_flags);
+}
+
+void RowStore::disown(uint32_t number) {
+  if (owned_[number] != nullptr) std::exchange(owned_[number], nullptr)->become_backup();
+}
+
+void RowStore::drop(uint32_t number) {
+  disown(number);
+  partitions_[number].reset();
+}
+
+Partition& RowStore::reset(uint32_t number) {
+  drop(number);  // first, so that the new copy can reuse its memory
+  partitions_[number] = std::make_unique<Partition>(shape_, number);
+  return *partitions_[number];
+}
+
+void RowStore::make_array() {
+  const TableSpec& spec = shape_.spec;
+  array_ = Arena<float>(spec.rows * shape_.stride);
+  for (uint64_t key = 0; key < spec.rows && !starts_as_zeros(spec); ++key) {
+    initialise_row(spec, Key{key}, {array_.data() + key * shape_.stride, spec.row_length});
+  }
+  for (uint32_t number = 0; number < partitions_.size(); ++number) {
+    partitions_[number] = std::make_unique<Partition>(shape_, number, array_.data());
+  }
+}
+
+}  // namespace hemiola::table

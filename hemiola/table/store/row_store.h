@@ -1,0 +1,66 @@
+// The partitions of one table that are on this node, and the look-up of the rows that it owns.
+//
+// Workers and the event loop use owned rows directly and in parallel. A reader-writer lock protects
+// the partitions' structure. It is taken once for a whole list of keys, and exclusively only to
+// create rows. The values of a row are protected by its latch (core/memory/latches.h).
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <shared_mutex>
+#include <span>
+#include <vector>
+
+#include "hemiola/core/parameters.h"
+#include "hemiola/table/store/partition.h"
+
+namespace hemiola::table {
+
+class RowStore {
+ public:
+  // `spec` must outlive it. The store has no partitions yet.
+  explicit RowStore(const TableSpec& spec);
+
+  const Partitioning& partitioning() const { return shape_.partitioning; }
+
+  // Any thread may call the following.
+
+  // Sets out[i] to the row of keys[i]. Its `values` are nullptr if the row has not been created, or
+  // if this node does not own its partition.
+  void find(std::span<const Key> keys, std::span<OwnedRow> out) const;
+  // The same, but creates the missing rows of owned partitions.
+  void find_or_create(std::span<const Key> keys, std::span<OwnedRow> out);
+  Key key_of(const OwnedRow& row) const;
+  // The whole table, if make_array() was called.
+  std::optional<Parameters::Direct> array() const;
+
+  // Hold this while you read a Partition, and lock() while you add rows to one or replace it.
+  [[nodiscard]] std::shared_lock<std::shared_mutex> lock_shared() const {
+    return std::shared_lock(mutex_);
+  }
+  [[nodiscard]] std::unique_lock<std::shared_mutex> lock() { return std::unique_lock(mutex_); }
+
+  // nullptr if this node has no copy of the partition.
+  Partition* partition(uint32_t number) const { return partitions_[number].get(); }
+  // Replaces this node's copy by one with initial values.
+  Partition& reset(uint32_t number);
+  void drop(uint32_t number);
+  // nullptr if this node does not own the partition.
+  Partition* owned(uint32_t number) const { return owned_[number]; }
+  // These change which partitions are owned. REQUIRES: no worker runs.
+  void own(uint32_t number, bool with_flags);
+  void disown(uint32_t number);
+  // Makes all partitions of a dense table in one array, which kernels can index by themselves.
+  void make_array();
+
+ private:
+  void find_sparse(std::span<const Key> keys, std::span<OwnedRow> out) const;
+
+  mutable std::shared_mutex mutex_;
+  PartitionShape shape_;
+  Arena<float> array_;
+  std::vector<std::unique_ptr<Partition>> partitions_;
+  std::vector<Partition*> owned_;  // the same, but only those that this node owns
+};
+
+}  // namespace hemiola::table

@@ -1,0 +1,73 @@
+// The protocol of one table on one node, as the TableStateMachine sees it. RowService
+// (row_service.h) implements it for tables whose rows are cached one by one, and Rotation
+// (rotation/rotation.h) for tables whose partitions move as a whole.
+#pragma once
+
+#include <span>
+#include <string>
+#include <vector>
+
+#include "hemiola/table/calls.h"
+#include "hemiola/table/context.h"
+#include "hemiola/table/state_machine.h"
+
+namespace hemiola::table {
+
+class LostRows;
+
+class TableService {
+ public:
+  virtual ~TableService() = default;
+
+  // The start of a generation, in this order (recovery/recovery.h). The first generation of a job
+  // needs only start().
+
+  virtual void write_inventory(Writer& writer) const = 0;
+  // Decides from the inventories of all nodes, by rank, who owns what. False: one is unreadable.
+  virtual bool plan(std::span<const Bytes> inventories, LostRows& lost_rows) = 0;
+  // Does a limited part of the planned work. Returns true when all of it is done.
+  virtual bool hand_over(LostRows& lost_rows) = 0;
+  // All nodes have their partitions.
+  virtual void start() = 0;
+  virtual bool is_ready_for_workers() const = 0;
+  // The partitions that this node owns have all the copies that they should have, and no others.
+  virtual bool is_replicated() const = 0;
+  // Some partitions are not at their homes, and move there in the next generation.
+  virtual bool needs_rebalancing() const { return false; }
+  virtual void end_generation() = 0;
+
+  // False: the section is unreadable.
+  virtual bool take(const ReceivedSection& section) = 0;
+  // Is called after every event, and sends whatever is due.
+  virtual void poll() = 0;
+  // This node's rows now contain all updates of clocks below `complete`.
+  virtual void advance(Clock complete, bool at_barrier) = 0;
+
+  // The calls of workers (calls.h). A fetch may complete when its `missing` has become 0.
+  virtual void fetch(FetchCall& call) = 0;
+  virtual void push(PushCall& call) = 0;
+  virtual void intend(const TableCall& call, std::vector<Intent>& intents) = 0;
+  virtual void flush(const FlushCall& call, RowUses& uses) = 0;
+  // A node that is so far behind with this one's updates that workers must wait.
+  virtual std::optional<NodeId> backlog() const { return std::nullopt; }
+
+  // A number that stands for the updates flushed so far. Their workers' clocks count when it is
+  // delivered.
+  virtual uint64_t flushed() const = 0;
+  virtual bool is_delivered(uint64_t flushed) const = 0;
+
+  // A commit brings all flushed updates into the backups (safe_points.h).
+  struct Commit {
+    uint64_t flushed = 0;
+    uint64_t round = 0;
+  };
+  virtual Commit begin_commit(bool hurry) = 0;
+  virtual bool is_committed(const Commit& commit) const = 0;
+  // Some updates reach the backups only by a commit, so commits are needed even if nobody asks.
+  virtual bool holds_back_updates() const = 0;
+  virtual Duration time_between_commits() const = 0;
+
+  virtual void add_bookkeeping(TableStateMachine::Bookkeeping& sum) const = 0;
+};
+
+}  // namespace hemiola::table

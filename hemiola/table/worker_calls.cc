@@ -1,0 +1,116 @@
+#include "hemiola/table/worker_calls.h"
+
+#include <fmt/format.h>
+
+namespace hemiola::table {
+namespace {
+
+using Operation = TableCall::Operation;
+
+constexpr Duration kLongWait = seconds(10);
+
+}  // namespace
+
+void WorkerCalls::take(TableCall& call) {
+  if (call.operation == Operation::fetch) {
+    auto& fetch = static_cast<FetchCall&>(call);
+    services_[fetch.table.value]->fetch(fetch);
+  } else if (call.operation == Operation::push) {
+    auto& push = static_cast<PushCall&>(call);
+    services_[push.table.value]->push(push);
+  } else if (call.operation == Operation::intend) {
+    for (const auto& service : services_)
+      service->intend(call, static_cast<IntendCall&>(call).intents);
+  } else {
+    flush(static_cast<FlushCall&>(call));
+  }
+  waiting_.push_back({&call, context_.now, context_.now + kLongWait});
+}
+
+void WorkerCalls::flush(FlushCall& call) {
+  for (size_t table = 0; table < services_.size(); ++table) {
+    services_[table]->flush(call, call.uses[table]);
+    if (call.operation == Operation::tick) services_[table]->intend(call, call.intents);
+  }
+  if (call.operation == Operation::secure) {
+    call.safe_point = context_.tables.has_backups ? safe_points_.add(call.wait) : 0;
+  } else if (call.operation != Operation::release) {
+    call.barriers_before = clocks_.barriers();
+    UncountedClock& clock = uncounted_.emplace_back(
+        UncountedClock{call.worker, call.clock, call.operation == Operation::barrier, {}});
+    for (const auto& service : services_) clock.flushed.push_back(service->flushed());
+  }
+}
+
+void WorkerCalls::count_delivered_clocks() {
+  for (; !uncounted_.empty(); uncounted_.pop_front()) {
+    const UncountedClock& next = uncounted_.front();
+    for (size_t table = 0; table < services_.size(); ++table) {
+      if (!services_[table]->is_delivered(next.flushed[table])) return;
+    }
+    next.at_barrier ? clocks_.worker_at_barrier(next.worker, next.clock)
+                    : clocks_.worker_at(next.worker, next.clock);
+  }
+}
+
+void WorkerCalls::complete_calls() {
+  std::erase_if(waiting_, [&](Waiting& waiting) {
+    TableCall& call = *waiting.call;
+    if (may_complete(call)) {
+      if (call.operation != Operation::fetch) call.waited_for = clocks_.slowest_node();
+      if (call.operation == Operation::barrier) call.clock = clocks_.start();
+      context_.out->complete(call);
+      return true;
+    }
+    if (context_.now >= waiting.next_warning) {
+      waiting.next_warning = context_.now + kLongWait;
+      context_.out->log(
+          Level::warning,
+          fmt::format("worker {} has waited {:.0f} s {}", call.worker.value,
+                      (context_.now - waiting.since).seconds(), reason_for_waiting(call)));
+    }
+    context_.wake_at(waiting.next_warning);
+    return false;
+  });
+}
+
+std::optional<NodeId> WorkerCalls::backlog() const {
+  for (const auto& service : services_) {
+    if (const auto node = service->backlog()) return node;
+  }
+  return std::nullopt;
+}
+
+bool WorkerCalls::may_complete(const TableCall& call) const {
+  switch (call.operation) {
+    case Operation::fetch:
+      return static_cast<const FetchCall&>(call).missing == 0;
+    case Operation::push:
+    case Operation::release:
+      return !backlog();
+    case Operation::intend:
+      return true;
+    case Operation::tick:
+      return !backlog() && context_.tables.gate().may_start(call.clock, clocks_.slowest());
+    case Operation::barrier:
+      return clocks_.barriers() > static_cast<const FlushCall&>(call).barriers_before;
+    case Operation::secure: {
+      const auto& secure = static_cast<const FlushCall&>(call);
+      return !secure.wait || safe_points_.is_safe(secure.safe_point);
+    }
+  }
+  return true;
+}
+
+std::string WorkerCalls::reason_for_waiting(const TableCall& call) const {
+  const std::string slowest =
+      fmt::format("node {} is at clock {}", clocks_.slowest_node().value, clocks_.slowest().value);
+  if (call.operation == Operation::fetch) return fmt::format("for rows (the slowest: {})", slowest);
+  if (call.operation == Operation::barrier) return "at a barrier: " + slowest;
+  if (call.operation == Operation::secure) return "for its changes to be on two nodes";
+  if (const auto node = backlog())
+    return fmt::format("for node {} to process updates", node->value);
+  return fmt::format("to start clock {}: {}", call.clock.value, slowest);
+}
+
+}  // namespace hemiola::table

@@ -1,0 +1,55 @@
+// Handles the calls of a node's workers (calls.h), and completes each when the worker may continue.
+//
+// It also tells the ClockTree how far the workers are. A worker's clock counts only when the tables
+// have delivered the updates from before it, because other nodes conclude that they have them.
+#pragma once
+
+#include <deque>
+#include <memory>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "hemiola/table/clock_tree.h"
+#include "hemiola/table/safe_points.h"
+
+namespace hemiola::table {
+
+class WorkerCalls {
+ public:
+  WorkerCalls(Context& context, std::span<const std::unique_ptr<TableService>> services,
+              ClockTree& clocks, SafePoints& safe_points)
+      : context_(context), services_(services), clocks_(clocks), safe_points_(safe_points) {}
+
+  void take(TableCall& call);
+  void count_delivered_clocks();
+  // Completes the calls that need not wait any longer, and warns of long waits.
+  void complete_calls();
+
+ private:
+  struct Waiting {
+    TableCall* call = nullptr;
+    Instant since;
+    Instant next_warning;
+  };
+  struct UncountedClock {
+    WorkerId worker;
+    Clock clock;
+    bool at_barrier = false;
+    std::vector<uint64_t> flushed;  // by table
+  };
+
+  void flush(FlushCall& call);
+  std::optional<NodeId> backlog() const;
+  bool may_complete(const TableCall& call) const;
+  std::string reason_for_waiting(const TableCall& call) const;
+
+  Context& context_;
+  const std::span<const std::unique_ptr<TableService>> services_;
+  ClockTree& clocks_;
+  SafePoints& safe_points_;
+  std::vector<Waiting> waiting_;
+  std::deque<UncountedClock> uncounted_;
+};
+
+}  // namespace hemiola::table
