@@ -8,6 +8,7 @@
 
 #include "hemiola/core/check.h"
 #include "hemiola/core/memory/arena.h"
+#include "hemiola/kernels/vec.h"
 #include "models/ranking/kernels.h"
 #include "models/shuffled_order.h"
 #include "models/user_items.h"
@@ -16,6 +17,8 @@ namespace hemiola {
 namespace {
 
 constexpr uint32_t kUsersInPart = 256;
+// An evaluation holds the rows of only so many items at a time, so the model may exceed a node.
+constexpr uint32_t kItemsAtOnce = 64 * kRankedAtOnce;
 // The number of users to evaluate. Each is scored against all items, so with many items fewer users
 // are taken.
 uint32_t max_evaluated(uint32_t items) {
@@ -153,40 +156,49 @@ uint32_t RankingTask::evaluation_parts() const {
 size_t RankingTask::metric_sums() const { return kSums; }
 
 void RankingTask::evaluate(uint32_t part, Parameters& params, std::span<double> sums) const {
-  std::vector<Key> keys;
   std::vector<uint32_t> unoffered;
   for (uint32_t item = 0; item < items_; ++item) {
-    keys.push_back(item_key(item));
     if (!offered_[item]) unoffered.push_back(item);
   }
-  const auto users = std::span(evaluated_users_).subspan(size_t{part} * kUsersInPart);
-  for (const uint32_t user : users.first(std::min<size_t>(users.size(), kUsersInPart))) {
-    keys.push_back(Key{user});
-  }
+  const auto rest = std::span(evaluated_users_).subspan(size_t{part} * kUsersInPart);
+  const auto users = rest.first(std::min<size_t>(rest.size(), kUsersInPart));
+  const size_t m = users.size(), factors = options_.factors;
+  // The rows of the users come first, and are followed by those of some items.
+  std::vector<Key> keys;
   std::vector<float*> rows;
+  for (const uint32_t user : users) keys.push_back(Key{user});
+  for (const uint32_t user : users) {
+    for (const uint32_t item : test().of(user)) keys.push_back(item_key(item));
+  }
   find_rows(keys, Access::read, params, rows);
   const RankingKernels& kernels = kernels_for<RankingKernels>();
-  const size_t m = keys.size() - items_, factors = options_.factors;
   const Arena<float> room(kRankedAtOnce * factors), scores(kRankedAtOnce * m);
   std::vector<Ranks> ranks;
-  for (size_t u = items_; u < keys.size(); ++u) {
-    std::vector<float*> items;
-    for (const uint32_t item : test().of(keys[u].value)) items.push_back(rows[item]);
-    std::vector<float> wanted(items.size());
-    for (size_t i = 0; i < items.size(); i += kRankedAtOnce) {
-      kernels.score_all(&rows[u], 1, &items[i], std::min(kRankedAtOnce, items.size() - i), factors,
-                        room.data(), &wanted[i]);
+  for (size_t u = 0, next = m; u < m; next += test().of(users[u++]).size()) {
+    std::vector<float> wanted(test().of(users[u]).size());
+    for (size_t i = 0; i < wanted.size(); i += kRankedAtOnce) {
+      kernels.score_all(&rows[u], 1, &rows[next + i], std::min(kRankedAtOnce, wanted.size() - i),
+                        factors, room.data(), &wanted[i]);
     }
     ranks.emplace_back(std::move(wanted));
   }
   for (uint32_t first = 0; first < items_; first += kRankedAtOnce) {
+    if (first % kItemsAtOnce == 0) {
+      params.release_rows();
+      keys.resize(m);
+      for (uint32_t i = 0; i < std::min(kItemsAtOnce, items_ - first); ++i) {
+        keys.push_back(item_key(first + i));
+      }
+      find_rows(keys, Access::read, params, rows);
+    }
     const size_t n = std::min<size_t>(kRankedAtOnce, items_ - first);
-    kernels.score_all(&rows[items_], m, &rows[first], n, factors, room.data(), scores.data());
+    kernels.score_all(rows.data(), m, &rows[m + first % kItemsAtOnce], n, factors, room.data(),
+                      scores.data());
     for (size_t u = 0; u < m; ++u) {
       const std::span own(&scores[u * kRankedAtOnce], n);
       leave_out(unoffered, first, own);
-      leave_out(test().of(keys[items_ + u].value), first, own);
-      leave_out(clicks_.of(keys[items_ + u].value), first, own);
+      leave_out(test().of(users[u]), first, own);
+      leave_out(clicks_.of(users[u]), first, own);
       ranks[u].meet(own, kernels);
     }
   }
