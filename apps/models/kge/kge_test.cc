@@ -22,7 +22,7 @@ struct Set {
   TripleSpans spans() const { return {head, relation, tail}; }
 };
 
-struct Graph {
+struct PlantedGraph {
   Set train, valid, test;
   uint32_t entities = 0, relations = 0;
 
@@ -31,8 +31,8 @@ struct Graph {
 
 // 100 things of five kinds. Each of four relations leads from a thing to an entity that depends on
 // its kind, so one fact about a thing implies the other three. A tenth of the facts is for testing.
-Graph planted() {
-  Graph graph;
+PlantedGraph planted() {
+  PlantedGraph graph;
   graph.entities = 120, graph.relations = 4;
   Random random(1);
   for (uint32_t r = 0; r < 4; ++r) {
@@ -73,7 +73,7 @@ std::map<std::string, double> measure(const KgeTask& task, Parameters& params) {
   return found;
 }
 
-double mrr_after(const Graph& graph, const KgeOptions& options, uint32_t epochs) {
+double mrr_after(const PlantedGraph& graph, const KgeOptions& options, uint32_t epochs) {
   const KgeTask task(graph.data(), options);
   const auto tables = task.tables();
   const auto samplers = task.samplers();
@@ -85,7 +85,7 @@ double mrr_after(const Graph& graph, const KgeOptions& options, uint32_t epochs)
 }
 
 TEST(Kge, Each_scorer_finds_the_facts_that_a_planted_graph_implies) {
-  const Graph graph = planted();
+  const PlantedGraph graph = planted();
   for (const KgeSharing sharing : {KgeSharing::shared, KgeSharing::own}) {
     for (const KgeScorer scorer : {KgeScorer::complex, KgeScorer::distmult, KgeScorer::rescal,
                                    KgeScorer::transe, KgeScorer::rotate}) {
@@ -102,7 +102,7 @@ TEST(Kge, Each_scorer_finds_the_facts_that_a_planted_graph_implies) {
 }
 
 TEST(Kge, Each_loss_learns_with_each_optimiser) {
-  const Graph graph = planted();
+  const PlantedGraph graph = planted();
   for (const KgeLoss loss : {KgeLoss::softmax, KgeLoss::logistic, KgeLoss::self_adversarial}) {
     for (const int way : {0, 1, 2, 3}) {
       KgeOptions options = small(KgeScorer::rotate);
@@ -143,7 +143,7 @@ std::vector<float> two_workers(const KgeTask& task, bool by_pointer) {
 }
 
 TEST(Kge, Rows_reached_by_pointer_end_with_the_same_bits_as_rows_reached_directly) {
-  Graph graph = planted();
+  PlantedGraph graph = planted();
   for (Set* set : {&graph.train}) {
     set->head.resize(300, 3), set->relation.resize(300, 1), set->tail.resize(300, 5);
   }
@@ -159,7 +159,7 @@ TEST(Kge, Rows_reached_by_pointer_end_with_the_same_bits_as_rows_reached_directl
 }
 
 TEST(Kge, Threads_on_the_same_rows_learn_with_latches_and_without) {
-  const Graph graph = planted();
+  const PlantedGraph graph = planted();
   for (const bool latched : {false, true}) {
     for (const KgeSharing sharing : {KgeSharing::shared, KgeSharing::own}) {
       KgeOptions options = small(KgeScorer::complex);
@@ -185,7 +185,7 @@ TEST(Kge, Threads_on_the_same_rows_learn_with_latches_and_without) {
 }
 
 TEST(Kge, Blocks_hold_all_triples_whatever_their_size) {
-  const Graph graph = planted();
+  const PlantedGraph graph = planted();
   for (const uint32_t batch : {1U, 7U, 1'000U}) {
     KgeOptions options = small(KgeScorer::complex);
     options.batch = batch;
@@ -197,7 +197,7 @@ TEST(Kge, Blocks_hold_all_triples_whatever_their_size) {
 }
 
 TEST(Kge, Metrics_are_of_the_sets_that_were_asked_for) {
-  const Graph graph = planted();
+  const PlantedGraph graph = planted();
   for (const int way : {0, 1, 2, 3}) {
     KgeOptions options = small(KgeScorer::distmult);
     options.evaluate_test = way & 1, options.evaluate_valid = way & 2;
@@ -229,7 +229,7 @@ std::string what_of(auto&& run) {
 }
 
 TEST(Kge, A_rate_that_makes_training_diverge_is_named) {
-  const Graph graph = planted();
+  const PlantedGraph graph = planted();
   KgeOptions options = small(KgeScorer::complex);
   options.optimizer = Optimizer::sgd;
   options.rate = 1'000;
@@ -239,7 +239,7 @@ TEST(Kge, A_rate_that_makes_training_diverge_is_named) {
 
 TEST(Kge, Data_and_settings_that_cannot_be_are_errors_with_names) {
   const auto make = [&](auto change) {
-    Graph graph = planted();
+    PlantedGraph graph = planted();
     KgeOptions options = small(KgeScorer::complex);
     change(graph, options);
     return what_of([&] { KgeTask(graph.data(), options); });
@@ -249,17 +249,18 @@ TEST(Kge, Data_and_settings_that_cannot_be_are_errors_with_names) {
     EXPECT_NE(what.find(part), std::string::npos) << what;
   };
   expect("tail 120 of the test set is out of range: there are 120",
-         [](Graph& g, KgeOptions&) { g.test.tail[2] = 120; });
-  expect("relation 9 of the training set", [](Graph& g, KgeOptions&) { g.train.relation[0] = 9; });
-  expect("no triples", [](Graph& g, KgeOptions&) { g.train = {}; });
-  expect("model.dim", [](Graph&, KgeOptions& o) { o.dim = 0; });
-  expect("model.norm", [](Graph&, KgeOptions& o) { o.norm = 3; });
+         [](PlantedGraph& g, KgeOptions&) { g.test.tail[2] = 120; });
+  expect("relation 9 of the training set",
+         [](PlantedGraph& g, KgeOptions&) { g.train.relation[0] = 9; });
+  expect("no triples", [](PlantedGraph& g, KgeOptions&) { g.train = {}; });
+  expect("model.dim", [](PlantedGraph&, KgeOptions& o) { o.dim = 0; });
+  expect("model.norm", [](PlantedGraph&, KgeOptions& o) { o.norm = 3; });
   expect("model.sharing",
-         [](Graph&, KgeOptions& o) { o.negatives = 0, o.sharing = KgeSharing::own; });
-  expect("model.dropout", [](Graph&, KgeOptions& o) { o.dropout = 1; });
-  expect("train.learning_rate", [](Graph&, KgeOptions& o) { o.rate = -1; });
-  expect("train.batch_size", [](Graph&, KgeOptions& o) { o.batch = 0; });
-  expect("model.n3", [](Graph&, KgeOptions& o) { o.n3 = std::nanf(""); });
+         [](PlantedGraph&, KgeOptions& o) { o.negatives = 0, o.sharing = KgeSharing::own; });
+  expect("model.dropout", [](PlantedGraph&, KgeOptions& o) { o.dropout = 1; });
+  expect("train.learning_rate", [](PlantedGraph&, KgeOptions& o) { o.rate = -1; });
+  expect("train.batch_size", [](PlantedGraph&, KgeOptions& o) { o.batch = 0; });
+  expect("model.n3", [](PlantedGraph&, KgeOptions& o) { o.n3 = std::nanf(""); });
 }
 
 }  // namespace
