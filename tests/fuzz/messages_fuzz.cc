@@ -1,13 +1,16 @@
 // Fuzzes the bodies of messages from peers. Every decoder must survive arbitrary bytes, and what it
 // accepts must encode to the same bytes again. A node must survive arbitrary messages about rows,
-// whether or not its placement lets rows migrate.
+// under any placement, both while workers train and during a recovery.
 #include <algorithm>
+#include <cstring>
 #include <functional>
+#include <optional>
 #include <vector>
 
 #include "hemiola/cluster/messages.h"
 #include "hemiola/core/check.h"
-#include "hemiola/table/rows/messages.h"
+#include "hemiola/table/calls.h"
+#include "hemiola/table/frames.h"
 #include "hemiola/table/state_machine.h"
 #include "hemiola/transfer/calls.h"
 
@@ -39,75 +42,112 @@ void membership(const Bytes& body) {
   if (read) HEMIOLA_CHECK(std::ranges::equal(encode_membership(*read).span(), body.span()));
 }
 
-void records(const Bytes& body) {
-  Reader reader(body);
-  const auto length = reader.get<uint8_t>();
-  const auto read = RowRecords::read(reader, RowForm(length));
-  if (!read) return;
-  for (size_t i = 0; i < read->count(); ++i) (void)read->key(i);
-}
+struct TableKind {
+  const char* placement;
+  const char* scheme;
+  bool sparse = false;
+  bool recovers = false;  // the node is in its second generation, and workers have not started
+};
 
-// Node 0 of three, with one operation of each kind in progress.
+constexpr TableKind kTableKinds[] = {
+    {"static", "async"},           {"static", "bsp strict"},
+    {"intent", "async"},           {"nups", "essp(1)", true},
+    {"rotate", "async"},           {"static", "async", false, true},
+    {"static", "bsp", true, true}, {"rotate", "async", false, true}};
+
+// Node 0 of three. Unless it recovers, it has one operation of each kind in progress.
 class NodeUnderFire {
  public:
-  explicit NodeUnderFire(const char* placement) : tables_({table(placement)}, {NodeId{0}, 3, 1}) {
-    want_.intents.push_back({TableId{0}, Clock{0}, Clock{100}, {Key{0}, Key{1}, Key{2}}});
-    post(want_);
-    push_.table = TableId{0};
-    push_.keys = {Key{1}, Key{4}, Key{5}};
-    push_.deltas.assign(6, 1);
-    post(push_);
-    fetch_.table = TableId{0};
-    fetch_.keys = {Key{4}, Key{7}};
-    post(fetch_);
-    tick_.clock = Clock{1};
-    tick_.dirty = {{TableId{0}, {Key{0}, Key{1}}}};
-    post(tick_);
+  explicit NodeUnderFire(const TableKind& kind) : tables_(setup(kind), place(0)) {
+    machine_.emplace(tables_);
+    if (kind.recovers) {
+      machine_->end_generation();
+      machine_.reset();
+      tables_.begin_generation(place(0), {.generation = 2});
+      machine_.emplace(tables_);
+    }
+    on(Notice{Connected{}});
+    if (kind.recovers) return;
+    on(Notice{JobStarted{}});
+    post_calls(tables_.options(kTable).placement.rotates());
   }
 
-  void message(NodeId from, Kind kind, std::span<const std::byte> rest) {
-    Writer writer;
-    writer.put(StreamHead{++numbers_[from.value], 0});
-    if (!rest.empty()) std::memcpy(writer.skip(rest.size()), rest.data(), rest.size());
-    on(MessageArrived{{from, NodeId{0}, Generation{1}, kind, std::move(writer).take()}});
+  // Delivers a valid frame with one section, whose body is arbitrary.
+  void receive_section(NodeId from, table::Section kind, std::span<const std::byte> body) {
+    table::Frames& peer = peers_[from.value - 1];
+    Outbox sent;
+    peer.begin_event(sent);
+    Writer& writer = peer.open(NodeId{0}, kind, kTable);
+    if (!body.empty()) std::memcpy(writer.skip(body.size()), body.data(), body.size());
+    peer.flush();
+    for (Outbox::Send& send : sent.sends) {
+      on(MessageArrived{{from, NodeId{0}, Generation{1}, send.kind, send.body, send.stream}});
+    }
+  }
+  // Delivers the first frame of node 1, which is arbitrary.
+  void receive_frame(const Bytes& frame) {
+    on(MessageArrived{{NodeId{1}, NodeId{0}, Generation{1}, Kind::table_frame, frame, {1, 0}}});
   }
 
  private:
-  static TableOptions table(const char* placement) {
+  static constexpr TableId kTable{0};
+
+  static Place place(uint32_t node) { return {NodeId{node}, 3, 1}; }
+  static TableSetup setup(const TableKind& kind) {
     TableOptions options;
-    options.spec = {"t", 8, 2, 0, {}};
-    options.staleness = parse_staleness("async");
-    options.placement = parse_placement(placement);
-    return options;
+    options.spec = {.name = "t", .rows = kind.sparse ? 0U : 8U, .row_length = 2};
+    options.staleness = parse_staleness(kind.scheme);
+    options.placement = parse_placement(kind.placement);
+    return {.tables = {options}, .copies = 2, .cache_bytes = 1024};
   }
-  void post(Call& call) { on(CallPosted{&call}); }
+
+  void post_calls(bool rotates) {
+    std::vector<Key> remote;
+    for (Key key{0}; remote.size() < 4; ++key.value) {
+      if (tables_.holding(kTable, key) == TableSet::Holding::none) remote.push_back(key);
+    }
+    intend_.intents.push_back({kTable, Clock{0}, Clock{100}, {Key{0}, remote[0], remote[1]}});
+    on(CallPosted{&intend_});
+    push_.remote = {{remote[0], remote[2]}, std::vector<float>(4, 1), {}};
+    if (!rotates) on(CallPosted{&push_});
+    tick_.clock = Clock{1};
+    tick_.uses.resize(1);
+    on(CallPosted{&tick_});
+    fetch_.clock = Clock{1};
+    fetch_.keys = {remote[2], remote[3]};
+    on(CallPosted{&fetch_});
+  }
   void on(Event event) {
     out_.clear();
-    machine_.on(event, Instant{}, out_);
+    machine_->on(event, Instant{}, out_);
   }
 
   TableSet tables_;
-  TableStateMachine machine_{tables_};
-  IntendCall want_;
-  PushCall push_;
-  FetchCall fetch_;
-  TickCall tick_;
+  table::IntendCall intend_;
+  table::PushCall push_;
+  table::FetchCall fetch_;
+  table::FlushCall tick_;
+  std::optional<TableStateMachine> machine_;
+  table::Frames peers_[2] = {table::Frames(place(1)), table::Frames(place(2))};
   Outbox out_;
-  uint32_t numbers_[3] = {};
 };
 
-// The input has several messages, each after two bytes: sender and kind, then length.
-void tables(const Bytes& body, const char* placement, Kind first, Kind last) {
-  NodeUnderFire node(placement);
+// The first byte chooses the kind of table. Then come sections, each after two bytes: its sender
+// and kind, and its length in words of four bytes.
+void table_sections(const Bytes& body) {
+  constexpr int kSections = static_cast<int>(table::Section::replicated) + 1;
   Reader reader(body);
-  while (reader.left() > 0) {
+  NodeUnderFire node(kTableKinds[reader.get<uint8_t>() % std::size(kTableKinds)]);
+  while (reader.left() > 1) {
     const auto head = reader.get<uint8_t>();
-    const size_t length = std::min<size_t>(reader.get<uint8_t>(), reader.left());
-    const int kinds = static_cast<int>(last) - static_cast<int>(first) + 1;
-    const auto kind = static_cast<Kind>(static_cast<int>(first) + head / 2 % kinds);
-    node.message(NodeId{1U + head % 2}, kind, {reader.skip(length), length});
+    const size_t words = reader.get<uint8_t>() % 64;
+    const size_t length = 4 * std::min(words, reader.left() / 4);
+    const auto kind = static_cast<table::Section>(head / 2 % kSections);
+    node.receive_section(NodeId{1U + head % 2}, kind, {reader.skip(length), length});
   }
 }
+
+void table_frame(const Bytes& body) { NodeUnderFire(kTableKinds[0]).receive_frame(body); }
 
 }  // namespace
 
@@ -115,7 +155,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   static const std::vector<std::function<void(const Bytes&)>> kDecoders = {
       join,
       membership,
-      records,
       round_trip<Ready>,
       round_trip<Heartbeat>,
       round_trip<Failed>,
@@ -129,9 +168,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
       round_trip<ReduceSum>,
       round_trip_with_id<FileRequest>,
       round_trip_with_id<FileAnswer>,
-      [](const Bytes& body) { tables(body, "intent", Kind::ask, Kind::acked); },
-      [](const Bytes& body) { tables(body, "nups", Kind::ask, Kind::acked); },
-      [](const Bytes& body) { tables(body, "static", Kind::mark, Kind::acked); },
+      table_frame,
+      table_sections,
   };
   if (size == 0) return 0;
   const auto body = Bytes::copy_of(std::as_bytes(std::span(data, size)).subspan(1));
