@@ -3,8 +3,8 @@
 //
 // A row has a cell for each worker, to which only that worker adds 1. So a read must show exactly
 // the reader's own pushes, no cell may be smaller than when the same worker last read it, and after
-// a collective operation every push must be there once. tests/tables checks the protocol itself in
-// more detail and under faults.
+// a collective operation every push must be there once. The jobs differ in their caches, keys and
+// network faults (table_conditions.h). tests/tables checks the protocol itself in more detail.
 #include <fmt/core.h>
 #include <gtest/gtest.h>
 
@@ -16,10 +16,13 @@
 #include "hemiola/core/random.h"
 #include "hemiola/report/summary.h"
 #include "hemiola/run.h"
+#include "tests/runs/table_conditions.h"
 #include "tests/support/seeds.h"
 
 namespace hemiola {
 namespace {
+
+using test::TableConditions;
 
 constexpr uint32_t kNodes = 3, kWorkersPerNode = 2, kWorkers = kNodes * kWorkersPerNode;
 constexpr uint32_t kGroups = 12, kRowsInGroup = 4, kRows = kGroups * kRowsInGroup;
@@ -63,13 +66,14 @@ class Ledger {
 // The program of one worker.
 class Pusher {
  public:
-  Pusher(Run& run, Ledger& ledger, Defect defect, uint64_t seed)
+  Pusher(Run& run, Ledger& ledger, Defect defect, uint64_t seed, const TableConditions& conditions)
       : run_(run),
         ledger_(ledger),
         defect_(run.id() == 0 ? defect : Defect::none),
         seed_(seed),
         id_(static_cast<uint32_t>(run.id())),
-        table_(run.table("cells", {.rows = kRows, .dim = kWorkers})) {}
+        conditions_(conditions),
+        table_(run.table("cells", conditions.shape(kRows, kWorkers))) {}
 
   void push_all(ApiLevel level) {
     for ([[maybe_unused]] const int epoch : run_.epochs(kEpochs)) {
@@ -83,7 +87,7 @@ class Pusher {
           for (uint32_t i = 0; i < kStepsPerBlock; ++i) zero_copy_step(block.parameters());
         });
       }
-      const std::vector<float> all = table_.values();
+      const std::vector<float> all = conditions_.values(table_, kRows);
       for (uint32_t row = 0; row < kRows; ++row) ledger_.read(id_, row, &all[row * kWorkers], true);
       run_.barrier();
     }
@@ -115,12 +119,12 @@ class Pusher {
 
   void copying_step() {
     const auto rows = rows_of_step(step_);
-    table_.prefetch(rows_of_step(step_ + 2), 2);
+    table_.prefetch(conditions_.keys(rows_of_step(step_ + 2)), 2);
     for (const uint32_t row : rows) {
-      read(row, table_.pull({row})[0].data());
+      read(row, table_.pull({conditions_.key(row)})[0].data());
       std::array<float, kWorkers> delta{};
       delta[id_] = push(row);
-      table_.push({row}, delta);
+      table_.push({conditions_.key(row)}, delta);
     }
     run_.step(1);
     ++step_;
@@ -129,16 +133,18 @@ class Pusher {
   void zero_copy_step(Parameters& parameters) {
     const auto keys_of = [&](uint32_t step) {
       const auto rows = rows_of_step(step);
-      return std::array{Key{rows[0]}, Key{rows[1]}, Key{rows[2]}};
+      return std::array{Key{conditions_.key(rows[0])}, Key{conditions_.key(rows[1])},
+                        Key{conditions_.key(rows[2])}};
     };
+    const auto numbers = rows_of_step(step_);
     const auto keys = keys_of(step_);
     parameters.prefetch(table_.id(), keys_of(step_ + 2), 2, 3);
     std::array<float*, 3> rows;
     parameters.rows(table_.id(), keys, Access::write, rows);
     for (size_t i = 0; i < keys.size(); ++i) {
       const LatchGuard guard(parameters.latches(table_.id()), rows[i]);
-      read(keys[i].value, rows[i]);
-      rows[i][id_] += push(keys[i].value);
+      read(numbers[i], rows[i]);
+      rows[i][id_] += push(numbers[i]);
     }
     parameters.step(1);
     ++step_;
@@ -149,13 +155,14 @@ class Pusher {
   const Defect defect_;
   const uint64_t seed_;
   const uint32_t id_;
+  const TableConditions conditions_;
   const Table table_;
   uint32_t step_ = 0;
 };
 
 // With even seeds a step is shorter than a round trip, and with odd ones much longer.
 Ledger ledger_of(const std::string& scheme, const std::string& placement, ApiLevel level,
-                 uint64_t seed, Defect defect = Defect::none) {
+                 uint64_t seed, const TableConditions& conditions, Defect defect = Defect::none) {
   Config config{.nodes = kNodes,
                 .workers = kWorkersPerNode,
                 .scheme = scheme,
@@ -173,18 +180,21 @@ Ledger ledger_of(const std::string& scheme, const std::string& placement, ApiLev
     const auto* finished = std::get_if<RunFinished>(&event);
     if (finished) ledger.moved_rows = finished->summary->totals.tables.total().moved_rows;
   };
-  simulate(config, [&](Run& run) { Pusher(run, ledger, defect, seed).push_all(level); });
+  conditions.simulate(
+      config, [&](Run& run) { Pusher(run, ledger, defect, seed, conditions).push_all(level); });
   return ledger;
 }
 
 TEST(Placements, Reads_show_own_pushes_and_never_go_back_and_each_push_counts_once) {
   for (const uint64_t seed : seeds(2, 8)) {
+    uint64_t job = 0;
     for (const std::string placement : {"static", "relocate", "replicate", "nups", "intent"}) {
       for (const char* scheme : {"bsp", "ssp(2)", "essp(2)", "async"}) {
         for (const ApiLevel level : kLevels) {
-          SCOPED_TRACE(fmt::format("{}, {}, level {}\n{}", scheme, placement,
-                                   static_cast<int>(level), replay(seed)));
-          const Ledger ledger = ledger_of(scheme, placement, level, seed);
+          const auto conditions = TableConditions::random(mix(seed, ++job));
+          SCOPED_TRACE(fmt::format("{}, {}, level {}, {}\n{}", scheme, placement,
+                                   static_cast<int>(level), conditions.describe(), replay(seed)));
+          const Ledger ledger = ledger_of(scheme, placement, level, seed, conditions);
           EXPECT_EQ(ledger.violations, std::set<Violation>{});
           // Otherwise the job would not test the placement.
           EXPECT_EQ(ledger.moved_rows > 0, placement != "static" && placement != "replicate");
@@ -199,7 +209,7 @@ TEST(Placements, A_push_that_is_lost_or_doubled_and_a_read_of_an_old_copy_are_ca
   const std::set miscounted{Violation::own_pushes_differ, Violation::push_not_counted_once};
   for (const ApiLevel level : kLevels) {
     const auto with = [&](Defect defect) {
-      return ledger_of("ssp(2)", "intent", level, 1, defect).violations;
+      return ledger_of("ssp(2)", "intent", level, 1, {}, defect).violations;
     };
     EXPECT_EQ(with(Defect::loses_a_push), miscounted);
     EXPECT_EQ(with(Defect::pushes_twice), miscounted);

@@ -3,8 +3,8 @@
 // A row has a cell for each worker, and in every step a worker adds 1 to its own cell of some rows.
 // A read therefore shows how many pushes of each worker it contains. With a bound of s, a read in
 // step c must contain all pushes of the steps below c - s, and all of the reader's own. After a
-// collective operation it must contain every push. tests/tables checks the protocol itself in more
-// detail and under faults.
+// collective operation it must contain every push. The jobs differ in their caches, keys and
+// network faults (table_conditions.h). tests/tables checks the protocol itself in more detail.
 #include <fmt/core.h>
 #include <gtest/gtest.h>
 
@@ -15,10 +15,13 @@
 
 #include "hemiola/core/random.h"
 #include "hemiola/run.h"
+#include "tests/runs/table_conditions.h"
 #include "tests/support/seeds.h"
 
 namespace hemiola {
 namespace {
+
+using test::TableConditions;
 
 constexpr uint32_t kNodes = 3, kWorkersPerNode = 2, kWorkers = kNodes * kWorkersPerNode;
 constexpr uint32_t kRows = 12, kEpochs = 2, kBlocks = 30, kStepsPerBlock = 4;
@@ -80,18 +83,19 @@ class AccessLog {
 // The program of one worker.
 class Counter {
  public:
-  Counter(Run& run, AccessLog& log, uint64_t seed)
+  Counter(Run& run, AccessLog& log, uint64_t seed, const TableConditions& conditions)
       : run_(run),
         log_(log),
         seed_(seed),
-        table_(run.table("cells", {.rows = kRows, .dim = kWorkers})),
+        conditions_(conditions),
+        table_(run.table("cells", conditions.shape(kRows, kWorkers))),
         now_{static_cast<uint32_t>(run.id())} {}
 
   void count(Style style) {
     for (const int epoch : run_.epochs(kEpochs)) {
       now_.epoch = epoch, now_.number = 0;
       take_steps(style);
-      const std::vector<float> all = table_.values();
+      const std::vector<float> all = conditions_.values(table_, kRows);
       for (uint32_t row = 0; row < kRows; ++row) log_.read(now_, row, &all[row * kWorkers], true);
       run_.barrier();
     }
@@ -124,13 +128,13 @@ class Counter {
 
   void copying_step() {
     const auto rows = rows_of_step(now_.number);
-    table_.prefetch(rows_of_step(now_.number + 1));
-    const Pulled pulled = table_.pull(rows);
+    table_.prefetch(conditions_.keys(rows_of_step(now_.number + 1)));
+    const Pulled pulled = table_.pull(conditions_.keys(rows));
     for (size_t i = 0; i < rows.size(); ++i) log_.read(now_, rows[i], pulled[i].data());
     std::array<float, kWorkers> one{};
     one[now_.worker] = 1;
     for (const uint32_t row : rows) {
-      table_.push({row}, one);
+      table_.push({conditions_.key(row)}, one);
       log_.pushed(now_, row);
     }
     run_.step(1);
@@ -140,17 +144,19 @@ class Counter {
   void zero_copy_step(Parameters& parameters) {
     const auto keys_of = [&](uint32_t number) {
       const auto rows = rows_of_step(number);
-      return std::array{Key{rows[0]}, Key{rows[1]}, Key{rows[2]}};
+      return std::array{Key{conditions_.key(rows[0])}, Key{conditions_.key(rows[1])},
+                        Key{conditions_.key(rows[2])}};
     };
+    const auto numbers = rows_of_step(now_.number);
     const auto keys = keys_of(now_.number);
     parameters.prefetch(table_.id(), keys_of(now_.number + 1), 1, 2);
     std::array<float*, 3> rows;
     parameters.rows(table_.id(), keys, Access::write, rows);
     for (size_t i = 0; i < keys.size(); ++i) {
       const LatchGuard guard(parameters.latches(table_.id()), rows[i]);
-      log_.read(now_, keys[i].value, rows[i]);
+      log_.read(now_, numbers[i], rows[i]);
       rows[i][now_.worker] += 1;
-      log_.pushed(now_, keys[i].value);
+      log_.pushed(now_, numbers[i]);
     }
     parameters.step(1);
     ++now_.number;
@@ -159,13 +165,14 @@ class Counter {
   Run& run_;
   AccessLog& log_;
   const uint64_t seed_;
+  const TableConditions conditions_;
   const Table table_;
   AccessLog::Step now_;
 };
 
 // One node is five times as slow as the others, so these run ahead as far as they may.
 AccessLog accesses(const std::string& scheme, const std::string& placement, Style style,
-                   uint64_t seed) {
+                   uint64_t seed, const TableConditions& conditions = {}) {
   Config config{.nodes = kNodes,
                 .workers = kWorkersPerNode,
                 .scheme = scheme,
@@ -179,7 +186,7 @@ AccessLog accesses(const std::string& scheme, const std::string& placement, Styl
                                .spread = 0.3}};
   config.simulation.speeds[seed % kNodes] = 0.2;
   AccessLog log;
-  simulate(config, [&](Run& run) { Counter(run, log, seed).count(style); });
+  conditions.simulate(config, [&](Run& run) { Counter(run, log, seed, conditions).count(style); });
   return log;
 }
 
@@ -190,11 +197,14 @@ TEST(Visibility, A_read_has_all_pushes_that_the_scheme_promises) {
                                                       {"essp(2)", 2},
                                                       {"async", kBlocks * kStepsPerBlock}};
   for (const uint64_t seed : seeds(2, 12)) {
+    uint64_t job = 0;
     for (const auto& [scheme, bound] : schemes) {
       for (const char* placement : {"static", "relocate", "replicate", "nups", "intent"}) {
         for (const Style style : kStyles) {
-          EXPECT_EQ(accesses(scheme, placement, style, seed).violation(bound), "")
-              << scheme << ", " << placement << ", style " << static_cast<int>(style) << "\n"
+          const auto conditions = TableConditions::random(mix(seed, ++job));
+          EXPECT_EQ(accesses(scheme, placement, style, seed, conditions).violation(bound), "")
+              << scheme << ", " << placement << ", style " << static_cast<int>(style) << ", "
+              << conditions.describe() << "\n"
               << replay(seed);
         }
       }
