@@ -3,8 +3,9 @@
 // In the first epoch every step adds random numbers to the worker's replica, and the test keeps
 // their sum. In the second epoch the steps change nothing, so the replicas must come together. If
 // averaging keeps the sum over all replicas, they meet at that sum divided by the number of
-// workers, which is also what the end of each epoch must show. tests/averaging checks the protocols
-// themselves in more detail and under faults.
+// workers, which is also what the end of each epoch must show. Each check also runs with links that
+// are delayed or cut and with nodes that freeze. tests/averaging checks what a program cannot see,
+// such as the weights of a round and the messages.
 #include <fmt/core.h>
 #include <gtest/gtest.h>
 
@@ -18,6 +19,7 @@
 
 #include "hemiola/core/random.h"
 #include "hemiola/run.h"
+#include "tests/runs/table_conditions.h"
 #include "tests/support/seeds.h"
 
 namespace hemiola {
@@ -34,6 +36,54 @@ using Values = std::array<float, kValues>;
 
 enum class ApiLevel { copying, zero_copy };
 constexpr ApiLevel kLevels[] = {ApiLevel::copying, ApiLevel::zero_copy};
+
+struct Job {
+  std::string scheme;
+  ApiLevel level{};
+  uint64_t seed = 1;
+  bool faults = false;
+  std::vector<std::string> settings = {};
+  uint32_t nodes = kWorkers, workers_per_node = 1;
+  double slowest_speed = 0.5;  // of one node, so the workers take different numbers of steps
+  // Whether a step moves the values towards a target of the worker, instead of adding noise. The
+  // result then depends on when and with whom the worker has averaged.
+  bool descends = false;
+  bool loses_connections = false;  // in addition to the other faults
+
+  Job with(std::string setting) const {
+    Job job = *this;
+    job.settings.push_back(std::move(setting));
+    return job;
+  }
+  std::string text() const {
+    std::string all =
+        fmt::format("{}, level {}, {} x {} workers, {} faults", scheme, static_cast<int>(level),
+                    nodes, workers_per_node, faults ? "with" : "no");
+    for (const std::string& setting : settings) all += ", " + setting;
+    return all + "\n" + replay(seed);
+  }
+};
+
+// The jobs of each scheme at both levels, with and without faults.
+std::vector<Job> jobs_of(const std::vector<std::string>& schemes, Seeds all_seeds) {
+  std::vector<Job> jobs;
+  for (const uint64_t seed : all_seeds) {
+    for (const std::string& scheme : schemes) {
+      for (const ApiLevel level : kLevels) {
+        for (const bool faults : {false, true}) jobs.push_back({scheme, level, seed, faults});
+      }
+    }
+  }
+  return jobs;
+}
+
+const std::vector<std::string> kAllSchemes = {"allreduce",    "local(4)",  "outer(2)",
+                                              "merge",        "gossip",    "pushsum",
+                                              "groups(2, 2)", "consensus", "backup_workers"};
+
+float descent(uint32_t worker, uint32_t i, float value) {
+  return 0.01f * (static_cast<float>(worker + i) / 10 - value);
+}
 
 // What the workers of a job have added and seen. Only one of them runs at a time.
 struct Observations {
@@ -63,25 +113,27 @@ struct Observations {
   std::map<uint32_t, std::vector<Values>> by_step;  // in the first epoch
   std::vector<Values> in_last_step{kWorkers};       // by worker
   std::vector<Values> after_epoch[2];
+  std::array<uint32_t, kWorkers> steps{};  // by worker, in the first epoch
 };
 
 // The program of one worker.
-void change_then_rest(Run& run, ApiLevel level, uint64_t seed, Observations& seen) {
+void change_then_only_average(Run& run, const Job& job, Observations& seen) {
+  const ApiLevel level = job.level;
   Values replica{};
   std::optional<Table> table;
   if (level == ApiLevel::copying) run.replica("values", replica);
   if (level == ApiLevel::zero_copy) table = run.table("values", {.rows = 1, .dim = kValues});
   run.describe(
       {.examples = kBlocks[0] * kStepsPerBlock, .merge = {.rule = MergePlan::Rule::short_sum}});
-  Random random(mix(seed, run.id()));
-  uint32_t steps = 0;
+  Random random(mix(job.seed, run.id()));
   for (const int epoch : run.epochs(2)) {
     const auto compute = [&](float* values) {
       std::copy_n(values, kValues, seen.in_last_step[run.id()].begin());
       if (epoch > 0) return;
-      seen.by_step[steps++].push_back(seen.in_last_step[run.id()]);
+      seen.by_step[seen.steps[run.id()]++].push_back(seen.in_last_step[run.id()]);
       for (uint32_t i = 0; i < kValues; ++i) {
-        const auto change = static_cast<float>(random.uniform(-kLargestChange, kLargestChange));
+        const auto noise = static_cast<float>(random.uniform(-kLargestChange, kLargestChange));
+        const float change = job.descends ? descent(run.id(), i, values[i]) : noise;
         values[i] += change;
         seen.sum[i] += change;
       }
@@ -112,57 +164,89 @@ void change_then_rest(Run& run, ApiLevel level, uint64_t seed, Observations& see
   run.finish();
 }
 
-// One node is half as fast as the others, so the workers take different numbers of steps.
-Observations observe(const std::string& scheme, ApiLevel level, uint64_t seed,
-                     const std::vector<std::string>& settings = {}) {
-  Config config{.nodes = kWorkers,
-                .scheme = scheme,
-                .seed = seed,
-                .settings = settings,
+// Throws if the job fails or gets stuck.
+Observations observe(const Job& job) {
+  Config config{.nodes = static_cast<int>(job.nodes),
+                .workers = static_cast<int>(job.workers_per_node),
+                .scheme = job.scheme,
+                .seed = job.seed,
+                .settings = job.settings,
                 .writes_files = false,
-                .output = {.quiet = true},
+                .output = {.quiet = true, .log = nullptr},
                 .simulation = {.ns_per_example = 1e6,
                                .jitter = 100e-6,
-                               .speeds = std::vector<double>(kWorkers, 1),
+                               .speeds = std::vector<double>(job.nodes, 1),
                                .spread = 0.3}};
-  config.simulation.speeds[seed % kWorkers] = 0.5;
+  config.simulation.speeds[job.seed % job.nodes] = job.slowest_speed;
   Observations seen;
-  simulate(config, [&](Run& run) { change_then_rest(run, level, seed, seen); });
+  const test::TableConditions conditions{.faults = job.faults,
+                                         .loses_connections = job.loses_connections};
+  conditions.simulate(config, [&](Run& run) { change_then_only_average(run, job, seen); });
   return seen;
 }
 
-std::string case_text(const std::string& scheme, ApiLevel level, uint64_t seed) {
-  return fmt::format("{}, level {}\n{}", scheme, static_cast<int>(level), replay(seed));
+void expect_mean_after_each_epoch(const Observations& seen) {
+  for (const std::vector<Values>& shown : seen.after_epoch) {
+    EXPECT_LT(seen.error_of(shown), kTolerance);
+    EXPECT_TRUE(Observations::are_equal(shown));
+  }
+}
+
+void expect_near(const Values& found, const Values& wanted) {
+  for (uint32_t i = 0; i < kValues; ++i) EXPECT_NEAR(found[i], wanted[i], kTolerance);
 }
 
 // "outer" is missing because its momentum changes the sum on purpose.
 TEST(Replicas, Averaging_keeps_the_sum_and_all_come_to_the_mean) {
-  for (const uint64_t seed : seeds(2, 8)) {
-    for (const char* scheme : {"allreduce", "local(4)", "groups(2, 2)", "gossip", "gossip(2)",
-                               "pushsum", "consensus", "backup_workers"}) {
-      for (const ApiLevel level : kLevels) {
-        SCOPED_TRACE(case_text(scheme, level, seed));
-        const Observations seen = observe(scheme, level, seed);
-        for (const std::vector<Values>& shown : seen.after_epoch) {
-          EXPECT_LT(seen.error_of(shown), kTolerance);
-          EXPECT_TRUE(Observations::are_equal(shown));
-        }
-        EXPECT_LT(seen.error_of(seen.in_last_step), kTolerance);
-      }
-    }
+  for (Job job : jobs_of({"allreduce", "local(4)", "groups(2, 2)", "groups(4, 2)", "gossip",
+                          "gossip(2)", "pushsum", "consensus", "backup_workers"},
+                         seeds(2, 8))) {
+    if (job.seed % 2 == 0 && job.faults) job.nodes = job.workers_per_node = 2;
+    SCOPED_TRACE(job.text());
+    const Observations seen = observe(job);
+    expect_mean_after_each_epoch(seen);
+    EXPECT_LT(seen.error_of(seen.in_last_step), kTolerance);
+  }
+}
+
+TEST(Replicas, Schemes_on_a_graph_keep_the_sum_on_any_graph_and_with_any_codec) {
+  const char* const topologies[] = {"ring", "star", "tree", "complete"};
+  const char* const codecs[] = {"bf16", "quantise(4)", "topk(0.25)", "quantise(2)"};
+  for (Job job :
+       jobs_of({"groups(2, 2)", "gossip", "pushsum", "consensus", "backup_workers"}, seeds(2, 8))) {
+    const bool needs_precise_codec = job.scheme.starts_with("groups");
+    job =
+        job.with(fmt::format("sync.compress={}", codecs[job.seed % (needs_precise_codec ? 2 : 4)]))
+            .with(fmt::format("sync.topology={}", topologies[(job.seed + job.seed / 4) % 4]));
+    SCOPED_TRACE(job.text());
+    const Observations seen = observe(job);
+    expect_mean_after_each_epoch(seen);
+    // Under a lossy codec the replicas come together more slowly.
+    EXPECT_LT(seen.error_of(seen.in_last_step), kLargestChange / 4);
+  }
+}
+
+// A lost connection begins a new generation, which discards the exchanges in flight. The sum is
+// then no longer exact, but the job must finish, and the replicas must still agree.
+TEST(Replicas, After_lost_connections_all_workers_still_agree) {
+  for (Job job : jobs_of(kAllSchemes, seeds(2, 8))) {
+    if (!job.faults) continue;
+    job.loses_connections = true;
+    SCOPED_TRACE(job.text());
+    const Observations seen = observe(job);
+    for (const auto& shown : seen.after_epoch) EXPECT_TRUE(Observations::are_equal(shown));
+    for (const Values& values : seen.in_last_step) expect_near(values, seen.after_epoch[1].at(0));
   }
 }
 
 // This plan adds the changes, which travel as 16-bit floats.
 TEST(Replicas, Under_merge_each_change_reaches_each_node_once) {
-  for (const uint64_t seed : seeds(2, 8)) {
-    for (const ApiLevel level : kLevels) {
-      SCOPED_TRACE(case_text("merge", level, seed));
-      const Observations seen = observe("merge", level, seed);
-      for (const std::vector<Values>& shown : seen.after_epoch) {
-        EXPECT_LT(seen.error_of(shown, 1), kLargestChange / 10);
-        EXPECT_TRUE(Observations::are_equal(shown));
-      }
+  for (const Job& job : jobs_of({"merge"}, seeds(2, 8))) {
+    SCOPED_TRACE(job.text());
+    const Observations seen = observe(job);
+    for (const std::vector<Values>& shown : seen.after_epoch) {
+      EXPECT_LT(seen.error_of(shown, 1), kLargestChange / 10);
+      EXPECT_TRUE(Observations::are_equal(shown));
     }
   }
 }
@@ -170,30 +254,98 @@ TEST(Replicas, Under_merge_each_change_reaches_each_node_once) {
 TEST(Replicas, After_a_round_of_all_workers_they_are_the_same_bits_with_any_codec) {
   const std::pair<const char*, uint32_t> schemes[] = {
       {"allreduce", 1}, {"local(4)", 4}, {"outer(2)", 2}};
-  for (const uint64_t seed : seeds(2, 8)) {
-    for (const auto& [scheme, period] : schemes) {
+  for (const auto& [scheme, period] : schemes) {
+    for (const Job& plain : jobs_of({scheme}, seeds(2, 8))) {
       for (const std::string codec : {"none", "bf16", "quantise(4)", "topk(0.25)"}) {
-        for (const ApiLevel level : kLevels) {
-          const Observations seen = observe(scheme, level, seed, {"sync.compress=" + codec});
-          EXPECT_TRUE(seen.agree_every(period)) << codec << ", " << case_text(scheme, level, seed);
-        }
+        const Job job = plain.with("sync.compress=" + codec);
+        EXPECT_TRUE(observe(job).agree_every(period)) << job.text();
       }
     }
+  }
+}
+
+TEST(Replicas, The_same_seed_gives_the_same_bits) {
+  for (Job job : jobs_of(kAllSchemes, seeds(1, 2))) {
+    job.descends = true;
+    EXPECT_EQ(observe(job).by_step, observe(job).by_step) << job.text();
+  }
+}
+
+// sync.strict gives each worker fixed blocks, so nothing but the protocol could depend on timing.
+TEST(Replicas, Where_all_wait_the_result_does_not_depend_on_faults_or_speeds) {
+  for (Job job : jobs_of({"allreduce", "local(4)", "outer(2)"}, seeds(1, 4))) {
+    job.descends = true;
+    job = job.with("sync.strict=true");
+    Job calm = job;
+    calm.faults = false, calm.slowest_speed = 1;
+    EXPECT_EQ(observe(job).after_epoch[1], observe(calm).after_epoch[1]) << job.text();
+  }
+}
+
+TEST(Replicas, Schemes_that_take_the_exact_mean_descend_along_the_mean_gradient) {
+  Values wanted{};
+  for (uint32_t step = 0; step < 4; ++step) {
+    for (uint32_t i = 0; i < kValues; ++i) {
+      float change = 0;
+      for (uint32_t w = 0; w < kWorkers; ++w) change += descent(w, i, wanted[i]);
+      wanted[i] += change / kWorkers;
+    }
+  }
+  const std::pair<const char*, std::vector<std::string>> schemes[] = {
+      {"allreduce", {}},
+      {"outer(1)", {"sync.outer_rate=1", "sync.outer_momentum=0"}},
+      {"groups(4, 4)", {}},
+      {"consensus", {"sync.topology=complete"}}};
+  for (const auto& [scheme, settings] : schemes) {
+    for (Job job : jobs_of({scheme}, seeds(1, 4))) {
+      job.descends = true, job.settings = settings;
+      SCOPED_TRACE(job.text());
+      const Observations seen = observe(job);
+      for (const Values& values : seen.by_step.at(4)) expect_near(values, wanted);
+    }
+  }
+}
+
+TEST(Replicas, One_worker_descends_as_if_nothing_were_averaged) {
+  Values wanted{};
+  for (uint32_t step = 0; step < kBlocks[0] * kStepsPerBlock; ++step) {
+    for (uint32_t i = 0; i < kValues; ++i) wanted[i] += descent(0, i, wanted[i]);
+  }
+  for (Job job : jobs_of(kAllSchemes, seeds(1, 1))) {
+    if (job.scheme.starts_with("outer") || job.scheme == "merge") continue;  // they change steps
+    job.descends = true, job.nodes = 1;
+    SCOPED_TRACE(job.text());
+    expect_near(observe(job).after_epoch[0].at(0), wanted);
+  }
+}
+
+// The steps of the worker that is eight times as slow as the others. An equal share would be 20.
+uint32_t steps_of_straggler(Job job) {
+  job.slowest_speed = 0.125;
+  return observe(job).steps[job.seed % kWorkers];
+}
+
+TEST(Replicas, Asynchronous_schemes_leave_less_work_to_a_straggler) {
+  for (const Job& job : jobs_of({"gossip", "merge", "groups(4, 2)"}, seeds(2, 8))) {
+    EXPECT_LE(steps_of_straggler(job), 12u) << job.text();
   }
 }
 
 // The negative controls.
 TEST(Replicas, Schemes_that_promise_less_are_caught) {
   for (const ApiLevel level : kLevels) {
-    const Observations with_momentum = observe("outer(2)", level, 1);
+    const Observations with_momentum = observe({"outer(2)", level});
     EXPECT_TRUE(Observations::are_equal(with_momentum.after_epoch[1]));
     EXPECT_GT(with_momentum.error_of(with_momentum.after_epoch[1]), kTolerance);
-    const Observations seldom = observe("local(1000)", level, 1);
+    const Observations seldom = observe({"local(1000)", level});
     EXPECT_FALSE(seldom.agree_every(4));
-    const Observations averaged = observe("gossip", level, 1);
+    const Observations averaged = observe({"gossip", level});
     EXPECT_FALSE(averaged.agree_every(1));
     EXPECT_GT(averaged.error_of(averaged.after_epoch[0], 1), kLargestChange / 10);
     EXPECT_GT(averaged.error_of(averaged.by_step.at(8)), kTolerance);
+    EXPECT_GT(steps_of_straggler({"allreduce", level}), 12u);
+    // Gossip depends on timing, so this also shows that the faults have an effect.
+    EXPECT_NE(averaged.by_step, observe({"gossip", level, 1, /*faults=*/true}).by_step);
   }
 }
 
