@@ -111,8 +111,9 @@ TEST(Partitions, A_proposer_that_is_to_be_removed_leaves_that_to_the_membership_
 
 // In each of these, a node removed itself without seeing that a link between two others had failed
 // too. The second removal then took the backup of its rows, or the rows whose backup it had held.
+// In the last one, resets made the second node look as if it had exited.
 TEST(Partitions, Two_removals_in_a_row_spare_a_node_or_the_holder_of_its_backups) {
-  for (const uint64_t seed : {745, 1453, 1557}) {
+  for (const uint64_t seed : {745, 1453, 1557, 20242}) {
     Trial trial = partition_trial(seed);
     draw_level(trial);
     ASSERT_TRUE(trial.partition->shape == Shape::partial && has_viable_majority(trial));

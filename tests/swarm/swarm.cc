@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cstdio>
-#include <cstdlib>
 #include <list>
 #include <stdexcept>
 
@@ -150,7 +149,7 @@ std::function<void(Run&)> TrialRun::program_of(Life& life) {
 
 // The world also unwinds the programs of processes that are gone.
 bool TrialRun::trusts_rows(const Life& me) const {
-  return outcome_.rows_lost == 0 && !me.died && !me.over;
+  return watch_.rows_lost() == 0 && !me.died && !me.over;
 }
 
 Ledger::Presence TrialRun::presence(const Life& who, const Life& me) const {
@@ -316,18 +315,18 @@ void TrialRun::ambush() {
   world_->inject(fault);
 }
 
-// Measures what the nodes remember in case another one dies.
+// Measures what the nodes hold besides rows.
 void TrialRun::measure() {
-  TableStateMachine::Remembered& most = outcome_.remembered;
+  TableStateMachine::Bookkeeping& most = outcome_.bookkeeping;
   for (NodeId n{0}; n.value < world_->nodes(); ++n.value) {
     if (!world_->alive(n)) continue;
     const auto* table =
         dynamic_cast<TableStateMachine*>(world_->core(n).machine(StateMachineId::table));
     if (table == nullptr) continue;
-    const TableStateMachine::Remembered now = table->remembered();
-    most.units = std::max(most.units, now.units);
-    most.journal_bytes = std::max(most.journal_bytes, now.journal_bytes);
-    most.migrations = std::max(most.migrations, now.migrations);
+    const TableStateMachine::Bookkeeping now = table->bookkeeping();
+    most.log_bytes = std::max(most.log_bytes, now.log_bytes);
+    most.directory_entries = std::max(most.directory_entries, now.directory_entries);
+    most.retained_partitions = std::max(most.retained_partitions, now.retained_partitions);
   }
 }
 
@@ -335,7 +334,7 @@ void TrialRun::note_rings() {
   const Membership& membership = world_->membership_in_store();
   const auto whole = [&](const Member& m) {
     const StateMachine* table = world_->core(m.node).machine(StateMachineId::table);
-    return membership.nodes() == 1 || static_cast<const TableStateMachine*>(table)->whole_backups();
+    return membership.nodes() == 1 || static_cast<const TableStateMachine*>(table)->is_replicated();
   };
   if (rings_.size() > 1 && is_calm() && std::ranges::all_of(membership.members, whole))
     rings_.clear();
@@ -428,9 +427,6 @@ Outcome TrialRun::run() {
   in_world.deadline = last_fault_ + trial_.patience;
   in_world.record_trace = trial_.traced;
   in_world.log = [this](Instant now, NodeId node, Level, std::string_view line) {
-    // Table machines log how many rows died with all nodes that had them.
-    const size_t lost = line.find("` were only on lost nodes");
-    if (lost != line.npos) outcome_.rows_lost += std::strtoull(line.data(), nullptr, 10);
     if (!trial_.aloud) return;
     std::printf("%10.4f node %u: %.*s\n", static_cast<double>(now.ns) * 1e-9, node.value,
                 static_cast<int>(line.size()), line.data());
@@ -468,6 +464,7 @@ Outcome TrialRun::run() {
   outcome_.partitions = trial_.partition && trial_.partition->at < world_->now();
   outcome_.first_loss = watch_.first_loss();
   outcome_.loss = watch_.loss();
+  outcome_.rows_lost = watch_.rows_lost();
   outcome_.views = watch_.views();
   if (trial_.traced) std::fputs(world_->trace().text().c_str(), stderr);
   world_.reset();
@@ -482,6 +479,7 @@ Yard::Entry& Yard::entry(const Trial& t) {
       t.model + "|" + t.scheme + "|" + t.placement + "|" + t.compress + "|" + t.topology;
   for (const uint32_t n : {t.copies, t.nodes, t.newcomers, t.workers, t.epochs})
     key += "|" + std::to_string(n);
+  if (t.tiny_cache) key += "|tiny cache";
   Entry& entry = entries_[key];
   if (!entry.task) {
     entry.job = job_of(t);

@@ -26,7 +26,7 @@ struct Outcome {
   bool both_died = false;  // a node and the keeper of its backups, before their rows had moved
   uint64_t deaths_in_moves = 0;  // of a counting job
   uint64_t rows_counted = 0;     // rows that were compared with the ledger of a counting job
-  TableStateMachine::Remembered remembered;  // largest on any node of a counting job
+  TableStateMachine::Bookkeeping bookkeeping;  // largest on any node of a counting job
   uint64_t views = 0;
   uint32_t max_nodes = 0;  // of any membership
   uint64_t events = 0;

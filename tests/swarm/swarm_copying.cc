@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <array>
+#include <numeric>
 #include <optional>
 
 #include "hemiola/core/random.h"
@@ -15,6 +16,44 @@ constexpr uint32_t kBlocksOfAnEpoch = kCopyingExamples / kBlockSize;
 constexpr uint32_t kKeysOfAStep = 5;
 constexpr uint32_t kFeatures = 60;
 constexpr float kLearningRate = 0.05F;
+
+// A table whose rows the programs number from 0. If the trial's tables are sparse, the keys behind
+// these numbers are spread over all 64 bits.
+class NumberedTable {
+ public:
+  NumberedTable(Run& run, const Trial& trial, const char* name, TableShape shape)
+      : rows_(shape.rows), sparse_(trial.sparse), table_(declare(run, name, std::move(shape))) {}
+
+  Pulled pull(std::span<const uint32_t> rows) const { return table_.pull(keys_of(rows)); }
+  void push(std::span<const uint32_t> rows, std::span<const float> updates) const {
+    table_.push(keys_of(rows), updates);
+  }
+  std::vector<float> values() const {
+    if (!sparse_) return table_.values();
+    std::vector<uint32_t> all(rows_);
+    std::iota(all.begin(), all.end(), 0u);
+    const Pulled pulled = pull(all);
+    std::vector<float> values;
+    for (const uint32_t row : all)
+      values.insert(values.end(), pulled[row].begin(), pulled[row].end());
+    return values;
+  }
+
+ private:
+  Table declare(Run& run, const char* name, TableShape shape) const {
+    if (sparse_) shape.rows = 0;
+    return run.table(name, shape);
+  }
+  std::vector<uint64_t> keys_of(std::span<const uint32_t> rows) const {
+    std::vector<uint64_t> keys;
+    for (const uint32_t row : rows) keys.push_back(sparse_ ? mix(row) : row);
+    return keys;
+  }
+
+  const uint64_t rows_;
+  const bool sparse_;
+  const Table table_;
+};
 
 // `train` gets the epoch and the first example of a step, and returns the sum of its losses.
 // `at_rest` is called after the blocks of each epoch, while no worker pushes.
@@ -73,10 +112,12 @@ float label_of(size_t example, std::span<const uint32_t> features) {
 }  // namespace
 
 void count_by_copying(Run& run, const Process& process, Ledger& ledger, const CountHooks& hooks) {
-  const Table counts = run.table("counts", {.rows = kCountedRows, .dim = kCountedLives});
-  std::optional<Table> exact;
-  if (process.trial.has_exact_table()) {
-    exact = run.table("exact", {.rows = kCountedRows, .exact = !process.trial.omits_exact});
+  const Trial& trial = process.trial;
+  const NumberedTable counts(run, trial, "counts", {.rows = kCountedRows, .dim = kCountedLives});
+  std::optional<NumberedTable> exact;
+  if (trial.has_exact_table()) {
+    exact.emplace(run, trial, "exact",
+                  TableShape{.rows = kCountedRows, .exact = !trial.omits_exact});
   }
   std::vector<float> deltas(kKeysOfAStep * kCountedLives);
   const bool has_cell = hooks.life < kCountedLives;
@@ -89,7 +130,7 @@ void count_by_copying(Run& run, const Process& process, Ledger& ledger, const Co
     for (size_t i = 0; has_cell && i < keys.size(); ++i) {
       ledger.added(hooks.life, Key{keys[i]}, hooks.now());
     }
-    if (exact) exact->push(draw_keys(mix(first), kCountedRows), {1, 1, 1, 1, 1});
+    if (exact) exact->push(draw_keys(mix(first), kCountedRows), std::vector(kKeysOfAStep, 1.0F));
     return 0.0;
   };
   run_epochs(run, process, count, [&](int epoch) {
@@ -103,11 +144,13 @@ void count_by_copying(Run& run, const Process& process, Ledger& ledger, const Co
 
 void learn_by_copying(Run& run, const Process& process) {
   std::vector<float> replica(kFeatures);
-  std::optional<Table> table;
+  std::optional<NumberedTable> table;
   if (process.trial.averages()) {
     run.replica("weights", replica);
   } else {
-    table = run.table("weights", {.rows = kFeatures});
+    TableShape shape{.rows = kFeatures};
+    if (process.trial.sparse) shape.optimizer = sgd(kLearningRate);
+    table.emplace(run, process.trial, "weights", shape);
   }
   run.describe({.examples = kCopyingExamples});
 
@@ -123,7 +166,7 @@ void learn_by_copying(Run& run, const Process& process) {
       loss += error * error;
       const float delta = kLearningRate * error;
       if (table) {
-        table->push(features, std::vector(features.size(), delta));
+        table->push(features, std::vector(features.size(), process.trial.sparse ? -error : delta));
       } else {
         for (const uint32_t feature : features) replica[feature] += delta;
       }

@@ -25,7 +25,8 @@ struct Process {
 // push exactly once, for as long as `hooks` trusts the rows.
 void count_by_copying(Run& run, const Process& process, Ledger& ledger, const CountHooks& hooks);
 
-// A sparse linear regression, whose weights are a replica under averaging and a table otherwise.
+// A sparse linear regression, whose weights are a replica under averaging and a table otherwise. A
+// sparse table gets gradients, which its optimizer applies.
 void learn_by_copying(Run& run, const Process& process);
 
 }  // namespace hemiola::swarm

@@ -173,11 +173,12 @@ TEST(SlowSwarm, What_is_remembered_is_bounded_however_many_die) {
   Yard yard;
   for (const auto& [scheme, placement] : std::vector<std::pair<const char*, const char*>>{
            {"bsp", "static"}, {"ssp(2)", "relocate"}, {"essp(2)", "nups"}, {"async", "intent"}}) {
-    TableStateMachine::Remembered most[2];
+    TableStateMachine::Bookkeeping most[2];
     for (const bool longer : {false, true}) {
       Trial trial = counting_trial(1);
       trial.scheme = scheme, trial.placement = placement;
       trial.nodes = 4, trial.workers = 2;
+      trial.tiny_cache = false;
       trial.epochs = longer ? 60 : 6;
       trial.faults.clear();
       for (uint32_t i = 0; i < (longer ? 20u : 2u); ++i) {
@@ -186,14 +187,14 @@ TEST(SlowSwarm, What_is_remembered_is_bounded_however_many_die) {
       trial.back_after = milliseconds(100);
       const Outcome outcome = yard.run(trial);
       ASSERT_EQ(outcome.wrong, "");
-      most[longer] = outcome.remembered;
+      most[longer] = outcome.bookkeeping;
       EXPECT_EQ(outcome.faults.at(sim::Fault::Kind::kill), trial.faults.size());
     }
     // Never more than the table itself.
-    EXPECT_LE(most[1].journal_bytes, kCountedRows * kCountedLives * sizeof(float));
-    EXPECT_LE(most[1].journal_bytes, 2 * most[0].journal_bytes);
-    EXPECT_LE(most[1].units, 2 * most[0].units);
-    EXPECT_LE(most[1].migrations, 2 * most[0].migrations + 4);
+    EXPECT_LE(most[1].log_bytes, kCountedRows * kCountedLives * sizeof(float));
+    EXPECT_LE(most[1].log_bytes, 2 * most[0].log_bytes);
+    EXPECT_LE(most[1].directory_entries, 2 * most[0].directory_entries);
+    EXPECT_LE(most[1].retained_partitions, 2 * most[0].retained_partitions + 4);
   }
 }
 

@@ -82,6 +82,12 @@ void draw_rotation(Trial& trial) {
   if (trial.model == "mf" && Random(mix(trial.seed, 0x6c656e64)).chance(0.2)) trial.rotate();
 }
 
+void draw_storage(Trial& trial) {
+  Random random(mix(trial.seed, 0x6361636865));
+  trial.tiny_cache = random.chance(0.3);
+  trial.sparse = random.chance(0.5);
+}
+
 void draw_faults(Trial& trial, Random& random) {
   sim::SwizzleOptions o;
   o.nodes = trial.nodes;
@@ -159,6 +165,7 @@ Trial counting_trial(uint64_t seed) {
   trial.faults = sim::swizzle(trial.seed, o);
   trial.back_after = milliseconds(static_cast<int64_t>(20 + random.below(2000)));
   draw_leavings(trial);
+  draw_storage(trial);
   return trial;
 }
 
@@ -187,6 +194,7 @@ Trial random_trial(uint64_t seed) {
   draw_scheme(trial, random);
   draw_faults(trial, random);
   draw_leavings(trial);
+  draw_storage(trial);
   draw_the_worst(trial);
   draw_throws(trial);
   draw_rotation(trial);
@@ -199,6 +207,8 @@ std::string to_string(const Trial& t) {
   std::string text = t.model + (t.copying ? " by copying" : "") + " under " + t.scheme;
   if (!t.averages()) text += ", " + t.placement + ", copies " + std::to_string(t.copies);
   if (!t.averages() && t.large()) text += ", large";
+  if (!t.averages() && t.copying && t.sparse) text += ", sparse";
+  if (!t.averages() && t.tiny_cache) text += ", tiny cache";
   if (!t.topology.empty()) text += ", " + t.topology;
   if (t.compress != "none") text += ", " + t.compress;
   text += ", " + std::to_string(t.nodes) + "+" + std::to_string(t.newcomers) + " nodes x " +
@@ -254,6 +264,7 @@ Job job_of(const Trial& trial) {
   } else {
     set("sync.placement=" + trial.placement);
     set("sync.copies=" + std::to_string(trial.copies));
+    if (trial.tiny_cache) set("sync.cache_mb=0");
   }
   return make_job(text);
 }

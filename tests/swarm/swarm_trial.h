@@ -10,7 +10,7 @@
 #include "hemiola/cluster/options.h"
 #include "hemiola/sim/faults.h"
 #include "hemiola/sim/partition.h"
-#include "hemiola/table/rows/options.h"
+#include "hemiola/table/options/options.h"
 #include "job/job.h"
 
 namespace hemiola::swarm {
@@ -24,6 +24,8 @@ struct Trial {
   std::string topology;              // for averages; empty: depends on the scheme
   std::string compress = "none";
   uint32_t copies = 1;
+  bool tiny_cache = false;  // a node caches only two rows of other nodes
+  bool sparse = false;      // at the copying level: the tables are sparse, with 64-bit ids as keys
   uint32_t nodes = 3;
   uint32_t newcomers = 0;  // nodes that join later, by a restart among the faults
   uint32_t workers = 1;    // on each node
@@ -54,7 +56,7 @@ struct Trial {
   void use_copying_level();
   void rotate();  // has the placement of that name
 
-  // Its tables count as large, so their rows move behind the training, in many slices.
+  // Its tables count as large, so their partitions are copied behind the training.
   bool large() const { return seed % 2 == 1; }
   bool counts() const { return model == "counts"; }
   bool has_exact_table() const { return copying && counts() && placement == "static"; }

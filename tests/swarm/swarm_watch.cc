@@ -110,6 +110,8 @@ void Watch::heard(Life& life, const Notice& notice) {
     if (epoch <= life.membership.generation.value)
       say_wrong(name(life) + " went back to an older view");
     life.membership = changed->membership;
+  } else if (const auto* ready = std::get_if<StateReady>(&notice)) {
+    rows_lost_ += ready->rows.from_checkpoint + ready->rows.initial;
   } else if (std::holds_alternative<JobStarted>(notice)) {
     life.started = true;
     life.started_under = life.membership.generation;

@@ -63,6 +63,8 @@ class Watch {
   bool anyone_knows() const;
   double first_loss() const { return first_loss_; }
   double loss() const { return loss_; }
+  // Rows that nodes have reported as rolled back or reset, because all their copies were gone.
+  uint64_t rows_lost() const { return rows_lost_; }
   uint64_t views() const { return views_.size(); }
   std::function<void(Life&)> on_over;
   std::function<void()> on_membership;  // called before a new membership is checked
@@ -101,6 +103,7 @@ class Watch {
   bool early_ = false;
   bool given_up_ = false;
   std::map<uint32_t, double> ended_;  // by epoch
+  uint64_t rows_lost_ = 0;
   double first_loss_ = 0;
   double loss_ = 0;
   std::string wrong_;
