@@ -72,6 +72,7 @@ void Client::push(TableId table, std::span<const Key> keys, std::span<const floa
         fmt::format("a push of {} floats for {} rows of table `{}`: it needs {} floats for each",
                     updates.size(), keys.size(), tables_.options(table).spec.name, length));
   }
+  has_strict_updates_ |= tables_.options(table).staleness.strict;
   if (!keys.empty()) rows.push(read_time(table), keys, updates, step);
 }
 
@@ -83,6 +84,7 @@ void Client::rows(TableId table, std::span<const Key> keys, Access how, std::spa
                     "gradients instead",
                     tables_.options(table).spec.name));
   }
+  has_strict_updates_ |= how == Access::write && tables_.options(table).staleness.strict;
   if (const auto array = direct(table)) {
     for (size_t i = 0; i < keys.size(); ++i) out[i] = array->base + keys[i].value * array->stride;
     stats_[table.value].local_rows += keys.size();
@@ -150,6 +152,7 @@ void Client::release_rows() {
 
 void Client::tick() {
   clock_ = clock_ + 1;
+  has_strict_updates_ = false;
   if (tables_.ticks_alone()) return;
   table::FlushCall& call = prepare_flush(TableCall::Operation::tick);
   call.intents.swap(intents_);
@@ -162,6 +165,7 @@ void Client::tick() {
 
 uint64_t Client::secure(bool wait) {
   if (tables_.ticks_alone()) return 0;
+  if (has_strict_updates_) tick();
   table::FlushCall& call = prepare_flush(TableCall::Operation::secure);
   call.wait = wait;
   calls_->post(call, clock_);
@@ -176,6 +180,7 @@ void Client::barrier() {
   calls_->post(call, clock_);
   calls_->wait_for_flushes();
   clock_ = floor_ = call.clock;
+  has_strict_updates_ = false;
 }
 
 }  // namespace hemiola

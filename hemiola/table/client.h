@@ -99,7 +99,8 @@ class Client final : public SampledRows {
   // Returns an increasing number that stands for all changes of this worker so far. Once
   // safe_point() has reached it, the changes are in the backups and survive the failure of a node.
   // With `wait` it returns only then, and after a round trip to the node that has this node's
-  // backups. Without backups it returns 0.
+  // backups. Without backups it returns 0. The updates of a strict table take effect only when
+  // their clock ends, so it ticks first if there are any.
   uint64_t secure(bool wait);
   uint64_t safe_point() const { return tables_.safe_point.load(std::memory_order_acquire); }
 
@@ -113,7 +114,8 @@ class Client final : public SampledRows {
 
   TableSet& tables_;
   Clock clock_;
-  Clock floor_;  // the clock after the last barrier
+  Clock floor_;                      // the clock after the last barrier
+  bool has_strict_updates_ = false;  // in the current clock
   std::vector<TableStats> stats_;
   std::unique_ptr<table::CallPoster> calls_;
   std::vector<std::unique_ptr<table::TableAccess>> access_;  // by table

@@ -201,6 +201,7 @@ void RowService::poll() {
 }
 
 void RowService::advance(Clock complete, bool at_barrier) {
+  last_push_of_complete_clocks_ = flushed();
   applier_.advance(complete);
   server_.advance(complete, at_barrier);
   if (!at_barrier) return;
@@ -274,8 +275,9 @@ void RowService::flush(const FlushCall& call, RowUses& uses) {
 void RowService::act_on_intents(WorkerId worker, Clock clock) {
   CacheParts& parts = cache_of(worker);
   const CachePolicy& policy = table_.policy;
-  const CopyMode mode = policy.mode_on_intent();
   for (Intent& intent : intents_.activate(worker, clock, context_.now)) {
+    const bool is_ahead = intent.last > clock + 1 || table_.options.placement.adapts();
+    const CopyMode mode = is_ahead ? policy.mode_on_intent() : policy.mode_on_demand();
     // A subscription is kept fresh anyway, so its first values need not wait for a clock.
     const Clock needed =
         mode == CopyMode::temporary
@@ -336,7 +338,9 @@ TableService::Commit RowService::begin_commit(bool hurry) {
     parts->sender.write_back();
     parts->sender.finish();
   }
-  return {flushed(), replicator_.request_sweep(hurry)};
+  // Other workers' pushes of the current clock are held back until the one that waits has ticked.
+  const bool strict = table_.options.staleness.strict;
+  return {strict ? last_push_of_complete_clocks_ : flushed(), replicator_.request_sweep(hurry)};
 }
 
 bool RowService::is_committed(const Commit& commit) const {

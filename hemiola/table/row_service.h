@@ -88,6 +88,7 @@ class RowService final : public TableService {
   uint32_t nodes_resending_ = 0;
   uint64_t reported_sweep_ = 0;
   Clock last_barrier_;
+  uint64_t last_push_of_complete_clocks_ = 0;  // of a strict table
 };
 
 }  // namespace hemiola::table

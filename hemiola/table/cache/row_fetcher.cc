@@ -61,9 +61,10 @@ void RowFetcher::prefetch(std::span<const Key> keys, CopyMode mode, Clock needed
     copy.unused_refreshes = 0;
     if (is_temporary) evictor_.keep_for(slot, clocks);
     if (copy.is_subscribed() || copy.subscribing) continue;
-    // Under a bound above 0 even a copy that would do is fetched again, because newer is better.
+    // For a later clock even a copy that would do is fetched again, because newer is better.
+    const bool is_for_now = clocks == 1 || table_.options.staleness.bound == 0;
     const bool will_do = (copy.pulls_in_flight > 0 && copy.requested >= needed) ||
-                         (table_.options.staleness.bound == 0 && cache_.is_fresh(copy, needed));
+                         (is_for_now && cache_.is_fresh(copy, needed));
     if (is_temporary && will_do) continue;
     copy.announced = true;
     request(slot, mode, needed);
@@ -77,7 +78,7 @@ void RowFetcher::request(uint32_t slot, CopyMode mode, Clock needed) {
   copy.subscribing |= mode != CopyMode::temporary;
   ++rows_in_flight_;
   Draft& draft = drafts_[copy.owner.value];
-  const bool is_full = draft.keys.size() * table_.format.read_form().bytes() >= kSectionBytes;
+  const bool is_full = draft.keys.size() * table_.format.float_form().bytes() >= kSectionBytes;
   if (is_full || draft.mode != mode) send_pull(copy.owner, needed);
   if (draft.keys.empty()) drafted_.push_back(copy.owner);
   draft.mode = mode;
@@ -107,7 +108,7 @@ void RowFetcher::send_pulls(Clock needed) {
 
 bool RowFetcher::on_rows(NodeId owner, const RowsHead& head, std::span<const std::byte> rows) {
   const RowFormat& format = table_.format;
-  const RowForm& form = head.mode == CopyMode::lease ? format.float_form() : format.read_form();
+  const RowForm& form = format.form_of_copy(head.mode == CopyMode::lease);
   if (head.mode == CopyMode::lease && !table_.policy.leases()) return false;
   std::vector<uint32_t> slots;
   std::optional<Records> records;

@@ -83,7 +83,8 @@ void UpdateSender::send_unleased() {
     if (copy.state == CacheEntry::State::leased) {
       dirty_leases_.push_back(dirty_[i]);
     } else {
-      send_change(dirty_[i], false);
+      // A copy that is about to be dropped would send its rounding errors as floats anyway.
+      send_change(dirty_[i], table_.options.placement.adapts() && !copy.is_subscribed());
     }
   }
   dirty_.clear();

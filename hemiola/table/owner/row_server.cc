@@ -150,8 +150,7 @@ void RowServer::send_collected() {
 
 void RowServer::send_rows(NodeId to, RowsHead head, std::span<const Outgoing> rows) {
   const RowFormat& format = table_.format;
-  // The holder of a lease continues from these values, so they are not rounded.
-  const RowForm& form = head.mode == CopyMode::lease ? format.float_form() : format.read_form();
+  const RowForm& form = format.form_of_copy(head.mode == CopyMode::lease);
   const bool with_keys = head.request == 0;
   const size_t record_bytes = form.bytes() + (with_keys ? format.key_bytes() : 0);
   head.applied = applied_[to.value];

@@ -43,7 +43,8 @@ class RowFormat {
   }
 
   const RowForm& float_form() const { return floats_; }
-  const RowForm& read_form() const { return read_; }  // of copies that are sent to other nodes
+  // The holder of a lease will replace the optimizer's state, so it gets that without rounding.
+  const RowForm& form_of_copy(bool leased) const { return leased && !adds() ? floats_ : read_; }
   const RowForm& form_of(UpdateKind kind) const {
     if (kind == UpdateKind::gradient) return gradient_;
     return kind == UpdateKind::coded_delta ? coded_ : floats_;
