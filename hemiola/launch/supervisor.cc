@@ -63,7 +63,9 @@ class Supervisor {
         signals_(intercept_stop_signals()),
         result_{.user_program = places_.user_program(), .nodes = config.cluster.nodes} {
     if (!places_.store_socket().empty()) store_.emplace(options.program, places_.store_socket());
-    if (config.survives()) control_socket_.emplace(places_.folder() + "/control", flags.run_folder);
+    if (config.survives() && !flags.run_folder.empty()) {  // requests find a job by its folder
+      control_socket_.emplace(places_.folder() + "/control", flags.run_folder);
+    }
   }
   ~Supervisor() { kill_all(); }
 
