@@ -296,7 +296,8 @@ TEST(UserProgram, A_mistake_gets_a_sentence_and_nobody_hangs) {
 TEST(UserProgram, Optimizer_state_starts_as_zeros_behind_the_parameters) {
   for (const int nodes : {1, 3}) {
     simulate(silent({.nodes = nodes}), [&](hemiola::Run& run) {
-      const Table given = run.table("given", {2, 2, values({1, 2, 3, 4}), 1});
+      const Table given =
+          run.table("given", {.rows = 2, .dim = 2, .init = values({1, 2, 3, 4}), .state_dim = 1});
       const Table equal = run.table("equal", {.rows = 1, .init = constant(7), .state_dim = 2});
       EXPECT_EQ(given.values(), (std::vector<float>{1, 2, 0, 3, 4, 0}));
       EXPECT_EQ(equal.values(), (std::vector<float>{7, 0, 0}));

@@ -277,9 +277,9 @@ TEST(SparseTables, Impossible_calls_are_refused) {
   });
 }
 
-// The scheme with which a linear model of 8 MB has finished on four nodes.
+// The scheme with which a linear model of 2 MB has finished on four nodes.
 std::string scheme_of_run(const std::string& memory_mb, const std::string& scheme = "auto") {
-  const Job job = make_job({"model.kind=linear", "data.features=1000000", "data.examples=2000",
+  const Job job = make_job({"model.kind=linear", "data.features=250000", "data.examples=2000",
                             "train.epochs=1", "cluster.nodes=4", "sync.scheme=" + scheme,
                             "cluster.memory_mb=" + memory_mb});
   const test::TempFolder folder;
@@ -288,9 +288,9 @@ std::string scheme_of_run(const std::string& memory_mb, const std::string& schem
 }
 
 TEST(AutomaticScheme, Takes_tables_when_replicas_do_not_fit_into_a_node) {
-  EXPECT_EQ(scheme_of_run("64"), "merge");
-  EXPECT_EQ(scheme_of_run("24"), "essp(3)");
-  EXPECT_THROW(scheme_of_run("24", "merge"), Error);
+  EXPECT_EQ(scheme_of_run("16"), "merge");
+  EXPECT_EQ(scheme_of_run("6"), "essp(3)");
+  EXPECT_THROW(scheme_of_run("6", "merge"), Error);
 }
 
 }  // namespace
