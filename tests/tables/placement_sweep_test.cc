@@ -67,7 +67,7 @@ Storm random_storm(uint64_t seed, const Case& c) {
 
 Storm varied_storm(uint64_t seed, const Case& c) {
   Storm storm = random_storm(seed, c);
-  storm.variation = oracle::random_variation(seed);
+  storm.variation = oracle::random_variation(seed, name_of(c));
   if (!storm.sampling.empty()) storm.variation.sparse = false;  // samplers draw from a range
   if (storm.variation.many_nodes == 0) return storm;
   storm.nodes = storm.variation.many_nodes;
@@ -94,7 +94,9 @@ Seen run(const Storm& storm, sim::WorldOptions world) {
   job.setup = storm.make_setup();
   Watch watch(TableId{0}, job.setup.tables[0].spec, storm.rows);
   job.work = [&](WorkerPort& port, TableSet& tables) { work(port, tables, storm, seen.ledger); };
-  job.after_event = [&](const SimulatedJob::Nodes& nodes) { watch.after_event(nodes); };
+  job.after_event = [&](const SimulatedJob::Nodes& nodes, NodeId active) {
+    watch.after_event(nodes, active);
+  };
   job.at_end = [&](const SimulatedJob::Nodes& nodes) {
     watch.one_holder_each(nodes);
     if (storm.table.placement.adapts() && !storm.for_good)
@@ -137,11 +139,8 @@ TEST_P(PlacementSweep, Every_read_sees_what_the_scheme_promises_wherever_rows_ar
   const Seeds all = seeds(200, 270);
   for (const uint64_t seed : all) {
     const std::string again = replay(seed);
-    oracle::Plan plan = oracle::varied_plan(seed, GetParam().scheme);
+    oracle::Plan plan = oracle::varied_plan(seed, GetParam().scheme, GetParam().placement);
     plan.intents = Random(mix(seed, 4)).uniform();
-    for (auto& table : plan.tables) {
-      table.placement = parse_placement(GetParam().placement);
-    }
     const oracle::Outcome result = oracle::run(plan, oracle::random_world(seed, plan.nodes));
     ASSERT_EQ(result.violation, "") << again;
     reads += result.ledger.reads;

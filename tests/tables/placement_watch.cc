@@ -29,15 +29,18 @@ uint32_t Watch::copies_on(const TableSet& node) const {
       keys_, [&](Key key) { return node.holding(table_, key) == TableSet::Holding::copy; }));
 }
 
-void Watch::after_event(const Nodes& nodes) {
-  const size_t rows = std::min({kRowsPerEvent, kLookupsPerEvent / nodes.size(), keys_.size()});
-  for (size_t i = 0; i < rows; ++i) {
-    const uint32_t row = next_row_;
-    next_row_ = row + 1 < keys_.size() ? row + 1 : 0;
-    const std::optional<NodeId> holder = exclusive_holder(nodes, row);
-    if (!holder) continue;
-    moves_ += holders_[row] && holders_[row] != holder ? 1 : 0;
-    holders_[row] = holder;
+void Watch::after_event(const Nodes& nodes, NodeId active) {
+  if (next_row_.empty()) {
+    next_row_.resize(nodes.size());
+    for (uint32_t row = 0; row < keys_.size(); ++row) holders_[row] = exclusive_holder(nodes, row);
+  }
+  uint32_t& row = next_row_[active.value];
+  for (size_t i = 0; i < std::min(kRowsPerEvent, keys_.size()); ++i) {
+    row = row + 1 < keys_.size() ? row + 1 : 0;
+    if (holders_[row] == active) continue;
+    if (nodes[active.value]->holding(table_, keys_[row]) != TableSet::Holding::exclusive) continue;
+    holders_[row] = exclusive_holder(nodes, row);
+    ++moves_;
   }
   if (++events_ % (16 * nodes.size()) != 0) return;
   uint64_t copies = 0;

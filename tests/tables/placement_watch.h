@@ -17,8 +17,9 @@ class Watch {
   // Watches the rows with the numbers below `rows` (numbered_rows.h).
   Watch(TableId table, const TableSpec& spec, uint32_t rows);
 
-  // Throws Violation if two nodes hold a row exclusively. For large jobs each call checks a part.
-  void after_event(const Nodes& nodes);
+  // Throws Violation if two nodes hold a row exclusively. A node gets a row only in an event of
+  // its own, so only `active` is inspected. For large tables each call checks a part.
+  void after_event(const Nodes& nodes, NodeId active);
 
   // Call it when nothing is in flight: exactly one node holds each row exclusively.
   void one_holder_each(const Nodes& nodes) const;
@@ -29,7 +30,6 @@ class Watch {
   uint64_t copies() const { return copies_; }  // the largest number on all nodes together
 
  private:
-  static constexpr size_t kLookupsPerEvent = 64;
   static constexpr size_t kRowsPerEvent = 16;
 
   // Throws Violation if there are two.
@@ -39,7 +39,7 @@ class Watch {
   TableId table_;
   std::vector<Key> keys_;                       // by row
   std::vector<std::optional<NodeId>> holders_;  // by row: the last exclusive holder
-  uint32_t next_row_ = 0;
+  std::vector<uint32_t> next_row_;              // by node
   uint64_t events_ = 0;
   uint64_t moves_ = 0;
   uint64_t copies_ = 0;

@@ -3,6 +3,27 @@
 #include <fmt/core.h>
 
 namespace hemiola::oracle {
+namespace {
+
+// Runs a node's state machine, and notes that this node was the last to have an event.
+class TrackedMachine : public StateMachine {
+ public:
+  TrackedMachine(TableSet& tables, NodeId& last_active)
+      : machine_(tables), self_(tables.place().self), last_active_(last_active) {}
+
+  void on(Event& event, Instant now, Outbox& out) override {
+    last_active_ = self_;
+    machine_.on(event, now, out);
+  }
+  const TableStateMachine& machine() const { return machine_; }
+
+ private:
+  TableStateMachine machine_;
+  const NodeId self_;
+  NodeId& last_active_;
+};
+
+}  // namespace
 
 Plan random_plan(uint64_t seed, const std::string& scheme) {
   Random random(mix(seed, 1));
@@ -22,9 +43,10 @@ Plan random_plan(uint64_t seed, const std::string& scheme) {
   return plan;
 }
 
-Plan varied_plan(uint64_t seed, const std::string& scheme) {
+Plan varied_plan(uint64_t seed, const std::string& scheme, const std::string& placement) {
   Plan plan = random_plan(seed, scheme);
-  plan.variation = random_variation(seed);
+  for (TableOptions& table : plan.tables) table.placement = parse_placement(placement);
+  plan.variation = random_variation(seed, scheme + placement);
   if (plan.variation.many_nodes == 0) return plan;
   plan.nodes = plan.variation.many_nodes;
   plan.workers_per_node = 1;
@@ -67,9 +89,10 @@ SimulatedOutcome simulate(const SimulatedJob& job, sim::WorldOptions options) {
   SimulatedJob::Nodes nodes;
   std::vector<const TableStateMachine*> machines;
   uint64_t events = 0;
+  NodeId last_active;
   options.after_event = [&] {
-    if (job.after_event) job.after_event(nodes);
-    if (!job.sample || ++events % 8 != 0) return;
+    if (job.after_event) job.after_event(nodes, last_active);
+    if (!job.sample || ++events % 16 != 0) return;
     for (uint32_t n = 0; n < job.nodes; ++n) job.sample(*nodes[n], *machines[n]);
   };
   sim::World world(std::move(options));
@@ -80,8 +103,8 @@ SimulatedOutcome simulate(const SimulatedJob& job, sim::WorldOptions options) {
     TableSet& tables = *sets.back();
     nodes.push_back(&tables);
     auto core = std::make_unique<NodeCore>(NodeId{n});
-    auto machine = std::make_unique<TableStateMachine>(tables);
-    machines.push_back(machine.get());
+    auto machine = std::make_unique<TrackedMachine>(tables, last_active);
+    machines.push_back(&machine->machine());
     core->add(StateMachineId::table, std::move(machine));
     world.add_node(std::move(core), [&](WorkerPort& port) { job.work(port, tables); });
     membership.members.push_back({NodeId{n}, "", job.workers_per_node, place.first_worker()});

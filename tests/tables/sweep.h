@@ -19,8 +19,9 @@ struct SimulatedJob {
   uint32_t workers_per_node = 1;
   TableSetup setup;
   std::function<void(WorkerPort&, TableSet&)> work;
-  std::function<void(const Nodes&)> after_event;  // may be empty; throws Violation
-  std::function<void(const Nodes&)> at_end;       // called if all workers have finished
+  // May be empty; throws Violation. Its second argument is the node that has handled the event.
+  std::function<void(const Nodes&, NodeId)> after_event;
+  std::function<void(const Nodes&)> at_end;  // called if all workers have finished
   // May be empty. It is called for each node every few events.
   std::function<void(const TableSet&, const TableStateMachine&)> sample;
 };
@@ -40,9 +41,9 @@ struct Outcome {
 };
 
 // The job and the world of a seed. random_plan() has a few nodes, dense tables and a large cache.
-// varied_plan() is the same job with the Variation of the seed.
+// varied_plan() is the same job with a placement and with the Variation of the seed.
 Plan random_plan(uint64_t seed, const std::string& scheme);
-Plan varied_plan(uint64_t seed, const std::string& scheme);
+Plan varied_plan(uint64_t seed, const std::string& scheme, const std::string& placement = "static");
 sim::WorldOptions random_world(uint64_t seed, uint32_t nodes);
 
 Outcome run(const Plan& plan, sim::WorldOptions world);

@@ -149,7 +149,7 @@ Work random_work(uint64_t seed, const Setting& setting, const char* coding) {
 
 Work varied_work(uint64_t seed, const Setting& setting, const char* coding) {
   Work job = random_work(seed, setting, coding);
-  job.variation = random_variation(seed);
+  job.variation = random_variation(seed, std::string(setting.scheme) + setting.placement);
   job.variation.optimizer = false;  // these rows have state of their own
   if (job.variation.many_nodes == 0) return job;
   job.nodes = job.variation.many_nodes;

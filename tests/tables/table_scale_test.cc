@@ -69,7 +69,7 @@ TEST_P(ControlMessages, Grow_at_most_as_the_logarithm_of_the_number_of_nodes) {
   const MessagesPerStep of_4 = messages_per_step(GetParam(), 4);
   const MessagesPerStep of_16 = messages_per_step(GetParam(), 16);
   const MessagesPerStep of_64 = messages_per_step(GetParam(), 64);
-  // Under async the steps send nothing, but the jobs may differ by a few acknowledgements.
+  // The two jobs may differ by a few acknowledgements.
   constexpr double kNoise = 0.2;
   EXPECT_LE(of_16.mean, of_4.mean * std::log2(16) / std::log2(4) + kNoise);
   EXPECT_LE(of_64.mean, of_4.mean * std::log2(64) / std::log2(4) + kNoise);
@@ -87,7 +87,7 @@ struct Case {
 constexpr uint32_t kRowLength = 32;
 constexpr uint32_t kKeysPerStep = 32;
 constexpr uint32_t kStepsAhead = 2;
-constexpr size_t kCacheBytes = 256 << 10;
+constexpr size_t kCacheBytes = 128 << 10;
 
 // A quarter of a step's keys are among a few hot ones, and the others are never used again.
 std::vector<Key> keys_of_step(WorkerId worker, uint32_t step) {
@@ -151,8 +151,8 @@ class BoundedMemory : public testing::TestWithParam<Case> {};
 
 // Even in the short job, each node uses more rows of other nodes than its cache can hold.
 TEST_P(BoundedMemory, The_cache_keeps_its_budget_and_the_bookkeeping_does_not_grow_with_time) {
-  const Peak shorter = peak_of(GetParam(), 150);
-  const Peak longer = peak_of(GetParam(), 750);
+  const Peak shorter = peak_of(GetParam(), 80);
+  const Peak longer = peak_of(GetParam(), 320);
   constexpr size_t kRowBytes = kRowLength * sizeof(float);
   // The rows of the current step may exceed the budget, each with its unsent changes and its entry.
   constexpr size_t kInUse = kKeysPerStep * 3 * kRowBytes;

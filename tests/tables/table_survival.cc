@@ -274,7 +274,7 @@ SimulatedCluster::Ending SimulatedCluster::run_generation(sim::WorldOptions opti
   sim::World* running = nullptr;
   uint32_t events = 0;
   options.after_event = [&] {
-    if (++events % 8 == 0) note_bookkeeping(*running, most_);
+    if (++events % 8 == 0) note_bookkeeping(*running);
     std::erase_if(due, [&](const Kill& kill) {
       if (running->now() < kill.at || (kill.once_started && !progress_.started)) return false;
       failed_at_ = running->now();
@@ -286,8 +286,7 @@ SimulatedCluster::Ending SimulatedCluster::run_generation(sim::WorldOptions opti
   running = &world;
   add_parties(world);
   const sim::Outcome outcome = world.run();
-  left_ = {};
-  note_bookkeeping(world, left_);
+  note_bookkeeping(world);
   replicated_ = progress_.started && is_replicated();
   if (outcome.finished && scenario_.clocks == 0) check_owned_rows();
   if (setup_.copies == 1) allow_loss_of_rows(world);
@@ -328,14 +327,17 @@ bool SimulatedCluster::is_at_rest() const {
   return progress_.rebalance_asked || (progress_.balanced && leavers_released() && is_replicated());
 }
 
-void SimulatedCluster::note_bookkeeping(const sim::World& world,
-                                        TableStateMachine::Bookkeeping& most) const {
+void SimulatedCluster::note_bookkeeping(const sim::World& world) {
+  left_ = {};
   for (uint32_t rank = 0; rank < members_.size(); ++rank) {
     if (!world.alive(NodeId{rank})) continue;
-    const TableStateMachine::Bookkeeping now = machines_[rank]->bookkeeping();
-    most.log_bytes = std::max(most.log_bytes, now.log_bytes);
-    most.directory_entries = std::max(most.directory_entries, now.directory_entries);
-    most.retained_partitions = std::max(most.retained_partitions, now.retained_partitions);
+    using Bookkeeping = TableStateMachine::Bookkeeping;
+    const Bookkeeping now = machines_[rank]->bookkeeping();
+    for (const auto count : {&Bookkeeping::log_bytes, &Bookkeeping::directory_entries,
+                             &Bookkeeping::retained_partitions}) {
+      most_.*count = std::max(most_.*count, now.*count);
+      left_.*count += now.*count;
+    }
   }
 }
 

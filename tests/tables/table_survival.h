@@ -95,7 +95,7 @@ class SimulatedCluster {
   uint32_t generations() const { return generation_; }
   uint64_t lost() const { return lost_; }  // rows that no node had, in total
   uint64_t reads() const { return reads_; }
-  // The peak on any node, and what remained at the end of the last generation.
+  // The peak on any node, and what remained on all together at the end of the last generation.
   const TableStateMachine::Bookkeeping& most() const { return most_; }
   const TableStateMachine::Bookkeeping& left() const { return left_; }
 
@@ -129,7 +129,7 @@ class SimulatedCluster {
   bool leavers_released() const { return progress_.started && progress_.need_leavers == 0; }
   bool is_replicated() const;
   bool is_at_rest() const;
-  void note_bookkeeping(const sim::World& world, TableStateMachine::Bookkeeping& most) const;
+  void note_bookkeeping(const sim::World& world);
   void check_read(uint32_t cell, Key row, const float* values);
   void check_owned_rows();
   void check_backups(const std::vector<std::vector<float>>& rows) const;

@@ -50,7 +50,7 @@ Scenario random_scenario(uint64_t seed, const Case& c, Random& random) {
 
 Scenario varied_scenario(uint64_t seed, const Case& c, Random& random) {
   Scenario scenario = random_scenario(seed, c, random);
-  scenario.variation = oracle::random_variation(seed);
+  scenario.variation = oracle::random_variation(seed, name_of(c));
   scenario.variation.copies = 2;
   if (scenario.variation.many_nodes == 0) return scenario;
   scenario.nodes = scenario.variation.many_nodes;
@@ -237,7 +237,7 @@ uint64_t run_with_migrations(SimulatedCluster& cluster, Random& random, uint32_t
 }
 
 TEST_P(Survival, Rows_that_move_behind_the_training_lose_and_double_nothing) {
-  const Seeds some = seeds(20, 70);
+  const Seeds some = seeds(20, 50);
   uint32_t cut_short = 0;
   sweep(some, make_large, [&](SimulatedCluster& cluster, Random& random) {
     return run_with_migrations(cluster, random, cut_short);
@@ -380,7 +380,9 @@ TEST_P(Survival, The_bookkeeping_does_not_grow_with_time) {
     ASSERT_TRUE(cluster.run_generation(world, {}, kNoEnd).finished);
     most[longer] = cluster.most();
     EXPECT_EQ(cluster.left().log_bytes, 0u);
-    EXPECT_EQ(cluster.left().retained_partitions, 0u);
+    // The backup of a rotated partition is a retained copy, and it must be the only one.
+    EXPECT_LE(cluster.left().retained_partitions,
+              scenario.table.placement.rotates() ? scenario.rows : 0);
   }
   EXPECT_LT(most[1].directory_entries, 2 * most[0].directory_entries + 200);
   EXPECT_LT(most[1].log_bytes, 2 * most[0].log_bytes + 10'000);

@@ -5,7 +5,8 @@
 namespace hemiola::oracle {
 
 void Variation::apply(TableOptions& table) const {
-  if (sparse && !table.placement.rotates()) table.spec.rows = 0;
+  if (table.placement.rotates()) return;  // rotated tables are dense, and they add
+  if (sparse) table.spec.rows = 0;
   if (optimizer) table.spec.optimizer = sgd(1);
 }
 
@@ -22,16 +23,17 @@ std::string Variation::describe() const {
   return text + (copies == 1 ? "1 copy" : "2 copies");
 }
 
-Variation random_variation(uint64_t seed) {
-  Random random(mix(seed, 15));
+Variation random_variation(uint64_t seed, std::string_view name_of_case) {
+  uint64_t stream = mix(seed, 15);
+  for (const char letter : name_of_case) stream = mix(stream, static_cast<uint64_t>(letter));
+  Random random(stream);
   Variation variation;
   variation.tiny_cache = random.chance(1.0 / 3);
   variation.sparse = random.chance(0.25);
   variation.optimizer = random.chance(0.2);
   variation.copies = random.chance(0.2) ? 2 : 1;
-  if (random.chance(0.04)) variation.many_nodes = 9 + static_cast<uint32_t>(random.below(12));
-  // Such a job takes as long as a hundred others, so its share is not left to chance.
-  if (seed % 256 == 99) variation.many_nodes = 64;
+  if (random.chance(0.02)) variation.many_nodes = 9 + static_cast<uint32_t>(random.below(12));
+  if (random.chance(0.001)) variation.many_nodes = 64;  // it takes as long as a hundred other jobs
   return variation;
 }
 

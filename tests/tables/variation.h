@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "hemiola/table/table_set.h"
@@ -27,6 +28,8 @@ struct Variation {
   std::string describe() const;
 };
 
-Variation random_variation(uint64_t seed);
+// Each case of a sweep has other variations for the same seeds, so that more combinations are
+// tried.
+Variation random_variation(uint64_t seed, std::string_view name_of_case);
 
 }  // namespace hemiola::oracle
