@@ -39,7 +39,7 @@ void WorkerGeneration::begin() {
   require_same_start();
   was_concluded = !node.first_pass && learn_whether_concluded();
   if (was_concluded) return;
-  watch_memory();
+  stop_if_short_of_memory();
   if (node.memory && !node.first_pass) watch_new_share();
   state->barrier();
   state->run_hooks(Hook::When::start);
@@ -68,10 +68,21 @@ bool WorkerGeneration::learn_whether_concluded() {
   return true;
 }
 
-void WorkerGeneration::watch_memory(uint64_t coming) {
+// A node's share of dense tables grows only after a change of the membership, and slowly.
+void WorkerGeneration::watch_memory() {
+  bool has_sparse_table = false;
+  for (TableId t{0}; t.value < node.tables.size(); ++t.value) {
+    has_sparse_table = has_sparse_table || node.tables.options(t).spec.sparse();
+  }
+  if (!has_sparse_table && (node.first_pass || port.now() < next_memory_check_)) return;
+  next_memory_check_ = port.now() + milliseconds(10);
+  stop_if_short_of_memory();
+}
+
+void WorkerGeneration::stop_if_short_of_memory(uint64_t coming_bytes) {
   if (!node.memory) return;
   const TableSet::Memory used = node.tables.memory();
-  const MemoryWatch::Rows rows{used.owned_bytes + used.backup_bytes, coming};
+  const MemoryWatch::Rows rows{used.owned_bytes + used.backup_bytes, coming_bytes};
   if (!node.memory->runs_short(rows, place().nodes, port.now())) return;
   StopJob stop;
   port.call(stop);
@@ -84,7 +95,7 @@ void WorkerGeneration::watch_new_share() {
   const double owned = sum({is_first_of_node() ? static_cast<double>(used.owned_bytes) : 0})[0];
   const uint64_t share =
       TableLoad{static_cast<uint64_t>(owned), node.tables.copies(), place().nodes}.bytes_per_node();
-  watch_memory(share - std::min(share, used.owned_bytes + used.backup_bytes));
+  stop_if_short_of_memory(share - std::min(share, used.owned_bytes + used.backup_bytes));
   if (any(node.memory->is_short())) node.tables.pause_copying = true;
 }
 

@@ -33,6 +33,7 @@ struct NodeSteps;
 
 namespace hemiola::runtime {
 
+class MemoryWatch;
 class RunReport;
 
 // Whether the run's results are on disk, and if so whether it had done all its work.
@@ -72,6 +73,7 @@ struct NodeGeneration {
   ModelSaver* saver = nullptr;         // set on all nodes or on none
   Checkpoints* checkpoints = nullptr;  // set on all nodes or on none
   RecordArchive* archive = nullptr;    // set with `checkpoints`
+  MemoryWatch* memory = nullptr;       // set if the job trains tables
 
   // Set only until the job has begun: the pass at which it starts, which is 0 unless it resumes
   // from a checkpoint. This node's tables have the values of that moment.
@@ -114,6 +116,12 @@ class WorkerGeneration {
   // A sum that also closes the current pass and records its result in the progress log. Returns
   // nothing if the pass stays open, because the scheduler has withheld blocks to pause or to stop.
   std::optional<PassTotals> close_pass(std::vector<double> values, std::vector<BlockDone> done);
+  // Keeps the leader from beginning a generation only to rebalance the tables, which would
+  // interrupt the saving of results. Calls may be nested.
+  void defer_rebalancing();
+  void allow_rebalancing();
+  // Asks the job to stop if this node is short of memory. It is cheap enough for every block.
+  void watch_memory();
   // The job was asked to stop. All workers learn this from the same sum.
   bool stopping() const { return reduce_.shutting_down; }
 
@@ -146,11 +154,14 @@ class WorkerGeneration {
  private:
   void require_same_start() const;
   bool learn_whether_concluded();
+  void stop_if_short_of_memory(uint64_t coming_bytes = 0);
+  void watch_new_share();
 
   const ProgramPosition& position_;
   Begin begin_;
   Reduce reduce_;
   Instant began_;
+  Instant next_memory_check_;
 };
 
 // Adds up the counters of all workers, each of which calls it.

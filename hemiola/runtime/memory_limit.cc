@@ -1,21 +1,66 @@
 #include "hemiola/runtime/memory_limit.h"
 
+#include <fmt/core.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <fstream>
 #include <string>
+#include <vector>
 
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/human.h"
 
 namespace hemiola::runtime {
+namespace {
 
-uint64_t memory_of_machine() {
-  uint64_t least = static_cast<uint64_t>(::sysconf(_SC_PHYS_PAGES)) *
-                   static_cast<uint64_t>(::sysconf(_SC_PAGESIZE));
+constexpr Duration kBetweenAsks = milliseconds(50);
+// Beside each row of a sparse table there are its id and its entry in an index.
+constexpr uint64_t kSparseRowOverhead = 16;
+
+uint64_t room_in(uint64_t memory) { return memory / 5 * 4; }
+uint64_t memory_with_room(uint64_t room) { return room / 4 * 5; }
+
+// What must stay free while the workers finish their blocks and a checkpoint is written.
+uint64_t reserve_of(uint64_t limit) { return std::min(limit / 10, uint64_t{4} << 30); }
+
+uint64_t physical_memory() {
+  return static_cast<uint64_t>(::sysconf(_SC_PHYS_PAGES)) *
+         static_cast<uint64_t>(::sysconf(_SC_PAGESIZE));
+}
+
+// The number after `name` in a file with lines such as "inactive_file 4096".
+std::optional<uint64_t> field_in(const std::string& path, const std::string& name) {
+  std::ifstream file(path);
+  uint64_t number = 0;
+  for (std::string word; file >> word;) {
+    if (word == name && file >> number) return number;
+  }
+  return std::nullopt;
+}
+
+struct ControlGroup {
+  std::string folder;
+  bool version_1 = false;
+  uint64_t limit = 0;
+
+  // Cached files count as used, but the kernel reclaims them before it kills anything.
+  uint64_t free_bytes() const {
+    uint64_t used = 0;
+    std::ifstream(folder + (version_1 ? "/memory.usage_in_bytes" : "/memory.current")) >> used;
+    for (const std::string name : {"active_file", "inactive_file"}) {
+      const auto cached = field_in(folder + "/memory.stat", version_1 ? "total_" + name : name);
+      used -= std::min(used, cached.value_or(0));
+    }
+    return limit - std::min(limit, used);
+  }
+};
+
+// The control groups that limit the memory of a process, which is "self" or a process id.
+std::vector<ControlGroup> control_groups_of(const std::string& process) {
+  std::vector<ControlGroup> found;
   // A line for each hierarchy: `4:memory:/job`, or `0::/job` in the second version.
-  std::ifstream groups("/proc/self/cgroup");
+  std::ifstream groups("/proc/" + process + "/cgroup");
   for (std::string line; std::getline(groups, line);) {
     const bool first = line.find(":memory:") != line.npos;
     if (!first && !line.starts_with("0::")) continue;
@@ -25,11 +70,43 @@ uint64_t memory_of_machine() {
     for (std::string group = line.substr(line.find('/'));; group.resize(group.rfind('/'))) {
       if (group == "/") group.clear();
       uint64_t limit = 0;
-      if (std::ifstream(root + group + file) >> limit) least = std::min(least, limit);
+      if (std::ifstream(root + group + file) >> limit && limit < physical_memory()) {
+        found.push_back({root + group, first, limit});
+      }
       if (group.empty()) break;
     }
   }
+  return found;
+}
+
+uint64_t memory_of(const std::string& process) {
+  uint64_t least = physical_memory();
+  for (const ControlGroup& group : control_groups_of(process)) least = std::min(least, group.limit);
   return least;
+}
+
+uint64_t bytes_of(const TableSpec& table, const Manifest* resumed) {
+  const uint64_t row_bytes = table.row_length * sizeof(float);
+  if (!table.sparse()) return table.rows * row_bytes;
+  if (!resumed) return 0;
+  const auto stored = std::ranges::find(resumed->tables, table.name, &StoredTable::name);
+  if (stored == resumed->tables.end()) return 0;
+  return stored->rows_in_shards() * (row_bytes + kSparseRowOverhead);
+}
+
+}  // namespace
+
+uint64_t memory_of_machine() { return memory_of("self"); }
+
+uint64_t memory_limit(const EngineConfig& config) {
+  const double megabytes = config.cluster.memory_mb;
+  return megabytes > 0 ? static_cast<uint64_t>(megabytes * 1e6) : memory_of_machine();
+}
+
+uint64_t memory_limit_on_one_machine(const EngineConfig& config) {
+  if (config.cluster.memory_mb > 0 || config.cluster.nodes == 1) return memory_limit(config);
+  const uint64_t shared = memory_of(std::to_string(::getppid()));
+  return std::min(memory_of_machine(), shared / config.cluster.nodes);
 }
 
 void check_memory(const EngineConfig& config, std::span<const TableSpec> tables, uint64_t memory) {
@@ -44,9 +121,66 @@ void check_memory(const EngineConfig& config, std::span<const TableSpec> tables,
   const uint64_t times = rule.merges() ? 4 : 2 + uint64_t{config.cluster.workers};
   if (model * times <= memory) return;
   throw Error("under sync.scheme=" + rule.name() + " each node needs " +
-              human_bytes(model * times) + " for a model of " + human_bytes(model) +
-              ", and may use " + human_bytes(memory) +
-              "; sync.scheme=essp(3) spreads the model over the nodes");
+                  human_bytes(model * times) + " for a model of " + human_bytes(model) +
+                  ", and may use " + human_bytes(memory) +
+                  "; sync.scheme=essp(3) spreads the model over the nodes",
+              ErrorCode::out_of_memory);
+}
+
+void require_room_for_tables(const EngineConfig& config, std::span<const TableSpec> tables,
+                             const Manifest* resumed, uint64_t memory) {
+  TableLoad load{0, config.sync.copies, config.cluster.nodes, room_in(memory)};
+  for (const TableSpec& table : tables) load.bytes += bytes_of(table, resumed);
+  if (load.fits()) return;
+  throw Error("the tables do not fit into memory: " + load.advice(), ErrorCode::out_of_memory);
+}
+
+uint64_t TableLoad::bytes_per_node() const { return bytes * std::min(copies, nodes) / nodes; }
+
+uint64_t TableLoad::nodes_needed() const {
+  const uint64_t all = (bytes + bytes / 10) * copies;
+  return std::max<uint64_t>(nodes, all / std::max<uint64_t>(room, 1)) + 1;
+}
+
+std::string TableLoad::advice() const {
+  return fmt::format(
+      "they take {}, so with sync.copies={} the job needs at least {} nodes with {} of memory "
+      "each, and it has {}",
+      human_bytes(bytes), copies, nodes_needed(), human_bytes(memory_with_room(room)), nodes);
+}
+
+MemoryWatch::Free MemoryWatch::ask_kernel() {
+  Free least{physical_memory(), physical_memory()};
+  if (const auto kilobytes = field_in("/proc/meminfo", "MemAvailable:")) {
+    least.bytes = *kilobytes * 1024;
+  }
+  for (const ControlGroup& group : control_groups_of("self")) {
+    const Free free{group.free_bytes(), group.limit};
+    if (free.bytes + reserve_of(least.limit) < least.bytes + reserve_of(free.limit)) least = free;
+  }
+  return least;
+}
+
+MemoryWatch::MemoryWatch(uint64_t limit, Free (*ask)())
+    : limit_(limit), ask_(ask), room_(room_in(limit)) {}
+
+bool MemoryWatch::runs_short(Rows rows, uint32_t nodes, Instant now) {
+  const std::lock_guard lock(mutex_);
+  if (!first_bytes_) first_bytes_ = rows.bytes;
+  const uint64_t bytes = rows.bytes + rows.coming;
+  if (is_short_ || bytes <= *first_bytes_ + limit_ / 100) return false;
+  // Small tables are not to blame if the machine is full, and more nodes would not help.
+  if (ask_ && bytes * nodes >= limit_ / 10 && (now >= next_ask_ || rows.coming > 0)) {
+    next_ask_ = now + kBetweenAsks;
+    const Free free = ask_();
+    const uint64_t reserve = reserve_of(free.limit);
+    if (free.bytes < reserve + rows.coming) {
+      is_short_ = true;
+      room_ = std::min<uint64_t>(room_, rows.bytes + free.bytes - std::min(free.bytes, reserve));
+    }
+  }
+  if (bytes > room_) is_short_ = true;
+  return is_short_;
 }
 
 }  // namespace hemiola::runtime

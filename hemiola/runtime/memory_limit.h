@@ -1,18 +1,88 @@
-// Refuses a job whose replicas cannot fit into memory, before the kernel would kill it.
+// Ends a job with advice before the kernel would kill it for lack of memory.
+//
+// A model whose size is known is refused at the start. Tables also grow while a job runs: sparse
+// ones with every new id, and each node's share when another node is lost. Every node therefore has
+// a MemoryWatch, and a node that runs short stops the whole job, which writes a checkpoint and
+// fails with ErrorCode::out_of_memory (run_files.h).
+//
+// The rows of a node, with its backups, may take four fifths of its memory. The rest is for the
+// program, the cache, messages, and the growth until all workers have finished their blocks.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
+#include <mutex>
+#include <optional>
 #include <span>
 
 #include "hemiola/config/engine_config.h"
 #include "hemiola/core/table_spec.h"
+#include "hemiola/storage/manifest.h"
 
 namespace hemiola::runtime {
 
 // The bytes that this process may use: the physical memory, or the limit of its control group.
 uint64_t memory_of_machine();
+// The bytes that a node may use: cluster.memory_mb, or else memory_of_machine().
+uint64_t memory_limit(const EngineConfig& config);
+// The same if all nodes of the job share this machine and the limits of their parent process.
+uint64_t memory_limit_on_one_machine(const EngineConfig& config);
 
-// Throws Error if the scheme needs more than `memory` bytes on each node for these tables.
+// Throws Error if the scheme needs more than `memory` bytes on each node for replicas.
 void check_memory(const EngineConfig& config, std::span<const TableSpec> tables, uint64_t memory);
+// Throws Error, with the number of nodes that would do, if the job's nodes cannot hold the tables.
+// A sparse table has the rows that it has in `resumed`, which may be null.
+void require_room_for_tables(const EngineConfig& config, std::span<const TableSpec> tables,
+                             const Manifest* resumed, uint64_t memory);
+
+// The size of a job's tables in relation to its nodes.
+struct TableLoad {
+  uint64_t bytes = 0;  // of one copy of all tables
+  uint32_t copies = 1;
+  uint32_t nodes = 1;
+  uint64_t room = 0;  // for rows, on the node that has the least
+
+  uint64_t bytes_per_node() const;
+  bool fits() const { return bytes_per_node() <= room; }
+  // More than `nodes`, and enough for the tables to grow by a tenth.
+  uint64_t nodes_needed() const;
+  // "they take 9 GB ..., so the job needs at least 7 nodes"
+  std::string advice() const;
+};
+
+// Decides whether one node is short of memory. Thread-safe.
+class MemoryWatch {
+ public:
+  // The memory that the kernel can still give to this process, and the limit that this refers to.
+  struct Free {
+    uint64_t bytes = 0, limit = 0;
+  };
+  // The state of the machine or control group that is closest to its limit.
+  static Free ask_kernel();
+
+  // `ask`, which may be null, reveals what the program and other processes take.
+  MemoryWatch(uint64_t limit, Free (*ask)());
+
+  struct Rows {
+    uint64_t bytes = 0;   // of the node's rows and backups
+    uint64_t coming = 0;  // that other nodes are about to send
+  };
+  // Returns true once, when the node becomes short of memory. That happens only after its rows have
+  // grown, so a job whose tables keep their size is never stopped.
+  bool runs_short(Rows rows, uint32_t nodes, Instant now);
+  bool is_short() const { return is_short_; }
+  uint64_t limit() const { return limit_; }
+  // The bytes that the node's rows may take. It is lowered when the kernel has run short.
+  uint64_t room() const { return room_; }
+
+ private:
+  const uint64_t limit_;
+  Free (*const ask_)();
+  std::atomic<uint64_t> room_;
+  std::atomic<bool> is_short_{false};
+  std::mutex mutex_;  // guards the following
+  std::optional<uint64_t> first_bytes_;
+  Instant next_ask_;
+};
 
 }  // namespace hemiola::runtime

@@ -4,6 +4,7 @@
 
 #include "hemiola/core/check.h"
 #include "hemiola/runtime/node_setup.h"
+#include "hemiola/runtime/programs_for_test.h"
 
 namespace hemiola::runtime {
 namespace {
@@ -30,6 +31,89 @@ TEST(MemoryLimit, A_model_whose_copies_do_not_fit_is_refused_with_the_scheme_tha
 }
 
 TEST(MemoryLimit, The_machine_has_some_memory) { EXPECT_GT(memory_of_machine(), 50'000'000u); }
+
+TEST(MemoryLimit, The_advice_says_how_many_nodes_hold_the_tables) {
+  EXPECT_EQ((TableLoad{4'000'000'000, 2, 4, 1'600'000'000}.advice()),
+            "they take 4 GB, so with sync.copies=2 the job needs at least 6 nodes with 2 GB of "
+            "memory each, and it has 4");
+}
+
+TEST(MemoryWatch, A_node_is_short_when_others_take_the_memory_that_its_growing_rows_need) {
+  MemoryWatch watch(1000, [] { return MemoryWatch::Free{.bytes = 50, .limit = 1000}; });
+  EXPECT_FALSE(watch.runs_short({300}, 1, {}));
+  EXPECT_FALSE(watch.runs_short({300}, 1, {}));
+  EXPECT_TRUE(watch.runs_short({400}, 1, {}));
+  EXPECT_EQ(watch.room(), 400U);
+
+  MemoryWatch of_small_tables(1000, [] { return MemoryWatch::Free{.bytes = 0, .limit = 1000}; });
+  EXPECT_FALSE(of_small_tables.runs_short({0}, 2, {}));
+  EXPECT_FALSE(of_small_tables.runs_short({40}, 2, {}));
+}
+
+// Each example adds 1 to a row of its own, which has 4 kB. All rows take 16 MB.
+struct LargeTable {
+  static constexpr size_t kRows = 4000, kDim = 1000;
+
+  void operator()(Run& run) const {
+    const Table table = run.table("t", {.rows = sparse ? 0 : kRows, .dim = kDim});
+    const std::vector<float> ones(kDim, 1);
+    for (const Examples block : run.blocks(kRows, 40)) {
+      for (const size_t example : block) table.push({example}, ones);
+    }
+  }
+
+  bool sparse = true;
+};
+
+Config with_memory(const test::TempFolder& folder, int nodes, int megabytes, int copies) {
+  return in_folder(folder, {.nodes = nodes,
+                            .scheme = "async",
+                            .settings = {"cluster.memory_mb=" + std::to_string(megabytes),
+                                         "sync.copies=" + std::to_string(copies)}});
+}
+
+// How often the rows of the saved table were pushed: the least and the most.
+std::pair<float, float> pushes_in(const test::TempFolder& folder) {
+  const ModelReader model(folder.path("run"));
+  std::vector<float> pushes(LargeTable::kRows);
+  model.each_row(model.table("t"), [&](uint64_t id, auto values) { pushes.at(id) = values[0]; });
+  return {std::ranges::min(pushes), std::ranges::max(pushes)};
+}
+
+TEST(MemoryLimit, A_dense_table_that_cannot_fit_is_refused_at_the_start) {
+  const test::TempFolder folder;
+  expect_error(ErrorCode::out_of_memory,
+               [&] { simulate(with_memory(folder, 2, 8, 1), LargeTable{.sparse = false}); });
+  EXPECT_FALSE(is_there(folder.path("run/checkpoints")));
+}
+
+TEST(MemoryLimit, A_table_that_outgrows_the_memory_ends_with_a_checkpoint_for_more_nodes) {
+  const test::TempFolder folder;
+  Config config = with_memory(folder, 2, 8, 1);
+  std::vector<CheckpointSaved> saved;
+  std::vector<RunFinished> finished;
+  collect(config, saved), collect(config, finished);
+  expect_error(ErrorCode::out_of_memory, [&] { simulate(config, LargeTable{}); });
+  EXPECT_TRUE(finished.empty());
+  ASSERT_EQ(saved.size(), 1U);
+  EXPECT_GT(ModelReader(saved[0].folder).table("t").rows_in_shards(), 0U);
+  EXPECT_LT(ModelReader(saved[0].folder).table("t").rows_in_shards(), LargeTable::kRows);
+
+  expect_error(ErrorCode::out_of_memory,
+               [&] { simulate(resuming(with_memory(folder, 1, 1, 1)), LargeTable{}); });
+  simulate(resuming(with_memory(folder, 5, 8, 1)), LargeTable{});
+  EXPECT_EQ(pushes_in(folder), std::pair(1.0F, 1.0F));
+}
+
+TEST(MemoryLimit, So_does_a_job_whose_nodes_cannot_take_over_the_share_of_a_lost_one) {
+  const test::TempFolder folder;
+  Config config = with_memory(folder, 3, 16, 2);
+  config.simulation.ns_per_example = 3e6;
+  config.simulation.kills = {{1, 0.5}};
+  expect_error(ErrorCode::out_of_memory, [&] { simulate(config, LargeTable{.sparse = false}); });
+  simulate(resuming(with_memory(folder, 4, 16, 2)), LargeTable{.sparse = false});
+  EXPECT_EQ(pushes_in(folder).first, 1);
+}
 
 }  // namespace
 }  // namespace hemiola::runtime

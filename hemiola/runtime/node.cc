@@ -8,7 +8,6 @@
 #include "hemiola/core/exit_status.h"
 #include "hemiola/core/random.h"
 #include "hemiola/launch/run_identity.h"
-#include "hemiola/runtime/emergency_checkpoint.h"
 #include "hemiola/runtime/run_choice.h"
 #include "hemiola/storage/checkpoint_rows.h"
 
@@ -89,12 +88,14 @@ void Node::require_equal_declarations() const {
 void Node::attach(NodeCore& core, ClusterStateMachine& cluster, Attachment attachment) {
   require_equal_declarations();
   attachment_ = std::move(attachment);
+  watch_memory();
   state_.emplace(config_, declared(), self_, attachment_.large_bytes, attachment_.steps);
   // With an external store the job may have begun already. Then this node hears which run it is
   // when it joins.
   const bool knows_run = driver_.simulated || !config_.has_external_store();
   if (knows_run) enter_folder();
   open_run(attachment_.comes_later);
+  if (resumed_ && !attachment_.comes_later) state_->preload(*resumed_);
   core.on_renew([this, &core, &cluster](const Membership& now) { renew(core, cluster, now); });
   if (self_.value != 0 || attachment_.comes_later) return;
   if (const std::string& text = declared().description().text; !text.empty()) {
@@ -102,6 +103,16 @@ void Node::attach(NodeCore& core, ClusterStateMachine& cluster, Attachment attac
   }
   if (resumed_ && !resumed_->text.empty()) setup_.events->text(resumed_->text + "\n");
   if (knows_run) report();  // so a folder that cannot be written is noticed before training
+}
+
+// Refuses tables that cannot fit, before they are allocated.
+void Node::watch_memory() {
+  if (config_.sync.averages() || declared().exact_steps()) return;
+  const bool shares_machine = !attachment_.sending_store;
+  memory_.emplace(shares_machine ? memory_limit_on_one_machine(config_) : memory_limit(config_),
+                  driver_.simulated ? nullptr : &MemoryWatch::ask_kernel);
+  if (attachment_.comes_later) return;
+  require_room_for_tables(config_, declared().specs(), nullptr, memory_->limit());
 }
 
 void Node::enter_folder() {
@@ -126,6 +137,10 @@ void Node::open_run(bool joins_later) {
   // A node that joins later gets its state from the others, and the checkpoint may be gone.
   const bool resumes = flags.resume && !(joins_later && !is_there(flags.resume.path));
   resumed_ = resumes ? open_checkpoint(config_, declared(), flags.resume.path) : nullptr;
+  if (resumed_ && memory_ && !joins_later) {
+    require_room_for_tables(config_, declared().specs(), &resumed_->checkpoint.manifest(),
+                            memory_->limit());
+  }
   checkpoints_.reset();
   const bool allowed = !driver_.simulated || setup_.config.simulation.checkpoints;
   if (config_.checkpoint.every.never() || !setup_.config.writes_files || !allowed) return;
@@ -163,6 +178,7 @@ void Node::renew(NodeCore& core, ClusterStateMachine& cluster, const Membership&
   }
   if (const auto& store = attachment_.sending_store) store->follow(membership.party(0));
   if (membership.begun && checkpoints_) checkpoints_->hurry();
+  emergency_checkpoints_.release_tables();
   saver_.reset();
   NodeState::Storage storage{resumed_.get()};
   if (setup_.config.writes_files && (checkpoints_ || !driver_.simulated)) {
@@ -193,6 +209,7 @@ void Node::equip(NodeGeneration& generation, const Membership& membership) {
       .seed = mix(config_.seed, 0x57a11),
       .throws_at = flags.throwing_node == self_.value ? flags.throwing_step : 0};
   generation.counters = driver_.counters;
+  generation.memory = memory_ ? &*memory_ : nullptr;
   generation.checkpoints = checkpoints_.get();
   generation.archive = checkpoints_ ? &archive_ : nullptr;
   if (!membership.begun) generation.first_pass = resumed_ ? resumed_->log().pass() : 0;
@@ -227,11 +244,11 @@ void Node::serve(WorkerPort& port) {
   workers_[local]->serve(port, generation);
 }
 
-void Node::write_emergency_checkpoint(BlockedJob blocked, NodeCore& core) {
+void Node::write_emergency_checkpoint(BlockedJob blocked) {
   // A model of exact steps can be saved only by its program, which is waiting in a step.
   if (!checkpoints_ || !state_->generation() || declared().exact_steps()) return;
-  emergency_writer_.post(emergency_checkpoint(std::move(blocked), core, *state_->generation(),
-                                              declared(), *setup_.events));
+  emergency_checkpoints_.write(std::move(blocked), *state_->generation(), declared(),
+                               *setup_.events);
 }
 
 JobOver Node::outcome(JobOver over) const {

@@ -23,10 +23,11 @@
 #include <vector>
 
 #include "hemiola/cluster/state_machine.h"
+#include "hemiola/runtime/emergency_checkpoint.h"
+#include "hemiola/runtime/memory_limit.h"
 #include "hemiola/runtime/node_state.h"
 #include "hemiola/runtime/run_report.h"
 #include "hemiola/runtime/worker.h"
-#include "hemiola/storage/background.h"
 #include "hemiola/storage/model_saver.h"
 #include "hemiola/storage/run_folder.h"
 #include "hemiola/transfer/sending_store.h"
@@ -70,7 +71,7 @@ class Node {
   // Runs the engine's side of one worker (worker_slot.h) until the generation ends.
   void serve(WorkerPort& port);
   // The node is cut off from the others and from the membership store: saves what it has.
-  void write_emergency_checkpoint(BlockedJob blocked, NodeCore& core);
+  void write_emergency_checkpoint(BlockedJob blocked);
 
   // Combines the end that the cluster has reported with what this node knows of the run's results.
   // Once these are on disk, no later failure makes the run fail.
@@ -83,6 +84,7 @@ class Node {
  private:
   void worker_is_ready(const std::exception* failure);
   void require_equal_declarations() const;
+  void watch_memory();
   void enter_folder();
   void open_run(bool joins_later);
   void renew(NodeCore& core, ClusterStateMachine& cluster, const Membership& membership);
@@ -106,7 +108,8 @@ class Node {
   std::optional<NodeState> state_;
   std::unique_ptr<ModelSaver> saver_;
   RecordArchive archive_;
-  Background emergency_writer_{0, 0};
+  std::optional<MemoryWatch> memory_;  // set if the job trains tables
+  EmergencyCheckpoints emergency_checkpoints_;
 };
 
 }  // namespace hemiola::runtime

@@ -53,6 +53,12 @@ void NodeState::make_tables(const Place& place, Roster roster, TableSet::Start s
   tables_ = std::make_unique<TableSet>(std::move(setup), place, std::move(roster), start);
 }
 
+void NodeState::preload(const Resumed& resumed) {
+  if (!tables_ || !trains_tables()) return;
+  restore_tables(resumed.checkpoint, *tables_, resumed.without_stamps);
+  preloaded_checkpoint_ = resumed.checkpoint.path();
+}
+
 // REQUIRES: the last generation's state machine is destroyed.
 void NodeState::renew_tables(NodeCore& core, const Place& place, const Membership& membership,
                              const Storage& storage) {
@@ -62,13 +68,17 @@ void NodeState::renew_tables(NodeCore& core, const Place& place, const Membershi
   bool as_assumed = is_new_node && !membership.begun && place.nodes == config_.cluster.nodes &&
                     membership.leaving.empty() && roster.generation == Roster{}.generation;
   for (uint32_t n = 0; n < place.nodes; ++n) as_assumed &= roster.nodes[n] == n;
+  const std::string checkpoint = storage.resumed ? storage.resumed->checkpoint.path() : "";
+  const std::string preloaded = std::exchange(preloaded_checkpoint_, "");
+  as_assumed &= preloaded.empty() || preloaded == checkpoint;
+  const bool is_loaded = as_assumed && preloaded == checkpoint;
   if (recovers && !is_new_node) {
     tables_->begin_generation(place, std::move(roster));
   } else if (!as_assumed) {
     make_tables(place, std::move(roster),
                 recovers ? TableSet::Start::as_joiner : TableSet::Start::with_job);
   }
-  if (!membership.begun && storage.resumed && trains_tables() && !place.leaves()) {
+  if (!membership.begun && storage.resumed && trains_tables() && !place.leaves() && !is_loaded) {
     restore_tables(storage.resumed->checkpoint, *tables_, storage.resumed->without_stamps);
   }
   lost_rows_ = recovers && storage.lost_rows ? storage.lost_rows() : nullptr;

@@ -39,6 +39,10 @@ class NodeState {
   NodeState(const EngineConfig& config, const Declarations& declared, NodeId self,
             size_t large_bytes, const steps::Tuning& tuning);
 
+  // Loads the tables for the assumed first membership. Otherwise renew() would, in the event loop,
+  // and the other nodes would take this one for failed while it reads a large checkpoint.
+  void preload(const Resumed& resumed);
+
   // Begins a generation: replaces the state machines of the model in `core`.
   // REQUIRES: no worker runs.
   void renew(NodeCore& core, const Membership& membership, const Storage& storage,
@@ -70,6 +74,7 @@ class NodeState {
 
   Membership membership_;  // of the present state machines
   std::unique_ptr<TableSet> tables_;
+  std::string preloaded_checkpoint_;  // its path, until the first membership
   std::unique_ptr<ReplicaSet> replicas_;
   std::unique_ptr<steps::NodeSteps> steps_;
   std::unique_ptr<RowSource> lost_rows_;

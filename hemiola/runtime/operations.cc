@@ -128,6 +128,7 @@ void Operations::heed_stop(WorkerGeneration& generation) {
 }
 
 void Operations::conclude(WorkerGeneration& generation, Concluded how) {
+  generation.defer_rebalancing();
   if (!generation.was_concluded) {
     synchronise(generation, how == Concluded::whole ? "finish()" : "the end of a stopped job");
     files_.conclude(generation, how);

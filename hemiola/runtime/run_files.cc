@@ -4,10 +4,12 @@
 
 #include <algorithm>
 #include <cmath>
+#include <set>
 #include <utility>
 
 #include "hemiola/cluster/why.h"
 #include "hemiola/core/check.h"
+#include "hemiola/runtime/memory_limit.h"
 #include "hemiola/runtime/run_report.h"
 #include "hemiola/storage/checkpoint_folder.h"
 #include "hemiola/storage/model_saver.h"
@@ -67,6 +69,41 @@ bool folder_has_model_of(WorkerGeneration& generation, uint32_t epoch) {
          generation.any(generation.is_leader() && saver->epoch_there() == epoch);
 }
 
+// The partitions of the first rotated table that are on this node.
+std::set<uint64_t> rotated_partitions_on(const TableSet& tables) {
+  const auto& rotated = tables.options(TableId{0}).rotated;
+  if (!rotated) return {};
+  const RowPartitions& range = rotated->partitions;
+  std::set<uint64_t> here;
+  for (const PartitionView& view : tables.owned_partitions(TableId{0})) {
+    if (view.first_key - range.first < range.count) here.insert(view.first_key - range.first);
+  }
+  return here;
+}
+
+// If any node is short of memory, all workers get the size of the tables.
+std::optional<TableLoad> load_if_short_of_memory(WorkerGeneration& generation, uint32_t copies) {
+  const MemoryWatch* watch = generation.node.memory;
+  if (!watch || !generation.any(watch->is_short())) return std::nullopt;
+  generation.node.tables.pause_copying = true;
+  const Place& place = generation.place();
+  std::vector<double> own(1 + place.nodes);  // the owned bytes, and then the room of each node
+  if (generation.is_first_of_node()) {
+    own[0] = static_cast<double>(generation.node.tables.memory().owned_bytes);
+    own[1 + place.self.value] = static_cast<double>(watch->room());
+  }
+  const auto sums = generation.sum(std::move(own));
+  return TableLoad{static_cast<uint64_t>(sums[0]), copies, place.nodes,
+                   static_cast<uint64_t>(*std::min_element(sums.begin() + 1, sums.end()))};
+}
+
+bool has_room_for_snapshot(WorkerGeneration& generation) {
+  const MemoryWatch* watch = generation.node.memory;
+  if (!watch) return true;
+  const TableSet::Memory used = generation.node.tables.memory();
+  return !generation.any(used.owned_bytes + used.backup_bytes > watch->limit() / 4);
+}
+
 }  // namespace
 
 double examples_done_in(const ProgressLog& log) {
@@ -81,12 +118,13 @@ std::vector<uint32_t> local_parts(WorkerGeneration& generation, const Evaluation
   const TableSet& tables = generation.node.tables;
   const Place& place = tables.place();
   const bool by_partition = tables.rotated() && evaluation.partition_of;
+  std::set<uint64_t> here;
+  if (by_partition && generation.is_first_of_node()) here = rotated_partitions_on(tables);
   std::vector<double> node_of(evaluation.parts);
   for (uint32_t part = 0; part < evaluation.parts; ++part) {
     if (!by_partition) {
       node_of[part] = part;
-    } else if (generation.is_first_of_node() &&
-               tables.rows(TableId{0}).owns(evaluation.partition_of(part))) {
+    } else if (here.contains(evaluation.partition_of(part).value)) {
       node_of[part] = place.self.value;
     }
   }
@@ -144,6 +182,12 @@ void RunFiles::take_snapshot(WorkerGeneration& generation) {
       generation.node.first_pass == position_.pass && generation.log().done().empty();
   if (!checkpoints || !config_.sync.strict || !(generation.closed_last_pass || at_start)) return;
   generation.snapshot.reset();
+  if (!has_room_for_snapshot(generation)) {
+    if (std::exchange(warned_of_snapshot_, true)) return;
+    return warn(generation,
+                "the tables are too large to be copied at the start of each epoch, so a run that "
+                "resumes in the middle of an epoch will not repeat this one bit by bit");
+  }
   generation.snapshot = checkpoints->hold(checkpoint_point(generation, false), generation.port,
                                           generation.sum_function());
   generation.snapshot_pass = position_.pass;
@@ -152,7 +196,9 @@ void RunFiles::take_snapshot(WorkerGeneration& generation) {
 void RunFiles::write_checkpoint(WorkerGeneration& generation, const Checkpoints::Point& point) {
   const Instant start = generation.port.now();
   const Duration idle = generation.idle;
+  generation.defer_rebalancing();
   generation.node.checkpoints->at(point, generation.port, generation.sum_function());
+  generation.allow_rebalancing();
   generation.idle = idle + (generation.port.now() - start);
 }
 
@@ -212,12 +258,14 @@ std::optional<Error> RunFiles::try_to_save(WorkerGeneration& generation, uint32_
   const bool writes = generation.is_first_of_node();
   if (writes && epoch > 0) saver.set_epoch(epoch);
   generation.state->copy_model_to_tables();
+  const auto shards =
+      tables_at_rest(generation.node.tables, generation.port, generation.sum_function());
+  if (!shards) return Error("the model was not saved: partitions keep moving between nodes");
+  if (writes) saver.set_shards(*shards);
   if (generation.is_leader()) saver.fence();
   uint64_t bytes = 0;
-  for (const DeclaredTable& table : declared_.tables()) {
-    bytes += sizeof(float) * table.spec.rows * (table.spec.row_length + 1);
-  }
-  if (report) report->saving(bytes / generation.place().nodes);
+  for (const ShardContent& shard : *shards) bytes += shard.bytes();
+  if (report) report->saving(bytes);
   std::vector<double> sums = generation.sum({});
   for (uint32_t step = 0; step < ModelSaver::kSteps; ++step) {
     sums = generation.sum(writes ? saver.step(step, sums) : std::vector<double>(saver.length()));
@@ -231,8 +279,10 @@ std::optional<Error> RunFiles::try_to_save(WorkerGeneration& generation, uint32_
 }
 
 void RunFiles::save_model(WorkerGeneration& generation, uint32_t epoch) {
+  generation.defer_rebalancing();
   gather_finite_model(generation);
   try_to_save(generation, epoch);
+  generation.allow_rebalancing();
 }
 
 // On a full disk this makes room, or waits for it. Other failures get a second try, because a node
@@ -255,6 +305,9 @@ bool RunFiles::insist(WorkerGeneration& generation,
       warn(generation, fmt::format("{}; waiting up to {} for room (cluster.patience_s)",
                                    error ? error->what() : "the disk of another node is full",
                                    text_of(patience)));
+      if (RunReport* report = generation.report()) {
+        report->events().emit(WaitingForDiskSpace{patience.seconds()});
+      }
     }
     generation.port.sleep(seconds(1));
   }
@@ -282,14 +335,29 @@ PartialEpoch RunFiles::progress_beyond_last_epoch(WorkerGeneration& generation, 
     if (late) break;
     std::vector<double> of_part(sums.size());
     evaluation->evaluate(part, generation.state->evaluation(), of_part);
+    generation.state->evaluation().release_rows();
     for (size_t i = 0; i < sums.size(); ++i) sums[i] += of_part[i];
   }
   if (!generation.any(late)) beyond.metrics = evaluation->metrics(generation.sum(std::move(sums)));
   return beyond;
 }
 
+void RunFiles::fail_if_short_of_memory(WorkerGeneration& generation) {
+  const auto load = load_if_short_of_memory(generation, config_.sync.copies);
+  if (!load) return;
+  write_last_checkpoint(generation);
+  const Checkpoints* checkpoints = generation.node.checkpoints;
+  const bool saved =
+      generation.any(generation.is_leader() && checkpoints && checkpoints->totals().has_last);
+  throw Error(fmt::format("the tables have outgrown the memory: {}; {}", load->advice(),
+                          saved ? "a checkpoint is written, so continue there with --resume"
+                                : "no checkpoint was written"),
+              ErrorCode::out_of_memory);
+}
+
 void RunFiles::conclude(WorkerGeneration& generation, Concluded how) {
   const bool early = how == Concluded::early;
+  if (early) fail_if_short_of_memory(generation);
   gather_finite_model(generation);
   // A failure may have cost the checkpoint of the last epoch. A resumed run that had nothing left
   // to do needs none.

@@ -38,7 +38,7 @@ class RunFiles {
 
   // Runs that must be reproducible bit by bit (sync.strict) can resume only between passes. For
   // them this keeps the present state in memory, and a checkpoint within the pass that begins now
-  // writes that copy.
+  // writes that copy. Tables that take more than a quarter of a node's memory are not copied.
   void take_snapshot(WorkerGeneration& generation);
   // These write a checkpoint if one is due.
   void checkpoint_within_pass(WorkerGeneration& generation);
@@ -52,7 +52,8 @@ class RunFiles {
   // Saves the model as that of `epoch`. A failing disk is no reason to end the run here.
   void save_model(WorkerGeneration& generation, uint32_t epoch);
 
-  // Writes the last checkpoint, the model and the summary. Throws Error where that failed.
+  // Writes the last checkpoint, the model and the summary. Throws Error where that failed. A job
+  // that has stopped for lack of memory (memory_limit.h) writes only the checkpoint, and throws.
   void conclude(WorkerGeneration& generation, Concluded how);
 
   // Records the computing time per example of a block, for the summary.
@@ -71,6 +72,7 @@ class RunFiles {
   Checkpoints::Point checkpoint_point(WorkerGeneration& generation, bool with_blocks) const;
   void write_checkpoint(WorkerGeneration& generation, const Checkpoints::Point& point);
   void write_last_checkpoint(WorkerGeneration& generation);
+  void fail_if_short_of_memory(WorkerGeneration& generation);
   bool uses_snapshot(const WorkerGeneration& generation) const;
   PartialEpoch progress_beyond_last_epoch(WorkerGeneration& generation, bool saves) const;
   std::optional<Error> try_to_save(WorkerGeneration& generation, uint32_t epoch) const;
@@ -84,6 +86,7 @@ class RunFiles {
   const ProgramPosition& position_;
   std::vector<double> block_costs_;  // the most recent ones
   size_t blocks_timed_ = 0;
+  bool warned_of_snapshot_ = false;
 };
 
 }  // namespace hemiola::runtime

@@ -26,6 +26,7 @@ TEST(ShardContent, The_nodes_together_have_each_row_once) {
 
 TEST(ShardContent, A_second_rotated_table_is_saved_with_its_own_name_and_rows) {
   TableOptions first, second;
+  first.placement = second.placement = parse_placement("rotate");
   first.spec = {"first", 9, 2, 0, {}};
   second.spec = {"second", 5, 3, 0, {.a = 7}};
   std::vector<TableOptions> tables = in_partitions(first, {{"a", 0, 4, 2}, {"b", 4, 5, 2}});

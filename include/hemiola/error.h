@@ -35,8 +35,9 @@ enum class ErrorCode : uint8_t {
   left,           // this node has left on request, and the others continue
   job_over,       // this process joined too late: the job had finished
   job_failed,     // another node or worker has failed the job
+  out_of_memory,  // the model does not fit into the nodes; the job needs more of them
 };
-inline constexpr ErrorCode kLastErrorCode = ErrorCode::job_failed;
+inline constexpr ErrorCode kLastErrorCode = ErrorCode::out_of_memory;
 
 // The enumerator's name, such as "disk_full". Event files and Python use these names.
 std::string_view to_string(ErrorCode code);
