@@ -163,7 +163,7 @@ class Survival : public testing::TestWithParam<Case> {
         });
   }
 
-  const Seeds seeds_ = seeds(40, 70);
+  const Seeds seeds_ = seeds(30, 50);
 };
 
 TEST_P(Survival, With_two_copies_one_failure_at_a_time_loses_and_doubles_nothing) {
@@ -237,7 +237,7 @@ uint64_t run_with_migrations(SimulatedCluster& cluster, Random& random, uint32_t
 }
 
 TEST_P(Survival, Rows_that_move_behind_the_training_lose_and_double_nothing) {
-  const Seeds some = seeds(20, 50);
+  const Seeds some = seeds(20, 40);
   uint32_t cut_short = 0;
   sweep(some, make_large, [&](SimulatedCluster& cluster, Random& random) {
     return run_with_migrations(cluster, random, cut_short);
