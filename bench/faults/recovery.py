@@ -6,8 +6,8 @@ usage: bench/faults/recovery.py [--rows 10000000] [--examples 20000] [--program 
 
 Four processes train `mf` on rows of 16 floats. After two epochs one is killed; the launcher starts
 it again, and it joins. The bench prints the longest pause of the others, and their peak memory
-relative to that before the failure. With few examples most rows keep their initial values and
-need no backup, whereas with as many examples as rows most have changed.
+relative to that before the failure. With more examples, more rows change while the copies are
+filled.
 """
 
 import argparse
