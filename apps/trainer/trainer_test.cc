@@ -111,11 +111,10 @@ TEST(TaskOfJob, Partitions_hold_each_row_once_with_its_initial_value) {
       ++times.at(key.value);
     };
     for (uint32_t node = 0; node < 3; ++node) {
-      const TableSet set(table_options_of(job, loaded), Place{NodeId{node}, 3, 1});
+      const TableSet set({table_options_of(job, loaded)}, Place{NodeId{node}, 3, 1});
       ASSERT_TRUE(set.rotated());
-      for (const auto& rows : set.holding(TableId{0})) {
-        rows->for_each_owned(
-            [&](Key key, const float* at) { rows->options().each_in(key, at, check); });
+      for (const PartitionView& owned : set.owned_partitions(TableId{0})) {
+        for (uint32_t i = 0; i < owned.rows; ++i) check(owned.key(i), owned.row(i));
       }
     }
     EXPECT_EQ(times, std::vector(spec.rows, 1));
