@@ -12,6 +12,8 @@ foreach(source ${benches})
   set(folder bench)
   if(source MATCHES "/bench/reproduction/[^/]*$")
     set(folder bench/reproduction)
+  elseif(name STREQUAL "large_table")  # it needs a launcher; see large_table.py
+    set(folder bench/tables)
   endif()
   set_target_properties(bench_${name} PROPERTIES
     OUTPUT_NAME ${name} RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/${folder})
