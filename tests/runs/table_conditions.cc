@@ -67,11 +67,14 @@ void simulate_with_faults(const Config& config, bool loses_connections,
 
 }  // namespace
 
+// A lost connection may remove a node with its last pushes, and it restarts the clocks. Oracles
+// that count every push by its step cannot judge such a job.
 TableConditions TableConditions::random(uint64_t seed) {
   Random random(seed);
   return {.tiny_cache = random.chance(1.0 / 3),
           .sparse = random.chance(1.0 / 3),
-          .faults = random.chance(0.5)};
+          .faults = random.chance(0.5),
+          .loses_connections = false};
 }
 
 std::string TableConditions::describe() const {
