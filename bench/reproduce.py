@@ -3,7 +3,7 @@
 docs/reference/reproduction.md.
 
 Each run is kept in bench-results/reproduction until the program or its job changes, so the command
-goes on where it stopped. Exit code 1: a claim does not hold, or a run failed.
+goes on where it stopped. Exit code 1: the verdict on a claim has changed, or a run failed.
 """
 
 import argparse
@@ -63,14 +63,15 @@ def main():
         parser.error(f"there is no work `{name}`; choose from {', '.join(WORKS)}")
     lab = Lab(args.program, ROOT / "bench-results" / "reproduction", args.data.resolve(),
               search=args.search)
-    all_hold = True
+    as_expected = True
     for name in args.works or WORKS:
         print(f"## {name}\n", flush=True)
         finding = WORKS[name](lab)
         print(markdown(finding) + "\n", flush=True)
         publish(name, finding)
-        all_hold &= all(finding.holds.values())
-    return 0 if all_hold else 1
+        as_expected &= all(holds != (claim in finding.refuted)
+                           for claim, holds in finding.holds.items())
+    return 0 if as_expected else 1
 
 
 if __name__ == "__main__":

@@ -8,7 +8,8 @@ from .lab import curve, reaches, soonest
 from .picture import bars, lines, svg
 
 # tables: lists of rows, the first with the headings. holds: by claim, whether it does.
-Finding = namedtuple("Finding", "picture tables holds")
+# refuted: the claims that are known not to hold, which the page discusses.
+Finding = namedtuple("Finding", "picture tables holds refuted", defaults=[()])
 
 # No epoch has 1000 steps: ssp(1000) is ssp without its bound.
 BOUNDS = ["bsp", "ssp(1)", "ssp(3)", "ssp(10)", "ssp(30)", "async", "ssp(1000)"]

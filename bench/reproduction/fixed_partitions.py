@@ -87,10 +87,16 @@ class Experiment:
                 "curve": excess[len(runs) // 2]}
 
 
+def in_brief(cell):
+    seconds = f"{cell['seconds']:.2f}" if math.isfinite(cell["seconds"]) else "not reached"
+    return f"{seconds} ({cell['rate']:g})"
+
+
 def details(name, cell):
     reached = [t for t in cell["times"] if math.isfinite(t)]
-    return [f"`{name}`".replace(", ", "`, ", 1).rstrip("`") if ", " in name else f"`{name}`",
-            cell["seconds"], f"{reached[0]:.2f} to {reached[-1]:.2f}" if reached else "",
+    scheme, comma, variant = name.partition(", ")
+    return [f"`{scheme}`{comma}{variant}", cell["seconds"],
+            f"{reached[0]:.2f} to {reached[-1]:.2f}" if reached else "",
             f"{len(reached)} of {len(SEEDS)}", f"{cell['rate']:g}",
             f"{100 * cell['slow_share']:.0f} %", f"{cell['excess']:.1f} %"]
 
@@ -104,9 +110,9 @@ def fixed_partitions(lab):
     main = [["by label", "seconds to the target", "range", "seeds that reach it", "best rate",
              "slow workers' updates", "above the optimum at the end"],
             *(details(name, cell) for name, cell in cells[MAIN].items())]
-    controls = [["seconds to the target", *(f"`{name}`" for name in FEW)],
-                *([scenario, *(row.get(name, "") for name in FEW)]
-                  for scenario, row in times.items())]
+    controls = [["seconds to the target (best rate)", *(f"`{name}`" for name in FEW)],
+                *([scenario, *(in_brief(row[name]) if name in row else "" for name in FEW)]
+                  for scenario, row in cells.items())]
     by_bound = {scenario: [(s + 1, row[name]) for name, s in {"bsp": 0, **BOUNDS}.items()
                            if name in row] for scenario, row in list(times.items())[:3]}
     panels = [lines("time to the target", "bound + 1", "seconds", by_bound, log="x")] + [
@@ -117,8 +123,9 @@ def fixed_partitions(lab):
     def bound_wins(scenario, over):
         return 1.1 * times[scenario]["essp(3)"] < times[scenario][over]
 
+    beats_lockstep = "by label: bsp takes over 1.1 times as long as essp(3)"
     return Finding(svg([panels]), [main, controls], {
-        "by label: bsp takes over 1.1 times as long as essp(3)": bound_wins(MAIN, "bsp"),
+        beats_lockstep: bound_wins(MAIN, "bsp"),
         "by label: async takes over 1.1 times as long as essp(3)": bound_wins(MAIN, "async"),
         "shuffled: async does not take over 1.1 times as long as essp(3)":
-            not bound_wins("shuffled", "async")})
+            not bound_wins("shuffled", "async")}, refuted=[beats_lockstep])
