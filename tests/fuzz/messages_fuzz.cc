@@ -9,6 +9,7 @@
 
 #include "hemiola/cluster/messages.h"
 #include "hemiola/core/check.h"
+#include "hemiola/core/finite.h"
 #include "hemiola/table/calls.h"
 #include "hemiola/table/frames.h"
 #include "hemiola/table/state_machine.h"
@@ -119,7 +120,11 @@ class NodeUnderFire {
   }
   void on(Event event) {
     out_.clear();
-    machine_->on(event, Instant{}, out_);
+    try {
+      if (!diverged_) machine_->on(event, Instant{}, out_);
+    } catch (const NonFiniteValue&) {
+      diverged_ = true;  // NodeCore then gives the state machine no more events either
+    }
   }
 
   TableSet tables_;
@@ -130,6 +135,7 @@ class NodeUnderFire {
   std::optional<TableStateMachine> machine_;
   table::Frames peers_[2] = {table::Frames(place(1)), table::Frames(place(2))};
   Outbox out_;
+  bool diverged_ = false;
 };
 
 // The first byte chooses the kind of table. Then come sections, each after two bytes: its sender
