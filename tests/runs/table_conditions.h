@@ -14,7 +14,7 @@ namespace hemiola::test {
 struct TableConditions {
   bool tiny_cache = false;  // it has two rows
   bool sparse = false;      // the table has scattered 64-bit keys
-  bool faults = false;      // lost connections, one-way partitions, delays, frozen and slow nodes
+  bool faults = false;      // one-way partitions, delays, frozen and slow nodes
   // Whether the faults include lost connections, each of which begins a new generation.
   bool loses_connections = true;
 
