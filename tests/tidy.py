@@ -143,14 +143,48 @@ EXCEPTIONS = {
     "hemiola/steps/state_machine.cc": "needs a job around it: tests/steps",
     "hemiola/steps/state_transfer.cc": "needs a job around it: tests/steps",
     "hemiola/steps/sum_simd.cc": "accumulator_test.cc",
-    "hemiola/table/survival/handover_state.cc": "what restore_test.cc takes out and puts in again",
+    "hemiola/table/access/call_poster.cc": "needs peers: tests/tables/table_survival_test.cc",
+    "hemiola/table/access/rotated_access.cc": "needs peers: tests/tables/placement_sweep_test.cc",
+    "hemiola/table/access/row_access.cc": "needs peers: tests/tables/sweep_test.cc",
+    "hemiola/table/cache/cache_evictor.cc": "needs peers: tests/tables/table_scale_test.cc",
+    "hemiola/table/cache/row_cache.cc": "needs peers: tests/tables/table_scale_test.cc",
+    "hemiola/table/cache/row_fetcher.cc": "needs peers: tests/tables/sweep_test.cc",
+    "hemiola/table/cache/update_sender.cc": "needs peers: tests/tables/table_coding_test.cc",
+    "hemiola/table/client.cc": "needs peers: tests/tables/sweep_test.cc",
+    "hemiola/table/clock_tree.cc": "needs peers: tests/tables/sweep_test.cc",
+    "hemiola/table/node_table.cc": "needs peers: tests/tables/table_survival_test.cc",
+    "hemiola/table/owner/push_applier.cc": "needs peers: tests/tables/sweep_test.cc",
+    "hemiola/table/owner/row_server.cc": "needs peers: tests/tables/placement_sweep_test.cc",
+    "hemiola/table/recovery/handover.cc": "needs peers: tests/tables/table_survival_test.cc",
+    "hemiola/table/recovery/lost_rows.cc": "needs peers: tests/tables/table_survival_test.cc",
+    "hemiola/table/recovery/recovery.cc": "needs peers: tests/tables/table_survival_test.cc",
+    "hemiola/table/recovery/replicator.cc": "needs peers: tests/tables/table_survival_test.cc",
+    "hemiola/table/recovery/snapshot.cc": "needs peers: tests/tables/table_survival_test.cc",
+    "hemiola/table/rotation/rotated_backups.cc": "needs peers: tests/tables/table_survival_test.cc",
+    "hemiola/table/rotation/rotation.cc": "needs peers: tests/tables/placement_sweep_test.cc",
+    "hemiola/table/row_service.cc": "needs peers: tests/tables/placement_sweep_test.cc",
+    "hemiola/table/safe_points.cc": "needs peers: tests/tables/table_survival_test.cc",
+    "hemiola/table/state_machine.cc": "needs peers: tests/tables/sweep_test.cc",
+    "hemiola/table/worker_calls.cc": "needs peers: tests/tables/sweep_test.cc",
+    "hemiola/table/options/options.cc": "rotated tables: table/table_set_test.cc",
+    "hemiola/table/store/partition.cc": "a part of RowStore: row_store_test.cc",
     "hemiola/transfer/calls.cc": "two messages that machine_test.cc sends",
 }
 # Catch blocks in pure folders, and why.
 CATCHES = {
     "hemiola/core/node_core.cc": "a value that is not finite is found deep inside a machine",
     "hemiola/average/state_machine.cc": "a malformed message is dropped with a log line",
-    "hemiola/table/client.cc": "worker's side: its destructor waits for calls that may fail",
+    "hemiola/table/access/call_poster.cc": "its destructor waits for calls that may fail",
+}
+
+# Memory that a node's workers share with its event loop. No lock is held while a thread waits for
+# a call, so in the simulator, which has one thread, every lock is free.
+LOCKS = {
+    "hemiola/table/cache/row_cache.h",
+    "hemiola/table/node_table.h",
+    "hemiola/table/rotation/rotated_partitions.h",
+    "hemiola/table/store/row_store.cc",
+    "hemiola/table/store/row_store.h",
 }
 
 # Variables with static life, and why.
@@ -337,7 +371,7 @@ def purity(files):
     for f in files.values():
         if f.folder in PURE and not f.is_test:
             for number, name in f.includes():
-                if IMPURE_HEADERS.fullmatch(name):
+                if IMPURE_HEADERS.fullmatch(name) and not (f.path in LOCKS and "mutex" in name):
                     yield f.path, number, (f"{f.folder} includes {name}; it is pure: take time, "
                                            "chance and data as arguments")
             for number in [] if f.path in CATCHES else f.matches(r"\bcatch\s*\("):

@@ -186,15 +186,17 @@ RowsOf<Float> RowCopies::take(TableId table, const Keys& keys) {
       taken.values_ = own->base;
       taken.stride_ = own->stride;
     } else {
-      distinct_.find(keys.all);
-      copies->places.assign(distinct_.places().begin(), distinct_.places().end());
-      if (kEdits) copies->keys.assign(distinct_.keys().begin(), distinct_.keys().end());
-      const size_t floats = distinct_.keys().size() * declared_.table(table).length;
+      Client* const client = client_of(generation);
+      table::DistinctKeys& distinct = client ? client->distinct_keys(table) : distinct_;
+      distinct.find(keys.all);
+      copies->places.assign(distinct.places().begin(), distinct.places().end());
+      if (kEdits) copies->keys.assign(distinct.keys().begin(), distinct.keys().end());
+      const size_t floats = distinct.keys().size() * declared_.table(table).length;
       auto& memory = copies->memory;
       memory.resize(std::max(memory.size(), (kEdits ? 2 : 1) * floats + kLine));
       const size_t ahead = -reinterpret_cast<uintptr_t>(memory.data()) / sizeof(float) % kLine;
       copies->values = {&memory[ahead], floats};
-      read_for_program(generation, table, distinct_.keys(), copies->values);
+      read_for_program(generation, table, distinct.keys(), copies->values);
       if (kEdits) std::ranges::copy(copies->values, copies->base = &memory[ahead + floats]);
       taken.values_ = copies->values.data();
     }

@@ -99,6 +99,10 @@ float* Client::row(TableId table, Key key, Access how) {
   return pointer;
 }
 
+table::DistinctKeys& Client::distinct_keys(TableId table) {
+  return access_[table.value]->distinct_keys();
+}
+
 Latches& Client::latches(TableId table) { return *tables_[table].latches; }
 
 std::optional<Parameters::Direct> Client::direct(TableId id) const {

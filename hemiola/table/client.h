@@ -31,6 +31,7 @@ namespace hemiola {
 
 namespace table {
 class CallPoster;
+class DistinctKeys;
 class TableAccess;
 struct ReadTime;
 }  // namespace table
@@ -56,6 +57,10 @@ class Client final : public SampledRows {
   // nothing.
   void push(TableId table, std::span<const Key> keys, std::span<const float> updates,
             OptimizerStep step = {});
+
+  // For a caller that removes repetitions before a pull: prefetch() and push() share its results.
+  // They are valid until the next call of either.
+  table::DistinctKeys& distinct_keys(TableId table);
 
   // Pointers to the rows themselves, which are valid until the next tick(), barrier() or secure().
   // With Access::write, whatever is added to a row counts as pushed; the table must add. Change

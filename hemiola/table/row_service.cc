@@ -27,8 +27,10 @@ RowService::RowService(Context& context, NodeTable& table)
       intents_(context.place, table.policy.longest_lead()),
       wanted_(table.policy, table.options.placement,
               table.policy.fits() ? SIZE_MAX : table.cache_capacity),
-      applier_(context, table, [this](auto rows, NodeId author) { note_changes(rows, author); }),
-      server_(context, table, wanted_, applier_.applied()),
+      finders_(context.place.parties(), RowFinder(*table.store)),
+      applier_(context, table, finders_,
+               [this](auto rows, NodeId author) { note_changes(rows, author); }),
+      server_(context, table, wanted_, applier_.applied(), finders_),
       replicator_(context, table, applier_.applied()) {
   for (uint32_t number = 0; number < table.caches.size(); ++number) {
     caches_.push_back(std::make_unique<CacheParts>(*this, number));

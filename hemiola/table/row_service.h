@@ -76,6 +76,7 @@ class RowService final : public TableService {
   NodeTable& table_;
   Intents intents_;
   WantedRows wanted_;
+  std::vector<RowFinder> finders_;  // by node
   PushApplier applier_;
   RowServer server_;
   Replicator replicator_;

@@ -3,7 +3,6 @@
 #pragma once
 
 #include "hemiola/table/access/table_access.h"
-#include "hemiola/table/store/distinct_keys.h"
 
 namespace hemiola::table {
 
@@ -27,7 +26,6 @@ class RotatedAccess final : public TableAccess {
   TableStats& stats_;
   FetchCall fetch_;
   bool holds_rows_ = false;
-  DistinctKeys distinct_;
   std::vector<float*> pointers_;
 };
 

@@ -16,6 +16,7 @@ RowAccess::RowAccess(TableSet& tables, NodeTable& table, CallPoster& calls, Tabl
       cache_(*table.caches[table.cache_of(calls.worker())]),
       calls_(calls),
       stats_(stats),
+      finder_(*table.store),
       initial_(table.format.length()) {
   const bool uses_own_rows = table.is_local || !table.options.staleness.strict;
   for (const NodeId owner : table.owners)
@@ -26,10 +27,8 @@ RowAccess::RowAccess(TableSet& tables, NodeTable& table, CallPoster& calls, Tabl
 RowAccess::~RowAccess() { table_.leave_unreported(uses_.owned, {}); }
 
 void RowAccess::find_own(std::span<const Key> keys, bool creates) {
-  own_.resize(keys.size());
   const bool uses_own_rows = table_.is_local || !table_.options.staleness.strict;
-  creates&& uses_own_rows ? table_.store->find_or_create(keys, own_)
-                          : table_.store->find(keys, own_);
+  own_ = creates && uses_own_rows ? finder_.find_or_create(keys) : finder_.find(keys);
 }
 
 // Lists the remote keys, and in `fetch_` this node's rows that are leased out.

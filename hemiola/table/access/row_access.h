@@ -6,7 +6,7 @@
 #pragma once
 
 #include "hemiola/table/access/table_access.h"
-#include "hemiola/table/store/distinct_keys.h"
+#include "hemiola/table/store/row_finder.h"
 
 namespace hemiola::table {
 
@@ -49,16 +49,16 @@ class RowAccess final : public TableAccess {
   CallPoster& calls_;
   TableStats& stats_;
   std::vector<uint8_t> in_place_;  // by partition
+  RowFinder finder_;
   RowUses uses_;
   FetchCall fetch_;
 
   // Scratch space. Positions are those in the caller's list of keys.
-  std::vector<OwnedRow> own_;  // by position
+  std::span<const OwnedRow> own_;  // by position
   std::vector<Key> remote_keys_;
   std::vector<uint32_t> remote_positions_;
   std::vector<uint32_t> slots_;
   std::vector<uint32_t> fetched_positions_;
-  DistinctKeys distinct_;
   std::vector<float> sums_;
   std::vector<float> initial_;
   std::vector<float*> pointers_;

@@ -9,6 +9,7 @@
 
 #include "hemiola/table/access/call_poster.h"
 #include "hemiola/table/node_table.h"
+#include "hemiola/table/store/distinct_keys.h"
 
 namespace hemiola::table {
 
@@ -33,6 +34,11 @@ class TableAccess {
   // Moves the record of the pointers that the worker has held into `uses`, which is empty.
   virtual void give_up_rows(RowUses& uses) = 0;
   virtual bool holds_rows() const = 0;
+
+  DistinctKeys& distinct_keys() { return distinct_; }
+
+ protected:
+  DistinctKeys distinct_;
 };
 
 }  // namespace hemiola::table

@@ -29,8 +29,12 @@ void UpdateSender::push(const RemoteUpdates& updates) {
   // Changes in place can be gathered, and can keep their rounding errors for later.
   const bool prefers_in_place =
       format.adds() && (table_.options.placement.adapts() || table_.options.coding.lossy());
+  require_finite({updates.values.data(), updates.keys.size() * format.pushed_length()});
   step_ = updates.step;
   expected_records_ = updates.keys.size() / context_.place.nodes;
+  // Only the event loop changes the copies of a table with an optimizer.
+  Latches none(false);
+  Latches& latches = format.adds() ? *table_.latches : none;
   cache_.find(updates.keys, slots_);
   for (size_t i = 0; i < updates.keys.size(); ++i) {
     cache_.prefetch_ahead(slots_, i);
@@ -38,7 +42,7 @@ void UpdateSender::push(const RemoteUpdates& updates) {
     const float* const update = updates.values.data() + i * format.pushed_length();
     CacheEntry* const copy = slot == RowCache::kNoSlot ? nullptr : &cache_.entry(slot);
     if (copy != nullptr && copy->has_value) {
-      const LatchGuard guard(*table_.latches, cache_.value(slot));
+      const LatchGuard guard(latches, cache_.value(slot));
       format.apply(kind, step_, cache_.value(slot), update);
       if (prefers_in_place || copy->state == CacheEntry::State::leased) {
         ++uses_of_dirty_;
@@ -48,7 +52,8 @@ void UpdateSender::push(const RemoteUpdates& updates) {
       if (cache_.has_bases()) format.apply(kind, step_, cache_.base(slot), update);
     }
     const NodeId owner = copy ? copy->owner : table_.owner_of(updates.keys[i]);
-    packer_.put(format.form_of(kind), update, add_record(owner, kind, updates.keys[i], copy));
+    std::memcpy(add_record(owner, kind, updates.keys[i], copy), update,
+                format.form_of(kind).bytes());
   }
 }
 

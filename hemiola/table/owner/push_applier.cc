@@ -15,9 +15,11 @@ constexpr size_t kBytesPerStatus = size_t{64} << 10;
 
 }  // namespace
 
-PushApplier::PushApplier(Context& context, NodeTable& table, OnChange on_change)
+PushApplier::PushApplier(Context& context, NodeTable& table, std::vector<RowFinder>& finders,
+                         OnChange on_change)
     : context_(context),
       table_(table),
+      finders_(finders),
       on_change_(std::move(on_change)),
       applied_(context.place.parties()),
       senders_(context.place.parties()) {}
@@ -55,26 +57,25 @@ bool PushApplier::apply(const Push& push) {
   const RowForm& form = format.form_of(push.head.kind);
   const auto records = Records::read(push.records.span(), format, form.bytes());
   if (!records) return false;
-  rows_.resize(records->keys.size());
-  table_.store->find_or_create(records->keys, rows_);
-  if (std::ranges::any_of(rows_, [](const OwnedRow& row) { return row.values == nullptr; }))
+  const auto rows = finders_[push.from.value].find_or_create(records->keys);
+  if (std::ranges::any_of(rows, [](const OwnedRow& row) { return row.values == nullptr; }))
     return false;
 
   const Sabotage sabotage = push.head.number % 5 == 3 ? table_.options.sabotage : Sabotage::none;
   const int times = sabotage == Sabotage::applied_twice    ? 2
                     : sabotage == Sabotage::acked_but_lost ? 0
                                                            : 1;
-  for (size_t i = 0; i < rows_.size(); ++i) {
-    if (i + kPrefetchDistance < rows_.size())
-      prefetch_row(rows_[i + kPrefetchDistance].values, format.length());
-    if (push.head.resent != 0 && contains(rows_[i], push)) continue;
+  for (size_t i = 0; i < rows.size(); ++i) {
+    if (i + kPrefetchDistance < rows.size())
+      prefetch_row(rows[i + kPrefetchDistance].values, format.length());
+    if (push.head.resent != 0 && contains(rows[i], push)) continue;
     const float* const update = packer_.get(form, records->row(i));
-    const LatchGuard guard(*table_.latches, rows_[i].values);
+    const LatchGuard guard(*table_.latches, rows[i].values);
     for (int time = 0; time < times; ++time)
-      format.apply(push.head.kind, push.head.step, rows_[i].values, update);
+      format.apply(push.head.kind, push.head.step, rows[i].values, update);
   }
   applied_[push.from.value] = std::max(applied_[push.from.value], push.head.number);
-  on_change_(rows_, push.from);
+  on_change_(rows, push.from);
   return true;
 }
 

@@ -15,6 +15,7 @@
 #include "hemiola/codec/row_packer.h"
 #include "hemiola/table/context.h"
 #include "hemiola/table/node_table.h"
+#include "hemiola/table/store/row_finder.h"
 
 namespace hemiola::table {
 
@@ -22,7 +23,9 @@ class PushApplier {
  public:
   using OnChange = std::function<void(std::span<const OwnedRow> rows, NodeId author)>;
 
-  PushApplier(Context& context, NodeTable& table, OnChange on_change);
+  // `finders` has an element for each member and leaving node.
+  PushApplier(Context& context, NodeTable& table, std::vector<RowFinder>& finders,
+              OnChange on_change);
 
   // False: the push is unreadable.
   bool on_push(NodeId from, const Bytes& body);
@@ -56,13 +59,13 @@ class PushApplier {
 
   Context& context_;
   NodeTable& table_;
+  std::vector<RowFinder>& finders_;
   const OnChange on_change_;
   std::vector<uint64_t> applied_;
   std::vector<Sender> senders_;
   std::vector<NodeId> with_news_;
   std::vector<Push> held_back_;
   RowPacker packer_;
-  std::vector<OwnedRow> rows_;
 };
 
 }  // namespace hemiola::table

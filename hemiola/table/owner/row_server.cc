@@ -5,11 +5,12 @@
 namespace hemiola::table {
 
 RowServer::RowServer(Context& context, NodeTable& table, const WantedRows& wanted,
-                     const std::vector<uint64_t>& applied)
+                     const std::vector<uint64_t>& applied, std::vector<RowFinder>& finders)
     : context_(context),
       table_(table),
       wanted_(wanted),
       applied_(applied),
+      finders_(finders),
       directory_(context.place.nodes),
       subscribers_(context.place.nodes),
       initial_(table.format.length()) {}
@@ -32,14 +33,14 @@ bool RowServer::on_pull(NodeId from, const PullHead& head, std::vector<Key> keys
 void RowServer::serve(const Pull& pull) {
   const CopyMode mode = pull.head.mode;
   const bool is_static = !table_.options.placement.adapts();
-  found_.resize(pull.keys.size());
+  RowFinder& finder = finders_[pull.from.value];
   // Reading creates no row, but a subscription needs one.
-  mode == CopyMode::temporary ? table_.store->find(pull.keys, found_)
-                              : table_.store->find_or_create(pull.keys, found_);
+  const auto found =
+      mode == CopyMode::temporary ? finder.find(pull.keys) : finder.find_or_create(pull.keys);
   outgoing_.clear();
-  for (size_t i = 0; i < found_.size(); ++i) {
+  for (size_t i = 0; i < found.size(); ++i) {
     const Key key = pull.keys[i];
-    const OwnedRow& row = found_[i];
+    const OwnedRow& row = found[i];
     if (is_static) {
       if (mode != CopyMode::temporary)
         directory_.subscribe(directory_.find_or_insert(key, row), pull.from);

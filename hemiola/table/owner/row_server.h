@@ -22,14 +22,15 @@
 #include "hemiola/table/node_table.h"
 #include "hemiola/table/owner/directory.h"
 #include "hemiola/table/records.h"
+#include "hemiola/table/store/row_finder.h"
 
 namespace hemiola::table {
 
 class RowServer {
  public:
-  // `applied` has, by node, its last push that the rows contain.
+  // `applied` has, by node, its last push that the rows contain. `finders` are by node too.
   RowServer(Context& context, NodeTable& table, const WantedRows& wanted,
-            const std::vector<uint64_t>& applied);
+            const std::vector<uint64_t>& applied, std::vector<RowFinder>& finders);
 
   // These take the messages of other nodes. False: the keys are not this node's.
   bool on_pull(NodeId from, const PullHead& head, std::vector<Key> keys);
@@ -90,6 +91,7 @@ class RowServer {
   NodeTable& table_;
   const WantedRows& wanted_;
   const std::vector<uint64_t>& applied_;
+  std::vector<RowFinder>& finders_;
   Directory directory_;
   Clock complete_;
   Clock last_barrier_;
@@ -104,7 +106,6 @@ class RowServer {
   KeyLists recalls_;
 
   RowPacker packer_;
-  std::vector<OwnedRow> found_;
   std::vector<Outgoing> outgoing_;
   std::vector<float> initial_;
 };

@@ -7,10 +7,14 @@
 namespace hemiola::table {
 namespace {
 
-// Repairs get a smaller window, so that they never keep a sweep from being sent.
 constexpr size_t kSweepWindowBytes = size_t{8} << 20;
-constexpr size_t kRepairWindowBytes = size_t{4} << 20;
 constexpr uint64_t kSweepsInFlight = 2;
+
+// Repairs get a smaller window, so that they never keep a sweep from being sent. A large table
+// takes several round trips, also in tests that lower the threshold.
+size_t repair_window_bytes(const TableOptions& options) {
+  return std::clamp<size_t>(options.large_bytes / 4, 1, kSweepWindowBytes / 2);
+}
 
 bool has_node(const std::vector<NodeId>& nodes, NodeId node) {
   return std::ranges::find(nodes, node) != nodes.end();
@@ -58,7 +62,9 @@ void Replicator::poll() {
   if (!started_) return;
   retire_batches();
   while (bytes_in_flight_ < kSweepWindowBytes && (sweep_ || may_begin_sweep())) continue_sweep();
-  while (bytes_in_flight_ < kRepairWindowBytes && !repairs_.empty()) {
+  // One batch of repairs is always allowed, because sweeps alone may keep the window full.
+  while (!repairs_.empty() &&
+         (repairs_in_flight_ == 0 || bytes_in_flight_ < repair_window_bytes(table_.options))) {
     if (context_.tables.pause_copying && copies_[repairs_.front()].stale.empty() && is_large_)
       break;
     send_repairs();
@@ -103,7 +109,8 @@ void Replicator::continue_sweep() {
 // lose the copies that are not wanted.
 void Replicator::send_repairs() {
   Batch& batch = begin_batch();
-  while (!repairs_.empty() && batch.bytes < kSectionBytes) {
+  const size_t most_bytes = std::min(kSectionBytes, repair_window_bytes(table_.options));
+  while (!repairs_.empty() && batch.bytes < most_bytes) {
     const uint32_t partition = repairs_.front();
     repairs_.pop_front();
     std::vector<NodeId> missing = wanted_followers(partition);

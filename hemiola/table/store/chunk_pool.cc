@@ -3,28 +3,40 @@
 #include <algorithm>
 
 namespace hemiola::table {
+namespace {
 
-float* ChunkPool::allocate() {
+// A small pool doubles, so that a small table takes little memory. A larger one gets slabs with
+// huge pages, of which only the touched ones cost memory.
+constexpr size_t kSmallPoolBytes = size_t{1} << 20;
+constexpr size_t kLargeSlabBytes = size_t{64} << 20;
+
+}  // namespace
+
+void* ChunkPool::allocate() {
+  const size_t in_use = chunks_in_use_++ * bytes_;
   if (!free_.empty()) {
-    float* const chunk = free_.back();
+    void* const chunk = free_.back();
     free_.pop_back();
     return chunk;
   }
   if (slabs_.empty() || used_in_last_slab_ == slabs_.back().size()) {
-    // Each slab doubles the pool, so a small table takes little memory.
-    const size_t count = std::max<size_t>(1, std::min(chunks_, kLargestSlabBytes / chunk_bytes()));
-    slabs_.emplace_back(count * floats_);
-    chunks_ += count;
+    const size_t wanted = in_use < kSmallPoolBytes ? in_use : kLargeSlabBytes;
+    slabs_.emplace_back(std::max<size_t>(1, wanted / bytes_) * bytes_);
     used_in_last_slab_ = 0;
   }
-  used_in_last_slab_ += floats_;
-  return slabs_.back().data() + used_in_last_slab_ - floats_;
+  used_in_last_slab_ += bytes_;
+  return slabs_.back().data() + used_in_last_slab_ - bytes_;
 }
 
-void ChunkPool::free(float* chunk) {
-  for (const Arena<float>& slab : slabs_) {
-    if (chunk < slab.data() || chunk >= slab.data() + slab.size()) continue;
-    slab.release(static_cast<size_t>(chunk - slab.data()), floats_);
+void ChunkPool::free(void* chunk) {
+  if (--chunks_in_use_ == 0) {
+    slabs_.clear();
+    return free_.clear();
+  }
+  const auto* const at = static_cast<std::byte*>(chunk);
+  for (const Arena<std::byte>& slab : slabs_) {
+    if (at < slab.data() || at >= slab.data() + slab.size()) continue;
+    slab.release(static_cast<size_t>(at - slab.data()), bytes_);
     return free_.push_back(chunk);
   }
 }

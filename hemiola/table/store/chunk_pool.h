@@ -1,4 +1,4 @@
-// Memory for the rows of one table, in chunks of equal size that never move.
+// Memory for the rows or the indexes of one table, in chunks of equal size that never move.
 //
 // Workers keep pointers to rows, so a partition grows by adding chunks. Rows are accessed at
 // random, which is much faster on huge pages. The chunks are therefore cut from large mappings,
@@ -13,22 +13,18 @@ namespace hemiola::table {
 
 class ChunkPool {
  public:
-  explicit ChunkPool(size_t floats_in_chunk) : floats_((floats_in_chunk + 15) / 16 * 16) {}
+  explicit ChunkPool(size_t chunk_bytes) : bytes_((chunk_bytes + 63) / 64 * 64) {}
 
   // The content is unspecified.
-  float* allocate();
-  void free(float* chunk);
-
-  size_t chunk_bytes() const { return floats_ * sizeof(float); }
+  void* allocate();
+  void free(void* chunk);
 
  private:
-  static constexpr size_t kLargestSlabBytes = size_t{64} << 20;
-
-  const size_t floats_;
-  std::vector<Arena<float>> slabs_;
-  size_t used_in_last_slab_ = 0;  // floats
-  size_t chunks_ = 0;             // in all slabs
-  std::vector<float*> free_;
+  const size_t bytes_;
+  std::vector<Arena<std::byte>> slabs_;
+  size_t used_in_last_slab_ = 0;  // bytes
+  size_t chunks_in_use_ = 0;
+  std::vector<void*> free_;
 };
 
 }  // namespace hemiola::table

@@ -5,16 +5,23 @@
 namespace hemiola::table {
 
 void DistinctKeys::find(std::span<const Key> all) {
+  Result* result = recent_.find(all);
+  if (result == nullptr) compute(all, *(result = &recent_.add(all)));
+  keys_ = std::span(result->keys).subspan(1, result->count);
+  places_ = result->places;
+}
+
+void DistinctKeys::compute(std::span<const Key> all, Result& result) {
   cells_.assign(std::bit_ceil(3 * all.size() + 2), 0);
   const int shift = 64 - std::countr_zero(cells_.size());
   const size_t mask = cells_.size() - 1;
   // keys[0] stands for a free cell. It is set to the key that is being looked up, so that one
   // comparison ends the search both at a free cell and at the key's own.
-  if (keys_.size() < all.size() + 2) keys_.resize(all.size() + 2);
-  places_.resize(all.size());
-  Key* const keys = keys_.data();
+  if (result.keys.size() < all.size() + 2) result.keys.resize(all.size() + 2);
+  result.places.resize(all.size());
+  Key* const keys = result.keys.data();
   uint32_t* const cells = cells_.data();
-  uint32_t* const places = places_.data();
+  uint32_t* const places = result.places.data();
   uint32_t count = 0;
   for (size_t i = 0; i < all.size(); ++i) {
     const Key key = all[i];
@@ -28,7 +35,7 @@ void DistinctKeys::find(std::span<const Key> all) {
     cells[at] += is_new * count;
     places[i] = cells[at] - 1;
   }
-  count_ = count;
+  result.count = count;
 }
 
 }  // namespace hemiola::table

@@ -6,25 +6,33 @@
 #include <span>
 #include <vector>
 
-#include "hemiola/core/types.h"
+#include "hemiola/table/store/recent_lists.h"
 
 namespace hemiola::table {
 
-// Reuses its memory from one list to the next.
+// Reuses its memory from one list to the next, and its result if a recent list comes again.
 class DistinctKeys {
  public:
   void find(std::span<const Key> all);
 
   // Each key once, in the order of its first occurrence.
-  std::span<const Key> keys() const { return std::span(keys_).subspan(1, count_); }
+  std::span<const Key> keys() const { return keys_; }
   // For each element of the list, the position of its key in keys().
   std::span<const uint32_t> places() const { return places_; }
 
  private:
-  std::vector<Key> keys_ = std::vector<Key>(1);  // from position 1
-  size_t count_ = 0;
-  std::vector<uint32_t> places_;
-  std::vector<uint32_t> cells_;  // a hash table of positions in keys_; 0: free
+  struct Result {
+    std::vector<Key> keys;  // from position 1
+    uint32_t count = 0;
+    std::vector<uint32_t> places;
+  };
+
+  void compute(std::span<const Key> all, Result& result);
+
+  RecentLists<Result> recent_;
+  std::span<const Key> keys_;
+  std::span<const uint32_t> places_;
+  std::vector<uint32_t> cells_;  // a hash table of positions in Result::keys; 0: free
 };
 
 }  // namespace hemiola::table

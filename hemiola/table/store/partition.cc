@@ -24,7 +24,8 @@ PartitionShape::PartitionShape(const TableSpec& table)
       key_floats(table.sparse() ? sizeof(Key) / sizeof(float) : 0),
       stride(table.sparse() ? key_floats + table.row_length : row_stride(table.row_length)),
       chunk_shift(chunk_shift_for(table, stride)),
-      pool(stride * (table.sparse() ? size_t{1} << chunk_shift : partitioning.rows_in(0))) {}
+      pool(stride * sizeof(float) *
+           (table.sparse() ? size_t{1} << chunk_shift : partitioning.rows_in(0))) {}
 
 Partition::Partition(PartitionShape& shape, uint32_t number)
     : shape_(shape),
@@ -40,6 +41,7 @@ Partition::Partition(PartitionShape& shape, uint32_t number, float* table)
 }
 
 Partition::~Partition() {
+  free_index();
   if (!in_pool_) return;
   for (float* chunk : chunks_) shape_.pool.free(chunk - shape_.key_floats);
 }
@@ -51,7 +53,7 @@ size_t Partition::bytes() const {
 
 void Partition::materialise() {
   if (size_ == 0 || !chunks_.empty()) return;
-  chunks_.push_back(shape_.pool.allocate());
+  chunks_.push_back(static_cast<float*>(shape_.pool.allocate()));
   for (uint32_t slot = 0; slot < size_; ++slot) {
     initialise_row(shape_.spec, key(slot), {row(slot), shape_.spec.row_length});
   }
@@ -76,7 +78,7 @@ void Partition::become_owned(bool with_flags) {
 
 void Partition::become_backup() {
   owned_ = has_flags_ = false;
-  index_ = std::vector<uint32_t>();
+  free_index();
   flags_.clear();
 }
 
@@ -121,7 +123,7 @@ uint32_t Partition::append(Key new_key) {
   }
   const uint32_t slot = size_++;
   if (in_chunk(slot) == 0) {
-    chunks_.push_back(shape_.pool.allocate() + shape_.key_floats);
+    chunks_.push_back(static_cast<float*>(shape_.pool.allocate()) + shape_.key_floats);
     if (has_flags_) add_flags();
   }
   std::memcpy(row(slot) - shape_.key_floats, &new_key.value, sizeof new_key.value);
@@ -141,9 +143,22 @@ void Partition::insert_into_index(uint32_t slot, uint64_t hash) {
   index_[at] = tag_of(hash) | (slot + 1);
 }
 
-// The index is between half and three quarters full, so it costs 5 to 8 bytes for each row.
+void Partition::free_index() {
+  if (!index_.empty()) shape_.index_pools.at(index_.size()).free(index_.data());
+  index_ = {};
+}
+
+// An index has 2^k or 1.5 * 2^k entries, so that partitions can share pools. It is between 40 and
+// 75 % full, and costs 5 to 10 bytes for each row.
 void Partition::rebuild_index() {
-  index_ = std::vector<uint32_t>(size_t{2} * size_ + 4);
+  free_index();
+  const size_t least = std::max<size_t>(16, size_t{size_} * 5 / 3);
+  const size_t power = std::bit_ceil(least),
+               entries = power / 4 * 3 >= least ? power / 4 * 3 : power;
+  ChunkPool& pool =
+      shape_.index_pools.try_emplace(entries, entries * sizeof(uint32_t)).first->second;
+  index_ = {static_cast<uint32_t*>(pool.allocate()), entries};
+  std::ranges::fill(index_, 0);
   for (uint32_t slot = 0; slot < size_; ++slot) insert_into_index(slot, hash_of(key(slot)));
 }
 

@@ -61,6 +61,7 @@ struct PartitionShape {
   const size_t stride;         // floats from one row to the next
   const uint32_t chunk_shift;  // a chunk has 2^chunk_shift rows
   ChunkPool pool;
+  std::map<size_t, ChunkPool> index_pools;  // by the number of entries
 };
 
 // Thread safety: RowStore's lock protects everything but the rows' values and flags, and `state`,
@@ -119,6 +120,7 @@ class Partition {
   uint32_t in_chunk(uint32_t slot) const { return slot & ((1U << shape_.chunk_shift) - 1); }
   void insert_into_index(uint32_t slot, uint64_t hash);
   void rebuild_index();
+  void free_index();
   void add_flags();
 
   PartitionShape& shape_;
@@ -126,7 +128,7 @@ class Partition {
   uint32_t size_;
   size_t stride_;
   std::vector<float*> chunks_;  // the first row of each
-  std::vector<uint32_t> index_;
+  std::span<uint32_t> index_;
   std::vector<std::unique_ptr<std::atomic<uint8_t>[]>> flags_;  // by chunk
   bool owned_ = false;
   bool has_flags_ = false;

@@ -52,8 +52,7 @@ void RowStore::find_sparse(std::span<const Key> keys, std::span<OwnedRow> out) c
   }
 }
 
-void RowStore::find_or_create(std::span<const Key> keys, std::span<OwnedRow> out) {
-  find(keys, out);
+void RowStore::create_missing(std::span<const Key> keys, std::span<OwnedRow> out) {
   if (!partitioning().sparse()) return;
   std::unique_lock guard(mutex_, std::defer_lock);
   for (size_t i = 0; i < keys.size(); ++i) {

@@ -28,8 +28,8 @@ class RowStore {
   // Sets out[i] to the row of keys[i]. Its `values` are nullptr if the row has not been created, or
   // if this node does not own its partition.
   void find(std::span<const Key> keys, std::span<OwnedRow> out) const;
-  // The same, but creates the missing rows of owned partitions.
-  void find_or_create(std::span<const Key> keys, std::span<OwnedRow> out);
+  // Completes a result of find(): creates the missing rows of owned partitions.
+  void create_missing(std::span<const Key> keys, std::span<OwnedRow> out);
   Key key_of(const OwnedRow& row) const;
   // The whole table, if make_array() was called.
   std::optional<Parameters::Direct> array() const;

@@ -1,0 +1,38 @@
+// Looks up owned rows for one user: a worker, or another node. A push usually follows a pull of the
+// same keys, and then takes its rows from that look-up. Rows never move, so they are still valid.
+#pragma once
+
+#include "hemiola/table/store/recent_lists.h"
+#include "hemiola/table/store/row_store.h"
+
+namespace hemiola::table {
+
+// As the methods of RowStore. A result is valid until the next call.
+class RowFinder {
+ public:
+  explicit RowFinder(RowStore& store) : store_(&store) {}
+
+  std::span<OwnedRow> find(std::span<const Key> keys) {
+    // Dense rows are found without a search.
+    std::vector<OwnedRow>& rows =
+        recent_.add(store_->partitioning().sparse() ? keys : keys.first(0));
+    if (rows.size() < keys.size()) rows.resize(keys.size());
+    store_->find(keys, rows);
+    return std::span(rows).first(keys.size());
+  }
+
+  std::span<OwnedRow> find_or_create(std::span<const Key> keys) {
+    std::vector<OwnedRow>* const known = recent_.find(keys);
+    std::vector<OwnedRow>& rows = known ? *known : recent_.add({});
+    if (rows.size() < keys.size()) rows.resize(keys.size());
+    if (!known) store_->find(keys, rows);
+    store_->create_missing(keys, rows);
+    return std::span(rows).first(keys.size());
+  }
+
+ private:
+  RowStore* store_;
+  RecentLists<std::vector<OwnedRow>> recent_;
+};
+
+}  // namespace hemiola::table

@@ -1,0 +1,76 @@
+#include "hemiola/table/store/row_store.h"
+
+#include <gtest/gtest.h>
+
+#include "hemiola/table/store/row_finder.h"
+
+namespace hemiola::table {
+namespace {
+
+TableSpec spec_with_rows(uint32_t rows) {
+  return {"table", rows, 4, 0, {.kind = Initialiser::Kind::normal, .b = 1, .seed = 3}};
+}
+
+void own_even_partitions(RowStore& store) {
+  for (uint32_t number = 0; number < store.partitioning().count(); number += 2) {
+    store.reset(number);
+    store.own(number, true);
+  }
+}
+
+std::vector<Key> keys_up_to(uint64_t count, bool scattered) {
+  std::vector<Key> keys;
+  for (uint64_t i = 0; i < count; ++i) keys.push_back(Key{scattered ? mix(i) : i});
+  return keys;
+}
+
+TEST(RowStore, Owned_rows_start_with_their_initial_values_and_never_move) {
+  for (const uint32_t rows : {0U, 50'001U}) {
+    const TableSpec spec = spec_with_rows(rows);
+    RowStore store(spec);
+    own_even_partitions(store);
+    const std::vector<Key> keys = keys_up_to(50'001, spec.sparse());
+    RowFinder early(store), late(store);
+    const auto first = early.find_or_create(std::span(keys).first(100));
+    const auto all = late.find_or_create(keys);
+    std::vector<float> initial(4);
+    for (size_t i = 0; i < keys.size(); ++i) {
+      ASSERT_EQ(all[i].values != nullptr, store.partitioning().partition_of(keys[i]) % 2 == 0);
+      ASSERT_TRUE(i >= first.size() || first[i].values == all[i].values);
+      if (all[i].values == nullptr) continue;
+      initialise_row(spec, keys[i], initial);
+      ASSERT_TRUE(std::equal(initial.begin(), initial.end(), all[i].values));
+      ASSERT_EQ(store.key_of(all[i]), keys[i]);
+    }
+  }
+}
+
+TEST(RowStore, Looking_creates_no_row_and_a_later_push_finds_one_that_another_has_created) {
+  const TableSpec spec = spec_with_rows(0);
+  RowStore store(spec);
+  own_even_partitions(store);
+  const std::vector<Key> keys = keys_up_to(100, true);
+  RowFinder reader(store), other(store);
+  for (const OwnedRow& row : reader.find(keys)) EXPECT_EQ(row.values, nullptr);
+  const auto created = other.find_or_create(keys), found = reader.find_or_create(keys);
+  EXPECT_TRUE(std::ranges::equal(created, found, {}, &OwnedRow::values, &OwnedRow::values));
+}
+
+TEST(RowStore, A_backup_gets_its_index_when_it_becomes_the_owner) {
+  const TableSpec spec = spec_with_rows(0);
+  RowStore store(spec);
+  Partition& backup = store.reset(5);
+  std::vector<Key> keys = keys_up_to(2'000'000, true);
+  std::erase_if(keys, [&](Key key) { return store.partitioning().partition_of(key) != 5; });
+  for (const Key key : keys) backup.append(key);
+  const size_t without_index = backup.bytes();
+  store.own(5, true);
+  EXPECT_LE(backup.bytes() - without_index, 11 * keys.size());
+  RowFinder finder(store);
+  const auto rows = finder.find(keys);
+  for (uint32_t slot = 0; slot < keys.size(); ++slot)
+    ASSERT_EQ(rows[slot].values, backup.row(slot));
+}
+
+}  // namespace
+}  // namespace hemiola::table
