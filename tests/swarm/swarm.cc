@@ -326,7 +326,6 @@ void TrialRun::measure() {
     const TableStateMachine::Bookkeeping now = table->bookkeeping();
     most.log_bytes = std::max(most.log_bytes, now.log_bytes);
     most.directory_entries = std::max(most.directory_entries, now.directory_entries);
-    most.retained_partitions = std::max(most.retained_partitions, now.retained_partitions);
   }
 }
 

@@ -248,7 +248,8 @@ TEST_P(Survival, Rows_that_move_behind_the_training_lose_and_double_nothing) {
 TEST(SurvivalOnTheMove, Defects_are_caught) {
   for (const Sabotage sabotage : {Sabotage::handover_incomplete, Sabotage::dropped_too_soon}) {
     uint32_t caught = 0, cut_short = 0;
-    for (uint64_t seed = 1; seed <= 20; ++seed) {
+    // A copy that is dropped too soon matters only if its owner fails before the next one is full.
+    for (uint64_t seed = 1; seed <= 200 && caught < 5; ++seed) {
       Random random(mix(seed, 14));
       Scenario scenario = random_scenario(seed, {"static", "async"}, random);
       make_large(scenario, random);
