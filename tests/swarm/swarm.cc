@@ -339,7 +339,7 @@ void TrialRun::note_rings() {
     rings_.clear();
   rings_.try_emplace(membership.generation, membership);
   const bool aims = outcome_.deaths_in_moves < trial_.kills_in_moves && rings_.size() > 1;
-  if (!aims || !is_calm() || !chance_.chance(0.005)) return;
+  if (!aims || !is_calm() || !chance_.chance(0.02)) return;
   kills_.push_back(
       sim::kill(world_->now(), membership.party(chance_.below(membership.parties())).node));
 }

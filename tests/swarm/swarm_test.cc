@@ -281,7 +281,7 @@ TEST(SlowSwarm, A_leader_that_does_not_hear_before_it_knows_that_it_leads_is_cau
             0u);
 }
 
-TEST(SlowSwarm, A_keeper_of_views_that_takes_any_view_is_caught) {
+TEST(SlowSwarm, A_store_that_accepts_any_membership_is_caught) {
   EXPECT_GT(seeds_until_caught([](Trial& t) { t.store_accepts_all = true; }), 0u);
 }
 
@@ -346,7 +346,7 @@ Trial small_trial(uint32_t nodes) {
 
 Instant at(Duration time) { return Instant{} + time; }
 
-// The keeper is away, so who throws still counts on node 1, which was killed, and goes alone. Then
+// The store is away, so who throws still counts on node 1, which was killed, and goes alone. Then
 // the view is forgotten, and one node is missing to begin anew.
 TEST(Swarm, A_job_is_lost_when_only_newcomers_are_left_and_a_node_stays_away) {
   for (const uint32_t thrower : {0u, 2u}) {
