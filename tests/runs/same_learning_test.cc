@@ -1,10 +1,6 @@
 // Changing the number of nodes must not change the quality of the model. Each model is trained with
 // the same settings on one node, and under each scheme on 4 and 16 simulated nodes.
 // docs/reference/steps.md explains how the steps are scaled.
-//
-// The quality is the mean of three seeds. Most results are far within their limit, however, and a
-// simulation of 16 nodes is expensive. The other seeds are therefore run only if the first one has
-// used more than half of what is allowed. `--seeds=3` runs them in any case.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -104,19 +100,17 @@ class SameLearning : public testing::TestWithParam<std::string> {
   }
   static bool averages() { return parse_scheme(GetParam()).average.has_value(); }
 
-  double alone(const Learner& learner, uint64_t seed) {
-    // Dense models have momentum under some schemes.
-    static std::map<std::pair<std::string, uint64_t>, double> known;
-    double& found =
-        known[{learner.name + (learner.name == "dense" && averages() ? "*" : ""), seed}];
-    if (found == 0) found = quality(learner, 1, {seed, seed + 1});
+  double alone(const Learner& learner) {
+    static std::map<std::string, double> known;  // dense models have momentum under some schemes
+    double& found = known[learner.name + (averages() ? "*" : "")];
+    if (found == 0) found = quality(learner, 1);
     return found;
   }
 
   // The mean of some seeds.
-  double quality(const Learner& learner, uint32_t nodes, Seeds some = seeds(1, 3)) {
+  double quality(const Learner& learner, uint32_t nodes) {
     double sum = 0, runs = 0;
-    for (const uint64_t seed : some) {
+    for (const uint64_t seed : seeds(1, 3)) {
       JobText text(learner.settings);
       text.set("model.kind=" + learner.name);
       text.set("train.save=false");
@@ -144,16 +138,10 @@ TEST_P(SameLearning, More_nodes_do_not_change_what_is_learnt) {
         const bool here = e.model == learner.name && e.how == how() && e.nodes == nodes;
         if (here) allowed = e.worse;
       }
-      if (seeds(1, 3).size() < 3) allowed += 0.01;                 // one seed alone says less
-      double one = 0, there = 0, change = 0, worse = 0, runs = 0;  // means over the seeds so far
-      for (const uint64_t seed : seeds(1, 3)) {
-        ++runs;
-        one += (alone(learner, seed) - one) / runs;
-        there += (quality(learner, nodes, {seed, seed + 1}) - there) / runs;
-        change = (there - one) / (learner.name == "dense" ? 1 : one);
-        worse = learner.higher_is_better ? -change : change;
-        if (runs == 1 && worse < allowed / 2 && !flag("--seeds=")) break;
-      }
+      if (seeds(1, 3).size() < 3) allowed += 0.01;  // one seed alone says less
+      const double one = alone(learner), there = quality(learner, nodes);
+      const double change = (there - one) / (learner.name == "dense" ? 1 : one);
+      const double worse = learner.higher_is_better ? -change : change;
       EXPECT_LT(worse, allowed) << learner.name << " on " << nodes << " nodes";
       std::printf("%-9s %-9s %2u nodes  %.4f, one %.4f  %+.1f %%\n", GetParam().c_str(),
                   learner.name.c_str(), nodes, there, one, 100 * change);
