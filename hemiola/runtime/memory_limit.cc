@@ -19,10 +19,11 @@ constexpr Duration kBetweenAsks = milliseconds(50);
 constexpr uint64_t kSparseRowOverhead = 16;
 
 uint64_t room_in(uint64_t memory) { return memory / 5 * 4; }
-uint64_t memory_with_room(uint64_t room) { return room / 4 * 5; }
 
 // What must stay free while the workers finish their blocks and a checkpoint is written.
-uint64_t reserve_of(uint64_t limit) { return std::min(limit / 10, uint64_t{4} << 30); }
+uint64_t reserve_of(uint64_t limit) {
+  return std::clamp(limit / 10, std::min(limit / 3, uint64_t{128} << 20), uint64_t{4} << 30);
+}
 
 uint64_t physical_memory() {
   return static_cast<uint64_t>(::sysconf(_SC_PHYS_PAGES)) *
@@ -85,6 +86,19 @@ uint64_t memory_of(const std::string& process) {
   return least;
 }
 
+MemoryWatch::Free tighter_of(MemoryWatch::Free a, MemoryWatch::Free b) {
+  return a.bytes + reserve_of(b.limit) <= b.bytes + reserve_of(a.limit) ? a : b;
+}
+
+// The kernel does not know of a limit from cluster.memory_mb, so the process compares its own size
+// with it. No process can run under a very small limit, which therefore applies only to the rows.
+MemoryWatch::Free tighter_of_own_limit(MemoryWatch::Free free, uint64_t limit) {
+  constexpr uint64_t kSmallestProcess = 100'000'000;
+  if (limit < kSmallestProcess) return free;
+  const uint64_t used = field_in("/proc/self/status", "RssAnon:").value_or(0) * 1024;
+  return tighter_of(free, {limit - std::min(limit, used), limit});
+}
+
 uint64_t bytes_of(const TableSpec& table, const Manifest* resumed) {
   const uint64_t row_bytes = table.row_length * sizeof(float);
   if (!table.sparse()) return table.rows * row_bytes;
@@ -144,9 +158,9 @@ uint64_t TableLoad::nodes_needed() const {
 
 std::string TableLoad::advice() const {
   return fmt::format(
-      "they take {}, so with sync.copies={} the job needs at least {} nodes with {} of memory "
-      "each, and it has {}",
-      human_bytes(bytes), copies, nodes_needed(), human_bytes(memory_with_room(room)), nodes);
+      "they take {}, so with sync.copies={} the job needs at least {} nodes; it has {}, each with "
+      "room for {} of rows",
+      human_bytes(bytes), copies, nodes_needed(), nodes, human_bytes(room));
 }
 
 MemoryWatch::Free MemoryWatch::ask_kernel() {
@@ -155,8 +169,7 @@ MemoryWatch::Free MemoryWatch::ask_kernel() {
     least.bytes = *kilobytes * 1024;
   }
   for (const ControlGroup& group : control_groups_of("self")) {
-    const Free free{group.free_bytes(), group.limit};
-    if (free.bytes + reserve_of(least.limit) < least.bytes + reserve_of(free.limit)) least = free;
+    least = tighter_of(least, {group.free_bytes(), group.limit});
   }
   return least;
 }
@@ -172,7 +185,7 @@ bool MemoryWatch::runs_short(Rows rows, uint32_t nodes, Instant now) {
   // Small tables are not to blame if the machine is full, and more nodes would not help.
   if (ask_ && bytes * nodes >= limit_ / 10 && (now >= next_ask_ || rows.coming > 0)) {
     next_ask_ = now + kBetweenAsks;
-    const Free free = ask_();
+    const Free free = tighter_of_own_limit(ask_(), limit_);
     const uint64_t reserve = reserve_of(free.limit);
     if (free.bytes < reserve + rows.coming) {
       is_short_ = true;

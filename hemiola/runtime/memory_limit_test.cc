@@ -34,8 +34,8 @@ TEST(MemoryLimit, The_machine_has_some_memory) { EXPECT_GT(memory_of_machine(), 
 
 TEST(MemoryLimit, The_advice_says_how_many_nodes_hold_the_tables) {
   EXPECT_EQ((TableLoad{4'000'000'000, 2, 4, 1'600'000'000}.advice()),
-            "they take 4 GB, so with sync.copies=2 the job needs at least 6 nodes with 2 GB of "
-            "memory each, and it has 4");
+            "they take 4 GB, so with sync.copies=2 the job needs at least 6 nodes; it has 4, each "
+            "with room for 1.6 GB of rows");
 }
 
 TEST(MemoryWatch, A_node_is_short_when_others_take_the_memory_that_its_growing_rows_need) {

@@ -146,6 +146,10 @@ void Node::open_run(bool joins_later) {
   if (config_.checkpoint.every.never() || !setup_.config.writes_files || !allowed) return;
 
   CheckpointOptions options = config_.checkpoint;
+  if (memory_) {  // the last checkpoint of a node that is short of memory must not exhaust it
+    const uint64_t affordable = std::max<uint64_t>(memory_->limit() / 16 / options.buffer_bytes, 2);
+    options.buffers = static_cast<uint32_t>(std::min<uint64_t>(options.buffers, affordable));
+  }
   options.folder = checkpoint_folder(config_, flags);
   options.resumed = flags.resume.number;
   options.last_before = flags.resume.last;
