@@ -41,7 +41,7 @@ class LinkSink {
  public:
   virtual ~LinkSink() = default;
   virtual void message(Envelope&& envelope) = 0;
-  virtual void peer_up(NodeId peer, bool again) = 0;
+  virtual void peer_up(NodeId peer, bool again) = 0;  // again: it is a reconnection
   virtual void peer_lost(PeerLost loss) = 0;
   virtual void log(Level level, std::string text) = 0;
 };
@@ -71,7 +71,7 @@ class Links {
 
   // Handles an event of a socket.
   void ready(uint64_t token, uint32_t events, Instant now);
-  // Continues to read from the sockets that had more data than one turn allows.
+  // Continues to read from the sockets that had more data than one pass of the loop may read.
   void read_on(Instant now);
   bool has_more() const { return !reading_.empty(); }
 
@@ -135,7 +135,7 @@ class Links {
   uint64_t strangers_refused_ = 0;
   bool leaving_ = false;
   std::vector<Connection*> dirty_;    // have queued bytes since the last flush
-  std::vector<Connection*> reading_;  // had more data than one turn allows
+  std::vector<Connection*> reading_;  // had more data than one pass of the loop may read
   std::vector<Connection*> broken_;   // settle() removes them
   size_t backlog_ = 0;
   Instant next_tick_ = kNever;

@@ -1,5 +1,5 @@
-// How a node that does not share node 0's file system learns which run the job is, and gets the
-// checkpoint that it resumes from.
+// How a node that does not share node 0's file system learns the name of the run folder, and gets
+// the checkpoint that it resumes from.
 #pragma once
 
 #include <string>
@@ -30,7 +30,7 @@ struct RemoteRun {
   Flags flags;              // as node 0 has chosen them, with a checkpoint that can be read here
   bool sees_folder = true;  // the run's folder is the same as on node 0
 };
-// Asks node 0. If that is another process by now, which offers nothing, `flags` stay as they are.
+// Asks node 0. If it has been restarted since, it offers nothing, and `flags` stay as they are.
 RemoteRun ask_for_run(const EngineConfig& config, const Flags& flags, const CallRunner& run_call);
 
 }  // namespace hemiola::runtime

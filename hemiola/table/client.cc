@@ -10,6 +10,13 @@
 
 namespace hemiola {
 
+namespace {
+
+// Clocks have 31 bits, and an intent may reach 2^30 clocks ahead. Each generation starts at 0.
+constexpr int32_t kLastClock = 1'000'000'000;
+
+}  // namespace
+
 using table::TableCall;
 
 Client::Client(TableSet& tables, WorkerPort& port)
@@ -155,8 +162,14 @@ void Client::release_rows() {
 }
 
 void Client::tick() {
-  clock_ = clock_ + 1;
   has_strict_updates_ = false;
+  if (clock_.value >= kLastClock && !tables_.ticks_alone()) {
+    throw Error(
+        fmt::format("a worker has taken {} steps, which is the most that it can count; resume the "
+                    "job from its last checkpoint",
+                    kLastClock));
+  }
+  clock_ = Clock{std::min(clock_.value + 1, kLastClock)};
   if (tables_.ticks_alone()) return;
   table::FlushCall& call = prepare_flush(TableCall::Operation::tick);
   call.intents.swap(intents_);

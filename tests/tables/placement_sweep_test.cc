@@ -112,7 +112,7 @@ class PlacementSweep : public testing::TestWithParam<Case> {};
 
 TEST_P(PlacementSweep, A_storm_of_moves_loses_doubles_and_rewinds_nothing) {
   uint64_t reads = 0, moves = 0, copies = 0, due = 0, kept = 0;
-  const Seeds all = seeds(100, 200);
+  const Seeds all = seeds(100, 270);
   for (const uint64_t seed : all) {
     const std::string again = replay(seed);
     const Storm storm = varied_storm(seed, GetParam());
@@ -136,7 +136,7 @@ TEST_P(PlacementSweep, A_storm_of_moves_loses_doubles_and_rewinds_nothing) {
 
 TEST_P(PlacementSweep, Every_read_sees_what_the_scheme_promises_wherever_rows_are) {
   uint64_t reads = 0;
-  const Seeds all = seeds(100, 200);
+  const Seeds all = seeds(100, 270);
   for (const uint64_t seed : all) {
     const std::string again = replay(seed);
     oracle::Plan plan = oracle::varied_plan(seed, GetParam().scheme, GetParam().placement);

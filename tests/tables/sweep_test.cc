@@ -18,7 +18,7 @@ class Sweep : public testing::TestWithParam<const char*> {};
 
 TEST_P(Sweep, Every_read_sees_what_the_scheme_promises) {
   uint64_t reads = 0, events = 0;
-  const Seeds all = seeds(100, 900);
+  const Seeds all = seeds(100, 1700);
   for (const uint64_t seed : all) {
     const std::string again = replay(seed);
     const Plan plan = varied_plan(seed, GetParam());

@@ -163,7 +163,7 @@ class Survival : public testing::TestWithParam<Case> {
         });
   }
 
-  const Seeds seeds_ = seeds(30, 50);
+  const Seeds seeds_ = seeds(30, 70);
 };
 
 TEST_P(Survival, With_two_copies_one_failure_at_a_time_loses_and_doubles_nothing) {
@@ -237,7 +237,7 @@ uint64_t run_with_migrations(SimulatedCluster& cluster, Random& random, uint32_t
 }
 
 TEST_P(Survival, Rows_that_move_behind_the_training_lose_and_double_nothing) {
-  const Seeds some = seeds(20, 40);
+  const Seeds some = seeds(20, 70);
   uint32_t cut_short = 0;
   sweep(some, make_large, [&](SimulatedCluster& cluster, Random& random) {
     return run_with_migrations(cluster, random, cut_short);
@@ -245,24 +245,50 @@ TEST_P(Survival, Rows_that_move_behind_the_training_lose_and_double_nothing) {
   EXPECT_GE(cut_short, some.size() / 4);
 }
 
-TEST(SurvivalOnTheMove, Defects_are_caught) {
-  for (const Sabotage sabotage : {Sabotage::handover_incomplete, Sabotage::dropped_too_soon}) {
-    uint32_t caught = 0, cut_short = 0;
-    // A copy that is dropped too soon matters only if its owner fails before the next one is full.
-    for (uint64_t seed = 1; seed <= 200 && caught < 5; ++seed) {
-      Random random(mix(seed, 14));
-      Scenario scenario = random_scenario(seed, {"static", "async"}, random);
-      make_large(scenario, random);
-      scenario.table.sabotage = sabotage;
-      try {
-        SimulatedCluster cluster(scenario);
-        run_with_migrations(cluster, random, cut_short);
-        caught += cluster.lost() > 0;
-      } catch (const Violation&) {
-        ++caught;
-      }
+TEST(SurvivalOnTheMove, An_incomplete_handover_is_caught) {
+  uint32_t caught = 0, cut_short = 0;
+  for (uint64_t seed = 1; seed <= 20; ++seed) {
+    Random random(mix(seed, 14));
+    Scenario scenario = random_scenario(seed, {"static", "async"}, random);
+    make_large(scenario, random);
+    scenario.table.sabotage = Sabotage::handover_incomplete;
+    try {
+      SimulatedCluster cluster(scenario);
+      run_with_migrations(cluster, random, cut_short);
+    } catch (const Violation&) {
+      ++caught;
     }
-    EXPECT_GE(caught, 5u) << static_cast<int>(sabotage);
+  }
+  EXPECT_GE(caught, 5u);
+}
+
+// A joiner follows node 2 in the ring, so the backups of node 2 move to it from node 0. Node 2
+// fails while they do. Returns whether all rows have survived.
+bool survives_while_its_backups_move(uint64_t seed, Sabotage sabotage) {
+  Scenario scenario{.seed = seed, .nodes = 3, .newcomers = 1, .rows = 1000, .clocks = 20};
+  scenario.variation.copies = 2;
+  scenario.table.staleness = parse_staleness("async");
+  scenario.table.large_bytes = 0;
+  scenario.table.sabotage = sabotage;
+  const sim::WorldOptions world{.seed = seed};
+  try {
+    SimulatedCluster cluster(scenario);
+    cluster.run_until_balanced(world);
+    cluster.join();
+    const Instant at{milliseconds(2).ns};
+    cluster.run_generation(world, {{2, at, true}}, at + milliseconds(5));
+    EXPECT_EQ(cluster.members().size(), 3u);
+    finish(cluster, seed);
+    return cluster.lost() == 0;
+  } catch (const Violation&) {
+    return false;
+  }
+}
+
+TEST(SurvivalOnTheMove, An_old_backup_stays_until_the_new_one_is_complete) {
+  for (uint64_t seed = 1; seed <= 5; ++seed) {
+    EXPECT_TRUE(survives_while_its_backups_move(seed, Sabotage::none)) << seed;
+    EXPECT_FALSE(survives_while_its_backups_move(seed, Sabotage::dropped_too_soon)) << seed;
   }
 }
 

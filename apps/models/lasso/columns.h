@@ -12,13 +12,13 @@ namespace hemiola {
 // of examples.
 struct FeatureColumns {
   uint32_t examples = 0;
-  BigArray<uint64_t> first_value, first_example;  // by feature, and one more
+  BigArray<uint64_t> first_value, first_example;  // where each feature starts, and the end
   BigArray<float> value;
   BigArray<uint32_t> example;
   BigArray<double> mean, variance;  // by feature; the variance of a constant is exactly 0
   BigArray<double> with_label;      // covariance
 
-  // Fills empty columns. Throws Error for 2^32 examples or more.
+  // REQUIRES: this object is empty. Throws Error for 2^32 examples or more.
   void fill(const SparseExamples& rows, const Runner& run = in_order);
 
   uint32_t features() const { return static_cast<uint32_t>(mean.size()); }

@@ -36,7 +36,7 @@ class LinearQuality {
  public:
   explicit LinearQuality(LinearLoss loss) : loss_(loss) {}
 
-  size_t sums() const;  // how many numbers add() needs; they start at zero
+  size_t sums() const;  // the length of the array that add() sums into; it starts as zeros
   void add(std::span<double> sums, float score, float label) const;
   // Empty without examples.
   std::vector<Metric> metrics(std::span<const double> sums) const;

@@ -7,8 +7,8 @@
 namespace hemiola {
 
 // Groups of pairs that share their output rows. Group g has the next counts[g] rows of `inputs`,
-// and outputs[g * width ..]: the true word, then width - 1 drawn ones. A drawn word that is the
-// true one is skipped. With RowPlaces::at, at[i] is the row of inputs[i] or outputs[i].
+// and outputs[g * width ..]: the positive word, then width - 1 negative samples. A sample equal to
+// the positive is skipped. If RowPlaces::at is set, at[i] is the row of inputs[i] or outputs[i].
 struct Word2VecGroups {
   const unsigned* inputs = nullptr;
   const unsigned* outputs = nullptr;

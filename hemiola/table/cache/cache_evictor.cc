@@ -1,5 +1,7 @@
 #include "hemiola/table/cache/cache_evictor.h"
 
+#include <algorithm>
+
 namespace hemiola::table {
 namespace {
 
@@ -32,7 +34,12 @@ void CacheEvictor::keep_for(uint32_t slot, int64_t clocks) {
 
 void CacheEvictor::schedule(uint32_t slot, int64_t tick) {
   cache_.entry(slot).keep_until = tick;
-  reviews_[tick].push_back(slot);
+  std::vector<uint32_t>& slots = reviews_[tick];
+  slots.push_back(slot);
+  // A program that pulls without ticking reuses the same slots again and again.
+  if (slots.size() <= 2 * size_t{cache_.slots()}) return;
+  std::ranges::sort(slots);
+  slots.erase(std::ranges::unique(slots).begin(), slots.end());
 }
 
 // A strict table's owner holds pushes back, so a row that is fetched again would lack them.

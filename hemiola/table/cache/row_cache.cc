@@ -25,9 +25,11 @@ RowCache::RowCache(uint32_t row_length, bool with_base, size_t capacity, uint32_
       with_base_(with_base),
       capacity_(capacity),
       stride_(floats_per_copy(row_length, with_base)),
+      slot_bytes_(sizeof(CacheEntry) + (stride_ * sizeof(float) + 15) / 16 * 16),
       shift_(static_cast<uint32_t>(std::bit_width(
           std::min(kCacheChunkFloats / stride_, std::clamp<size_t>(capacity, 16, 1024)) / 2))),
       mask_((1U << shift_) - 1),
+      pool_(slot_bytes_ << shift_),
       rounds_(nodes) {}
 
 void RowCache::find(std::span<const Key> keys, std::vector<uint32_t>& slots) const {
@@ -44,8 +46,7 @@ uint32_t RowCache::find_or_insert(Key key, NodeId owner) {
   if (slot != next) return slot;
   if (free_slots_.empty()) {
     if (slots_++ >> shift_ == chunks_.size()) {
-      chunks_.push_back(
-          {std::make_unique<CacheEntry[]>(mask_ + 1), Arena<float>(stride_ << shift_)});
+      chunks_.push_back(static_cast<std::byte*>(pool_.allocate()));
     }
   } else {
     free_slots_.pop_back();

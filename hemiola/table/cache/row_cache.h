@@ -14,13 +14,13 @@
 #include <shared_mutex>
 #include <vector>
 
-#include "hemiola/core/memory/arena.h"
 #include "hemiola/table/cache/push_log.h"
+#include "hemiola/table/store/chunk_pool.h"
 #include "hemiola/table/store/key_index.h"
 
 namespace hemiola::table {
 
-struct CacheEntry {
+struct alignas(16) CacheEntry {
   enum class State : uint8_t {
     free,
     invalid,  // it must be fetched before it is read
@@ -72,10 +72,10 @@ class RowCache {
   // The same for many keys, which is faster.
   void find(std::span<const Key> keys, std::vector<uint32_t>& slots) const;
 
-  CacheEntry& entry(uint32_t slot) const { return chunks_[slot >> shift_].entries[slot & mask_]; }
-  float* value(uint32_t slot) const {
-    return chunks_[slot >> shift_].rows.data() + (slot & mask_) * stride_;
+  CacheEntry& entry(uint32_t slot) const {
+    return *reinterpret_cast<CacheEntry*>(chunks_[slot >> shift_] + (slot & mask_) * slot_bytes_);
   }
+  float* value(uint32_t slot) const { return reinterpret_cast<float*>(&entry(slot) + 1); }
   float* base(uint32_t slot) const { return value(slot) + stride_ / 2; }
   // In a loop over `slots`, at position `i`.
   [[gnu::always_inline]] void prefetch_ahead(std::span<const uint32_t> slots, size_t i) const {
@@ -110,19 +110,16 @@ class RowCache {
   uint32_t slots() const { return slots_; }
 
  private:
-  struct Chunk {
-    std::unique_ptr<CacheEntry[]> entries;
-    Arena<float> rows;
-  };
-
   const uint32_t row_length_;
   const bool with_base_;
   const size_t capacity_;
   const size_t stride_;
+  const size_t slot_bytes_;  // an entry, followed by its value and its base
   const uint32_t shift_, mask_;
   mutable std::shared_mutex mutex_;
   KeyIndex index_;
-  std::vector<Chunk> chunks_;
+  ChunkPool pool_;
+  std::vector<std::byte*> chunks_;
   uint32_t slots_ = 0;
   std::vector<uint32_t> free_slots_;
   std::vector<Clock> rounds_;  // by owner

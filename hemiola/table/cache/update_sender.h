@@ -1,9 +1,9 @@
 // Turns the updates of a node's workers into pushes to the rows' owners.
 //
-// Updates come in two ways. Client::push() names them, and they are sent at once and also applied
-// to the cached copy. Or workers change a copy in place, and the difference between its value and
-// its base is sent when they tick. The changes of a leased row wait until the lease ends or
-// write_back() is called.
+// Updates come in two ways. Client::push() passes them explicitly, and they are sent at once and
+// also applied to the cached copy. Or workers change a copy in place, and the difference between
+// its value and its base, the value before these changes, is sent when their step ends. The changes
+// of a leased row wait until the lease ends or write_back() is called.
 //
 // Every push is logged. Each copy knows the logged records of its row, so those that an arriving
 // row lacks can be replayed. A pull travels behind all earlier pushes, so an evicted copy needs no
@@ -23,20 +23,22 @@ class UpdateSender {
  public:
   UpdateSender(Context& context, NodeTable& table, RowCache& cache);
 
-  // The following calls collect records, and finish() sends them. Call it before any other section
-  // about these rows is sent, and before the event ends.
+  // The following calls collect records, and finish() sends them. Call it before any other message
+  // about these rows is sent, and before the state machine returns from the current event.
 
-  // Strict tables apply the updates in the order of their authors.
+  // Under `bsp strict`, owners apply updates in the order of their clocks and workers.
   void set_author(WorkerId worker, Clock clock) { worker_ = worker, clock_ = clock; }
   void push(const RemoteUpdates& updates);
   // A worker may have changed these copies in place.
   void mark_dirty(std::span<const uint32_t> slots);
-  // At a tick: sends the changes of copies that are not leased, unless they are being gathered.
+  // At the end of a step: sends the changes of copies that are not leased, unless the CachePolicy
+  // lets them accumulate for a few more steps.
   void send_due();
   void send_unleased();
   // Sends the changes of all dirty copies.
   void write_back();
-  // Sends every unsent change, including rounding errors and those that no worker has reported.
+  // Sends every unsent change, including what a lossy coding has left out, and changes of copies
+  // that are not marked dirty yet.
   void write_back_exactly();
   // The same for one copy.
   void send_exactly(uint32_t slot);

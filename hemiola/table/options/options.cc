@@ -9,6 +9,9 @@
 namespace hemiola {
 namespace {
 
+// A partition travels in one message, and links refuse those above 256 MiB.
+constexpr uint64_t kLargestPartitionBytes = 250'000'000;
+
 bool cover(std::vector<RowPartitions> ranges, uint32_t rows) {
   std::ranges::sort(ranges, {}, &RowPartitions::first);
   uint64_t covered = 0;
@@ -33,9 +36,9 @@ std::vector<TableOptions> in_partitions(const TableOptions& whole,
   std::vector<TableOptions> tables;
   for (const RowPartitions& range : ranges) {
     const uint64_t floats = uint64_t{range.rows_in(0)} * spec.row_length;
-    if (floats > UINT32_MAX / sizeof(float)) {
+    if (floats * sizeof(float) > kLargestPartitionBytes) {
       throw Error(fmt::format(
-          "a partition of table `{}` would take 4 GB or more; use more than {} partitions",
+          "a partition of table `{}` would take more than 250 MB; use more than {} partitions",
           spec.name, range.count));
     }
     TableOptions& table = tables.emplace_back(whole);

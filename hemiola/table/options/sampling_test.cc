@@ -57,7 +57,7 @@ std::string refusal(uint32_t table, uint32_t first, uint32_t count, SamplingRule
                     bool strict = false, uint32_t nodes = 2) {
   const SamplerSpec spec{"negatives", TableId{table}, Key{first}, count, nullptr};
   try {
-    TableSet(one_table("bsp", strict), {NodeId{0}, nodes, 1}, {{spec}, rule, 1});
+    TableSet({one_table("bsp", strict), {{spec}, rule, 1}}, {NodeId{0}, nodes, 1});
   } catch (const Error& error) {
     return error.what();
   }

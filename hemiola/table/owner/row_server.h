@@ -4,12 +4,12 @@
 // A pull waits until the rows contain all updates of the clocks that it needs. Subscribers get the
 // rows that others have changed in *rounds*, each of which ends with the clock through which all
 // their copies are now complete. Under a staleness bound a round is sent whenever that clock
-// advances. In addition a subscriber gives a *credit* for one round when it ticks, so a slow node
-// is not flooded, and a row that changes often is sent once in each round.
+// advances. In addition a subscriber gives a *credit* for one round when one of its steps ends, so
+// a slow node is not flooded, and a row that changes often is sent once in each round.
 //
-// A lease relocates a row: its holder may delay its updates, even beyond the staleness bound.
-// Nobody can notice that, because the owner recalls the lease before anyone else reads the row.
-// Other nodes' pushes are still applied here and reach the holder as a refresh.
+// The holder of a lease updates its own copy of the row and may delay sending that, even beyond the
+// staleness bound. Nobody can notice that, because the owner recalls the lease before anyone else
+// reads the row. Other nodes' pushes are still applied here and reach the holder as a refresh.
 #pragma once
 
 #include <map>
@@ -28,7 +28,8 @@ namespace hemiola::table {
 
 class RowServer {
  public:
-  // `applied` has, by node, its last push that the rows contain. `finders` are by node too.
+  // `applied[n]` is the number of the last push of node n that the rows contain. `finders` are by
+  // node too.
   RowServer(Context& context, NodeTable& table, const WantedRows& wanted,
             const std::vector<uint64_t>& applied, std::vector<RowFinder>& finders);
 
@@ -47,7 +48,7 @@ class RowServer {
   // This node's workers need these rows of its own, so their leases must end. If `call` is given,
   // its `missing` counts the rows that have not come back yet.
   void reclaim(std::span<const Key> keys, FetchCall* call);
-  // They no longer need these, so a single subscriber may get the lease.
+  // This node's workers no longer need these rows, so a single subscriber may get the lease.
   void offer_leases(std::span<const Key> keys);
 
   void advance(Clock complete, bool at_barrier);

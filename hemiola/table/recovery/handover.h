@@ -1,8 +1,9 @@
 // Carries out one node's part of an OwnershipPlan: it sends partitions to their new owners, takes
 // over those that it will own, and reloads those that are lost.
 //
-// The generation may end at any point of this. Nothing is given up here, so the next generation
-// finds at least the copies that this one has found.
+// The membership may change again at any point of this. No copy is deleted here, so the next
+// recovery finds at least the copies that this one has found. An *inventory* is a node's list of
+// its copies.
 #pragma once
 
 #include <vector>
@@ -25,7 +26,7 @@ class Handover {
 
   // Does some of the work, and returns true if none is left.
   bool proceed(LostRows& lost_rows);
-  // Takes a `handover`. False: unreadable.
+  // Handles a `handover` message. False: unreadable.
   bool take(const ReceivedSection& section);
 
   // The other copies of each partition that this node owns, once all nodes have handed over.

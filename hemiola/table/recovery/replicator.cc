@@ -65,8 +65,7 @@ void Replicator::poll() {
   // One batch of repairs is always allowed, because sweeps alone may keep the window full.
   while (!repairs_.empty() &&
          (repairs_in_flight_ == 0 || bytes_in_flight_ < repair_window_bytes(table_.options))) {
-    if (context_.tables.pause_copying && copies_[repairs_.front()].stale.empty() && is_large_)
-      break;
+    if (context_.tables.pause_copying && stale_copies_ == 0 && is_large_) break;
     send_repairs();
   }
   retire_batches();

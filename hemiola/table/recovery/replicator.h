@@ -1,7 +1,8 @@
 // Keeps copies of this node's partitions on other nodes, called their *followers*.
 //
-// A partition should have a follower on the next node of the ring if the job has backups, and one
-// at its home if that is not yet its owner (recovery/layout.h). Workers do not wait for them:
+// A partition should have a follower on the node with the next rank (after the last, the first) if
+// the job has backups, and one at its home, the node that should own it, if that is not yet its
+// owner (recovery/layout.h). Workers do not wait for them:
 //
 // - A *sweep* sends a snapshot of the changed rows of every changed partition to its followers.
 //   Sweeps are TableOptions::pace apart, so a row that changes often is sent once in each.
@@ -9,8 +10,9 @@
 //   that are no longer wanted are dropped.
 //
 // Invariant: every copy of a partition, together with the senders' logs, contains all updates that
-// were reported safe. So pushes are safe only when all followers have acknowledged a later sweep,
-// and not while a partition still has a stale copy, which gets no snapshots.
+// were reported *safe*, which lets their senders discard them. So pushes are safe only when all
+// followers have acknowledged a later sweep, and not while a partition still has a *stale* copy: an
+// outdated one on a node that is no follower.
 #pragma once
 
 #include <deque>
@@ -31,13 +33,13 @@ struct OtherCopies {
 
 class Replicator {
  public:
-  // `applied` has, by node, its last push that the rows contain.
+  // `applied[n]` is the number of the last push of node n that the rows contain.
   Replicator(Context& context, NodeTable& table, const std::vector<uint64_t>& applied);
 
-  // `copies` has an element for each partition of the table. The repairs of a large table obey
-  // TableSet::pause_copying.
+  // `copies` has an element for each partition of the table. The repairs of a table above
+  // TableOptions::large_bytes obey TableSet::pause_copying.
   void set_copies(std::vector<OtherCopies> copies, bool is_large);
-  // Begins to send. REQUIRES: `applied` is true for all owned partitions.
+  // Begins to send. REQUIRES: `applied` is accurate for all owned partitions.
   void start() { started_ = true; }
 
   void note_change(const OwnedRow& row) {
@@ -48,7 +50,8 @@ class Replicator {
     changed.push_back(row.slot);
   }
 
-  // Returns the number of a sweep that will cover all changes so far.
+  // Returns the number of a sweep that will cover all changes so far. With `hurry` it does not wait
+  // for the pace.
   uint64_t request_sweep(bool hurry);
   // The last sweep that is safe.
   struct Sweep {
@@ -61,8 +64,8 @@ class Replicator {
   // Takes `backup`, `drop` or `backup_ack`. False: unreadable.
   bool take(const ReceivedSection& section);
   void poll();
-  // Leaves in each partition's CopyState what it contains, and what its followers may lack.
-  // REQUIRES: set_copies() was called.
+  // The membership has changed. Leaves in each partition's CopyState what it contains, and what its
+  // followers may lack. REQUIRES: set_copies() was called.
   void end_generation();
 
  private:
@@ -71,7 +74,7 @@ class Replicator {
     uint64_t version = 0;
     std::vector<uint32_t> changed;
   };
-  // What is sent in one go. Each receiver gets one section, and acknowledges it.
+  // What is sent in one go. Each receiver gets one message, and acknowledges it.
   struct Batch {
     uint64_t number = 0;
     uint32_t missing_acks = 0;

@@ -1,17 +1,19 @@
 // The protocol of a rotated table, whose few large partitions move to the node that needs them.
 //
-// Under rotation (DSGD, NOMAD) the scheduler gives a partition's blocks to one node at a time, so
-// the partition can travel to the updates and no update needs to travel. A node asks a partition's
-// home, which forwards the request to the last owner that it knows. The owner answers at once:
-// with the partition itself, or with a copy for a worker that only reads.
+// Under rotation (DSGD, NOMAD) the scheduler gives the data that update a partition to one node at
+// a time, so the partition can travel to the updates and no update needs to travel. A node asks a
+// partition's *home*, a fixed node, which forwards the request to the last owner that it knows. The
+// owner answers at once: with the partition itself, or with a copy for a worker that only reads.
 //
 // If a partition leaves while workers still write to it, they continue on what is left behind. The
 // difference to the values that left, the *residue*, is added when the node has fetched the
-// partition again, and their clocks count only then. So nobody waits for another node's step.
+// partition again, and only then do other nodes learn that these steps have ended. So nobody waits
+// for another node's step.
 //
-// With backups, a giver retains its copy, and at each commit a node sends the partitions that it
-// has changed to the next node of the ring. That node announces the version as safe, and all nodes
-// drop their older copies. After a failure the newest surviving copy becomes the partition.
+// With backups, a giver retains its copy, and at each commit (safe_points.h) a node sends the
+// partitions that it has changed to the node with the next rank. That node announces that the
+// version is on two nodes, and all nodes drop their older copies. After a failure the newest
+// surviving copy becomes the partition.
 #pragma once
 
 #include <deque>
@@ -58,7 +60,7 @@ class Rotation final : public TableService {
   void add_bookkeeping(TableStateMachine::Bookkeeping& sum) const override;
 
  private:
-  // What this generation knows about a partition.
+  // What this node has learnt about a partition since the membership last changed.
   struct Whereabouts {
     NodeId owner;  // the last one that is known here
     uint64_t owner_version = 0;

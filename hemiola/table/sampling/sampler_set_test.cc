@@ -202,7 +202,7 @@ TEST(SamplerSetTest, A_client_draws_from_the_samplers_of_its_tables) {
   table.spec = {"words", 20, 3, 0, {}};
   table.staleness = parse_staleness("bsp");
   for (const char* rule : {"independent", "pool(4, 50)", "postponed", "local"}) {
-    TableSet tables({table}, {NodeId{0}, 1, 1}, two_samplers(rule));
+    TableSet tables({{table}, two_samplers(rule)}, {NodeId{0}, 1, 1});
     AlonePort port;
     Client client(tables, port);
     std::vector<Key> keys;

@@ -59,7 +59,7 @@ class KeyIndex {
 };
 
 // How far ahead loops over keys or rows prefetch.
-inline constexpr size_t kPrefetchDistance = 8;
+inline constexpr size_t kPrefetchDistance = 12;
 
 [[gnu::always_inline]] inline void prefetch_row(const float* row, size_t floats) {
   if (row == nullptr) return;

@@ -1,9 +1,9 @@
 // One node's copy of one partition of a table: as its owner, or as a backup.
 //
 // Rows have numbered slots. In a dense table the slot follows from the key. In a sparse table rows
-// get their slots in the order of their creation, each row is stored behind its key, and a hash
-// index finds the slot. All copies of a partition have the same slots, so a backup needs no index
-// until it becomes the owner.
+// get their slots in the order of their creation, each row is stored directly after its key, and a
+// hash index finds the slot. All copies of a partition have the same slots, so a backup needs no
+// index until it becomes the owner.
 #pragma once
 
 #include <atomic>
@@ -17,12 +17,12 @@
 
 namespace hemiola::table {
 
-// A row on its owner. The pointers are valid until the generation ends.
+// A row on its owner. The pointers are valid until the membership changes.
 struct OwnedRow {
   // Bits of `flags`. Only the event loop writes them.
   static constexpr uint8_t kChanged = 1;      // it is listed in CopyState::changed
   static constexpr uint8_t kInDirectory = 2;  // other nodes may have subscribed to it
-  static constexpr uint8_t kLeased = 4;       // another node may have updates that it lacks
+  static constexpr uint8_t kLeased = 4;       // the holder of its lease may have unsent updates
 
   float* values = nullptr;  // nullptr: the row does not exist, or this node is not its owner
   std::atomic<uint8_t>* flags = nullptr;  // nullptr if the job has no other node
@@ -36,15 +36,16 @@ struct OwnedRow {
   }
 };
 
-// For each node, by TableSet::identity(), the number of its last push that some rows contain.
+// For each node, by TableSet::identity(), the number of its last push that has been applied to a
+// copy of a partition.
 using Watermarks = std::map<uint64_t, uint64_t>;
 
 // What recovery needs to know about a copy of a partition (recovery/replicator.h).
 struct CopyState {
   // Grows whenever the owner takes a snapshot. Copies of equal version have equal rows.
   uint64_t version = 0;
-  // A copy of this version or a later one differs from this one only in the `changed` slots and in
-  // new rows.
+  // Another copy whose version is at least base_version differs from this copy only in the
+  // `changed` slots and in new rows.
   uint64_t base_version = 0;
   std::vector<uint32_t> changed;
   bool is_primary = false;  // its last changes were made here, and did not come in a snapshot
