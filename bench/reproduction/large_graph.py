@@ -72,12 +72,13 @@ def large_graph(lab):
               {p: training_curve(run) for p, run in runs.items()}, target)
         for n, runs in simulated.items()]
     most = {p: seconds(run) for p, run in simulated[16].items()}
+    scales = {f"16 nodes: {p} reaches the target sooner than static, relocate and one node":
+              most[p] < min(most["static"], most["relocate"], seconds(alone))
+              for p in ("nups", "intent")}
     return Finding(svg([panels]), tables, {
         f"with {LIMIT_MB} MB, one node and the replicas of `merge` are refused":
             is_refused(lab, limited)
             and is_refused(lab, [*limited, "--nodes=4", "sync.scheme=merge"]),
         f"no real node takes more than {LIMIT_MB} MB":
             all(run["peak_mb"] <= LIMIT_MB for run in real.values()),
-        **{f"16 nodes: {p} reaches the target sooner than static, relocate and one node":
-           most[p] < min(most["static"], most["relocate"], seconds(alone))
-           for p in ("nups", "intent")}})
+        **scales}, refuted=list(scales))
