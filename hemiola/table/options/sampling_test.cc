@@ -81,8 +81,9 @@ TEST(SamplingTest, What_depends_on_which_rows_have_come_is_refused_where_bits_mu
   for (const char* rule : {"postponed", "local"}) {
     EXPECT_EQ(
         refusal(0, 0, 10, parse_sampling(rule), strict),
-        std::string("table `words` is strict: its results are the same each time. Sampling `") +
-            rule + "` goes by which rows have come, which is not; use independent or pool");
+        std::string(
+            "table `words` is strict, so its results must be the same each time, but sampling `") +
+            rule + "` depends on which rows have arrived; use independent or pool");
     EXPECT_EQ(refusal(0, 0, 10, parse_sampling(rule), !strict), "");
     EXPECT_EQ(refusal(0, 0, 10, parse_sampling(rule), strict, 1), "");
   }
