@@ -267,6 +267,10 @@ void Rotation::on_arrived(NodeId owner, const PartitionHead& head) {
     whereabouts.owner = owner;
     whereabouts.owner_version = head.version;
   }
+  // A leaving node may give a partition to a member with a residue instead of to its home.
+  if (!context_.place.leaves() && owner.value < context_.place.nodes) {
+    in_transit_.erase(head.partition);
+  }
   if (copy.owned || copy.version > head.version) return;
   if (context_.place.leaves()) in_transit_.erase(head.partition);
   if (context_.tables.copies() > 1) return;
