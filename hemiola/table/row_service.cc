@@ -86,7 +86,7 @@ void RowService::resend_log() {
     }
     for (const auto& [owner, section] : sections) table_.log.sent(push, owner, section.second);
   }
-  table_.log.confirm(NodeId{0}, {});
+  table_.log.confirm(NodeId{0}, {});  // drops the pushes that were sent to nobody
   for (NodeId node{0}; node.value < context_.place.nodes; ++node.value) {
     context_.frames.open(node, Section::resent, table_.id).put(table_.log.last_number());
   }

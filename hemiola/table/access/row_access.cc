@@ -204,7 +204,7 @@ void RowAccess::push(ReadTime time, std::span<const Key> all_keys,
 }
 
 void RowAccess::here(ReadTime time, std::span<const Key> keys, std::span<uint8_t> out) {
-  // Under `replicate` a row comes with its first use, so a sampler must not shun it.
+  // Under `replicate` a row comes with its first use, so a sampler may draw any row.
   if (table_.is_local || (table_.policy.replicates_all() && table_.policy.fits())) {
     std::fill_n(out.begin(), keys.size(), uint8_t{1});
     return;
@@ -225,7 +225,7 @@ void RowAccess::here(ReadTime time, std::span<const Key> keys, std::span<uint8_t
 std::vector<Key> RowAccess::keys_to_announce(std::span<const Key> keys) {
   distinct_.find(keys);
   std::vector<Key> announced(distinct_.keys().begin(), distinct_.keys().end());
-  // Where other nodes may lease this node's rows, it must know that it wants them itself.
+  // Where other nodes may lease this node's rows, the event loop needs intents for those too.
   if (table_.policy.follows_intents()) return announced;
   const Partitioning& partitioning = table_.store->partitioning();
   size_t count = 0;

@@ -37,7 +37,7 @@ class Replicator {
   Replicator(Context& context, NodeTable& table, const std::vector<uint64_t>& applied);
 
   // `copies` has an element for each partition of the table. The repairs of a table above
-  // TableOptions::large_bytes obey TableSet::pause_copying.
+  // TableOptions::large_bytes wait while TableSet::pause_copying is set.
   void set_copies(std::vector<OtherCopies> copies, bool is_large);
   // Begins to send. REQUIRES: `applied` is accurate for all owned partitions.
   void start() { started_ = true; }
