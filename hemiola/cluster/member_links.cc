@@ -21,6 +21,7 @@ void MemberLinks::change_membership(const Membership& from, const Membership& to
   }
   losses_ = std::move(losses);
   reports_.clear();
+  if (!recent_rings_.empty()) recent_rings_.push_back(to.members);
 }
 
 void MemberLinks::forget(NodeId member) {

@@ -47,8 +47,9 @@ class MemberLinks {
                          const std::set<NodeId>& connected, Instant now);
   void forget(NodeId member);
   // The members begin to work, so their rows and backups are now placed by this membership.
-  void begin_work(const Membership& membership) { last_working_ = membership.members; }
-  const std::vector<Member>& last_working() const { return last_working_; }
+  void begin_work(const Membership& membership) { recent_rings_ = {membership.members}; }
+  // See Connectivity::recent_rings.
+  const std::vector<std::vector<Member>>& recent_rings() const { return recent_rings_; }
 
   // Records the loss, unless stronger evidence is known already.
   void lose(NodeId member, Cause cause, const std::string& why, Instant now);
@@ -75,7 +76,7 @@ class MemberLinks {
   const FailureDetector& detector_;
   std::map<NodeId, Loss> losses_;
   std::map<NodeId, LinkReport> reports_;
-  std::vector<Member> last_working_;
+  std::vector<std::vector<Member>> recent_rings_;
 };
 
 }  // namespace hemiola

@@ -55,7 +55,7 @@ std::optional<Survivors> RollCall::decide(const LinkReport& own, bool has_state,
 std::optional<Connectivity> RollCall::gather(const LinkReport& own, bool has_state) const {
   const bool leader_stores_membership = options_.membership_storage == MembershipStorage::leader;
   Connectivity known{.self = options_.self, .self_must_stay = leader_stores_membership};
-  known.last_working = links_.last_working();
+  known.recent_rings = links_.recent_rings();
   known.reports[options_.self] = own;
   for (size_t i = 0; i < membership_.parties(); ++i) {
     const NodeId peer = membership_.party(i).node;

@@ -81,15 +81,16 @@ class CoverSearch {
     return neighbours;
   }
 
-  // True if one of `nodes` was the neighbour, when the members last worked, of another one or of a
-  // node that has been removed since.
+  // True if one of `nodes` has been the neighbour, since the members last worked, of another one or
+  // of a node that has been removed.
   bool has_former_neighbours(const NodeSet& nodes) const {
-    const std::vector<Member>& ring = known_.last_working;
     const auto is_gone = [&](const Member& m) { return !membership_.has(m.node, m.instance); };
     const auto goes = [&](const Member& m) { return !is_gone(m) && nodes.contains(m.node); };
-    for (size_t rank = 0; rank < ring.size(); ++rank) {
-      const Member &a = ring[rank], &b = ring[(rank + 1) % ring.size()];
-      if ((goes(a) && (goes(b) || is_gone(b))) || (is_gone(a) && goes(b))) return true;
+    for (const std::vector<Member>& ring : known_.recent_rings) {
+      for (size_t rank = 0; rank < ring.size(); ++rank) {
+        const Member &a = ring[rank], &b = ring[(rank + 1) % ring.size()];
+        if ((goes(a) && (goes(b) || is_gone(b))) || (is_gone(a) && goes(b))) return true;
+      }
     }
     return false;
   }

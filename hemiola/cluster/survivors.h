@@ -15,7 +15,7 @@
 // The deciding node has no report from the nodes that it has lost, so it cannot see the links among
 // them. If it removes itself, such a link may therefore cost another node under the next
 // membership, before any row has a new backup. Two rules keep that from losing rows: neighbours in
-// the membership under which the nodes last worked count as neighbours too, and a choice that would
+// any membership since the nodes last worked count as neighbours too, and a choice that would
 // leave no safe end of such a link is marked, so that a node which sees more can decide first.
 //
 // The survivors have a quorum if they are at least half of the members that may still be running.
@@ -37,9 +37,9 @@ struct Connectivity {
   // Nodes that do not count towards the quorum if they are unreachable, because they have ended.
   std::set<NodeId> ended;
   bool self_must_stay = false;  // because it stores the membership
-  // The members with which `self` last began to work. Until work begins under a later membership,
-  // the rows and their backups are still where these nodes had them.
-  std::vector<Member> last_working;
+  // The members with which `self` last began to work, and those of each later membership. Backups
+  // move before work begins, so a row's two copies may be on neighbours in any of these lists.
+  std::vector<std::vector<Member>> recent_rings;
 };
 
 struct Survivors {

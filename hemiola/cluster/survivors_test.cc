@@ -62,10 +62,20 @@ TEST(Survivors, The_neighbour_of_a_removed_node_stays_until_its_rows_have_a_new_
   without_3.members.erase(without_3.members.begin() + 3);
   Connectivity known = seen_by_node_0(5, {{1, 2}});
   known.reports.erase(NodeId{3});
-  known.last_working = membership_of(5).members;
+  known.recent_rings = {membership_of(5).members, without_3.members};
   EXPECT_EQ(choose_survivors(without_3, known).removed, std::set{NodeId{1}});
-  known.last_working = without_3.members;
+  known.recent_rings = {without_3.members};
   EXPECT_EQ(choose_survivors(without_3, known).removed, std::set{NodeId{2}});
+}
+
+// The backups of node 3 may have moved to the joiner before it failed.
+TEST(Survivors, The_neighbour_of_a_joiner_that_failed_before_work_began_stays) {
+  const Membership four = membership_of(4);
+  Connectivity known = seen_by_node_0(4, {{2, 3}});
+  known.recent_rings = {four.members};
+  EXPECT_EQ(choose_survivors(four, known).removed, std::set{NodeId{3}});
+  known.recent_rings = {four.members, membership_of(5).members, four.members};
+  EXPECT_EQ(choose_survivors(four, known).removed, std::set{NodeId{2}});
 }
 
 TEST(Survivors, A_choice_waits_if_a_link_that_it_cannot_see_could_cost_rows) {
