@@ -412,7 +412,7 @@ def test_rows_that_are_lost_after_the_last_epoch_show_in_the_result(hemiola):
         if summary["epochs"][-1]["metrics"] == whole["epochs"][-1]["metrics"]:
             break
     assert summary["survived"]["rows_lost"] > 0
-    assert "are from backups, and may lack what lost nodes added" in done.stderr
+    assert "are from older copies, and may lack what lost nodes added" in done.stderr
     assert summary["final"]["metrics"]["rmse"] > whole["final"]["metrics"]["rmse"]
 
 

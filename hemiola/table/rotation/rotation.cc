@@ -28,18 +28,22 @@ bool Rotation::plan(std::span<const Bytes> inventories, LostRows& lost_rows) {
   };
   if (!std::ranges::all_of(inventories, has_all)) return false;
   const std::lock_guard guard(table_.rotated->mutex);
-  std::vector<RotatedRecord> by_node(inventories.size());
+  std::vector<std::vector<RotatedRecord>> records(count);  // by partition and node
+  bool some_are_lost = false;
   for (uint32_t number = 0; number < count; ++number) {
-    for (size_t node = 0; node < by_node.size(); ++node) {
-      std::memcpy(&by_node[node], inventories[node].data() + number * sizeof(RotatedRecord),
-                  sizeof(RotatedRecord));
+    for (const Bytes& inventory : inventories) {
+      std::memcpy(&records[number].emplace_back(),
+                  inventory.data() + number * sizeof(RotatedRecord), sizeof(RotatedRecord));
     }
-    recover(number, by_node, lost_rows);
+    some_are_lost |= std::ranges::none_of(records[number], &RotatedRecord::has_copy);
+  }
+  for (uint32_t number = 0; number < count; ++number) {
+    recover(number, records[number], some_are_lost, lost_rows);
   }
   return true;
 }
 
-void Rotation::recover(uint32_t number, std::span<const RotatedRecord> by_node,
+void Rotation::recover(uint32_t number, std::span<const RotatedRecord> by_node, bool some_are_lost,
                        LostRows& lost_rows) {
   const auto merit = [&](const RotatedRecord& record) {
     const bool prefers_stale = table_.options.sabotage == Sabotage::stale_copy_wins;
@@ -63,9 +67,12 @@ void Rotation::recover(uint32_t number, std::span<const RotatedRecord> by_node,
   const uint64_t rows = table_.options.rows_in(Key{number});
   const bool taker_has_failed =
       newest->given_to != 0 && std::ranges::count(context_.identities, newest->given_to) == 0;
+  // A node and its backup have both failed, so they may have had a version that nobody has heard
+  // of.
+  const bool may_be_outdated = some_are_lost && !copy.was_owned;
   if (!newest->has_copy) {
     reload(number, lost_rows);
-  } else if (newest->version < safe_version || taker_has_failed) {
+  } else if (newest->version < safe_version || taker_has_failed || may_be_outdated) {
     lost_rows.count(table_.id, {.maybe_stale = rows});
   } else if (!copy.was_owned) {
     lost_rows.count(table_.id, {.from_backups = rows});

@@ -81,7 +81,8 @@ class Rotation final : public TableService {
 
   RotatedPartition& partition(uint32_t number) const { return table_.rotated->all[number]; }
   std::map<uint32_t, Held>& held_by(WorkerId worker) { return held_[worker.value % held_.size()]; }
-  void recover(uint32_t number, std::span<const RotatedRecord> by_node, LostRows& lost_rows);
+  void recover(uint32_t number, std::span<const RotatedRecord> by_node, bool some_are_lost,
+               LostRows& lost_rows);
   void reload(uint32_t number, LostRows& lost_rows);
 
   void request(uint32_t number, WorkerId reader);
