@@ -44,6 +44,7 @@ struct alignas(16) CacheEntry {
   bool announced = false;    // it was fetched for an intent, so its next use will be announced too
   bool subscribing = false;  // a subscription or a lease has been requested
   uint8_t unused_refreshes = 0;
+  float residual = 0;  // the largest rounding error that a lossy coding has left unsent
 
   bool is_subscribed() const { return state >= State::subscribed; }
   bool is_busy() const { return pulls_in_flight > 0 || pins.load(std::memory_order_acquire) > 0; }

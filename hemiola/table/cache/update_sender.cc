@@ -1,6 +1,7 @@
 #include "hemiola/table/cache/update_sender.h"
 
 #include <algorithm>
+#include <cmath>
 
 #include "hemiola/core/finite.h"
 
@@ -11,6 +12,14 @@ namespace {
 // this, because nodes that do not see each other's changes make training diverge.
 constexpr uint64_t kUsesPerSend = 8;
 constexpr uint32_t kMostTicksGathered = 16;
+// Refreshing a copy rounds its unsent change, so that does not stay exactly the same.
+constexpr float kResidualTolerance = 1.125F;
+
+float largest_magnitude(std::span<const float> values) {
+  float largest = 0;
+  for (const float value : values) largest = std::max(largest, std::abs(value));
+  return largest;
+}
 
 }  // namespace
 
@@ -129,24 +138,37 @@ void UpdateSender::send_change(uint32_t slot, bool exactly) {
     if (!vec().take_delta(cache_.value(slot), cache_.base(slot), delta_.data(), format.length()))
       return;
   }
-  if (format.adds() && table_.options.coding.lossy() && !exactly) {
-    const RowForm& form = format.form_of(UpdateKind::coded_delta);
-    require_finite(delta_);
-    const bool any = packer_.put_change(form, delta_.data(), cache_.base(slot), encoded_.data());
-    if (table_.options.sabotage == Sabotage::residual_forgotten) {
-      vec().copy(cache_.base(slot), cache_.value(slot), format.length());
-    }
-    if (!any) return;
-    std::memcpy(add_record(copy.owner, UpdateKind::coded_delta, copy.key, &copy), encoded_.data(),
-                form.bytes());
-    return;
-  }
+  if (format.adds() && table_.options.coding.lossy() && !exactly) return send_coded_delta(slot);
+  copy.residual = 0;
   const UpdateKind kind = format.adds() ? UpdateKind::delta : UpdateKind::write_back;
   if (kind == UpdateKind::write_back) {
     std::copy(cache_.base(slot) + format.values(), cache_.base(slot) + format.length(),
               delta_.begin() + format.values());
   }
   packer_.put(format.float_form(), delta_.data(), add_record(copy.owner, kind, copy.key, &copy));
+}
+
+void UpdateSender::send_coded_delta(uint32_t slot) {
+  CacheEntry& copy = cache_.entry(slot);
+  float* const base = cache_.base(slot);
+  require_finite(delta_);
+  // Another worker's step has often sent the changes already. What is left then is the rounding
+  // error, which is not worth a record of its own.
+  if (largest_magnitude(delta_) <= kResidualTolerance * copy.residual) {
+    for (size_t column = 0; column < delta_.size(); ++column) base[column] -= delta_[column];
+    return;
+  }
+  const RowForm& form = table_.format.form_of(UpdateKind::coded_delta);
+  const bool any = packer_.put_change(form, delta_.data(), base, encoded_.data());
+  const float* const sent = packer_.get(form, encoded_.data());
+  for (size_t column = 0; column < delta_.size(); ++column) delta_[column] -= sent[column];
+  copy.residual = largest_magnitude(delta_);
+  if (table_.options.sabotage == Sabotage::residual_forgotten) {
+    vec().copy(base, cache_.value(slot), delta_.size());
+  }
+  if (!any) return;
+  std::memcpy(add_record(copy.owner, UpdateKind::coded_delta, copy.key, &copy), encoded_.data(),
+              form.bytes());
 }
 
 std::byte* UpdateSender::add_record(NodeId owner, UpdateKind kind, Key key, CacheEntry* copy) {

@@ -63,6 +63,8 @@ class UpdateSender {
 
   void mark_dirty(uint32_t slot);
   void send_change(uint32_t slot, bool exactly);
+  // Sends `delta_`, which has been added to the copy's base, in the table's lossy coding.
+  void send_coded_delta(uint32_t slot);
   // Returns where the update of a new record is to be written. `copy` may be nullptr.
   std::byte* add_record(NodeId owner, UpdateKind kind, Key key, CacheEntry* copy);
   void close(NodeId owner);
