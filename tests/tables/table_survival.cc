@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 
 #include "hemiola/kernels/vec.h"
 #include "hemiola/table/store/partitioning.h"
@@ -313,8 +314,14 @@ void SimulatedCluster::note_start() {
   }
 }
 
-uint32_t SimulatedCluster::rows_owned(uint32_t rank) const {
-  return static_cast<uint32_t>(std::ranges::count(owners_, rank));
+uint32_t SimulatedCluster::partitions_owned(uint32_t rank) const {
+  const TableSpec& spec = setup_.tables[0].spec;
+  const table::Partitioning partitioning(spec);
+  std::set<uint32_t> partitions;
+  for (uint32_t k = 0; k < scenario_.rows; ++k) {
+    if (owners_[k] == rank) partitions.insert(partitioning.partition_of(oracle::key_of(spec, k)));
+  }
+  return static_cast<uint32_t>(partitions.size());
 }
 
 bool SimulatedCluster::is_replicated() const {
@@ -375,11 +382,10 @@ void SimulatedCluster::allow_loss_of_rows(const sim::World& world) {
 
 // Removes the nodes that have failed or have left.
 void SimulatedCluster::end_generation(const sim::World& world) {
-  if (progress_.started || generation_ == 1) {
-    if (replicated_) rings_.clear();
-    rings_.emplace_back();
-    for (const ClusterNode& member : members_) rings_.back().push_back(member.name);
-  }
+  // Backups move before the workers start, so a generation counts even if they never did.
+  if (replicated_) rings_.clear();
+  rings_.emplace_back();
+  for (const ClusterNode& member : members_) rings_.back().push_back(member.name);
   for (Count& count : counts_) count.in_call = 0;
   departed_.clear();
   std::vector<ClusterNode> members, leavers;

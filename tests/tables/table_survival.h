@@ -103,8 +103,9 @@ class SimulatedCluster {
   bool started() const { return progress_.started; }
   // Workers ran, and it ended before all partitions were at their homes with all their copies.
   bool cut_short() const { return progress_.started && !(replicated_ && progress_.balanced); }
-  // How many rows the member of this rank owned when the workers started.
-  uint32_t rows_owned(uint32_t rank) const;
+  // How many partitions with rows the member of this rank owned when the workers started. Rows
+  // would be a poor measure, because a third of the sparse keys crowd into five partitions.
+  uint32_t partitions_owned(uint32_t rank) const;
 
  private:
   class Worker;

@@ -332,12 +332,15 @@ TEST_P(Survival, A_node_that_fails_rejoins_and_fails_again_during_the_restore_lo
   EXPECT_GE(during_restore, some.size() / 4);
 }
 
-// Each member owns between two thirds and four thirds of an equal share.
+// Each member owns between four fifths and six fifths of an equal share.
 void expect_equal_shares(const SimulatedCluster& cluster) {
   const auto nodes = static_cast<uint32_t>(cluster.members().size());
-  const double share = static_cast<double>(cluster.scenario().rows) / nodes;
+  double share = 0;
+  for (uint32_t rank = 0; rank < nodes; ++rank)
+    share += 1.0 * cluster.partitions_owned(rank) / nodes;
+  EXPECT_GT(share * nodes, 400);
   for (uint32_t rank = 0; rank < nodes; ++rank) {
-    EXPECT_NEAR(cluster.rows_owned(rank), share, share / 3)
+    EXPECT_NEAR(cluster.partitions_owned(rank), share, share / 5)
         << "rank " << rank << " " << describe(cluster);
   }
 }

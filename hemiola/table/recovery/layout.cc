@@ -12,7 +12,9 @@ namespace {
 uint32_t rank_of_home(uint32_t partition, const std::vector<uint32_t>& nodes, uint32_t first) {
   const auto newer = static_cast<size_t>(
       std::ranges::count_if(nodes, [&](uint32_t node) { return node >= first; }));
-  const bool to_newer = mix(partition) % nodes.size() < newer;
+  // Multiples of the golden ratio spread more evenly than a hash, so newer nodes get a fair share.
+  const uint32_t fraction = (partition + 1) * 0x9e3779b9U;
+  const bool to_newer = (uint64_t{fraction} * nodes.size() >> 32) < newer;
   const auto original = std::ranges::find(nodes, partition % std::max(first, 1U));
   if (!to_newer && original != nodes.end()) return static_cast<uint32_t>(original - nodes.begin());
   std::optional<uint32_t> best;

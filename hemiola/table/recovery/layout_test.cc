@@ -25,7 +25,7 @@ TEST(Layout, Only_the_partitions_of_the_node_that_comes_or_goes_move_and_shares_
     }
     const double share = 1024.0 / static_cast<double>(members.size());
     for (const uint32_t node : members)
-      EXPECT_NEAR(std::ranges::count(after, node), share, share / 5);  // a hash decides
+      EXPECT_NEAR(std::ranges::count(after, node), share, share / 8);
   }
 }
 
