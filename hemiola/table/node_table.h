@@ -34,6 +34,10 @@ struct NodeTable {
   }
   size_t cache_of(WorkerId worker) const { return worker.value % caches.size(); }
 
+  // In a strict table even this node's rows are used through the cache, because their updates must
+  // wait for the end of the clock.
+  bool uses_own_rows_in_place() const { return is_local || !options.staleness.strict; }
+
   NodeId owner_of(Key key) const { return owners[store->partitioning().partition_of(key)]; }
 
   const TableId id;

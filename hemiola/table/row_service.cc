@@ -69,7 +69,7 @@ void RowService::start() {
 // The rows of a push may have several owners by now.
 void RowService::resend_log() {
   const RowFormat& format = table_.format;
-  for (PushLog::Push& push : table_.log.begin_generation(context_.place.nodes)) {
+  for (PushLog::Push& push : table_.log.pushes_to_resend()) {
     if (table_.options.sabotage == Sabotage::resend_skipped) break;
     PushHead head = push.head;
     head.resent = 1;
@@ -86,7 +86,7 @@ void RowService::resend_log() {
     }
     for (const auto& [owner, section] : sections) table_.log.sent(push, owner, section.second);
   }
-  table_.log.confirm(NodeId{0}, {});  // drops the pushes that were sent to nobody
+  table_.log.trim();
   for (NodeId node{0}; node.value < context_.place.nodes; ++node.value) {
     context_.frames.open(node, Section::resent, table_.id).put(table_.log.last_number());
   }
@@ -121,6 +121,7 @@ void RowService::end_generation() {
 
 bool RowService::take(const ReceivedSection& section) {
   Reader reader(section.body);
+  const bool is_from_member = section.from.value < context_.place.nodes;
   switch (section.kind) {
     case Section::handover:
       return handover_ && handover_->take(section);
@@ -137,9 +138,19 @@ bool RowService::take(const ReceivedSection& section) {
       replicator_.start();
       replicator_.request_sweep(true);
       return reader.finished();
+    case Section::pull:
+    case Section::unsubscribe:
+    case Section::released:
+    case Section::credit:
+      return is_from_member && take_as_owner(section);
+    case Section::rows:
+    case Section::round:
+    case Section::recall:
+    case Section::grant:
+    case Section::push_status:
+      return is_from_member && take_from_owner(section);
     default:
-      if (section.from.value >= context_.place.nodes) return false;
-      return section.kind <= Section::credit ? take_as_owner(section) : take_from_owner(section);
+      return false;
   }
 }
 
@@ -173,8 +184,7 @@ bool RowService::take_from_owner(const ReceivedSection& section) {
     parts.fetcher.on_round(section.from, reader.get<Clock>());
   } else {
     const auto records = Records::read(rest_of(reader), table_.format, 0);
-    readable = records && table_.policy.leases() &&
-               (section.kind == Section::grant || section.kind == Section::recall);
+    readable = records && table_.policy.leases();
     if (readable && section.kind == Section::grant) parts.fetcher.on_grant(records->keys);
     if (readable && section.kind == Section::recall)
       parts.evictor.end_leases(section.from, records->keys);

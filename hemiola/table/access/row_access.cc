@@ -18,21 +18,20 @@ RowAccess::RowAccess(TableSet& tables, NodeTable& table, CallPoster& calls, Tabl
       stats_(stats),
       finder_(*table.store),
       initial_(table.format.length()) {
-  const bool uses_own_rows = table.is_local || !table.options.staleness.strict;
   for (const NodeId owner : table.owners)
-    in_place_.push_back(uses_own_rows && owner == tables.place().self);
+    in_place_.push_back(table.uses_own_rows_in_place() && owner == tables.place().self);
   fetch_.table = table.id;
 }
 
 RowAccess::~RowAccess() { table_.leave_unreported(uses_.owned, {}); }
 
 void RowAccess::find_own(std::span<const Key> keys, bool creates) {
-  const bool uses_own_rows = table_.is_local || !table_.options.staleness.strict;
-  own_ = creates && uses_own_rows ? finder_.find_or_create(keys) : finder_.find(keys);
+  own_ = creates && table_.uses_own_rows_in_place() ? finder_.find_or_create(keys)
+                                                    : finder_.find(keys);
 }
 
-// Lists the remote keys, and in `fetch_` this node's rows that are leased out.
-void RowAccess::sort_keys(ReadTime time, std::span<const Key> keys) {
+// Also lists in `fetch_` this node's rows that are leased out.
+void RowAccess::list_remote_keys(ReadTime time, std::span<const Key> keys) {
   remote_keys_.resize(keys.size());
   remote_positions_.resize(keys.size());
   fetch_.leased_out.clear();
@@ -104,7 +103,7 @@ void RowAccess::pull(ReadTime time, std::span<const Key> keys, std::span<float> 
 void RowAccess::pull_part(ReadTime time, std::span<const Key> keys, float* out, size_t columns) {
   const auto copy = vec().copy;
   find_own(keys, false);
-  sort_keys(time, keys);
+  list_remote_keys(time, keys);
   find_copies(time, [&](size_t position, uint32_t slot) {
     copy(out + position * columns, cache_.value(slot), columns);
   });
@@ -128,7 +127,7 @@ void RowAccess::pull_part(ReadTime time, std::span<const Key> keys, float* out, 
 void RowAccess::rows(ReadTime time, std::span<const Key> keys, Access access,
                      std::span<float*> out) {
   find_own(keys, true);
-  sort_keys(time, keys);
+  list_remote_keys(time, keys);
   std::vector<uint32_t>& pinned = access == Access::write ? uses_.written : uses_.read;
   find_copies(time, [&](size_t position, uint32_t slot) {
     cache_.entry(slot).pins.fetch_add(1, std::memory_order_relaxed);
@@ -172,7 +171,7 @@ void RowAccess::push(ReadTime time, std::span<const Key> all_keys,
   distinct_.find(all_keys);
   const std::span<const Key> keys = distinct_.keys();
   // A strict table's owner holds pushes back, so the worker needs a copy to see its own.
-  if (table_.options.staleness.strict && !table_.is_local) {
+  if (!table_.uses_own_rows_in_place()) {
     pointers_.resize(keys.size());
     rows(time, keys, Access::read, pointers_);
   }

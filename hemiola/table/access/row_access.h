@@ -35,7 +35,7 @@ class RowAccess final : public TableAccess {
     return tables_.place().nodes > 1 && (tables_.has_backups || table_.policy.has_subscriptions());
   }
   void find_own(std::span<const Key> keys, bool creates);
-  void sort_keys(ReadTime time, std::span<const Key> keys);
+  void list_remote_keys(ReadTime time, std::span<const Key> keys);
   // Calls use(position, slot) for each remote key with a fresh copy. Lists the others in `fetch_`.
   template <class Use>
   void find_copies(ReadTime time, Use&& use);

@@ -32,6 +32,10 @@ void PushLog::confirm(NodeId node, PushStatus status) {
     Push& push = pushes_[sent.number - first_];
     if (--push.not_safe_at == 0) push = {.head = push.head};
   }
+  trim();
+}
+
+void PushLog::trim() {
   while (first_not_received_ <= last_number() &&
          pushes_[first_not_received_ - first_].not_received_by == 0) {
     ++first_not_received_;
@@ -50,7 +54,7 @@ NodeId PushLog::slowest_owner() const {
   return NodeId{static_cast<uint32_t>(slowest - owners_.begin())};
 }
 
-std::deque<PushLog::Push>& PushLog::begin_generation(uint32_t nodes) {
+void PushLog::begin_generation(uint32_t nodes) {
   owners_.assign(nodes, {});
   bytes_ = 0;
   for (; !pushes_.empty() && pushes_.front().records.empty(); ++first_) pushes_.pop_front();
@@ -59,7 +63,6 @@ std::deque<PushLog::Push>& PushLog::begin_generation(uint32_t nodes) {
     push.not_received_by = push.not_safe_at = 0;
     push.previous = std::vector<RecordRef>();
   }
-  return pushes_;
 }
 
 }  // namespace hemiola::table

@@ -48,8 +48,12 @@ class PushLog {
   // The owner that has the most of these.
   NodeId slowest_owner() const;
 
-  // Forgets where the pushes were sent, and returns them so that they can be sent again.
-  std::deque<Push>& begin_generation(uint32_t nodes);
+  // Forgets where the pushes were sent. The caller then reports each push with sent() again, and
+  // ends with trim().
+  void begin_generation(uint32_t nodes);
+  std::deque<Push>& pushes_to_resend() { return pushes_; }
+  // Drops the oldest pushes, as far as no owner has to confirm them any more.
+  void trim();
 
  private:
   struct Sent {

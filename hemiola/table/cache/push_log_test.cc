@@ -32,7 +32,8 @@ TEST(PushLog, A_resent_push_is_safe_only_at_all_its_new_owners) {
   PushLog log;
   log.begin_generation(2);
   log_push(log, 1);
-  PushLog::Push& push = log.begin_generation(3).front();
+  log.begin_generation(3);
+  PushLog::Push& push = log.pushes_to_resend().front();
   log.sent(push, NodeId{0}, 2);
   log.sent(push, NodeId{2}, 2);
   log.confirm(NodeId{2}, {1, 1});

@@ -25,9 +25,9 @@ bool has_node(const std::vector<NodeId>& nodes, NodeId node) {
 Replicator::Replicator(Context& context, NodeTable& table, const std::vector<uint64_t>& applied)
     : context_(context), table_(table), applied_(applied), copies_(table.homes.size()) {}
 
-void Replicator::set_copies(std::vector<OtherCopies> copies, bool is_large) {
+void Replicator::set_copies(std::vector<OtherCopies> copies, bool repairs_may_pause) {
   copies_ = std::move(copies);
-  is_large_ = is_large;
+  repairs_may_pause_ = repairs_may_pause;
   Batch early_drops;
   for (uint32_t number = 0; number < copies_.size(); ++number) {
     Partition* const partition = table_.store->owned(number);
@@ -65,7 +65,7 @@ void Replicator::poll() {
   // One batch of repairs is always allowed, because sweeps alone may keep the window full.
   while (!repairs_.empty() &&
          (repairs_in_flight_ == 0 || bytes_in_flight_ < repair_window_bytes(table_.options))) {
-    if (context_.tables.pause_copying && stale_copies_ == 0 && is_large_) break;
+    if (context_.tables.pause_copying && stale_copies_ == 0 && repairs_may_pause_) break;
     send_repairs();
   }
   retire_batches();

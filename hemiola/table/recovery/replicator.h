@@ -36,9 +36,9 @@ class Replicator {
   // `applied[n]` is the number of the last push of node n that the rows contain.
   Replicator(Context& context, NodeTable& table, const std::vector<uint64_t>& applied);
 
-  // `copies` has an element for each partition of the table. The repairs of a table above
-  // TableOptions::large_bytes wait while TableSet::pause_copying is set.
-  void set_copies(std::vector<OtherCopies> copies, bool is_large);
+  // `copies` has an element for each partition of the table. Repairs may pause, while
+  // TableSet::pause_copying is set, only if no worker waits for them.
+  void set_copies(std::vector<OtherCopies> copies, bool repairs_may_pause);
   // Begins to send. REQUIRES: `applied` is accurate for all owned partitions.
   void start() { started_ = true; }
 
@@ -101,7 +101,7 @@ class Replicator {
   NodeTable& table_;
   const std::vector<uint64_t>& applied_;
   std::vector<OtherCopies> copies_;  // by partition
-  bool is_large_ = false;
+  bool repairs_may_pause_ = false;
   bool started_ = false;
 
   std::deque<uint32_t> changed_partitions_;  // some may have been sent by a repair since
