@@ -33,13 +33,21 @@ const size_t n_users = 101, n_items = 97;
 std::vector<int> user, item;
 std::vector<float> stars;
 {0}
+const std::vector<uint64_t> ids(3000, uint64_t{{1}} << 60);
+float last_value = 0;
+std::vector<float> gradients_of(const hemiola::Pulled& rows, hemiola::Examples block) {{
+  last_value = rows[0][0];
+  return std::vector<float>(64 * block.size(), -1);
+}}
+void train_sparse(hemiola::Run& run) {{ {1} }}
 int main(int argc, char** argv) {{
   for (int n = 0; n < 20000; ++n) {{
     user.push_back(n % n_users), item.push_back(n % n_items);
     stars.push_back(user[n] % 2 == item[n] % 2 ? 4.5 : 2.5);
   }}
-  {1} {2} {3}
-  return losses.size() != 10 || result.nodes_lost != 1;
+  {2} {3} {4}
+  hemiola::run({{.workers = 1, .writes_files = false, .output = {{.quiet = true}}}}, train_sparse);
+  return losses.size() != 10 || result.nodes_lost != 1 || last_value < 0.05;
 }}"""
 
 # probe WHAT NODE [SETTING...] counts to 1000 in an exact table. In the middle of its second block,
@@ -131,7 +139,7 @@ def build_project(source, prefix, optimisation):
 def built(prefix, tmp_path_factory):
     """A folder with the examples, the tutorial's code, the probe, and data for them."""
     source = shutil.copytree(EXAMPLES, tmp_path_factory.mktemp("examples") / "source")
-    assert len(SNIPPETS) == 4
+    assert len(SNIPPETS) == 5
     with open(source / "CMakeLists.txt", "a") as project:
         for name, text in {"mine": TUTORIAL.format(*SNIPPETS), "probe": PROBE}.items():
             (source / f"{name}.cc").write_text(text)
