@@ -221,7 +221,9 @@ uint64_t run_with_migrations(SimulatedCluster& cluster, Random& random, uint32_t
     std::vector<SimulatedCluster::Kill> kills;
     const uint32_t victim = random_member(cluster, random);
     if (!cluster.is_needed(victim) && nodes > 1 && random.chance(0.7)) {
-      kills.push_back({victim, Instant{end.ns / 10 * 9}});
+      // Just before the end, or at the moment at which the workers start.
+      const bool at_start = mix(seed, 17, change) % 3 == 0;
+      kills.push_back({victim, Instant{at_start ? 0 : end.ns / 10 * 9}, at_start});
     }
     const auto world = oracle::random_world(mix(seed, 5, change), cluster.parties());
     cluster.run_generation(world, kills, end);
