@@ -62,6 +62,7 @@ class SimulatedCluster::Worker {
  public:
   Worker(WorkerPort& port, TableSet& tables, SimulatedCluster& cluster, uint32_t cell)
       : port_(port),
+        tables_(tables),
         cluster_(cluster),
         scenario_(cluster.scenario()),
         client_(tables, port),
@@ -82,6 +83,7 @@ class SimulatedCluster::Worker {
       if (scenario_.secures) secure();
     }
     client_->barrier();
+    tables_.pause_copying = false;
     for (int i = 0; i < 8; ++i) {
       port_.sleep(milliseconds(15));
       client_->tick();
@@ -164,6 +166,7 @@ class SimulatedCluster::Worker {
   }
 
   WorkerPort& port_;
+  TableSet& tables_;
   SimulatedCluster& cluster_;
   const Scenario& scenario_;
   oracle::NumberedClient client_;
@@ -253,6 +256,7 @@ void SimulatedCluster::add_parties(sim::World& world) {
       const auto start = generation_ == 1 ? TableSet::Start::with_job : TableSet::Start::as_joiner;
       node.tables = std::make_unique<TableSet>(setup_, place, roster(), start);
     }
+    node.tables->pause_copying = scenario_.pauses_copying;
     auto observer = std::make_unique<Observer>(*this, *node.tables);
     machines_.push_back(&observer->machine());
     auto core = std::make_unique<NodeCore>(place.self);

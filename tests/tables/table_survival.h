@@ -29,6 +29,8 @@ struct Scenario {
   uint32_t calls = 6;   // of each worker per clock
   uint32_t barrier_every = 0;
   bool secures = false;  // workers call Client::secure() now and then
+  // Partitions are not copied while workers train, as in a job that is short of memory.
+  bool pauses_copying = false;
   // Updates that a node's workers made at least this long before it failed must survive.
   Duration lag = seconds(1e6);
   TableOptions table;  // make_setup() fills in its shape

@@ -206,6 +206,7 @@ void make_large(Scenario& scenario, Random& random) {
   scenario.newcomers = 2;
   scenario.rows = 40 + static_cast<uint32_t>(random.below(200));
   scenario.table.large_bytes = random.below(800);
+  scenario.pauses_copying = scenario.seed % 3 == 0;
 }
 
 // Generations end while partitions are being copied. A node may fail at any time, unless it has the
