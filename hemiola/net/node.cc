@@ -226,6 +226,11 @@ void Node::carry_out() {
   for (auto& send : out_.sends) {
     links_.send(send.to, send.kind, core_->generation(), std::move(send.body), send.stream);
   }
+  // This comes first, because the new state machines may have set timers in the same event.
+  const auto changes_membership = [](const Notice& notice) {
+    return std::holds_alternative<MembershipChanged>(notice);
+  };
+  if (std::ranges::any_of(out_.notices, changes_membership)) forget_timers_of_shared_state();
   for (const auto& wake : out_.wakes) {
     timers_.push({wake.when, timers_made_++, wake.target, wake.tag});
   }
@@ -265,7 +270,6 @@ void Node::on_notice(const Notice& notice) {
       first_worker_ = changed->membership.members[*rank].first_worker;
       workers_ = changed->membership.members[*rank].workers;
     }
-    forget_timers_of_shared_state();
   } else if (std::holds_alternative<JobStarted>(notice)) {
     start_workers();
   } else if (std::holds_alternative<StopWorkers>(notice)) {

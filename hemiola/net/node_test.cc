@@ -144,6 +144,38 @@ TEST(Node, Two_nodes_that_dial_each_other_keep_one_link) {
   }
 }
 
+TEST(Node, A_timer_that_is_set_in_the_event_that_changes_the_membership_fires) {
+  // Completes a worker's call when its second timer fires, and fails if the first has not.
+  class TwoTimers : public StateMachine {
+    void on(Event& event, Instant now, Outbox& out) override {
+      const auto* notice = std::get_if<Notice>(&event);
+      if (notice && std::holds_alternative<MembershipChanged>(*notice)) {
+        out.wake_at(StateMachineId::table, now, 1);
+      } else if (const auto* posted = std::get_if<CallPosted>(&event)) {
+        call_ = posted->call;
+        out.wake_at(StateMachineId::table, now, 2);
+      } else if (const auto* fired = std::get_if<TimerFired>(&event)) {
+        EXPECT_EQ(fired->tag, ++fired_);
+        if (fired->tag == 2) out.complete(*call_);
+      }
+    }
+    Call* call_ = nullptr;
+    uint64_t fired_ = 0;
+  };
+  Listener listener = Listener::open(toy_address(Over::unix_sockets, "timer"));
+  const Toy toy{{listener.address()}};
+  auto core = std::make_unique<NodeCore>(NodeId{0});
+  core->add(StateMachineId::cluster, std::make_unique<ToyCluster>(NodeId{0}, toy));
+  core->add(StateMachineId::table, std::make_unique<TwoTimers>());
+  Node node({.self = NodeId{0}, .nodes = 1}, std::move(listener), std::move(core),
+            [](WorkerPort& port) {
+              ToyEcho::Echo call;
+              port.call(call);
+              finish(port);
+            });
+  expect_planned({node.run()});
+}
+
 TEST(Node, A_peer_that_goes_is_named_at_once) {
   std::atomic<bool> gone{false};
   ToyNodes nodes(2, Over::tcp, 1, [&](WorkerPort& port) {
