@@ -37,7 +37,7 @@ std::span<const float> packed_row(const PartitionView& view, uint32_t i) {
 void point_to(const float* rows, PartitionView& view) {
   view.stride = packed_length(view);
   view.chunks = {const_cast<float*>(rows) + view.stride - view.row_length};
-  view.chunk_shift = PartitionView().chunk_shift;
+  view.layout = {};
 }
 
 std::vector<TableSet::PartitionCopy> copies_in(const SafetensorsFile& file, size_t table,

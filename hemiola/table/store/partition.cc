@@ -7,13 +7,16 @@
 namespace hemiola::table {
 namespace {
 
-// Each sparse partition wastes half a chunk on average.
-constexpr size_t kSparseChunkFloats = 8192;
+// Each large sparse partition wastes half a chunk of this size on average.
+constexpr size_t kLargestChunkFloats = 8192;
+constexpr size_t kFirstChunkFloats = 64;
 
-uint32_t chunk_shift_for(const TableSpec& spec, size_t stride) {
-  if (!spec.sparse()) return 31;
-  return static_cast<uint32_t>(std::bit_width(std::max<size_t>(1, kSparseChunkFloats / stride))) -
-         1;
+ChunkLayout layout_for(const TableSpec& spec, size_t stride) {
+  if (!spec.sparse()) return {};
+  const auto bits_for = [&](size_t floats) {
+    return static_cast<uint32_t>(std::bit_width(floats / stride / 2));
+  };
+  return {bits_for(kFirstChunkFloats), bits_for(kLargestChunkFloats)};
 }
 
 }  // namespace
@@ -23,9 +26,7 @@ PartitionShape::PartitionShape(const TableSpec& table)
       partitioning(table),
       key_floats(table.sparse() ? sizeof(Key) / sizeof(float) : 0),
       stride(table.sparse() ? key_floats + table.row_length : row_stride(table.row_length)),
-      chunk_shift(chunk_shift_for(table, stride)),
-      pool(stride * sizeof(float) *
-           (table.sparse() ? size_t{1} << chunk_shift : partitioning.rows_in(0))) {}
+      layout(layout_for(table, stride)) {}
 
 Partition::Partition(PartitionShape& shape, uint32_t number)
     : shape_(shape),
@@ -43,7 +44,24 @@ Partition::Partition(PartitionShape& shape, uint32_t number, float* table)
 Partition::~Partition() {
   free_index();
   if (!in_pool_) return;
-  for (float* chunk : chunks_) shape_.pool.free(chunk - shape_.key_floats);
+  for (size_t chunk = 0; chunk < chunks_.size(); ++chunk) {
+    pool_of_chunk(chunk).free(chunks_[chunk] - shape_.key_floats);
+  }
+}
+
+size_t Partition::rows_in_chunk(size_t chunk) const {
+  return shape_.spec.sparse() ? size_t{1} << shape_.layout.bits_of(chunk)
+                              : shape_.partitioning.rows_in(0);
+}
+
+ChunkPool& Partition::pool_of_chunk(size_t chunk) const {
+  const size_t rows = rows_in_chunk(chunk);
+  return shape_.row_pools.try_emplace(rows, rows * shape_.stride * sizeof(float)).first->second;
+}
+
+void Partition::add_chunk() {
+  void* const memory = pool_of_chunk(chunks_.size()).allocate();
+  chunks_.push_back(static_cast<float*>(memory) + shape_.key_floats);
 }
 
 size_t Partition::bytes() const {
@@ -53,7 +71,7 @@ size_t Partition::bytes() const {
 
 void Partition::materialise() {
   if (size_ == 0 || !chunks_.empty()) return;
-  chunks_.push_back(static_cast<float*>(shape_.pool.allocate()));
+  add_chunk();
   for (uint32_t slot = 0; slot < size_; ++slot) {
     initialise_row(shape_.spec, key(slot), {row(slot), shape_.spec.row_length});
   }
@@ -90,8 +108,7 @@ void Partition::forget_changes() {
 }
 
 void Partition::add_flags() {
-  const size_t rows = shape_.spec.sparse() ? size_t{1} << shape_.chunk_shift : size_;
-  flags_.push_back(std::make_unique<std::atomic<uint8_t>[]>(rows));
+  flags_.push_back(std::make_unique<std::atomic<uint8_t>[]>(rows_in_chunk(flags_.size())));
 }
 
 PartitionView Partition::view() const {
@@ -99,7 +116,7 @@ PartitionView Partition::view() const {
                      .rows = size_,
                      .row_length = shape_.spec.row_length,
                      .chunks = chunks_,
-                     .chunk_shift = shape_.chunk_shift,
+                     .layout = shape_.layout,
                      .stride = stride_};
   if (!shape_.spec.sparse()) {
     view.first_key = number_;
@@ -122,8 +139,8 @@ uint32_t Partition::append(Key new_key) {
                             shape_.spec.name, size_));
   }
   const uint32_t slot = size_++;
-  if (in_chunk(slot) == 0) {
-    chunks_.push_back(static_cast<float*>(shape_.pool.allocate()) + shape_.key_floats);
+  if (shape_.layout.position_of(slot).row == 0) {
+    add_chunk();
     if (has_flags_) add_flags();
   }
   std::memcpy(row(slot) - shape_.key_floats, &new_key.value, sizeof new_key.value);

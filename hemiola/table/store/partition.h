@@ -58,10 +58,10 @@ struct PartitionShape {
 
   const TableSpec& spec;
   const Partitioning partitioning;
-  const uint32_t key_floats;   // the room for the key before each row
-  const size_t stride;         // floats from one row to the next
-  const uint32_t chunk_shift;  // a chunk has 2^chunk_shift rows
-  ChunkPool pool;
+  const uint32_t key_floats;  // the room for the key before each row
+  const size_t stride;        // floats from one row to the next
+  const ChunkLayout layout;
+  std::map<size_t, ChunkPool> row_pools;    // by the number of rows in a chunk
   std::map<size_t, ChunkPool> index_pools;  // by the number of entries
 };
 
@@ -90,11 +90,13 @@ class Partition {
 
   // REQUIRES for the following: materialise().
   float* row(uint32_t slot) const {
-    return chunks_[slot >> shape_.chunk_shift] + in_chunk(slot) * stride_;
+    const auto at = shape_.layout.position_of(slot);
+    return chunks_[at.chunk] + at.row * stride_;
   }
   OwnedRow owned_row(uint32_t slot) const {
-    auto* flags = flags_.empty() ? nullptr : &flags_[slot >> shape_.chunk_shift][in_chunk(slot)];
-    return {row(slot), flags, number_, slot};
+    const auto at = shape_.layout.position_of(slot);
+    auto* flags = flags_.empty() ? nullptr : &flags_[at.chunk][at.row];
+    return {chunks_[at.chunk] + at.row * stride_, flags, number_, slot};
   }
   Key key(uint32_t slot) const;
   PartitionView view() const;
@@ -118,7 +120,9 @@ class Partition {
   static uint32_t tag_of(uint64_t hash) { return static_cast<uint32_t>(hash >> 16) & ~kSlotMask; }
   size_t home_of(uint64_t hash) const { return (hash & UINT32_MAX) * index_.size() >> 32; }
   size_t after(size_t at) const { return at + 1 == index_.size() ? 0 : at + 1; }
-  uint32_t in_chunk(uint32_t slot) const { return slot & ((1U << shape_.chunk_shift) - 1); }
+  size_t rows_in_chunk(size_t chunk) const;
+  ChunkPool& pool_of_chunk(size_t chunk) const;
+  void add_chunk();
   void insert_into_index(uint32_t slot, uint64_t hash);
   void rebuild_index();
   void free_index();

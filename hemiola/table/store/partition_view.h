@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "hemiola/core/types.h"
+#include "hemiola/table/store/chunk_layout.h"
 
 namespace hemiola {
 
@@ -16,17 +17,17 @@ struct PartitionView {
   uint32_t rows = 0;
   uint32_t row_length = 0;
 
-  // Row i is at chunks[i >> chunk_shift] + (i & mask) * stride.
-  std::vector<float*> chunks;
-  uint32_t chunk_shift = 31;
-  size_t stride = 0;
+  std::vector<float*> chunks;  // the first row of each
+  table::ChunkLayout layout;
+  size_t stride = 0;  // floats from one row of a chunk to the next
   // Row i has the key first_key + i * key_step. With key_step 0, each row is preceded by its key.
   uint64_t first_key = 0;
   uint64_t key_step = 0;
   std::shared_ptr<const void> memory;  // keeps the rows of a rotated partition alive
 
   std::span<float> row(uint32_t i) const {
-    return {chunks[i >> chunk_shift] + (i & ((1U << chunk_shift) - 1)) * stride, row_length};
+    const auto at = layout.position_of(i);
+    return {chunks[at.chunk] + at.row * stride, row_length};
   }
   Key key(uint32_t i) const {
     if (key_step != 0) return Key{first_key + i * key_step};
