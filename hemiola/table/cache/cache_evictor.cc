@@ -123,6 +123,11 @@ void CacheEvictor::drop(uint32_t slot) {
 }
 
 void CacheEvictor::finish() {
+  if (cache_.size() >= size_of_next_search_) evict();
+  tell_owners();
+}
+
+void CacheEvictor::evict() {
   for (size_t steps = 2 * size_t{cache_.slots()}; steps > 0 && cache_.size() > cache_.capacity();
        --steps) {
     hand_ = hand_ + 1 < cache_.slots() ? hand_ + 1 : 0;
@@ -134,7 +139,9 @@ void CacheEvictor::finish() {
       drop(hand_);
     }
   }
-  tell_owners();
+  // If the budget is still exceeded, all copies are in use. Searching them again at every call of a
+  // long step would take quadratic time.
+  size_of_next_search_ = cache_.size() > cache_.capacity() ? cache_.size() * 9 / 8 : 0;
 }
 
 void CacheEvictor::tell_owners() {

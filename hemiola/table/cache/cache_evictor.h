@@ -31,6 +31,8 @@ class CacheEvictor {
   // The owner has refreshed a subscribed copy.
   void count_refresh(uint32_t slot);
   void tick();
+  // A worker has given up its pointers to copies, so some of them may now be evicted.
+  void note_unpinned() { size_of_next_search_ = 0; }
 
   // The owner wants these leases back: sends their changes, and keeps only copies that are in use.
   void end_leases(NodeId owner, std::span<const Key> keys);
@@ -45,6 +47,7 @@ class CacheEvictor {
   bool is_useless(const CacheEntry& copy) const;
   void schedule(uint32_t slot, int64_t tick);
   void drop(uint32_t slot);
+  void evict();
 
   Context& context_;
   NodeTable& table_;
@@ -55,7 +58,8 @@ class CacheEvictor {
   int64_t ticks_ = 0;
   // Slots to review, by tick. A slot may have another copy by then, which does no harm.
   std::map<int64_t, std::vector<uint32_t>> reviews_;
-  uint32_t hand_ = 0;  // of the CLOCK algorithm
+  uint32_t hand_ = 0;               // of the CLOCK algorithm
+  size_t size_of_next_search_ = 0;  // a smaller cache is not searched for copies to evict
   KeyLists unsubscribed_;
 };
 

@@ -75,10 +75,14 @@ void UpdateSender::mark_dirty(uint32_t slot) {
   CacheEntry& copy = cache_.entry(slot);
   if (std::exchange(copy.dirty, true)) return;
   (copy.state == CacheEntry::State::leased ? dirty_leases_ : dirty_).push_back(slot);
-  if (dirty_leases_.size() <= 2 * cache_.size() + 64) return;
-  std::ranges::sort(dirty_leases_);
-  dirty_leases_.erase(std::ranges::unique(dirty_leases_).begin(), dirty_leases_.end());
-  std::erase_if(dirty_leases_, [&](uint32_t listed) { return !cache_.entry(listed).dirty; });
+  compact(dirty_leases_, [](const CacheEntry& listed) { return listed.dirty; });
+}
+
+void UpdateSender::compact(std::vector<uint32_t>& slots, bool (*belongs)(const CacheEntry&)) const {
+  if (slots.size() <= 2 * cache_.size() + 64) return;
+  std::ranges::sort(slots);
+  slots.erase(std::ranges::unique(slots).begin(), slots.end());
+  std::erase_if(slots, [&](uint32_t slot) { return !belongs(cache_.entry(slot)); });
 }
 
 void UpdateSender::send_due() {
@@ -115,17 +119,24 @@ void UpdateSender::write_back() {
 }
 
 void UpdateSender::write_back_exactly() {
+  for (std::vector<uint32_t>* slots : {&dirty_, &dirty_leases_, &with_residuals_}) {
+    for (const uint32_t slot : *slots) {
+      if (cache_.entry(slot).state != CacheEntry::State::free) send_exactly(slot);
+    }
+    slots->clear();
+  }
+}
+
+void UpdateSender::write_back_every_copy() {
   for (uint32_t slot = 0; slot < cache_.slots(); ++slot) {
     if (cache_.entry(slot).state != CacheEntry::State::free) send_exactly(slot);
   }
-  dirty_.clear();
-  dirty_leases_.clear();
 }
 
 void UpdateSender::send_exactly(uint32_t slot) {
   const CacheEntry& copy = cache_.entry(slot);
-  const bool may_differ = copy.dirty || (table_.format.adds() && copy.has_value &&
-                                         (table_.options.coding.lossy() || copy.pins > 0));
+  const bool may_differ =
+      copy.dirty || copy.residual > 0 || (table_.format.adds() && copy.has_value && copy.pins > 0);
   if (may_differ) send_change(slot, true);
 }
 
@@ -133,13 +144,13 @@ void UpdateSender::send_change(uint32_t slot, bool exactly) {
   const RowFormat& format = table_.format;
   CacheEntry& copy = cache_.entry(slot);
   copy.dirty = false;
+  if (exactly) copy.residual = 0;
   {
     const LatchGuard guard(*table_.latches, cache_.value(slot));
     if (!vec().take_delta(cache_.value(slot), cache_.base(slot), delta_.data(), format.length()))
       return;
   }
   if (format.adds() && table_.options.coding.lossy() && !exactly) return send_coded_delta(slot);
-  copy.residual = 0;
   const UpdateKind kind = format.adds() ? UpdateKind::delta : UpdateKind::write_back;
   if (kind == UpdateKind::write_back) {
     std::copy(cache_.base(slot) + format.values(), cache_.base(slot) + format.length(),
@@ -162,7 +173,10 @@ void UpdateSender::send_coded_delta(uint32_t slot) {
   const bool any = packer_.put_change(form, delta_.data(), base, encoded_.data());
   const float* const sent = packer_.get(form, encoded_.data());
   for (size_t column = 0; column < delta_.size(); ++column) delta_[column] -= sent[column];
-  copy.residual = largest_magnitude(delta_);
+  if (std::exchange(copy.residual, largest_magnitude(delta_)) == 0) {
+    with_residuals_.push_back(slot);
+    compact(with_residuals_, [](const CacheEntry& listed) { return listed.residual > 0; });
+  }
   if (table_.options.sabotage == Sabotage::residual_forgotten) {
     vec().copy(base, cache_.value(slot), delta_.size());
   }

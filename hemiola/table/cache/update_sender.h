@@ -37,9 +37,11 @@ class UpdateSender {
   void send_unleased();
   // Sends the changes of all dirty copies.
   void write_back();
-  // Sends every unsent change, including what a lossy coding has left out, and changes of copies
-  // that are not marked dirty yet.
+  // The same as floats, together with what a lossy coding has left out earlier.
   void write_back_exactly();
+  // In addition sends the changes of copies that are not marked dirty yet, because their workers
+  // were stopped in the middle of a step.
+  void write_back_every_copy();
   // The same for one copy.
   void send_exactly(uint32_t slot);
 
@@ -62,6 +64,8 @@ class UpdateSender {
   };
 
   void mark_dirty(uint32_t slot);
+  // Keeps a list of slots from growing without limit. It keeps those for which `belongs` is true.
+  void compact(std::vector<uint32_t>& slots, bool (*belongs)(const CacheEntry&)) const;
   void send_change(uint32_t slot, bool exactly);
   // Sends `delta_`, which has been added to the copy's base, in the table's lossy coding.
   void send_coded_delta(uint32_t slot);
@@ -83,6 +87,7 @@ class UpdateSender {
   // Slots of dirty copies. These lists may have repetitions, and slots that are clean again.
   std::vector<uint32_t> dirty_;
   std::vector<uint32_t> dirty_leases_;
+  std::vector<uint32_t> with_residuals_;  // the same for copies with a CacheEntry::residual
   uint64_t uses_of_dirty_ = 0;
   uint32_t ticks_gathered_ = 0;
 
