@@ -340,11 +340,19 @@ bool looks_like_setting(std::string_view word) {
   return key.size() < word.size() && key.find('/') == key.npos && key.find('.') != key.npos;
 }
 
+// "auto", a folder, or NAME/7 unless that is a file.
+bool names_a_run(const std::string& word) {
+  std::error_code ignored;
+  if (word == "auto" || std::filesystem::is_directory(word, ignored)) return true;
+  const size_t slash = word.rfind('/');
+  return slash != word.npos && word.find_first_not_of("0123456789", slash + 1) == word.npos &&
+         !std::filesystem::exists(word, ignored);
+}
+
 // Whether `next` is the value of `flag`. The value of --resume is optional, so the next word may
 // also be the program.
 bool takes_as_value(const CLI::App& run, const std::string& flag, const std::string& next) {
-  std::error_code ignored;
-  if (flag == "--resume") return next == "auto" || std::filesystem::is_directory(next, ignored);
+  if (flag == "--resume") return names_a_run(next);
   const CLI::Option* option = run.get_option_no_throw(flag);
   return option != nullptr && option->get_items_expected_min() > 0;
 }

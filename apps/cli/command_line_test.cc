@@ -23,6 +23,8 @@ TEST(CommandLine, Run_takes_flags_and_settings_up_to_the_program) {
   EXPECT_EQ(c.overrides, (Words{"sync.scheme=bsp", "cluster.nodes=4"}));
   EXPECT_EQ(c.config.resume, "");
   EXPECT_EQ(std::get<Command>(parse({"run", "--resume", "auto", "mine"})).config.resume, "auto");
+  EXPECT_EQ(std::get<Command>(parse({"run", "--resume", "mine/7", "mine"})).config.resume,
+            "mine/7");
   EXPECT_EQ(std::get<Command>(parse({"run", "--", "a.b=c"})).launching.command, Words{"a.b=c"});
   EXPECT_EQ(std::get<Stop>(parse({"run", "-n", "2"})).status, 2);
   EXPECT_EQ(std::get<Stop>(parse({"run", "job.toml"})).status, 2);

@@ -48,8 +48,10 @@ void write_run(const Manifest& m, std::ostream& out) {
     }
   }
   out << "\n  under " << m.scheme << ", seed " << m.seed << ", clock " << m.clock << "\n  "
-      << count_text(m.nodes, "node") << " x " << count_text(m.workers, "worker") << ", "
-      << count_text(m.examples, "example") << " an epoch\n";
+      << count_text(m.nodes, "node") << " x " << count_text(m.workers, "worker");
+  // A user's program need not say how many examples it has.
+  if (m.examples > 0) out << ", " << count_text(m.examples, "example") << " an epoch";
+  out << "\n";
 }
 
 void write_tables(const Manifest& m, std::ostream& out) {

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "hemiola/core/check.h"
+#include "hemiola/description.h"
 #include "hemiola/kernels/vec.h"
 #include "models/list.h"
 
@@ -142,6 +143,11 @@ void take_settings(Settings settings, const ModelReader& model) {
 // The kind of model that was saved, with its settings; `data` gets those of [data].
 std::unique_ptr<Model> learnt_model(const ModelReader& model, DataOptions& data) {
   auto learnt = make_model(model.manifest().model);
+  if (!learnt && model.manifest().model == Description{}.kind) {
+    throw Error(model.folder() +
+                " was saved by a program of your own, so only that program knows how to predict "
+                "with it; docs/guides/using-a-model.md shows how to read its rows");
+  }
   if (!learnt) {
     throw Error(model.folder() + " holds a model of kind " + model.manifest().model +
                 ", which this version does not know");
