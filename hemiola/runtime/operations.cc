@@ -2,6 +2,8 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "hemiola/core/check.h"
@@ -72,8 +74,11 @@ std::optional<PassTotals> Operations::recorded(WorkerGeneration& generation,
 bool Operations::synchronise(WorkerGeneration& generation, const std::string& call) {
   rows_.take_changes(generation);
   generation.state->barrier();
-  const auto sums = generation.sum({1, hash_of_name(call), position_.changed ? 1.0 : 0.0});
+  std::vector<double> sums = {1, hash_of_name(call), position_.changed ? 1.0 : 0.0};
+  std::ranges::copy(rows_.adam_counts(), std::back_inserter(sums));
+  sums = generation.sum(std::move(sums));
   if (!all_have_called(sums, call)) throw mismatch(call);
+  rows_.share_adam_counts(std::span(sums).subspan(3));
   const bool anyone_changed = sums[2] > 0;
   if (anyone_changed) {
     generation.model_is_evaluated = false;

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <cmath>
 #include <cstring>
 #include <limits>
 
@@ -323,6 +324,33 @@ RowCopies::OptimizerProgress& RowCopies::progress_of(TableId table) {
   return progress_[table.value];
 }
 
+std::vector<TableId> RowCopies::tables_with_adam() const {
+  std::vector<TableId> tables;
+  for (TableId id{0}; id.value < declared_.tables().size(); ++id.value) {
+    if (declared_.table(id).spec.optimizer.kind == RowOptimizer::Kind::adam) tables.push_back(id);
+  }
+  return tables;
+}
+
+std::vector<double> RowCopies::adam_counts() {
+  std::vector<double> counts;
+  for (const TableId table : tables_with_adam()) {
+    const bool has_pushed = pushed_with_adam_.contains(table.value);
+    counts.push_back(has_pushed ? static_cast<double>(progress_of(table).pushes) : 0);
+    counts.push_back(has_pushed ? 1 : 0);
+  }
+  return counts;
+}
+
+void RowCopies::share_adam_counts(std::span<const double> sums) {
+  for (const TableId table : tables_with_adam()) {
+    const double pushes = sums[0], workers = sums[1];
+    if (workers > 0) progress_of(table).pushes = static_cast<uint64_t>(std::ceil(pushes / workers));
+    sums = sums.subspan(2);
+  }
+  pushed_with_adam_.clear();
+}
+
 void RowCopies::set_learning_rate(TableId table, double rate) {
   const TableSpec& spec = declared_.table(table).spec;
   if (spec.optimizer.adds()) {
@@ -347,6 +375,7 @@ OptimizerStep RowCopies::next_step(TableId table, std::span<const float> gradien
                             spec.name),
                 ErrorCode::diverged);
   }
+  if (spec.optimizer.kind == RowOptimizer::Kind::adam) pushed_with_adam_.insert(table.value);
   OptimizerProgress& progress = progress_of(table);
   const float rate = progress.learning_rate < 0 ? spec.optimizer.learning_rate
                                                 : static_cast<float>(progress.learning_rate);

@@ -68,6 +68,11 @@ class RowCopies {
   };
   // The reference stays valid.
   OptimizerProgress& progress_of(TableId table);
+  // Adam's step size depends on the count of pushes, and a checkpoint holds the count of only one
+  // worker. At each collective operation, all workers therefore take the mean count of those that
+  // have pushed since the last one. The second call takes the sums of what the first has returned.
+  std::vector<double> adam_counts();
+  void share_adam_counts(std::span<const double> sums);
 
   // Adds the memory of this worker's replicas to `claimed`. Throws Error if it is there already.
   void claim_replica_memory(std::set<const float*>& claimed) const;
@@ -133,6 +138,7 @@ class RowCopies {
   void add(WorkerGeneration& generation, TableId table, std::span<const Key> keys,
            std::span<const float> values, float* base, float factor = 1);
   void take_replica(WorkerGeneration& generation, Replica& replica);
+  std::vector<TableId> tables_with_adam() const;
   bool stamp(std::span<float> stamps);
 
   const EngineConfig& config_;
@@ -146,6 +152,7 @@ class RowCopies {
   std::vector<std::vector<std::shared_ptr<Copies>>> copies_;
   std::vector<Replica> replicas_;
   std::deque<OptimizerProgress> progress_;  // by table
+  std::set<uint32_t> pushed_with_adam_;     // tables, since share_adam_counts()
   bool has_replica_memory_ = true;
   std::optional<uint64_t> block_;
   uint32_t pushed_in_block_ = 0;  // rows of exact tables

@@ -172,6 +172,28 @@ TEST(RowOptimizers, A_resumed_run_continues_with_the_state_the_rate_and_the_coun
             uninterrupted);
 }
 
+TEST(RowOptimizers, A_strict_run_with_Adam_resumes_exactly_if_workers_push_unequally_often) {
+  const auto train = [](Config config, int epochs) {
+    config.scheme = "bsp strict";
+    std::vector<float> values;
+    simulate(config, [&](hemiola::Run& run) {
+      const Table table = run.table("t", {.rows = 4, .optimizer = adam(0.1F)});
+      for ([[maybe_unused]] const int epoch : run.epochs(epochs)) {
+        for (const Examples block : run.blocks(4, 1)) {
+          table.push({block[0]}, {1});
+          run.step();
+        }
+      }
+      run.once([&] { values = table.values(); });
+    });
+    return values;
+  };
+  const test::TempFolder folder;
+  const Config config = runtime::in_folder(folder, {.nodes = 3});
+  train(config, 2);
+  EXPECT_EQ(train(runtime::resuming(config), 4), train(silent({.nodes = 3}), 4));
+}
+
 TEST(SparseTables, Initial_values_depend_only_on_the_seed_and_the_key) {
   constexpr int64_t kHighBit = std::numeric_limits<int64_t>::min();
   const auto initial = [](Config config, uint64_t rows, const std::vector<int64_t>& first,
@@ -279,9 +301,9 @@ TEST(SparseTables, Impossible_calls_are_refused) {
 
 // The scheme with which a linear model of 2 MB has finished on four nodes.
 std::string scheme_of_run(const std::string& memory_mb, const std::string& scheme = "auto") {
-  const Job job = make_job({"model.kind=linear", "data.features=250000", "data.examples=2000",
-                            "train.epochs=1", "cluster.nodes=4", "sync.scheme=" + scheme,
-                            "cluster.memory_mb=" + memory_mb});
+  const Job job =
+      make_job({"model.kind=linear", "data.features=250000", "data.examples=2000", "train.epochs=1",
+                "cluster.nodes=4", "sync.scheme=" + scheme, "cluster.memory_mb=" + memory_mb});
   const test::TempFolder folder;
   simulate(config_for(job, runtime::in_folder(folder)), training_program(job));
   return ModelReader(folder.path("run")).manifest().settings.at("sync.scheme");
