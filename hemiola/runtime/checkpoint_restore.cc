@@ -37,23 +37,6 @@ ProgressLog log_of_version_2(const Manifest& manifest) {
   return log;
 }
 
-// The stamps of an exact table (row_copies.h) lose their meaning if the job has another number of
-// workers, or if its blocks are no longer those of the checkpoint. Gives such tables in `data` the
-// row length of the checkpoint, and returns Resumed::without_stamps.
-std::vector<uint32_t> drop_stamps(const Manifest& manifest, const Declarations& declared,
-                                  bool other_blocks, JobData& data) {
-  std::vector<uint32_t> lengths(data.tables.size());
-  for (uint32_t t = 0; t < std::min(lengths.size(), manifest.tables.size()); ++t) {
-    const DeclaredTable& table = declared.table(TableId{t});
-    const uint32_t stored = manifest.tables[t].row_length();
-    if (!table.exact || stored < table.length || (stored - table.length) % 2 != 0) continue;
-    if (stored == table.spec.row_length && !other_blocks) continue;
-    data.tables[t].spec.row_length = stored;
-    lengths[t] = table.length;
-  }
-  return lengths;
-}
-
 void require_same_kind_of_state(const CheckpointReader& checkpoint, const Declarations& declared,
                                 const std::string& path) {
   const auto stored = checkpoint.program_state();
@@ -69,46 +52,22 @@ void require_same_kind_of_state(const CheckpointReader& checkpoint, const Declar
               ErrorCode::incompatible);
 }
 
-// The rows of a checkpoint, without the stamps that Resumed::without_stamps drops.
+// The rows of a checkpoint that is open already.
 class ResumedRows final : public RowSource {
  public:
-  ResumedRows(const CheckpointReader& checkpoint, const TableSet& tables,
-              std::span<const uint32_t> without_stamps)
-      : checkpoint_(checkpoint), tables_(tables), without_stamps_(without_stamps) {}
+  explicit ResumedRows(const CheckpointReader& checkpoint) : checkpoint_(checkpoint) {}
 
   std::string open(uint32_t) override { return checkpoint_.path(); }
-
   bool fill(TableId table, Key key, std::span<float> row) override {
-    if (!drops_stamps(table)) return checkpoint_.row(table, key, row), true;
-    buffer_.resize(checkpoint_.manifest().tables[table.value].row_length());
-    checkpoint_.row(table, key, buffer_);
-    copy_without_stamps(table, buffer_, row);
+    checkpoint_.row(table, key, row);
     return true;
   }
-
   void each_in_partition(TableId table, uint32_t partition, const Visit& visit) override {
-    if (!drops_stamps(table)) return checkpoint_.each_in_partition(table, partition, visit);
-    buffer_.resize(tables_.model_spec(table).row_length);
-    checkpoint_.each_in_partition(table, partition, [&](Key key, std::span<const float> stored) {
-      copy_without_stamps(table, stored, buffer_);
-      visit(key, buffer_);
-    });
+    checkpoint_.each_in_partition(table, partition, visit);
   }
 
  private:
-  bool drops_stamps(TableId table) const {
-    return !without_stamps_.empty() && without_stamps_[table.value] > 0;
-  }
-  void copy_without_stamps(TableId table, std::span<const float> stored,
-                           std::span<float> row) const {
-    std::fill(std::copy_n(stored.begin(), without_stamps_[table.value], row.begin()), row.end(),
-              0.0F);
-  }
-
   const CheckpointReader& checkpoint_;
-  const TableSet& tables_;
-  const std::span<const uint32_t> without_stamps_;
-  std::vector<float> buffer_;
 };
 
 }  // namespace
@@ -130,10 +89,9 @@ std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
     manifest.progress_log->start_over();
     manifest.epochs.clear();
   }
-  JobData data = declared.job_data();
-  const bool other_blocks = other_data || choice.start_over || !is_checkpoint;
-  const auto without_stamps = drop_stamps(manifest, declared, other_blocks, data);
-  CheckpointReader checkpoint(std::move(good), data);
+  // The stamps of exact tables (row_copies.h) refer to the checkpoint's blocks.
+  const bool same_blocks = is_checkpoint && !other_data && !choice.start_over;
+  CheckpointReader checkpoint(std::move(good), declared.job_data(), same_blocks);
   require_same_kind_of_state(checkpoint, declared, path);
   if (checkpoint.matches_few_rows()) {
     throw Error(
@@ -145,8 +103,7 @@ std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
   std::string text = checkpoint.changes();
   if (text.empty() && other_data && is_checkpoint) text = "other data, but no new rows";
   if (!text.empty()) text = "resumes with " + text + (choice.note.empty() ? "" : "; ");
-  return std::make_unique<const Resumed>(std::move(checkpoint), plan, text + choice.note,
-                                         without_stamps);
+  return std::make_unique<const Resumed>(std::move(checkpoint), plan, text + choice.note);
 }
 
 ResumePlan resume_plan(const Manifest& manifest, const EngineConfig& config) {
@@ -181,9 +138,8 @@ ResumePlan resume_plan(const Manifest& manifest, const EngineConfig& config) {
   return {Resuming::all, ""};
 }
 
-void restore_tables(const CheckpointReader& checkpoint, TableSet& tables,
-                    std::span<const uint32_t> without_stamps) {
-  ResumedRows rows(checkpoint, tables, without_stamps);
+void restore_tables(const CheckpointReader& checkpoint, TableSet& tables) {
+  ResumedRows rows(checkpoint);
   tables.load(rows);
 }
 

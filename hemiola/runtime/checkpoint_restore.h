@@ -6,7 +6,6 @@
 #pragma once
 
 #include <memory>
-#include <span>
 #include <string>
 #include <vector>
 
@@ -35,8 +34,6 @@ struct Resumed {
   CheckpointReader checkpoint;
   ResumePlan plan;
   std::string text;  // for people: what has changed in the data, and what follows; may be empty
-  // By table: if not 0, only so many floats of a row are restored, and its stamps start as zeros.
-  std::vector<uint32_t> without_stamps = {};
 
   const ProgressLog& log() const { return *checkpoint.manifest().progress_log; }
 };
@@ -47,8 +44,7 @@ std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
 
 // Every node calls one of these: restore_tables() before it makes the first state machine of its
 // tables or, under an averaging scheme, restore_replicas() after it has made that of its replicas.
-void restore_tables(const CheckpointReader& checkpoint, TableSet& tables,
-                    std::span<const uint32_t> without_stamps = {});
+void restore_tables(const CheckpointReader& checkpoint, TableSet& tables);
 void restore_replicas(const CheckpointReader& checkpoint, Resuming what, ReplicaSet& replicas,
                       AverageStateMachine& machine);
 

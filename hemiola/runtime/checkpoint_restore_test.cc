@@ -184,10 +184,10 @@ TEST(CheckpointRestore, Other_data_are_told_when_they_are_read) {
     return refusal_of([&] { require_fits(m, {{{{"users", rows, floats, 4, {}}, {}, {}}}}); });
   };
   EXPECT_EQ(said(5, 8), "no error");
-  EXPECT_EQ(
-      said(6, 8),
-      "the checkpoint belongs to other data: there table `users` has 5 rows of 4 + 4 floats, here "
-      "table `users` has 6 rows of 4 + 4 floats");
+  EXPECT_EQ(said(6, 8),
+            "the checkpoint belongs to another model or other data: there "
+            "table `users` has 5 rows of 4 + 4 floats, here "
+            "table `users` has 6 rows of 4 + 4 floats");
   m.tables[0].kinds = {{"user", 5}};  // these rows depend on the data, so there may be more
   const JobTable more{{"users", 6, 8, 4, {}}, {{"user", 6}}, {}},
       longer{{"users", 5, 9, 4, {}}, {{"user", 5}}, {}};

@@ -265,7 +265,8 @@ std::vector<TableSpec> Declarations::specs() const {
 JobData Declarations::job_data() const {
   JobData data{{}, description_.data_digest};
   for (const DeclaredTable& table : tables_) {
-    data.tables.push_back({table.spec, table.details.kinds, table.details.names});
+    data.tables.push_back({table.spec, table.details.kinds, table.details.names, table.exact,
+                           table.exact ? table.spec.row_length - table.length : 0});
   }
   return data;
 }

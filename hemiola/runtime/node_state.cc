@@ -48,14 +48,15 @@ NodeState::NodeState(const EngineConfig& config, const Declarations& declared, N
 void NodeState::make_tables(const Place& place, Roster roster, TableSet::Start start) {
   TableSetup setup{declared_.table_options(), sampling_, trains_tables() ? config_.sync.copies : 1,
                    cache_bytes_of(config_)};
-  for (TableOptions& table : setup.tables) table.large_bytes = large_bytes_;
+  // The tables share the limit, so that the pause after a failure does not grow with their number.
+  for (TableOptions& table : setup.tables) table.large_bytes = large_bytes_ / setup.tables.size();
   tables_.reset();  // so that the old and the new rows are not in memory at once
   tables_ = std::make_unique<TableSet>(std::move(setup), place, std::move(roster), start);
 }
 
 void NodeState::preload(const Resumed& resumed) {
   if (!tables_ || !trains_tables()) return;
-  restore_tables(resumed.checkpoint, *tables_, resumed.without_stamps);
+  restore_tables(resumed.checkpoint, *tables_);
   preloaded_checkpoint_ = resumed.checkpoint.path();
 }
 
@@ -79,7 +80,7 @@ void NodeState::renew_tables(NodeCore& core, const Place& place, const Membershi
                 recovers ? TableSet::Start::as_joiner : TableSet::Start::with_job);
   }
   if (!membership.begun && storage.resumed && trains_tables() && !place.leaves() && !is_loaded) {
-    restore_tables(storage.resumed->checkpoint, *tables_, storage.resumed->without_stamps);
+    restore_tables(storage.resumed->checkpoint, *tables_);
   }
   lost_rows_ = recovers && storage.lost_rows ? storage.lost_rows() : nullptr;
   core.replace(StateMachineId::table,

@@ -176,6 +176,36 @@ TEST(RunFiles, An_exact_table_resumes_on_another_number_of_nodes) {
   }
 }
 
+TEST(RunFiles, The_stamps_of_an_exact_table_do_not_become_a_state_that_the_program_adds) {
+  const test::TempFolder folder;
+  const auto with_state = [](uint64_t floats) {
+    return [floats](hemiola::Run& run) {
+      run.table("t", {.rows = 9, .state_dim = floats, .exact = true});
+      run.checkpoint();
+    };
+  };
+  simulate(in_folder(folder, {.nodes = 3}), with_state(0));
+  expect_error("another model",
+               [&] { simulate(resuming(in_folder(folder, {.nodes = 2})), with_state(2)); });
+}
+
+TEST(RunFiles, Rows_of_an_exact_table_roll_back_to_a_checkpoint_of_another_number_of_nodes) {
+  const test::TempFolder folder;
+  simulate(in_folder(folder, {.nodes = 2}), Counting{.epochs = 1});
+  Config config = resuming(in_folder(folder, {.nodes = 5}));
+  double training = 0;  // a time at which the resumed job trains
+  const auto note_time = [&](hemiola::Run& run, int) {
+    training = training > 0 ? training : run.now();
+  };
+  const test::TempFolder rehearsal;
+  simulate(in_folder(rehearsal, {.nodes = 2}), Counting{.epochs = 1});
+  simulate(resuming(in_folder(rehearsal, {.nodes = 5})), Counting{.after_step = note_time});
+  config.simulation.kills = {{.node = 1, .at = training}, {.node = 2, .at = training}};
+  Counting counting;
+  EXPECT_EQ(simulate(config, std::ref(counting)).nodes_lost, 2U);
+  EXPECT_GE(std::ranges::min(counting.exact), 16);  // the first epoch and the last
+}
+
 TEST(RunFiles, Blocks_that_are_repeated_on_other_data_count_again_in_an_exact_table) {
   const test::TempFolder folder;
   Counting counting{.epochs = 1};

@@ -73,6 +73,23 @@ bool same_shape(const StoredTable& a, const StoredTable& b) {
                     [](const RowKind& x, const RowKind& y) { return x.name == y.name; });
 }
 
+// Whether the rows have the same state, apart from the stamps of exact tables.
+bool same_state(const StoredTable& then, const StoredTable& now) {
+  const uint64_t wanted = now.state_columns - now.stamp_columns;
+  // Earlier versions did not record that a table is exact. Its stamps come in pairs.
+  if (now.exact && !then.exact) {
+    return then.state_columns >= wanted && (then.state_columns - wanted) % 2 == 0;
+  }
+  return then.state_columns == wanted + then.stamp_columns;
+}
+
+// How many floats at the start of each row are taken from the checkpoint.
+uint32_t restored_length(const StoredTable& then, const StoredTable& now, bool keeps_stamps) {
+  if (!same_state(then, now) || then.optimizer != now.optimizer) return now.columns;
+  const bool with_stamps = keeps_stamps && then.row_length() == now.row_length();
+  return now.row_length() - (with_stamps ? 0 : now.stamp_columns);
+}
+
 [[noreturn]] void refuse_other_optimizer(const StoredTable& then, const StoredTable& now) {
   const auto text_of = [](const StoredTable& table) {
     return table.optimizer.empty() ? "no optimizer" : "the optimizer " + shown(table.optimizer);
@@ -87,8 +104,9 @@ bool same_shape(const StoredTable& a, const StoredTable& b) {
 
 void require_fits(const Manifest& manifest, const JobData& now) {
   const auto refuse = [](const std::string& then, const std::string& is) {
-    throw Error("the checkpoint belongs to other data: there " + then + ", here " + is,
-                ErrorCode::incompatible);
+    throw Error(
+        "the checkpoint belongs to another model or other data: there " + then + ", here " + is,
+        ErrorCode::incompatible);
   };
   const auto tables = stored_tables(now);
   if (manifest.tables.size() != tables.size()) {
@@ -102,21 +120,21 @@ void require_fits(const Manifest& manifest, const JobData& now) {
     if (!is_model && same_shape(then, tables[t]) && then.optimizer != tables[t].optimizer) {
       refuse_other_optimizer(then, tables[t]);
     }
-    const bool state_fits = is_model || then.state_columns == tables[t].state_columns;
+    const bool state_fits = is_model || same_state(then, tables[t]);
     if (!same_shape(then, tables[t]) || !state_fits)
       refuse(shape_text(then), shape_text(tables[t]));
   }
 }
 
-CheckpointReader::CheckpointReader(GoodCheckpoint checkpoint, const JobData& now)
+CheckpointReader::CheckpointReader(GoodCheckpoint checkpoint, const JobData& now, bool keeps_stamps)
     : CheckpointReader(std::move(checkpoint)) {
   require_fits(good_.manifest, now);
   now_ = now;
   const auto wanted = stored_tables(now);
   bool finds_any = false;
   for (size_t t = 0; t < tables_.size(); ++t) {
-    tables_[t].only_values = spec(t).state_columns != wanted[t].state_columns ||
-                             spec(t).optimizer != wanted[t].optimizer;
+    tables_[t].row_length = wanted[t].row_length();
+    tables_[t].restored_length = restored_length(spec(t), wanted[t], keeps_stamps);
     if (!spec(t).sparse()) match_rows(t);
     finds_any = finds_any || !tables_[t].match.matches_no_rows();
   }
@@ -175,6 +193,7 @@ CheckpointReader::CheckpointReader(GoodCheckpoint checkpoint) : good_(std::move(
   }
   tables_.resize(m.tables.size());
   for (size_t t = 0; t < tables_.size(); ++t) {
+    tables_[t].row_length = tables_[t].restored_length = spec(t).row_length();
     if (m.averages) {
       open_replicas(t);
     } else {
@@ -214,12 +233,10 @@ void CheckpointReader::open_replicas(size_t table) {
 void CheckpointReader::row(TableId table, Key key, std::span<float> row) const {
   const Table& t = tables_[table.value];
   const StoredTable& s = spec(table.value);
-  if (t.only_values) initialise_row(now_.tables[table.value].spec, key, row);
+  if (t.restored_length < t.row_length) initialise_row(now_.tables[table.value].spec, key, row);
   if (!find(table, key, row)) return;
-  if (t.rows) {
-    return t.rows->copy(static_cast<uint32_t>(key.value),
-                        t.only_values ? row.first(s.columns) : row);
-  }
+  row = row.first(t.restored_length);
+  if (t.rows) return t.rows->copy(static_cast<uint32_t>(key.value), row);
   t.mean.copy(key.value, row.first(s.columns));
   const std::span<float> state = row.subspan(s.columns);
   if (state.empty()) return;
@@ -237,13 +254,11 @@ void CheckpointReader::row(TableId table, Key key, std::span<float> row) const {
 void CheckpointReader::each_in_partition(TableId table, uint32_t partition,
                                          const RowSource::Visit& visit) const {
   const Table& t = tables_[table.value];
-  const StoredTable& s = spec(table.value);
-  std::vector<float> row(s.row_length());
-  if (t.only_values) {
-    const TableSpec& now = now_.tables[table.value].spec;
-    row.assign(now.row_length, now.init.state);
+  std::vector<float> row(t.row_length);
+  if (t.restored_length < t.row_length) {
+    std::ranges::fill(row, now_.tables[table.value].spec.init.state);
   }
-  t.rows->each_in_partition(partition, std::span(row).first(t.only_values ? s.columns : row.size()),
+  t.rows->each_in_partition(partition, std::span(row).first(t.restored_length),
                             [&](Key key) { visit(key, row); });
 }
 

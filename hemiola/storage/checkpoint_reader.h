@@ -35,7 +35,9 @@ class CheckpointReader {
   explicit CheckpointReader(GoodCheckpoint checkpoint);
   // With this constructor, keys refer to the job's current rows. It also throws Error if the tables
   // have other shapes, or if the checkpoint has none of the job's rows.
-  CheckpointReader(GoodCheckpoint checkpoint, const JobData& now);
+  // The stamps of exact tables (JobTable::exact) are restored only with `keeps_stamps`, and only if
+  // the job has as many as the checkpoint.
+  CheckpointReader(GoodCheckpoint checkpoint, const JobData& now, bool keeps_stamps = false);
 
   const std::string& path() const { return good_.path; }
   const Manifest& manifest() const { return good_.manifest; }
@@ -86,7 +88,10 @@ class CheckpointReader {
     std::vector<RowsIn> replicas;
     RowsIn mean;
     RowMatch match;
-    bool only_values = false;  // a saved model lacks the state that the job's optimizer needs
+    uint32_t row_length = 0;  // in the job
+    // The floats after these get their initial values: stamps that have lost their meaning, or the
+    // optimizer's state, which a saved model lacks.
+    uint32_t restored_length = 0;
   };
 
   const StoredTable& spec(size_t table) const { return good_.manifest.tables[table]; }

@@ -11,6 +11,8 @@
 namespace hemiola {
 namespace {
 
+constexpr uint64_t kBytesPerTurn = uint64_t{16} << 20;
+
 // True if `newer` descends from `old`. Then both agree, to the last bit of the times, on everything
 // that both still remember: the totals of passes, the records of loops and the finished epochs.
 bool is_before(const Manifest& old, const Manifest& newer) {
@@ -58,39 +60,59 @@ uint32_t CheckpointRows::newest() {
   return 0;
 }
 
-std::string CheckpointRows::open(uint32_t number) {
-  reader_.reset();
+// The paths of the checkpoints to try, the newest last.
+std::vector<std::string> CheckpointRows::candidates(uint32_t number) const {
+  std::vector<std::string> paths;
+  if (!resumed_.empty()) paths.push_back(resumed_);
+  if (number == 0) return paths;
+  const auto places = checkpoints_in(folder_);
+  const auto chosen = std::ranges::find(places, number, &CheckpointPlace::sequence);
   std::optional<Manifest> newest;
-  if (number > 0) {
-    auto places = checkpoints_in(folder_);
-    std::erase_if(places, [&](const CheckpointPlace& p) { return p.sequence > number; });
-    for (auto place = places.rbegin(); place != places.rend() && !reader_; ++place) {
-      if (!try_open(place->path, newest ? &*newest : nullptr) && place->sequence == number) {
-        try {
-          newest = read_manifest(place->path);
-        } catch (const Error&) {
-          break;  // it is then unknown which of the others belong to this run
-        }
-      }
+  try {
+    if (chosen != places.end()) newest = read_manifest(chosen->path);
+  } catch (const Error& error) {
+    warn_of(error);
+    return paths;  // it is then unknown which of the others belong to this run
+  }
+  for (const CheckpointPlace& place : places) {
+    try {
+      if (place.sequence <= number && (!newest || is_before(read_manifest(place.path), *newest)))
+        paths.push_back(place.path);
+    } catch (const Error& error) {
+      warn_of(error);
     }
   }
-  if (!reader_ && !resumed_.empty()) try_open(resumed_, nullptr);
+  return paths;
+}
+
+bool CheckpointRows::prepare(uint32_t number) {
+  if (!candidates_) candidates_ = candidates(number);
+  while (!reader_ && !candidates_->empty()) {
+    try {
+      const std::string& path = candidates_->back();
+      if (!verifier_) verifier_.emplace(path, read_manifest(path));
+      if (!verifier_->proceed(kBytesPerTurn)) return false;
+      reader_.emplace(GoodCheckpoint{path, read_manifest(path)}, now_);
+    } catch (const Error& error) {
+      warn_of(error);
+      candidates_->pop_back();
+    }
+    verifier_.reset();
+  }
+  return true;
+}
+
+std::string CheckpointRows::open(uint32_t number) {
+  while (!prepare(number)) {
+  }
+  candidates_.reset();
   if (!reader_) return {};
   return fmt::format("the checkpoint of epoch {} ({})", reader_->manifest().epoch(),
                      reader_->path());
 }
 
-bool CheckpointRows::try_open(const std::string& path, const Manifest* newer) {
-  try {
-    GoodCheckpoint good{path, read_manifest(path)};
-    if (newer && !is_before(good.manifest, *newer)) return false;
-    if (good.manifest.bytes() <= kVerifiedBytes) verify(path, good.manifest);
-    reader_.emplace(std::move(good), now_);
-    return true;
-  } catch (const Error& error) {
-    log_(Level::warning, std::string("a checkpoint is not used: ") + error.what());
-    return false;
-  }
+void CheckpointRows::warn_of(const Error& error) const {
+  log_(Level::warning, std::string("a checkpoint is not used: ") + error.what());
 }
 
 bool CheckpointRows::fill(TableId table, Key key, std::span<float> row) {

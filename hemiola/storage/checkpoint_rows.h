@@ -10,6 +10,7 @@
 
 #include "hemiola/core/state_machine.h"
 #include "hemiola/storage/checkpoint_reader.h"
+#include "hemiola/storage/gradual_verifier.h"
 #include "hemiola/table/recovery/row_source.h"
 
 namespace hemiola {
@@ -27,23 +28,24 @@ class CheckpointRows final : public RowSource {
 
   // The newest of `begun` that has a manifest.
   uint32_t newest() override;
+  // Verifies the checksums, and falls back to an older checkpoint if one is damaged.
+  bool prepare(uint32_t number) override;
   std::string open(uint32_t number) override;
   bool fill(TableId table, Key key, std::span<float> row) override;
   void each_in_partition(TableId table, uint32_t partition, const Visit& visit) override;
   void close() override { reader_.reset(); }
 
  private:
-  // All nodes wait while a checkpoint is opened, so checksums are verified only up to this size.
-  // For larger checkpoints only the file sizes are checked.
-  static constexpr uint64_t kVerifiedBytes = uint64_t{256} << 20;
-
-  bool try_open(const std::string& path, const Manifest* newer);
+  std::vector<std::string> candidates(uint32_t number) const;
+  void warn_of(const Error& error) const;
 
   const std::string folder_;
   const std::vector<uint32_t> begun_;
   const std::string resumed_;
   const JobData now_;
   const Log log_;
+  std::optional<std::vector<std::string>> candidates_;  // while one is being chosen
+  std::optional<GradualVerifier> verifier_;             // of the last of them
   std::optional<CheckpointReader> reader_;
 };
 

@@ -55,6 +55,8 @@ void fields(F& f, StoredTable& v) {
     }
   }
   f.maybe("optimizer", v.optimizer, !v.optimizer.empty());
+  f.maybe("exact", v.exact, v.exact);
+  f.maybe("stamp_columns", v.stamp_columns, v.stamp_columns > 0);
   f.maybe("kinds", v.kinds, !v.kinds.empty());
   f.maybe("names", v.names, !v.names.name.empty());
   f("shards", v.shards);
@@ -337,7 +339,9 @@ std::vector<StoredTable> stored_tables(const JobData& data) {
                       t.kinds,
                       {},
                       {},
-                      stored_name(s.optimizer.kind)});
+                      stored_name(s.optimizer.kind),
+                      t.exact,
+                      t.stamp_columns});
   }
   return tables;
 }

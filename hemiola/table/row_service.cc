@@ -37,7 +37,7 @@ RowService::RowService(Context& context, NodeTable& table)
   }
 }
 
-bool RowService::plan(std::span<const Bytes> inventories, LostRows&) {
+bool RowService::plan(std::span<const Bytes> inventories) {
   if (!handover_.emplace(context_, table_).plan(inventories)) return false;
   const OwnershipPlan& plan = handover_->planned();
   is_balanced_ = plan.is_balanced;
@@ -111,7 +111,7 @@ void RowService::end_generation() {
     caches_[0]->sender.finish();
   }
   for (const auto& parts : caches_) {
-    parts->sender.write_back_exactly();
+    parts->sender.write_back_every_copy();
     parts->sender.finish();
   }
   note_changes(std::exchange(table_.unreported.owned, {}), context_.place.self);
@@ -275,6 +275,7 @@ void RowService::flush(const FlushCall& call, RowUses& uses) {
   uses.sent_bytes += sent.bytes;
 
   const auto guard = parts.cache.lock();
+  parts.evictor.note_unpinned();
   if (call.operation == Operation::tick) {
     if (wanted_.hot_rows) wanted_.hot_rows->tick();
     parts.fetcher.send_credits();

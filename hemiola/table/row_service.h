@@ -23,7 +23,7 @@ class RowService final : public TableService {
   RowService(Context& context, NodeTable& table);
 
   void write_inventory(Writer& writer) const override { Handover::write_inventory(table_, writer); }
-  bool plan(std::span<const Bytes> inventories, LostRows& lost_rows) override;
+  bool plan(std::span<const Bytes> inventories) override;
   bool hand_over(LostRows& lost_rows) override { return handover_->proceed(lost_rows); }
   void start() override;
   bool is_ready_for_workers() const override;

@@ -24,7 +24,7 @@ class TableService {
 
   virtual void write_inventory(Writer& writer) const = 0;
   // Decides from the inventories of all nodes, by rank, who owns what. False: one is unreadable.
-  virtual bool plan(std::span<const Bytes> inventories, LostRows& lost_rows) = 0;
+  virtual bool plan(std::span<const Bytes> inventories) = 0;
   // Does a limited part of the planned work. Returns true when all of it is done.
   virtual bool hand_over(LostRows& lost_rows) = 0;
   // All nodes have their partitions.

@@ -33,6 +33,12 @@ TEST(TableSet, Every_row_is_owned_once_and_a_node_pays_only_for_its_share_and_it
   }
 }
 
+TEST(TableSet, A_rotated_partition_that_would_not_fit_into_a_message_is_refused) {
+  const TableOptions table = dense_options(40'000'000);
+  EXPECT_THROW(in_partitions(table, {{"all", 0, 40'000'000, 2}}), Error);
+  EXPECT_NO_THROW(in_partitions(table, {{"all", 0, 40'000'000, 3}}));
+}
+
 TEST(TableSet, Impossible_options_are_refused) {
   std::vector<TableOptions> wrong(4, dense_options(10));
   wrong[0].spec.row_length = 0;

@@ -192,7 +192,8 @@ class Run {
   uint64_t count_rows(const Table& table);
   // Gives the key of each row to one worker, for a sparse table to one on the node that owns the
   // row. The workers can then pull their rows in batches, for example to export a large table. A
-  // process that is catching up with the job gets no keys.
+  // process that is catching up with the job gets no keys, and those of a worker that fails are
+  // not given to another. The saved model has all rows, whatever fails.
   std::vector<int64_t> owned_keys(const Table& table);
   // One worker runs `action` while the others wait. If its node fails, another worker repeats it.
   void once(const std::function<void()>& action);

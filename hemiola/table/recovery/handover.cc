@@ -64,6 +64,7 @@ bool Handover::proceed(LostRows& lost_rows) {
       continue;
     }
     if (!planned.source) {
+      if (!lost_rows.prepare()) return false;
       reload(next_, lost_rows);
     } else if (planned.lost_its_owner) {
       lost_rows.count(table_.id, {.from_backups = planned.source->record.rows});

@@ -4,6 +4,12 @@
 
 namespace hemiola::table {
 
+bool LostRows::prepare() {
+  if (name_ || source_ == nullptr || source_->prepare(chosen_)) return true;
+  context_.wake_at(context_.now);
+  return false;
+}
+
 RowSource* LostRows::source() {
   if (!name_) name_ = source_ ? source_->open(chosen_) : "";
   return name_->empty() ? nullptr : source_;

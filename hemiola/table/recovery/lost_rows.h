@@ -19,7 +19,10 @@ class LostRows {
   uint32_t newest_source() const { return source_ ? source_->newest() : 0; }
   // All nodes must use the same source: the newest that any of them knows.
   void choose_source(uint32_t number) { chosen_ = number; }
-  // nullptr if there is none.
+  // Works towards opening the source. If it returns false, it has asked for another event, in which
+  // the caller must try again.
+  bool prepare();
+  // nullptr if there is none. REQUIRES: prepare() has returned true.
   RowSource* source();
 
   // Adds to TableSet::unreported_recovery.

@@ -60,7 +60,7 @@ bool Recovery::take_inventory(const ReceivedSection& section) {
 bool Recovery::make_plans() {
   lost_rows_.choose_source(newest_source_);
   for (size_t table = 0; table < services_.size(); ++table) {
-    if (!services_[table]->plan(inventories_[table], lost_rows_)) return false;
+    if (!services_[table]->plan(inventories_[table])) return false;
   }
   inventories_.clear();
   return true;

@@ -19,6 +19,9 @@ class RowSource {
 
   // The newest source that this node has, by a growing number; 0: none.
   virtual uint32_t newest() { return 0; }
+  // Does a limited part of the work of open(), so that the caller can send heartbeats in between.
+  // Returns true when open() will be quick.
+  virtual bool prepare(uint32_t /*number*/) { return true; }
   // Opens the newest source that any node has, so that all use the same. Returns its name for
   // people ("the checkpoint of epoch 3"); empty: there is none, and no rows are asked for.
   virtual std::string open(uint32_t number) = 0;

@@ -21,25 +21,32 @@ void Rotation::write_inventory(Writer& writer) const {
   }
 }
 
-bool Rotation::plan(std::span<const Bytes> inventories, LostRows& lost_rows) {
+bool Rotation::plan(std::span<const Bytes> inventories) {
   const size_t count = whereabouts_.size();
   const auto has_all = [&](const Bytes& bytes) {
     return bytes.size() == count * sizeof(RotatedRecord);
   };
   if (!std::ranges::all_of(inventories, has_all)) return false;
-  const std::lock_guard guard(table_.rotated->mutex);
-  std::vector<std::vector<RotatedRecord>> records(count);  // by partition and node
-  bool some_are_lost = false;
+  records_.resize(count);
   for (uint32_t number = 0; number < count; ++number) {
     for (const Bytes& inventory : inventories) {
-      std::memcpy(&records[number].emplace_back(),
+      std::memcpy(&records_[number].emplace_back(),
                   inventory.data() + number * sizeof(RotatedRecord), sizeof(RotatedRecord));
     }
-    some_are_lost |= std::ranges::none_of(records[number], &RotatedRecord::has_copy);
   }
-  for (uint32_t number = 0; number < count; ++number) {
-    recover(number, records[number], some_are_lost, lost_rows);
+  return true;
+}
+
+bool Rotation::hand_over(LostRows& lost_rows) {
+  const bool some_are_lost = std::ranges::any_of(records_, [](const auto& by_node) {
+    return std::ranges::none_of(by_node, &RotatedRecord::has_copy);
+  });
+  if (some_are_lost && !lost_rows.prepare()) return false;
+  const std::lock_guard guard(table_.rotated->mutex);
+  for (uint32_t number = 0; number < records_.size(); ++number) {
+    recover(number, records_[number], some_are_lost, lost_rows);
   }
+  records_.clear();
   return true;
 }
 

@@ -32,8 +32,8 @@ class Rotation final : public TableService {
   Rotation(Context& context, NodeTable& table);
 
   void write_inventory(Writer& writer) const override;
-  bool plan(std::span<const Bytes> inventories, LostRows& lost_rows) override;
-  bool hand_over(LostRows&) override { return true; }
+  bool plan(std::span<const Bytes> inventories) override;
+  bool hand_over(LostRows& lost_rows) override;
   void start() override;
   bool is_ready_for_workers() const override;
   bool is_replicated() const override;
@@ -99,6 +99,7 @@ class Rotation final : public TableService {
   NodeTable& table_;
   Intents intents_;
   RotatedBackups backups_;
+  std::vector<std::vector<RotatedRecord>> records_;  // the inventories, by partition and node
   bool started_ = false;
   std::vector<Whereabouts> whereabouts_;              // by partition
   std::vector<std::map<uint32_t, Held>> held_;        // by local worker

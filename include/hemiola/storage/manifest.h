@@ -57,6 +57,9 @@ struct StoredTable {
   std::vector<Shard> shards;
   // The optimizer that the state belongs to, such as "adagrad". It is empty for a table that adds.
   std::string optimizer = {};
+  // As in JobTable. The stamps are the last of the state columns.
+  bool exact = false;
+  uint32_t stamp_columns = 0;
 
   bool sparse() const { return rows == 0; }
   uint64_t rows_in_shards() const;

@@ -33,6 +33,10 @@ struct JobTable {
   TableSpec spec;
   std::vector<RowKind> kinds;  // empty if the rows do not depend on the data
   RowNames names;
+  // With TableShape::exact, each row ends with `stamp_columns` floats that record which pushes it
+  // contains. Their number depends on the number of workers, and may be 0.
+  bool exact = false;
+  uint32_t stamp_columns = 0;
 };
 
 // What a checkpoint records about the job's data, in order to detect changes on resume.

@@ -1,0 +1,32 @@
+// Verifies the checksums of a checkpoint's files in portions.
+//
+// A running job that has lost rows reloads them from a checkpoint. Reading gigabytes in one call
+// would keep the node from sending heartbeats, and the other nodes would take it for failed.
+#pragma once
+
+#include <cstdint>
+#include <fstream>
+#include <string>
+#include <vector>
+
+#include "hemiola/storage/manifest.h"
+
+namespace hemiola {
+
+class GradualVerifier {
+ public:
+  GradualVerifier(std::string folder, const Manifest& manifest);
+
+  // Reads at most `most_bytes`, and returns true when all files have been verified. Throws Error,
+  // which names the file, if one is missing or has changed since it was written.
+  bool proceed(uint64_t most_bytes);
+
+ private:
+  const std::string folder_;
+  std::vector<StoredFile> files_;  // that remain; the last one is being read
+  std::ifstream stream_;
+  uint64_t unread_ = 0;  // bytes of that file
+  uint32_t checksum_ = 0;
+};
+
+}  // namespace hemiola
