@@ -251,8 +251,9 @@ void Declarations::close() {
         fmt::format("a program with exact steps cannot have tables or replicas such as `{}`",
                     tables_[0].spec.name));
   }
+  has_model_ = !tables_.empty();
   // Clocks and barriers belong to the tables, so there must be one.
-  if (tables_.empty()) add_table("none", {.rows = 1});
+  if (!has_model_) add_table("none", {.rows = 1});
   closed_ = true;
 }
 

@@ -61,6 +61,8 @@ class Declarations {
 
   std::vector<TableSpec> specs() const;
   JobData job_data() const;  // for checkpoints and the saved model
+  // Whether the program has declared a table or a replica. REQUIRES: close() has been called.
+  bool has_model() const { return has_model_; }
   bool has_stamps() const;
   // Whether the engine stores whole partitions as its rows, so that they can move between nodes.
   bool rotates() const;
@@ -81,6 +83,7 @@ class Declarations {
   uint64_t digest_of_exact_model_ = 0;
   Description description_;
   std::string text_;
+  bool has_model_ = false;
   bool closed_ = false;
 };
 

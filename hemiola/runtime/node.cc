@@ -218,7 +218,7 @@ void Node::equip(NodeGeneration& generation, const Membership& membership) {
   generation.archive = checkpoints_ ? &archive_ : nullptr;
   if (!membership.begun) generation.first_pass = resumed_ ? resumed_->log().pass() : 0;
   generation.first_epoch = resumed_ ? resumed_->checkpoint.manifest().epoch() : 0;
-  if (setup_.config.saves_model && setup_.config.writes_files && !declared().exact_steps()) {
+  if (setup_.config.saves_model && setup_.config.writes_files && declared().has_model()) {
     const Description& description = declared().description();
     const auto& store = attachment_.sending_store;
     saver_ = std::make_unique<ModelSaver>(

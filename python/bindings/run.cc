@@ -31,9 +31,8 @@ void override_exit_code(int code) {
 
 void join_job(PythonWorker* self, const std::string& name, const std::string& scheme, uint64_t seed,
               const std::string& folder, const std::optional<std::string>& resume,
-              const std::vector<std::string>& settings, bool quiet, bool saves_model,
-              const std::string& events_file, bool handles_signals, nb::object fetch_checkpoint,
-              nb::object on_checkpoint) {
+              const std::vector<std::string>& settings, bool quiet, const std::string& events_file,
+              bool handles_signals, nb::object fetch_checkpoint, nb::object on_checkpoint) {
   std::construct_at(self,
                     Config{.name = name,
                            .scheme = scheme,
@@ -41,7 +40,6 @@ void join_job(PythonWorker* self, const std::string& name, const std::string& sc
                            .settings = settings,
                            .folder = folder,
                            .resume = resume,
-                           .saves_model = saves_model,
                            .output = {.quiet = quiet, .events_file = events_file},
                            .handles_signals = handles_signals},
                     std::move(fetch_checkpoint), std::move(on_checkpoint));
@@ -191,7 +189,7 @@ void bind_run(nb::module_& m) {
   nb::class_<PythonWorker> worker(m, "Worker");
   worker
       .def("__init__", join_job, "name"_a, "scheme"_a, "seed"_a, "folder"_a, "resume"_a.none(),
-           "settings"_a, "quiet"_a, "saves_model"_a, "events_file"_a, "handles_signals"_a,
+           "settings"_a, "quiet"_a, "events_file"_a, "handles_signals"_a,
            "fetch_checkpoint"_a.none(), "on_checkpoint"_a.none())
       .def("next", &PythonWorker::next)
       .def("leave", &PythonWorker::leave)

@@ -75,8 +75,7 @@ class Run:
                  folder: str | os.PathLike | None = None,
                  resume: str | os.PathLike | bool | None = None,
                  settings: Mapping[str, Any] | Iterable[str] | None = None, quiet: bool = False,
-                 checkpoint_url: str | None = None, *, _saves_model: bool = False,
-                 _events_file: str = ""):
+                 checkpoint_url: str | None = None, *, _events_file: str = ""):
         _exit.end_open_run()
         if isinstance(resume, bool):
             resume = "" if resume else None
@@ -86,7 +85,7 @@ class Run:
             self._release, checkpoint_url, name=name or _default_name(), scheme=scheme or "",
             seed=_count(seed, "seed"), folder=os.fspath(folder or ""),
             resume=None if resume is None else os.fspath(resume),
-            settings=setting_texts(settings), quiet=bool(quiet), saves_model=_saves_model,
+            settings=setting_texts(settings), quiet=bool(quiet),
             events_file=os.fspath(_events_file), handles_signals=not _exit.is_interactive())
         self._id, self._workers = self._engine.call("id"), self._engine.call("workers")
         self._objects: dict[str, Any] = {}  # of state(), by name
@@ -323,7 +322,7 @@ class Run:
 def join(name: str | None = None, scheme: str | None = None, seed: int = 1,
          folder: str | os.PathLike | None = None, resume: str | os.PathLike | bool | None = None,
          settings: Mapping[str, Any] | Iterable[str] | None = None, quiet: bool = False,
-         checkpoint_url: str | None = None, *, _saves_model: bool = False) -> Run:
+         checkpoint_url: str | None = None) -> Run:
     """Joins the job that this process was started for, and returns at once.
 
     Without a launcher the process is a job of one node, which opens no socket. If an earlier run of
@@ -343,5 +342,4 @@ def join(name: str | None = None, scheme: str | None = None, seed: int = 1,
 
     The options and settings of `hemiola run` take precedence over these arguments.
     """
-    return Run(name, scheme, seed, folder, resume, settings, quiet, checkpoint_url,
-               _saves_model=_saves_model)
+    return Run(name, scheme, seed, folder, resume, settings, quiet, checkpoint_url)

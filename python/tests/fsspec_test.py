@@ -24,8 +24,7 @@ import numpy as np
 import hemiola
 
 url, epochs = sys.argv[1], int(sys.argv[2])
-run = hemiola.join(name="job", checkpoint_url=url or None, settings={"checkpoint.every": "1 epoch"},
-                   _saves_model=False)
+run = hemiola.join(name="job", checkpoint_url=url or None, settings={"checkpoint.every": "1 epoch"})
 weights = np.zeros(1000, np.float32)
 
 def load(view):

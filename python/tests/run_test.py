@@ -26,6 +26,7 @@ def test_epochs_blocks_and_logs_reach_the_runs_folder():
         (1, 0.5, 0), (2, 0.5, 1), (3, 0.5, 2)]
     record = hemiola.load(run.finish().folder)
     assert isinstance(record, hemiola.RunRecord) and len(record.history) == 3
+    assert not (record.path / "model").exists()  # it has no tables
     with pytest.raises(hemiola.Error):
         run.checkpoint()
 
