@@ -37,4 +37,5 @@ NB_MODULE(_core, m) {
   hemiola::bind_train(m);
   hemiola::bind_launch(m);
   hemiola::bind_run(m);
+  hemiola::bind_saved_tables(m);
 }

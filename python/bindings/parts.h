@@ -26,5 +26,6 @@ void bind_models(nb::module_& m);
 void bind_train(nb::module_& m);
 void bind_launch(nb::module_& m);
 void bind_run(nb::module_& m);
+void bind_saved_tables(nb::module_& m);
 
 }  // namespace hemiola

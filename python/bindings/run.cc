@@ -76,6 +76,8 @@ void bind_operations(nb::class_<PythonWorker>& worker) {
       .def("is_leader", [](Self self) { return self.call(std::mem_fn(&Run::is_leader)); })
       .def("leads_at_end", [](Self self) { return self.call(leads_at_end); })
       .def("checkpoint", [](Self self) { self.call_for_effect(std::mem_fn(&Run::checkpoint)); })
+      .def("save", [](Self self) { self.call_for_effect(std::mem_fn(&Run::save)); })
+      .def("barrier", [](Self self) { self.call_for_effect(std::mem_fn(&Run::barrier)); })
       .def("once", &PythonWorker::once)
       .def("state", &PythonWorker::state)
       .def("history", history_of);
@@ -86,10 +88,13 @@ void bind_operations(nb::class_<PythonWorker>& worker) {
     return self.open_loop([&](Run& run) { return run.blocks(count, size); },
                           [](Examples block) { return block.front(); });
   });
-  worker.def("add", [](Self self, const std::vector<double>& terms) {
+  worker.def("add", [](Self self, const std::vector<double>& terms, size_t first) {
     self.call_for_effect([&](Run& run) {
-      for (size_t i = 0; i < terms.size(); ++i) run.add(terms[i], i);
+      for (size_t i = 0; i < terms.size(); ++i) run.add(terms[i], first + i);
     });
+  });
+  worker.def("step", [](Self self, size_t examples) {
+    self.call_for_effect([&](Run& run) { run.step(examples); });
   });
   worker.def("block_totals",
              [](Self self) { return self.call([](Run& run) { return run.totals().sums; }); });
@@ -203,6 +208,7 @@ void bind_run(nb::module_& m) {
              [](Self self, const std::string& text) { self.fail(std::runtime_error(text)); });
   bind_operations(worker);
   bind_exact_steps(worker);
+  bind_tables(m, worker);
 
   m.def("hash_bytes", [](nb::handle object) {
     const PythonBuffer buffer(object);

@@ -89,10 +89,13 @@ void PythonWorker::leave(uint64_t loop) {
   if (!joined_) return;
   if (depth_ > 0 && caller_ != std::this_thread::get_id()) return;  // finish() leaves it
   const bool was_leaving = std::exchange(is_leaving_loop_, true);
+  caller_ = std::this_thread::get_id();  // so that no other thread begins a call meanwhile
+  ++depth_;
   {
     const nb::gil_scoped_release released;
     joined_->loops.extract(loop);
   }
+  --depth_;
   is_leaving_loop_ = was_leaving;
 }
 

@@ -18,6 +18,8 @@
 #include <optional>
 #include <span>
 #include <thread>
+#include <type_traits>
+#include <vector>
 
 #include "hemiola/run.h"
 #include "python/bindings/parts.h"
@@ -30,8 +32,8 @@ ErrorCode error_code_named(std::string_view name);
 // The memory of a contiguous Python object, such as a NumPy array. Its lifetime needs the GIL.
 class PythonBuffer {
  public:
-  explicit PythonBuffer(nb::handle object) {
-    if (PyObject_GetBuffer(object.ptr(), &view_, PyBUF_C_CONTIGUOUS | PyBUF_FORMAT) != 0) {
+  explicit PythonBuffer(nb::handle object, int flags = PyBUF_FORMAT) {
+    if (PyObject_GetBuffer(object.ptr(), &view_, PyBUF_C_CONTIGUOUS | flags) != 0) {
       throw nb::python_error();
     }
   }
@@ -44,8 +46,25 @@ class PythonBuffer {
   // As in Python's module `struct`.
   std::string_view format() const { return view_.format ? view_.format : "B"; }
 
- private:
+ protected:
   Py_buffer view_;
+};
+
+// A contiguous array whose type the package has checked. It must be writable unless T is const.
+template <class T>
+class PythonArray : private PythonBuffer {
+ public:
+  explicit PythonArray(nb::handle object)
+      : PythonBuffer(object, std::is_const_v<T> ? 0 : PyBUF_WRITABLE) {
+    if (view_.itemsize != sizeof(T)) throw nb::type_error("the array has another dtype");
+  }
+
+  std::span<T> all() const { return {static_cast<T*>(view_.buf), bytes().size() / sizeof(T)}; }
+  // For an array that is to be filled with `count` numbers.
+  std::span<T> exactly(size_t count) const {
+    if (all().size() != count) throw nb::value_error("the array has another size");
+    return all();
+  }
 };
 
 // The engine's objects. Arrays that view its memory share in owning them.
@@ -53,6 +72,8 @@ struct JoinedRun {
   explicit JoinedRun(const Config& config) : run(join(config)) {}
 
   Run run;
+  std::vector<Table> tables;
+  std::vector<KeySampler> samplers;
   std::map<uint64_t, std::function<std::optional<uint64_t>()>> loops;  // the open ones, by number
 };
 
@@ -115,6 +136,9 @@ class PythonWorker {
   // The functions of `model` are made from the three objects; `hash` may be None.
   void declare_exact_steps(ExactModel model, nb::object save, nb::object load, nb::object hash);
   ExactSteps& exact();
+  // REQUIRES: a call is in progress.
+  std::vector<Table>& tables() { return joined_->tables; }
+  std::vector<KeySampler>& samplers() { return joined_->samplers; }
   std::shared_ptr<JoinedRun> owner_of_results() const { return joined_; }
 
   // These work after a callback has failed, too.
@@ -157,5 +181,8 @@ class PythonWorker {
   bool callback_failed_ = false;         // stays set
   std::exception_ptr callback_failure_;  // until it is raised
 };
+
+// Adds the methods for tables and samplers.
+void bind_tables(nb::module_& m, nb::class_<PythonWorker>& worker);
 
 }  // namespace hemiola

@@ -1,4 +1,4 @@
-"""Recommenders, word vectors, graph embeddings and logistic regression, on one machine or many."""
+"""Fault-tolerant training on one machine or many: your own scripts, and built-in models."""
 
 import importlib
 
@@ -11,18 +11,31 @@ if TYPE_CHECKING:
     from ._engine import JobEnded
     from ._graph import KnowledgeGraph
     from ._logistic import LogisticRegression
+    from ._parameter_server.arrays import hash_ids
+    from ._parameter_server.declarations import (SGD, Adagrad, Adam, RowwiseAdagrad, constant,
+                                                 normal, uniform)
+    from ._parameter_server.model_writer import write_model
+    from ._parameter_server.saved import SavedTable
+    from ._parameter_server.table import KeySampler, Table
     from ._recommender import Recommender
     from ._run import Run, join
     from ._runs import RunRecord, load, runs
     from ._words import Word2Vec
 
-__all__ = ["Error", "JobEnded", "KnowledgeGraph", "LogisticRegression", "Recommender", "Run",
-           "RunRecord", "Word2Vec", "__version__", "join", "load", "runs"]
+__all__ = ["Adagrad", "Adam", "Error", "JobEnded", "KeySampler", "KnowledgeGraph",
+           "LogisticRegression", "Recommender", "RowwiseAdagrad", "Run", "RunRecord", "SGD",
+           "SavedTable", "Table", "Word2Vec", "__version__", "constant", "hash_ids", "join", "load",
+           "normal", "runs", "uniform", "write_model"]
 
 _MODULES = {"Error": "_core", "JobEnded": "_engine", "KnowledgeGraph": "_graph",
             "LogisticRegression": "_logistic", "Recommender": "_recommender", "Run": "_run",
             "RunRecord": "_runs", "Word2Vec": "_words", "__version__": "_core", "join": "_run",
-            "load": "_runs", "runs": "_runs"}
+            "load": "_runs", "runs": "_runs", "hash_ids": "_parameter_server.arrays",
+            "write_model": "_parameter_server.model_writer",
+            "SavedTable": "_parameter_server.saved",
+            **dict.fromkeys(["KeySampler", "Table"], "_parameter_server.table"),
+            **dict.fromkeys(["SGD", "Adagrad", "RowwiseAdagrad", "Adam", "constant", "normal",
+                             "uniform"], "_parameter_server.declarations")}
 
 
 def __getattr__(name):

@@ -6,6 +6,8 @@ the reason, and Python's exit code 1 would mislead a scheduler. Such errors of t
 become JobEnded, which is a SystemExit.
 """
 
+import functools
+import operator
 import os
 import sys
 import traceback
@@ -18,6 +20,10 @@ from ._remote_checkpoints import RemoteCheckpoints
 
 # These are raised as Error, with a traceback. All other codes become JobEnded.
 MISTAKES_OF_THE_PROGRAM = ("invalid_input", "incompatible", "diverged")
+
+# Every call must know whether it is in a forked child, and os.getpid() is a system call.
+_this_process = [os.getpid()]
+os.register_at_fork(after_in_child=lambda: _this_process.append(os.getpid()))
 
 
 class JobEnded(SystemExit):
@@ -35,6 +41,15 @@ class JobEnded(SystemExit):
 
     def __str__(self) -> str:
         return self.message
+
+
+def whole_number(value: int, what: str, least: int = 0, most: int = 2**63 - 1) -> int:
+    """Checks an argument for the engine, whose own conversion would give no useful message."""
+    if not hasattr(value, "__index__") or operator.index(value) < least:
+        raise Error(f"{what} must be a whole number of at least {least}, not {value!r}")
+    if operator.index(value) > most:
+        raise Error(f"{what} must be at most {most}, not {value!r}")
+    return operator.index(value)
 
 
 def describe(error: BaseException) -> str:
@@ -64,14 +79,18 @@ class Engine:
 
     def __init__(self, release: Callable[[], None], checkpoint_url: str | None, **config: Any):
         self._remote = remote = RemoteCheckpoints(checkpoint_url) if checkpoint_url else None
+        fetch = remote.fetch if remote else None
+        # Under `hemiola run` the engine ignores `resume`, but asks this if it has nothing else.
+        if config["resume"] not in (None, "", "auto") and _core.has_supervisor():
+            fetch = functools.partial(os.path.abspath, config["resume"])
         try:
             self._worker: _core.Worker | None = _core.Worker(
-                **config, fetch_checkpoint=remote.fetch if remote else None,
+                **config, fetch_checkpoint=fetch,
                 on_checkpoint=remote.upload if remote else None)
         except Error as error:
             self._wait_for_uploads()
             raise exception_for(error) from None
-        self._release, self._process = release, os.getpid()
+        self._release, self._process = release, _this_process[-1]
         self._history: list[dict[str, float]] = []  # kept when the worker is gone
         self._ending: BaseException | None = None
         # By `break` or by an exception, which look the same to a generator.
@@ -80,12 +99,12 @@ class Engine:
     @property
     def is_open(self) -> bool:
         """False after the end, and in a forked child, which has none of the engine's threads."""
-        return self._worker is not None and self._process == os.getpid()
+        return self._worker is not None and self._process == _this_process[-1]
 
     def call(self, method: str, *arguments: Any) -> Any:
         """Calls a method of the worker, and closes it if the job has ended for this process."""
         worker = self._worker
-        if worker is None or not self.is_open:
+        if worker is None or self._process != _this_process[-1]:
             if isinstance(self._ending, JobEnded):
                 raise self._ending
             raise Error("this run has ended, or belongs to another process; call hemiola.join()")

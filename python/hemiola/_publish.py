@@ -1,22 +1,23 @@
 """Writes a file so that it appears completely or not at all."""
 
+import contextlib
 import os
 import secrets
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from pathlib import Path
-from typing import Any
+from typing import Any, BinaryIO
 
 from ._optional import needed
 
 
-def publish(path: str | os.PathLike, parts: Iterable[Any]) -> None:
-    """Writes the buffers one after the other to a local path or an fsspec URL."""
+@contextlib.contextmanager
+def published(path: str | os.PathLike) -> Iterator[BinaryIO]:
+    """An open file, which appears at a local path or an fsspec URL unless the block raises."""
     if "://" in os.fspath(path):
         files, name = needed("fsspec", "saving to a URL").core.url_to_fs(os.fspath(path))
         if "file" not in files.protocol:
             with files.transaction, files.open(name, "wb") as file:
-                for part in parts:
-                    file.write(part)
+                yield file
             return
         path = name
     target = Path(path)
@@ -24,9 +25,16 @@ def publish(path: str | os.PathLike, parts: Iterable[Any]) -> None:
     draft = target.with_name(f".{target.name}.{secrets.token_hex(4)}")
     try:
         with open(draft, "wb") as file:
-            file.writelines(parts)
+            yield file
             file.flush()
             os.fsync(file.fileno())
         draft.replace(target)
     finally:
         draft.unlink(missing_ok=True)
+
+
+def publish(path: str | os.PathLike, parts: Iterable[Any]) -> None:
+    """Writes the buffers one after the other."""
+    with published(path) as file:
+        for part in parts:
+            file.write(part)

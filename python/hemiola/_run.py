@@ -12,8 +12,8 @@ up. epochs() jumps to the job's current epoch, and operations that the job has c
 their recorded results at once. docs/python/run.md is the guide.
 """
 
+import collections
 import contextlib
-import operator
 import os
 import re
 import sys
@@ -25,8 +25,10 @@ import numpy as np
 
 from . import _exit, _means, _state
 from ._core import Error
-from ._engine import Engine
+from ._engine import Engine, whole_number
 from ._exact_steps import ExactSteps
+from ._parameter_server.declarations import RowOptimizer
+from ._parameter_server.table import KeySampler, Table, number_of
 from ._publish import publish
 
 Stateful = TypeVar("Stateful")
@@ -58,12 +60,6 @@ def setting_texts(settings: Mapping[str, Any] | Iterable[str] | None) -> list[st
             for key, value in settings.items()]
 
 
-def _count(value: int, what: str, least: int = 0) -> int:
-    if not hasattr(value, "__index__") or operator.index(value) < least:
-        raise Error(f"{what} must be a whole number of at least {least}, not {value!r}")
-    return operator.index(value)
-
-
 class Run:
     """One worker's handle on a job. hemiola.join() makes it, and describes the arguments.
 
@@ -83,7 +79,7 @@ class Run:
             resume = "auto"
         self._engine = Engine(
             self._release, checkpoint_url, name=name or _default_name(), scheme=scheme or "",
-            seed=_count(seed, "seed"), folder=os.fspath(folder or ""),
+            seed=whole_number(seed, "seed", 0, 2**64 - 1), folder=os.fspath(folder or ""),
             resume=None if resume is None else os.fspath(resume),
             settings=setting_texts(settings), quiet=bool(quiet),
             events_file=os.fspath(_events_file), handles_signals=not _exit.is_interactive())
@@ -92,6 +88,8 @@ class Run:
         self._save_exact_state: Callable[[], Sequence[Any]] | None = None
         self._block: slice | None = None  # the one that this worker has in hand
         self._block_loops_ended = 0
+        self._is_in_mean = False
+        self._has_tables = False
         self._result: Result | None = None
         self._was_leader = False
         _exit.end_with_script(self._end)
@@ -105,6 +103,34 @@ class Run:
     def __repr__(self) -> str:
         return f"<Run, worker {self._id} of {self._workers}>"
 
+    # Declarations. All workers make the same ones, before any loop or other call.
+
+    def table(self, name: str, dim: int = 1, *, rows: int | None = None, init: Any = None,
+              optimizer: RowOptimizer | None = None, exact: bool = False,
+              partitions: int = 0) -> Table:
+        """Declares a table of rows that all workers share. docs/python/tables.md is the guide.
+
+        Args:
+            name: of the table, in settings, checkpoints and the saved model.
+            dim: the floats in a row.
+            rows: makes the ids 0 to rows - 1. Without it the table is sparse: any 64-bit number or
+                string is an id, and a row takes memory only once it is used.
+            init: hemiola.normal(), uniform() or constant(); the default is zeros. A table with
+                `rows` also takes an array of the shape (rows, dim).
+            optimizer: hemiola.SGD(), Adagrad(), RowwiseAdagrad() or Adam(), which the owner of a
+                row applies to pushed gradients. Without one, a push is added.
+            exact: makes every push count once although its block is repeated after a failure. A
+                block must then push the same ids in the same order each time.
+            partitions: the number of parts that move between nodes under the scheme "rotate".
+        """
+        table = Table(self._engine, name, dim, rows, init, optimizer, exact, partitions)
+        self._has_tables = True
+        return table
+
+    def sampler(self, table: Table, weights: Any = None) -> KeySampler:
+        """Declares a sampler of a table with `rows`, in proportion to `weights` or uniform."""
+        return KeySampler(self._engine, table, weights)
+
     # Loops
 
     def epochs(self, count: int) -> Generator[int, None, None]:
@@ -113,7 +139,7 @@ class Run:
         The end of an epoch reports it, and writes a checkpoint if one is due. All workers may leave
         the loop together with `break`.
         """
-        return self._engine.loop("epochs", _count(count, "the number of epochs"))
+        return self._engine.loop("epochs", whole_number(count, "the number of epochs"))
 
     def blocks(self, count: int, size: int) -> Generator[slice, None, None]:
         """Yields this worker's share of the examples 0 to count - 1, as slices of `size`.
@@ -121,7 +147,8 @@ class Run:
         Faster workers get more blocks, and those of a failed node are repeated. The loop ends when
         all blocks are done, and must not be left earlier.
         """
-        count, size = _count(count, "the number of examples"), _count(size, "a block's size", 1)
+        count = whole_number(count, "the number of examples")
+        size = whole_number(size, "a block's size", 1)
         with contextlib.closing(self._engine.loop("blocks", count, size)) as starts:
             for start in starts:
                 self._block = slice(start, min(start + size, count))
@@ -148,6 +175,29 @@ class Run:
         """Makes a batch for shard()."""
         return data[block]
 
+    def step(self, examples: int = 0) -> None:
+        """Ends a step, which is one update of the tables such as a mini-batch.
+
+        This advances the worker's clock, by which the scheme bounds staleness, so it may wait for
+        slower workers. `examples` is the size of the step, and 0 stands for the whole block. A
+        block in which the script does not call it gets one step at its end.
+        """
+        self._engine.call("step", whole_number(examples, "the examples of a step"))
+
+    def add(self, value: SupportsFloat, which: int = 0) -> None:
+        """Inside a block: adds `value` to the loop's sum number `which`, such as the loss."""
+        if self._is_in_mean:
+            raise Error("add() cannot be used inside mean(), which needs the loop's sums itself; "
+                        "give mean() a dict of all values")
+        self._engine.call("add", [_means.number(value)], whole_number(which, "a sum's number"))
+
+    def totals(self) -> Mapping[int, float]:
+        """The sums of the last loop over blocks, by number. Each block counts once in them.
+
+        They are the same in all workers, and a sum to which nothing was added is 0.
+        """
+        return collections.defaultdict(float, enumerate(self._engine.call("block_totals")))
+
     # Other collective operations
 
     def mean(self, values: Any) -> Any:
@@ -166,11 +216,15 @@ class Run:
                 or not isinstance(values, Iterable):
             values = [values]
         loops_before, outside_blocks = self._block_loops_ended, _means.Sums()
-        for value in values:
-            if self._block is None:
-                outside_blocks.add(value)
-            else:
-                self._engine.call("add", _means.terms(value, self._block.stop - self._block.start))
+        self._is_in_mean = True
+        try:
+            for value in values:
+                if (block := self._block) is None:
+                    outside_blocks.add(value)
+                else:
+                    self._engine.call("add", _means.terms(value, block.stop - block.start), 0)
+        finally:
+            self._is_in_mean = False
         loops = self._block_loops_ended - loops_before
         if loops > 1 or (loops and outside_blocks.terms):
             raise Error("mean() takes the values of one shard, and no others; call it once for "
@@ -193,6 +247,18 @@ class Run:
         sums = self._engine.call("sum", array.ravel().tolist())
         return np.reshape(sums, array.shape) if array.ndim else sums[0]
 
+    def barrier(self) -> None:
+        """Waits for all workers. Afterwards they all see the same values in the tables."""
+        self._engine.call("barrier")
+
+    def count_rows(self, table: Table) -> int:
+        """The number of rows of a table. A sparse table has those that are stored so far."""
+        return self._engine.call("count_rows", number_of(table, self._engine))
+
+    def owned_keys(self, table: Table) -> np.ndarray:
+        """Gives the id of each row to one worker, as int64. One that is catching up gets none."""
+        return self._engine.call("owned_keys", number_of(table, self._engine))
+
     def once(self, function: Callable[[], object]) -> None:
         """One worker calls `function` while the others wait. If its node fails, another does."""
         def call_and_flush() -> None:
@@ -208,13 +274,26 @@ class Run:
                         "`finally`, and resume from the last regular checkpoint")
         self._engine.call("checkpoint")
 
-    def save(self, path: str | os.PathLike) -> None:
-        """Writes the model to a file or an fsspec URL. One worker does it, and atomically.
+    def save(self, path: str | os.PathLike | None = None) -> None:
+        """Saves the model, so that it appears completely or not at all.
 
-        Here the model consists of the objects of state(), and the file is in the safetensors
-        format. Its keys are their names and those of their entries, joined by dots.
+        With tables it takes no path. Each node writes its rows into the run's folder, in place of
+        an earlier model. finish() then keeps this model, so calling it after each improvement keeps
+        the best.
+
+        Without tables the model consists of the objects of state(), and one worker writes it to a
+        file or an fsspec URL in the safetensors format. Its keys are their names and those of their
+        entries, joined by dots.
         """
-        self.once(lambda: publish(path, self._model_file()))
+        if self._has_tables and path is not None:
+            raise Error("tables are saved in the run's folder, each node's rows in a file of their "
+                        "own, so save() takes no path; choose the folder with join(folder=...)")
+        if self._has_tables:
+            self._engine.call("save")
+        elif path is None:
+            raise Error("save() needs a path, because this run has no tables")
+        else:
+            self.once(lambda: publish(path, self._model_file()))
 
     def _model_file(self) -> Sequence[Any]:
         """The content of the file that save() writes, as a list of buffers."""
@@ -223,7 +302,7 @@ class Run:
         return _state.as_safetensors({name: _state.of(o) for name, o in self._objects.items()})
 
     def finish(self) -> Result:
-        """Waits for all workers, writes the summary, and ends the run.
+        """Waits for all workers, saves the tables and the summary, and ends the run.
 
         A script need not call it, because it happens at the normal end of the script or of a
         `with` statement.
@@ -297,8 +376,8 @@ class Run:
         """
         self._engine.call("exact_steps", [(name, int(size), bool(averaged))
                                           for name, size, averaged in tensors],
-                          save, load, hash, _count(check_every, "check_every"), precision, identity,
-                          state_file)
+                          save, load, hash, whole_number(check_every, "check_every"), precision,
+                          identity, state_file)
         self._save_exact_state = save
         return ExactSteps(self._engine)
 
@@ -330,11 +409,12 @@ def join(name: str | None = None, scheme: str | None = None, seed: int = 1,
 
     Args:
         name: of the job; the default is the name of the script.
-        scheme: how the workers synchronise.
-        seed: of the order of blocks and data.
-        folder: gets the summary, the metrics and the checkpoints; the default is runs/NAME/N.
-        resume: a run or a checkpoint to continue from, True for the job's newest run, or "auto" to
-            continue only if there is a checkpoint.
+        scheme: how the workers share their tables, such as "bsp" or "async". The default is
+            "shared" on one node and "ssp(3)" on more.
+        seed: of the order of blocks and data, and of the initial values of tables.
+        folder: gets the summary, metrics, checkpoints and tables; the default is runs/NAME/N.
+        resume: a run, a checkpoint or a saved model to continue from, True for the job's newest
+            run, or "auto" to continue only if there is a checkpoint.
         settings: any that `hemiola options --all` lists, such as {"checkpoint.every": "5 min"}.
         quiet: print only warnings and errors.
         checkpoint_url: an fsspec URL that gets a copy of each checkpoint. A job that has nothing

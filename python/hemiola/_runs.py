@@ -11,6 +11,7 @@ import numpy as np
 from . import _core
 from ._core import Error
 from ._optional import needed
+from ._parameter_server.saved import SavedTable
 from ._saved import json_object, model_files, read_inside
 
 
@@ -101,9 +102,16 @@ class RunRecord:
     def tables(self) -> list[str]:
         return [table["name"] for table in self._manifest["tables"]]
 
+    def table(self, name: str | None = None) -> SavedTable:
+        """Opens a table for look-ups by id, without loading it; without its name, the first."""
+        return SavedTable(self._reader, name or self.tables[0])
+
     def vectors(self, table: str | None = None) -> tuple[list[str], np.ndarray]:
         """Names and values of the rows of a table; without its name, of the first."""
         table = table or self.tables[0]
+        if any(t["name"] == table and t.get("sparse") for t in self._manifest["tables"]):
+            raise Error(f"table `{table}` is sparse, so its rows have ids and no names; use "
+                        f"table({table!r}), which has pull(), batches() and to_parquet()")
         return self._reader.labels(table), self._reader.exported(table)
 
     def to_parquet(self, path: str | os.PathLike, table: str | None = None) -> None:

@@ -21,7 +21,8 @@ def test_the_wheel_is_small_and_has_types(dist):
     (wheel,) = dist.glob("*manylinux*.whl")
     names = zipfile.ZipFile(wheel).namelist()
     assert wheel.stat().st_size <= 10e6 and not [name for name in names if "curl" in name]
-    assert {"hemiola/py.typed", "hemiola/_core.pyi"} <= set(names)
+    assert {"hemiola/py.typed", "hemiola/_core.pyi",
+            "hemiola/_parameter_server/table.py"} <= set(names)
     assert command("--version").split() == ["hemiola", hemiola.__version__]
 
 

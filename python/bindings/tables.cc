@@ -1,0 +1,208 @@
+// The methods of hemiola._core.Worker (worker.h) for tables and samplers, which Python refers to by
+// their numbers.
+//
+// A pull or a push sweeps the processor's caches, after which each line of Python costs many times
+// what it does in a tight loop. So these two take the script's arguments as they are, and accept
+// the usual case themselves. For anything else they decline, and python/hemiola/_parameter_server
+// converts the arguments or says what is wrong with them.
+#include <nanobind/ndarray.h>
+#include <nanobind/stl/tuple.h>
+
+#include <algorithm>
+#include <cstring>
+#include <utility>
+
+#include "hemiola/core/hash.h"
+#include "hemiola/kernels/vec.h"
+#include "python/bindings/worker.h"
+
+namespace hemiola {
+namespace {
+
+using Ids = PythonArray<const int64_t>;
+using Floats = PythonArray<const float>;
+
+// The kind, and two numbers or an array.
+using InitFields = std::tuple<std::string, double, double, nb::object>;
+// The fields of RowOptimizer in their order.
+using OptimizerFields = std::tuple<std::string, float, float, float, float, float>;
+
+// What the calls need of NumPy, looked up once.
+struct NumPy {
+  nb::object module = nb::module_::import_("numpy");
+  nb::object ndarray = module.attr("ndarray"), empty = module.attr("empty");
+  nb::object int64 = module.attr("dtype")("int64"), float32 = module.attr("dtype")("float32");
+  nb::object dtype_name = nb::steal(PyUnicode_InternFromString("dtype"));
+};
+
+std::vector<float> copy_of(nb::handle array) {
+  const Floats floats(array);
+  return {floats.all().begin(), floats.all().end()};
+}
+
+Init init_from(const InitFields& fields) {
+  const auto& [kind, first, second, array] = fields;
+  if (kind == "values") return hemiola::values(copy_of(array));
+  if (kind == "normal") return normal(first);
+  return kind == "uniform" ? uniform(first, second) : constant(first);
+}
+
+RowOptimizer optimizer_from(const OptimizerFields& fields) {
+  using enum RowOptimizer::Kind;
+  const std::map<std::string, RowOptimizer::Kind> kinds = {{"add", add},
+                                                           {"sgd", sgd},
+                                                           {"adagrad", adagrad},
+                                                           {"rowwise_adagrad", rowwise_adagrad},
+                                                           {"adam", adam}};
+  const auto& [kind, learning_rate, weight_decay, epsilon, beta1, beta2] = fields;
+  return {kinds.at(kind), learning_rate, weight_decay, epsilon, beta1, beta2};
+}
+
+size_t declare_table(PythonWorker& self, const std::string& name, uint64_t rows, uint64_t dim,
+                     const InitFields& init, const OptimizerFields& optimizer, uint32_t partitions,
+                     bool exact) {
+  const TableShape shape{.rows = rows,
+                         .dim = dim,
+                         .init = init_from(init),
+                         .optimizer = optimizer_from(optimizer),
+                         .partitions = partitions,
+                         .exact = exact};
+  return self.call([&](Run& run) {
+    self.tables().push_back(run.table(name, shape));
+    return self.tables().size() - 1;
+  });
+}
+
+// Rows are short, so a call of memcpy would cost as much as the copy. Whole cache lines need none.
+void copy_row(std::span<const float> row, float* to) {
+  constexpr size_t kLine = 16;
+  size_t at = 0;
+  for (; at + kLine <= row.size(); at += kLine)
+    std::memcpy(to + at, &row[at], sizeof(float[kLine]));
+  if (at < row.size()) std::memcpy(to + at, &row[at], row.subspan(at).size_bytes());
+}
+
+// Views an argument that needs no conversion: a NumPy array of T that is contiguous and aligned.
+template <class T>
+class ReadyArray {
+ public:
+  ReadyArray(nb::handle object, const NumPy& numpy, nb::handle dtype) {
+    is_ready_ = object.type().is(numpy.ndarray) && object.attr(numpy.dtype_name).is(dtype) &&
+                PyObject_GetBuffer(object.ptr(), &view_, PyBUF_C_CONTIGUOUS) == 0;
+    if (!is_ready_) PyErr_Clear();
+    is_ready_ = is_ready_ && reinterpret_cast<uintptr_t>(view_.buf) % sizeof(T) == 0;
+  }
+  ~ReadyArray() { PyBuffer_Release(&view_); }
+  ReadyArray(const ReadyArray&) = delete;
+
+  explicit operator bool() const { return is_ready_; }
+  std::span<const T> all() const { return {static_cast<T*>(view_.buf), view_.len / sizeof(T)}; }
+  std::span<const Py_ssize_t> shape() const { return {view_.shape, view_.shape + view_.ndim}; }
+
+ private:
+  Py_buffer view_{};
+  bool is_ready_ = false;
+};
+
+// Returns None if the ids need conversion. The engine gives each distinct row once, whereas an
+// array needs a row for every id, so the rows are copied.
+nb::object pull_rows(PythonWorker& self, const NumPy& numpy, size_t table, size_t dim,
+                     nb::handle id_array) {
+  const ReadyArray<int64_t> ids(id_array, numpy, numpy.int64);
+  if (!ids) return nb::none();
+  nb::list shape;
+  for (const Py_ssize_t length : ids.shape()) shape.append(length);
+  shape.append(dim);
+  nb::object result = numpy.empty(shape, numpy.float32);
+  const PythonArray<float> out(result);
+  self.call_for_effect([&](Run&) {
+    const Pulled rows = self.tables().at(table).pull(ids.all());
+    if (rows.size() == 0) return;
+    float* const to = out.exactly(rows.size() * rows[0].size()).data();
+    for (size_t i = 0; i < rows.size(); ++i) copy_row(rows[i], to + i * dim);
+  });
+  return result;
+}
+
+// Returns false, and pushes nothing, if an array needs conversion, if the shapes do not fit, or if
+// the table `adds` and an update is not finite. The engine checks gradients at once, but what is
+// added to a row only when the row is sent or saved.
+bool push_rows(PythonWorker& self, const NumPy& numpy, size_t table, size_t dim, bool adds,
+               nb::handle id_array, nb::handle update_array) {
+  const ReadyArray<int64_t> ids(id_array, numpy, numpy.int64);
+  const ReadyArray<float> updates(update_array, numpy, numpy.float32);
+  if (!ids || !updates || updates.shape().size() != ids.shape().size() + 1 ||
+      !std::ranges::equal(ids.shape(), updates.shape().first(ids.shape().size())) ||
+      std::cmp_not_equal(updates.shape().back(), dim)) {
+    return false;
+  }
+  return self.call([&](Run&) {
+    if (adds && !vec().all_finite(updates.all().data(), updates.all().size())) return false;
+    self.tables().at(table).push(ids.all(), updates.all());
+    return true;
+  });
+}
+
+nb::ndarray<nb::numpy, int64_t> id_array_of(std::vector<int64_t> ids) {
+  using Owned = std::vector<int64_t>;
+  auto owned = std::make_unique<Owned>(std::move(ids));
+  owned->reserve(1);  // an array needs an address even if it is empty
+  const nb::capsule owner(
+      owned.get(), [](void* p) noexcept { std::default_delete<Owned>()(static_cast<Owned*>(p)); });
+  Owned& kept = *owned.release();
+  return {kept.data(), {kept.size()}, owner};
+}
+
+std::string_view utf8_of(PyObject* string) {
+  Py_ssize_t size = 0;
+  char* bytes = nullptr;
+  if (PyUnicode_Check(string)) {
+    if (const char* text = PyUnicode_AsUTF8AndSize(string, &size)) return {text, text + size};
+  } else if (PyBytes_AsStringAndSize(string, &bytes, &size) == 0) {
+    return {bytes, bytes + size};
+  }
+  throw nb::python_error();
+}
+
+void hash_strings(const nb::list& strings, nb::handle id_array) {
+  const PythonArray<uint64_t> out(id_array);
+  const std::span<uint64_t> ids = out.exactly(strings.size());
+  for (size_t i = 0; i < ids.size(); ++i) ids[i] = hash_bytes(utf8_of(strings[i].ptr()));
+}
+
+}  // namespace
+
+void bind_tables(nb::module_& m, nb::class_<PythonWorker>& worker) {
+  nb::class_<NumPy>(m, "NumPy").def(nb::init<>());
+  worker.def("table", declare_table)
+      .def("pull", pull_rows, nb::arg(), nb::arg(), nb::arg(), nb::arg().none())
+      .def("push", push_rows, nb::arg(), nb::arg(), nb::arg(), nb::arg(), nb::arg().none(),
+           nb::arg().none());
+  worker.def("prefetch", [](PythonWorker& self, size_t table, nb::handle array, uint32_t steps) {
+    const Ids ids(array);
+    self.call_for_effect([&](Run&) { self.tables().at(table).prefetch(ids.all(), steps); });
+  });
+  worker.def("set_learning_rate", [](PythonWorker& self, size_t table, double rate) {
+    self.call_for_effect([&](Run&) { self.tables().at(table).set_learning_rate(rate); });
+  });
+  worker.def("count_rows", [](PythonWorker& self, size_t table) {
+    return self.call([&](Run& run) { return run.count_rows(self.tables().at(table)); });
+  });
+  worker.def("owned_keys", [](PythonWorker& self, size_t table) {
+    return id_array_of(
+        self.call([&](Run& run) { return run.owned_keys(self.tables().at(table)); }));
+  });
+  worker.def("sampler", [](PythonWorker& self, size_t table, nb::handle array) {
+    std::vector<float> weights = copy_of(array);
+    return self.call([&](Run& run) {
+      self.samplers().push_back(run.sampler(self.tables().at(table), std::move(weights)));
+      return self.samplers().size() - 1;
+    });
+  });
+  worker.def("draw", [](PythonWorker& self, size_t sampler, uint32_t count) {
+    return id_array_of(self.call([&](Run&) { return self.samplers().at(sampler).draw(count); }));
+  });
+  m.def("hash_strings", hash_strings);
+}
+
+}  // namespace hemiola

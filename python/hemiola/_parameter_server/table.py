@@ -1,0 +1,150 @@
+"""Table and KeySampler: the shared rows of a job, as include/hemiola/table.h has them in C++.
+
+Where a row is stored, and how old a value that a worker reads may be, is decided by the job's
+scheme. When a node fails, leaves or joins, the calls wait for the new membership and continue.
+"""
+
+from typing import Any
+
+import numpy as np
+
+from .. import _core
+from .._core import Error
+from .._engine import Engine, whole_number
+from .arrays import as_floats, as_ids
+from .declarations import Init, RowOptimizer, finite_number, optimizer_fields
+
+MAX_COUNT = 2**32 - 1
+_NUMPY = _core.NumPy()
+
+
+def _init_fields(init: Any, table: str, rows: int | None, dim: int) -> tuple:
+    if init is None or isinstance(init, Init):
+        init = init or Init("constant", 0)
+        return init.kind, init.first, init.second, ()
+    if not rows or not (hasattr(init, "__len__") or hasattr(init, "__dlpack__")):
+        raise Error(f"`init` of `{table}` must be hemiola.normal(...), uniform(...) or "
+                    "constant(...), or an array if the table has `rows`; a table without them gets "
+                    "pretrained vectors through hemiola.write_model()")
+    values = as_floats(init, f"the initial values of `{table}`")
+    if values.shape != (rows, dim):
+        raise Error(f"the initial values of `{table}` have the shape {values.shape}, but must have "
+                    f"{(rows, dim)}")
+    if not np.isfinite(values).all():
+        raise Error(f"an initial value of `{table}` is NaN or infinite")
+    return "values", 0.0, 0.0, values
+
+
+class Table:
+    """Rows of float32 that all workers share. Run.table() makes it, and describes the attributes.
+
+    Ids may have any shape, and may repeat. They are integers or strings, in a list, a NumPy array,
+    or anything that supports DLPack or that NumPy can convert. Signed and unsigned integers with
+    the same 64 bits are the same id, and strings are hashed (see hash_ids()).
+    """
+
+    def __init__(self, engine: Engine, name: str, dim: int, rows: int | None, init: Any,
+                 optimizer: RowOptimizer | None, exact: bool, partitions: int):
+        if not isinstance(name, str) or not name.isprintable():
+            raise Error(f"the name of a table must be a printable string, not {name!r}")
+        self._name, self._adds = name, optimizer is None
+        self._dim = whole_number(dim, f"`dim` of `{name}`", 1, MAX_COUNT)
+        self._rows = None if rows is None else whole_number(rows, f"`rows` of `{name}`", 1)
+        self._engine = engine
+        self._number = engine.call(
+            "table", name, self._rows or 0, self._dim,
+            _init_fields(init, name, self._rows, self._dim), optimizer_fields(optimizer, name),
+            whole_number(partitions, f"`partitions` of `{name}`", 0, MAX_COUNT), bool(exact))
+
+    def __repr__(self) -> str:
+        return f"<Table {self._name}, {self._rows or 'sparse'} rows of {self._dim} floats>"
+
+    @property
+    def name(self) -> str:
+        return self._name
+
+    @property
+    def dim(self) -> int:
+        return self._dim
+
+    @property
+    def rows(self) -> int | None:
+        """As declared, so None for a sparse table. Run.count_rows() counts its rows."""
+        return self._rows
+
+    def pull(self, ids: Any) -> np.ndarray:
+        """Returns the rows in a new array of the shape (*ids.shape, dim).
+
+        It waits until they are as fresh as the scheme demands. They always contain this worker's
+        own pushes. An id that nobody has pushed to has its initial values.
+        """
+        rows = self._engine.call("pull", _NUMPY, self._number, self._dim, ids)
+        if rows is None:
+            rows = self._engine.call("pull", _NUMPY, self._number, self._dim, self._as_ids(ids))
+        return rows
+
+    def push(self, ids: Any, updates: Any) -> None:
+        """Adds `updates`, of the shape (*ids.shape, dim), to the rows.
+
+        If the table has an optimizer they are gradients, and each row takes one step with the sum
+        of its gradients. If one is NaN or infinite, nothing is pushed, and the Error has the code
+        "diverged".
+        """
+        if self._engine.call("push", _NUMPY, self._number, self._dim, self._adds, ids, updates):
+            return
+        what = f"the {'updates' if self._adds else 'gradients'} for `{self._name}`"
+        ids, updates = self._as_ids(ids), as_floats(updates, what)
+        if updates.shape != (*ids.shape, self._dim):
+            raise Error(f"{what} have the shape {updates.shape}, but ids of the shape {ids.shape} "
+                        f"need {(*ids.shape, self._dim)}")
+        if not self._engine.call("push", _NUMPY, self._number, self._dim, self._adds, ids, updates):
+            error = Error(f"training diverged: an update for `{self._name}` is NaN or infinite; "
+                          "lower the learning rate, or look for extreme values in the data")
+            error.code = "diverged"
+            raise error
+
+    def prefetch(self, ids: Any, steps: int = 1) -> None:
+        """A hint that this worker will pull these rows after so many steps. Returns at once."""
+        self._engine.call("prefetch", self._number, self._as_ids(ids),
+                          whole_number(steps, "the steps of prefetch()", 0, 2**30 - 1))
+
+    def set_learning_rate(self, rate: float) -> None:
+        """Changes the optimizer's learning rate for the later pushes of this worker.
+
+        Like an object of Run.state(), it is restored in a process that resumes or replaces another.
+        """
+        self._engine.call("set_learning_rate", self._number,
+                          finite_number(rate, f"the learning rate of `{self._name}`"))
+
+    def _as_ids(self, ids: Any) -> np.ndarray:
+        return as_ids(ids, f"the ids for `{self._name}`", allows_strings=not self._rows)
+
+
+def number_of(table: Table, engine: Engine) -> int:
+    """The table's number in the calls of this engine."""
+    if not isinstance(table, Table) or table._engine is not engine:
+        raise Error(f"{table!r} is not a table of this run; pass what its table() has returned")
+    return table._number
+
+
+class KeySampler:
+    """Draws random rows of a table, for example negative samples. Run.sampler() makes it.
+
+    The engine chooses the rows, so it can prefer those on this node (the setting sync.sampling).
+    """
+
+    def __init__(self, engine: Engine, table: Table, weights: Any):
+        number = number_of(table, engine)
+        what = f"the weights for sampling `{table.name}`"
+        floats = as_floats(() if weights is None else weights, what)
+        if weights is not None and table.rows:
+            if floats.shape != (table.rows,):
+                raise Error(f"{what} have the shape {floats.shape}, but must have {(table.rows,)}")
+            if not (np.isfinite(floats).all() and floats.min() >= 0 and floats.max() > 0):
+                raise Error(f"{what} must be finite and not negative, and one must be above 0")
+        self._engine, self._number = engine, engine.call("sampler", number, floats)
+
+    def draw(self, count: int) -> np.ndarray:
+        """Returns so many ids, as int64. They may repeat."""
+        return self._engine.call("draw", self._number,
+                                 whole_number(count, "the number of samples", 0, MAX_COUNT))

@@ -1,0 +1,147 @@
+"""Tables from Python in jobs of several processes: schemes, a kill, a resume, and Ctrl-C."""
+
+import itertools
+import json
+import signal
+from pathlib import Path
+
+import hemiola
+import numpy as np
+import pytest
+from conftest import ROOT
+from jobs import Job, write_script
+
+# Counts every id once in each epoch, and kills the first process of node 0 in the middle of one.
+COUNTING = """
+    import os, signal, sys, hemiola, numpy as np
+    ids = np.arange(-600, 600) * (2**53 + 1)
+    doomed = "kill" in sys.argv and os.environ["RANK"] == os.environ["HEMIOLA_RESTARTS"] == "0"
+    run = hemiola.join(scheme="ssp(3)")
+    counts = run.table("counts", dim=2, exact=True)
+    users = run.table("users", dim=4, init=hemiola.constant(1), optimizer=hemiola.Adagrad(lr=0.1))
+    for epoch in run.epochs(int(sys.argv[1])):
+        for block in run.blocks(len(ids), size=50):
+            counts.push(ids[block], np.ones((50, 2)))
+            users.push(ids[block], users.pull(ids[block]))
+            run.add(50)
+            run.step()
+            if doomed and epoch >= 1:
+                os.kill(os.getpid(), signal.SIGKILL)
+        if doomed and epoch >= 4:  # the others have taken all blocks so far
+            os.kill(os.getpid(), signal.SIGKILL)
+        assert run.totals()[0] == len(ids)
+"""
+
+
+def test_every_push_counts_after_a_kill_and_a_resume_on_fewer_nodes():
+    script, ids = write_script(COUNTING), np.arange(-600, 600) * (2**53 + 1)
+    assert Job(script, 6, "kill", nodes=4).wait() == 0
+    record = hemiola.load("train")
+    assert record.summary["survived"]["nodes_lost"] == 1
+    assert (record.table("counts").pull(ids) == 6).all()
+    before = record.table("users").pull(ids)
+    assert Job(script, 7, nodes=2, options=["--resume"]).wait() == 0
+    record = hemiola.load("train")
+    assert len(record.table("counts")) == len(ids) and (record.table("counts").pull(ids) == 7).all()
+    # With its sums restored, AdaGrad takes less than half of its first step, which is 0.1.
+    change = before - record.table("users").pull(ids)
+    assert 0 < change.min() and change.max() < 0.05
+
+
+def test_every_consistency_model_and_placement_adds_all_pushes():
+    models = ["bsp", "ssp(2)", "essp(2)", "async"]
+    placements = ["static", "relocate", "replicate", "nups", "intent"]
+    names = {f"t{n}": pair for n, pair in enumerate(itertools.product(models, placements))}
+    settings = [f"sync.{key}.{name}={value}" for name, pair in names.items()
+                for key, value in zip(("tables", "placements"), pair)]
+    script = write_script(f"""
+        import hemiola, numpy as np
+        run = hemiola.join()
+        tables = [run.table(name, optimizer=hemiola.SGD(lr=1)) for name in {list(names)}]
+        sampler = run.sampler(run.table("dense", rows=100), np.arange(100) % 2)
+        ids = np.arange(-20, 20)
+        for block in run.blocks(12, 1):
+            assert (sampler.draw(10) % 2 == 1).all()
+            for table in tables:
+                table.prefetch(ids)
+                before = table.pull(ids)
+                table.push(ids, -np.ones((40, 1)))
+                assert (table.pull(ids) >= before + 1).all(), table
+        for table in tables:
+            assert (table.pull(ids) == 12).all(), table
+            assert run.sum(len(run.owned_keys(table))) == 40, table
+        for table, (model, placement) in zip(tables, {list(names.values())}):
+            assert not table.pull(np.arange(100, 200)).any()
+            subscribes = placement == "replicate" or (
+                placement == "static" and model in ("essp(2)", "async"))
+            assert run.count_rows(table) == 40 or subscribes, table
+    """)
+    assert Job(script, nodes=2, options=settings).wait() == 0
+
+
+@pytest.mark.parametrize(("scheme", "total"), [("rotate", 8), ("allreduce", 4)])
+def test_dense_tables_rotate_and_average(scheme, total):
+    script = write_script(f"""
+        import hemiola, numpy as np
+        run = hemiola.join(scheme="{scheme}")
+        table = run.table("t", rows=10, partitions=2)
+        for _ in range(4):
+            table.push(range(10), np.ones((10, 1)))
+            run.step()
+        run.barrier()
+        assert (table.pull(range(10)) == {total}).all()
+    """)
+    assert Job(script, nodes=2).wait() == 0
+    assert (hemiola.load("train").table().pull(range(10)) == total).all()
+
+
+def test_nodes_with_different_tables_raise_an_error():
+    job = Job(write_script("""
+        import hemiola
+        run = hemiola.join()
+        table = run.table("users", dim=4 + run.id)
+        try:
+            table.pull([1])
+        except (hemiola.Error, hemiola.JobEnded) as error:
+            open(f"error-{run.id}", "w").write(str(error))
+            raise
+    """), nodes=2)
+    assert job.wait() == 1
+    assert any("another model" in path.read_text() for path in Path().glob("error-*"))
+
+
+def test_each_node_starts_from_its_part_of_pretrained_vectors():
+    ids, vectors = np.arange(-500, 500), np.random.default_rng(0).random((1000, 3), np.float32)
+    hemiola.write_model("pretrained", {"t": (ids, vectors)})
+    script = write_script("""
+        import hemiola
+        hemiola.join(resume="pretrained").table("t", dim=3, optimizer=hemiola.Adam(0.1))
+    """)
+    assert Job(script, nodes=2).wait() == 0
+    assert (hemiola.load("train").table().pull(ids) == vectors).all()
+
+
+def test_ctrl_c_ends_a_wait_for_rows_during_which_other_threads_run():
+    job = Job(write_script("""
+        import os, signal, threading, hemiola
+        if os.environ["RANK"] == "1":  # it never joins
+            signal.pause()
+        run = hemiola.join()
+        table = run.table("t")
+        def report_wait():
+            while not run._engine._worker.is_in_call():
+                pass
+            open("waiting", "w").close()
+        threading.Thread(target=report_wait).start()
+        table.pull([1])
+    """), nodes=2)
+    job.wait_until(Path("waiting").exists)
+    job.signal(signal.SIGINT)
+    assert job.wait() == 130
+
+
+@pytest.mark.parametrize("nodes", [None, 4])
+def test_the_example_learns(nodes):
+    assert Job(ROOT / "examples/numpy/ratings.py", 4, nodes=nodes).wait() == 0
+    last = json.loads(Path("runs/ratings/1/metrics.jsonl").read_text().splitlines()[-1])
+    assert last["metrics"]["rmse"] < 0.3  # the ratings deviate by 1, and their noise by 0.1
