@@ -12,7 +12,7 @@ foreach(source ${benches})
   set(folder bench)
   if(source MATCHES "/bench/reproduction/[^/]*$")
     set(folder bench/reproduction)
-  elseif(name STREQUAL "large_table")  # it needs a launcher; see large_table.py
+  elseif(name MATCHES "^(large_table|call_cost)$")  # the Python script of its name drives it
     set(folder bench/tables)
   endif()
   set_target_properties(bench_${name} PROPERTIES
