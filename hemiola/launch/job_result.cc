@@ -16,7 +16,7 @@ namespace {
 bool affects_result(const NodeProcess& p) { return !p.killed_by_supervisor() && !p.excused(); }
 
 RunFailed failure_of(const NodeProcess& p) {
-  ErrorCode code = p.outcome() ? p.outcome()->code : ErrorCode::job_failed;
+  ErrorCode code = p.error_code();
   if (code == ErrorCode::job_failed && failed_transiently(p)) code = ErrorCode::unavailable;
   return {code, p.end_sentence()};
 }

@@ -10,6 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <cstdlib>
@@ -160,6 +161,10 @@ void NodeProcess::read_link() {
   while (link_->readable() && !has_output_backlog()) {
     for (const LinkFrame& frame : link_->receive()) {
       if (frame.kind == LinkFrame::Kind::output) output_ += frame.payload;
+      if (frame.kind == LinkFrame::Kind::events) events_ += frame.payload;
+      if (frame.kind == LinkFrame::Kind::error_code && !frame.payload.empty()) {
+        relayed_code_ = std::min(static_cast<ErrorCode>(frame.payload[0]), kLastErrorCode);
+      }
       if (frame.kind == LinkFrame::Kind::heartbeat) stopped_remotely_ = !frame.payload.empty();
       if (auto proposal = proposal_of(frame)) proposals_.push_back(std::move(*proposal));
     }
@@ -268,6 +273,10 @@ int NodeProcess::status() const {
   if (!judged_by_exit()) return outcome()->status;
   if (!user_program_ && !remote_ && !outcome()) return exit_code();
   return succeeded_without_job() ? kDoneStatus : kFailedStatus;
+}
+
+ErrorCode NodeProcess::error_code() const {
+  return outcome() ? relayed_code_.value_or(outcome()->code) : ErrorCode::job_failed;
 }
 
 bool NodeProcess::ended_gracefully() const {

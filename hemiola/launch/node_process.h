@@ -86,9 +86,11 @@ class NodeProcess {
   // Kills the process and waits for it.
   void kill();
 
-  // These do nothing unless the process runs on another host (remote_link.h). The first two return
-  // what read_reports() has collected; that stops reading while much output has not been taken.
+  // These do nothing unless the process runs on another host (remote_link.h). The first three
+  // return what read_reports() has collected; that stops reading while much output has not been
+  // taken.
   std::string take_output() { return std::exchange(output_, {}); }
+  std::string take_events() { return std::exchange(events_, {}); }
   std::vector<Outbox::Proposal> take_proposals() { return std::exchange(proposals_, {}); }
   void send_membership(const Membership& membership);
   void keep_link_alive();
@@ -104,6 +106,8 @@ class NodeProcess {
   int exit_code() const;  // as a shell shows it: 128 plus the number for a signal
   // The node's status in the terms of core/exit_status.h; -1 if it was killed.
   int status() const;
+  // The cause that it has reported. Over ssh this is more exact than the code in outcome().
+  ErrorCode error_code() const;
   bool ended_as(int wanted) const { return status() == wanted; }
   bool ended_gracefully() const;  // the job is done or was stopped, or this node has left
   // True if the exit status decides how the node has ended, and not a reported outcome.
@@ -131,7 +135,8 @@ class NodeProcess {
   net::Fd pidfd_;
   NodeReports reports_;
   std::optional<RemoteLink> link_;  // on control_, while a remote process runs
-  std::string output_;
+  std::string output_, events_;
+  std::optional<ErrorCode> relayed_code_;
   std::vector<Outbox::Proposal> proposals_;
   bool stopped_remotely_ = false;  // according to the wrapper's last heartbeat
   int wait_status_ = 0;

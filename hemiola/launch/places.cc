@@ -70,7 +70,6 @@ LaunchPlaces::LaunchPlaces(const EngineConfig& config, const Flags& flags,
     place.store_socket = folder() + "/store";
     if (!hosts.empty()) held_membership_.emplace();
   }
-  if (!hosts_are_local_) common_.flags.events_file.clear();
   if (!common_.user_program) return;
   // A program that reads these variables with find_place() listens on the port after MASTER_PORT.
   const uint32_t port =

@@ -11,9 +11,9 @@
 //
 // ssh offers one stream in each direction. After the message with the job's settings
 // (node_order.h), both carry frames: a byte for the kind, the payload's size in four bytes, and the
-// payload. The node's standard output is one kind of frame. A login script may print text before
-// the wrapper starts, so the wrapper begins with a greeting, and whatever precedes that counts as
-// output.
+// payload. Two kinds carry the node's standard output and its events. A login script may print text
+// before the wrapper starts, so the wrapper begins with a greeting, and whatever precedes that
+// counts as output.
 //
 // Both ends send heartbeats, because ssh may take many minutes to notice that a machine is gone.
 // Neither end ever blocks on the other.
@@ -61,6 +61,8 @@ struct LinkFrame {
     membership = 'm',  // to the wrapper: the current one, which also answers a proposal
     proposal = 'p',    // to the supervisor
     output = 'o',      // to the supervisor: what the node has written to its standard output
+    events = 'e',      // to the supervisor: whole lines of the node's events (remote_events.h)
+    error_code = 'c',  // to the supervisor: one byte, the ErrorCode of the node's outcome
   };
   Kind kind{};
   std::string payload;

@@ -4,7 +4,7 @@
 // The wrapper therefore acts as a local supervisor for one process: it reads the order from its
 // input, starts the command with a control connection, relays requests and signals to it, and
 // translates its outcome into an exit code (node_outcome.h). It also stands in for the membership
-// store, which is the supervisor, and relays the node's standard output (remote_link.h).
+// store, which is the supervisor, and relays the node's standard output and events (remote_link.h).
 //
 // When the input closes, the supervisor or the connection is gone, and the command is killed. When
 // the supervisor is only silent, the wrapper stops serving the membership. The node then continues
@@ -21,6 +21,7 @@
 #include "hemiola/core/text/failure_text.h"
 #include "hemiola/launch.h"
 #include "hemiola/launch/node_process.h"
+#include "hemiola/launch/remote_events.h"
 #include "hemiola/launch/remote_link.h"
 #include "hemiola/net/membership/membership_server.h"
 
@@ -43,8 +44,10 @@ int exit_code_for_supervisor(const NodeProcess& process, bool user_program) {
 class RemoteWrapper {
  public:
   explicit RemoteWrapper(const std::vector<std::string>& command) {
-    if (!order_.place.store_socket.empty()) {
-      order_.place.store_socket = folder_.emplace().path() + "/launcher";
+    if (!order_.place.store_socket.empty()) order_.place.store_socket = private_path("launcher");
+    if (!order_.flags.events_file.empty()) {
+      order_.flags.events_file = private_path("events");
+      events_.emplace(order_.flags.events_file);
     }
     int ends[2];
     if (::pipe2(ends, O_CLOEXEC) != 0) throw Error("cannot start a node: " + errno_text(errno));
@@ -64,8 +67,13 @@ class RemoteWrapper {
       }
       relay_signals();
       serve_membership();
+      relay_events();
       if (!link_.outgoing().full()) relay_output();
       link_.keep_alive(process_->stopped() ? "stopped" : "");
+    }
+    relay_events();
+    if (const auto& outcome = process_->outcome()) {
+      link_.send({LinkFrame::Kind::error_code, {static_cast<char>(outcome->code)}});
     }
     do {
       link_.outgoing().drain();
@@ -74,11 +82,16 @@ class RemoteWrapper {
   }
 
  private:
+  std::string private_path(const std::string& name) {
+    return (folder_ ? *folder_ : folder_.emplace()).path() + "/" + name;
+  }
+
   void wait_for_events() {
     std::vector<pollfd> fds = {{STDIN_FILENO, POLLIN, 0},
                                {signals_.get(), POLLIN, 0},
                                {process_->exit_fd(), POLLIN, 0},
                                {link_.outgoing().full() ? -1 : output_.get(), POLLIN, 0},
+                               {events_ ? events_->fd() : -1, POLLIN, 0},
                                {link_.outgoing().waiting_fd(), POLLOUT, 0}};
     if (server_) server_->add_descriptors(fds);
     ::poll(fds.data(), fds.size(), static_cast<int>(RemoteLink::kHeartbeatInterval.count()));
@@ -106,7 +119,7 @@ class RemoteWrapper {
   }
 
   void serve_membership() {
-    if (!membership_ || !folder_) return;
+    if (!membership_ || order_.place.store_socket.empty()) return;
     if (link_.silent()) {
       if (server_) {
         std::fprintf(stderr,
@@ -119,6 +132,14 @@ class RemoteWrapper {
     if (!server_) server_.emplace(order_.place.store_socket, *membership_);
     server_->serve(
         [this](const Outbox::Proposal& proposal, int) { link_.send(proposal_frame(proposal)); });
+  }
+
+  // The node must not wait for its observer, so events are dropped when they pile up for a
+  // supervisor that is silent.
+  void relay_events() {
+    const std::string lines = events_ ? events_->take_lines() : "";
+    if (lines.empty() || (link_.outgoing().full() && link_.silent())) return;
+    link_.send({LinkFrame::Kind::events, lines});
   }
 
   // Returns false if there was no output to relay.
@@ -134,9 +155,10 @@ class RemoteWrapper {
   const net::Fd signals_ = intercept_stop_signals();
   NodeOrder order_ = receive_order(STDIN_FILENO);
   RemoteLink link_{RemoteLink::End::wrapper, STDIN_FILENO, STDOUT_FILENO};
-  std::optional<PrivateFolder> folder_;   // for the socket of server_
+  std::optional<PrivateFolder> folder_;   // for the socket of server_, and for events_
   std::optional<Membership> membership_;  // the last one that the supervisor has sent
   std::optional<net::MembershipServer> server_;
+  std::optional<EventFifo> events_;
   net::Fd output_;  // the node's standard output
   std::optional<NodeProcess> process_;
 };

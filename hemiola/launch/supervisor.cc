@@ -20,6 +20,7 @@
 #include "hemiola/launch/job_result.h"
 #include "hemiola/launch/node_process.h"
 #include "hemiola/launch/places.h"
+#include "hemiola/launch/remote_events.h"
 #include "hemiola/launch/run_identity.h"
 #include "hemiola/launch/store_process.h"
 #include "hemiola/net/leave_requests.h"
@@ -59,6 +60,7 @@ class Supervisor {
         listener_(listener),
         places_(config, flags, options),
         on_hosts_(!options.hosts.empty()),
+        relayed_events_(on_hosts_ ? flags.events_file : ""),
         starts_(starts),
         signals_(intercept_stop_signals()),
         result_{.user_program = places_.user_program(), .nodes = config.cluster.nodes} {
@@ -73,7 +75,10 @@ class Supervisor {
   std::optional<int> run() {
     for (uint32_t n = 0; n < config_.cluster.nodes; ++n) start_node(n, false);
     while (any_running()) handle_events();
-    for (const auto& p : processes_) output_.write(p->take_output());
+    for (const auto& p : processes_) {
+      relayed_events_.append(p->take_events());
+      output_.write(p->take_output());
+    }
     if (!killed_on_request_) output_.drain();
     if (state_lost_) return std::nullopt;
     return conclude(result_, processes_, listener_);
@@ -167,11 +172,12 @@ class Supervisor {
     return static_cast<int>(std::clamp<int64_t>(left.count(), 0, kCheckIntervalMs));
   }
 
-  // Passes on the output of the nodes on other hosts, and acts as their membership store.
+  // Passes on the events and output of the nodes on other hosts, and stores their membership.
   void serve_remote_nodes() {
     std::optional<Membership>& held = places_.held_membership();
     output_.write();
     for (const auto& p : processes_) {
+      relayed_events_.append(p->take_events());
       if (!output_.full()) output_.write(p->take_output());
       for (const Outbox::Proposal& proposal : p->take_proposals()) {
         if (!held) break;
@@ -425,6 +431,7 @@ class Supervisor {
   const EventListener& listener_;
   LaunchPlaces places_;
   const bool on_hosts_;
+  RelayedEventFile relayed_events_;
   StartCounts& starts_;
   const net::Fd signals_;
   net::SignalTimes signal_times_;

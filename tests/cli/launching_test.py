@@ -322,6 +322,14 @@ def test_over_ssh_the_nodes_end_when_the_launcher_is_killed(hemiola):
         end(run)
 
 
+def test_over_ssh_a_failure_keeps_its_code(hemiola):
+    ssh = pathlib.Path(hemiola.write("ssh", STAND_IN))
+    ssh.chmod(0o755)
+    done = hemiola.run("train", hemiola.job, "train.learning_rate=1000", "--hosts=localhost",
+                       "--nodes=2", "--ssh", str(ssh), EVENTS, env={"NOTES": os.devnull})
+    assert done.returncode == 1 and "diverged" in hemiola.failure_codes(), done.stderr
+
+
 def test_a_host_that_ssh_cannot_reach_is_named(hemiola):
     false = shutil.which("false")
     said = hemiola.run("train", hemiola.job, "--hosts=localhost", "--nodes=2", "--ssh",

@@ -44,14 +44,6 @@ def check_every_epoch_is_whole(summary):
     assert {epoch["samples"] for epoch in epochs} == {EXAMPLES}
 
 
-def read_until(process, text):
-    said = ""
-    while text not in said:
-        line = process.stderr.readline()
-        assert line, said
-        said += line
-
-
 @pytest.fixture(name="launch_on_hosts")
 def launcher_of_three_machines(hemiola):
     name, started = f"hemiola-hosts-{os.getpid()}", []
@@ -70,12 +62,11 @@ def launcher_of_three_machines(hemiola):
 
 
 def test_on_hosts_node_0_is_replaced_and_another_node_joins(hemiola, launch_on_hosts):
-    launcher = launch_on_hosts("--max-nodes=4")
+    launcher = launch_on_hosts("--max-nodes=4", EVENTS)
     os.kill(processes_on(0, hemiola.folder)[0], signal.SIGKILL)
-    # With --hosts there is no file of events.
-    read_until(launcher, "node 0 has joined")
+    hemiola.wait_for_nodes(launcher, nodes=3, nodes_lost=1, nodes_joined=1)
     assert hemiola.run("join", hemiola.job).returncode == 0
-    read_until(launcher, "node 3 has joined")
+    hemiola.wait_for_nodes(launcher, nodes=4, nodes_joined=2)
     wait_for_epochs(hemiola, 2, [launcher])
     launcher.send_signal(signal.SIGINT)
     output, said = launcher.communicate(timeout=60)
@@ -84,6 +75,7 @@ def test_on_hosts_node_0_is_replaced_and_another_node_joins(hemiola, launch_on_h
     summary = hemiola.summary()
     assert (summary["survived"]["nodes_lost"], summary["survived"]["nodes_joined"]) == (1, 2)
     check_every_epoch_is_whole(summary)
+    assert [event["epochs"] for event in hemiola.events("run_finished")] == [len(summary["epochs"])]
 
 
 def test_on_hosts_a_replacement_that_comes_too_late_is_not_awaited(hemiola):

@@ -1,0 +1,47 @@
+// Brings the events of a node on another host into the file of `--events`, which is on the
+// supervisor's machine.
+//
+// The node writes its events as it always does, but into a FIFO. Its wrapper (remote_link.h) reads
+// them and sends them to the supervisor, which appends them to the file:
+//
+//   node -- EventFifo -- wrapper -- ssh -- supervisor -- RelayedEventFile
+//
+// Only whole lines travel, so the events of different nodes never mix, and a node that is killed in
+// the middle of a line leaves nothing of it.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "hemiola/net/socket.h"
+
+namespace hemiola {
+
+class EventFifo {
+ public:
+  // Creates the FIFO. Throws Error.
+  explicit EventFifo(const std::string& path);
+
+  // A descriptor to poll for POLLIN.
+  int fd() const { return fd_.get(); }
+  // The lines that have become complete since the last call. Does not block.
+  std::string take_lines();
+
+ private:
+  net::Fd fd_;
+  std::string partial_line_;
+};
+
+// Like json_lines_listener(), it drops what cannot be written.
+class RelayedEventFile {
+ public:
+  // REQUIRES: the file exists, or `path` is empty, which drops everything.
+  explicit RelayedEventFile(const std::string& path);
+
+  void append(std::string_view lines);
+
+ private:
+  net::Fd fd_;
+};
+
+}  // namespace hemiola
