@@ -61,7 +61,7 @@ nb::bytes moved(const ParsedOrder& parsed, const Texts& place, const Texts& sett
   order.place.listen = place.at("listen"), order.place.host = place.at("host");
   order.place.rendezvous = place.at("rendezvous"), order.flags.run_folder = place.at("out");
   if (!order.place.store_socket.empty()) order.place.store_socket = place.at("store_socket");
-  order.flags.events_file.clear();  // it is a file of the driver's machine
+  if (!order.flags.events_file.empty()) order.flags.events_file = place.at("events_file");
   if (order.flags.resume) order.flags.resume.path = place.at("resume");
   const Bytes bytes = encode(order);
   return nb::bytes(bytes.data(), bytes.size());
@@ -79,6 +79,7 @@ void bind_launch(nb::module_& m) {
       .def_prop_ro("store_socket", [](Order o) { return o.place.store_socket; })
       .def_prop_ro("attempt", [](Order o) { return o.place.rendezvous; })
       .def_prop_ro("out", [](Order o) { return o.flags.run_folder; })
+      .def_prop_ro("events_file", [](Order o) { return o.flags.events_file; })
       .def_prop_ro("resume", [](Order o) { return o.flags.resume.path; })
       .def("setting", [](Order o, const std::string& key) { return o.job.engine.text(key); })
       .def("names", [](Order o, const std::string& key) { return o.job.engine.has_named(key); })

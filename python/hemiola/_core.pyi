@@ -174,6 +174,7 @@ class Order:
     attempt: str  # the same for all nodes until the whole job is restarted
     store_socket: str
     out: str
+    events_file: str
     resume: str
     def setting(self, key: str, /) -> str: ...
     def names(self, key: str, /) -> bool: ...

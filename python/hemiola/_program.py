@@ -157,12 +157,7 @@ def run_as_process(path, words, run, events, start, nodes, stderr):
 
     def has_ended():
         if process.poll() is None:
-            time.sleep(POLL_SECONDS if on_ray else POLL_SECONDS / 4)
-        if on_ray and events.bar.enabled:
-            # Nodes on Ray cannot append to the events file, but their metrics.jsonl is copied here.
-            for record in run._epochs()[-1:]:
-                events.bar.event = record | {"epochs": 0}
-                events.bar.draw()
+            time.sleep(POLL_SECONDS / 4)
         return process.poll() is not None
 
     with contextlib.ExitStack() as stack:
@@ -209,8 +204,7 @@ def train(source, settings, run, nodes, verbose, start=""):
             bar.draw("\n")
         stderr.seek(0)
         printed = stderr.read().strip()
-    # A process that crashes, or a node on another machine, cannot append to the events file. What
-    # it has printed is then passed on unchanged.
+    # A process that crashes leaves no event. What it has printed is then passed on unchanged.
     has_model = (run.path / "model" / "manifest.json").exists()
     if interrupted and not has_model:
         raise KeyboardInterrupt

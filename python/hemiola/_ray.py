@@ -12,8 +12,8 @@ Separate actors store the membership (_ray_membership.py).
 """
 
 import contextlib
+import json
 import os
-import re
 import secrets
 import select
 import shlex
@@ -118,7 +118,8 @@ class Node:
         self.wait(lambda: self.broker.rendezvous(order))
         place = {"listen": f"tcp:0.0.0.0:{port}", "host": host, "out": f"{self.folder}run",
                  "resume": f"{self.folder}resume", "store_socket": f"{self.folder}membership",
-                 "rendezvous": self.broker.rendezvous(order)}
+                 "events_file": f"{self.folder}events", "rendezvous": self.broker.rendezvous(order)}
+        self.open_events_file()
         stores = self.broker.stores_for(order)
         ray.get(self.actor.start.remote(order.moved(place, settings), stores,
                                         program and program.start_for(order)))
@@ -129,6 +130,13 @@ class Node:
         if program and status == 0:
             program.fetch_result(self.actor, order)
         return status
+
+    def open_events_file(self):
+        """Does nothing if the job has no such file, or if it is a FIFO whose reader has gone."""
+        with contextlib.suppress(OSError):
+            fd = os.open(self.order.events_file, os.O_WRONLY | os.O_APPEND | os.O_NONBLOCK)
+            os.set_blocking(fd, True)
+            self.fds["events"] = fd
 
     def wait(self, is_there, need=None):
         begun, announced = time.monotonic(), False
@@ -144,7 +152,7 @@ class Node:
                 announced = True
 
     def relay(self):
-        reports = b""
+        reports = partial_line = b""
         while True:
             for channel, data in ray.get(self.actor.next_messages.remote()):
                 if channel == "ended":
@@ -154,11 +162,27 @@ class Node:
                 if channel == "control":
                     reports += data
                     self.write(channel, data)
-                    continue
-                # Adapt what the node prints about its own folder to the run's folder on the driver.
-                data = re.sub(rb".*; copy them together\n", b"", data)
-                own, shown = (os.fsencode(f" {f}/") for f in (f"{self.folder}run", self.order.out))
-                self.write(channel, data.replace(own, shown))
+                elif channel == "events":
+                    *lines, partial_line = (partial_line + data).split(b"\n")
+                    for line in lines if channel in self.fds else ():
+                        self.write(channel, self.event_for_driver(line))
+                else:
+                    self.write(channel, os.fsencode(self.text_for_driver(os.fsdecode(data))))
+
+    def text_for_driver(self, text):
+        """Shows people the run's folder on the driver in place of the node's own."""
+        return text.replace(f" {self.folder}run/", f" {self.order.out}/")
+
+    def event_for_driver(self, line):
+        """The event as a whole line, with the driver's paths in place of the node's own."""
+        event, own = json.loads(os.fsdecode(line)), f"{self.folder}run"
+        if "folder" in event and Path(event["folder"]).is_relative_to(own):
+            event["folder"] = str(Path(self.order.out, Path(event["folder"]).relative_to(own)))
+        if event.get("resumed_from"):
+            event["resumed_from"] = self.order.resume
+        if "text" in event:
+            event["text"] = self.text_for_driver(event["text"])
+        return json.dumps(event, separators=(",", ":")).encode() + b"\n"
 
     def write(self, channel, data):
         with contextlib.suppress(OSError):

@@ -1,7 +1,7 @@
 """The Ray actor that runs one node.
 
-It starts the `hemiola` program or a user program, relays the program's control connection and
-output to the broker (_ray.py), and connects the program to the membership store
+It starts the `hemiola` program or a user program, relays the program's control connection, output
+and events to the broker (_ray.py), and connects the program to the membership store
 (_ray_membership.py). In a private folder it receives input files and keeps result files
 (_ray_files.py).
 """
@@ -63,6 +63,14 @@ def pump(fd, take):
         while data := os.read(fd, 1 << 16):
             take(data)
     take(b"")
+
+
+def fifo(path):
+    """Makes a FIFO and returns both ends. The reader sees no end of file until both that writer and
+    all others are closed."""
+    os.mkfifo(path)
+    writer = open(path, "r+b", buffering=0)  # unlike "wb", this does not wait for a reader
+    return open(path, "rb", buffering=0), writer
 
 
 @ray.remote(max_concurrency=8)
@@ -127,6 +135,7 @@ class HemiolaNode:
     def _run(self, command, folder, variables, control, started):
         """Starts the process, which is tied to this thread, and relays it until it has ended."""
         try:
+            events, events_writer = fifo("events")
             with control:
                 process = subprocess.Popen(
                     tied(command), cwd=folder, pass_fds=[control.fileno()], process_group=0,
@@ -136,11 +145,13 @@ class HemiolaNode:
             started.set_exception(error)
             return
         started.set_result(None)
-        files = {"out": process.stdout, "err": process.stderr, "control": self.control}
+        files = {"out": process.stdout, "err": process.stderr, "control": self.control,
+                 "events": events}
         pumps = [in_thread(self._pump, *pair) for pair in files.items()]
         status = process.wait()
         with contextlib.suppress(OSError):  # its children would keep the files open
             os.killpg(process.pid, signal.SIGKILL)
+        events_writer.close()
         for thread in pumps:
             thread.join()
         self.messages.put(("ended", status))

@@ -28,6 +28,13 @@ def write_script(text, name="train.py"):
     return name
 
 
+def events_in(path, kind, **fields):
+    """The events of this kind so far that have these fields (docs/reference/events.md)."""
+    lines = Path(path).read_text().split("\n")[:-1] if Path(path).exists() else []
+    wanted = (fields | {"event": kind}).items()
+    return [event for event in map(json.loads, lines) if wanted <= event.items()]
+
+
 class Job:
     """A script that runs in the background. Without `nodes` it runs without a launcher.
 
@@ -59,10 +66,7 @@ class Job:
         return self._output.read_text(errors="replace")
 
     def events(self, kind, **fields):
-        """The events of this kind so far that have these fields (docs/reference/events.md)."""
-        lines = self._events.read_text().split("\n")[:-1] if self._events.exists() else []
-        wanted = (fields | {"event": kind}).items()
-        return [event for event in map(json.loads, lines) if wanted <= event.items()]
+        return events_in(self._events, kind, **fields)
 
     def wait_until(self, holds):
         """Waits until `holds` returns something true, and returns that. The job must not end."""

@@ -4,7 +4,6 @@ import contextlib
 import importlib
 import json
 import os
-import re
 import signal
 import subprocess
 import sys
@@ -19,7 +18,7 @@ import ray
 from conftest import COMMAND, ROOT, command, ratings, wait_until
 from hemiola import _exit, _ray_files
 from hemiola._ray_node import in_thread
-from jobs import Job
+from jobs import Job, events_in
 from pages_test import run_page
 from ray.cluster_utils import Cluster
 
@@ -61,8 +60,13 @@ def test_data_and_model_travel_where_no_disk_is_shared(monkeypatch):
 def test_a_run_continues_from_its_checkpoint():
     ratings().to_csv("r.csv", index=False)
     command("train", "r.csv", "train.epochs=2")
-    command("train", "r.csv", "train.epochs=4", "--resume", "--on=ray", "--nodes=2")
+    command("train", "r.csv", "train.epochs=4", "--resume", "--on=ray", "--nodes=2", "--events=e")
     assert hm.load("r").summary["resumed"]["epoch"] == 2
+    assert [event["epoch"] for event in events_in("e", "epoch_finished")] == [3, 4]
+    [started], [saved] = events_in("e", "run_started"), events_in("e", "model_saved")
+    assert Path(started["folder"]).samefile("runs/r/latest")
+    assert Path(started["resumed_from"]).parent.name == "checkpoints"
+    assert Path(saved["folder"]).samefile("runs/r/latest/model")
     command("train", "r.csv", "train.epochs=5", "--resume")
     assert hm.load("r").summary["resumed"]["epoch"] == 4
 
@@ -95,7 +99,7 @@ def test_a_script_loses_the_raylet_of_node_0_and_gets_the_weights_of_a_solo_run(
     [raylet] = [raylet for raylet in cluster.worker_nodes
                 if raylet.all_processes["raylet"][0].process.pid in ancestors]
     cluster.remove_node(raylet, allow_graceful=False)
-    assert job.wait() == 0
+    assert job.wait() == 0 and job.events("nodes_changed", nodes_lost=1)
     assert [json.loads(Path(f"result-{n}.json").read_text()) for n in (1, 2)] == [solo, solo]
     assert hm.load("numpy_program/1").summary["survived"]["nodes_lost"] == 1
     cluster.add_node(num_cpus=1)
@@ -110,28 +114,24 @@ def raylets_of_stores():
 
 
 class Counting:
-    """A job whose right result is known, and when it has said what."""
+    """A job whose right result is known."""
 
     def __init__(self, cluster):
         Path("count.toml").touch()
-        self.cluster, self.lines = cluster, []
+        self.cluster = cluster
         self.process = subprocess.Popen(
             [*COMMAND, "train", "count.toml", "--on", "ray", "--nodes=4", "model.kind=count",
              "data.generator=numbers", "data.examples=10000", "train.epochs=10000",
              "train.evaluate_every=0", "sync.scheme=async", "--stall-chance=1", "--stall=5ms",
-             "checkpoint.every=1s"],
-            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-        in_thread(self.listen)
+             "checkpoint.every=1s", "--quiet", "--events=events.jsonl"])
 
-    def listen(self):
-        for line in self.process.stdout:
-            self.lines.append((time.monotonic(), line))
-            if not line.startswith("epoch"):
-                print(line, end="")
+    def events(self, kind, **fields):
+        return events_in("events.jsonl", kind, **fields)
 
-    def said(self, pattern, after=0):
-        return wait_until(lambda: next((at for at, line in self.lines
-                                        if at > after and re.search(pattern, line)), None))
+    def wait_for_more(self, kind, count, **fields):
+        """Waits until there are more than `count` such events, and returns the time."""
+        wait_until(lambda: len(self.events(kind, **fields)) > count)
+        return time.monotonic()
 
     def node(self, role):
         """Its process and its raylet. Only the leader writes metrics."""
@@ -152,15 +152,18 @@ class Counting:
 
     def survives(self, role, kill):
         process, raylet = self.node(role)
+        before = {n: len(self.events("nodes_changed", nodes=n)) for n in (3, 4)}
         begun, folder = time.monotonic(), Path(process.cwd())
         kill(process.parent(), raylet)
         wait_until(lambda: not Path(f"/proc/{process.pid}/cwd").exists())
         ended = time.monotonic()
-        on, back = (self.said(f"going on with {n} nodes", begun) for n in (3, 4))
+        on, back = (self.wait_for_more("nodes_changed", before[n], nodes=n) for n in (3, 4))
         print(f"the others went on after {on - ended:.2f} s; back after {back - begun:.1f} s")
         if os.environ.get("HEMIOLA_TIMED"):  # set by bench/time_limits.sh
             assert on - ended <= (5 if role == "store" else 1) and back - begun <= 30
-        self.said("^epoch", back + 2)  # the launcher gives up on a node that always dies young
+        # The launcher gives up on a node whose processes keep failing within two seconds. Three
+        # more checkpoints, which are a second apart, show that this one is older.
+        self.wait_for_more("checkpoint_saved", len(self.events("checkpoint_saved")) + 2)
         last = self.checkpoint()
         wait_until(lambda: not folder.exists() and self.checkpoint() != last, 20)
 
@@ -169,7 +172,7 @@ def test_actors_and_raylets_fail_or_are_preempted_and_nothing_is_lost(cluster):
     ray.init(ignore_reinit_error=True)
     job = Counting(cluster)
     try:
-        job.said("^epoch")
+        job.wait_for_more("epoch_finished", 0)
         job.survives("store", lambda _, raylet: in_thread(cluster.remove_node, raylet, False))
         wait_until(lambda: len(raylets_of_stores()) == 2, 20)
         cluster.add_node(num_cpus=1)
@@ -181,7 +184,6 @@ def test_actors_and_raylets_fail_or_are_preempted_and_nothing_is_lost(cluster):
         assert job.process.wait(60) == 130
     finally:
         job.process.kill()
-    assert not [line for _, line in job.lines if re.search("lacks the parts|no checkpoints", line)]
     run = hm.load("count")
     survived = run.summary["survived"]
     assert [survived[n] for n in ("nodes_lost", "nodes_left", "rows_lost")] == [3, 1, 0]
