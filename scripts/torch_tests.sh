@@ -14,10 +14,10 @@ unset PYTHONDONTWRITEBYTECODE  # each process would compile PyTorch anew
 export OMP_NUM_THREADS=1
 
 if [ "${1:-}" = --install ]; then
-  [ -x "$work/torch/bin/pip" ] || "${PYTHON:-/usr/bin/python3}" -m venv "$work/torch"
+  # The installer must not rely on an environment that is being changed.
+  rm -f "$work"/torch/lib/*/site-packages/tools.pth
+  scripts/install_requirements.sh "$work/torch" python/tests/requirements-torch.txt
   packages="$(python -c 'import sysconfig; print(sysconfig.get_path("purelib"))')"
-  rm -f "$packages/tools.pth"  # pip must not rely on an environment that is being changed
-  pip install -q --no-compile --no-cache-dir -r python/tests/requirements-torch.txt
   echo "$work/tools/${packages#"$work/torch/"}" >"$packages/tools.pth"
   exit
 fi

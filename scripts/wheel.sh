@@ -19,11 +19,11 @@ built="$(realpath "$1")"
 shift
 work="$built/wheel"
 rm -rf "$built/dist" "$work/raw"
-[ -x "$work/tools/bin/pip" ] || "${PYTHON:-/usr/bin/python3}" -m venv "$work/tools"
+scripts/install_requirements.sh "$work/tools" \
+  "python/tests/requirements${HEMIOLA_QUICK:+-quick}.txt"
 export PATH="$work/tools/bin:$PATH" PIP_DISABLE_PIP_VERSION_CHECK=1
 unset PYTHONDONTWRITEBYTECODE  # each process of Ray would compile it anew
 export OMP_NUM_THREADS=1
-pip install -q --no-compile -r "python/tests/requirements${HEMIOLA_QUICK:+-quick}.txt"
 
 python -m build -q --no-isolation --wheel -o "$work/raw" -Cbuild-dir="$work/objects" \
   -Ccmake.define.HEMIOLA_BUILT="$built"
