@@ -359,7 +359,13 @@ TEST(Links, A_peer_that_never_reads_stops_the_workers_and_not_the_memory) {
   {
     FakePeer peer(address);
     ASSERT_TRUE(peer.introduce(node_1()));
-    std::this_thread::sleep_for(300ms);
+    const auto wait_until = [deadline = std::chrono::steady_clock::now() + 60s](auto holds) {
+      while (!holds() && std::chrono::steady_clock::now() < deadline) {
+        std::this_thread::sleep_for(1ms);
+      }
+    };
+    wait_until([&] { return node.stats().backlog_bytes > options.high_water_bytes; });
+    std::this_thread::sleep_for(300ms);  // the worker may still return from its last call
     const int stuck = calls;
     EXPECT_GT(stuck, 30);
     std::this_thread::sleep_for(200ms);
@@ -367,7 +373,7 @@ TEST(Links, A_peer_that_never_reads_stops_the_workers_and_not_the_memory) {
     EXPECT_LE(node.stats().backlog_bytes, options.high_water_bytes + 200'000);
     std::vector<char> sink(8 << 20);  // makes room: the workers go on
     for (size_t have = 0; have < sink.size();) have += peer.read(sink.data(), sink.size() - have);
-    std::this_thread::sleep_for(100ms);
+    wait_until([&] { return calls > stuck; });
     EXPECT_GT(calls, stuck);
   }
   thread.join();

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include <csignal>
+#include <latch>
 #include <mutex>
 
 #include "hemiola/core/check.h"
@@ -219,16 +220,23 @@ TEST(Node, Stop_releases_waiting_and_sleeping_workers) {
 }
 
 TEST(Node, A_node_that_waits_costs_no_processor_time) {
-  ToyNodes nodes(2, Over::unix_sockets, 2, [](WorkerPort& port) {
-    if (port.worker().value == 0) port.sleep(seconds(1.2));
+  std::latch started(4), measured(1);  // starting and ending do cost time
+  ToyNodes nodes(2, Over::unix_sockets, 2, [&](WorkerPort& port) {
+    started.count_down();
+    if (port.worker().value == 0) {
+      port.sleep(seconds(1.2));
+      measured.wait();
+    }
     finish(port);
   });
   nodes.start();
+  started.wait();
   std::this_thread::sleep_for(100ms);
   timespec before{}, after{};
   ::clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &before);
   std::this_thread::sleep_for(1s);
   ::clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &after);
+  measured.count_down();
   const double used = static_cast<double>(after.tv_sec - before.tv_sec) +
                       1e-9 * static_cast<double>(after.tv_nsec - before.tv_nsec);
   EXPECT_LT(used, 0.01);
