@@ -253,9 +253,7 @@ Job parse(int argc, char** argv) {
 
 void measure(const Job& job) {
   const double rate = job.stream_only || job.netns.empty() ? streaming_rate(job) : 0;
-  if (rate > 0) {
-    std::printf("%u nodes: all stream to all at %.2f GB/s together\n", job.nodes, rate * 1e-9);
-  }
+  if (rate > 0) std::printf("STREAM %.2f GB/s\n", rate * 1e-9);  // of all nodes together
   for (const size_t bytes : job.stream_only ? std::vector<size_t>() : job.bytes) {
     const Rounds rounds = allreduce(job, bytes);
     // In a round each of n nodes must send 2 (n - 1) / n of the vector.

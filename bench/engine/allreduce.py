@@ -50,9 +50,8 @@ def rounds_in(text):
 def run_ours(program, nodes, sizes, *more):
     command = [program, "--nodes", str(nodes), "--bytes", ",".join(map(str, sizes)), *more]
     text = subprocess.run(command, capture_output=True, text=True, check=True).stdout
-    found = [line for line in text.splitlines() if " stream to all at " in line]
-    rate = float(found[0].split(" at ")[1].split()[0]) if found else None
-    return rounds_in(text), rate
+    rates = (float(line.split()[1]) for line in text.splitlines() if line.startswith("STREAM "))
+    return rounds_in(text), next(rates, None)
 
 
 def run_mpi(program, nodes, sizes, *more):
