@@ -26,6 +26,15 @@ class NumberRanks {
   uint32_t rank(uint32_t n) const {
     return before_[n / 64] + static_cast<uint32_t>(std::popcount(words_[n / 64] & (bit(n) - 1)));
   }
+  // Calls visit(n) for each number, in ascending order.
+  template <class Visit>
+  void for_each(Visit visit) const {
+    for (uint32_t i = 0; i < words_.size(); ++i) {
+      for (uint64_t rest = words_[i]; rest != 0; rest &= rest - 1) {
+        visit(64 * i + static_cast<uint32_t>(std::countr_zero(rest)));
+      }
+    }
+  }
 
  private:
   static uint64_t bit(uint32_t n) { return uint64_t{1} << (n % 64); }
@@ -104,9 +113,7 @@ void name_sparse_features(NamedExamples& examples, uint32_t first_index) {
   if (features <= kFewRows) return;
   const NumberRanks ranks(examples.train.index, features);
   if (ranks.count() > features / 2) return;
-  for (uint32_t f = 0; f < features; ++f) {
-    if (ranks.has(f)) examples.names.add(std::to_string(uint64_t{f} + first_index));
-  }
+  ranks.for_each([&](uint64_t f) { examples.names.add(std::to_string(f + first_index)); });
   for (SparseExamples* set : {&examples.train, &examples.test}) renumber(*set, ranks);
 }
 
