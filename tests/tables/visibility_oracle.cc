@@ -253,15 +253,21 @@ void Worker::check(uint32_t table, Key key, const float* row) {
   std::vector<float> seen(plan_.cells());
   vec().copy(seen.data(), row, seen.size());
   missing_and_extra_ = 0;
-  for (uint32_t w = 0; w < plan_.workers(); ++w) {
-    for (uint32_t c = 0; c < plan_.clocks(); ++c) {
-      const uint32_t cell = plan_.cell(WorkerId{w}, c);
-      check_cell(table, WorkerId{w}, c, seen[cell], expected_.at(table, key, cell), key);
-      if (!ledger_.hashes.empty()) {
-        uint64_t& hash = ledger_.hashes[self().value];
-        hash = mix(hash, std::bit_cast<uint32_t>(seen[cell]));
-      }
+  const uint32_t now = plan_clock(), clocks = plan_.clocks();
+  const bool at_barrier = at_barrier_;
+  for (WorkerId of{0}; of.value < plan_.workers(); ++of.value) {
+    const float* counts = &seen[plan_.cell(of, 0)];
+    const float* final_counts = expected_.row(table, key) + plan_.cell(of, 0);
+    for (uint32_t c = 0; c < clocks; ++c) {
+      // Between barriers, every scheme allows all of an earlier clock and nothing of a later one.
+      // That covers most cells, and check_cell() is slow under the thread sanitizer.
+      const bool is_exact = c < now ? counts[c] == final_counts[c] : c > now && counts[c] == 0;
+      if (at_barrier || !is_exact) check_cell(table, of, c, counts[c], final_counts[c], key);
     }
+  }
+  if (!ledger_.hashes.empty()) {
+    uint64_t& hash = ledger_.hashes[self().value];
+    for (const float count : seen) hash = mix(hash, std::bit_cast<uint32_t>(count));
   }
   ledger_.missing_and_extra = std::max(ledger_.missing_and_extra, missing_and_extra_);
 }

@@ -52,8 +52,8 @@ struct Plan {
 class Expected {
  public:
   explicit Expected(const Plan& plan);
-  float at(uint32_t table, Key key, uint32_t cell) const {
-    return counts_[(table * rows_ + key.value) * cells_ + cell];
+  const float* row(uint32_t table, Key key) const {
+    return &counts_[(table * rows_ + key.value) * cells_];
   }
 
  private:
