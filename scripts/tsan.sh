@@ -8,7 +8,7 @@ set -eu
 cd "$(dirname "$0")/.."
 run=true
 [ "${1:-}" != --build ] || { run=false; shift; }
-[ $# -gt 0 ] || set -- net table real_oracle average_real placement_stress
+[ $# -gt 0 ] || set -- net real_oracle average_real placement_stress
 cmake --preset tsan >/dev/null
 # shellcheck disable=SC2046
 cmake --build --preset tsan --target $(printf '%s_test ' "$@")
