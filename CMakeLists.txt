@@ -41,11 +41,7 @@ if(HEMIOLA_FUZZ)
   add_link_options(-fsanitize=address)
 endif()
 
-find_program(HEMIOLA_CCACHE ccache)
-if(HEMIOLA_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
-  # Without these two settings ccache does not cache what uses a precompiled header.
-  set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_SLOPPINESS=pch_defines,time_macros ${HEMIOLA_CCACHE})
-endif()
+include(cmake/compiler_cache.cmake)
 
 # Most of a compiler's time goes into headers and into the templates that they instantiate, so the
 # sources of a library are compiled as one unit. With BY_SUBFOLDER there is a unit for at most eight

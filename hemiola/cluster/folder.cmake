@@ -1,5 +1,6 @@
 hemiola_folder(cluster core)
 if(TARGET cluster_test)
-  target_compile_definitions(cluster_test PRIVATE
-    HEMIOLA_SCENARIOS="${PROJECT_SOURCE_DIR}/tests/scenarios")
+  # For this source alone, so that other clones find the rest in the compiler's cache.
+  set_source_files_properties(${CMAKE_CURRENT_LIST_DIR}/scenario_test.cc PROPERTIES
+    COMPILE_DEFINITIONS HEMIOLA_SCENARIOS="${PROJECT_SOURCE_DIR}/tests/scenarios")
 endif()
