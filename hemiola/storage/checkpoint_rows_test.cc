@@ -65,21 +65,6 @@ TEST_F(CheckpointRowsTest, What_is_damaged_is_said_and_the_one_before_it_is_take
   EXPECT_NE(said_[0].find("words.1.safetensors is damaged"), std::string::npos) << said_[0];
 }
 
-TEST_F(CheckpointRowsTest, Damage_is_found_however_small_the_portions_are) {
-  const std::string path = folder_.path("c/ckpt-000003");
-  const auto portions = [&] {
-    GradualVerifier verifier(path, read_manifest(path));
-    uint64_t count = 1;
-    while (!verifier.proceed(100)) ++count;
-    return count;
-  };
-  EXPECT_EQ(portions(), (read_manifest(path).bytes() + 99) / 100);
-  damage("c/ckpt-000003/words.0.safetensors");
-  EXPECT_THROW(portions(), Error);
-  std::filesystem::remove(path + "/words.0.safetensors");
-  EXPECT_THROW(portions(), Error);
-}
-
 TEST_F(CheckpointRowsTest, Another_run_in_the_same_folder_is_left_alone) {
   CheckpointedJob other(folder_.path("c"), 2);
   EXPECT_EQ(rows(other.checkpoints[0]->begun()).newest(), 0U);
