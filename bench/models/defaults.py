@@ -8,9 +8,10 @@ both on unseen test data, as the mean of three seeds.
 """
 import argparse
 import json
+import math
 import os
 import random
-import re
+import statistics
 import subprocess
 import sys
 import tempfile
@@ -80,10 +81,20 @@ def on_test(folder, settings, metric):
         if metric == "mrr":
             values.append(reciprocal_ranks(place, folder))
         else:
-            said = hemiola("predict", place, "--input", f"{folder}/test.txt")[2]
-            values.append(float(re.search(rf"\b{metric} ([0-9.e-]+)", said).group(1)))
+            values.append(prediction_error(place, folder, metric))
         subprocess.run(["rm", "-rf", place], check=True)
     return sum(values) / len(values)
+
+
+def prediction_error(place, folder, metric):
+    """predict prints a rating or a probability for each line."""
+    out = hemiola("predict", place, "--input", f"{folder}/test.txt")[1]
+    with open(f"{folder}/test.txt", encoding="utf-8") as test:
+        pairs = list(zip(map(float, out.split()), map(str.split, test), strict=True))
+    if metric == "rmse":
+        return math.sqrt(statistics.fmean((p - float(fields[2])) ** 2 for p, fields in pairs))
+    return statistics.fmean(-math.log(max(p if float(fields[0]) > 0 else 1 - p, 1e-15))
+                            for p, fields in pairs)
 
 
 def reciprocal_ranks(place, folder):
