@@ -123,6 +123,7 @@ TEST(EventFile, Several_streams_append_whole_lines_of_json) {
   { const ScopedActivity saving(first, ActivityStarted::Kind::saving, 8); }
   first.emit(ModelSaved{"m", 8});
   first.emit(CheckpointSaved{"c"});
+  first.emit(NodeKilled{1, 9});
   first.emit(WaitingForDiskSpace{600});
   first.emit(StopRequested{});
   first.emit(TrialFinished{1, {"model.l2=1"}, {}, true});
@@ -138,8 +139,8 @@ TEST(EventFile, Several_streams_append_whole_lines_of_json) {
   }
   EXPECT_EQ(names,
             "run_started progress epoch_finished nodes_changed activity_started activity_ended "
-            "model_saved checkpoint_saved waiting_for_disk_space stop_requested trial_finished "
-            "run_finished run_failed log text ");
+            "model_saved checkpoint_saved node_killed waiting_for_disk_space stop_requested "
+            "trial_finished run_finished run_failed log text ");
 }
 
 TEST(EventFile, A_failure_has_the_name_of_its_code) {

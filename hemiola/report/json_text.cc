@@ -133,6 +133,10 @@ Json::Object event_json(const CheckpointSaved& e) {
   return {{"event", "checkpoint_saved"}, {"folder", e.folder}};
 }
 
+Json::Object event_json(const NodeKilled& e) {
+  return {{"event", "node_killed"}, {"node", e.node}, {"signal", e.signal}};
+}
+
 Json::Object event_json(const WaitingForDiskSpace& e) {
   return {{"event", "waiting_for_disk_space"}, {"seconds", e.seconds}};
 }

@@ -74,6 +74,7 @@ class TerminalPrinter {
   void operator()(const CheckpointSaved&) {}
   void operator()(const NodesChanged&) {}  // the leader's log message also gives the reason
   // The sources of these events print a line of their own, which says more.
+  void operator()(const NodeKilled&) {}  // the launcher says what it does about it
   void operator()(const WaitingForDiskSpace&) {}
   void operator()(const StopRequested&) {}
   void operator()(const TrialFinished&) {}

@@ -108,6 +108,13 @@ struct CheckpointSaved {
   std::string folder;  // of this one checkpoint
 };
 
+// A signal has ended the process of a node, for example because it has crashed. Hemiola's own
+// launcher emits this event, so it appears only in the events file.
+struct NodeKilled {
+  uint32_t node = 0;
+  int signal = 0;  // its number
+};
+
 // The disk is full, and the run waits for free space before it tries again to save its results.
 struct WaitingForDiskSpace {
   double seconds = 0;  // how long it waits at most (the setting cluster.patience_s)
@@ -157,8 +164,8 @@ struct TextOutput {
 
 using RunEvent =
     std::variant<RunStarted, Progress, EpochFinished, NodesChanged, ActivityStarted, ActivityEnded,
-                 ModelSaved, CheckpointSaved, WaitingForDiskSpace, StopRequested, TrialFinished,
-                 RunFinished, RunFailed, LogMessage, TextOutput>;
+                 ModelSaved, CheckpointSaved, NodeKilled, WaitingForDiskSpace, StopRequested,
+                 TrialFinished, RunFinished, RunFailed, LogMessage, TextOutput>;
 
 using EventListener = std::function<void(const RunEvent&)>;
 

@@ -97,14 +97,13 @@ def disturb(run, out, plan, chance):
     return hit
 
 
-def results_in(folder):
-    """The run_finished events of a trial."""
+def events_in(folder, kind):
     path = folder / "events.jsonl"
     events = map(json.loads, path.read_text().splitlines() if path.exists() else [])
-    return [event for event in events if event["event"] == "run_finished"]
+    return [event for event in events if event["event"] == kind]
 
 
-def flaw(program, out, status, results, said):
+def flaw(program, out, status, results, killed):
     """Empty: the run has ended as it should."""
     if status != 0:
         return "it hangs" if status is None else f"exit code {status}"
@@ -126,8 +125,7 @@ def flaw(program, out, status, results, said):
         "an unreported failure": not nodes_lost or any(result["nodes_lost"] for result in results),
         "an unreported loss": not summary["final"]["metrics"].get("missing") or rows_without_backup,
         "one failure has cost rows": nodes_lost > 1 or not rows_without_backup,
-        # Only the launcher's notice tells by which signal a replaced node has ended.
-        "a crash": "Aborted" not in said and "Segmentation" not in said}
+        "a crash": all(node["signal"] not in (signal.SIGABRT, signal.SIGSEGV) for node in killed)}
     return next((what for what, holds in checks.items() if not holds), "")
 
 
@@ -156,8 +154,8 @@ def trial(program, number):
         run.kill()
         run.wait()
     said = (folder / "said").read_text()
-    results = results_in(folder)
-    plan["flaw"] = flaw(program, folder / "run", status, results, said)
+    results = events_in(folder, "run_finished")
+    plan["flaw"] = flaw(program, folder / "run", status, results, events_in(folder, "node_killed"))
     plan["results"] = len(results)
     if plan["flaw"]:
         return {**plan, "folder": str(folder), "said": said}

@@ -56,6 +56,7 @@ def test_a_leader_that_is_killed_before_all_have_met_is_started_again_where_they
         wait_until(lambda: len(nodes_of(run.pid)) >= 1)
         os.kill(nodes_of(run.pid)[0], signal.SIGKILL)
         said, _ = finish(hemiola, run, FEW_EPOCHS)
+        assert hemiola.events("node_killed") == [{"event": "node_killed", "node": 0, "signal": 9}]
         assert "node 0 (process" in said and "started again" in said, said
     finally:
         end(run)
