@@ -44,12 +44,13 @@ const float* KgeTrainer::relation(const KgeRows& relations, size_t slot) const {
   return questions_.spreads() ? spread_.data() + slot * shape_.spread : relations[slot];
 }
 
-void KgeTrainer::update_relations(const KgeRows& relations, float rate, float* d, size_t ld,
-                                  Latches& latches) {
-  const KgeUpdate step = update_of(kKgeRelations, rate);
+void KgeTrainer::update_relations(const KgeRows& relations, const KgeBatch& batch, float* d,
+                                  size_t ld, Latches& latches) {
+  const KgeUpdate step = update_of(kKgeRelations, batch.rate);
   for (size_t s = 0; s < relations.size(); ++s, d += ld) {
     questions_.gather(relation(relations, s), d, d);
     KgeUpdate update = step;
+    update.rate = batch.rate_of(kKgeRelations, relations.keys()[s]);
     update.l2 *= static_cast<float>(relations.uses(s));
     update.n3 *= static_cast<float>(relations.uses(s));
     LatchGuard guard(latches, relations[s]);

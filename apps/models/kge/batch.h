@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "hemiola/core/parameters.h"
+#include "models/hot_row_warmup.h"
 #include "models/kge/questions.h"
 #include "models/kge/rows.h"
 
@@ -16,7 +17,13 @@ struct KgeBatch {
   std::span<const KgeTriple> triples;
   std::span<const Key> negatives;  // shared: one set; own: for each triple tails, then heads
   float rate = 0;
-  uint64_t seed = 0;  // for dropout
+  uint64_t seed = 0;                      // for dropout
+  std::span<const HotRowWarmup> warmups;  // for each table, or empty
+  uint64_t step = 1;                      // of the run, over all workers
+
+  float rate_of(TableId table, Key key) const {
+    return warmups.empty() ? rate : rate * warmups[table.value].at(key, step);
+  }
 };
 
 // The base of the two trainers, KgeShared (shared.h) and KgeOwn (own.h). Thread safety: belongs to
@@ -42,7 +49,7 @@ class KgeTrainer {
   void spread(const KgeRows& relations);
   const float* relation(const KgeRows& relations, size_t slot) const;
   // A gradient step for the relations. `d` has their gradients by slot, in spread form.
-  void update_relations(const KgeRows& relations, float rate, float* d, size_t ld,
+  void update_relations(const KgeRows& relations, const KgeBatch& batch, float* d, size_t ld,
                         Latches& latches);
 
   const KgeShape& shape_;

@@ -95,6 +95,13 @@ KgeOptions with_defaults(KgeOptions o, size_t triples, std::string& scaling_text
   return o;
 }
 
+// Tables add the steps of all workers. The schemes with replicas have their own rules instead.
+bool warms_up_hot_rows(const KgeOptions& o) {
+  const Parallelism& parallelism = o.parallelism;
+  return o.optimizer == Optimizer::adagrad && parallelism.scales && parallelism.workers > 1 &&
+         !parallelism.averages;
+}
+
 // The number of batches in a block. Many blocks balance the load, but too many harm prefetching,
 // because a worker may learn late which block it gets next.
 uint32_t batches_for(const KgeData& data, const KgeOptions& o) {
@@ -133,6 +140,12 @@ KgeTask::KgeTask(const KgeData& data, const KgeOptions& options)
   if (options_.evaluate_test) asked.push_back(data.test);
   if (options_.evaluate_valid) asked.push_back(data.valid);
   filter_ = std::make_unique<KgeFilter>(data, asked);
+  if (warms_up_hot_rows(options_)) {
+    const uint64_t steps = (data.train.size() + options_.batch - 1) / options_.batch;
+    for (const TableId table : {kKgeEntities, kKgeRelations}) {
+      warmups_.emplace_back(uses_of_rows(table), steps, options_.parallelism.workers);
+    }
+  }
 }
 
 KgeTask::~KgeTask() = default;
@@ -176,17 +189,35 @@ MergePlan KgeTask::merge_plan() const {
                                                     static_cast<float>(data_.entities);
   const size_t draws =
       data_.train.size() / (options_.sharing == KgeSharing::own ? 1 : options_.batch);
-  std::vector<float> entities(data_.entities, std::min(64.0F, drawn * static_cast<float>(draws))),
-      relations(shape_->relation_rows());
-  for (size_t i = 0; i < data_.train.size(); ++i) {
-    ++entities[data_.train.head[i]], ++entities[data_.train.tail[i]];
-    ++relations[data_.train.relation[i]];
-    if (options_.reciprocal) ++relations[data_.relations + data_.train.relation[i]];
-  }
+  std::vector<float> entities =
+      uses_of_rows(kKgeEntities, std::min(64.0F, drawn * static_cast<float>(draws)));
+  std::vector<float> relations = uses_of_rows(kKgeRelations);
   return {.rule = MergePlan::Rule::adagrad,
           .rate = 0.4F * options_.rate,
           .examples = uint64_t{std::min(4U, 32 / nodes)} * options_.batch,
           .times = {merges_for(std::move(entities), once), merges_for(std::move(relations), once)}};
+}
+
+std::vector<float> KgeTask::uses_of_rows(TableId table, float initial) const {
+  const TripleSpans& train = data_.train;
+  std::vector<float> uses(table == kKgeEntities ? data_.entities : shape_->relation_rows(),
+                          initial);
+  for (size_t i = 0; i < train.size(); ++i) {
+    if (table == kKgeEntities) {
+      ++uses[train.head[i]], ++uses[train.tail[i]];
+    } else {
+      ++uses[train.relation[i]];
+      if (options_.reciprocal) ++uses[data_.relations + train.relation[i]];
+    }
+  }
+  return uses;
+}
+
+// This is an estimate, which assumes that the workers take the blocks in order and equally fast.
+uint64_t KgeTask::steps_until(const Work& work, uint32_t batch) const {
+  const uint32_t workers = options_.parallelism.workers;
+  const uint64_t blocks = uint64_t{work.epoch} * cut().blocks() + work.block / workers * workers;
+  return blocks * options_.block + uint64_t{batch + 1} * workers;
 }
 
 KgeCut KgeTask::cut() const { return {data_.train.size(), options_.batch, options_.block}; }
@@ -194,7 +225,7 @@ KgeCut KgeTask::cut() const { return {data_.train.size(), options_.batch, option
 BlockPlan KgeTask::plan(uint32_t) const {
   BlockPlan plan;
   for (uint32_t b = 0; b < cut().blocks(); ++b) plan.blocks.push_back({cut().triples_of(b)});
-  plan.in_order = options_.schedule.rises();
+  plan.in_order = options_.schedule.rises() || !warmups_.empty();
   return plan;
 }
 
@@ -218,6 +249,8 @@ LossSum KgeTask::train(const Work& work, Parameters& params) const {
     batch.triples = course.batch(i);
     batch.negatives = course.begin(i);
     batch.rate = rate;
+    batch.warmups = warmups_;
+    batch.step = steps_until(work, i);
     batch.seed = mix(mix(options_.seed, work.epoch), work.block, i);
     loss.sum += trainer->train(batch, params);
     params.step(batch.triples.size());

@@ -19,7 +19,9 @@
 #include <cstdint>
 #include <memory>
 #include <span>
+#include <vector>
 
+#include "models/hot_row_warmup.h"
 #include "models/optimizer.h"
 #include "models/schedule.h"
 #include "models/step_scaling.h"
@@ -126,6 +128,10 @@ class KgeTask : public Task {
 
  private:
   KgeCut cut() const;
+  // How often each row of a table is in a training triple, plus `initial`.
+  std::vector<float> uses_of_rows(TableId table, float initial = 0) const;
+  // How many steps all workers together have taken when this worker ends a batch of its block.
+  uint64_t steps_until(const Work& work, uint32_t batch) const;
   uint32_t parts_of(const TripleSpans& spans) const;
 
   KgeData data_;
@@ -133,6 +139,7 @@ class KgeTask : public Task {
   std::unique_ptr<const KgeShape> shape_;
   std::unique_ptr<const KgeFilter> filter_;
   const KgeKernels& kernels_;
+  std::vector<HotRowWarmup> warmups_;  // for each table, or empty
 };
 
 }  // namespace hemiola

@@ -27,7 +27,7 @@ double KgeOwn::train(const KgeBatch& batch, Parameters& params) {
   double sum = 0;
   for (size_t i = 0; i < triples_; ++i) {
     if (i + 1 < triples_) prefetch(i + 1);
-    sum += train_one(places(i), mix(batch.seed, i), params);
+    sum += train_one(batch, i, params);
   }
   return sum;
 }
@@ -64,7 +64,9 @@ void KgeOwn::prefetch(size_t triple) const {
   for (size_t j = 0; j < 2 * options_.negatives; ++j) kernels_.prefetch(at.negatives[j], length);
 }
 
-double KgeOwn::train_one(const Places& at, uint64_t seed, Parameters& params) {
+double KgeOwn::train_one(const KgeBatch& batch, size_t triple, Parameters& params) {
+  const Places at = places(triple);
+  const uint64_t seed = mix(batch.seed, triple);
   for (auto& d : d_entity_) std::fill(d.begin(), d.end(), 0.0f);
   std::fill(d_relation_[0].begin(), d_relation_[0].end(), 0.0f);
   if (shape_.reciprocal) std::fill(d_relation_[1].begin(), d_relation_[1].end(), 0.0f);
@@ -73,11 +75,15 @@ double KgeOwn::train_one(const Places& at, uint64_t seed, Parameters& params) {
   for (const KgeSide side : kKgeSides) {
     sum += train_side(side, at, static_cast<unsigned>(mix(seed, side == KgeSide::head)), latches);
   }
-  for (size_t e = 0; e < 2; ++e) update(at.entity[e], d_entity_[e].data(), entity_step_, latches);
+  for (size_t e = 0; e < 2; ++e) {
+    entity_step_.rate = batch.rate_of(kKgeEntities, entity_keys_[2 * triple + e]);
+    update(at.entity[e], d_entity_[e].data(), entity_step_, latches);
+  }
   for (size_t s = 0; s < (shape_.reciprocal ? 2 : 1); ++s) {
     float* d = d_relation_[s].data();
     if (questions_.spreads()) questions_.spread(at.relation[s], spread_.data());
     questions_.gather(spread_.data(), d, d);
+    relation_step_.rate = batch.rate_of(kKgeRelations, relation_keys_[2 * triple + s]);
     update(at.relation[s], d, relation_step_, params.latches(kKgeRelations));
   }
   return sum;

@@ -24,7 +24,7 @@ class KgeOwn : public KgeTrainer {
   void find_rows(const KgeBatch& batch, Parameters& params);
   Places places(size_t triple) const;
   void prefetch(size_t triple) const;
-  double train_one(const Places& at, uint64_t seed, Parameters& params);
+  double train_one(const KgeBatch& batch, size_t triple, Parameters& params);
   double train_side(KgeSide side, const Places& at, unsigned seed, Latches& latches);
   void step_negatives(float* const* rows, Latches& latches);
   void update(float* row, float* gradient, const KgeUpdate& step, Latches& latches);

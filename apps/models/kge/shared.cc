@@ -35,8 +35,8 @@ double KgeShared::train(const KgeBatch& batch, Parameters& params) {
     first += count, left -= count;
   }
   finish_negatives();
-  update_entities(batch.rate, params.latches(kKgeEntities));
-  update_relations(relations_, batch.rate, d_relations_.data(), ld_relation_,
+  update_entities(batch, params.latches(kKgeEntities));
+  update_relations(relations_, batch, d_relations_.data(), ld_relation_,
                    params.latches(kKgeRelations));
   return sum;
 }
@@ -228,14 +228,15 @@ void KgeShared::finish_negatives() {
   }
 }
 
-void KgeShared::update_entities(float rate, Latches& latches) {
-  const KgeUpdate step = update_of(kKgeEntities, rate);
+void KgeShared::update_entities(const KgeBatch& batch, Latches& latches) {
+  const KgeUpdate step = update_of(kKgeEntities, batch.rate);
   const size_t state = step.adagrad ? (step.by_row ? 1 : step.values) : 0;
   for (size_t s = 0; s < entities_.size(); ++s) {
     if (s + kAhead < entities_.size()) {
       kernels_.prefetch(entities_[s + kAhead], step.values + state);
     }
     KgeUpdate update = step;
+    update.rate = batch.rate_of(kKgeEntities, entities_.keys()[s]);
     update.l2 *= static_cast<float>(entities_.uses(s));
     update.n3 *= static_cast<float>(entities_.uses(s));
     LatchGuard guard(latches, entities_[s]);

@@ -42,7 +42,7 @@ class KgeShared : public KgeTrainer {
   void backward_by_products(size_t questions, bool first);
   void backward(const Question& question);
   void finish_negatives();
-  void update_entities(float rate, Latches& latches);
+  void update_entities(const KgeBatch& batch, Latches& latches);
   bool uses_products() const {
     return shape_.match == KgeMatch::dot || shape_.match == KgeMatch::l2;
   }
