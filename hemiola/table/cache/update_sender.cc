@@ -21,6 +21,14 @@ float largest_magnitude(std::span<const float> values) {
   return largest;
 }
 
+// A node misses the gathered ticks of all other nodes, so their sum is limited too.
+constexpr uint32_t kMostTicksMissed = 48;
+
+uint32_t most_ticks_gathered(const Place& place) {
+  const uint32_t other_nodes = std::max(place.nodes, 2U) - 1;
+  return std::min(kMostTicksGathered, kMostTicksMissed / other_nodes) * place.workers_per_node;
+}
+
 }  // namespace
 
 UpdateSender::UpdateSender(Context& context, NodeTable& table, RowCache& cache)
@@ -87,7 +95,7 @@ void UpdateSender::compact(std::vector<uint32_t>& slots, bool (*belongs)(const C
 
 void UpdateSender::send_due() {
   const bool gathers = table_.policy.gathers_changes() &&
-                       ++ticks_gathered_ < kMostTicksGathered * context_.place.workers_per_node &&
+                       ++ticks_gathered_ < most_ticks_gathered(context_.place) &&
                        uses_of_dirty_ < kUsesPerSend * (dirty_.size() + dirty_leases_.size());
   if (!gathers) send_unleased();
 }
