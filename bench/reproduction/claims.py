@@ -60,13 +60,13 @@ def staleness(lab):
             split = dict(zip(schemes, map(computing_and_waiting, runs)))
             panels[-1] += [
                 lines(f"{job}, {network}/s", "seconds", metric, curves, target, top=top),
-                bars(f"{job}, {network}/s: seconds in all", split, ["computing", "waiting"])]
+                bars(f"{job}, {network}/s: total seconds", split, ["computing", "waiting"])]
     mf, lasso = times["mf", THIN], times["lasso", FAST]
     of_topics = {} if lab.short else {
-        "lda, thin network: async takes over 1.1 times as long as ssp(10)":
+        "lda, slow network: async takes over 1.1 times as long as ssp(10)":
             times["lda", THIN]["async"] > 1.1 * times["lda", THIN]["ssp(10)"]}
     return Finding(svg(list(zip(*panels))), [table], {
-        "mf, thin network: bsp takes over 1.5 times as long as ssp(10)":
+        "mf, slow network: bsp takes over 1.5 times as long as ssp(10)":
             mf["bsp"] > 1.5 * mf["ssp(10)"],
         **of_topics,
         "lasso, fast network: ssp without a bound takes over 1.2 times as long as ssp(10)":
@@ -96,12 +96,14 @@ def placement(lab):
     def gain(times, n):
         return f"{times[1] / times[n]:.2f} ×" if times[1] / times[n] else "not reached"
 
-    table = [["speed of an epoch; to 90 %", *(f"{n} nodes" for n in counts[1:])]] + [
+    head = ["speedup per epoch; to 90 % of the MRR", *(f"{n} nodes" for n in counts[1:])]
+    table = [head] + [
         [f"`{w}`", *(f"{gain(epoch[w], n)}; {gain(good[w], n)}" for n in counts[1:])] for w in ways]
     panels = [over_nodes("an epoch", epoch), over_nodes("to 90 % of one node's MRR", good),
               lines("8 nodes", "seconds", "MRR", curves, target)]
     return Finding(svg([panels]), [table], {
-        f"8 nodes: {way} is at 90 % in half the time of static and of one node":
+        f"8 nodes: {way} reaches 90 % of the MRR in under half the time "
+        "of static and of one node":
             2 * good[way][8] < min(good["static"][8], good[way][1]) for way in ("nups", "intent")})
 
 
@@ -132,21 +134,24 @@ def groups(lab):
         return lines(title, "seconds", "accuracy", {s: curve(of[s], "accuracy") for s in of})
 
     def speeds(title, of):
-        return lines(title, "seconds", "gradients a second",
+        return lines(title, "seconds", "gradients per second",
                      {s: [(e["elapsed"], speed(e)) for e in of[s]["epochs"]] for s in of})
 
     panels = [[draw("one of 16 is 6 times as slow", slow),
-               draw("one is lost at 1 s, and comes at 2.5 s", lost)]
+               draw("one fails at 1 s and rejoins at 2.5 s", lost)]
               for draw in (speeds, accuracies)]
-    table = [["gradients a second; accuracy", "all alike", "one slow", "one lost and come"]] + [
+    head = ["gradients per second; accuracy", "equal speeds", "one slow", "one fails and rejoins"]
+    table = [head] + [
         [f"`{s}`", *(f"{speed(of[s]):.0f}; {accuracy(of[s]):.3f}" for of in runs.values())]
         for s in calm]
     ours = "groups(4)"
     return Finding(svg(panels), [table], {
-        "one slow: groups(4) does over 3 times the gradients of allreduce, within a point":
+        "one slow: groups(4) computes over 3 times as many gradients as allreduce, "
+        "within a point of accuracy":
             speed(slow[ours]) > 3 * speed(slow["allreduce"])
             and accuracy(slow[ours]) > accuracy(slow["allreduce"]) - 0.01,
-        "one lost and come: groups(4) is back at 98 % of its speed, within a point of accuracy":
+        "one fails and rejoins: groups(4) is back at 98 % of its speed, "
+        "within a point of accuracy":
             lost[ours]["survived"]["nodes_lost"] == 1
             and median(map(speed, lost[ours]["epochs"][-7:])) > 0.98 * speed(calm[ours])
             and accuracy(lost[ours]) > accuracy(calm[ours]) - 0.01})
@@ -176,7 +181,7 @@ def backup(lab):
             lab.at_best("rounds", f"n = {n}", words, lambda s: soonest(loss_by_round(s), LOSS)))
     rounds = [reaches(points, LOSS) for points in losses.values()]
     panels = [lines("Fashion-MNIST, softmax: n workers", "rounds", "test loss", losses, LOSS, "x")]
-    table = [["seconds to the accuracy", "`consensus`", "`backup_workers`", "times as soon"]]
+    table = [["seconds to the accuracy", "`consensus`", "`backup_workers`", "speedup"]]
     for name, (kind, layers, target) in list(NETS.items())[:1 if lab.short else None]:
         curves = {}
         for scheme in ("consensus", "backup_workers"):
@@ -190,7 +195,7 @@ def backup(lab):
     needed = [["workers", *losses], [f"thousand rounds to loss {LOSS}", *(r / 1e3 for r in rounds)]]
     return Finding(svg([panels[:3], panels[3:]]), [needed, table], {
         "16 workers need less than a quarter of the rounds of one": 4 * rounds[-1] < rounds[0],
-        "backup reaches the accuracy over 1.2 times as soon as consensus, in the median":
+        "backup_workers reaches the accuracy over 1.2 times as fast as consensus, in the median":
             median(row[3] for row in table[1:]) > 1.2})
 
 
@@ -208,15 +213,15 @@ def tradeoff(lab):
         sent[name] = run["bytes_sent"] / run["samples"]
         time[name], right[name] = computing_and_waiting(run), accuracy(run)
     size = {"left": 100, "apart": 20}
-    panels = [bars("bytes for an example", {n: [sent[n]] for n in sent}, form=".0f", **size),
+    panels = [bars("bytes per example", {n: [sent[n]] for n in sent}, form=".0f", **size),
               bars("seconds for 4 epochs", time, ["computing", "waiting"], **size),
               bars("test error at the end, %", {n: [100 - 100 * right[n]] for n in right},
                    form=".1f", **size)]
     good = {name: right[name] > right["allreduce"] - 0.015 for name in right}
     return Finding(svg([panels], 425), [], {
-        "quantise(4) sends under a quarter of allreduce, within 1.5 points of accuracy":
+        "quantise(4) sends under a quarter of allreduce's bytes, within 1.5 points of accuracy":
             4 * sent["+ quantise(4)"] < sent["allreduce"] and good["+ quantise(4)"],
-        "local(8) sends under a quarter of allreduce, within 1.5 points":
+        "local(8) sends under a quarter of allreduce's bytes, within 1.5 points":
             4 * sent["local(8)"] < sent["allreduce"] and good["local(8)"],
         "gossip waits under half as long as allreduce, within 1.5 points":
             2 * time["gossip"][1] < time["allreduce"][1] and good["gossip"]})

@@ -18,9 +18,9 @@ from reproduction.lab import Lab, reaches
 CONTROLS = {
     "no slack": ("staleness", "bsp takes", r"ssp\(10\)", "bsp"),
     "no bound": ("staleness", "without a bound", r"ssp\(10\)", "ssp(1000)"),
-    "rows stay": ("placement", "at 90 %", "=(nups|intent)$", "=static"),
+    "rows stay": ("placement", "90 % of the MRR", "=(nups|intent)$", "=static"),
     "one group": ("groups", "one slow", r"groups\(.*", "groups(16)"),
-    "nobody comes": ("groups", "lost and come", "^--restart.*", ""),
+    "nobody comes": ("groups", "fails and rejoins", "^--restart.*", ""),
     "nobody to mix with": ("backup", "16 workers", "--nodes=16", "--nodes=1"),
     "no backup workers": ("backup", "as consensus", "=backup_workers$", "=consensus"),
     "no codec": ("tradeoff", "quantise(4)", "^sync.compress.*", ""),
